@@ -3,7 +3,7 @@
 //   Available   somebody can commit now
 //   Protected   what is acknowledged now survives the failures that the plan names
 //   PeerReady   another site can take the primary's place now (distributed: serves beside it), and will by itself if the plan says so
-import { isCold } from "./standings.ts";
+import { isColdNow } from "./standings.ts";
 import { STREAMS } from "../domain/facts.ts";
 import { dataSites, type Plan } from "../domain/plan.ts";
 import type { Believed } from "./believed.ts";
@@ -129,7 +129,7 @@ export function protectedNow(seen: Seen): Verdict {
   const voters = (rule.voters ?? []).filter((site) =>
     others.some((each) => each.site === site && each.data === "yes"),
   );
-  const cold = others.filter(({ site }) => isCold(plan, seen.answers, site)).map(({ site }) => site);
+  const cold = others.filter(({ site }) => isColdNow(plan, seen.answers, site)).map(({ site }) => site);
   if (is === "yes" && cold.length > 0)
     return say(
       is,

@@ -10,7 +10,7 @@ import { available, peerReady, promisedDomains, protectedNow, type Seen } from "
 import { exchangeSteps, mostBehind, notReadYet } from "./exchange.ts";
 import { nextSteps } from "./next-steps.ts";
 import { reportOf, type SiteAnswer, statusOf } from "./site-answer.ts";
-import { isCold, ruleOf, standingsOf } from "./standings.ts";
+import { isColdNow, ruleOf, standingsOf } from "./standings.ts";
 import { type Rule, type Standing, survivalOf, survivesWithout } from "./survival.ts";
 import type { Condition, Lag, Phase, SiteStatus, Survival, WorkloadStatus } from "./workload-status.ts";
 
@@ -43,7 +43,7 @@ export function joinAnswers(
     { type: "PeerReady", ...peerReady(seen), lastTransitionTime: null },
   ].map((each) => ({ ...each, lastTransitionTime: before(wall, each.ageMs) }) as Condition);
   const words = [...disagreements(answers, newest), ...terms(plan, answers)];
-  const cold = plan.sites.map(({ name }) => name).filter((name) => isCold(plan, answers, name));
+  const cold = plan.sites.map(({ name }) => name).filter((name) => isColdNow(plan, answers, name));
   const running = statusOf(answers, newest?.by ?? null)?.recovery?.workflows;
   return {
     name: plan.name,

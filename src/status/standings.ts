@@ -2,7 +2,7 @@
 // its primary, of a vote the site's own agent. Whoever is silent is unknown.
 import type { AgentStatus } from "../api/agent.ts";
 import { awaitedBy } from "../domain/consistency-level.ts";
-import { isEventual, oneSiteVotes, type Plan } from "../domain/plan.ts";
+import { isCold, isEventual, oneSiteVotes, type Plan } from "../domain/plan.ts";
 import type { Believed } from "./believed.ts";
 import { hasTheOthers } from "./exchange.ts";
 import { type SiteAnswer, statusOf } from "./site-answer.ts";
@@ -47,8 +47,8 @@ export function standingsOf(plan: Plan, answers: readonly SiteAnswer[], newest: 
 }
 
 /** It answers, has nothing, and gets the newest backup when a person asks for a failover. */
-export function isCold({ strategy }: Plan, answers: readonly SiteAnswer[], site: string): boolean {
-  if (strategy.kind !== "transaction-replication" || strategy.copies !== "backups") return false;
+export function isColdNow(plan: Plan, answers: readonly SiteAnswer[], site: string): boolean {
+  if (!isCold(plan)) return false;
   const status = statusOf(answers, site);
   return status?.member.data === "empty" && status.recovery?.role === "down";
 }
@@ -72,7 +72,7 @@ function dataOf(plan: Plan, answers: readonly SiteAnswer[], newest: Believed | n
   const primary = newest?.record.primary ?? null;
   const serving = statusOf(answers, primary)?.recovery;
   if (site === primary) return own === undefined ? "unknown" : certain(own.role === "primary");
-  if (isCold(plan, answers, site)) return "yes"; // whether there is a backup the repository says
+  if (isColdNow(plan, answers, site)) return "yes"; // whether there is a backup the repository says
   if (serving?.role !== "primary") {
     // Nobody can tell of its stream; its own word on its log is what there is.
     if (own === undefined || own.role === "primary" || newest?.record.phase !== "opened") return "unknown";

@@ -6,6 +6,7 @@ import { addressOf } from "../../domain/address.ts";
 import { OutlastError } from "../../domain/outcome.ts";
 import {
   dataSites,
+  isCold,
   FENCED_ENGINE_ADDRESS,
   isYours,
   oneSiteVotes,
@@ -121,7 +122,7 @@ export function recoveryPlan({ plan, site }: Pick<RecoveryAgentOptions, "plan" |
     candidates,
     acknowledgements,
     trigger,
-    isCold: strategy.copies === "backups",
+    isCold: isCold(plan),
     whenReplicaLost,
     whenBehind,
     timings,

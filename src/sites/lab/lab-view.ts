@@ -2,7 +2,7 @@
 // nothing that is measured depends on it.
 import type { OutlastEvent } from "../../domain/event.ts";
 import type { LabChange } from "../../lab/changes.ts";
-import { dataSites, type Plan, type Strategy } from "../../domain/plan.ts";
+import { dataSites, isCold, type Plan } from "../../domain/plan.ts";
 
 export interface LabView {
   /** Site → its front-end's word, with the time of the last change; absent: not heard yet. */
@@ -109,15 +109,11 @@ function stoppedBy({
 
 export const isAble = (view: LabView, site: string): boolean => view.able.get(site)?.able === true;
 
-/** The other sites have nothing: their backups are looked at where they are kept. */
-const isAlone = (strategy: Strategy): boolean =>
-  strategy.kind === "transaction-replication" && strategy.copies === "backups";
-
 /** Consensus: every site can commit. Replication: the primary can, and every other site keeps up with it, where any is to. */
 export function isRedundant(view: LabView, plan: Plan): boolean {
   if (plan.strategy.kind === "distributed") return plan.sites.every((site) => isAble(view, site.name));
   const { leader, replicas } = view;
-  if (isAlone(plan.strategy)) return leader !== null && isAble(view, leader);
+  if (isCold(plan)) return leader !== null && isAble(view, leader);
   return (
     leader !== null && isAble(view, leader) && replicas?.primary === leader && replicas.behind.length === 0
   );
@@ -155,7 +151,7 @@ function unredundant({ leader, replicas, able }: LabView, plan: Plan): readonly 
   if (leader === null) return [];
   const { able: serves, because } = able.get(leader) ?? {};
   if (serves !== true) return [`${leader} can't commit${because === undefined ? "" : `: ${because}`}`];
-  if (isAlone(plan.strategy)) return [];
+  if (isCold(plan)) return []; // its backups are looked at where they are kept
   if (replicas?.primary !== leader) return [`nobody is known to keep up with ${leader}`];
   return replicas.behind.map((site) => `${site} does not keep up with ${leader}`);
 }
