@@ -6,11 +6,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test, type TestContext } from "node:test";
 import type { DrillStatus } from "../../src/domain/drill.ts";
-import { type Fault, sitesOf } from "../../src/sites/lab/fault.ts";
-import { deleteCluster, freezeApiServer } from "../../src/sites/lab/faults/clusters.ts";
+import { type Fault } from "../../src/sites/lab/fault.ts";
+import { deleteCluster } from "../../src/sites/lab/faults/clusters.ts";
 import { loseSite } from "../../src/sites/lab/faults/lose-site.ts";
 import { notToday } from "../todays-part.ts";
-import { inOneLab } from "./one-lab.ts";
+import { freezeAllApiServers } from "./everywhere.ts";
+import { inOneLab, type Otherwise } from "./one-lab.ts";
 
 const WITHIN_MS = 600_000;
 const PHASES_MS = { before: 2_000, hold: 10_000, after: 2_000 };
@@ -19,7 +20,7 @@ const PATIENT_MS = 5_000;
 const evidenceRoot = mkdtempSync(join(tmpdir(), "outlast-clusters-"));
 after(() => rmSync(evidenceRoot, { recursive: true, force: true }));
 
-type Drill = (fault: Fault, deadlineMs?: number) => Promise<DrillStatus>;
+type Drill = (fault: Fault, otherwise?: Otherwise) => Promise<DrillStatus>;
 
 async function onClusters(example: string, t: TestContext, drills: (drill: Drill) => Promise<void>) {
   const lab = {
@@ -31,8 +32,8 @@ async function onClusters(example: string, t: TestContext, drills: (drill: Drill
     progress: (line: string) => t.diagnostic(line),
   };
   await inOneLab(lab, async (drill) =>
-    drills(async (fault, deadlineMs) => {
-      const { status } = await drill(fault, deadlineMs);
+    drills(async (fault, otherwise) => {
+      const { status } = await drill(fault, otherwise);
       t.diagnostic(
         `${fault.kind}: clients failed for ${status.recoveryTimeMs.worst} ms, protected again after ${status.timeToFullRedundancyMs} ms`,
       );
@@ -55,12 +56,6 @@ function servedByOthers({ recoveryTimeMs: { worst, onlyOnceHealed } }: DrillStat
   );
 }
 
-const freezeAllApiServers: Fault = {
-  ...freezeApiServer,
-  changes: (target, topology) =>
-    sitesOf(topology).flatMap((site) => freezeApiServer.changes({ ...target, site }, topology)),
-};
-
 test(
   "etcd: clients don't notice that all API servers stand still, and outlive a cluster that is lost or deleted",
   {
@@ -68,7 +63,7 @@ test(
   },
   (t) =>
     onClusters("etcd", t, async (drill) => {
-      const { failedMs } = await drill(freezeAllApiServers, PATIENT_MS);
+      const { failedMs } = await drill(freezeAllApiServers, { deadlineMs: PATIENT_MS });
       assert.equal(failedMs, 0);
       servedByOthers(await drill(loseSite));
       servedByOthers(await drill(deleteCluster));

@@ -16,7 +16,12 @@ export interface OneLab {
   readonly progress: (line: string) => void;
 }
 
-export type Drill = (fault: Fault, deadlineMs?: number) => Promise<DrillResult>;
+export interface Otherwise {
+  readonly deadlineMs?: number;
+  readonly holdMs?: number;
+}
+
+export type Drill = (fault: Fault, otherwise?: Otherwise) => Promise<DrillResult>;
 
 const SEED = 7;
 
@@ -36,11 +41,11 @@ export async function inOneLab(asked: OneLab, drills: (drill: Drill) => Promise<
   };
   await using lab = await openForDrills(session, { seed: SEED });
   let seed = SEED;
-  await drills(async (fault, deadlineMs = 1_000) => {
+  await drills(async (fault, { deadlineMs = 1_000, holdMs = phasesMs.hold } = {}) => {
     const load = { ratePerSecond: 15, deadlineMs, profiles: ["kernel"] };
     seed += 1;
     return await drillInLab(
-      { fault, site: null, peer: null, load, seed, phasesMs, series: null },
+      { fault, site: null, peer: null, load, seed, phasesMs: { ...phasesMs, hold: holdMs }, series: null },
       lab.around,
     );
   });

@@ -42,10 +42,23 @@ const WELL = SITES.map((name) => site(name));
 
 export function startOperator(
   connection: Connection,
-  more: { readonly site?: string; readonly version?: string; readonly tell?: Tell } = {},
+  more: {
+    readonly site?: string;
+    readonly version?: string;
+    readonly tell?: Tell;
+    readonly endsAfter?: (written: KubernetesObject) => boolean;
+  } = {},
 ): Operator {
-  const api = connectTo(connection);
+  const connected = connectTo(connection);
   const stop = new AbortController();
+  const api: ApiServer = {
+    ...connected,
+    async apply(object, ...rest) {
+      const answer = await connected.apply(object, ...rest);
+      if (more.endsAfter?.(object) === true) stop.abort();
+      return answer;
+    },
+  };
   let answers: readonly SiteAnswer[] = WELL;
   const running = runOperator(
     {
@@ -181,6 +194,36 @@ export function operatorScenarios(start: () => Promise<Rig>, skip: string | fals
       await conditionOf(admin, "after-still", "Ready", "AsPromised"); // "still" had its turn before
       assert.deepEqual(await versions(), before);
     }
+  });
+
+  test("an operator that is ended after any of its writes leaves what the next one completes", {
+    skip,
+  }, async () => {
+    const { admin, connection } = rig;
+    const endedAfter: string[] = [];
+    for (let writes = 1; endedAfter.at(-1) !== "RecoveryPlan"; writes += 1) {
+      const name = `ended-${writes}`;
+      await applyAs(admin, (await withNode(admin, name))());
+      const written: string[] = [];
+      const endsAfter = ({ kind, metadata }: KubernetesObject) =>
+        metadata.name.includes(name) && written.push(kind) === writes;
+      {
+        await using _first = startOperator(connection, { endsAfter });
+        endedAfter.push(await until(`write ${writes}`, 20_000, async () => written[writes - 1] ?? null));
+      }
+      assert.equal(written.length, writes);
+      await using _next = startOperator(connection);
+      await conditionOf(admin, name, "Ready", "AsPromised");
+      await conditionOf(admin, name, "Applied", "NoPodYet");
+      for (const [kind, end] of [
+        ["PersistentVolumeClaim", ""],
+        ["StatefulSet", ""],
+        ["Service", ""],
+        ["Service", "-names"],
+      ] as const)
+        assert.ok((await read(admin, kind, `outlast-${name}${end}`)) !== null, `${kind} after ${writes}`);
+    }
+    assert.ok(endedAfter.length >= 5, endedAfter.join());
   });
 
   test("what can't be runs nothing, and says why", { skip }, async () => {

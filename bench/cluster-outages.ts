@@ -1,0 +1,51 @@
+// What clients notice when Kubernetes itself fails in all clusters at once: API servers that stand still for long, and operators that are killed.
+// Needs root and Kubernetes' programs in the cache (npm run test:kubernetes).
+//   npm run -s bench -- cluster-outages [--minutes 10] [--kills 3] [--plan postgresql-synchronous]
+import { parseArgs } from "node:util";
+import type { DrillStatus } from "../src/domain/drill.ts";
+import { headline } from "../src/evidence/headline.ts";
+import { freezeAllApiServers, killAllOperators } from "../test/kubernetes/everywhere.ts";
+import { inOneLab } from "../test/kubernetes/one-lab.ts";
+import { noneBar, report } from "./report.ts";
+
+const { values } = parseArgs({
+  options: {
+    minutes: { type: "string", default: "10" },
+    kills: { type: "string", default: "3" },
+    plan: { type: "string", default: "postgresql-synchronous" },
+  },
+});
+const holdMs = Number(values.minutes) * 60_000;
+const signal = AbortSignal.timeout(holdMs + 1_800_000);
+const progress = (line: string) => void process.stderr.write(`${line}\n`);
+const phasesMs = { before: 2_000, hold: 8_000, after: 15_000 };
+const lab = { example: values.plan, onClusters: true, phasesMs, evidenceRoot: "evidence", signal, progress };
+
+const killed: DrillStatus[] = [];
+const frozen: DrillStatus[] = [];
+await inOneLab(lab, async (drill) => {
+  const keep = async (runs: DrillStatus[], drilled: ReturnType<typeof drill>) => {
+    const result = await drilled;
+    progress(headline(result));
+    runs.push(result.status);
+  };
+  for (let run = 0; run < Number(values.kills); run += 1) await keep(killed, drill(killAllOperators));
+  await keep(frozen, drill(freezeAllApiServers, { holdMs }));
+});
+
+const bars = Object.entries({
+  "all operators killed": killed,
+  [`all API servers stand still for ${values.minutes} min`]: frozen,
+}).flatMap(([name, runs]) => [
+  noneBar(
+    `${name}: ms in which clients fail`,
+    runs.map(({ failedMs }) => failedMs),
+  ),
+  noneBar(
+    `${name}: acknowledged writes lost`,
+    runs.map(({ lostAcknowledgedWrites }) => lostAcknowledgedWrites),
+  ),
+]);
+const acknowledged = [...killed, ...frozen].map(({ acknowledgedWrites }) => acknowledgedWrites);
+await report("cluster-outages", bars, { plan: values.plan, acknowledged });
+process.exit();

@@ -1,0 +1,18 @@
+// Faults of Kubernetes itself, in all clusters at once.
+import { freezeApiServer } from "../../src/sites/lab/faults/clusters.ts";
+import { killAgent } from "../../src/sites/lab/faults/processes.ts";
+import { type Fault, sitesOf } from "../../src/sites/lab/fault.ts";
+
+const everywhere = (fault: Fault): Fault => ({
+  ...fault,
+  changes: (target, topology) =>
+    sitesOf(topology).flatMap((site) => fault.changes({ ...target, site }, topology)),
+});
+
+export const freezeAllApiServers = everywhere(freezeApiServer);
+
+export const killAllOperators = everywhere({
+  ...killAgent,
+  summary: "the operator of each cluster is killed; its kubelet starts it again",
+  changes: ({ site }) => [{ kind: "kill-process", place: site, process: "operator" }],
+});
