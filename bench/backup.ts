@@ -84,8 +84,10 @@ const fromTar = (tar: string) => byHand('tar -xf "$2" -C "$1"', join(tar, "base.
 
 /** As docs/backup.md has it. */
 function fromRepository(records: readonly BackupRecord[]): Promise<number> {
-  const { snapshot = "", file = "" } = records.findLast(({ kind }) => kind === "whole") ?? {};
-  return byHand('"$2" dump --no-lock "$3" "/$4" | zstd -d | tar -x -C "$1"', restic, snapshot, file ?? "");
+  const { snapshot = "", parts } = records.findLast(({ kind }) => kind === "whole") ?? {};
+  const script =
+    'for part in $3; do "$2" dump --no-lock $part /copy.tar.zst; done | zstd -d | tar -x -C "$1"';
+  return byHand(script, restic, parts?.join(" ") ?? snapshot);
 }
 
 async function byOutlast(records: readonly BackupRecord[]): Promise<number> {

@@ -74,6 +74,7 @@ const IN_PAIRS = [
     "volume",
     "any-program",
     "backup-s",
+    "backup-interrupted",
   ].map((name) => `test/slow/${name}`),
 ];
 

@@ -1,19 +1,34 @@
 // The newest backup as an engine's own files, for a site that had nothing until now.
+import { rm } from "node:fs/promises";
 import { OutlastError } from "../domain/outcome.ts";
 import { choose } from "./catalogue.ts";
 import type { AnyDriver, Surroundings } from "./contract.ts";
+import { inSteps } from "./steps.ts";
 
 export interface BringTask extends Surroundings {
   readonly workload: string;
   /** That will run over it. */
   readonly engine: string;
-  /** Empty, and of the user that the engine runs as. */
+  /** Of the user that the engine runs as. */
   readonly folder: string;
+  /** How far it has come (steps.ts). The file stays only where another attempt is worth its while. */
+  readonly notes: string;
   readonly driverOf: (engine: string) => Promise<AnyDriver>;
 }
 
 /** Comes to which one it was, and until when it has everything. */
 export async function bringNewest(task: BringTask): Promise<string> {
+  const forget = () => rm(task.notes, { force: true });
+  const which = await layOutNewest(task).catch(async (cause: unknown) => {
+    const isPassing = cause instanceof OutlastError && cause.failure.code.startsWith("REPOSITORY_");
+    if (!isPassing && !task.signal.aborted) await forget();
+    throw cause;
+  });
+  await forget();
+  return which;
+}
+
+async function layOutNewest(task: BringTask): Promise<string> {
   const { repository, workload, engine, signal, driverOf } = task;
   const choice = choose(await repository.records(workload, signal), { kind: "latest" });
   const refused = (code: string, what: string, next: string) =>
@@ -22,12 +37,13 @@ export async function bringNewest(task: BringTask): Promise<string> {
     throw refused("NO_BACKUP", `no backup of ${workload} is there`, "look for others: 'outlast backup list'");
   const { backup, to } = choice;
   const driver = await driverOf(backup.engine);
-  if (backup.engine !== engine || driver.layOut === undefined)
+  const layOut = driver.layOut?.bind(driver);
+  if (backup.engine !== engine || layOut === undefined)
     throw refused(
       "BACKUP_ENGINE",
       `the newest backup of ${workload} is one of ${backup.engine}, and this site runs ${engine}`,
       "see that the plan names the right repository, or restore it beside: 'outlast restore'",
     );
-  await driver.layOut({ ...task, choice });
+  await inSteps({ ...task, choice }, (steps) => layOut({ ...task, choice, steps }));
   return `the backup ${backup.id}, as it was at ${to ?? backup.at}`;
 }

@@ -179,7 +179,10 @@ export function outdated(
   for (const whole of wholes) if (standsOn.has(whole.id)) stays.add(whole); // it needs no log: it is there for the others
   const ids = new Set([...stays].map(({ id }) => id));
   const others = replaced(records.filter(({ kind }) => kind === "log"));
+  // The next trial is compared with the last one, and that with the one before it, also when their copies are gone.
+  const counted = new Set(newestFirst(records.filter(({ rows = null }) => rows !== null)).slice(0, 2));
   return records.filter((record) => {
+    if (counted.has(record)) return false;
     if (record.kind === "whole") return !stays.has(record);
     if (record.kind === "proof") return record.of === null || !ids.has(record.of);
     const needed = oldest.get(record.cluster);

@@ -1,8 +1,8 @@
 // The folder that a database is restored into. Nothing of anybody else's is ever written over; what a restore that was interrupted has left
-// there is taken away by the next one that asks for the same folder. What is whose: Outlast notes, beside its other files, which folder it
+// there is handed to the next one that asks for the same folder. What is whose: Outlast notes, beside its other files, which folder it
 // writes to and since when, and that it is still alive. All that came into being in that time, in a folder that was empty before, is its own.
 import { createHash } from "node:crypto";
-import { type FileHandle, lstat, readdir, readlink, stat, utimes, writeFile } from "node:fs/promises";
+import { type FileHandle, readlink, rm, stat, utimes, writeFile } from "node:fs/promises";
 import { dirname, join, resolve, sep } from "node:path";
 import { z } from "zod";
 import { OutlastError } from "../domain/outcome.ts";
@@ -17,10 +17,15 @@ import {
 } from "../runtime/files.ts";
 import { takeLock } from "../runtime/lock.ts";
 import { otherOwner } from "../runtime/owner.ts";
+import { walk } from "./files/walk.ts";
+import { identityOf } from "./steps.ts";
 
 export interface Claimed extends AsyncDisposable {
-  /** Empty. */
+  /** Empty, or as an interrupted restore has left it. */
   readonly folder: string;
+  /** Where it is noted how far a restore has come there (steps.ts). */
+  readonly notes: string;
+  empty(): Promise<void>;
   /** What is in it now is its owner's: nobody takes it away any more. */
   handOver(): Promise<void>;
 }
@@ -34,6 +39,8 @@ export interface ClaimOptions {
 const ALIVE_EVERY_MS = 1_000;
 /** A busy machine notes late that it is alive. */
 const LATE_MS = 5_000;
+/** What was changed later than that may be somebody's doing. */
+const SOON_MS = 2_000;
 /** Of the file system's clock, which ticks more slowly. */
 const TICK_MS = 20;
 
@@ -51,19 +58,27 @@ export async function claimFolder(
   try {
     const found = await stat(folder).catch(() => null); // it need not be there
     if (found !== null && !found.isDirectory()) throw notEmpty("there is a file of that name", folder);
-    if (found !== null && (await listFolder(folder)).length > 0) {
-      await refuseOthers(folder, file);
-      progress("taking away what a restore that was interrupted has left there");
-      await clearFolder(folder);
+    const left = found !== null && (await listFolder(folder)).length > 0 ? await ownIn(folder, file) : null;
+    if (left?.changed != null) {
+      progress(`beginning anew over what an interrupted restore has left: ${left.changed} was changed since`);
+      await empty(folder, file);
     }
-    await makeFolderOf(await otherOwner(found === null ? dirname(folder) : folder), folder);
-    const beganMs = Date.parse(clock.wall());
+    if (left === null)
+      await makeFolderOf(await otherOwner(found === null ? dirname(folder) : folder), folder);
+    const beganMs = left?.beganMs ?? Date.parse(clock.wall());
     await writeFile(file, JSON.stringify({ folder, identity: await identityOf(folder), beganMs }));
   } catch (cause) {
     await lock.close();
     throw cause;
   }
   return held(folder, file, lock, clock);
+}
+
+const stepsFile = (file: string) => `${file}.steps`;
+
+async function empty(folder: string, file: string): Promise<void> {
+  await rm(stepsFile(file), { force: true });
+  await clearFolder(folder);
 }
 
 function held(folder: string, file: string, lock: FileHandle, clock: Clock): Claimed {
@@ -80,10 +95,13 @@ function held(folder: string, file: string, lock: FileHandle, clock: Clock): Cla
   })();
   return {
     folder,
+    notes: stepsFile(file),
+    empty: () => empty(folder, file),
     async handOver() {
       over.abort();
       await beating;
       await writeFile(file, "");
+      await rm(stepsFile(file), { force: true });
     },
     async [Symbol.asyncDispose]() {
       over.abort();
@@ -94,22 +112,18 @@ function held(folder: string, file: string, lock: FileHandle, clock: Clock): Cla
   };
 }
 
-/** Another folder may have got its name since. */
-async function identityOf(folder: string): Promise<string> {
-  const { dev, ino, birthtimeMs } = await stat(folder);
-  return `${dev}:${ino}:${birthtimeMs}`;
-}
-
-async function refuseOthers(folder: string, file: string): Promise<void> {
+/** Throws unless all of it is an interrupted restore's. `changed`: what is no longer as that has left it. */
+async function ownIn(folder: string, file: string) {
   const text = (await readText(file)) ?? "";
   const known = text === "" ? null : note.parse(JSON.parse(text));
-  if (known === null || known.folder !== folder || known.identity !== (await identityOf(folder)))
+  if (known === null || known.folder !== folder || !isSame(known.identity, await identityOf(folder)))
     throw notEmpty("there are files already, and nothing is written over them", folder);
-  const untilMs = ((await changedAtMs(file)) ?? 0) + LATE_MS;
-  for (const entry of await readdir(folder, { recursive: true })) {
-    const { birthtimeMs } = await lstat(join(folder, entry));
-    if (birthtimeMs < known.beganMs - TICK_MS || birthtimeMs > untilMs)
-      throw notEmpty(`a restore was interrupted there, but ${entry} is not of its making`, folder);
+  const aliveMs = (await changedAtMs(file)) ?? 0;
+  let changed = (await stat(folder)).ctimeMs > aliveMs + SOON_MS ? "the folder" : null;
+  for await (const { name, stats } of walk(folder, { withFolders: true })) {
+    if (stats.birthtimeMs < known.beganMs - TICK_MS || stats.birthtimeMs > aliveMs + LATE_MS)
+      throw notEmpty(`a restore was interrupted there, but ${name} is not of its making`, folder);
+    if (stats.ctimeMs > aliveMs + SOON_MS) changed ??= name;
   }
   const busy = await workingIn(folder);
   if (busy !== null)
@@ -119,7 +133,12 @@ async function refuseOthers(folder: string, file: string): Promise<void> {
       folder,
       `look at it: 'ps ${busy}'. What a restore that was killed has left running may be ended: 'kill ${busy}'; then ask again`,
     );
+  return { beganMs: known.beganMs, changed };
 }
+
+/** Earlier releases have the disk's number before it. */
+const isSame = (noted: string, identity: string): boolean =>
+  noted === identity || noted.endsWith(`:${identity}`);
 
 /** Database servers, and people's shells, are where their files are. */
 async function workingIn(folder: string): Promise<string | null> {

@@ -5,11 +5,12 @@ import type { TargetUrl } from "../engines/target-url.ts";
 import type { Choice } from "./catalogue.ts";
 import type { Counted } from "./count-rows.ts";
 import type { Repository } from "./repository.ts";
+import type { Steps } from "./steps.ts";
 
 interface Copies {
   /** One whole copy, kept and recorded. Comes to its record. */
   take(task: TakeTask): Promise<BackupRecord>;
-  /** A database in a folder that is empty, rolled forward, started once, and stopped in order. */
+  /** A database in a folder of its own, rolled forward, started once, and stopped in order. */
   restore(task: RestoreTask): Promise<Restored>;
   /** The same as files that a site's engine goes on from; a log may be left for it to replay. Absent: Outlast runs no such engine. */
   layOut?(task: Omit<RestoreTask, "queries">): Promise<void>;
@@ -81,8 +82,10 @@ export interface Following extends AsyncDisposable {
 
 export interface RestoreTask extends Surroundings {
   readonly choice: Choice;
-  /** Whole, empty, and of the user that the database will run as. */
+  /** Whole, and of the user that the database will run as. Empty, but for what `steps` knows of. */
   readonly folder: string;
+  /** Absent: nobody goes on with this one when it is interrupted. */
+  readonly steps?: Steps;
   /** Asked in the restored database, each as `database: query`. */
   readonly queries: readonly Query[];
   /** Nobody waits for this one: all its rows are counted. */

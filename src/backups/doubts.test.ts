@@ -39,6 +39,19 @@ test("a copy of nothing, or of next to nothing where there was much, is noticed"
   assert.deepEqual(codes([record("whole", 0, 10), record("whole", 20, 30, 500)]), []);
 });
 
+test("what the last trials have counted outlives their copies", () => {
+  const records = [1_000, 1_000, 5].flatMap((rows, at) => {
+    const copy = { ...record("whole", at * 20, at * 20 + 5), id: `copy ${at}` };
+    return [copy, { ...copy, kind: "proof" as const, id: `trial ${at}`, of: copy.id, rows }];
+  });
+  const gone = outdated(records, { last: 1, days: 0 }, Date.parse(RECORD.at) + 1e9);
+  assert.deepEqual(
+    gone.map(({ id }) => id),
+    ["copy 0", "trial 0", "copy 1"],
+  );
+  assert.deepEqual(codes(records.filter((each) => !gone.includes(each))), ["BACKUP_EMPTY"]);
+});
+
 test("a trial that finds a fraction of the rows is noticed, though the copy is as large as ever", () => {
   const trials = (...counts: (number | null)[]) =>
     codes(counts.map((rows, at) => ({ ...record("proof", 0, at), rows })));

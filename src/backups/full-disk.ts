@@ -15,7 +15,7 @@ export async function orFullDisk<T>(folder: string, writing: Promise<T>): Promis
       definite: true,
       what: "what is restored does not fit on that disk",
       where: folder,
-      next: "empty the folder, and name one on a larger disk; 'outlast backup list' says how much a backup needs",
+      next: "make room on it and ask again, or empty the folder and name one on a larger disk; 'outlast backup list' says how much a backup needs",
       cause,
     });
   }

@@ -7,6 +7,8 @@ const FORMAT = "outlast-backup=1";
 const TEXTS = ["id", "workload", "engine", "version", "cluster", "at", "since"] as const;
 const NUMBERS = ["line", "from", "to", "bytes", "tookMs"] as const;
 const MAYBE = ["name", "admin", "of", "file", "on", "manifest"] as const;
+/** A comma would part two labels. */
+const BETWEEN_PARTS = "+";
 
 /** `snapshot`: of a record that stands apart from its data; else it is the snapshot that has the labels. */
 export function labelsOf(record: Omit<BackupRecord, "snapshot"> & { readonly snapshot?: string }): string[] {
@@ -17,6 +19,7 @@ export function labelsOf(record: Omit<BackupRecord, "snapshot"> & { readonly sna
       const value = record[field] ?? null;
       return value === null ? [] : [`${field}=${value}`];
     }),
+    ...(record.parts == null ? [] : [`parts=${record.parts.join(BETWEEN_PARTS)}`]),
   ];
 }
 
@@ -46,6 +49,7 @@ export function recordOf(labels: readonly string[], snapshot: string): BackupRec
     admin: fields.get("admin") ?? null,
     of: fields.get("of") ?? null,
     file: fields.get("file") ?? null,
+    parts: fields.get("parts")?.split(BETWEEN_PARTS) ?? null,
     on: fields.get("on") ?? null,
     brought: Number(fields.get("brought") ?? Number.NaN) || null,
     rows: /^\d+$/.test(fields.get("rows") ?? "") ? Number(fields.get("rows")) : null,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { createReadStream } from "node:fs";
-import { mkdir, mkdtemp, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -30,7 +30,14 @@ async function all<T>(stream: AsyncIterable<T>): Promise<T[]> {
   for await (const one of stream) found.push(one);
   return found;
 }
-const packed = async (tar: Buffer) => Buffer.concat(await all(packedTar(inChunks(tar, 70_000))));
+async function packedInParts(tar: Buffer, partBytes: number): Promise<Buffer[]> {
+  const parts: Uint8Array[][] = [[]];
+  for await (const bytes of packedTar(inChunks(tar, 70_000), partBytes))
+    if (bytes === "next-part") parts.push([]);
+    else parts.at(-1)?.push(bytes);
+  return parts.map((part) => Buffer.concat(part));
+}
+const packed = async (tar: Buffer) => Buffer.concat(await packedInParts(tar, LARGE / 2));
 const unpacked = async (stream: Buffer, bytes: number) =>
   Buffer.concat(await all(unpackedTar(inChunks(stream, bytes), () => undefined)));
 
@@ -61,10 +68,10 @@ test("a copy that is cut off, or is none, is refused", async () => {
 test("a large file is the same pieces again, whatever has changed before it", async () => {
   const later = Buffer.concat([member("new", 3_000), member("longer", 61_000), TAR]);
   const before = new Set(
-    (await all(tarPieces(inChunks(TAR, 70_000)))).map((piece) => Buffer.concat(piece).toString("hex")),
+    (await all(tarPieces(inChunks(TAR, 70_000)))).map(({ parts }) => Buffer.concat(parts).toString("hex")),
   );
-  const after = (await all(tarPieces(inChunks(later, 9_999)))).map((piece) =>
-    Buffer.concat(piece).toString("hex"),
+  const after = (await all(tarPieces(inChunks(later, 9_999)))).map(({ parts }) =>
+    Buffer.concat(parts).toString("hex"),
   );
   assert.equal(
     after.filter((piece) => !before.has(piece)).length,
@@ -80,6 +87,27 @@ test("a file is taken out of a tar that goes on as it is", async () => {
     assert.ok(Buffer.concat(passed).equals(TAR));
     assert.deepEqual(found, [member("last", 700).subarray(BLOCK, BLOCK + 700)]);
   }
+});
+
+test("each part is a tar by itself, also where a name has a header of its own", async (t) => {
+  const root = await mkdtemp(join(tmpdir(), "outlast-packed-"));
+  t.after(() => removeTree(root));
+  const names = ["a", "b", "c", "d"].map((letter) => letter.repeat(150));
+  for (const name of names) await writeFile(join(root, name), Buffer.alloc(LARGE, name));
+  await runOk(["tar", "--create", "--file", "all.tar", ...names], { cwd: root });
+  const parts = await packedInParts(await readFile(join(root, "all.tar")), 1);
+  const listed: string[] = [];
+  for (const part of parts) {
+    await writeFile(join(root, "part.tar"), await unpacked(part, 4_096));
+    listed.push((await runOk(["tar", "--list", "--file", "part.tar"], { cwd: root })).stdout.trim());
+  }
+  assert.deepEqual(listed, [...names, ""]);
+});
+
+test("parts grow with the copy, so that there are never many", async () => {
+  const tar = Buffer.concat(Array.from({ length: 400 }, (_, at) => member(`file ${at}`, 70_000)));
+  const { length } = await packedInParts(tar, 70_000);
+  assert.ok(length > 10 && length < 50, String(length));
 });
 
 test("tar's own headers are understood", async () => {

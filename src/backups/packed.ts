@@ -13,8 +13,26 @@ const OPTIONS = { chunkSize: PIECE_MAX_BYTES + 1 };
 /** The quickest that still halves most databases. */
 const PACKING = { ...OPTIONS, params: { [constants.ZSTD_c_compressionLevel]: 1 } };
 
-export async function* packedTar(tar: AsyncIterable<Buffer>): AsyncGenerator<Uint8Array> {
-  for await (const piece of tarPieces(tar)) yield* withLength(zstdCompressSync(joined(piece), PACKING));
+/** Every part costs a restore the start of a program, and an interruption costs one part: so a large copy has larger ones. */
+const PART_OF_ALL_BEFORE = 1 / 8;
+
+/** "next-part": what follows is a tar by itself, and so is what came before: of `partBytes` at least, before it was packed. */
+export async function* packedTar(
+  tar: AsyncIterable<Buffer>,
+  partBytes: number,
+): AsyncGenerator<Uint8Array | "next-part"> {
+  let [bytes, partEnd] = [0, partBytes];
+  let isFull = false;
+  for await (const { parts, endsFile } of tarPieces(tar)) {
+    const piece = joined(parts);
+    if (isFull) {
+      yield "next-part";
+      partEnd = bytes + Math.max(partBytes, bytes * PART_OF_ALL_BEFORE);
+    }
+    yield* withLength(zstdCompressSync(piece, PACKING));
+    bytes += piece.length;
+    isFull = endsFile && bytes >= partEnd;
+  }
 }
 
 function* withLength(packed: Uint8Array): Generator<Uint8Array> {

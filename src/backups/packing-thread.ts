@@ -12,9 +12,12 @@ export interface PackingTask {
   readonly output: number;
   /** A small file in it that is wanted as well. */
   readonly member: string | null;
+  /** After so many it is answered with `more`, and the next question has another output. */
+  readonly partBytes: number;
 }
 
 export interface Packing {
+  readonly more: boolean;
   /** Before they were packed. */
   readonly bytes: number;
   readonly member: string | null;
@@ -25,9 +28,7 @@ const SLAB_BYTES = 4 * 2 ** 20;
 /** A pipe holds as much. */
 const READ_BYTES = 2 ** 16;
 
-giveWay(NICE);
-answerAsked(async (question) => {
-  const { input, output, member } = question as PackingTask;
+function beginPacking({ input, member, partBytes }: PackingTask): (output: number) => Promise<Packing> {
   let bytes = 0;
   let found: string | null = null;
   async function* read(): AsyncGenerator<Buffer> {
@@ -42,7 +43,20 @@ answerAsked(async (question) => {
   }
   const tar =
     member === null ? read() : withMember(read(), member, (content) => void (found = content.toString()));
-  for await (const part of packedTar(tar))
-    for (let at = 0; at < part.length; ) at += writeSync(output, part, at);
-  return { bytes, member: found } satisfies Packing;
+  const packed = packedTar(tar, partBytes);
+  return async (output) => {
+    while (true) {
+      const { done, value } = await packed.next();
+      if (done === true || value === "next-part") return { more: done !== true, bytes, member: found };
+      for (let at = 0; at < value.length; ) at += writeSync(output, value, at);
+    }
+  };
+}
+
+giveWay(NICE);
+let packPart: ReturnType<typeof beginPacking> | null = null;
+answerAsked((question) => {
+  const task = question as PackingTask;
+  packPart ??= beginPacking(task);
+  return packPart(task.output);
 });

@@ -8,6 +8,7 @@ import { newBackupId } from "./backup-id.ts";
 import { isGood } from "./good-answer.ts";
 import type { Choice } from "./catalogue.ts";
 import type { AnyDriver, Restored, Surroundings } from "./contract.ts";
+import { inSteps } from "./steps.ts";
 
 export interface ProofTask extends Surroundings {
   readonly driver: AnyDriver;
@@ -15,20 +16,25 @@ export interface ProofTask extends Surroundings {
   readonly folder: string;
   readonly queries: readonly Query[];
   readonly onTrial?: true;
+  /** Where it is noted how far it has come (steps.ts). Absent: nobody goes on with it. */
+  readonly notes?: string;
   readonly clock: Clock;
 }
 
 export interface Proven {
   readonly restored: Restored;
-  /** As it stands in the repository now. */
+  /** As it stands in the repository now, unless an earlier attempt has done a part of it. */
   readonly proof: BackupRecord;
 }
 
 /** Restores, and writes into the repository, where that can be, that it worked and how long it took. */
 export async function restoreProven(task: ProofTask): Promise<Proven> {
-  const { driver, choice, repository, clock, signal } = task;
+  const { driver, choice, repository, notes, clock, signal } = task;
   const beganMs = clock.nowMs();
-  const restored = await driver.restore(task);
+  const { value: restored, wentOn } =
+    notes === undefined
+      ? { value: await driver.restore(task), wentOn: false }
+      : await inSteps({ ...task, notes }, (steps) => driver.restore({ ...task, steps }));
   const tookMs = Math.round(clock.nowMs() - beganMs - (restored.counted?.tookMs ?? 0));
   const at = clock.wall();
   const { backup } = choice;
@@ -43,6 +49,7 @@ export async function restoreProven(task: ProofTask): Promise<Proven> {
     rows: task.onTrial === true ? (restored.counted?.rows ?? null) : null,
   };
   refuseEmpty(restored, task.queries, backup.id);
+  if (wentOn) return { restored, proof }; // its time would make the next estimate too short
   await repository.keepRecord(proof, signal).catch((cause: unknown) => {
     if (signal.aborted || !(cause instanceof OutlastError)) throw cause;
     // Whoever may only read there, or has no room left there, has got the database back all the same.

@@ -19,6 +19,7 @@ export const RECORD: BackupRecord = {
   admin: "postgres",
   of: null,
   file: null,
+  parts: null,
   on: null,
   brought: null,
   rows: null,

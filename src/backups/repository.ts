@@ -4,8 +4,9 @@ import { basename, dirname, join, resolve } from "node:path";
 import { z } from "zod";
 import { type BackupRecord, placeText, type RepositorySpec } from "../domain/backup.ts";
 import { OutlastError } from "../domain/outcome.ts";
+import { endsWithParent } from "../linux/ends-with-parent.ts";
 import { systemClock as clock } from "../runtime/clock.ts";
-import { readText, sizeOf } from "../runtime/files.ts";
+import { clearFolder, readText, sizeOf } from "../runtime/files.ts";
 import { type PassedOn, type PassOnOptions, type PassOnProgram, passOn } from "../runtime/pass-on.ts";
 import { passByThread } from "../runtime/pass-by-thread.ts";
 import { passStraight } from "../runtime/pass-straight.ts";
@@ -15,8 +16,9 @@ import type { Environment } from "./bucket.ts";
 import { keepLongerAt } from "./kept-from-deletion.ts";
 import { labelsOf, recordOf } from "./labels.ts";
 import { NICE } from "./nice.ts";
-import type { Packing } from "./packing-thread.ts";
+import type { Packing, PackingTask } from "./packing-thread.ts";
 import { repositoryFailure } from "./restic-failures.ts";
+import { isQuick } from "./restic-program.ts";
 import { withSshReason } from "./ssh-reason.ts";
 
 export interface Repository {
@@ -27,12 +29,12 @@ export interface Repository {
   records(workload: string | null, signal: AbortSignal): Promise<BackupRecord[]>;
   /** What a program writes, as the file `id`/FILE; it is there only when that program has ended well. */
   keepStream(from: PassOnProgram, of: Kept, options: PassOnOptions): Promise<Stored & PassedOn>;
-  /** The same, packed on its way (packing-thread.ts). `member`: a small file in that tar that is wanted as well. */
+  /** A tar, packed on its way, in parts of that name which are tars by themselves (packing-thread.ts). */
   keepPacked(
     from: PassOnProgram,
-    of: Kept & { readonly member: string | null },
+    of: Kept & Pick<PackingTask, "member" | "partBytes">,
     options: Omit<PassOnOptions, "through">,
-  ): Promise<Stored & Omit<PassedOn, "stdout"> & Pick<Packing, "member">>;
+  ): Promise<{ readonly parts: readonly string[] } & Omit<PassedOn, "stdout"> & Pick<Packing, "member">>;
   /** A text, as the file `id`/FILE. */
   keepText(text: string, of: Pick<Kept, "id" | "file">, signal: AbortSignal): Promise<Stored>;
   /** A folder in which nothing changes its name meanwhile. */
@@ -43,7 +45,7 @@ export interface Repository {
     of: Pick<Kept, "id">,
     signal: AbortSignal,
   ): Promise<Stored & { readonly unread: string | null }>;
-  /** What keepFiles has kept, under its own name in `into`. */
+  /** What keepFiles has kept, under its own name in `into`, where an interrupted one may have left some of it. */
   restoreFolder(snapshot: string, into: string, signal: AbortSignal): Promise<void>;
   /** Makes what was kept count: data without a record is no backup. */
   keepRecord(record: BackupRecord, signal: AbortSignal): Promise<void>;
@@ -152,7 +154,8 @@ export function openRepository(
     more: CallOptions,
   ): Promise<Finished> {
     await needPassword(passwordFile, where);
-    const ended = await run([restic, ...args], {
+    const argv = [restic, ...args];
+    const ended = await run(more.isBound === true ? endsWithParent(argv, "KILL") : argv, {
       env,
       signal,
       timeoutMs: CALL_MS,
@@ -230,14 +233,16 @@ export function openRepository(
       const passed = await unlocking(options.signal, () => orRepositoryFailure(passOn(from, into, options)));
       return { ...passed, snapshot: snapshotIn(passed.stdout, where) };
     },
-    async keepPacked(from, { member, ...of }, options) {
+    async keepPacked(from, { member, partBytes, ...of }, options) {
       await needPassword(passwordFile, where);
       const into = { argv: reading(of), env: { ...env, RESTIC_COMPRESSION: "off" } };
       const passed = await unlocking(options.signal, async () => {
         await using thread = startThread("./packing-thread", import.meta.url);
-        return await orRepositoryFailure(passByThread(from, into, { thread, question: { member } }, options));
+        const between = { thread, question: { member, partBytes } };
+        return await orRepositoryFailure(passByThread(from, into, between, options));
       });
-      return { said: passed.said, ...(passed.answer as Packing), snapshot: snapshotIn(passed.stdout, where) };
+      const parts = passed.stdouts.map((stdout) => snapshotIn(stdout, where));
+      return { said: passed.said, ...(passed.answer as Packing), parts };
     },
     async keepText(text, { id, file }, signal) {
       const args = backup([DATA_OF + id], "--stdin", "--stdin-filename", file);
@@ -256,7 +261,12 @@ export function openRepository(
       return { snapshot: snapshotIn(kept.stdout, where), unread: kept.code === 0 ? null : kept.stderr };
     },
     async restoreFolder(snapshot, into, signal) {
-      await call(["restore", "--no-lock", "--target", into, snapshot], signal, { timeoutMs: LONG_MS });
+      // Before 0.17 it fetches everything again, and trips over what it finds.
+      if (!isQuick((await call(["version"], signal)).stdout)) await clearFolder(into);
+      await call(["restore", "--no-lock", "--target", into, snapshot], signal, {
+        timeoutMs: LONG_MS,
+        isBound: true,
+      });
     },
     async keepRecord(record, signal) {
       if (readFrom !== undefined) throw fail("access denied: what was deleted is only read");
@@ -268,7 +278,8 @@ export function openRepository(
     },
     async stream(snapshot, file, to, options) {
       await needPassword(passwordFile, where);
-      const from = { argv: [restic, "dump", "--no-lock", snapshot, file], env };
+      const argv = endsWithParent([restic, "dump", "--no-lock", snapshot, file], "KILL");
+      const from = { argv, env, name: restic };
       await orRepositoryFailure<unknown>(
         options.isStraight === true ? passStraight(from, to, options) : passOn(from, to, options),
       );
@@ -278,12 +289,16 @@ export function openRepository(
       const gone = new Set(ids);
       const recorded = new Set(all.flatMap(({ id, tags }) => recordOf(tags ?? [], id)?.id ?? []));
       const nowMs = Date.parse(clock.wall());
-      const those = all.filter(({ id, tags, time }) => {
+      /** Of a copy in parts the last one counts. */
+      const fresh = new Set(
+        all.filter(({ time }) => nowMs - Date.parse(time) <= FORSAKEN_MS).map(({ tags }) => dataOf(tags)),
+      );
+      const those = all.filter(({ id, tags }) => {
         const record = recordOf(tags ?? [], id);
         if (record !== null) return gone.has(record.id);
-        const of = tags?.find((tag) => tag.startsWith(DATA_OF))?.slice(DATA_OF.length);
+        const of = dataOf(tags);
         if (of === undefined) return false; // not of Outlast's
-        return gone.has(of) || (!recorded.has(of) && nowMs - Date.parse(time) > FORSAKEN_MS);
+        return gone.has(of) || (!recorded.has(of) && !fresh.has(of));
       });
       for (let at = 0; at < those.length; at += DROPPED_AT_ONCE) {
         const some = those.slice(at, at + DROPPED_AT_ONCE).map(({ id }) => id);
@@ -298,8 +313,10 @@ export function openRepository(
       const records = all.flatMap(({ id, tags }) => recordOf(tags ?? [], id) ?? []);
       const ids = new Set(records.map(({ id }) => id));
       const without = records.find(
-        ({ kind, snapshot, on = null }) =>
-          kind !== "proof" && (!there.has(snapshot.slice(0, SHORT)) || (on !== null && !ids.has(on))),
+        ({ kind, snapshot, parts, on = null }) =>
+          kind !== "proof" &&
+          ((parts ?? [snapshot]).some((part) => !there.has(part.slice(0, SHORT))) ||
+            (on !== null && !ids.has(on))),
       );
       if (without !== undefined)
         throw new OutlastError({
@@ -318,7 +335,13 @@ export function openRepository(
 
 interface CallOptions extends Pick<RunOptions, "timeoutMs" | "cwd" | "input" | "outputMaxBytes"> {
   readonly mayMissSome?: boolean;
+  /** It does not outlive this process: the next restore finds nobody at work in its folder. */
+  readonly isBound?: boolean;
 }
+
+/** undefined: it is a record, or not of Outlast's. */
+const dataOf = (tags: readonly string[] | null | undefined): string | undefined =>
+  tags?.find((tag) => tag.startsWith(DATA_OF))?.slice(DATA_OF.length);
 
 function snapshotIn(stdout: string, where: string): string {
   for (const line of stdout.trim().split("\n").reverse()) {

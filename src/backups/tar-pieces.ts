@@ -11,18 +11,30 @@ const LARGE_BYTES = 2 ** 16;
 /** No piece is longer. */
 export const PIECE_MAX_BYTES = PIECE_BYTES + LARGE_BYTES + BLOCK;
 
-export async function* tarPieces(tar: AsyncIterable<Buffer>): AsyncGenerator<Parts> {
+const KIND_AT = 156;
+/** Other kinds of headers may say something of the member that follows. */
+const isFile = (header: Buffer): boolean => header[KIND_AT] === 0x30 || header[KIND_AT] === 0;
+
+export interface Piece {
+  readonly parts: Parts;
+  /** What follows it is a tar by itself. */
+  readonly endsFile: boolean;
+}
+
+export async function* tarPieces(tar: AsyncIterable<Buffer>): AsyncGenerator<Piece> {
   await using input = inParts(tar);
   let small: Buffer[] = [];
   let smallBytes = 0;
+  let endsFile = false;
   while (true) {
     const header = joined(await input.take(BLOCK));
     const { filled: bytes } = contentBytes(header);
     if (smallBytes > 0 && (header.length === 0 || bytes >= LARGE_BYTES || smallBytes >= PIECE_BYTES)) {
-      yield small;
+      yield { parts: small, endsFile };
       [small, smallBytes] = [[], 0];
     }
     if (header.length === 0) return;
+    endsFile = bytes > 0 && isFile(header);
     if (bytes < LARGE_BYTES) {
       small.push(header, ...(await input.take(bytes)));
       smallBytes += BLOCK + bytes;
@@ -31,7 +43,7 @@ export async function* tarPieces(tar: AsyncIterable<Buffer>): AsyncGenerator<Par
     for (let left = bytes; left > 0; left -= PIECE_BYTES) {
       const parts = await input.take(Math.min(PIECE_BYTES, left));
       if (left === bytes) parts.unshift(header);
-      if (parts.length > 0) yield parts;
+      if (parts.length > 0) yield { parts, endsFile: endsFile && left <= PIECE_BYTES };
     }
   }
 }

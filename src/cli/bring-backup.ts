@@ -13,11 +13,11 @@ export function backupBringer(
   log: Pick<Log, "info">,
 ): Bring | null {
   if (backup === undefined) return null;
-  return async (folder, signal) => {
+  return async (into, signal) => {
     try {
       const repository = await repositoryOf(backup, signal);
       const progress = (line: string) => log.info(line);
-      const task = { ...here(), repository, workload: name, engine, folder, driverOf: driverOfEngine };
+      const task = { ...here(), repository, workload: name, engine, ...into, driverOf: driverOfEngine };
       return done(await bringNewest({ ...task, signal, progress }));
     } catch (cause) {
       if (cause instanceof OutlastError) return { kind: "failed", failure: cause.failure };

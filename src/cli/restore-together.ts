@@ -58,7 +58,7 @@ export async function restoreTogether(
   const folder = resolve(options.to);
   await makeFolderOf(await otherOwner(dirname(folder)), folder);
   const told: unknown[] = [];
-  // One of them alone is of another moment than what the next attempt brings: until all are there, each may be taken away again.
+  // One of them alone is of another moment than what the next attempt brings: until all are there, each stays this restore's own.
   await using claims = new AsyncDisposableStack();
   const whole: Claimed[] = [];
   for (const { name, choice } of found.members) {
@@ -73,6 +73,7 @@ export async function restoreTogether(
       driver: await driverOfEngine(choice.backup.engine),
       choice,
       folder: claimed.folder,
+      notes: claimed.notes,
       queries,
       clock,
     });

@@ -125,6 +125,8 @@ export interface BackupRecord {
   readonly snapshot: string;
   /** Of a whole copy, its file there; null or absent: the one that its engine had first. */
   readonly file?: string | null;
+  /** Of a copy whose `file` is "parts": where each of them is, in their order. null or absent: it is one. */
+  readonly parts?: readonly string[] | null;
   /** Of a copy that has only what has changed since another one: that one, which is complete. null or absent: it is complete itself. */
   readonly on?: string | null;
   /** How much it brought itself then; `bytes` is what a restore comes to. */

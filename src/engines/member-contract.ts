@@ -271,8 +271,14 @@ export type Curable = "TURNED_AWAY" | "HAS_MORE" | "HISTORIES_ALIKE";
 /** Told while data comes in from the source: so many bytes of so many; null: nobody knows yet. */
 export type Arriving = (bytes: number, ofBytes: number | null) => void;
 
-/** Fills an empty folder with a backup as an engine's own files, its log with it. Comes to which one it was. */
-export type Bring = (folder: string, signal: AbortSignal) => Promise<Outcome<string>>;
+/**
+ * Fills a folder with a backup as an engine's own files, its log with it. Comes to which one it was. While the file `notes` is there, the next one
+ * goes on with what this one has left in the folder.
+ */
+export type Bring = (
+  into: { readonly folder: string; readonly notes: string },
+  signal: AbortSignal,
+) => Promise<Outcome<string>>;
 
 /** "stopped" and "running" say what state the member has to be in. */
 export type ReplicationAction =

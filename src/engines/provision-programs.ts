@@ -300,7 +300,7 @@ function refused(
       .join("; ")
       .replaceAll(/\s+/g, " "), // one line, whatever a program said
     where: "cache, installed versions, PATH, Debian packages",
-    next: `install ${of.title} with its tools, for example 'apt-get install ${of.packages(series)[0] ?? ""}'`,
+    next: `install ${of.title} with its tools, for example 'apt-get install ${of.packages(series)[0] ?? ""}', or put them on PATH`,
   };
   return { kind: "failed" as const, failure };
 }

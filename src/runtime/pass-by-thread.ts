@@ -4,67 +4,118 @@ import {
   failed,
   heard,
   interrupted,
+  nameOf,
   type PassedOn,
   type PassOnOptions,
   type PassOnProgram,
   senseless,
 } from "./pass-on.ts";
 import { openPipe, watchWritten } from "./pipe.ts";
-import { start } from "./process.ts";
+import { type Child, start } from "./process.ts";
 import type { Thread } from "./threads.ts";
 
 /** To put in order what they have begun. */
 const GRACE_MS = 10_000;
 
-/** What the thread is asked, with the numbers of the files that it reads and writes until the first has ended. */
+/**
+ * What the thread is asked, with the numbers of the files that it reads and writes until the first has ended. While it answers with `more`, it is
+ * asked again, and writes to another run of the second.
+ */
 export interface Between {
   readonly thread: Thread;
   readonly question: Readonly<Record<string, unknown>>;
 }
 
-/** `bytes`: as the thread says. Throws as passOn does. */
+export interface PassedByThread extends Pick<PassedOn, "said"> {
+  /** Of each run of the second. */
+  readonly stdouts: readonly string[];
+  /** The last one. */
+  readonly answer: unknown;
+}
+
+interface Sink extends AsyncDisposable {
+  readonly child: Child;
+  readonly input: number;
+  /** Its input ends. Comes to what it wrote; throws when it does not end well, or `isLeft`. */
+  end(isLeft: boolean): Promise<string>;
+}
+
+async function startSink(to: PassOnProgram): Promise<Sink> {
+  const { argv, env = {} } = to;
+  await using made = new AsyncDisposableStack();
+  const pipe = made.use(await openPipe());
+  const child = made.use(await start(argv, { env, stdio: [pipe.output.fd, "pipe", "pipe"] }));
+  const [complained, stdout] = [heard(child.process.stderr), heard(child.process.stdout)];
+  await pipe.output.close(); // its own now
+  const held = made.move();
+  return {
+    child,
+    input: pipe.input.fd,
+    async end(isLeft) {
+      await pipe.input.close();
+      const { code } = await child.ended();
+      if (code !== 0 || isLeft) throw failed({ program: nameOf(to), code, words: complained() });
+      return stdout();
+    },
+    [Symbol.asyncDispose]: () => held.disposeAsync(),
+  };
+}
+
+/** Throws as passOn does. Runs of the second before the last two may have ended well then. */
 export async function passByThread(
   from: PassOnProgram,
   to: PassOnProgram,
   { thread, question }: Between,
   { signal, progress = () => undefined }: Omit<PassOnOptions, "through">,
-): Promise<Omit<PassedOn, "bytes"> & { readonly answer: unknown }> {
+): Promise<PassedByThread> {
   await using before = await openPipe();
-  await using behind = await openPipe();
-  await using sink = await start(to.argv, { env: to.env ?? {}, stdio: [behind.output.fd, "pipe", "pipe"] });
-  const [complained, stdout] = [heard(sink.process.stderr), heard(sink.process.stdout)];
+  await using all = new AsyncDisposableStack();
+  /** Each ends only when the next one has had its part, so that what they hold, such as a lock, is never let go of in between. */
+  const sinks: Sink[] = [];
   await using source = await start(from.argv, {
     env: from.env ?? {},
     stdio: ["ignore", before.input.fd, "pipe"],
   });
   const said = heard(source.process.stderr);
-  await Promise.all([behind.output.close(), before.input.close()]); // theirs alone now
-  const stop = () => Promise.all([source, sink].map((one) => one.stop(GRACE_MS, "SIGINT")));
+  await before.input.close(); // its own now
+  const stop = () =>
+    Promise.all([source, ...sinks.map(({ child }) => child)].map((one) => one.stop(GRACE_MS, "SIGINT")));
   const onAbort = () => void stop();
   signal.addEventListener("abort", onAbort, { once: true });
-  if (signal.aborted) onAbort();
   const over = new AbortController();
   const looking = watchWritten(source, progress, over.signal);
+  const stdouts: string[] = [];
+  async function endOldest(): Promise<void> {
+    stdouts.push((await sinks[0]?.end(false)) ?? "");
+    sinks.shift();
+  }
   try {
-    const worked = await thread
-      .ask({ ...question, input: before.output.fd, output: behind.input.fd })
-      .then((answer) => ({ answer, cause: null }))
-      .catch((cause: unknown) => ({ answer: null, cause }));
-    await before.output.close(); // who still writes learns that nobody reads
-    const first = await source.ended();
-    const isWhole = first.code === 0 && worked.cause === null && !signal.aborted;
-    // One that has gone by itself is why the thread could not go on.
-    const isLeft = worked.cause !== null && (worked.cause as NodeJS.ErrnoException).code === "EPIPE";
-    if (!isWhole && !isLeft) await sink.stop(GRACE_MS, "SIGINT"); // its input must not look whole
-    await behind.input.close();
-    const second = await sink.ended();
-    if (signal.aborted) throw interrupted(from.argv);
-    const [program = "", other = ""] = [from.argv[0], to.argv[0]];
-    if (isLeft) throw failed({ program: other, code: second.code, words: complained() });
-    if (first.code !== 0) throw failed({ program, code: first.code, words: said() });
-    if (worked.cause !== null) throw senseless(program, worked.cause);
-    if (second.code !== 0) throw failed({ program: other, code: second.code, words: complained() });
-    return { said: said(), stdout: stdout(), answer: worked.answer };
+    while (true) {
+      const sink = all.use(await startSink(to));
+      sinks.push(sink);
+      signal.throwIfAborted();
+      const { answer, cause } = await thread
+        .ask({ ...question, input: before.output.fd, output: sink.input })
+        .then((given) => ({ answer: given as { readonly more?: boolean }, cause: null }))
+        .catch((thrown: unknown) => ({ answer: null, cause: thrown }));
+      if (answer?.more === true) {
+        if (sinks.length > 1) await endOldest();
+        continue;
+      }
+      await before.output.close(); // who still writes learns that nobody reads
+      const { code } = await source.ended();
+      signal.throwIfAborted();
+      // One that has gone by itself is why the thread could not go on.
+      if ((cause as NodeJS.ErrnoException | null)?.code === "EPIPE") await sink.end(true);
+      const program = nameOf(from);
+      if (code !== 0) throw failed({ program, code, words: said() });
+      if (cause !== null) throw senseless(program, cause);
+      while (sinks.length > 0) await endOldest();
+      return { said: said(), stdouts, answer };
+    }
+  } catch (cause) {
+    await stop(); // their input must not look whole
+    throw signal.aborted ? interrupted(from.argv) : cause;
   } finally {
     signal.removeEventListener("abort", onAbort);
     over.abort();

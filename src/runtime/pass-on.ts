@@ -18,7 +18,11 @@ export interface PassedOn {
 export interface PassOnProgram {
   readonly argv: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
+  /** In failures. Absent: the first of `argv`. */
+  readonly name?: string;
 }
+
+export const nameOf = ({ argv, name }: PassOnProgram): string => name ?? argv[0] ?? "";
 
 export interface PassOnOptions {
   readonly signal: AbortSignal;
@@ -133,17 +137,17 @@ export async function passOn(
       await sink.ended();
       if (signal.aborted) throw interrupted(from.argv);
       if (broken !== null && (broken.isFirst || (first.code === 0 && second === null)))
-        throw senseless(from.argv[0] ?? "", broken.cause);
+        throw senseless(nameOf(from), broken.cause);
       const blamed = second !== null && second.code !== 0 && complained() !== "";
       throw failed(
         blamed
-          ? { program: to.argv[0] ?? "", code: second.code, words: complained() }
-          : { program: from.argv[0] ?? "", code: first.code, words: said() },
+          ? { program: nameOf(to), code: second.code, words: complained() }
+          : { program: nameOf(from), code: first.code, words: said() },
       );
     }
     input.end();
     const { code } = await sink.ended();
-    if (code !== 0) throw failed({ program: to.argv[0] ?? "", code, words: complained() });
+    if (code !== 0) throw failed({ program: nameOf(to), code, words: complained() });
     return { bytes, said: said(), stdout: stdout() };
   } finally {
     signal.removeEventListener("abort", onAbort);

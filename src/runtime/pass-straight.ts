@@ -1,6 +1,14 @@
 // One program's output as another one's input, through the kernel alone, which takes a third less of the processor than through this process.
 // The second learns that the input has ended whether or not the first has ended well: so only for work that counts when both have.
-import { type Ended, failed, heard, interrupted, type PassOnOptions, type PassOnProgram } from "./pass-on.ts";
+import {
+  type Ended,
+  failed,
+  heard,
+  interrupted,
+  nameOf,
+  type PassOnOptions,
+  type PassOnProgram,
+} from "./pass-on.ts";
 import { openPipe, watchWritten } from "./pipe.ts";
 import { start } from "./process.ts";
 
@@ -32,7 +40,7 @@ export async function passStraight(
     // Who writes to somebody that has gone is not to blame. 141: a shell's word for it.
     const isLeft = first.signal === "SIGPIPE" || first.code === 141 || /broken pipe/i.test(said());
     const ended = (program: PassOnProgram, code: number | null, words: string): Ended => ({
-      program: program.argv[0] ?? "",
+      program: nameOf(program),
       code,
       words,
     });

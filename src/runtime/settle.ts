@@ -39,8 +39,8 @@ export async function settleAlong<T>(folder: string, signal: AbortSignal, writin
 }
 
 /** Comes back when all that was written there outlives a loss of power. Throws NOT_ON_DISK. */
-export async function settle(folder: string, signal: AbortSignal): Promise<void> {
-  const options = { signal, timeoutMs: LONG_MS };
+export async function settle(folder: string, signal?: AbortSignal): Promise<void> {
+  const options = { ...(signal === undefined ? {} : { signal }), timeoutMs: LONG_MS };
   const { code, stderr } = await run(["sync", "-f", folder], options);
   if (code === 0) return;
   if (/option/i.test(stderr)) {

@@ -1,4 +1,4 @@
-// A restore that was interrupted begins anew over its own files, and never over anybody else's.
+// A restore that was interrupted goes on with its own files, and never with anybody else's.
 import assert from "node:assert/strict";
 import { mkdir, mkdtemp, readdir, rename, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -30,12 +30,13 @@ async function interrupted(name: string): Promise<string> {
   return claimed.folder;
 }
 
-test("what an interrupted restore has left is taken away by the next one, and only then", async () => {
+test("what an interrupted restore has left is the next one's, until that hands it over", async () => {
   const folder = await interrupted("again");
   assert.deepEqual(await readdir(folder), ["base"]);
   {
     await using claimed = await claim("again");
-    assert.deepEqual(await readdir(claimed.folder), []);
+    assert.deepEqual(await readdir(claimed.folder), ["base"]);
+    await claimed.empty();
     await assert.rejects(claim("again"), refusedWith("TARGET_BUSY"), "two restores at once");
     await writeFile(join(folder, "whole"), "");
     await claimed.handOver();
@@ -65,5 +66,13 @@ test("nothing is taken away under a server that still runs there", async () => {
   await assert.rejects(claim("running"), refusedWith("TARGET_BUSY"));
   await left.stop();
   await using claimed = await claim("running");
+  assert.deepEqual(await readdir(claimed.folder), ["base"]);
+});
+
+test("what somebody has changed in between is not gone on with", async () => {
+  const folder = await interrupted("changed");
+  await clock.sleep(2_100); // later than a restore's own programs may have written
+  await writeFile(join(folder, "base", "1"), "mine");
+  await using claimed = await claim("changed");
   assert.deepEqual(await readdir(claimed.folder), []);
 });

@@ -1,6 +1,6 @@
 // A tar is packed by a thread between the program that writes it and the one that keeps it.
 import assert from "node:assert/strict";
-import { mkdtemp, writeFile } from "node:fs/promises";
+import { mkdtemp, readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -20,10 +20,15 @@ before(async () => {
 });
 after(() => removeTree(root));
 
-async function pass(from: string, to: string, signal = AbortSignal.timeout(60_000)) {
+async function pass(from: string, to: string, signal = AbortSignal.timeout(60_000), partBytes = 1e9) {
   await using thread = startThread("./packing-thread", BACKUPS);
   const sh = (script: string) => ({ argv: ["sh", "-c", script, "sh", root] });
-  return await passByThread(sh(from), sh(to), { thread, question: { member: "list" } }, { signal });
+  return await passByThread(
+    sh(from),
+    sh(to),
+    { thread, question: { member: "list", partBytes } },
+    { signal },
+  );
 }
 const failure = async (passing: Promise<unknown>) => {
   const cause = await passing.then(
@@ -38,7 +43,27 @@ const TAR = 'tar -c -C "$1" large list';
 test("what is kept unpacks to what was written, and a small file of it is told", async () => {
   const { answer } = await pass(TAR, 'cat >"$1/kept"');
   await runOk(["sh", "-c", `cd "$1" && ${TAR} >plain && zstd -dcq kept | cmp - plain`, "sh", root]);
-  assert.deepEqual(answer, { bytes: Math.ceil((20e6 + 3_000) / 10_240) * 10_240, member: "a list" });
+  assert.deepEqual(answer, {
+    more: false,
+    bytes: Math.ceil((20e6 + 3_000) / 10_240) * 10_240,
+    member: "a list",
+  });
+});
+
+test("a part ends only when the next one has been taken, and each is told", async () => {
+  const three = 'tar -c -C "$1" --hard-dereference large large large list';
+  const keep = 'echo begins >>"$1/order"; cat >"$1/part-$$"; echo ends >>"$1/order"; echo "$1/part-$$"';
+  const { stdouts } = await pass(three, keep, undefined, 30e6);
+  const parts = stdouts.map((name) => name.trim());
+  await runOk([
+    "sh",
+    "-c",
+    `cd "$1" && ${three} >plain && shift && zstd -dcq "$@" | cmp - plain`,
+    "sh",
+    root,
+    ...parts,
+  ]);
+  assert.equal(await readFile(join(root, "order"), "utf8"), "begins\nbegins\nends\nends\n");
 });
 
 test("half a tar is never kept as a whole one", async () => {

@@ -1,10 +1,19 @@
 // Backups of a rig's databases: a role that may copy, a runner in the bridge's own network, and what of the writes comes back.
 import { appendFile } from "node:fs/promises";
 import { join } from "node:path";
+import type { BackupSpec } from "../../src/domain/backup.ts";
+import type { Plan } from "../../src/domain/plan.ts";
 import { outlastCommand, runOk, start } from "../../src/runtime/process.ts";
 import { type Acknowledged, administer, DATABASES, memberOf } from "./administrator.ts";
 import { until } from "./agents.ts";
 import { addressOf, type SiteName } from "./place.ts";
+
+/** Its backups lie in a folder that belongs to no site; their password is FOLDER/vault.password. */
+export function withVault({ backup, ...rest }: Plan, folder: string, more: Partial<BackupSpec> = {}): Plan {
+  if (backup === undefined) throw new RangeError("a plan without backups");
+  const place = { kind: "folder", path: join(folder, "vault") } as const;
+  return { ...rest, backup: { ...backup, place, passwordFile: join(folder, "vault.password"), ...more } };
+}
 
 /** At every site, as any of them may be asked later. */
 export async function letCopier(

@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { Plan } from "../../src/domain/plan.ts";
 import { outlastCommand, runOk } from "../../src/runtime/process.ts";
 import { type Agents, until } from "./agents.ts";
+import { withVault } from "./backups.ts";
 import { notesOf } from "./cold-notes.ts";
 import { note, runDrill } from "./drill.ts";
 import type { SiteName } from "./place.ts";
@@ -14,14 +14,6 @@ const [, engine = "", folder = ""] = process.argv.slice(2);
 const plan = ["-f", join(folder, "plan.yaml")];
 const passwordFile = join(folder, "vault.password");
 const notes = notesOf(engine, folder);
-
-function withVault({ backup, ...rest }: Plan): Plan {
-  if (backup === undefined) throw new RangeError("a plan without backups");
-  return {
-    ...rest,
-    backup: { ...backup, place: { kind: "folder", path: join(folder, "vault") }, passwordFile },
-  };
-}
 
 const backUp = (site: SiteName) => runOk(outlastCommand("backup", "now", notes.source(site), ...plan));
 const setAside = async (site: SiteName) =>
@@ -88,4 +80,8 @@ async function drill(agents: Agents): Promise<unknown> {
 
 await writeFile(passwordFile, "a password\n", { mode: 0o600 });
 const example = engine === "postgresql" ? "backup-restore" : `backup-restore-${engine}`;
-await runDrill(folder, { frontend: false, listRole: [], example, change: withVault }, drill);
+await runDrill(
+  folder,
+  { frontend: false, listRole: [], example, change: (it) => withVault(it, folder) },
+  drill,
+);

@@ -1,12 +1,24 @@
 // A few notes in each engine that a cold site takes, and the role that may copy them.
 import { join } from "node:path";
 import { createConnection, type RowDataPacket } from "mysql2/promise";
+import { cacheFolder, etcdPlaces } from "../../src/cli/folders.ts";
 import { orThrow } from "../../src/domain/outcome.ts";
 import { etcdEngineClient } from "../../src/engines/etcd/client.ts";
+import { provideEtcdutl } from "../../src/engines/etcd/etcdutl.ts";
+import { provisionEtcd } from "../../src/engines/etcd/provision.ts";
+import { provideTools } from "../../src/linux/tools.ts";
 import { administer, memberOf } from "./administrator.ts";
 import { until } from "./agents.ts";
 import { letCopier } from "./backups.ts";
 import { addressOf, type SiteName } from "./place.ts";
+
+/** Before a rig begins: its namespaces have no way out. */
+export async function provideForColdSites(): Promise<void> {
+  const signal = AbortSignal.timeout(600_000);
+  const places = { ...etcdPlaces(), progress: () => undefined };
+  orThrow(await provideTools(["restic"], cacheFolder(), signal, places.progress));
+  await provideEtcdutl(orThrow(await provisionEtcd(null, signal, places)).version, signal, places);
+}
 
 interface Notes {
   make(site: SiteName): Promise<unknown>;

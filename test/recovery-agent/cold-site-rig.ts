@@ -14,7 +14,7 @@ import {
   withYourDatabases,
 } from "./administrator.ts";
 import { type Agents, until } from "./agents.ts";
-import { letCopier, lostAt, startBackups } from "./backups.ts";
+import { letCopier, lostAt, startBackups, withVault } from "./backups.ts";
 import { note, runDrill } from "./drill.ts";
 import type { SiteName } from "./place.ts";
 
@@ -22,14 +22,7 @@ const [, folder = ""] = process.argv.slice(2);
 const planFile = join(folder, "plan.yaml");
 const passwordFile = join(folder, "vault.password");
 
-const withVault = (plan: Plan): Plan => {
-  if (plan.backup === undefined) throw new RangeError("a plan without backups");
-  const place = { kind: "folder", path: join(folder, "vault") } as const;
-  return withYourDatabases({
-    ...plan,
-    backup: { ...plan.backup, place, passwordFile, recoveryPointMs: 10_000 },
-  });
-};
+const change = (plan: Plan) => withYourDatabases(withVault(plan, folder, { recoveryPointMs: 10_000 }));
 
 async function drill(agents: Agents): Promise<unknown> {
   const serves = (site: SiteName, limitMs: number) =>
@@ -100,8 +93,4 @@ async function drill(agents: Agents): Promise<unknown> {
 }
 
 await writeFile(passwordFile, "a password\n", { mode: 0o600 });
-await runDrill(
-  folder,
-  { frontend: false, listRole: [], example: "backup-restore", change: withVault },
-  drill,
-);
+await runDrill(folder, { frontend: false, listRole: [], example: "backup-restore", change }, drill);

@@ -20,10 +20,10 @@ async function flowAt(site: SiteName, id: string): Promise<WorkflowAnswer | null
 }
 
 /** Whoever answers first. */
-const flowOf = async (sites: readonly SiteName[], id: string): Promise<WorkflowAnswer | null> =>
+export const flowOf = async (sites: readonly SiteName[], id: string): Promise<WorkflowAnswer | null> =>
   (await Promise.all(sites.map((site) => flowAt(site, id)))).find((each) => each !== null) ?? null;
 
-async function begin(via: SiteName, asked: WorkflowAsked): Promise<WorkflowAnswer> {
+export async function beginWorkflow(via: SiteName, asked: WorkflowAsked): Promise<WorkflowAnswer> {
   const answer = await fetch(`http://${addressOf(via)}:${PORTS.agent}${AGENT_ROUTES.ask.path}`, {
     method: "POST",
     headers: { "content-type": "application/json", authorization: "Bearer the rig's token" },
@@ -57,7 +57,7 @@ export async function killAtStep(
     resume: { kind: "resume", by },
     reinitialise: { kind: "reinitialise", site: standby, by, reason: "a drill" },
   };
-  const { id } = await begin(standby, asked[kind]);
+  const { id } = await beginWorkflow(standby, asked[kind]);
   const killed = await until(
     `step ${step} of ${kind} is recorded`,
     60_000,

@@ -1,11 +1,7 @@
 // A cold site when things do not go smoothly, with each engine that it takes.
 import assert from "node:assert/strict";
 import { before, describe, test } from "node:test";
-import { provideEtcdutl } from "../../src/engines/etcd/etcdutl.ts";
-import { cacheFolder, etcdPlaces } from "../../src/cli/folders.ts";
-import { orThrow } from "../../src/domain/outcome.ts";
-import { provisionEtcd } from "../../src/engines/etcd/provision.ts";
-import { provideTools } from "../../src/linux/tools.ts";
+import { provideForColdSites } from "../recovery-agent/cold-notes.ts";
 import { runRig } from "../recovery-agent/run-recovery-rig.ts";
 
 type Asked = { code: number; said: string; has?: string };
@@ -14,12 +10,7 @@ type Told = Record<"withoutBackup" | "first" | "unasked" | "second" | "switchove
   keptAtParis: number;
 };
 
-before(async () => {
-  const signal = AbortSignal.timeout(600_000);
-  const places = { ...etcdPlaces(), progress: () => undefined };
-  orThrow(await provideTools(["restic"], cacheFolder(), signal, places.progress));
-  await provideEtcdutl(orThrow(await provisionEtcd(null, signal, places)).version, signal, places);
-});
+before(provideForColdSites);
 
 for (const engine of ["etcd", "mariadb", "postgresql"] as const)
   describe(`a cold site of ${engine}`, () => {

@@ -5,6 +5,7 @@ import { mkdtemp, open, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Outcome, orThrow, OutlastError } from "../../domain/outcome.ts";
+import { endsWithParent } from "../../linux/ends-with-parent.ts";
 import { type EtcdConnection, openEtcdConnection } from "../../protocols/etcd/connection.ts";
 import { Auth } from "../../protocols/etcd/generated/etcdserverpb/rpc_pb.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
@@ -32,15 +33,19 @@ export async function withIsolated<T>(
     const log = join(own, "log");
     await using output = await open(log, "a", OWNER_ONLY);
     await using server = await start(
-      [
-        etcd,
-        `--data-dir=${folder}`,
-        `--listen-client-urls=unix://${join(own, "clients")}`,
-        "--advertise-client-urls=http://localhost:2379",
-        `--listen-peer-urls=unix://${join(own, "peers")}`,
-        `--auth-token=jwt,sign-method=HS256,priv-key=${join(own, "key")}`,
-        "--log-level=warn",
-      ],
+      // The next restore finds nobody at work.
+      endsWithParent(
+        [
+          etcd,
+          `--data-dir=${folder}`,
+          `--listen-client-urls=unix://${join(own, "clients")}`,
+          "--advertise-client-urls=http://localhost:2379",
+          `--listen-peer-urls=unix://${join(own, "peers")}`,
+          `--auth-token=jwt,sign-method=HS256,priv-key=${join(own, "key")}`,
+          "--log-level=warn",
+        ],
+        "KILL",
+      ),
       { stdio: ["ignore", output.fd, output.fd] },
     );
     const member = await serving(server, join(own, "clients"), key, signal);

@@ -11,6 +11,7 @@ import { provisionEtcd } from "../../engines/etcd/provision.ts";
 import { SUPPORTED_VERSIONS } from "../../engines/etcd/sources.ts";
 import { type KeyRange, under } from "../../engines/etcd/target/keys.ts";
 import { sameSeries } from "../../engines/etcd/versions.ts";
+import { endsWithParent } from "../../linux/ends-with-parent.ts";
 import { KV, Maintenance } from "../../protocols/etcd/generated/etcdserverpb/rpc_pb.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
 import { removeTree } from "../../runtime/files.ts";
@@ -19,6 +20,7 @@ import { run, runOk } from "../../runtime/process.ts";
 import type { Restored, RestoreTask } from "../contract.ts";
 import { orFullDisk } from "../full-disk.ts";
 import { queryRefused } from "../query-refused.ts";
+import { NO_STEPS } from "../steps.ts";
 import { answer, type Call, withIsolated } from "./isolated-server.ts";
 import { SNAPSHOT_FILE } from "./take.ts";
 
@@ -26,13 +28,14 @@ const LONG_MS = 3_600_000;
 const EVERYTHING: KeyRange = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 
 export async function restoreSnapshot(task: RestoreTask): Promise<Restored> {
-  const { choice, folder, queries, signal, progress } = task;
+  const { choice, folder, queries, signal, progress, steps = NO_STEPS } = task;
   const strange = queries.find(({ database }) => database !== "etcd");
   if (strange !== undefined)
     throw queryRefused(strange, "etcd: /registry/", "the number of keys below that prefix");
   const beganMs = clock.nowMs();
   const etcd = await orFullDisk(folder, unpack(task));
   const copiedMs = clock.nowMs() - beganMs;
+  await steps.note("whole");
   progress("starting it");
   const found = await orFullDisk(
     folder,
@@ -54,17 +57,20 @@ export async function unpack(
   task: Omit<RestoreTask, "queries">,
   options: readonly string[] = [],
 ): Promise<string> {
-  const { choice, folder, repository, signal } = task;
+  const { choice, folder, repository, signal, steps = NO_STEPS } = task;
   const { version, snapshot } = choice.backup;
   // Of the same series; one that is no longer supported is understood by the next.
   const fitting = SUPPORTED_VERSIONS.find((each) => sameSeries(each, version)) ?? SUPPORTED_VERSIONS.at(-1);
   const installed = orThrow(await provisionEtcd(fitting ?? null, signal, task));
+  const etcd = installed.programs["etcd"] ?? "etcd";
+  if (steps.inPlace() !== null) return etcd;
   const etcdutl = await provideEtcdutl(installed.version, signal, task);
   const file = join(folder, SNAPSHOT_FILE);
   const made = join(folder, "made");
   const write = { argv: ["sh", "-c", 'umask 077 && exec cat > "$1"', "sh", file] };
-  await repository.stream(snapshot, `/${SNAPSHOT_FILE}`, write, { signal });
-  const ended = await run([etcdutl, "snapshot", "restore", file, `--data-dir=${made}`, ...options], {
+  await steps.once("the snapshot", () => repository.stream(snapshot, `/${SNAPSHOT_FILE}`, write, { signal }));
+  const argv = [etcdutl, "snapshot", "restore", file, `--data-dir=${made}`, ...options];
+  const ended = await run(endsWithParent(argv, "KILL"), {
     signal,
     timeoutMs: LONG_MS,
   });
@@ -72,7 +78,7 @@ export async function unpack(
   await rename(join(made, "member"), join(folder, "member"));
   await removeTree(made);
   await removeTree(file);
-  return installed.programs["etcd"] ?? "etcd";
+  return etcd;
 }
 
 async function contents(call: Call, backup: BackupRecord, queries: readonly Query[], signal: AbortSignal) {

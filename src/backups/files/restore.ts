@@ -1,29 +1,24 @@
 // A folder as it was: owners (when root restores it), links, times and names.
-import { chmod, chown, mkdir, readdir, rename, stat, utimes } from "node:fs/promises";
+import { chmod, chown, readdir, rename, stat, utimes } from "node:fs/promises";
 import { join, matchesGlob } from "node:path";
+import { OutlastError } from "../../domain/outcome.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
-import { listFolder, removeTree } from "../../runtime/files.ts";
-import { newId } from "../../runtime/random.ts";
+import { listFolder, makeFolder, removeTree } from "../../runtime/files.ts";
 import type { Restored, RestoreTask } from "../contract.ts";
 import { orFullDisk } from "../full-disk.ts";
 import { queryRefused } from "../query-refused.ts";
+import { NO_STEPS } from "../steps.ts";
 import { walk } from "./walk.ts";
 
 export async function restoreFiles(task: RestoreTask): Promise<Restored> {
-  const { choice, folder, queries, repository, signal } = task;
+  const { folder, queries, steps = NO_STEPS } = task;
   const strange = queries.find(({ database }) => database !== "files");
   if (strange !== undefined)
     throw queryRefused(strange, "files: invoices/**/*.pdf", "the number of files with such names");
   const beganMs = clock.nowMs();
-  const made = join(folder, `.outlast-${newId()}`);
-  await mkdir(made, { mode: 0o700 });
-  try {
-    await orFullDisk(folder, repository.restoreFolder(choice.backup.snapshot, made, signal));
-  } catch (cause) {
-    await removeTree(made); // half of it is none, and its room is wanted
-    throw cause;
-  }
-  await moveUp(made, folder);
+  if (steps.inPlace()?.stage === "arrived")
+    await steps.beginAnew("its files were being moved to their place");
+  if (steps.inPlace()?.stage !== "whole") await fetchFiles(task);
   const counts = queries.map(() => 0);
   let [files, bytes] = [0, 0];
   for await (const { name, stats } of walk(folder)) {
@@ -41,6 +36,27 @@ export async function restoreFiles(task: RestoreTask): Promise<Restored> {
     replayedMs: 0,
     start: null,
   };
+}
+
+async function fetchFiles({
+  choice,
+  folder,
+  repository,
+  signal,
+  steps = NO_STEPS,
+}: RestoreTask): Promise<void> {
+  const made = await makeFolder(join(folder, `.outlast-${encodeURIComponent(choice.backup.id)}`), 0o700);
+  await steps.note("arriving");
+  try {
+    await orFullDisk(folder, repository.restoreFolder(choice.backup.snapshot, made, signal));
+  } catch (cause) {
+    // Its room is wanted.
+    if (cause instanceof OutlastError && cause.failure.code === "DISK_FULL") await removeTree(made);
+    throw cause;
+  }
+  await steps.note("arrived");
+  await moveUp(made, folder);
+  await steps.note("whole");
 }
 
 /** As a shell has it, but that "*" also stands for names that begin with a dot. */

@@ -11,8 +11,11 @@ export interface Entry {
 const SLASH = Buffer.from("/");
 const AT_ONCE = 64;
 
-/** Files, links and the like, not the folders themselves. What vanishes meanwhile is left out. */
-export async function* walk(folder: string | Buffer, prefix = ""): AsyncGenerator<Entry> {
+/** Files, links and the like; `withFolders`: each folder too, before what is in it. What vanishes meanwhile is left out. */
+export async function* walk(
+  folder: string | Buffer,
+  { withFolders = false, prefix = "" } = {},
+): AsyncGenerator<Entry> {
   const names = await orGone(readdir(folder, { encoding: "buffer" }));
   for (let at = 0; names !== null && at < names.length; at += AT_ONCE) {
     const some = names.slice(at, at + AT_ONCE).map(async (bytes) => {
@@ -20,8 +23,9 @@ export async function* walk(folder: string | Buffer, prefix = ""): AsyncGenerato
       return { path, name: prefix + bytes.toString(), stats: await orGone(lstat(path)) };
     });
     for (const { path, name, stats } of await Promise.all(some)) {
-      if (stats?.isDirectory() === true) yield* walk(path, `${name}/`);
-      else if (stats !== null) yield { name, stats };
+      if (stats === null) continue;
+      if (withFolders || !stats.isDirectory()) yield { name, stats };
+      if (stats.isDirectory()) yield* walk(path, { withFolders, prefix: `${name}/` });
     }
   }
 }

@@ -5,6 +5,7 @@ import { type Connection as CoreConnection, createConnection as createCoreConnec
 import { type Connection, createConnection, type RowDataPacket } from "mysql2/promise";
 import type { Query } from "../../domain/backup.ts";
 import { OutlastError } from "../../domain/outcome.ts";
+import { endsWithParent } from "../../linux/ends-with-parent.ts";
 import { asOrdinaryUser } from "../../linux/ordinary-user.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
 import { readText } from "../../runtime/files.ts";
@@ -60,7 +61,7 @@ const SETTINGS: Readonly<Record<string, string>> = {
   "slave-skip-errors": REPEATED,
   "max-allowed-packet": "1G",
   "innodb-strict-mode": "OFF", // tables that were made before it was on
-  "innodb-flush-log-at-trx-commit": "0", // its orderly end writes all of it out, and what ended otherwise is thrown away
+  "innodb-flush-log-at-trx-commit": "0", // its orderly end writes all of it out; any other loses the last second
   "innodb-buffer-pool-dump-at-shutdown": "OFF",
   "character-set-server": "utf8mb4",
   "log-warnings": "1",
@@ -80,7 +81,8 @@ export async function startIsolated({ folder, programs, signal }: Place, own: st
     `--log-error=${log}`,
     ...Object.entries(all).map(([name, value]) => `--${name}=${value}`),
   ];
-  const server = await start(asOrdinaryUser(argv, folder), { stdio: ["ignore", "ignore", "ignore"] });
+  const bound = endsWithParent(argv, "KILL"); // the next restore finds nobody at work
+  const server = await start(asOrdinaryUser(bound, folder), { stdio: ["ignore", "ignore", "ignore"] });
   const entry = { socketPath, user: ACCOUNT, charset: "utf8mb4" };
   const enter = () => createConnection(entry);
   const connection = await untilIn(server, enter, signal).catch(async (cause: unknown) => {
@@ -166,7 +168,7 @@ const broken = (cause: unknown, folder: string): OutlastError =>
     definite: false,
     what: `the server over what is restored does not go on: ${(cause as Error).message}`,
     where: folder,
-    next: "see that the disk has room and the machine memory, empty the folder, and ask again",
+    next: "see that the disk has room and the machine memory, and ask again",
     cause,
   });
 

@@ -4,12 +4,15 @@ import { join } from "node:path";
 import { OutlastError, orThrow } from "../../domain/outcome.ts";
 import { provisionMariadb } from "../../engines/mariadb/provision.ts";
 import { asOrdinaryUser } from "../../linux/ordinary-user.ts";
+import { listFolder } from "../../runtime/files.ts";
 import { runOk } from "../../runtime/process.ts";
 import type { RestoreTask } from "../contract.ts";
-import { type Place, startIsolated, withOwnFolder } from "./isolated-server.ts";
+import { type Isolated, type Place, startIsolated, withOwnFolder } from "./isolated-server.ts";
 import { LOG_FOLDER } from "./logs.ts";
 import { KEPT_LOG, keptFile, type LogPlace, numberOfFile, placeOf, positionOf } from "./position.ts";
+import { OWN_DATABASES, restOfDump, tableKey } from "./rest-of-dump.ts";
 import { COPY_FILE, HEAD_BYTES } from "./take.ts";
+import { NO_STEPS } from "../steps.ts";
 import { telling } from "../telling.ts";
 
 export interface Loaded extends Place {
@@ -34,12 +37,10 @@ export function placeInLog(head: string): LogPlace | null {
 const transactionsIn = (head: string): string | null =>
   /^-- SET GLOBAL gtid_slave_pos='([\d,-]*)';/m.exec(head)?.[1] ?? null;
 
-export async function loadCopy(task: Omit<RestoreTask, "queries">): Promise<Loaded> {
-  const { choice, folder, repository, signal, progress } = task;
-  const { backup, logs } = choice;
-  const series = backup.version.split(".").slice(0, 2).join(".");
-  const { programs } = orThrow(await provisionMariadb(series, signal, task));
-  const place = { folder, signal, programs };
+const TABLES = `SELECT TABLE_SCHEMA AS owner, TABLE_NAME AS name FROM information_schema.TABLES
+  WHERE ENGINE = 'InnoDB' AND TABLE_TYPE <> 'SEQUENCE' AND TABLE_SCHEMA NOT IN ('${OWN_DATABASES.join("', '")}')`;
+
+async function makeSystemTables({ programs, folder, signal }: Place): Promise<void> {
   const made = [
     programs["mariadb-install-db"] ?? "mariadb-install-db",
     "--no-defaults",
@@ -49,25 +50,64 @@ export async function loadCopy(task: Omit<RestoreTask, "queries">): Promise<Load
     "--skip-name-resolve",
   ];
   await runOk(asOrdinaryUser(made, folder), { signal });
-  const head = await withOwnFolder(folder, async (own) => {
+}
+
+/** What an interrupted load has left in the server is not loaded again. */
+async function withoutTablesOf(server: Isolated, progress: (line: string) => void) {
+  const tables = await server.query(TABLES);
+  if (tables.length < 2) return {};
+  progress(`${tables.length - 1} tables are loaded already`);
+  const there = new Set(tables.map(({ owner, name }) => tableKey(String(owner), String(name))));
+  return { through: (dump: AsyncIterable<Buffer>) => restOfDump(dump, there) };
+}
+
+/** Comes to where in the log the copy was made; null: the server had none. */
+async function loadDump(place: Place, task: Omit<RestoreTask, "queries">): Promise<number | null> {
+  const { choice, folder, repository, signal, progress } = task;
+  const { backup } = choice;
+  return await withOwnFolder(folder, async (own) => {
     await using server = await startIsolated(place, own);
-    const client = [programs["mariadb"] ?? "mariadb", ...server.reach, "--max-allowed-packet=1G"];
+    const client = [place.programs["mariadb"] ?? "mariadb", ...server.reach, "--max-allowed-packet=1G"];
     const kept = join(own, "head");
     const argv = asOrdinaryUser(["sh", "-c", LOAD, "sh", kept, ...client], folder);
-    const options = { signal, progress: telling(progress) };
+    const options = { signal, progress: telling(progress), ...(await withoutTablesOf(server, progress)) };
     await repository.stream(backup.snapshot, `/${COPY_FILE}`, { argv }, options).catch((cause: unknown) => {
       throw notLoaded(cause, backup.id);
     });
-    const begins = await readFile(kept, "latin1");
+    const head = await readFile(kept, "latin1");
     // The copy brings how far its source had followed another server, which is not how far the copy goes.
-    const transactions = transactionsIn(begins);
+    const transactions = transactionsIn(head);
     if (transactions !== null) await server.query(`SET GLOBAL gtid_slave_pos = '${transactions}'`);
     await server.stop();
-    return begins;
+    const begin = placeInLog(head);
+    return begin === null ? null : positionOf(begin);
   });
+}
+
+export async function loadCopy(task: Omit<RestoreTask, "queries">): Promise<Loaded> {
+  const { choice, folder, repository, signal, steps = NO_STEPS } = task;
+  const { backup, logs } = choice;
+  const series = backup.version.split(".").slice(0, 2).join(".");
+  const { programs } = orThrow(await provisionMariadb(series, signal, task));
+  const place = { folder, signal, programs };
+  const left = steps.inPlace();
+  if (left?.stage === "whole") return { ...place, log: null };
+  if (left === null) {
+    await makeSystemTables(place);
+    await steps.note("arriving");
+  }
+  const from =
+    left?.stage === "arrived"
+      ? left.found === null
+        ? null
+        : Number(left.found)
+      : await loadDump(place, task);
+  await steps.note("arrived", from === null ? null : String(from));
+  for (const name of await listFolder(folder))
+    if (name.startsWith(`${KEPT_LOG}.`)) await rm(join(folder, name));
   const last = logs.at(-1);
-  const begin = placeInLog(head);
-  if (last === undefined || begin === null) return { ...place, log: null };
+  if (last === undefined || from === null) return { ...place, log: null };
+  const begin = placeOf(from);
   for (const { snapshot } of logs)
     await repository.stream(
       snapshot,
@@ -75,7 +115,7 @@ export async function loadCopy(task: Omit<RestoreTask, "queries">): Promise<Load
       { argv: asOrdinaryUser(["sh", "-c", UNPACK, "sh", folder], folder) },
       { signal },
     );
-  const log = { from: positionOf(begin), to: last.to };
+  const log = { from, to: last.to };
   // A server lists its logs in a file; what is not there stops it.
   const names: string[] = [];
   for (let { file } = begin; file <= placeOf(log.to).file; file += 1) names.push(`./${keptFile(file)}\n`);
@@ -90,8 +130,9 @@ export async function loadCopy(task: Omit<RestoreTask, "queries">): Promise<Load
 }
 
 function notLoaded(cause: unknown, id: string): unknown {
-  if (!(cause instanceof OutlastError) || !/ERROR \d+/.test(cause.failure.what)) return cause;
-  const said = /ERROR \d+.*/.exec(cause.failure.what)?.[0] ?? "";
+  if (!(cause instanceof OutlastError)) return cause;
+  const said = /ERROR \d+.*|(?<=is not whole: ).*/.exec(cause.failure.what)?.[0];
+  if (said === undefined) return cause;
   return new OutlastError({
     ...cause.failure,
     code: "BACKUP_NOT_LOADED",

@@ -7,6 +7,7 @@ import { listFolder, sizeOf } from "../../runtime/files.ts";
 import { otherOwner } from "../../runtime/owner.ts";
 import type { Restored, RestoreTask } from "../contract.ts";
 import { countRows } from "../count-rows.ts";
+import { NO_STEPS } from "../steps.ts";
 import { type Cut, cutAt } from "./cuts.ts";
 import { type Isolated, startIsolated, withOwnFolder } from "./isolated-server.ts";
 import { type Loaded, loadCopy } from "./load.ts";
@@ -15,12 +16,19 @@ import { beginAt, endReplay, replayUntil } from "./replay.ts";
 import { nameOf, quoted } from "./rows-statements.ts";
 
 export async function restoreCopy(task: RestoreTask): Promise<Restored> {
-  const { choice, folder, signal, progress } = task;
+  const { choice, folder, signal, progress, steps = NO_STEPS } = task;
   const beganMs = clock.nowMs();
+  // After a crash a replica does not know whether it has repeated the last change of a table's definition.
+  if (steps.inPlace()?.stage === "replaying")
+    await steps.beginAnew("MariaDB can't tell how far its replay came");
+  const left = steps.inPlace();
   const loaded = await loadCopy(task);
   const copiedMs = clock.nowMs() - beganMs;
-  progress(choice.to === null ? "starting it" : `rolling it forward to ${choice.to}`);
+  progress(choice.to === null || loaded.log === null ? "starting it" : `rolling it forward to ${choice.to}`);
   const cut = await wantedCut(loaded, task);
+  const endsAt = cut === null ? null : new Date(cut.second * 1_000).toISOString();
+  const lastWriteAt = left?.stage === "whole" ? left.found : endsAt;
+  if (loaded.log !== null) await steps.note("replaying");
   const found = await withOwnFolder(folder, async (own) => {
     await using server = await startIsolated(loaded, own);
     if (loaded.log !== null) {
@@ -28,13 +36,15 @@ export async function restoreCopy(task: RestoreTask): Promise<Restored> {
       if (cut !== null) await replayUntil(server, cut.position, folder, signal);
       await endReplay(server);
     }
+    await server.query("FLUSH LOCAL ENGINE LOGS");
+    await steps.note("whole", lastWriteAt);
     const has = await contents(server, task);
     await server.stop();
     return has;
   });
   return {
     ...found,
-    lastWriteAt: cut === null ? null : new Date(cut.second * 1_000).toISOString(),
+    lastWriteAt,
     start: await startedBy(loaded),
     copiedMs,
     replayedMs: clock.nowMs() - beganMs - copiedMs,

@@ -3,11 +3,12 @@ import { rename } from "node:fs/promises";
 import { join } from "node:path";
 import type { BackupRecord } from "../../domain/backup.ts";
 import { OutlastError } from "../../domain/outcome.ts";
+import { endsWithParent } from "../../linux/ends-with-parent.ts";
 import { asOrdinaryUser } from "../../linux/ordinary-user.ts";
-import { listFolder, makeFolderOf, removeTree } from "../../runtime/files.ts";
-import { otherOwner } from "../../runtime/owner.ts";
+import { listFolder, removeTree } from "../../runtime/files.ts";
 import { runOk } from "../../runtime/process.ts";
 import type { RestoreTask } from "../contract.ts";
+import { NO_STEPS } from "../steps.ts";
 
 /** In the folder while it is restored. */
 const PARTS = "outlast-parts";
@@ -16,7 +17,7 @@ const LONG_MS = 24 * 3_600_000;
 const LINKS_SINCE = 18;
 
 export async function combined(
-  { choice, folder, repository, signal, progress }: Omit<RestoreTask, "queries">,
+  { choice, folder, repository, signal, progress, steps = NO_STEPS }: Omit<RestoreTask, "queries">,
   programs: Readonly<Record<string, string>>,
   unpack: (record: BackupRecord, into: string) => Promise<void>,
 ): Promise<void> {
@@ -25,7 +26,6 @@ export async function combined(
   const complete = records.find(({ id }) => id === backup.on);
   if (complete === undefined) throw standsOnNothing(backup);
   const parts = join(folder, PARTS);
-  await makeFolderOf(await otherOwner(folder), parts);
   const [before, changes, whole] = ["before", "changes", "whole"].map((name) => join(parts, name)) as [
     string,
     string,
@@ -33,15 +33,20 @@ export async function combined(
   ];
   await unpack(complete, before);
   await unpack(backup, changes);
-  progress(`putting ${complete.id} and what has changed since together`);
-  const links = Number(backup.version.split(".")[0]) >= LINKS_SINCE ? ["--link"] : [];
-  const argv = [programs["pg_combinebackup"] ?? "pg_combinebackup", "--no-sync", "--no-manifest", ...links];
-  await runOk(asOrdinaryUser([...argv, `--output=${whole}`, before, changes], folder), {
-    signal,
-    timeoutMs: LONG_MS,
+  await steps.once("the copy, put together", async () => {
+    progress(`putting ${complete.id} and what has changed since together`);
+    const links = Number(backup.version.split(".")[0]) >= LINKS_SINCE ? ["--link"] : [];
+    const argv = [programs["pg_combinebackup"] ?? "pg_combinebackup", "--no-sync", "--no-manifest", ...links];
+    await runOk(
+      asOrdinaryUser(endsWithParent([...argv, `--output=${whole}`, before, changes], "KILL"), folder),
+      {
+        signal,
+        timeoutMs: LONG_MS,
+      },
+    );
+    for (const name of await listFolder(whole)) await rename(join(whole, name), join(folder, name));
+    await removeTree(parts);
   });
-  for (const name of await listFolder(whole)) await rename(join(whole, name), join(folder, name));
-  await removeTree(parts);
 }
 
 const standsOnNothing = ({ id, on }: BackupRecord): OutlastError =>

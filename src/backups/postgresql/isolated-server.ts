@@ -5,6 +5,7 @@ import pg from "pg";
 import type { Query } from "../../domain/backup.ts";
 import { OutlastError } from "../../domain/outcome.ts";
 import { shellQuoted } from "../../domain/shell-word.ts";
+import { endsWithParent } from "../../linux/ends-with-parent.ts";
 import { asOrdinaryUser } from "../../linux/ordinary-user.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
 import { readText } from "../../runtime/files.ts";
@@ -31,12 +32,7 @@ export interface Isolated extends AsyncDisposable {
   stop(): Promise<void>;
 }
 
-/** Whoever kills the restore ends the server with it: what it has left can then be taken away. */
-const BEGIN = `log=$1 && shift
-if setpriv --pdeathsig KILL true 2>/dev/null
-then exec setpriv --pdeathsig KILL -- "$@" 2>"$log"
-fi
-exec "$@" 2>"$log"`;
+const BEGIN = `log=$1 && shift && exec "$@" 2>"$log"`;
 /** Each try costs the server a process; what it writes of itself costs it nothing. */
 const TRY_MS = 100;
 const LOOK_MS = 5;
@@ -81,7 +77,8 @@ export async function startIsolated(
   );
   const log = join(own, "log");
   const said = async () => (await readText(log)) ?? "";
-  const server = await start(asOrdinaryUser(["sh", "-c", BEGIN, "sh", log, ...argv], folder), {
+  const bound = endsWithParent(["sh", "-c", BEGIN, "sh", log, ...argv], "KILL"); // the next restore finds nobody at work
+  const server = await start(asOrdinaryUser(bound, folder), {
     stdio: ["ignore", "ignore", "inherit"],
   });
   const connection = { host: own, user: admin, password: "" };
@@ -163,7 +160,7 @@ const interrupted = (folder: string): OutlastError =>
       definite: false,
       what: "the restore is not finished",
       where: folder,
-      next: "ask again in the same words: it begins anew over what it has left there",
+      next: "ask again in the same words",
     },
     130,
   );

@@ -1,10 +1,12 @@
 // A database out of a copy that was unpacked: replays the log to the wanted moment, is asked what it has, and stopped in order.
-import { rm, writeFile } from "node:fs/promises";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { shellQuoted } from "../../domain/shell-word.ts";
+import { sizeOf } from "../../runtime/files.ts";
 import { canSettle, settle } from "../../runtime/settle.ts";
 import type { Restored, RestoreTask } from "../contract.ts";
 import { countRows } from "../count-rows.ts";
+import { NO_STEPS } from "../steps.ts";
 import { type Isolated, notStarted, type Place, startIsolated, withOwnFolder } from "./isolated-server.ts";
 
 type RollTask = RestoreTask & Place;
@@ -15,30 +17,44 @@ const ENDED_BEFORE = /recovery ended before configured recovery target was reach
 /** As PostgreSQL's settings have it. */
 const targetTime = (moment: string): string => moment.replace("T", " ").replace("Z", "+00");
 
+const SIGNAL = "recovery.signal";
+
+/**
+ * Of a replay to `begun` that was interrupted. PostgreSQL takes the signal away before its new timeline is on the disk: started in between, it
+ * would replay past the wanted moment.
+ */
+export async function canReplayOn(folder: string, begun: string | null, to: string | null): Promise<boolean> {
+  if (begun === null || to === null) return begun === to;
+  return Date.parse(to) >= Date.parse(begun) && (await sizeOf(join(folder, SIGNAL))) !== null;
+}
+
 export async function rollForward(task: RollTask): Promise<Omit<Restored, "copiedMs" | "replayedMs">> {
-  const { folder, programs, logs, choice } = task;
+  const { folder, programs, logs, choice, steps = NO_STEPS } = task;
+  const left = steps.inPlace();
+  if (logs !== null) await writeFile(join(folder, SIGNAL), "");
+  if (left?.stage !== "whole") await steps.note("replaying");
   return await withOwnFolder(folder, async (own) => {
     // Whoever is let in finds the wanted moment and nothing before it.
-    const begin = async (settings: Readonly<Record<string, string>>) => {
-      if (logs !== null) await writeFile(join(folder, "recovery.signal"), "");
-      return await startIsolated(task, own, {
+    const begin = (settings: Readonly<Record<string, string>>) =>
+      startIsolated(task, own, {
         hot_standby: "off",
         recovery_target_action: "promote",
-        ...(canSettle() ? { fsync: "off" } : {}), // it goes to disk as a whole, when it is
+        ...(canSettle() ? { recovery_init_sync_method: "syncfs" } : {}), // not one file after the other
         ...settings,
       });
-    };
-    let server = await begin(choice.to === null ? {} : { recovery_target_time: targetTime(choice.to) });
-    if ("words" in server && choice.to !== null && ENDED_BEFORE.test(server.words)) server = await begin({});
+    const to = logs === null ? null : choice.to;
+    let server = await begin(to === null ? {} : { recovery_target_time: targetTime(to) });
+    if ("words" in server && to !== null && ENDED_BEFORE.test(server.words)) server = await begin({});
     if ("words" in server) throw notStarted(server.words, folder);
     await using running = server;
+    const last = /last completed transaction was at log time (.+)/.exec(await running.said())?.[1]?.trim();
+    const lastWriteAt = left?.stage === "whole" ? left.found : (last ?? null);
+    await steps.note("whole", lastWriteAt);
     const found = await contents(running, task);
     await running.stop();
-    await rm(join(folder, "recovery.signal"), { force: true });
     if (canSettle()) await settle(folder, task.signal);
     const start = `${(programs["postgres"] ?? "").replace(/postgres$/, "pg_ctl")} -D ${shellQuoted(folder)} start`;
-    const last = /last completed transaction was at log time (.+)/.exec(await running.said())?.[1]?.trim();
-    return { ...found, lastWriteAt: last ?? null, start };
+    return { ...found, lastWriteAt, start };
   });
 }
 

@@ -15,6 +15,11 @@ import { type Moment, openSource, type Source } from "./source.ts";
 import { staged } from "./staged-copy.ts";
 
 export const PACKED_FILE = "copy.tar.zst";
+/** In the place of a file's name: a release that knows no parts finds nothing, and never takes the first one for all. */
+const IN_PARTS = "parts";
+/** Some ten seconds of a restore, to which starting restic for it adds a twentieth. */
+const PART_MB = 2_000;
+const PART_VARIABLE = "OUTLAST_BACKUP_PART_MB";
 /** What pg_basebackup says for people counts as written, too. */
 const WORDS_BYTES = 65_536;
 /** How exactly it is known until when a copy holds everything. */
@@ -74,6 +79,7 @@ async function copy(task: CopyTask): Promise<BackupRecord> {
     "--verbose",
     ...(earlier === null ? [] : [`--incremental=${earlier.file}`]),
   ];
+  const partBytes = partBytesOf(task.env[PART_VARIABLE] || String(PART_MB));
   let beganMs = clock.nowMs();
   let waits = inNoHurry && tablespaces.length === 0;
   const tell = telling(progress);
@@ -89,7 +95,7 @@ async function copy(task: CopyTask): Promise<BackupRecord> {
   const keep = (from: PassOnProgram) =>
     repository.keepPacked(
       from,
-      { id, file: PACKED_FILE, member: listsFiles ? MANIFEST_FILE : null },
+      { id, file: PACKED_FILE, member: listsFiles ? MANIFEST_FILE : null, partBytes },
       { signal, progress: passing },
     );
   const copying =
@@ -128,8 +134,8 @@ async function copy(task: CopyTask): Promise<BackupRecord> {
     name,
     admin,
     of: null,
-    snapshot: kept.snapshot,
-    file: PACKED_FILE,
+    snapshot: kept.parts[0] ?? "",
+    ...(kept.parts.length === 1 ? { file: PACKED_FILE } : { file: IN_PARTS, parts: kept.parts }),
     ...(earlier !== null && manifest !== null
       ? { bytes: bytesTogether(earlier.manifest, manifest), brought: kept.bytes, on: earlier.record.id }
       : manifest !== null
@@ -138,6 +144,12 @@ async function copy(task: CopyTask): Promise<BackupRecord> {
   };
   await repository.keepRecord(record, signal);
   return record;
+}
+
+function partBytesOf(text: string): number {
+  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text) * 1e6;
+  const [what, next] = [`"${text}" is no number of megabytes`, `write a whole one, such as ${PART_MB}`];
+  throw new OutlastError({ code: "USAGE", definite: true, what, where: PART_VARIABLE, next }, 2);
 }
 
 /** The first one before the copy begins, so there is one in it whatever its length. */

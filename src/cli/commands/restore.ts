@@ -94,6 +94,7 @@ async function restore(options: Options): Promise<void> {
     return claims.use(await claimFolder(over?.folder ?? options.to, noting));
   };
   const searched = options.beforeMistake === undefined ? null : await claim();
+  await searched?.empty();
   const good =
     searched === null
       ? null
@@ -124,6 +125,7 @@ async function restore(options: Options): Promise<void> {
     driver,
     choice,
     folder,
+    notes: claimed.notes,
     queries,
     clock,
   }).catch(async (cause: unknown) => {

@@ -2,6 +2,7 @@
 import { done, mapped, type Outcome } from "../../domain/outcome.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import { makeFolder, removeTree } from "../../runtime/files.ts";
+import { bringInto } from "../bring-into.ts";
 import type { Bring, Installation, MemberSpec, Proof } from "../contract.ts";
 import { refusal } from "../running-member.ts";
 import { refuseRunning, whereOf } from "../stopped-member.ts";
@@ -26,10 +27,9 @@ export async function restore(
     return refusal("DATA_PRESENT", "there is data already", whereOf(member), "start the member instead");
   const made = `${layoutOf(member.dataFolder).data}.new`;
   await makeFolder(member.dataFolder);
-  await removeTree(made);
+  const brought = await bringInto(made, bring, { remove: () => removeTree(made) }, signal);
+  if (brought.kind !== "done") return brought;
   try {
-    const brought = await bring(await makeFolder(made, 0o700), signal);
-    if (brought.kind !== "done") return brought;
     const read = await withServerAlone(
       { installed, member: { ...member, yours: false }, data: made, clock }, // the user's settings are still inside
       signal,

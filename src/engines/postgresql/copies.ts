@@ -7,6 +7,7 @@ import type { Arriving, Bring, Installation, MemberSpec, Proof, ReplicationActio
 import { lsnOf, postmasterPid, readControlData } from "./control-data.ts";
 import { programOf } from "./launch.ts";
 import { AGENT_ROLE, APPLICATION_DATABASE, layoutOf, OWNER_DATABASE } from "./layout.ts";
+import { bringInto } from "../bring-into.ts";
 import { refusal } from "../running-member.ts";
 import { refuseRunning, runTool, whereOf } from "../stopped-member.ts";
 import { keptSettings } from "./kept-settings.ts";
@@ -66,11 +67,13 @@ export async function dropOwnSettings(data: string): Promise<void> {
 
 /** Beside the place of the data; nothing is there. */
 async function newPlace({ dataFolder }: Pick<MemberSpec, "dataFolder">): Promise<string> {
-  const made = `${await placeOfData(dataFolder)}.new`;
+  const made = await besidePlace(dataFolder);
   await removeCluster(made, dataFolder);
   await makeRoom(dataFolder, made);
   return made;
 }
+
+const besidePlace = async (dataFolder: string) => `${await placeOfData(dataFolder)}.new`;
 
 async function putInPlace(member: Pick<MemberSpec, "dataFolder" | "yours">, made: string): Promise<void> {
   const { rewinding } = layoutOf(member.dataFolder);
@@ -141,13 +144,15 @@ export async function restore(
   if (await hasPostgresqlData(member.dataFolder))
     return refusal("DATA_PRESENT", "there is data already", whereOf(member), "start the member instead");
   await makeFolder(member.dataFolder);
-  const made = await newPlace(member);
-  await makeFolder(made, 0o700);
-  const brought = await bring(made, signal);
-  if (brought.kind !== "done") {
-    await removeCluster(made, member.dataFolder);
-    return brought;
-  }
+  const made = await besidePlace(member.dataFolder);
+  const remove = () => removeCluster(made, member.dataFolder);
+  const brought = await bringInto(
+    made,
+    bring,
+    { remove, make: () => makeRoom(member.dataFolder, made) },
+    signal,
+  );
+  if (brought.kind !== "done") return brought;
   const theirs = member.yours === true ? await keptSettings(made) : null;
   if (member.yours === true) await makeTheirFiles(member.dataFolder, theirs);
   await writeSettings(member, { source: null, acknowledgement: { count: 0, members: [] } });

@@ -8,6 +8,7 @@ import type { Clock } from "../../../runtime/clock.ts";
 import { listFolder, makeFolder, readText, removeTree, writeFileAtomic } from "../../../runtime/files.ts";
 import { newId } from "../../../runtime/random.ts";
 import { within } from "../../../runtime/within.ts";
+import { bringInto } from "../../bring-into.ts";
 import {
   type MemberSpec,
   NOTHING_MISSING,
@@ -92,13 +93,15 @@ export function attachMember(member: MemberSpec, clock: Clock): ReplicatedMember
     switch (action.kind) {
       case "found":
         return await firstData(member, async (made) => {
-          await writePast(made, { system: newId(), epochs: [] });
+          await removeTree(made);
+          await writePast(await makeFolder(made, 0o700), { system: newId(), epochs: [] });
           return done("founded");
         });
       case "restore":
-        return await firstData(member, async (made) =>
-          mapped(await action.bring(made, signal), (backup) => `restored from ${backup}`),
-        );
+        return await firstData(member, async (made) => {
+          const brought = await bringInto(made, action.bring, { remove: () => removeTree(made) }, signal);
+          return mapped(brought, (backup) => `restored from ${backup}`);
+        });
       case "promote": {
         const seen = await viewOf({ observe }, member.name, signal);
         if (seen.kind === "done") await writeFileAtomic(promoted, "");
@@ -142,12 +145,7 @@ async function firstData(
     return refusal("DATA_PRESENT", "there is data already", whereOf(member), "start the member instead");
   const { data } = placesOf(member.dataFolder);
   const made = `${data}.new`;
-  await removeTree(made);
-  try {
-    const filled = await fill(await makeFolder(made, 0o700));
-    if (filled.kind === "done") await rename(made, data);
-    return mapped(filled, said);
-  } finally {
-    await removeTree(made);
-  }
+  const filled = await fill(made);
+  if (filled.kind === "done") await rename(made, data);
+  return mapped(filled, said);
 }

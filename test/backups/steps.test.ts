@@ -1,0 +1,91 @@
+// What a restore notes of itself is believed only as far as the folder bears it out.
+import assert from "node:assert/strict";
+import { mkdir, mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { RECORD } from "../../src/backups/record-example.ts";
+import { doesNotStart } from "../../src/backups/restored-server.ts";
+import { inSteps, type Steps, type StepsTask } from "../../src/backups/steps.ts";
+import { removeTree } from "../../src/runtime/files.ts";
+
+let root: string;
+before(async () => {
+  root = await mkdtemp(join(tmpdir(), "outlast-steps-"));
+});
+after(() => removeTree(root));
+
+/** Two steps are done, and a third one in part; `then`: what else, before it ends. */
+async function interrupted(
+  then: (steps: Steps) => Promise<void> = async () => undefined,
+): Promise<StepsTask> {
+  const folder = await mkdtemp(join(root, "to-"));
+  const choice = { backup: RECORD, logs: [], to: null };
+  const task = {
+    folder,
+    notes: `${folder}.steps`,
+    choice,
+    signal: AbortSignal.timeout(60_000),
+    progress() {},
+  };
+  const ended = inSteps(task, async (steps) => {
+    for (const name of ["a", "b"]) await steps.once(name, () => writeFile(join(folder, name), "whole"));
+    await mkdir(join(folder, "half"));
+    await writeFile(join(folder, "half", "c"), "ha");
+    await then(steps);
+    throw new Error("cut off");
+  });
+  await assert.rejects(ended, /cut off/);
+  return task;
+}
+
+/** What the next one finds, and which steps it does. */
+async function again(task: StepsTask) {
+  const { value, wentOn } = await inSteps(task, async (steps) => {
+    const [finds, does] = [(await readdir(task.folder)).join(), [] as string[]];
+    for (const name of ["a", "b", "c"]) await steps.once(name, async () => void does.push(name));
+    return { finds, does: does.join() };
+  });
+  return { ...value, wentOn };
+}
+const ANEW = { finds: "", does: "a,b,c", wentOn: false };
+
+test("steps that are done stay, and what was half done goes", async () => {
+  assert.deepEqual(await again(await interrupted()), { finds: "a,b", does: "c", wentOn: true });
+});
+
+test("whatever makes the note doubtful costs all steps", async () => {
+  const doubts: Record<string, (task: StepsTask) => Promise<unknown>> = {
+    "a file is gone": ({ folder }) => rm(join(folder, "a")),
+    "a file was written to": ({ folder }) => writeFile(join(folder, "a"), "other"),
+    "the note is cut off": ({ notes }) => writeFile(notes, '{"format":"outl'),
+    "the note is gone": ({ notes }) => rm(notes),
+  };
+  for (const [what, doubt] of Object.entries(doubts)) {
+    const task = await interrupted();
+    await doubt(task);
+    assert.deepEqual(await again(task), ANEW, what);
+  }
+  const task = await interrupted();
+  assert.deepEqual(
+    await again({ ...task, choice: { ...task.choice, backup: { ...RECORD, id: "x" } } }),
+    ANEW,
+  );
+});
+
+test("a database that is whole is one of its own moment alone", async () => {
+  const task = await interrupted((steps) => steps.note("whole"));
+  assert.deepEqual(await again(task), { finds: "a,b,half", does: "c", wentOn: true });
+  assert.deepEqual(await again({ ...task, choice: { ...task.choice, to: RECORD.at } }), ANEW);
+});
+
+test("an engine that can't go on with what it has left begins anew, once", async () => {
+  const task = await interrupted((steps) => steps.note("replaying"));
+  const found: string[] = [];
+  const never = inSteps(task, async () => {
+    found.push((await readdir(task.folder)).join());
+    throw doesNotStart("it", "broken", task.folder);
+  });
+  await assert.rejects(never, /does not start/);
+  assert.deepEqual(found, ["a,b,half", ""]);
+});

@@ -1,0 +1,86 @@
+// Inside namespaces that run-recovery-rig.ts makes: again and again the site with the data is lost with its disks, and the agent of the cold one is
+// killed during the failover: after the step of that number, or ("brings") while the backup arrives. One JSON line for each word.
+import { rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { systemClock as clock } from "../../src/runtime/clock.ts";
+import { listFolder } from "../../src/runtime/files.ts";
+import { outlastCommand, runOk } from "../../src/runtime/process.ts";
+import { memberOf } from "./administrator.ts";
+import { type Agents, until } from "./agents.ts";
+import { withVault } from "./backups.ts";
+import { notesOf } from "./cold-notes.ts";
+import { runDrill } from "./drill.ts";
+import { beginWorkflow, flowOf } from "./kill-at-step.ts";
+import type { SiteName } from "./place.ts";
+
+const [, engine = "", folder = "", ...kills] = process.argv.slice(2);
+const plan = ["-f", join(folder, "plan.yaml")];
+const notes = notesOf(engine, folder);
+
+async function drill(agents: Agents): Promise<unknown> {
+  const recovery = async (site: SiteName) => (await agents.status(site))?.recovery;
+  const serves = (site: SiteName) =>
+    until(`${site} serves`, 90_000, async () => (await recovery(site))?.fenceOpenFor ?? null);
+  const brings = async (site: SiteName) =>
+    (await listFolder(memberOf(folder, site))).some((name) => name.endsWith(".steps"));
+
+  async function failOver(to: SiteName, kill: string) {
+    const { id } = await beginWorkflow(to, {
+      kind: "failover",
+      to,
+      by: "rig",
+      reason: "a drill",
+      allowDataLoss: true,
+    });
+    const isThere = async () =>
+      kill === "brings" ? await brings(to) : (await flowOf([to], id))?.proofs[Number(kill)] !== undefined;
+    await until(`it is at ${kill}`, 90_000, async () => (await isThere()) || null, 5);
+    agents.killAgent(to);
+    await until("it is dead", 5_000, async () => (await agents.status(to)) === null || null, 20);
+    await agents.reviveAgent(to);
+    return await until("the failover ends", 90_000, async () => {
+      const flow = await flowOf([to], id);
+      return flow?.ended == null ? null : flow;
+    });
+  }
+
+  let [from, to]: [SiteName, SiteName] = ["paris", "london"];
+  await serves(from);
+  await notes.make(from);
+  await runOk(outlastCommand("backup", "init", ...plan));
+  const told: unknown[] = [];
+  for (const [at, kill] of kills.entries()) {
+    await notes.write(from, String(at));
+    await runOk(outlastCommand("backup", "now", notes.source(from), ...plan));
+    await agents.lose(from);
+    const lostAtMs = clock.nowMs();
+    await rm(join(folder, from), { recursive: true });
+    const cold = to;
+    // The lost site may have led the store. No person is quicker than its election.
+    await until("the store has answered since", 60_000, async () => {
+      const sinceMs = clock.nowMs() - lostAtMs;
+      return ((await recovery(cold))?.store.readAgeMs ?? sinceMs) < sinceMs || null;
+    });
+    const { ended, endedBecause } = await failOver(to, kill);
+    if (ended !== "done") throw new Error(`killed at ${kill}: ${ended}, ${endedBecause}`);
+    await serves(to);
+    told.push({ kill, has: await notes.read(to), leftOver: await brings(to) });
+    await agents.comeBack(from);
+    const back = from;
+    await until(
+      `${back} hears the store`,
+      90_000,
+      async () => (await recovery(back))?.store.inContact || null,
+    );
+    [from, to] = [to, from];
+  }
+  return told;
+}
+
+await writeFile(join(folder, "vault.password"), "a password\n", { mode: 0o600 });
+const example = engine === "postgresql" ? "backup-restore" : `backup-restore-${engine}`;
+await runDrill(
+  folder,
+  { frontend: false, listRole: [], example, change: (it) => withVault(it, folder) },
+  drill,
+);

@@ -1,0 +1,216 @@
+// A restore is ended at each of its steps, by Ctrl-C or killed. The next one goes on from there, and comes to every row and no other.
+import assert from "node:assert/strict";
+import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, describe, test } from "node:test";
+import { openRepository } from "../../src/backups/repository.ts";
+import { provideRestic } from "../../src/backups/restic-program.ts";
+import { cacheFolder } from "../../src/cli/folders.ts";
+import { systemClock as clock } from "../../src/runtime/clock.ts";
+import { listFolder, removeTree, sizeOf } from "../../src/runtime/files.ts";
+import { outlastCommand, run, start } from "../../src/runtime/process.ts";
+import { done, type Ending, endedWhen, restored } from "../backups/interrupted.ts";
+import { NET } from "../loopback.ts";
+import { until } from "../recovery-agent/agents.ts";
+import * as mysql from "../targets/mysql-server.ts";
+import * as postgresql from "../targets/postgresql-server.ts";
+
+const ENDINGS: readonly Ending[] = ["SIGINT", "SIGKILL"];
+const GOES_ON = /^going on with a restore that was interrupted/m;
+let root: string;
+let folders = 0;
+
+const where = (workload: string) =>
+  ["--repository", join(root, "repository"), "--password-file", join(root, "password")].concat(
+    "--workload",
+    workload,
+  );
+const newFolder = () => join(root, `to-${(folders += 1)}`);
+
+before(async () => {
+  root = await mkdtemp(join(tmpdir(), "outlast-interrupted-"));
+  await writeFile(join(root, "password"), "a password\n", { mode: 0o600 });
+  await done(["backup", "init", ...where("all")]);
+});
+after(() => removeTree(root));
+
+describe("PostgreSQL", () => {
+  const QUESTION = "select count(*) || ' ' || sum(hashtext(note)::bigint) as answer from large";
+  const moments: { readonly at: string; readonly answer: unknown }[] = [];
+  const restore = (to: string, moment = 0, question = QUESTION) =>
+    ["restore", ...where("shop"), "--to", to, "--at", moments[moment]?.at ?? ""].concat(
+      "--ask",
+      `shop: ${question}`,
+    );
+  /** It has taken a file of the log for its own. */
+  const replays = (to: string) => async () => (await sizeOf(join(to, "backup_label.old"))) !== null;
+
+  before(async () => {
+    await using server = await postgresql.startPostgresqlServer(`127.${NET}.9.14`);
+    const fill = (table: string, rows: number) =>
+      server.sql(`insert into ${table} select md5(i::text) from generate_series(1, ${rows}) i`, "shop");
+    for (const table of ["large", "second", "third"]) {
+      await server.sql(`create table ${table} (note text); create index on ${table} (note)`, "shop");
+      await fill(table, 200_000);
+    }
+    const url = `postgres://admin:${encodeURIComponent(postgresql.PASSWORD)}@${server.host}/postgres?sslmode=disable`;
+    const words = [
+      "backup",
+      "run",
+      url,
+      ...where("shop"),
+      "--recovery-point",
+      "5s",
+      "--folder",
+      join(root, "spool"),
+    ];
+    await using runner = await start(outlastCommand(...words), { env: { OUTLAST_BACKUP_PART_MB: "40" } });
+    const reaches = async (at: string) => {
+      const { stdout } = await done(["backup", "list", ...where("shop"), "-o", "json"]);
+      return (
+        (JSON.parse(stdout) as { items: { until: string }[] }).items.some((one) => one.until > at) || null
+      );
+    };
+    await until("there is a copy", 120_000, () => reaches(""), 500);
+    for (const rows of [1_000_000, 1_000, 1_000]) {
+      await fill("large", rows);
+      const [row] = await server.sql(QUESTION, "shop");
+      moments.push({ at: clock.wall(), answer: row?.["answer"] });
+      await clock.sleep(10); // moments are told apart by the clock
+    }
+    await until("the log has arrived", 120_000, () => reaches(moments.at(-1)?.at ?? ""), 500);
+    await runner.stop(30_000);
+  });
+
+  for (const ending of ENDINGS) {
+    test(`${ending} while a part comes: those before it are not fetched again`, async () => {
+      const words = restore(newFolder());
+      await endedWhen(words, ending, (said) => said.includes("fetching part 3 "));
+      const { answer, said } = await restored(words);
+      assert.equal(answer, moments[0]?.answer);
+      assert.doesNotMatch(said, /fetching part 1 /);
+      assert.match(said, /fetching part 3 /);
+    });
+
+    test(`${ending} while the log is replayed: nothing is fetched again, and a later moment may be asked for`, async () => {
+      const to = newFolder();
+      await endedWhen(restore(to), ending, replays(to));
+      const moment = ending === "SIGINT" ? 0 : 1;
+      const { answer, said } = await restored(restore(to, moment));
+      assert.equal(answer, moments[moment]?.answer);
+      assert.match(said, GOES_ON);
+      assert.doesNotMatch(said, /fetching|anew/);
+      assert.ok(!(await readdir(to)).some((name) => /outlast|signal/.test(name)), "nothing else is left");
+    });
+  }
+
+  test("a replay can't go back", async () => {
+    const to = newFolder();
+    await endedWhen(restore(to, 1), "SIGKILL", replays(to));
+    const { answer, said } = await restored(restore(to, 0));
+    assert.equal(answer, moments[0]?.answer);
+    assert.match(said, /beginning anew/);
+  });
+
+  test("a question with a mistake in it costs no second restore", async () => {
+    const to = newFolder();
+    assert.match((await run(outlastCommand(...restore(to, 0, "selct 1")))).stderr, /QUERY_REFUSED/);
+    const { answer, said } = await restored(restore(to));
+    assert.equal(answer, moments[0]?.answer);
+    assert.doesNotMatch(said, /fetching|rolling/);
+  });
+
+  test("a file that somebody removes in between is noticed", async () => {
+    const to = newFolder();
+    await endedWhen(restore(to), "SIGINT", (said) => said.includes("fetching part 3 "));
+    await rm(join(to, "backup_label"));
+    const { answer, said } = await restored(restore(to));
+    assert.equal(answer, moments[0]?.answer);
+    assert.match(said, /beginning anew .*(?:backup_label is not as it was|was changed since)/);
+  });
+
+  test("a part that is missing is found by verify", async () => {
+    const snapshots = join(root, "repository", "snapshots");
+    const signal = AbortSignal.timeout(60_000);
+    const restic = await provideRestic({
+      cacheFolder: cacheFolder(),
+      signal,
+      progress() {},
+      releases: "off",
+    });
+    const spec = {
+      place: { kind: "folder", path: join(root, "repository") },
+      passwordFile: join(root, "password"),
+    } as const;
+    const records = await openRepository(spec, { restic, cacheFolder: cacheFolder() }).records(
+      "shop",
+      signal,
+    );
+    const second = records.find(({ kind }) => kind === "whole")?.parts?.[1] ?? "none";
+    const name = (await readdir(snapshots)).find((each) => each.startsWith(second)) ?? "none";
+    await rm(join(snapshots, name));
+    const { code, stderr } = await run(outlastCommand("backup", "verify", ...where("shop")));
+    assert.match(stderr, /BACKUP_DATA_MISSING/);
+    assert.notEqual(code, 0);
+  });
+});
+
+describe("MariaDB", () => {
+  const TABLES = ["a", "b", "c", "d", "e"];
+  const QUESTION = `select concat_ws(' ', ${TABLES.map((name) => `(select sum(crc32(note)) from ${name})`).join()},
+    (select count(*) from seen), twice(2), (select count(*) from information_schema.triggers where trigger_schema = 'shop')) as answer`;
+  let wanted: unknown;
+
+  before(async () => {
+    await using server = await mysql.startMysqlServer(`127.${NET}.9.15`);
+    await server.sql(
+      "CREATE USER backup@'%' IDENTIFIED BY 'copy'",
+      "GRANT SELECT, SHOW VIEW, TRIGGER, EVENT, BINLOG MONITOR, REPLICATION SLAVE ON *.* TO backup@'%'",
+      ...TABLES.flatMap((name) => [
+        `CREATE TABLE shop.${name} (id int PRIMARY KEY, note char(32), KEY (note)) SELECT seq AS id, md5(seq) AS note FROM shop.seq_1_to_150000`,
+        `CREATE TRIGGER shop.on_${name} BEFORE INSERT ON shop.${name} FOR EACH ROW SET NEW.note = ''`,
+      ]),
+      "CREATE VIEW shop.seen AS SELECT id FROM shop.a WHERE id < 8",
+      "CREATE FUNCTION shop.twice (n int) RETURNS int DETERMINISTIC RETURN 2 * n",
+    );
+    wanted = String((await server.sql("USE shop", QUESTION))[0]?.["answer"]);
+    await done(["backup", "now", `mariadb://backup:copy@${server.host}:${server.port}`, ...where("till")]);
+  });
+
+  for (const ending of ENDINGS)
+    test(`${ending} while a table is loaded: those before it are not loaded again`, async () => {
+      const to = newFolder();
+      const words = ["restore", ...where("till"), "--to", to, "--ask", `shop: ${QUESTION}`];
+      await endedWhen(words, ending, async () => ((await sizeOf(join(to, "shop", "d.ibd"))) ?? 0) > 1e6);
+      const { answer, said } = await restored(words);
+      assert.equal(answer, wanted);
+      assert.match(said, /^[23] tables are loaded already/m);
+      assert.doesNotMatch(said, /anew/);
+    });
+});
+
+describe("files", () => {
+  const content = (at: number) => String(at).repeat(2_000);
+  const FILES = 5_000;
+
+  before(async () => {
+    const folder = await mkdtemp(join(root, "uploads-"));
+    for (let at = 0; at < FILES; at += 1) await writeFile(join(folder, String(at)), content(at));
+    await done(["backup", "now", `file://${folder}`, ...where("uploads")]);
+  });
+
+  for (const ending of ENDINGS)
+    test(`${ending} while they come: all are there afterwards, and no others`, async () => {
+      const to = newFolder();
+      const words = ["restore", ...where("uploads"), "--to", to, "--ask", "files: *"];
+      await endedWhen(words, ending, async () => {
+        const [made = "none"] = await listFolder(to);
+        return (await listFolder(join(to, made))).length > 0;
+      });
+      assert.equal((await restored(words)).answer, String(FILES));
+      assert.equal((await readdir(to)).length, FILES);
+      for (let at = 0; at < FILES; at += 1)
+        assert.equal(await readFile(join(to, String(at)), "utf8"), content(at));
+    });
+});
