@@ -11,6 +11,7 @@ import { choose, outdated } from "../src/backups/catalogue.ts";
 import { NICE } from "../src/backups/nice.ts";
 import { postgresqlBackups as driver } from "../src/backups/postgresql/driver.ts";
 import { RECORD } from "../src/backups/record-example.ts";
+import { inSteps } from "../src/backups/steps.ts";
 import type { BackupRecord } from "../src/domain/backup.ts";
 import { median } from "../src/evidence/summary.ts";
 import { asOrdinaryUser } from "../src/linux/ordinary-user.ts";
@@ -94,7 +95,8 @@ async function byOutlast(records: readonly BackupRecord[]): Promise<number> {
   const choice = choose(records, { kind: "latest" });
   if ("refused" in choice) throw new Error(choice.refused);
   const folder = await makeFolder(join(root, "by-outlast"), 0o700);
-  const ms = await timed(() => driver.restore({ ...surroundings, choice, folder, queries: [] }));
+  const task = { ...surroundings, choice, folder, notes: join(root, "steps"), queries: [] };
+  const ms = await timed(() => inSteps(task, (steps) => driver.restore({ ...task, steps })));
   await removeTree(folder);
   return ms;
 }

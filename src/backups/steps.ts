@@ -127,10 +127,10 @@ async function openSteps(task: StepsTask) {
   let wentOn = false;
   /** The next step does not wait for the disk. An interruption does not keep what is done from being noted. */
   let writing = Promise.resolve();
-  async function write(next: Note): Promise<void> {
+  async function write(later: Note): Promise<void> {
     await writing;
-    now = next;
-    writing = settle(folder).then(() => writeFileAtomic(notes, JSON.stringify(next)));
+    now = later;
+    writing = settle(folder).then(() => writeFileAtomic(notes, JSON.stringify(later)));
     writing.catch(() => undefined); // told to whoever waits for it next
   }
   async function beginAnew(why: string | null): Promise<void> {

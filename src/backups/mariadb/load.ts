@@ -61,8 +61,8 @@ async function withoutTablesOf(server: Isolated, progress: (line: string) => voi
   return { through: (dump: AsyncIterable<Buffer>) => restOfDump(dump, there) };
 }
 
-/** Comes to where in the log the copy was made; null: the server had none. */
-async function loadDump(place: Place, task: Omit<RestoreTask, "queries">): Promise<number | null> {
+/** Comes to the position in the log at which the copy was made, as a text; null: the server had none. */
+async function loadDump(place: Place, task: Omit<RestoreTask, "queries">): Promise<string | null> {
   const { choice, folder, repository, signal, progress } = task;
   const { backup } = choice;
   return await withOwnFolder(folder, async (own) => {
@@ -80,7 +80,7 @@ async function loadDump(place: Place, task: Omit<RestoreTask, "queries">): Promi
     if (transactions !== null) await server.query(`SET GLOBAL gtid_slave_pos = '${transactions}'`);
     await server.stop();
     const begin = placeInLog(head);
-    return begin === null ? null : positionOf(begin);
+    return begin === null ? null : String(positionOf(begin));
   });
 }
 
@@ -96,17 +96,13 @@ export async function loadCopy(task: Omit<RestoreTask, "queries">): Promise<Load
     await makeSystemTables(place);
     await steps.note("arriving");
   }
-  const from =
-    left?.stage === "arrived"
-      ? left.found === null
-        ? null
-        : Number(left.found)
-      : await loadDump(place, task);
-  await steps.note("arrived", from === null ? null : String(from));
+  const position = left?.stage === "arrived" ? left.found : await loadDump(place, task);
+  await steps.note("arrived", position);
   for (const name of await listFolder(folder))
     if (name.startsWith(`${KEPT_LOG}.`)) await rm(join(folder, name));
   const last = logs.at(-1);
-  if (last === undefined || from === null) return { ...place, log: null };
+  if (last === undefined || position === null) return { ...place, log: null };
+  const from = Number(position);
   const begin = placeOf(from);
   for (const { snapshot } of logs)
     await repository.stream(
