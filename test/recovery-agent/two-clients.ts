@@ -146,6 +146,20 @@ async function writeBy(way: Way, perSecond: number): Promise<never> {
   }
 }
 
+/** A client that believes every one of these sites to be the primary. Prints each Try. */
+export async function writeAtAll(sites: readonly SiteName[], perSecond: number): Promise<never> {
+  const way = direct();
+  async function once(site: SiteName, key: string): Promise<void> {
+    const sentMs = clock.nowMs();
+    const tried: Try = { key, site, ...(await way.send(site, key)), sentMs, doneMs: clock.nowMs() };
+    process.stdout.write(`${JSON.stringify(tried)}\n`);
+  }
+  for (let number = 0; ; number += 1) {
+    for (const site of sites) void once(site, `${site}-${number}`);
+    await clock.sleep(1_000 / perSecond);
+  }
+}
+
 export async function writeBothWays(perSecond: number): Promise<void> {
   await Promise.all([direct(), ledger()].map((way) => writeBy(way, perSecond)));
 }

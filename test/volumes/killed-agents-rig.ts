@@ -1,29 +1,20 @@
 // Inside namespaces that run-recovery-rig.ts makes: two sites that have a disk, and a third one that votes. While two clients write, the agent that
 // has just recorded a step is killed, at one step after the other. Prints a line for each, and at the end what became of the writes and of the disks.
 //   words: the plan, of examples/; the steps, as KIND:STEP
-import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { WorkflowKind } from "../../src/recovery/workflow.ts";
 import { systemClock as clock } from "../../src/runtime/clock.ts";
-import { run } from "../../src/runtime/process.ts";
-import { type Agents, printKeys, startAgents, until } from "../recovery-agent/agents.ts";
+import { type Agents, printKeys, startAgents } from "../recovery-agent/agents.ts";
 import { startClients } from "../recovery-agent/clients.ts";
 import { killAtStep } from "../recovery-agent/kill-at-step.ts";
 import { writeBothWays } from "../recovery-agent/two-clients.ts";
+import { disksAreEqual, HOLDERS } from "./holders.ts";
 
 const [role = "main", folder = "", example = "", ...steps] = process.argv.slice(2);
 const self = fileURLToPath(import.meta.url);
-const HOLDERS = ["paris", "frankfurt"] as const;
 const PER_SECOND = 10;
 const say = (what: unknown) => process.stdout.write(`${JSON.stringify(what)}\n`);
 const note = (text: string) => void process.stderr.write(`${Math.round(clock.nowMs())} ${text}\n`);
-
-/** With nobody who writes they are as soon as the last write has arrived. */
-const disksAreEqual = () =>
-  until("both disks are equal", 60_000, async () => {
-    const images = HOLDERS.map((site) => join(folder, site, "member/volume/image"));
-    return (await run(["cmp", "--silent", ...images])).code === 0 ? true : null;
-  }).catch(() => false);
 
 async function drill(agents: Agents): Promise<void> {
   await agents.whole(120_000);
@@ -48,7 +39,7 @@ async function drill(agents: Agents): Promise<void> {
   say({
     acknowledged: acknowledged.length,
     missing: missing.length,
-    disksAreEqual: copied ? null : await disksAreEqual(),
+    disksAreEqual: copied ? null : await disksAreEqual(folder),
   });
 }
 

@@ -1,0 +1,35 @@
+// The old primary of a volume is back after each step of the takeover, still running or started anew, and a client asks both sites all the time.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { cacheFolder } from "../../src/cli/folders.ts";
+import { orThrow } from "../../src/domain/outcome.ts";
+import { provideTools } from "../../src/linux/tools.ts";
+import { whyNotHere } from "../../src/volumes/attach.ts";
+import { kindOf } from "../../src/volumes/member/kinds.ts";
+import { runRig } from "../recovery-agent/run-recovery-rig.ts";
+import { TAKEOVER_STEPS } from "../volumes/holders.ts";
+
+const SCENARIOS = ["cut", "lose"].flatMap((fault) =>
+  Object.keys(TAKEOVER_STEPS).map((step) => `${fault}:${step}`),
+);
+
+test("never two writers: no acknowledged write is lost, and both disks are equal", {
+  skip: (await whyNotHere())?.message ?? false,
+}, async (t) => {
+  orThrow(await provideTools((await kindOf(false)).tools, cacheFolder(), AbortSignal.timeout(120_000)));
+  const [found] = await runRig<{ acknowledged: number }>(
+    "../volumes/old-site-rig.ts",
+    SCENARIOS,
+    600_000,
+    undefined,
+    false,
+  );
+  const { acknowledged = 0, ...rest } = found ?? {};
+  t.diagnostic(`${acknowledged} writes acknowledged`);
+  assert.ok(acknowledged > 100);
+  assert.deepEqual(rest, {
+    told: SCENARIOS.map((scenario) => ({ scenario, byBoth: 0 })),
+    missing: 0,
+    disksAreEqual: true,
+  });
+});

@@ -1,0 +1,22 @@
+// The two sites of examples/volume.yaml that have the disk, in a rig.
+import { join } from "node:path";
+import { run } from "../../src/runtime/process.ts";
+import { until } from "../recovery-agent/agents.ts";
+
+export const HOLDERS = ["paris", "frankfurt"] as const;
+
+/** Each with what the event of the site that takes over has. */
+export const TAKEOVER_STEPS: Readonly<Record<string, string>> = {
+  begun: '"phase":"sealing"',
+  sealed: '"action":"seal"',
+  named: '"phase":"named"',
+  promoted: '"action":"promote"',
+  opened: '"event":"fence-opened"',
+};
+
+/** With nobody who writes they are as soon as the last write has arrived. */
+export const disksAreEqual = (folder: string): Promise<boolean> =>
+  until("both disks are equal", 60_000, async () => {
+    const images = HOLDERS.map((site) => join(folder, site, "member/volume/image"));
+    return (await run(["cmp", "--silent", ...images])).code === 0 ? true : null;
+  }).catch(() => false);

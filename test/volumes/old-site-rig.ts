@@ -1,0 +1,76 @@
+// Inside namespaces that run-recovery-rig.ts makes: two sites that have a disk. The primary's is cut off or lost, and is back as soon as the other one
+// has made a step of its takeover. A client writes at both all the time. One JSON line.
+//   words: cut:STEP or lose:STEP, of STEPS
+import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { systemClock as clock } from "../../src/runtime/clock.ts";
+import { type Agents, printKeys, until } from "../recovery-agent/agents.ts";
+import { startClientProcess } from "../recovery-agent/client-process.ts";
+import { note, runDrill } from "../recovery-agent/drill.ts";
+import { cut, heal } from "../recovery-agent/place.ts";
+import { type Try, writeAtAll } from "../recovery-agent/two-clients.ts";
+import { disksAreEqual, HOLDERS, TAKEOVER_STEPS } from "./holders.ts";
+
+const [role = "main", folder = "", ...scenarios] = process.argv.slice(2);
+const self = fileURLToPath(import.meta.url);
+const PER_SECOND = 25;
+
+async function drill(agents: Agents): Promise<unknown> {
+  const acknowledged: Try[] = [];
+  const writesAt = (site: string) => {
+    const sinceMs = clock.nowMs();
+    const isNew = (one: Try) => one.site === site && one.sentMs > sinceMs;
+    return until(`${site} acknowledges`, 60_000, () => acknowledged.find(isNew) ?? null);
+  };
+  let { primary } = await agents.whole(120_000);
+  const client = await startClientProcess<Try>([process.execPath, self, "write"], (one) => {
+    if (one.outcome === "ok") acknowledged.push(one);
+  });
+  const told: unknown[] = [];
+  for (const scenario of scenarios) {
+    note(scenario);
+    const [fault, step = ""] = scenario.split(":");
+    const old = primary;
+    const { sentMs: fromMs } = await writesAt(old);
+    const events = () => readFile(join(folder, `${HOLDERS.find((site) => site !== old)}.jsonl`), "utf8");
+    const before = (await events()).length;
+    await (fault === "cut" ? cut(old) : agents.lose(old));
+    const isDone = async () => (await events()).includes(TAKEOVER_STEPS[step] ?? step, before) || null;
+    await until(`the takeover comes to ${step}`, 30_000, isDone, 2);
+    await (fault === "cut" ? heal(old) : agents.comeBack(old));
+    ({ primary } = await agents.whole(120_000));
+    await writesAt(primary);
+    const since = acknowledged.filter(({ sentMs }) => sentMs >= fromMs);
+    const takenOverMs = Math.min(...since.filter(({ site }) => site !== old).map(({ doneMs }) => doneMs));
+    const byBoth = since.filter(({ site, sentMs }) => site === old && sentMs > takenOverMs).length;
+    // Before anybody is named, the old site may be chosen again.
+    if (!["begun", "sealed"].includes(step))
+      assert.ok(Number.isFinite(takenOverMs), "the other site has acknowledged");
+    told.push({ scenario, byBoth });
+  }
+  await client.stop();
+  const missing = await agents.missing(
+    primary,
+    acknowledged.map(({ key }) => key),
+  );
+  return {
+    told,
+    acknowledged: acknowledged.length,
+    missing: missing.length,
+    disksAreEqual: await disksAreEqual(folder),
+  };
+}
+
+const ROLES: Readonly<Record<string, () => Promise<void>>> = {
+  main: () =>
+    runDrill(
+      folder,
+      { frontend: false, listRole: [process.execPath, self, "list"], example: "volume" },
+      drill,
+    ),
+  write: () => writeAtAll(HOLDERS, PER_SECOND),
+  list: () => printKeys(folder),
+};
+await ROLES[role]?.();
