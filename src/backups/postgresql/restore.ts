@@ -36,12 +36,17 @@ const EXTRACT = `tar --extract --no-same-owner --directory "$1"`;
 const PREPARE = `umask 077 && mkdir -p "$1" && export TAR_OPTIONS="--read-full-records --blocking-factor=512"`;
 const UNPACK = `${PREPARE} && exec ${EXTRACT}`;
 /**
+ * Through pipes of 64 kB three programs take turns instead of working at once: 1 MB saves a fifth of the time. 1031 is Linux's F_SETPIPE_SZ, which
+ * neither a shell nor Node can ask for. Without Perl, or the right to it, they stay as they are.
+ */
+const WIDEN = `perl -e 'if ($^O eq "linux") { fcntl($_, 1031, 2 ** 20) for *STDIN, *STDOUT }' 2>/dev/null`;
+/**
  * A shell tells only how the last program of a line has ended. Between two pipes, threads of its own only cost zstd time; before 1.5.3 it has
  * none, and does not know the word.
  */
 const UNPACK_PACKED = `${PREPARE} &&
   alone=--no-asyncio && { zstd "$alone" --version >/dev/null 2>&1 || alone=--quiet; } &&
-  unpacked=$({ { zstd --decompress --stdout --quiet "$alone" && echo well >&3; } | ${EXTRACT}; } 3>&1) && [ "$unpacked" = well ]`;
+  unpacked=$({ { ${WIDEN}; zstd --decompress --stdout --quiet "$alone" && echo well >&3; } | ${EXTRACT}; } 3>&1) && [ "$unpacked" = well ]`;
 
 /** Batches as one log, of second names: a later one knows more of the same file. Each stays as it came, for whoever goes on with this restore. */
 async function joinBatches(batches: readonly string[], folder: string, into: string): Promise<void> {
