@@ -3,7 +3,6 @@
 //   npm run -s bench -- cluster-outages [--minutes 10] [--kills 3] [--plan postgresql-synchronous]
 import { parseArgs } from "node:util";
 import type { DrillStatus } from "../src/domain/drill.ts";
-import { headline } from "../src/evidence/headline.ts";
 import { freezeAllApiServers, killAllOperators } from "../test/kubernetes/everywhere.ts";
 import { inOneLab } from "../test/kubernetes/one-lab.ts";
 import { noneBar, report } from "./report.ts";
@@ -18,7 +17,8 @@ const { values } = parseArgs({
 const holdMs = Number(values.minutes) * 60_000;
 const signal = AbortSignal.timeout(holdMs + 1_800_000);
 const progress = (line: string) => void process.stderr.write(`${line}\n`);
-const phasesMs = { before: 2_000, hold: 8_000, after: 15_000 };
+/** Clients are steady before the fault, also while the operators of the drill before it are starting again. */
+const phasesMs = { before: 10_000, hold: 8_000, after: 15_000 };
 const lab = { example: values.plan, onClusters: true, phasesMs, evidenceRoot: "evidence", signal, progress };
 
 const killed: DrillStatus[] = [];
@@ -26,7 +26,7 @@ const frozen: DrillStatus[] = [];
 await inOneLab(lab, async (drill) => {
   const keep = async (runs: DrillStatus[], drilled: ReturnType<typeof drill>) => {
     const result = await drilled;
-    progress(headline(result));
+    progress(`clients failed for ${result.status.failedMs} ms`);
     runs.push(result.status);
   };
   for (let run = 0; run < Number(values.kills); run += 1) await keep(killed, drill(killAllOperators));

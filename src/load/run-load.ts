@@ -35,6 +35,9 @@ export interface LoadOptions {
   readonly log: Pick<Log, "emit">;
 }
 
+/** Why a load stops that nobody has told to. */
+export const DURATION_OVER = "the end of its duration";
+
 export interface LoadSummary {
   readonly load: "summary";
   readonly region: string;

@@ -13,7 +13,7 @@ import type { ClientProfile } from "../../load/client.ts";
 import { PROFILE_NAMES, PROFILES, type ProfileName, refuseProfiles } from "../../load/profiles.ts";
 import { appendedIn, readBackByCommand } from "../../load/read-back-by-command.ts";
 import { readBack } from "../../load/read-back.ts";
-import { runLoad } from "../../load/run-load.ts";
+import { DURATION_OVER, runLoad } from "../../load/run-load.ts";
 import { runTag } from "../../load/schedule.ts";
 import { watchUntold } from "../../load/untold.ts";
 import { openAccounts, watchAccounts } from "../../load/watch-accounts.ts";
@@ -264,7 +264,7 @@ async function load(plan: Plan, options: Options, stop: AbortSignal): Promise<vo
     stop,
   );
   await history.close();
-  log.emit({ event: "stopping", because: stop.aborted ? String(stop.reason) : "the end of its duration" });
+  log.emit({ event: "stopping", because: stop.aborted ? String(stop.reason) : DURATION_OVER });
   process.stdout.write(`${JSON.stringify(summary)}\n`);
 }
 

@@ -4,7 +4,7 @@ import type { History, Mark, Operation } from "../../domain/history.ts";
 import { OutlastError } from "../../domain/outcome.ts";
 import { mergeHistories } from "../../history/merge.ts";
 import type { ReadBack } from "../../load/read-back.ts";
-import type { LoadSummary } from "../../load/run-load.ts";
+import { DURATION_OVER, type LoadSummary } from "../../load/run-load.ts";
 import { loadHistory } from "../../history/read.ts";
 import { JOURNAL_KEY } from "../../judges/journal.ts";
 import { LAB_FOLDER } from "../../lab/disks/disks.ts";
@@ -22,7 +22,8 @@ export interface LoadRun {
   readonly historyFile: string;
 }
 
-const LOAD_DURATION_MAX_S = 600;
+/** Beyond the times that were asked for: to recover, and to have everything again. */
+const LOAD_SPARE_S = 600;
 const STOP_WITHIN_MS = 15_000;
 const READ_BACK_WITHIN_MS = 60_000;
 /** Of the time before the fault: the rest is for steady clients, so that latency before and after can be compared. */
@@ -58,7 +59,7 @@ export async function startLoads(
       seed,
       history: historyFile,
       "origin-ns": String(originNs),
-      "max-duration": LOAD_DURATION_MAX_S,
+      "max-duration": Math.ceil((phasesMs.before + phasesMs.hold + phasesMs.after) / 1_000) + LOAD_SPARE_S,
       resolver: resolverAddress(around.topology, region),
     };
     return Object.entries(options).flatMap(([name, value]) => [`--${name}`, String(value)]);
@@ -90,20 +91,19 @@ export async function stopLoads(runs: readonly LoadRun[], around: Surroundings):
         around.lab.pathOf(`${LOGS_FOLDER}/${logNameOf(place, process)}.jsonl`),
         "utf8",
       );
-      const summary = text
-        .split("\n")
-        .filter((line) => line.startsWith('{"load":"summary"'))
-        .map((line) => JSON.parse(line) as LoadSummary)
-        .at(-1);
-      if (summary === undefined) throw loadFailed(place, process, "it ended without its summary");
-      if (summary.scheduled !== summary.recorded)
-        throw loadFailed(
-          place,
-          process,
-          `${summary.scheduled} operations were scheduled, ${summary.recorded} recorded`,
-        );
+      const why = whyNotWhole(text);
+      if (why !== null) throw loadFailed(place, process, why);
     }),
   );
+}
+
+/** Pure. By a load's log; null: it has asked until the drill's end, and recorded all of it. */
+export function whyNotWhole(log: string): string | null {
+  const summary = log.split("\n").findLast((line) => line.startsWith('{"load":"summary"'));
+  if (summary === undefined) return "it ended without its summary";
+  if (log.includes(`"because":"${DURATION_OVER}"`)) return "it had ended before the drill did";
+  const { scheduled, recorded } = JSON.parse(summary) as LoadSummary;
+  return scheduled === recorded ? null : `${scheduled} operations were scheduled, ${recorded} recorded`;
 }
 
 export async function endedWell(

@@ -1,0 +1,19 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { DURATION_OVER } from "../../load/run-load.ts";
+import { whyNotWhole } from "./drive-load.ts";
+
+const logOf = (because: string, recorded = 7) =>
+  [
+    { event: "stopping", because },
+    { load: "summary", scheduled: 7, recorded },
+  ]
+    .map((line) => JSON.stringify(line))
+    .join("\n");
+
+test("clients count only when they have asked until the end, and recorded all of it", () => {
+  assert.equal(whyNotWhole(logOf("SIGTERM")), null);
+  assert.match(whyNotWhole(logOf(DURATION_OVER)) ?? "", /before the drill/);
+  assert.match(whyNotWhole(logOf("SIGTERM", 6)) ?? "", /7 operations were scheduled, 6 recorded/);
+  assert.match(whyNotWhole("") ?? "", /without its summary/);
+});
