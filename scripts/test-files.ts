@@ -69,7 +69,10 @@ export function testFiles({
         reasons.push(reason);
       }
     });
-    for await (const event of stream) if (!isSummary(event)) report.write(event);
+    // All at once: the reporter ends the process when suites of two files that run side by side get into each other.
+    const events: unknown[] = [];
+    for await (const event of stream) if (!isSummary(event)) events.push(event);
+    for (const event of events) report.write(event);
     clearTimeout(watch);
     seconds.set(name, Math.round((performance.now() - fromMs) / 1_000));
     for (const file of files) {
