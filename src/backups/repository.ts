@@ -6,7 +6,7 @@ import { type BackupRecord, placeText, type RepositorySpec } from "../domain/bac
 import { OutlastError } from "../domain/outcome.ts";
 import { endsWithParent } from "../linux/ends-with-parent.ts";
 import { systemClock as clock } from "../runtime/clock.ts";
-import { clearFolder, readText, sizeOf } from "../runtime/files.ts";
+import { clearFolder, listFolder, readText, sizeOf } from "../runtime/files.ts";
 import { type PassedOn, type PassOnOptions, type PassOnProgram, passOn } from "../runtime/pass-on.ts";
 import { passByThread } from "../runtime/pass-by-thread.ts";
 import { passStraight } from "../runtime/pass-straight.ts";
@@ -262,7 +262,8 @@ export function openRepository(
     },
     async restoreFolder(snapshot, into, signal) {
       // Before 0.17 it fetches everything again, and trips over what it finds.
-      if (!isQuick((await call(["version"], signal)).stdout)) await clearFolder(into);
+      const isBegun = (await listFolder(into)).length > 0;
+      if (isBegun && !isQuick((await call(["version"], signal)).stdout)) await clearFolder(into);
       await call(["restore", "--no-lock", "--target", into, snapshot], signal, {
         timeoutMs: LONG_MS,
         isBound: true,
