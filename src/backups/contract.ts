@@ -90,6 +90,25 @@ export interface RestoreTask extends Surroundings {
   readonly queries: readonly Query[];
   /** Nobody waits for this one: all its rows are counted. */
   readonly onTrial?: true;
+  /** How the restored database will be used. Absent: as a copy. */
+  readonly delivery?: Delivery;
+}
+
+export interface Delivery {
+  /**
+   * `copy` runs beside production and stays inert. `replacement` takes the place of production and gets its original settings. `standby`
+   * also gets them, and is not promoted.
+   */
+  readonly role: "copy" | "replacement" | "standby";
+  /** Additional server settings, from `--recovery-option`. */
+  readonly settings: Readonly<Record<string, string>>;
+}
+
+/** Something that is turned off in a restored copy so that it cannot affect production. */
+export interface Disabled {
+  readonly what: string;
+  /** The statement or edit that turns it on again. */
+  readonly enable: string;
 }
 
 export interface SearchTask extends Omit<RestoreTask, "queries"> {
@@ -116,4 +135,7 @@ export interface Restored {
   readonly replayedMs: number;
   /** How it is started by hand, in the words of a shell; null: there is nothing to start. */
   readonly start: string | null;
+  readonly disabled?: readonly Disabled[];
+  /** Where replay was verified to have ended, for engines with timelines. */
+  readonly recoveredTo?: { readonly timeline: string; readonly lsn: string };
 }

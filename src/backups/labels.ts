@@ -1,12 +1,13 @@
 // A record as the labels of a snapshot, and back: whoever lists a repository knows everything without reading a byte of data. Pure.
 import type { BackupRecord } from "../domain/backup.ts";
+import { branchFrom, branchText } from "./branch.ts";
 
 /** Of the labels; a newer one is not read by this release (docs/formats.md). */
 const FORMAT = "outlast-backup=1";
 
 const TEXTS = ["id", "workload", "engine", "version", "cluster", "at", "since"] as const;
 const NUMBERS = ["line", "from", "to", "bytes", "tookMs"] as const;
-const MAYBE = ["name", "admin", "of", "file", "on", "manifest"] as const;
+const MAYBE = ["name", "admin", "of", "file", "on", "manifest", "mark", "config"] as const;
 /** A comma would part two labels. */
 const BETWEEN_PARTS = "+";
 
@@ -20,6 +21,7 @@ export function labelsOf(record: Omit<BackupRecord, "snapshot"> & { readonly sna
       return value === null ? [] : [`${field}=${value}`];
     }),
     ...(record.parts == null ? [] : [`parts=${record.parts.join(BETWEEN_PARTS)}`]),
+    ...(record.branch == null ? [] : [`branch=${branchText(record.branch)}`]),
   ];
 }
 
@@ -39,6 +41,8 @@ export function recordOf(labels: readonly string[], snapshot: string): BackupRec
   if (texts.some(([, value]) => value === undefined)) return null;
   if (numbers.some(([, value]) => !Number.isFinite(value))) return null;
   if (["at", "since"].some((field) => Number.isNaN(Date.parse(fields.get(field) ?? "")))) return null;
+  const branch = branchFrom(fields.get("branch") ?? "");
+  if (fields.has("branch") && branch === null) return null;
   return {
     ...(Object.fromEntries([...texts, ...numbers]) as Pick<
       BackupRecord,
@@ -54,6 +58,9 @@ export function recordOf(labels: readonly string[], snapshot: string): BackupRec
     brought: Number(fields.get("brought") ?? Number.NaN) || null,
     rows: /^\d+$/.test(fields.get("rows") ?? "") ? Number(fields.get("rows")) : null,
     manifest: fields.get("manifest") ?? null,
+    branch,
+    mark: fields.get("mark") ?? null,
+    config: fields.get("config") ?? null,
     snapshot: fields.get("snapshot") ?? snapshot,
   };
 }

@@ -24,5 +24,8 @@ export const RECORD: BackupRecord = {
   brought: null,
   rows: null,
   manifest: null,
+  branch: null,
+  mark: null,
+  config: null,
   snapshot: "s",
 };

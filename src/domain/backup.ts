@@ -90,6 +90,18 @@ export interface BackupsKept {
   readonly days: number;
 }
 
+/** One timeline in the history of a PostgreSQL cluster. */
+export interface Timeline {
+  readonly timeline: number;
+  /** The LSN at which it forked from the timeline before it; 0 for the first. */
+  readonly from: number;
+  /** Distinguishes timelines with the same number, fork point and ancestors but different WAL. Empty for the first one seen. */
+  readonly tag: string;
+}
+
+/** A timeline with all its ancestors, oldest first. Together with the system identifier it identifies one WAL stream. */
+export type Branch = readonly Timeline[];
+
 /**
  * One thing that a repository holds of a workload. Positions are the engine's own (of its log), as numbers that only grow; `line` tells
  * apart what was written after a takeover from what a lost primary had at the same positions.
@@ -108,7 +120,10 @@ export interface BackupRecord {
   readonly to: number;
   /** By the engine's clock: whatever was acknowledged before is in it. */
   readonly at: string;
-  /** Of a whole copy: the first moment that it can be rolled forward to. */
+  /**
+   * Base backup: the earliest recovery target; no commit in the backup is later. Archive batch with a `branch`: the earliest time at which
+   * the branch's last timeline is known to have been the primary's.
+   */
   readonly since: string;
   /** Before its compression. */
   readonly bytes: number;
@@ -133,6 +148,12 @@ export interface BackupRecord {
   readonly brought?: number | null;
   /** Where the list of its files is, by which the next copy can have only what has changed; null or absent: there is none. */
   readonly manifest?: string | null;
+  /** The branch that `to` lies on. Absent for engines without timelines, and in records that earlier releases wrote. */
+  readonly branch?: Branch | null;
+  /** A digest of the WAL just before `to`. It shows whether a server is on this branch or on another with the same history. */
+  readonly mark?: string | null;
+  /** Base backup: the snapshot with the configuration files that were outside the data directory. */
+  readonly config?: string | null;
 }
 
 /** As people write it, in restic's notation; null: none of the three. */

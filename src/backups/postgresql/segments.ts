@@ -36,3 +36,11 @@ export const outOfUse = (files: readonly SegmentFile[], position: number, segmen
         !file.name.endsWith(".partial") && positionOfFile(file, segmentBytes) + segmentBytes <= position,
     )
     .map(({ name }) => name);
+
+export function segmentName(timeline: number, position: number, segmentBytes: number): string {
+  const parts = [timeline, Math.floor(position / 2 ** 32), Math.floor((position % 2 ** 32) / segmentBytes)];
+  return parts.map((part) => part.toString(16).toUpperCase().padStart(8, "0")).join("");
+}
+
+export const historyName = (timeline: number): string =>
+  `${timeline.toString(16).toUpperCase().padStart(8, "0")}.history`;

@@ -1,0 +1,74 @@
+// Branches of a PostgreSQL cluster's history: their names, their stored form, and how much WAL two of them share. Pure.
+import type { Branch, Timeline } from "../domain/backup.ts";
+
+export const lsnText = (position: number): string =>
+  `${Math.floor(position / 2 ** 32).toString(16)}/${(position % 2 ** 32).toString(16)}`.toUpperCase();
+
+/** Returns null if the text is not an LSN such as `16/B374D848`. */
+export function lsnFrom(text: string): number | null {
+  const [, high, low] = /^([0-9a-f]{1,8})\/([0-9a-f]{1,8})$/i.exec(text) ?? [];
+  if (high === undefined || low === undefined) return null;
+  const position = Number.parseInt(high, 16) * 2 ** 32 + Number.parseInt(low, 16);
+  return Number.isSafeInteger(position) ? position : null;
+}
+
+/** The stored form, such as `1@0/0+2@0/3000148~9f2c`. It has no commas, which separate restic's tags. */
+export const branchText = (branch: Branch): string =>
+  branch.map(({ timeline, from, tag }) => `${timeline}@${lsnText(from)}${tag && `~${tag}`}`).join("+");
+
+export function branchFrom(text: string): Branch | null {
+  const branch: Timeline[] = [];
+  for (const part of text.split("+")) {
+    const [, timeline, lsn = "", tag = ""] = /^(\d{1,10})@([^~]+)(?:~(\w+))?$/.exec(part) ?? [];
+    const from = lsnFrom(lsn);
+    if (timeline === undefined || from === null) return null;
+    branch.push({ timeline: Number(timeline), from, tag });
+  }
+  return branch;
+}
+
+/**
+ * Parses the history file of `timeline`, whose lines are "PARENT <tab> LSN <tab> REASON". Timeline 1 has no file: pass an empty text.
+ * Returns null if the file is malformed.
+ */
+export function branchOfHistory(timeline: number, history: string): Branch | null {
+  const branch: Timeline[] = [];
+  let from = 0;
+  for (const line of history.split("\n")) {
+    if (/^\s*(?:#|$)/.test(line)) continue;
+    const [, parent, lsn = ""] = /^\s*(\d+)\s+(\S+)/.exec(line) ?? [];
+    const end = lsnFrom(lsn);
+    if (parent === undefined || end === null || Number(parent) <= (branch.at(-1)?.timeline ?? 0)) return null;
+    branch.push({ timeline: Number(parent), from, tag: "" });
+    from = end;
+  }
+  return timeline > (branch.at(-1)?.timeline ?? 0) ? [...branch, { timeline, from, tag: "" }] : null;
+}
+
+/** The history file of the branch's last timeline, as PostgreSQL reads it. */
+export const historyOfBranch = (branch: Branch): string =>
+  branch
+    .slice(1)
+    .map(({ from }, at) => `${branch[at]?.timeline}\t${lsnText(from)}\tno recovery target specified\n`)
+    .join("");
+
+export function lastTimeline(branch: Branch): Timeline {
+  const last = branch.at(-1);
+  if (last === undefined) throw new RangeError("a branch has at least one timeline");
+  return last;
+}
+
+/** The part of the branch that ends with the timeline that contains `position`. */
+export const branchAt = (branch: Branch, position: number): Branch =>
+  branch.slice(0, branch.findLastIndex(({ from }) => from <= position) + 1);
+
+const isSame = (a: Timeline | undefined, b: Timeline | undefined): boolean =>
+  a?.timeline === b?.timeline && a?.from === b?.from && a?.tag === b?.tag;
+
+/** Both branches have the same WAL below the returned LSN. Infinity if they are the same branch. */
+export function sharedUntil(a: Branch, b: Branch): number {
+  for (let at = 0; at < Math.max(a.length, b.length); at += 1)
+    if (!isSame(a[at], b[at]))
+      return Math.min(a[at]?.from ?? Number.POSITIVE_INFINITY, b[at]?.from ?? Number.POSITIVE_INFINITY);
+  return Number.POSITIVE_INFINITY;
+}

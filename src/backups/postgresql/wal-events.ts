@@ -1,0 +1,111 @@
+// Decodes the WAL records that recovery targets refer to: transaction ends, restore points, promotions and new tablespaces. Pure.
+
+export type WalEvent = {
+  /** Where the record begins, and where the next one does. */
+  readonly lsn: number;
+  readonly end: number;
+} & (
+  | {
+      /** An outcome that a client was told of and that must survive: COMMIT, PREPARE TRANSACTION, COMMIT or ROLLBACK PREPARED. */
+      readonly kind: "transaction";
+      readonly outcome: "commit" | "prepare" | "rollback";
+      /** The 32-bit transaction id. */
+      readonly xid: number;
+      /** Microseconds since 1970, by the clock of the primary that wrote the record. */
+      readonly atUs: number;
+    }
+  | { readonly kind: "restore-point"; readonly name: string; readonly atUs: number }
+  /** The first record of a timeline. After a shutdown checkpoint the time is only exact to the second, and rounded up. */
+  | { readonly kind: "promotion"; readonly timeline: number; readonly atUs: number }
+  /** CREATE TABLESPACE with a location outside the data directory. `record` is the complete record; the path starts at `pathAt`. */
+  | { readonly kind: "tablespace"; readonly record: Buffer; readonly pathAt: number }
+);
+
+export const RECORD_HEADER_BYTES = 24;
+
+const RMGR = { xlog: 0, xact: 1, tablespace: 5 } as const;
+const XLOG = { shutdownCheckpoint: 0x00, restorePoint: 0x70, endOfRecovery: 0x90 } as const;
+const XACT = { commit: 0x00, prepare: 0x10, commitPrepared: 0x30, abortPrepared: 0x40 } as const;
+const TABLESPACE_CREATE = 0x00;
+const XACT_OPERATION = 0x70;
+const XACT_HAS_INFO = 0x80;
+/** PostgreSQL counts microseconds from 2000-01-01. */
+const EPOCH_US = 946_684_800_000_000;
+
+const XLOG_EVENTS: ReadonlySet<number> = new Set(Object.values(XLOG));
+const XACT_EVENTS: ReadonlySet<number> = new Set(Object.values(XACT));
+
+/** Decides from the record header at `at` whether `decodeEvent` needs the record. */
+export function isEventRecord(bytes: Buffer, at: number): boolean {
+  const info = (bytes[at + 16] ?? 0) & 0xf0;
+  const rmgr = bytes[at + 17];
+  if (rmgr === RMGR.xact) return XACT_EVENTS.has(info & XACT_OPERATION);
+  if (rmgr === RMGR.xlog) return XLOG_EVENTS.has(info);
+  return rmgr === RMGR.tablespace && info === TABLESPACE_CREATE;
+}
+
+/** The main data is at the end of the record. None of these records has block references. */
+function mainDataAt(record: Buffer): number {
+  let at = RECORD_HEADER_BYTES;
+  if (record[at] === 253) at += 3; // XLR_BLOCK_ID_ORIGIN
+  if (record[at] === 252) at += 5; // XLR_BLOCK_ID_TOPLEVEL_XID
+  return record.length - (record[at] === 255 ? record.readUInt8(at + 1) : record.readUInt32LE(at + 1));
+}
+
+const timeAt = (data: Buffer, at: number): number => Number(data.readBigInt64LE(at)) + EPOCH_US;
+
+/** `record` must be complete and have a valid checksum. */
+export function decodeEvent(record: Buffer, lsn: number, end: number): WalEvent | null {
+  const info = record.readUInt8(16) & 0xf0;
+  const rmgr = record.readUInt8(17);
+  const dataAt = mainDataAt(record);
+  const data = record.subarray(dataAt);
+  if (rmgr === RMGR.tablespace)
+    return data[4] === 0 ? null : { lsn, end, kind: "tablespace", record, pathAt: dataAt + 4 };
+  if (rmgr === RMGR.xact) return { lsn, end, kind: "transaction", ...transaction(record, info, data) };
+  if (info === XLOG.restorePoint) {
+    const name = data.toString("utf8", 8, data.indexOf(0, 8));
+    return { lsn, end, kind: "restore-point", name, atUs: timeAt(data, 0) };
+  }
+  const timeline = data.readUInt32LE(8);
+  if (timeline === data.readUInt32LE(12)) return null; // An ordinary shutdown.
+  const atUs = info === XLOG.endOfRecovery ? timeAt(data, 0) : (checkpointSeconds(data) + 1) * 1e6;
+  return { lsn, end, kind: "promotion", timeline, atUs };
+}
+
+/** CheckPoint.time is followed by three transaction ids and padding, while the fields before it differ between versions. */
+const checkpointSeconds = (data: Buffer): number => Number(data.readBigInt64LE(data.length - 24));
+
+function transaction(record: Buffer, info: number, data: Buffer) {
+  const operation = info & XACT_OPERATION;
+  if (operation === XACT.prepare)
+    return { outcome: "prepare", xid: data.readUInt32LE(8), atUs: timeAt(data, 16) } as const;
+  const outcome = operation === XACT.abortPrepared ? "rollback" : "commit";
+  const xid = operation === XACT.commitPrepared && info & XACT_HAS_INFO ? preparedXid(data) : null;
+  return { outcome, xid: xid ?? record.readUInt32LE(4), atUs: timeAt(data, 0) } as const;
+}
+
+/** The optional arrays of xl_xact_commit before the id of the prepared transaction, as [flag, bytes of one item]. */
+const COMMIT_ARRAYS = [
+  [1 << 1, 4], // subtransactions
+  [1 << 2, 12], // dropped relations
+  [1 << 8, 12], // dropped statistics
+  [1 << 3, 16], // cache invalidations
+] as const;
+const HAS = { database: 1 << 0, twoPhase: 1 << 4, origin: 1 << 5, gid: 1 << 7, statistics: 1 << 8 } as const;
+
+/** An item of dropped statistics grew from 12 to 16 bytes in PostgreSQL 18. Only the right size accounts for the whole record. */
+function preparedXid(data: Buffer): number | null {
+  const flags = data.readUInt32LE(8);
+  if (!(flags & HAS.twoPhase)) return null;
+  const tailAt = data.length - (flags & HAS.origin ? 16 : 0);
+  if (!(flags & HAS.gid)) return data.readUInt32LE(tailAt - 4);
+  for (const statisticsBytes of [12, 16]) {
+    let at = 12 + (flags & HAS.database ? 8 : 0);
+    for (const [flag, itemBytes] of COMMIT_ARRAYS)
+      if (flags & flag && at + 4 <= tailAt)
+        at += 4 + data.readUInt32LE(at) * (flag === HAS.statistics ? statisticsBytes : itemBytes);
+    if (at + 4 < tailAt && data.indexOf(0, at + 4) === tailAt - 1) return data.readUInt32LE(at);
+  }
+  return null;
+}

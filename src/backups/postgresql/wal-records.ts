@@ -1,0 +1,179 @@
+// Reads the records of a directory of WAL segments and reports those that matter for recovery targets. The formats are those of
+// xlog_internal.h, xlogrecord.h and xact.h in PostgreSQL 13 to 18, on little-endian machines with 8-byte alignment.
+import { type FileHandle, open } from "node:fs/promises";
+import { join } from "node:path";
+import type { Branch } from "../../domain/backup.ts";
+import { branchAt, lastTimeline } from "../branch.ts";
+import { crc32c } from "./crc32c.ts";
+import { segmentName } from "./segments.ts";
+import { decodeEvent, isEventRecord, RECORD_HEADER_BYTES, type WalEvent } from "./wal-events.ts";
+
+export interface WalDirectory {
+  /** A segment may have the suffix `.partial`. */
+  readonly directory: string;
+  /** Decides which timeline's file is read for each segment, by PostgreSQL's rule: the newest timeline that begins before its end. */
+  readonly branch: Branch;
+  readonly segmentBytes: number;
+}
+
+export interface WalScan {
+  /** The start of a record, or a page boundary: the scan then begins with the first record that starts on or after that page. */
+  readonly from: number;
+  /** Records that end after this LSN are not read. */
+  readonly until: number;
+  readonly signal: AbortSignal;
+}
+
+const SHORT_PAGE_HEADER_BYTES = 24;
+const LONG_PAGE_HEADER_BYTES = 40;
+/** XLP_FIRST_IS_CONTRECORD: the page begins with the rest of a record. */
+const CONTINUES = 0x1;
+/** XLP_FIRST_IS_OVERWRITE_CONTRECORD: a crash cut the previous record off, and the WAL goes on here without it. */
+const OVERWRITES = 0x8;
+const READ_BYTES = 2 ** 20;
+/** XLogRecordMaxSize. */
+const RECORD_MAX_BYTES = 1020 * 2 ** 20;
+const CRC_AT = 20;
+const XLOG_SWITCH = 0x40;
+
+const aligned = (position: number): number => Math.ceil(position / 8) * 8;
+
+/** The checksum that belongs in the header of a complete record. */
+export const recordCrc = (record: Buffer): number =>
+  crc32c([record.subarray(RECORD_HEADER_BYTES), record.subarray(0, CRC_AT)]);
+
+/**
+ * Calls `visit` for each event, in WAL order, until it returns "stop". Returns the LSN at which the next unread record begins: the
+ * caller must compare it with what it expects, because a missing segment or a damaged record ends the scan like the end of the WAL.
+ */
+export async function scanWal(
+  wal: WalDirectory,
+  { from, until, signal }: WalScan,
+  visit: (event: WalEvent) => "stop" | undefined,
+): Promise<number> {
+  const { segmentBytes } = wal;
+  await using reader = openReader(wal);
+  let next = from;
+  let record: OpenRecord | null = null;
+  let position = from;
+  while (position < until) {
+    signal.throwIfAborted();
+    const chunk = await reader.read(position);
+    if (chunk === null) return next;
+    const { bytes, start, pageBytes } = chunk;
+    while (position < until && position < start + bytes.length) {
+      const pageAt = position - (position % pageBytes);
+      const page = bytes.subarray(pageAt - start, pageAt - start + pageBytes);
+      if (page.length < SHORT_PAGE_HEADER_BYTES || Number(page.readBigUInt64LE(8)) !== pageAt) return next;
+      let at = position - pageAt;
+      if (at === 0) {
+        at = pageAt % segmentBytes === 0 ? LONG_PAGE_HEADER_BYTES : SHORT_PAGE_HEADER_BYTES;
+        const flags = page.readUInt16LE(2);
+        const restBytes = flags & CONTINUES ? page.readUInt32LE(16) : 0;
+        if (flags & OVERWRITES) record = null;
+        else if (record !== null && restBytes !== record.leftBytes) return next;
+        else if (record === null && restBytes > 0) at = aligned(at + restBytes); // It began before `from`.
+      }
+      position = pageAt + pageBytes;
+      while (at < page.length) {
+        if (record === null) {
+          const totalBytes = page.readUInt32LE(at);
+          if (totalBytes < RECORD_HEADER_BYTES || totalBytes > RECORD_MAX_BYTES) return next;
+          record = { lsn: pageAt + at, leftBytes: totalBytes, parts: [], isWanted: null };
+        }
+        const partBytes = Math.min(record.leftBytes, page.length - at);
+        if (pageAt + at + partBytes > until) return next;
+        collect(record, page, at, partBytes);
+        at = aligned(at + partBytes);
+        if (record.leftBytes > 0) continue;
+        const { lsn, parts, isWanted } = record;
+        record = null;
+        if (isWanted !== true) {
+          next = pageAt + at;
+          continue;
+        }
+        const whole = Buffer.concat(parts);
+        if (recordCrc(whole) !== whole.readUInt32LE(CRC_AT)) return next;
+        next = pageAt + at;
+        if (isSwitch(whole, 0)) {
+          next = Math.ceil(next / segmentBytes) * segmentBytes;
+          position = next;
+          break;
+        }
+        const event = decodeEvent(whole, lsn, next);
+        if (event !== null && visit(event) === "stop") return next;
+      }
+    }
+  }
+  return next;
+}
+
+interface OpenRecord {
+  readonly lsn: number;
+  leftBytes: number;
+  parts: Buffer[];
+  /** Null until the header, which may span two pages, is complete. */
+  isWanted: boolean | null;
+}
+
+const isSwitch = (bytes: Buffer, at: number): boolean =>
+  bytes[at + 17] === 0 && ((bytes[at + 16] ?? 0) & 0xf0) === XLOG_SWITCH;
+
+/** Keeps the bytes of wanted records only. Most records are skipped by their header, without a copy. */
+function collect(record: OpenRecord, page: Buffer, at: number, partBytes: number): void {
+  record.leftBytes -= partBytes;
+  const wants = (bytes: Buffer, header: number) => isSwitch(bytes, header) || isEventRecord(bytes, header);
+  if (record.isWanted === null && record.parts.length === 0 && partBytes >= RECORD_HEADER_BYTES)
+    record.isWanted = wants(page, at);
+  if (record.isWanted === false) return;
+  record.parts.push(Buffer.from(page.subarray(at, at + partBytes)));
+  if (record.isWanted === null && record.parts.length > 1)
+    record.isWanted = wants(Buffer.concat(record.parts), 0);
+}
+
+/** The file that recovery along `branch` reads for the segment that contains `position`. */
+export function segmentAt(
+  { branch, segmentBytes }: Omit<WalDirectory, "directory">,
+  position: number,
+): string {
+  const lastByte = position - (position % segmentBytes) + segmentBytes - 1;
+  return segmentName(lastTimeline(branchAt(branch, lastByte)).timeline, position, segmentBytes);
+}
+
+async function openSegment(wal: WalDirectory, position: number): Promise<FileHandle | null> {
+  const file = join(wal.directory, segmentAt(wal, position));
+  // The receiver renames a partial segment when it is full, possibly between two attempts.
+  for (const path of [file, `${file}.partial`, file])
+    try {
+      return await open(path, "r");
+    } catch (cause) {
+      if ((cause as NodeJS.ErrnoException).code !== "ENOENT") throw cause;
+    }
+  return null;
+}
+
+function openReader(wal: WalDirectory) {
+  const buffer = Buffer.allocUnsafeSlow(READ_BYTES);
+  let current: { readonly start: number; readonly file: FileHandle; pageBytes: number } | null = null;
+  return {
+    /** The bytes around `position`, valid until the next call. Null if the segment is missing or has not been written that far. */
+    async read(position: number) {
+      const segmentStart = position - (position % wal.segmentBytes);
+      if (current?.start !== segmentStart) {
+        await current?.file.close();
+        const file = await openSegment(wal, position);
+        current = file === null ? null : { start: segmentStart, file, pageBytes: 0 };
+        if (current === null) return null;
+        const { bytesRead } = await current.file.read(buffer, 0, LONG_PAGE_HEADER_BYTES, 0);
+        if (bytesRead === LONG_PAGE_HEADER_BYTES) current.pageBytes = buffer.readUInt32LE(36);
+      }
+      const { file, pageBytes } = current;
+      if (pageBytes < 1_024 || READ_BYTES % pageBytes !== 0) return null;
+      const start = position - (position % READ_BYTES);
+      const { bytesRead } = await file.read(buffer, 0, READ_BYTES, start - segmentStart);
+      const bytes = buffer.subarray(0, bytesRead - (bytesRead % pageBytes));
+      return start + bytes.length > position ? { bytes, start, pageBytes } : null;
+    },
+    [Symbol.asyncDispose]: async () => await current?.file.close(),
+  };
+}
