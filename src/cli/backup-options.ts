@@ -4,6 +4,7 @@ import { homedir } from "node:os";
 import { InvalidArgumentError, Option } from "commander";
 import { openBucket } from "../backups/bucket.ts";
 import { serveUndeleted } from "../backups/bucket-versions.ts";
+import { parseTime } from "../backups/parse-time.ts";
 import { openRepository, type Repository } from "../backups/repository.ts";
 import {
   type BackupSpec,
@@ -51,13 +52,15 @@ export const deletedOption = (): Option =>
     "of an S3 bucket with versions: also what somebody has deleted; nothing that came after the moment",
   ).argParser(momentFrom);
 
-/** A time without a zone could be anybody's. */
+/** Parses a time option to ISO 8601 in UTC. A time without a zone is in this machine's zone. */
 export function momentFrom(text: string): string {
-  const ms = Date.parse(text.trim().replace(" ", "T"));
-  if (!Number.isNaN(ms) && /(?:Z|[+-]\d\d:?\d\d)$/i.test(text.trim())) return new Date(ms).toISOString();
-  throw new InvalidArgumentError(
-    "expected a moment with its time zone: 2026-01-31T08:15:00Z, or with its distance from UTC: 2026-01-31T09:15:00+01:00",
-  );
+  // Intl does not know every value of TZ, and mistakes POSIX rules ("CET-1CEST") for UTC. A time without a zone is then refused.
+  const unknown = `TZ=${process.env["TZ"] ?? ""}`;
+  const { timeZone = unknown } = new Intl.DateTimeFormat().resolvedOptions();
+  const zone = timeZone === "UTC" && /[1-9]/.test(unknown) ? unknown : timeZone;
+  const parsed = parseTime(text, { nowMs: Date.parse(systemClock.wall()), zone });
+  if (parsed.kind === "refused") throw new InvalidArgumentError(parsed.why);
+  return parsed.instant;
 }
 
 /** What a driver finds on this machine, as the person's own tools would. */

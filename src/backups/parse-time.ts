@@ -1,0 +1,163 @@
+// Parses a recovery target time as PostgreSQL prints it or as people write it. Text that could mean two instants is refused. Pure.
+import { instantOf } from "./instant.ts";
+import { offsetsAt } from "./time-zone.ts";
+
+export interface TimeContext {
+  readonly nowMs: number;
+  /** The IANA time zone for text that names none. */
+  readonly zone: string;
+}
+
+export type ParsedTime =
+  /** ISO 8601 in UTC, with microseconds if the text has them. */
+  { readonly kind: "instant"; readonly instant: string } | { readonly kind: "refused"; readonly why: string };
+
+const DAY_MS = 86_400_000;
+/** Microseconds since 1970 are exact in a number until the year 2255. */
+const YEARS = { first: 1970, last: 2200 } as const;
+const UNITS: readonly (readonly [RegExp, number])[] = [
+  [/^(?:s|secs?|seconds?)$/, 1_000],
+  [/^(?:m|mins?|minutes?)$/, 60_000],
+  [/^(?:h|hrs?|hours?)$/, 3_600_000],
+  [/^(?:d|days?)$/, DAY_MS],
+  [/^(?:w|weeks?)$/, 7 * DAY_MS],
+];
+const MONTHS = "january february march april may june july august september october november december".split(
+  " ",
+);
+const WEEKDAYS = "sunday monday tuesday wednesday thursday friday saturday".split(" ");
+
+const TIME = String.raw`(?<hour>\d\d?):(?<minute>\d\d)(?::(?<second>\d\d)(?:[.,](?<fraction>\d+))?)?(?: ?(?<half>[ap]m)\b)?`;
+const ZONE = String.raw`(?: ?(?<zone>[+-][\d:]+|[a-z][\w/+:-]*))?`;
+const WEEKDAY = "(?:(?<weekday>[a-z]{3,9}),? )?";
+const YEAR = String.raw`(?<year>\d{4})`;
+const DAY = String.raw`(?<day>\d\d?)`;
+const MONTH = String.raw`(?<month>\d\d?)`;
+const MONTH_NAME = "(?<month>[a-z]{3,9})";
+const THEN_TIME = `(?:(?:,? |T)${TIME}${ZONE}|(?= |$)${ZONE.replace("<zone>", "<dateZone>")})`;
+const SPELLINGS = [
+  `${WEEKDAY}${YEAR}[-/]${MONTH}[-/]${DAY}${THEN_TIME}`, // ISO 8601, PostgreSQL's default, systemd
+  String.raw`${YEAR}(?<month>\d\d)(?<day>\d\d)[T -](?<hour>\d\d)(?<minute>\d\d)(?<second>\d\d)(?:\.(?<fraction>\d+))?${ZONE}`,
+  String.raw`${DAY}\.${MONTH}\.${YEAR}${THEN_TIME}`, // DateStyle German
+  String.raw`(?<either>\d\d?)/(?<other>\d\d?)/${YEAR}${THEN_TIME}`, // DateStyle SQL
+  `${WEEKDAY}${MONTH_NAME} ${DAY} ${TIME} ${YEAR}${ZONE}`, // DateStyle Postgres
+  `${WEEKDAY}${DAY} ${MONTH_NAME} ${TIME} ${YEAR}${ZONE}`,
+  `${WEEKDAY}${MONTH_NAME} ${DAY} ${TIME}${ZONE} ${YEAR}`, // date(1)
+  `${WEEKDAY}${DAY} ${MONTH_NAME} ${YEAR}${THEN_TIME}`, // RFC 2822
+  `${WEEKDAY}${MONTH_NAME} ${DAY},? ${YEAR}${THEN_TIME}`,
+  `(?<relativeDay>today|yesterday)(?: at)?${THEN_TIME}`,
+  `${TIME}${ZONE}`,
+].map((spelling) => new RegExp(`^${spelling}$`, "i"));
+
+type Fields = Readonly<Record<string, string | undefined>>;
+
+const refused = (why: string): ParsedTime => ({ kind: "refused", why });
+const NOT_A_TIME = refused(
+  "expected a time such as '2026-01-31 08:15:00.25+00', '2026-01-31 09:15 Europe/Berlin', '2026-01-31 09:15' (in this machine's time zone) or '10 minutes ago'",
+);
+const OUT_OF_RANGE = refused(`the year must be between ${YEARS.first} and ${YEARS.last}`);
+
+export function parseTime(written: string, context: TimeContext): ParsedTime {
+  const text = written.trim().replace(/\s+/g, " ");
+  if (/^now$/i.test(text)) return instantAt(context.nowMs);
+  if (/ ago$/i.test(text)) return relative(text.slice(0, -" ago".length).toLowerCase(), context.nowMs);
+  const [, seconds, fraction] = /^@(\d+)(?:\.(\d+))?$/.exec(text) ?? [];
+  if (seconds !== undefined) return instantAt(Number(seconds) * 1_000, fraction);
+  for (const spelling of SPELLINGS) {
+    const fields = spelling.exec(text)?.groups;
+    if (fields !== undefined) return absolute(fields, context);
+  }
+  return NOT_A_TIME;
+}
+
+/** Digits beyond microseconds are cut off, not rounded: a target never moves past a commit. */
+const microsIn = (fraction = ""): number => Number(fraction.slice(0, 6).padEnd(6, "0"));
+
+function instantAt(ms: number, fraction?: string): ParsedTime {
+  if (!(ms >= 0 && ms < Date.UTC(YEARS.last + 1, 0))) return OUT_OF_RANGE;
+  const micros = Math.round(ms) * 1_000 + microsIn(fraction);
+  return { kind: "instant", instant: instantOf(micros) };
+}
+
+/** A day is 24 hours. Months and years have no fixed length and are not accepted. */
+function relative(interval: string, nowMs: number): ParsedTime {
+  const terms = [...interval.matchAll(/(\d+(?:\.\d+)? ?|an? )([a-z]+),? ?(?:and )?/gy)];
+  if (terms.map(([term]) => term).join("") !== interval) return NOT_A_TIME;
+  let agoMs = 0;
+  for (const [, count = "", unit = ""] of terms) {
+    const unitMs = UNITS.find(([names]) => names.test(unit))?.[1];
+    if (unitMs === undefined)
+      return refused(`"${unit}" is not one of seconds, minutes, hours, days and weeks`);
+    agoMs += (count.startsWith("a") ? 1 : Number(count)) * unitMs;
+  }
+  return instantAt(nowMs - agoMs);
+}
+
+function absolute(fields: Fields, context: TimeContext): ParsedTime {
+  const zone = fields["zone"] ?? fields["dateZone"] ?? context.zone;
+  const timeMs = timeOfDayMs(fields);
+  if (typeof timeMs !== "number") return timeMs;
+  const dateMs =
+    fields["year"] === undefined ? recentDateMs(fields, zone, context.nowMs) : calendarDateMs(fields);
+  if (typeof dateMs !== "number") return dateMs;
+  const wallMs = dateMs + timeMs;
+  const found = offsetsAt(zone, { wallMs });
+  if (found.kind === "refused") return found;
+  const wall = new Date(wallMs).toISOString().slice(0, 19).replace("T", " ");
+  const [offsetMs, ...others] = found.offsetsMs;
+  if (offsetMs === undefined)
+    return refused(`${wall} does not exist in ${zone}: the clocks were put forward. Give the time in UTC`);
+  if (others.length > 0) {
+    const both = found.offsetsMs.map((each) =>
+      instantOf((wallMs - each) * 1_000 + microsIn(fields["fraction"])),
+    );
+    return refused(`${wall} occurs twice in ${zone}: the clocks were put back. Write ${both.join(" or ")}`);
+  }
+  return instantAt(wallMs - offsetMs, fields["fraction"]);
+}
+
+function timeOfDayMs({
+  hour = "0",
+  minute = "0",
+  second = "0",
+  fraction = "0",
+  half,
+}: Fields): number | ParsedTime {
+  const [hours, minutes, seconds] = [Number(hour), Number(minute), Number(second)];
+  const isEndOfDay = hours === 24 && minutes + seconds + Number(fraction) === 0;
+  const isHour = half === undefined ? hours < 24 || isEndOfDay : hours >= 1 && hours <= 12;
+  if (!isHour || minutes > 59 || seconds > 59)
+    return refused(`${hour}:${minute}:${second.padStart(2, "0")}${half ?? ""} is not a time of day`);
+  const hours24 = half === undefined ? hours : (hours % 12) + (/p/i.test(half) ? 12 : 0);
+  return ((hours24 * 60 + minutes) * 60 + seconds) * 1_000;
+}
+
+/** Today or yesterday on the calendar of `zone`. */
+function recentDateMs({ relativeDay = "" }: Fields, zone: string, nowMs: number): number | ParsedTime {
+  const found = offsetsAt(zone, { utcMs: nowMs });
+  if (found.kind === "refused") return found;
+  const today = Math.floor((nowMs + (found.offsetsMs[0] ?? 0)) / DAY_MS);
+  return (/yesterday/i.test(relativeDay) ? today - 1 : today) * DAY_MS;
+}
+
+function calendarDateMs(fields: Fields): number | ParsedTime {
+  const { either, other, weekday } = fields;
+  const year = Number(fields["year"]);
+  const low = Math.min(Number(either), Number(other));
+  const high = Math.max(Number(either), Number(other));
+  if (high <= 12 && low !== high)
+    return refused(`${either}/${other}/${year} could be day/month or month/day. Write it as YYYY-MM-DD`);
+  const monthText = fields["month"] ?? String(low);
+  const month = /^\d/.test(monthText) ? Number(monthText) : indexOfName(MONTHS, monthText) + 1;
+  const day = Number(fields["day"] ?? high);
+  if (year < YEARS.first || year > YEARS.last) return OUT_OF_RANGE;
+  if (month < 1 || month > 12) return refused(`there is no month "${monthText}"`);
+  const date = new Date(Date.UTC(year, month - 1, day));
+  if (date.getUTCDate() !== day) return refused(`month ${month} of ${year} has no day ${day}`);
+  if (weekday !== undefined && indexOfName(WEEKDAYS, weekday) !== date.getUTCDay())
+    return refused(`${date.toISOString().slice(0, 10)} does not fall on "${weekday}"`);
+  return date.getTime();
+}
+
+const indexOfName = (names: readonly string[], start: string): number =>
+  names.findIndex((name) => name.startsWith(start.toLowerCase()));
