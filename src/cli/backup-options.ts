@@ -5,19 +5,24 @@ import { InvalidArgumentError, Option } from "commander";
 import { openBucket } from "../backups/bucket.ts";
 import { serveUndeleted } from "../backups/bucket-versions.ts";
 import { parseTime } from "../backups/parse-time.ts";
+import { providePgbackrest } from "../backups/pgbackrest/program.ts";
+import { openPgbackrest } from "../backups/pgbackrest/repository.ts";
 import { openRepository, type Repository } from "../backups/repository.ts";
 import {
   type BackupSpec,
   type GroupMember,
   groupOf,
   placeFrom,
+  type ProofSpec,
+  type Query,
+  queryFrom,
   type RepositorySpec,
 } from "../domain/backup.ts";
 import { provideRestic } from "../backups/restic-program.ts";
 import { OutlastError } from "../domain/outcome.ts";
 import { systemClock } from "../runtime/clock.ts";
 import { loadPlan } from "../plan/load.ts";
-import { cacheFolder, resticReleases } from "./folders.ts";
+import { cacheFolder, resticReleases, stateFolder } from "./folders.ts";
 import { PLAN_VARIABLE } from "./plan-option.ts";
 
 export interface RepositoryOptions {
@@ -34,7 +39,7 @@ export const repositoryOptions = (): Option[] => [
   new Option("-f, --file <plan>", "plan file with a part 'backup'").env(PLAN_VARIABLE),
   new Option(
     "--repository <place>",
-    "without a plan: /FOLDER, sftp:USER@HOST:/FOLDER or s3:https://HOST/BUCKET/FOLDER",
+    "without a plan: /FOLDER, sftp:USER@HOST:/FOLDER, s3:https://HOST/BUCKET/FOLDER or pgbackrest:STANZA",
   ).env("OUTLAST_REPOSITORY"),
   new Option("--password-file <file>", "with the repository's password").env(
     "OUTLAST_REPOSITORY_PASSWORD_FILE",
@@ -63,6 +68,15 @@ export function momentFrom(text: string): string {
   return parsed.instant;
 }
 
+/** Collects the values of a repeatable `--ask`. */
+export function queriesFrom(text: string, earlier: readonly Query[] = []): Query[] {
+  const query = queryFrom(text);
+  if (query !== null) return [...earlier, query];
+  throw new InvalidArgumentError(
+    "expected a database and a query, such as 'shop: select count(*) from orders'",
+  );
+}
+
 /** What a driver finds on this machine, as the person's own tools would. */
 export const here = () => ({ cacheFolder: cacheFolder(), env: process.env, home: homedir() });
 
@@ -70,6 +84,27 @@ export const say = (line: string): void => void process.stderr.write(`${line}\n`
 
 const usage = (code: string, what: string, where: string, next: string): OutlastError =>
   new OutlastError({ code, definite: true, what, where, next }, 2);
+
+export interface RestoreTestOptions {
+  readonly proveEvery?: number;
+  readonly ask?: readonly Query[];
+}
+
+/** The schedule and the validation queries of restore tests; options override the plan. Null if none are scheduled. */
+export function proofOf(
+  { proveEvery, ask }: RestoreTestOptions,
+  backup: BackupSpec | null,
+): ProofSpec | null {
+  const everyMs = proveEvery ?? backup?.proof?.everyMs;
+  if (everyMs !== undefined) return { everyMs, queries: ask ?? backup?.proof?.queries ?? [] };
+  if (ask === undefined) return null;
+  throw usage(
+    "USAGE",
+    "validation queries need a restore test",
+    "--ask",
+    "add --prove-every, such as --prove-every 1d",
+  );
+}
 
 export interface Meant {
   readonly repository: RepositorySpec;
@@ -83,7 +118,9 @@ export interface Meant {
 
 /** What is named at the command line wins over the plan. Throws (exit 2) where neither says enough. */
 export async function backupsMeant(options: RepositoryOptions): Promise<Meant> {
-  const named = options.repository !== undefined && options.passwordFile !== undefined;
+  const named =
+    options.repository !== undefined &&
+    (options.passwordFile !== undefined || /^\s*pgbackrest:/.test(options.repository));
   if (options.file === undefined && !named)
     throw usage(
       "USAGE",
@@ -121,7 +158,7 @@ function placeOf({ repository, credentialsFile }: RepositoryOptions, backup: Bac
     "REPOSITORY_NOT_UNDERSTOOD",
     `"${repository}" is no place for a repository`,
     "--repository",
-    "write /FOLDER, sftp:USER@HOST:/FOLDER or s3:https://HOST/BUCKET/FOLDER",
+    "write /FOLDER, sftp:USER@HOST:/FOLDER, s3:https://HOST/BUCKET/FOLDER or pgbackrest:STANZA",
   );
 }
 
@@ -132,6 +169,17 @@ export async function repositoryOf(
   deleted?: string | true,
   mayBuild = false,
 ): Promise<Repository> {
+  if (spec.place.kind === "pgbackrest") {
+    if (deleted !== undefined)
+      throw usage(
+        "NO_VERSIONS",
+        "deleted files of a pgBackRest repository cannot be read",
+        "--with-deleted",
+        "leave it out",
+      );
+    const program = await providePgbackrest({ cacheFolder: cacheFolder(), signal, progress: say });
+    return openPgbackrest({ ...here(), program, stanza: spec.place.address, progress: say }, stateFolder());
+  }
   const restic = await provideRestic({
     cacheFolder: cacheFolder(),
     signal,

@@ -12,6 +12,13 @@ export function cacheFolder(env: NodeJS.ProcessEnv = process.env): string {
   return join(homedir(), ".cache", "outlast");
 }
 
+/** For records that cannot be fetched again: OUTLAST_STATE, else $XDG_STATE_HOME/outlast, else ~/.local/state/outlast. */
+export function stateFolder(env: NodeJS.ProcessEnv = process.env): string {
+  if (env["OUTLAST_STATE"]) return resolve(env["OUTLAST_STATE"]);
+  if (env["XDG_STATE_HOME"]?.startsWith("/")) return join(env["XDG_STATE_HOME"], "outlast");
+  return join(homedir(), ".local", "state", "outlast");
+}
+
 /** OUTLAST_ETCD_RELEASES: another place with the tarballs of etcd's releases, or "off"; undefined: their own. */
 export const etcdReleases = (env: NodeJS.ProcessEnv = process.env): string | undefined =>
   env["OUTLAST_ETCD_RELEASES"] || undefined;

@@ -6,7 +6,9 @@ export type RepositoryPlace =
   /** "backup@host:/path", as ssh(1) knows the host. */
   | { readonly kind: "sftp"; readonly address: string }
   /** "https://host/bucket/folder". */
-  | { readonly kind: "s3"; readonly address: string; readonly credentialsFile: string | null };
+  | { readonly kind: "s3"; readonly address: string; readonly credentialsFile: string | null }
+  /** A stanza of pgBackRest, whose own configuration says where it is. Outlast only reads it. */
+  | { readonly kind: "pgbackrest"; readonly address: string };
 
 export interface RepositorySpec {
   readonly place: RepositoryPlace;
@@ -156,9 +158,11 @@ export interface BackupRecord {
   readonly config?: string | null;
 }
 
-/** As people write it, in restic's notation; null: none of the three. */
+/** As people write it, in restic's notation; null if it is none of them. */
 export function placeFrom(text: string, credentialsFile: string | null): RepositoryPlace | null {
   const given = text.trim();
+  const stanza = /^pgbackrest:(\w[\w.-]*)$/.exec(given)?.[1];
+  if (stanza !== undefined) return { kind: "pgbackrest", address: stanza };
   if (given.startsWith("sftp:")) {
     const address = given.slice("sftp:".length);
     return /^(?:\/\/)?[^\s:/@]+(?:@[^\s:/@]+)?[:/].+$/.test(address) ? { kind: "sftp", address } : null;

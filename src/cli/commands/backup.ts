@@ -10,7 +10,8 @@ import { refuseShortPoint, type Rules } from "../../backups/due.ts";
 import { runBackups } from "../../backups/runner.ts";
 import { newBackupId } from "../../backups/backup-id.ts";
 import { protectionOf } from "../../backups/kept-from-deletion.ts";
-import type { BackupRecord, BackupSpec, RepositoryPlace } from "../../domain/backup.ts";
+import { readOnlyStanza } from "../../backups/pgbackrest/repository.ts";
+import type { BackupRecord, BackupSpec, Query, RepositoryPlace } from "../../domain/backup.ts";
 import { OutlastError } from "../../domain/outcome.ts";
 import { parseTargetUrl } from "../../engines/target-url.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
@@ -22,12 +23,15 @@ import {
   here,
   deletedOption,
   type Meant,
+  proofOf,
+  queriesFrom,
   repositoryOf,
   type RepositoryOptions,
   repositoryOptions,
   say,
 } from "../backup-options.ts";
 import { cacheFolder } from "../folders.ts";
+import { testStanza } from "../test-stanza.ts";
 import { serveMetrics } from "../serve-metrics.ts";
 import { numberFrom } from "../number-option.ts";
 
@@ -72,6 +76,7 @@ async function init(options: RepositoryOptions): Promise<void> {
 
 /** The database by the address that is given, else by the plan's; under a name that a repository keeps. */
 async function sourceOf(address: string | undefined, meant: Meant) {
+  if (meant.repository.place.kind === "pgbackrest") throw readOnlyStanza(meant.repository.place.address);
   const text = address ?? meant.backup?.source;
   if (text === undefined)
     throw new OutlastError(
@@ -123,6 +128,7 @@ interface RunOptions extends RepositoryOptions {
   readonly keepLast?: number;
   readonly keepDays?: number;
   readonly proveEvery?: number;
+  readonly ask?: readonly Query[];
   readonly folder?: string;
 }
 
@@ -144,8 +150,7 @@ function durationFrom(text: string): number {
 
 /** `source`: its engine, or the scheme of its address. */
 function rulesOf(options: RunOptions, backup: BackupSpec | null, source: string): Rules {
-  const { every, proveEvery } = options;
-  const planned = backup?.proof ?? null;
+  const { every } = options;
   const schedule =
     every === undefined
       ? (backup?.schedule ?? { kind: "every", ms: DAY_MS })
@@ -157,7 +162,7 @@ function rulesOf(options: RunOptions, backup: BackupSpec | null, source: string)
       last: options.keepLast ?? backup?.keep.last ?? 7,
       days: options.keepDays ?? backup?.keep.days ?? 30,
     },
-    proof: proveEvery === undefined ? planned : { everyMs: proveEvery, queries: planned?.queries ?? [] },
+    proof: proofOf(options, backup),
   };
 }
 
@@ -166,6 +171,8 @@ async function keepRunning(address: string | undefined, options: RunOptions): Pr
   const manager = serviceManager();
   const signal = interruption();
   const meant = await backupsMeant(options);
+  if (meant.repository.place.kind === "pgbackrest")
+    return await testStanza(address, options, meant, manager, signal);
   const all = address === undefined && options.workload === undefined && meant.group.length > 1;
   const members = all
     ? meant.group.map(({ name, backup }) => ({ ...meant, workload: name, backup }))
@@ -335,6 +342,12 @@ export function build(): Command {
     )
     .addOption(
       new Option("--prove-every <duration>", "restore the newest on trial so often").argParser(durationFrom),
+    )
+    .addOption(
+      new Option(
+        "--ask <database: query>",
+        "run this validation query in each restore test (repeatable)",
+      ).argParser(queriesFrom),
     )
     .addOption(new Option("--folder <folder>", "for the log that is not shipped yet, and for trials"))
     .action(keepRunning);

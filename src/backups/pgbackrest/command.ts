@@ -1,0 +1,61 @@
+// Runs pgbackrest for one stanza, with the user's own configuration and PGBACKREST_* variables. No command here writes to a repository.
+import { OutlastError } from "../../domain/outcome.ts";
+import { endsWithParent } from "../../linux/ends-with-parent.ts";
+import { run } from "../../runtime/process.ts";
+
+export interface Pgbackrest {
+  readonly program: string;
+  readonly stanza: string;
+  /** For the decompression programs, and for what was read from WAL segments. */
+  readonly cacheFolder: string;
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly progress: (line: string) => void;
+}
+
+type ReadingCommand = "info" | "repo-ls" | "repo-get" | "restore" | "verify";
+
+const TIMEOUT_MS = {
+  info: 300_000,
+  "repo-ls": 1_800_000,
+  "repo-get": 1_800_000,
+  restore: 7 * 86_400_000,
+  verify: 7 * 86_400_000,
+} as const satisfies Record<ReadingCommand, number>;
+/** A listing of some two million WAL segments. */
+const OUTPUT_MAX_BYTES = 400 * 2 ** 20;
+/** Standard output carries the result only, and the log files of production stay as they are. */
+const LOGGING = ["--log-level-console=off", "--log-level-stderr=warn", "--log-level-file=off"];
+const INTO_FILE = `file=$1 && shift && umask 077 && exec "$@" >"$file"`;
+
+export const pgbackrestFailure = (stanza: string, code: string, what: string, next: string): OutlastError =>
+  new OutlastError({ code, definite: true, what, where: `pgbackrest:${stanza}`, next }, 1);
+
+/** Returns the standard output, unless it goes to the file `into`. Throws PGBACKREST_FAILED. */
+export async function runPgbackrest(
+  { program, stanza, env }: Pgbackrest,
+  [command, ...options]: readonly [ReadingCommand, ...string[]],
+  { signal, into }: { readonly signal: AbortSignal; readonly into?: string },
+): Promise<string> {
+  const argv = [program, `--stanza=${stanza}`, ...LOGGING, command, ...options];
+  const { code, stdout, stderr } = await run(
+    endsWithParent(into === undefined ? argv : ["sh", "-c", INTO_FILE, "sh", into, ...argv]),
+    {
+      signal,
+      env: Object.fromEntries(Object.entries(env).flatMap(([name, value]) => (value ? [[name, value]] : []))),
+      timeoutMs: TIMEOUT_MS[command],
+      outputMaxBytes: OUTPUT_MAX_BYTES,
+      graceMs: 10_000,
+    },
+  );
+  if (code === 0) return stdout;
+  const message = stderr
+    .slice(Math.max(0, stderr.indexOf("ERROR:")))
+    .replaceAll(/\s+/g, " ")
+    .trim();
+  throw pgbackrestFailure(
+    stanza,
+    "PGBACKREST_FAILED",
+    `pgbackrest ${command} failed: ${message.slice(0, 800) || `exit code ${code}`}`,
+    `check that 'pgbackrest --stanza=${stanza} ${command === "restore" ? "verify" : "info"}' succeeds for this user, with the same PGBACKREST_* variables`,
+  );
+}

@@ -1,0 +1,72 @@
+// Restores the files of one backup with `pgbackrest restore`, so that nothing is written outside the target directory.
+import { readlink, rename, rm } from "node:fs/promises";
+import { join, resolve } from "node:path";
+import { listFolder, makeFolder, removeTree, sizeOf } from "../../runtime/files.ts";
+import { runOk } from "../../runtime/process.ts";
+import { type Pgbackrest, pgbackrestFailure, runPgbackrest } from "./command.ts";
+import type { StanzaBackup } from "./inventory.ts";
+
+/** pgBackRest wants an empty data directory, and tablespaces outside it. */
+const STAGE = "outlast-pgbackrest";
+/** Settings in the user's configuration that would restore only a part, or restore to the paths of production. */
+const OVERRIDDEN = [
+  "--no-delta",
+  "--no-link-all",
+  "--reset-link-map",
+  "--reset-tablespace-map",
+  "--reset-db-include",
+  "--reset-db-exclude",
+  "--reset-pg1-host",
+];
+const CHOWN_MS = 3_600_000;
+
+/** Leaves a data directory with its backup_label and without recovery settings. Each tablespace is a directory in pg_tblspc. */
+export async function fetchBackupFiles(
+  pgbackrest: Pgbackrest,
+  { label, repo }: StanzaBackup,
+  directory: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const stage = resolve(directory, STAGE);
+  const data = join(stage, "data");
+  await removeTree(stage);
+  await makeFolder(data, 0o700);
+  await runPgbackrest(
+    pgbackrest,
+    [
+      "restore",
+      `--repo=${repo}`,
+      `--set=${label}`,
+      "--type=none",
+      `--pg1-path=${data}`,
+      `--tablespace-map-all=${join(stage, "tablespaces")}`,
+      // A restore takes the stanza's lock and empties its spool, which would disturb archiving on a production host.
+      `--lock-path=${join(stage, "lock")}`,
+      `--spool-path=${join(stage, "spool")}`,
+      ...OVERRIDDEN,
+    ],
+    { signal },
+  );
+  if ((await sizeOf(join(data, "backup_label"))) === null)
+    throw pgbackrestFailure(
+      pgbackrest.stanza,
+      "PGBACKREST_FAILED",
+      `backup ${label} was restored without a backup_label, so its recovery would not be consistent`,
+      "restore another backup with --backup",
+    );
+  for (const oid of await listFolder(join(data, "pg_tblspc"))) {
+    const link = join(data, "pg_tblspc", oid);
+    const tablespace = await readlink(link);
+    await rm(link);
+    await rename(tablespace, link);
+  }
+  await rm(join(data, "tablespace_map"), { force: true }); // It has the paths of production.
+  // As root, pgBackRest gives the files to the user who owned them in production.
+  if (process.getuid?.() === 0)
+    await runOk(["chown", "-R", "-h", `--reference=${directory}`, data], { signal, timeoutMs: CHOWN_MS });
+  for (const name of await listFolder(data)) {
+    await removeTree(join(directory, name)); // An interrupted attempt may have left it.
+    await rename(join(data, name), join(directory, name));
+  }
+  await removeTree(stage);
+}

@@ -1,0 +1,74 @@
+// Copies WAL segments out of a repository. It uses `repo-get`, because `archive-get` needs a data directory and may use the spool.
+import { createHash } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { chown, rename, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { orThrow } from "../../domain/outcome.ts";
+import { provideTools, type ToolName } from "../../linux/tools.ts";
+import { otherOwner } from "../../runtime/owner.ts";
+import { run } from "../../runtime/process.ts";
+import { type Pgbackrest, pgbackrestFailure, runPgbackrest } from "./command.ts";
+import type { ArchivedSegment } from "./inventory.ts";
+
+const DECOMPRESSORS: Readonly<Record<string, ToolName>> = {
+  gz: "gzip",
+  bz2: "bzip2",
+  lz4: "lz4",
+  zst: "zstd",
+};
+const DECOMPRESS = `umask 077 && exec "$1" -d -c <"$2" >"$3"`;
+const DECOMPRESS_MS = 600_000;
+const AT_ONCE = 4;
+
+/** Each file gets its PostgreSQL name only after its checksum was verified. Throws PGBACKREST_WAL_DAMAGED. */
+export async function fetchSegments(
+  pgbackrest: Pgbackrest,
+  segments: readonly ArchivedSegment[],
+  directory: string,
+  signal: AbortSignal,
+): Promise<void> {
+  for (let at = 0; at < segments.length; at += AT_ONCE) {
+    const batch = segments.slice(at, at + AT_ONCE);
+    const results = await Promise.allSettled(
+      batch.map((each) => fetchOne(pgbackrest, each, directory, signal)),
+    );
+    for (const result of results) if (result.status === "rejected") throw result.reason;
+  }
+}
+
+async function fetchOne(
+  pgbackrest: Pgbackrest,
+  { name, repo, path, checksum, compression }: ArchivedSegment,
+  directory: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const { stanza, cacheFolder, progress } = pgbackrest;
+  const damaged = (why: string) =>
+    pgbackrestFailure(
+      stanza,
+      "PGBACKREST_WAL_DAMAGED",
+      `WAL segment ${name} in repo${repo} is damaged: ${why}`,
+      `run 'pgbackrest --stanza=${stanza} verify' and take a new backup; PGBACKREST_REPO selects another repository`,
+    );
+  const stored = join(directory, `${name}.stored`);
+  const plain = compression === "" ? stored : join(directory, `${name}.plain`);
+  try {
+    await runPgbackrest(pgbackrest, ["repo-get", `--repo=${repo}`, path], { signal, into: stored });
+    if (compression !== "") {
+      const tool = DECOMPRESSORS[compression];
+      if (tool === undefined) throw damaged(`its compression type "${compression}" is unknown`);
+      const { paths } = orThrow(await provideTools([tool], cacheFolder, signal, progress));
+      const argv = ["sh", "-c", DECOMPRESS, "sh", paths[tool] ?? tool, stored, plain];
+      const { code, stderr } = await run(argv, { signal, timeoutMs: DECOMPRESS_MS });
+      if (code !== 0) throw damaged(stderr.trim());
+    }
+    const hash = createHash("sha1");
+    for await (const chunk of createReadStream(plain, { signal })) hash.update(chunk as Buffer);
+    if (hash.digest("hex") !== checksum) throw damaged("its checksum does not match");
+    const owner = await otherOwner(directory);
+    if (owner !== null) await chown(plain, owner.uid, owner.gid);
+    await rename(plain, join(directory, name));
+  } finally {
+    for (const file of [stored, plain]) await rm(file, { force: true });
+  }
+}

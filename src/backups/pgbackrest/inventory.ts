@@ -1,0 +1,170 @@
+// Reads what the repositories of a stanza contain: backups from `pgbackrest info`, WAL segments and history files from `repo-ls`.
+import { z } from "zod";
+import type { Branch } from "../../domain/backup.ts";
+import { branchOfHistory, lastTimeline } from "../branch.ts";
+import { type Pgbackrest, pgbackrestFailure, runPgbackrest } from "./command.ts";
+
+export interface ArchivedSegment {
+  /** The 24 digits that PostgreSQL gave it. */
+  readonly name: string;
+  readonly repo: number;
+  readonly path: string;
+  /** SHA-1 of the uncompressed segment. */
+  readonly checksum: string;
+  /** Such as `gz`; empty if it is not compressed. */
+  readonly compression: string;
+  readonly archivedMs: number;
+}
+
+export type StanzaBackup = z.output<typeof backupSchema> & { readonly repo: number };
+
+/** A stanza has one cluster more after each `stanza-upgrade`. What several repositories have of one cluster is merged. */
+export interface StanzaCluster {
+  readonly systemId: string;
+  readonly version: string;
+  readonly backups: StanzaBackup[];
+  readonly segments: Map<string, ArchivedSegment>;
+  /** By timeline, as far as the history files describe them. */
+  readonly branches: Map<number, Branch>;
+}
+
+export interface Inventory {
+  readonly repos: readonly number[];
+  readonly clusters: readonly StanzaCluster[];
+  readonly problems: readonly string[];
+}
+
+const databaseKey = z.object({ id: z.number(), "repo-key": z.number() });
+const status = z.object({ code: z.number(), message: z.string() });
+const backupSchema = z.object({
+  label: z.string(),
+  database: databaseKey,
+  reference: z.array(z.string()).nullable(),
+  /** Page checksum errors were found while the backup was taken. */
+  error: z.boolean().optional(),
+  /** Offline backups have neither. */
+  archive: z.object({ stop: z.string().nullable() }),
+  lsn: z.object({ start: z.string().nullable(), stop: z.string().nullable() }).optional(),
+  /** Seconds since 1970, rounded down, by the primary's clock. */
+  timestamp: z.object({ start: z.number(), stop: z.number() }),
+  info: z.object({ size: z.number() }),
+});
+const stanzaSchema = z.object({
+  backup: z.array(backupSchema),
+  db: z.array(databaseKey.extend({ "system-id": z.string(), version: z.string() })),
+  repo: z.array(z.object({ key: z.number(), status })),
+});
+const listingSchema = z.record(z.string(), z.object({ type: z.string(), time: z.number().optional() }));
+
+const STATUS = { ok: 0, noStanza: 1, noBackup: 2 } as const;
+const SEGMENT = /^[0-9A-F]{16}\/([0-9A-F]{24})-([0-9a-f]{40})(?:\.(\w+))?$/;
+const HISTORY = /^([0-9A-F]{8})\.history$/;
+
+function parsed<T>(schema: z.ZodType<T>, json: string, stanza: string): T {
+  try {
+    return schema.parse(JSON.parse(json));
+  } catch (cause) {
+    throw pgbackrestFailure(
+      stanza,
+      "PGBACKREST_FAILED",
+      `the output of pgbackrest is not understood: ${String(cause).replaceAll(/\s+/g, " ").slice(0, 300)}`,
+      "use pgBackRest 2.45 or later",
+    );
+  }
+}
+
+/** Throws PGBACKREST_STANZA_MISSING, or PGBACKREST_FAILED if no repository can be read. */
+async function readInfo(pgbackrest: Pgbackrest, signal: AbortSignal) {
+  const { stanza } = pgbackrest;
+  const json = await runPgbackrest(pgbackrest, ["info", "--output=json"], { signal });
+  // A system identifier has 64 bits, which is more than a number keeps.
+  const [info] = parsed(z.tuple([stanzaSchema]), json.replaceAll(/(?<="system-id":)\d+/g, '"$&"'), stanza);
+  const isReadable = (code: number) => code === STATUS.ok || code === STATUS.noBackup;
+  const repos = info.repo.filter(({ status }) => isReadable(status.code)).map(({ key }) => key);
+  const problems = info.repo
+    .filter(({ status }) => !isReadable(status.code))
+    .map(
+      ({ key, status }) =>
+        `repo${key} cannot be read: ${status.message.replaceAll(/\s+/g, " ").slice(0, 400)}`,
+    );
+  if (repos.length > 0) return { ...info, repos, problems };
+  if (info.repo.every(({ status }) => status.code === STATUS.noStanza))
+    throw pgbackrestFailure(
+      stanza,
+      "PGBACKREST_STANZA_MISSING",
+      `the stanza "${stanza}" does not exist in any repository of pgBackRest's configuration`,
+      "list the stanzas with 'pgbackrest info'; set PGBACKREST_CONFIG if the configuration is not in /etc/pgbackrest",
+    );
+  throw pgbackrestFailure(
+    stanza,
+    "PGBACKREST_FAILED",
+    problems.join("; "),
+    "check repo-cipher-type and repo-cipher-pass in pgBackRest's configuration, and that this user may read the repository",
+  );
+}
+
+export async function readInventory(pgbackrest: Pgbackrest, signal: AbortSignal): Promise<Inventory> {
+  const { stanza } = pgbackrest;
+  const { backup: backups, db: databases, repos, problems } = await readInfo(pgbackrest, signal);
+  const list = async (repo: number, ...what: string[]) => {
+    const json = await runPgbackrest(pgbackrest, ["repo-ls", `--repo=${repo}`, "--output=json", ...what], {
+      signal,
+    });
+    return parsed(listingSchema, json, stanza);
+  };
+  const clusters = new Map<string, StanzaCluster>();
+  for (const { id, "repo-key": repo, "system-id": systemId, version } of databases) {
+    if (!repos.includes(repo)) continue;
+    const cluster: StanzaCluster = clusters.get(systemId) ?? {
+      systemId,
+      version,
+      backups: [],
+      segments: new Map(),
+      branches: new Map([[1, [{ timeline: 1, from: 0, tag: "" }]]]),
+    };
+    clusters.set(systemId, cluster);
+    const present = await list(repo, `backup/${stanza}`);
+    for (const backup of backups) {
+      if (backup.database.id !== id || backup.database["repo-key"] !== repo) continue;
+      const lost = [backup.label, ...(backup.reference ?? [])].find((label) => !(label in present));
+      if (lost === undefined) cluster.backups.push({ ...backup, repo });
+      else problems.push(`backup ${backup.label} cannot be restored: ${lost} is missing in repo${repo}`);
+    }
+    const archive = `archive/${stanza}/${version}-${id}`;
+    for (const [file, { time = 0 }] of Object.entries(await list(repo, "--recurse", archive))) {
+      const path = `${archive}/${file}`;
+      const [, name, checksum, compression = ""] = SEGMENT.exec(file) ?? [];
+      const timeline = Number.parseInt(HISTORY.exec(file)?.[1] ?? "", 16);
+      if (name !== undefined && checksum !== undefined)
+        addSegment(cluster, { name, repo, path, checksum, compression, archivedMs: time * 1_000 }, stanza);
+      else if (timeline > 1) {
+        const history = await runPgbackrest(pgbackrest, ["repo-get", `--repo=${repo}`, path], { signal });
+        const branch = branchOfHistory(timeline, history);
+        if (branch === null || branch.length < 2) problems.push(`${path} in repo${repo} is malformed`);
+        else addBranch(cluster, branch);
+      }
+    }
+  }
+  return { repos, clusters: [...clusters.values()], problems };
+}
+
+function addSegment({ segments }: StanzaCluster, segment: ArchivedSegment, stanza: string): void {
+  const first = segments.get(segment.name) ?? segment;
+  segments.set(segment.name, first);
+  if (first.checksum !== segment.checksum)
+    throw pgbackrestFailure(
+      stanza,
+      "PGBACKREST_WAL_CONFLICT",
+      `WAL segment ${segment.name} was archived twice with different contents: ${first.path} in repo${first.repo} and ${segment.path} in repo${segment.repo}`,
+      "find out which two servers archived to this stanza; PGBACKREST_REPO selects a single repository",
+    );
+}
+
+/** A history file also describes the ancestors, whose own files pgBackRest may have expired. */
+function addBranch({ branches }: StanzaCluster, branch: Branch): void {
+  for (let length = 2; length <= branch.length; length += 1) {
+    const part = branch.slice(0, length);
+    const { timeline } = lastTimeline(part);
+    if (!branches.has(timeline)) branches.set(timeline, part);
+  }
+}

@@ -1,0 +1,190 @@
+// Describes one cluster of a stanza as catalogue records: one per backup, and one per run of consecutive WAL segments on a timeline.
+import type { BackupRecord, Branch } from "../../domain/backup.ts";
+import { lsnFrom } from "../branch.ts";
+import { segmentAt } from "../postgresql/wal-records.ts";
+import type { ArchivedSegment, StanzaBackup, StanzaCluster } from "./inventory.ts";
+import { type SegmentScan, type SegmentTimes, startOf, timelineOf } from "./segment-times.ts";
+
+export interface ClusterReader {
+  readonly workload: string;
+  readonly cluster: StanzaCluster;
+  readonly segmentBytes: number;
+  readonly times: (scan: SegmentScan) => Promise<SegmentTimes>;
+  /** Whether the backup contains its own WAL (`archive-copy`). */
+  readonly hasWal: (backup: StanzaBackup) => Promise<boolean>;
+  readonly problem: (text: string) => void;
+}
+
+/** How far back from the end of a backup its last commit is searched for. Otherwise the backup's stop time is used. */
+const BACKUP_SEGMENTS_SCANNED = 3;
+const NO_LIMIT = Number.POSITIVE_INFINITY;
+
+/** Rounded up, so that a recovery target at this time includes the commit. */
+const instant = (us: number): string => new Date(Math.ceil(us / 1_000)).toISOString();
+
+/** Without a history file a timeline has no known ancestors. PostgreSQL assumes the same. */
+const branchOf = ({ branches }: StanzaCluster, timeline: number): Branch =>
+  branches.get(timeline) ?? [{ timeline, from: 0, tag: "" }];
+
+/** The names of the segments on `branch` that overlap [from, to). */
+export function segmentsBetween(branch: Branch, from: number, to: number, segmentBytes: number): string[] {
+  const names: string[] = [];
+  for (let position = from - (from % segmentBytes); position < to; position += segmentBytes)
+    names.push(segmentAt({ branch, segmentBytes }, position));
+  return names;
+}
+
+const common = ({ workload, cluster }: ClusterReader, timeline: number) => ({
+  workload,
+  engine: "postgresql",
+  version: cluster.version,
+  cluster: cluster.systemId,
+  line: timeline,
+  branch: branchOf(cluster, timeline),
+  name: null,
+  admin: null,
+  of: null,
+});
+
+/** Identifies a backup in the stanza. Two repositories can use the same label. */
+export const backupId = ({ label, repo }: StanzaBackup): string =>
+  repo === 1 ? label : `${label}-repo${repo}`;
+
+export async function clusterRecords(reader: ClusterReader): Promise<BackupRecord[]> {
+  const { cluster, segmentBytes, problem } = reader;
+  const records: BackupRecord[] = [];
+  for (const backup of cluster.backups) {
+    const record = await backupRecord(reader, backup);
+    if (record !== null) records.push(record);
+  }
+  const backups = [...records];
+  const runs = runsOf([...cluster.segments.values()], segmentBytes);
+  for (const run of runs) records.push(await logRecord(reader, run, backups));
+  const timelines = [...new Set(records.map(({ line }) => line))];
+  for (const timeline of timelines)
+    if (!cluster.branches.has(timeline) && timelines.some((other) => other < timeline))
+      problem(
+        `the history file of timeline ${timeline} is missing, so backups of earlier timelines do not lead to it`,
+      );
+  return records;
+}
+
+async function backupRecord(reader: ClusterReader, backup: StanzaBackup): Promise<BackupRecord | null> {
+  const { cluster, segmentBytes, problem } = reader;
+  const { label, timestamp, archive, lsn } = backup;
+  const [from, to] = [lsnFrom(lsn?.start ?? ""), lsnFrom(lsn?.stop ?? "")];
+  if (archive.stop === null || from === null || to === null) {
+    problem(`backup ${label} is left out: it has no LSNs, as after 'pgbackrest backup --no-online'`);
+    return null;
+  }
+  if (backup.error === true) problem(`backup ${label} contains pages with checksum errors`);
+  const shared = common(reader, timelineOf(archive.stop));
+  const names = segmentsBetween(shared.branch, from, to, segmentBytes);
+  const missing = names.find((name) => !cluster.segments.has(name));
+  if (missing !== undefined && !(await reader.hasWal(backup))) {
+    problem(
+      `backup ${label} cannot be restored: WAL segment ${missing}, which makes it consistent, is missing`,
+    );
+    return null;
+  }
+  // The stop time is only exact to the second. The last commit before `to` gives the exact earliest target.
+  const tailFrom = Math.max(0, to - BACKUP_SEGMENTS_SCANNED * segmentBytes);
+  const tail = segmentsBetween(shared.branch, tailFrom, to, segmentBytes);
+  const archived = tail.slice(tail.findLastIndex((name) => !cluster.segments.has(name)) + 1);
+  const lastUs = await lastCommitUs(
+    reader,
+    archived.flatMap((name) => cluster.segments.get(name) ?? []),
+    to,
+  );
+  const atUs = Math.max(timestamp.start * 1e6, lastUs ?? 0);
+  return {
+    ...shared,
+    kind: "whole",
+    id: backupId(backup),
+    snapshot: label,
+    from,
+    to,
+    at: instant(atUs),
+    since: instant(lastUs === null ? (timestamp.stop + 1) * 1e6 : atUs),
+    bytes: backup.info.size,
+    tookMs: (timestamp.stop - timestamp.start) * 1_000,
+  };
+}
+
+type Run = readonly [ArchivedSegment, ...ArchivedSegment[]];
+
+function runsOf(segments: readonly ArchivedSegment[], segmentBytes: number): Run[] {
+  const runs: [ArchivedSegment, ...ArchivedSegment[]][] = [];
+  let expected = "";
+  for (const segment of segments.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
+    const { name } = segment;
+    if (name === expected) runs.at(-1)?.push(segment);
+    else runs.push([segment]);
+    const branch = [{ timeline: timelineOf(name), from: 0, tag: "" }];
+    expected = segmentAt({ branch, segmentBytes }, startOf(name, segmentBytes) + segmentBytes);
+  }
+  return runs;
+}
+
+/** `run` has consecutive segments. */
+async function lastCommitUs(
+  { times }: ClusterReader,
+  run: readonly ArchivedSegment[],
+  until: number,
+): Promise<number | null> {
+  let next: ArchivedSegment | null = null;
+  for (const segment of run.toReversed()) {
+    const { lastUs } = await times({ segment, next, until });
+    if (lastUs !== null) return lastUs;
+    next = segment;
+  }
+  return null;
+}
+
+/** The promotion if the run begins with it, else its first commit. */
+async function beginningUs({ times }: ClusterReader, run: Run): Promise<number | null> {
+  for (const [at, segment] of run.entries()) {
+    const { promotionUs, firstUs } = await times({ segment, next: run[at + 1] ?? null, until: NO_LIMIT });
+    if ((promotionUs ?? firstUs) !== null) return promotionUs ?? firstUs;
+  }
+  return null;
+}
+
+/**
+ * `at` is the last time for which the archive proves that nothing is missing. The time at which a segment was archived proves nothing: the
+ * archiver may be hours behind.
+ */
+async function logRecord(
+  reader: ClusterReader,
+  run: Run,
+  backups: readonly BackupRecord[],
+): Promise<BackupRecord> {
+  const { cluster, segmentBytes } = reader;
+  const [first] = run;
+  const line = timelineOf(first.name);
+  const from = startOf(first.name, segmentBytes);
+  const to = from + run.length * segmentBytes;
+  const sinceUs = await beginningUs(reader, run);
+  const knownUs = [
+    sinceUs,
+    await lastCommitUs(reader, run, NO_LIMIT),
+    ...backups
+      .filter((each) => each.line === line && each.to > from && each.to <= to)
+      .map(({ at }) => Date.parse(at) * 1_000),
+  ].filter((us) => us !== null);
+  // A run without a commit, a promotion or a backup follows a gap. Nothing restores from it, and its time only dates that gap.
+  if (knownUs.length === 0) knownUs.push(first.archivedMs * 1_000);
+  const id = `wal-${cluster.systemId}-${first.name}`;
+  return {
+    ...common(reader, line),
+    kind: "log",
+    id,
+    snapshot: id,
+    from,
+    to,
+    at: instant(Math.max(...knownUs)),
+    since: instant(sinceUs ?? Math.min(...knownUs)),
+    bytes: to - from,
+    tookMs: 0,
+  };
+}

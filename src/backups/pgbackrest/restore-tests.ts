@@ -1,0 +1,67 @@
+// Runs restore tests on a schedule for a repository that another tool writes. It never connects to the database.
+import { join } from "node:path";
+import type { ProofSpec } from "../../domain/backup.ts";
+import { OutlastError } from "../../domain/outcome.ts";
+import type { Clock } from "../../runtime/clock.ts";
+import { makeFolder, removeTree } from "../../runtime/files.ts";
+import { choose } from "../catalogue.ts";
+import type { Surroundings } from "../contract.ts";
+import { missingRows } from "../doubts.ts";
+import { prove } from "../prove.ts";
+import { driverOfEngine } from "../table.ts";
+
+export interface RestoreTestSchedule extends Surroundings {
+  readonly workload: string | null;
+  readonly proof: ProofSpec;
+  readonly folder: string;
+  readonly clock: Clock;
+}
+
+const RETRY_MS = 300_000;
+/** The longest wait before the records are read again. */
+const WAIT_MAX_MS = 3_600_000;
+
+/** Runs until the signal. A failure is logged, and the test is repeated. */
+export async function runRestoreTests(task: RestoreTestSchedule): Promise<void> {
+  const { proof, clock, signal, progress } = task;
+  while (!signal.aborted) {
+    const waitMs = await testIfDue(task).catch((cause: unknown) => {
+      if (signal.aborted) return 0;
+      if (!(cause instanceof OutlastError)) throw cause;
+      const { code, what, where, next } = cause.failure;
+      progress(`${code} ${what} (${where}); ${next}`);
+      return RETRY_MS;
+    });
+    await clock.sleep(Math.min(waitMs, proof.everyMs, WAIT_MAX_MS), signal);
+  }
+}
+
+/** Returns the time until the next test is due. */
+async function testIfDue(task: RestoreTestSchedule): Promise<number> {
+  const { repository, workload, proof, clock, signal, progress } = task;
+  const records = await repository.records(workload, signal);
+  const choice = choose(records, { kind: "latest" });
+  if ("refused" in choice) {
+    progress(`no restore test is possible (${choice.refused}): see 'outlast backup list'`);
+    return RETRY_MS;
+  }
+  const { backup } = choice;
+  const nowMs = Date.parse(clock.wall());
+  const kept = new Set(records.filter(({ cluster }) => cluster === backup.cluster).map(({ id }) => id));
+  const agesMs = records
+    .filter(({ kind, of, rows }) => kind === "proof" && rows != null && kept.has(of ?? ""))
+    .map(({ at }) => nowMs - Date.parse(at));
+  const dueInMs = proof.everyMs - Math.min(...agesMs.filter((ageMs) => ageMs >= 0));
+  if (dueInMs > 0) return dueInMs;
+  progress(`restore test of ${backup.id} started`);
+  const folder = join(task.folder, "trial");
+  await removeTree(folder);
+  await makeFolder(folder, 0o700);
+  const driver = await driverOfEngine(backup.engine);
+  const result = await prove({ ...task, driver, choice, folder, queries: proof.queries });
+  progress(
+    `restore test of ${backup.id} passed in ${(result.tookMs / 1_000).toFixed(1)} s, with ${result.rows} rows`,
+  );
+  for (const { code, what, next } of missingRows([...records, result])) progress(`${code} ${what}; ${next}`);
+  return proof.everyMs;
+}

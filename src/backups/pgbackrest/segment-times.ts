@@ -1,0 +1,86 @@
+// Reads the commit times in an archived WAL segment. pgBackRest does not record them, so the segment is fetched once and the result cached.
+import { createHash } from "node:crypto";
+import { mkdtemp, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { z } from "zod";
+import { makeFolder, readText, removeTree, writeFileAtomic } from "../../runtime/files.ts";
+import { scanWal } from "../postgresql/wal-records.ts";
+import type { Pgbackrest } from "./command.ts";
+import { fetchSegments } from "./fetch-segments.ts";
+import type { ArchivedSegment } from "./inventory.ts";
+
+const timesSchema = z.object({
+  segmentBytes: z.number(),
+  /** The earliest and the latest transaction or restore point that begins in the segment, in microseconds since 1970. */
+  firstUs: z.number().nullable(),
+  lastUs: z.number().nullable(),
+  /** The promotion that began the segment's own timeline. */
+  promotionUs: z.number().nullable(),
+});
+export type SegmentTimes = z.output<typeof timesSchema>;
+
+export interface SegmentScan {
+  readonly segment: ArchivedSegment;
+  /** The segment after it on the same timeline, in which its last record may end. */
+  readonly next: ArchivedSegment | null;
+  /** Records that end after this LSN are left out. */
+  readonly until: number;
+}
+
+export const timelineOf = (name: string): number => Number.parseInt(name.slice(0, 8), 16);
+
+export const startOf = (name: string, segmentBytes: number): number =>
+  Number.parseInt(name.slice(8, 16), 16) * 2 ** 32 + Number.parseInt(name.slice(16), 16) * segmentBytes;
+
+export async function segmentTimes(
+  pgbackrest: Pgbackrest,
+  { segment, next, until }: SegmentScan,
+  signal: AbortSignal,
+): Promise<SegmentTimes> {
+  const cache = await makeFolder(join(pgbackrest.cacheFolder, "pgbackrest"), 0o700);
+  const key = createHash("sha1").update(`${segment.name} ${segment.checksum} ${next?.checksum} ${until}`);
+  const file = join(cache, `${key.digest("hex")}.json`);
+  const cached = cachedTimes(await readText(file));
+  if (cached !== null) return cached;
+  const directory = await mkdtemp(join(cache, "segments-"));
+  try {
+    await fetchSegments(pgbackrest, next === null ? [segment] : [segment, next], directory, signal);
+    const times = await scan(directory, segment.name, until, signal);
+    await writeFileAtomic(file, JSON.stringify(times));
+    return times;
+  } finally {
+    await removeTree(directory);
+  }
+}
+
+/** A damaged cache file counts as absent. */
+function cachedTimes(json: string | null): SegmentTimes | null {
+  try {
+    return json === null ? null : timesSchema.parse(JSON.parse(json));
+  } catch {
+    return null;
+  }
+}
+
+async function scan(
+  directory: string,
+  name: string,
+  until: number,
+  signal: AbortSignal,
+): Promise<SegmentTimes> {
+  const { size: segmentBytes } = await stat(join(directory, name));
+  const timeline = timelineOf(name);
+  const from = startOf(name, segmentBytes);
+  const times: SegmentTimes = { segmentBytes, firstUs: null, lastUs: null, promotionUs: null };
+  const wal = { directory, branch: [{ timeline, from: 0, tag: "" }], segmentBytes };
+  await scanWal(wal, { from, until, signal }, (event) => {
+    if (event.lsn >= from + segmentBytes) return "stop";
+    if (event.kind === "promotion" && event.timeline === timeline) times.promotionUs = event.atUs;
+    if (event.kind === "transaction" || event.kind === "restore-point") {
+      times.firstUs = Math.min(event.atUs, times.firstUs ?? event.atUs);
+      times.lastUs = Math.max(event.atUs, times.lastUs ?? event.atUs);
+    }
+    return undefined;
+  });
+  return times;
+}

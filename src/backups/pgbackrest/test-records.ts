@@ -1,0 +1,44 @@
+// Keeps the records of restore tests in a local directory, because Outlast never writes to a pgBackRest repository.
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import type { BackupRecord } from "../../domain/backup.ts";
+import { OutlastError } from "../../domain/outcome.ts";
+import { listFolder, makeFolder, readText, writeFileAtomic } from "../../runtime/files.ts";
+import { fileFailure } from "../../runtime/install.ts";
+import { labelsOf, recordOf } from "../labels.ts";
+
+const SUFFIX = ".labels";
+const KEPT = 200;
+
+/** Oldest first: an id begins with its time. */
+const filesIn = async (directory: string): Promise<string[]> =>
+  (await listFolder(directory))
+    .filter((name) => name.endsWith(SUFFIX))
+    .toSorted()
+    .map((name) => join(directory, name));
+
+export async function readTestRecords(
+  directory: string,
+  problem: (text: string) => void,
+): Promise<BackupRecord[]> {
+  const records: BackupRecord[] = [];
+  for (const file of await filesIn(directory)) {
+    const text = await readText(file);
+    if (text === null) continue;
+    const record = recordOf(text.split("\n"), "");
+    if (record === null) problem(`the restore test record ${file} is unreadable`);
+    else records.push(record);
+  }
+  return records;
+}
+
+export async function keepTestRecord(directory: string, record: BackupRecord): Promise<void> {
+  try {
+    await makeFolder(directory);
+    await writeFileAtomic(join(directory, `${record.id}${SUFFIX}`), labelsOf(record).join("\n"));
+    for (const file of (await filesIn(directory)).slice(0, -KEPT)) await rm(file, { force: true });
+  } catch (cause) {
+    const next = "set OUTLAST_STATE to a directory that this user may write to";
+    throw new OutlastError({ ...fileFailure(cause, directory), next });
+  }
+}

@@ -1,0 +1,49 @@
+// `outlast backup run` on a pgBackRest stanza: pgBackRest takes the backups, and Outlast only runs restore tests; docs/pgbackrest.md.
+import { join, resolve } from "node:path";
+import { runRestoreTests } from "../backups/pgbackrest/restore-tests.ts";
+import { placeText } from "../domain/backup.ts";
+import { OutlastError } from "../domain/outcome.ts";
+import { systemClock as clock } from "../runtime/clock.ts";
+import { makeFolder } from "../runtime/files.ts";
+import { takeLock } from "../runtime/lock.ts";
+import type { ServiceManager } from "../runtime/service-manager.ts";
+import { here, type Meant, proofOf, repositoryOf, type RestoreTestOptions, say } from "./backup-options.ts";
+import { cacheFolder } from "./folders.ts";
+
+interface Options extends RestoreTestOptions {
+  readonly every?: number;
+  readonly keepLast?: number;
+  readonly keepDays?: number;
+  readonly folder?: string;
+}
+
+const usage = (what: string, where: string, next: string): OutlastError =>
+  new OutlastError({ code: "USAGE", definite: true, what, where, next }, 2);
+
+export async function testStanza(
+  address: string | undefined,
+  options: Options,
+  { repository: spec, workload, backup }: Meant,
+  manager: ServiceManager,
+  signal: AbortSignal,
+): Promise<void> {
+  const place = placeText(spec.place);
+  if ((address ?? options.every ?? options.keepLast ?? options.keepDays) !== undefined)
+    throw usage(
+      "pgBackRest takes and expires the backups of its stanza; Outlast only tests them",
+      place,
+      "leave out the database URL, --every, --keep-last and --keep-days",
+    );
+  const proof = proofOf(options, backup);
+  if (proof === null)
+    throw usage("no restore tests are scheduled", place, "add --prove-every, such as --prove-every 1d");
+  const repository = await repositoryOf(spec, signal);
+  await repository.records(workload, signal);
+  const folder = resolve(options.folder ?? join(cacheFolder(), "backup", place.replace(":", "-")));
+  await using lock = await takeLock(await makeFolder(folder), "r");
+  if (lock === null)
+    throw usage("another process runs restore tests in this directory", folder, "stop it, or set --folder");
+  await manager.ready();
+  const progress = (line: string) => say(`${clock.wall()} ${line}`);
+  await runRestoreTests({ ...here(), repository, workload, proof, folder, clock, signal, progress });
+}
