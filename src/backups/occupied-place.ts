@@ -41,6 +41,14 @@ const ENGINES: Readonly<Record<string, Engine>> = {
   mariadb: { product: "MariaDB", proof: "ibdata1", written: ["."], pid: /\.pid$/ },
 };
 
+const BESIDE = ".restoring";
+
+/** The data directory whose place `folder` takes after the restore. null: `folder` stays where it is. */
+export async function replacedDirectory(folder: string): Promise<string | null> {
+  const place = folder.slice(0, -BESIDE.length);
+  return folder.endsWith(BESIDE) && (await sizeOf(place)) !== null ? place : null;
+}
+
 const refused = (code: string, what: string, where: string, next: string): OutlastError =>
   new OutlastError({ code, definite: true, what, where, next }, 4);
 
@@ -85,7 +93,7 @@ export async function lookAtOccupied(
     );
   return {
     place,
-    beside: `${place}.restoring`,
+    beside: place + BESIDE,
     writtenUntil: new Date(await lastWriteMs(place, engine)).toISOString(),
     log: await readlink(join(place, "pg_wal")).catch(() => null), // a folder, as a rule
   };

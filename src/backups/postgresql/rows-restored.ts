@@ -6,10 +6,10 @@ import { destroy } from "../../engines/postgresql/target/connect.ts";
 import { provisionPostgresql } from "../../engines/postgresql/provision.ts";
 import { shellQuoted } from "../../domain/shell-word.ts";
 import { asOrdinaryUser } from "../../linux/ordinary-user.ts";
-import { readText } from "../../runtime/files.ts";
-import { run, runOk } from "../../runtime/process.ts";
+import { readText, sizeOf } from "../../runtime/files.ts";
+import { runOk } from "../../runtime/process.ts";
 import type { Counter, Restored, RestoredRows, RowsTask } from "../rows/contract.ts";
-import { notStarted, type Place, startIsolated, withOwnFolder } from "./isolated-server.ts";
+import { type Isolated, notStarted, type Place, startIsolated, withOwnFolder } from "./isolated-server.ts";
 import { inPostgresqlsWords } from "./rows-refusals.ts";
 import * as sql from "./rows-statements.ts";
 import { tablesOf } from "./rows-tables.ts";
@@ -31,15 +31,18 @@ export async function withRestoredRows<T>(
 ): Promise<T> {
   const version = (await readText(join(folder, "PG_VERSION")))?.trim() ?? null;
   if (version === null) throw noDatabase(folder);
+  if ((await sizeOf(join(folder, "standby.signal"))) !== null) throw isStandby(folder);
   const { signal } = task;
   const { programs } = orThrow(await provisionPostgresql(version, signal, task));
   return await withOwnFolder(folder, async (own) => {
-    const place = { folder, signal, programs, logs: null };
-    const admin = await adminOf(place, own);
-    const server = await startIsolated({ ...place, admin }, own, {});
-    if ("words" in server) throw notStarted(server.words, folder);
+    const place = { folder, signal, programs, logs: null, admin: "postgres" };
+    const server = await startIsolated(place, own, {});
+    if ("words" in server)
+      throw /lock file .* already exists/.test(server.words)
+        ? stillRuns(folder)
+        : notStarted(server.words, folder);
     await using _ = server;
-    const client = new pg.Client({ host: own, user: admin, password: "", database });
+    const client = new pg.Client({ ...server.connection, database });
     client.on("error", () => undefined); // whoever asks next is told
     try {
       await client.connect();
@@ -49,7 +52,7 @@ export async function withRestoredRows<T>(
       throw inPostgresqlsWords(cause, true, `what was restored in ${folder}`);
     }
     const ended = await Promise.allSettled([
-      body(rowsOf(client, folder, (names) => dumped({ ...place, admin }, own, database, names))),
+      body(rowsOf(client, folder, (names) => dumped(place, server.connection, database, names))),
     ]);
     destroy(client);
     await server.stop(); // in order, whatever came of it: the folder stays whole
@@ -58,41 +61,24 @@ export async function withRestoredRows<T>(
   });
 }
 
-/** The first role of all, which may do everything. Without a server PostgreSQL lets in whoever owns the files. */
-async function adminOf({ folder, programs, signal }: Omit<Place, "admin">, own: string): Promise<string> {
-  const settings = [
-    `config_file=${join(own, "settings")}`,
-    `data_directory=${folder}`,
-    "shared_preload_libraries=",
-  ];
-  const argv = [programs["postgres"] ?? "postgres", "--single", "-D", folder].concat(
-    settings.flatMap((setting) => ["-c", setting]),
-    "template1",
-  );
-  const input = "select rolname from pg_roles where oid = 10\n";
-  const options = { signal, input, env: { LC_ALL: "C" } };
-  const { stdout, stderr } = await run(asOrdinaryUser(argv, folder), options);
-  const name = /rolname = "(.*)"\t\(typeid/.exec(stdout)?.[1];
-  if (/lock file .* already exists/.test(stderr)) throw stillRuns(folder);
-  if (name === undefined) throw notStarted(stderr, folder);
-  return name;
-}
-
 /** As psql would read it, but for two commands to psql itself around the statements. */
 const TO_PSQL = /^\\(?:un)?restrict \w+$/gm;
 
 /** Their definitions, in PostgreSQL's own words. */
 async function dumped(
-  { folder, programs, signal, admin }: Place,
-  own: string,
+  { folder, programs, signal }: Place,
+  { host, port, user, options }: Isolated["connection"],
   database: string,
   names: readonly string[],
 ): Promise<string> {
   const program = join(dirname(programs["postgres"] ?? ""), "pg_dump");
-  const argv = [program, "--schema-only", "-h", own, "-U", admin, "-d", database].concat(
+  const argv = [program, "--schema-only", "-h", host, "-p", String(port), "-U", user, "-d", database].concat(
     names.flatMap((name) => ["-t", name]),
   );
-  const { stdout } = await runOk(asOrdinaryUser(argv, folder), { signal, env: { LC_ALL: "C" } });
+  const { stdout } = await runOk(asOrdinaryUser(argv, folder), {
+    signal,
+    env: { LC_ALL: "C", PGOPTIONS: options },
+  });
   return stdout.replaceAll(TO_PSQL, "");
 }
 
@@ -173,4 +159,16 @@ const noDatabase = (folder: string): OutlastError =>
       next: "name the folder that 'outlast restore --to' has filled",
     },
     2,
+  );
+
+const isStandby = (folder: string): OutlastError =>
+  new OutlastError(
+    {
+      code: "RESTORED_IS_STANDBY",
+      definite: true,
+      what: "this data directory is a standby",
+      where: folder,
+      next: "restore a copy into another directory, and name that one with --from",
+    },
+    4,
   );

@@ -15,6 +15,7 @@ import { run } from "../../../runtime/process.ts";
 import type { Installation, MemberSpec } from "../../contract.ts";
 import { refusal } from "../../running-member.ts";
 import { postmasterPid } from "../control-data.ts";
+import { removeOverrides } from "../delivery-note.ts";
 import { programOf } from "../launch.ts";
 import { layoutOf } from "../layout.ts";
 import { writeSettings } from "../own-files.ts";
@@ -132,6 +133,7 @@ export async function adopt(
     await moveInwards(home);
     await linkTo(dataFolder, place);
   }
+  await removeOverrides(place);
   await takeOut(join(place, "postgresql.auto.conf"), known.altered);
   if (known.slot !== "" && (known.followed ?? "") !== "") {
     const dropped = await dropSlot(adoption, known.followed ?? "", known.slot, signal);

@@ -7,6 +7,7 @@ import { listFolder, readText, sizeOf } from "../../../runtime/files.ts";
 import { run } from "../../../runtime/process.ts";
 import type { Installation } from "../../contract.ts";
 import { parseControlData } from "../control-data.ts";
+import { AUTO_CONF, readDeliveryNote, withoutOverrides } from "../delivery-note.ts";
 import { programOf } from "../launch.ts";
 import { logHome } from "../log-folder.ts";
 import { type DebianCluster, debianCluster } from "./debian.ts";
@@ -51,6 +52,8 @@ export interface FoundData {
   /** On the fuller one of both disks. */
   readonly freeBytes: number;
   readonly altered: string;
+  /** `outlast restore` made it inert; `altered` is without those overrides. */
+  readonly isRestoredCopy?: boolean;
   /** Physical ones. */
   readonly slots: readonly string[];
 }
@@ -105,6 +108,7 @@ export async function lookAtData(given: string): Promise<FoundData | null> {
   const debian = await debianCluster(place);
   const { uid } = await stat(place);
   const recovering = await has("recovery.signal");
+  const overrides = (await readDeliveryNote(place))?.overrides ?? {};
   return {
     place,
     series: isData ? ((await readText(join(place, "PG_VERSION")))?.trim() ?? null) : null,
@@ -123,7 +127,8 @@ export async function lookAtData(given: string): Promise<FoundData | null> {
     log: isData ? await logHome(place) : null,
     freeBytes: Math.min(await freeBytes(place), isData ? await freeBytes(join(place, "pg_wal")) : Infinity),
     slots: await physicalSlots(place),
-    altered: (await readText(join(place, "postgresql.auto.conf"))) ?? "",
+    altered: withoutOverrides((await readText(join(place, AUTO_CONF))) ?? "", overrides),
+    isRestoredCopy: Object.keys(overrides).length > 0,
   };
 }
 

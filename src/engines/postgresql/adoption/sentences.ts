@@ -64,6 +64,11 @@ export function changesInWords(changes: Changes): string[] {
             ? []
             : [`The replication slot ${server.slot} of its old source is dropped there.`]),
         ]),
+    ...(data.isRestoredCopy === true
+      ? [
+          "It is a restored copy and gets its original settings back: WAL archiving, subscriptions and background workers run again if the original had them. A release does not undo this.",
+        ]
+      : []),
     ...(altered.length === 0
       ? []
       : [`What ALTER SYSTEM has set of ${names} is taken out of postgresql.auto.conf and written down.`]),

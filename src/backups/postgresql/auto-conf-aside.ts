@@ -1,0 +1,26 @@
+// Keeps postgresql.auto.conf out of effect while an isolated server runs. PostgreSQL has no option to ignore that file, and overriding it
+// setting by setting would miss invalid values, includes and the settings of extensions.
+import { rename } from "node:fs/promises";
+import { join } from "node:path";
+import { AUTO_CONF, CONFIG_MODE } from "../../engines/postgresql/delivery-note.ts";
+import { settingsText } from "../../engines/postgresql/setting-lines.ts";
+import { readBytes, writeFileAtomic } from "../../runtime/files.ts";
+import { INERT } from "./inert-settings.ts";
+
+const ASIDE = `${AUTO_CONF}.outlast-original`;
+/** If Outlast is killed, a server that is started on the directory by hand is still inert. */
+const STAND_IN = `# Temporary file of outlast. If outlast is not running, replace it with ${ASIDE}.\n${settingsText(INERT)}`;
+
+export async function setAutoConfAside(folder: string): Promise<void> {
+  const [file, aside] = [join(folder, AUTO_CONF), join(folder, ASIDE)];
+  if ((await readBytes(aside)) === null)
+    await writeFileAtomic(aside, (await readBytes(file)) ?? "", CONFIG_MODE);
+  await writeFileAtomic(file, STAND_IN, CONFIG_MODE);
+}
+
+/** Also after a process that was killed. Does nothing if the original is in place. */
+export async function putAutoConfBack(folder: string): Promise<void> {
+  await rename(join(folder, ASIDE), join(folder, AUTO_CONF)).catch((cause: unknown) => {
+    if ((cause as NodeJS.ErrnoException).code !== "ENOENT") throw cause;
+  });
+}

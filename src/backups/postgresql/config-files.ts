@@ -1,0 +1,150 @@
+// Stores the configuration files that pg_basebackup leaves out because they are outside the data directory, as in Debian's layout.
+import { mkdtemp, readdir, readFile } from "node:fs/promises";
+import { join } from "node:path";
+import type pg from "pg";
+import { z } from "zod";
+import { OutlastError } from "../../domain/outcome.ts";
+import { failureOf } from "../../engines/postgresql/target/answers.ts";
+import { destroy } from "../../engines/postgresql/target/connect.ts";
+import { shownUrl } from "../../engines/target-url.ts";
+import { makeFolder, removeTree } from "../../runtime/files.ts";
+import type { RestoreTask, TakeTask } from "../contract.ts";
+import { type ConfigReader, flattenConfig, isInside } from "./config-tree.ts";
+import { localServerPaths, type ServerPaths } from "./local-server.ts";
+import { dialDatabase } from "./source.ts";
+
+const FILE = "config.json";
+const READ_WITHIN_MS = 60_000;
+
+const storedConfig = z.object({
+  format: z.literal("outlast-config=1"),
+  paths: z.object({
+    data_directory: z.string(),
+    config_file: z.string(),
+    hba_file: z.string(),
+    ident_file: z.string(),
+  }),
+  /** By absolute path on the source: the text of each file, and the names in each included directory. */
+  files: z.record(z.string(), z.string()),
+  directories: z.record(z.string(), z.array(z.string())),
+});
+export type StoredConfig = Readonly<z.infer<typeof storedConfig>>;
+
+/** Roles without pg_read_all_settings get no rows. */
+const PATHS = `select name, setting from pg_catalog.pg_settings
+  where name in ('data_directory', 'config_file', 'hba_file', 'ident_file')`;
+/** insufficient_privilege, undefined_file, wrong_object_type. */
+const NOT_READABLE = ["42501", "58P01", "42809"];
+const NOT_READABLE_LOCALLY = ["ENOENT", "EACCES", "EPERM", "EISDIR", "ENOTDIR"];
+const ADVICE =
+  "run the backup on the database host as the server's user, or grant the backup role pg_read_all_settings, pg_read_server_files and EXECUTE on pg_read_binary_file(text) and pg_ls_dir(text)";
+
+const nullOn =
+  (codes: readonly string[]) =>
+  (cause: unknown): null => {
+    if (codes.includes((cause as { readonly code?: string }).code ?? "")) return null;
+    throw cause;
+  };
+
+export const localFiles: ConfigReader = {
+  read: (path) => readFile(path, "utf8").catch(nullOn(NOT_READABLE_LOCALLY)),
+  list: (path) => readdir(path).catch(nullOn(NOT_READABLE_LOCALLY)),
+};
+
+function serverFiles(client: pg.Client): ConfigReader {
+  const values = <Value>(call: string, path: string) =>
+    client
+      .query<{ value: Value }>(`select pg_catalog.${call}($1) as value`, [path])
+      .then(({ rows }) => rows.map(({ value }) => value), nullOn(NOT_READABLE));
+  return {
+    read: async (path) => (await values<Buffer>("pg_read_binary_file", path))?.[0]?.toString() ?? null,
+    list: (path) => values<string>("pg_ls_dir", path),
+  };
+}
+
+/** Returns the snapshot for `record.config`. null: no file is outside the data directory, or the role cannot find out. */
+export async function keepConfigFiles(task: TakeTask): Promise<string | null> {
+  const { repository, id, url, signal } = task;
+  const client = await dialDatabase(task);
+  const giveUp = AbortSignal.any([signal, AbortSignal.timeout(READ_WITHIN_MS)]);
+  const close = () => destroy(client);
+  giveUp.addEventListener("abort", close);
+  const config = await readConfig(client, task.progress)
+    .catch((cause: unknown) => {
+      throw new OutlastError(failureOf(cause, true, shownUrl(url), "PostgreSQL"));
+    })
+    .finally(() => {
+      giveUp.removeEventListener("abort", close);
+      close();
+    });
+  if (config === null) return null;
+  return (await repository.keepText(JSON.stringify(config), { id, file: FILE }, signal)).snapshot;
+}
+
+async function readConfig(client: pg.Client, warn: (line: string) => void): Promise<StoredConfig | null> {
+  const { rows } = await client.query<{ name: string; setting: string }>(PATHS);
+  const shown = storedConfig.shape.paths.safeParse(
+    Object.fromEntries(rows.map(({ name, setting }) => [name, setting])),
+  );
+  const local = await localServerPaths(client, shown.data ?? null);
+  const paths = shown.data ?? local;
+  if (paths === null) {
+    warn(`configuration files outside the data directory, if there are any, are not backed up: ${ADVICE}`);
+    return null;
+  }
+  const readers = [serverFiles(client), ...(local === null ? [] : [localFiles])];
+  const { config, missing } = await collect(paths, readers);
+  const outside = missing.filter((path) => !isInside(paths.data_directory, path));
+  if (outside.length > 0) warn(`not readable, so not backed up: ${outside.join(", ")}; ${ADVICE}`);
+  return config;
+}
+
+/** null: the base backup has all of it, under the default names and with relative includes. */
+async function collect(paths: ServerPaths, readers: readonly ConfigReader[]) {
+  const files: Record<string, string> = {};
+  const directories: Record<string, string[]> = {};
+  const isOutside = (path: string) => !isInside(paths.data_directory, path);
+  const recording: ConfigReader = {
+    async read(path) {
+      let text: string | null = null;
+      for (const reader of readers) text ??= await reader.read(path);
+      if (text !== null) files[path] = text;
+      return text;
+    },
+    async list(path) {
+      let names: readonly string[] | null = null;
+      for (const reader of readers) names ??= await reader.list(path);
+      if (names !== null) directories[path] = [...names];
+      return names;
+    },
+  };
+  const missing: string[] = [];
+  let isSelfContained = true;
+  for (const [file, name, syntax] of [
+    [paths.config_file, "postgresql.conf", "settings"],
+    [paths.hba_file, "pg_hba.conf", "rules"],
+    [paths.ident_file, "pg_ident.conf", "rules"],
+  ] as const) {
+    const flat = await flattenConfig(file, syntax, recording);
+    missing.push(...(flat?.missing ?? [file]));
+    const leaves = flat?.includes.some(({ path, written }) => isOutside(path) || written.startsWith("/"));
+    if (file !== join(paths.data_directory, name) || leaves === true) isSelfContained = false;
+  }
+  const config: StoredConfig = { format: "outlast-config=1", paths, files, directories };
+  return { config: isSelfContained ? null : config, missing };
+}
+
+/** null: the backup has no such snapshot. */
+export async function fetchConfigFiles(task: RestoreTask): Promise<StoredConfig | null> {
+  const { repository, choice, cacheFolder, signal } = task;
+  const snapshot = choice.backup.config ?? null;
+  if (snapshot === null) return null;
+  const folder = await mkdtemp(join(await makeFolder(join(cacheFolder, "snapshots")), "config-"));
+  try {
+    const argv = ["sh", "-c", 'umask 077 && exec cat >"$1"', "sh", join(folder, FILE)];
+    await repository.stream(snapshot, `/${FILE}`, { argv }, { signal });
+    return storedConfig.parse(JSON.parse(await readFile(join(folder, FILE), "utf8")));
+  } finally {
+    await removeTree(folder);
+  }
+}

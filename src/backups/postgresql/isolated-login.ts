@@ -1,0 +1,125 @@
+// Logs in to an isolated server, whatever the restored cluster has done to its default databases, its superuser and their settings.
+import pg from "pg";
+import { OutlastError } from "../../domain/outcome.ts";
+import { destroy } from "../../engines/postgresql/target/connect.ts";
+import { databaseNames, loginRoleNames } from "./shared-catalogs.ts";
+
+/** Only part of the socket's name. It is explicit because server and client would both take it from PGPORT. */
+export const SOCKET_PORT = 5432;
+const CONNECT_WITHIN_MS = 60_000;
+/** Errors of the system, such as EPIPE, have no digit. */
+const SQL_STATE = /^(?=.*\d)[0-9A-Z]{5}$/;
+const ROLE_REFUSED = "28000";
+/** The database does not exist, does not allow connections, is invalid, or is closed to the role. */
+const DATABASE_REFUSED = ["3D000", "55000", "42501", "53300", "22023"];
+const BEST_ROLE = `select rolname from pg_catalog.pg_roles where rolcanlogin
+  order by rolsuper desc, rolname = session_user desc, oid limit 1`;
+
+/** Options of the client take precedence over ALTER ROLE SET and ALTER DATABASE SET; those of the server's command line do not. */
+export function connectionTo(host: string, user: string, version: number) {
+  const options = [
+    "session_preload_libraries=",
+    "local_preload_libraries=",
+    "role=none",
+    "statement_timeout=0",
+    "lock_timeout=30s", // a restored prepared transaction holds its locks for ever
+    "idle_session_timeout=0",
+    "idle_in_transaction_session_timeout=0",
+    "default_transaction_isolation=read\\ committed",
+    "exit_on_error=off",
+    ...(version >= 17 ? ["transaction_timeout=0", "event_triggers=off"] : []),
+  ];
+  const sessionOptions = options.map((option) => `-c ${option}`).join(" ");
+  return {
+    host,
+    port: SOCKET_PORT,
+    user,
+    password: "",
+    ssl: false,
+    options: sessionOptions,
+    connectionTimeoutMillis: CONNECT_WITHIN_MS,
+  };
+}
+
+type Connection = ReturnType<typeof connectionTo>;
+
+export interface Session {
+  readonly client: pg.Client;
+  readonly connection: Connection;
+}
+
+const codeOf = (cause: unknown): string => (cause as { readonly code?: string }).code ?? "";
+
+async function connect(connection: Connection, database: string): Promise<pg.Client> {
+  const client = new pg.Client({ ...connection, database });
+  client.on("error", () => undefined); // the next query reports it
+  await client.connect();
+  return client;
+}
+
+const bestRole = async (client: pg.Client): Promise<string | undefined> =>
+  (await client.query<{ rolname: string }>(BEST_ROLE)).rows[0]?.rolname;
+
+/** A session for one query. Replay on a standby may have renamed the role since `client` logged in. */
+export async function openSession(
+  client: pg.Client,
+  connection: Connection,
+  database: string,
+  signal: AbortSignal,
+): Promise<AsyncDisposable & { readonly client: pg.Client }> {
+  signal.throwIfAborted();
+  const session = await connect(connection, database).catch(async (cause: unknown) => {
+    if (codeOf(cause) !== ROLE_REFUSED) throw cause;
+    return await connect({ ...connection, user: (await bestRole(client)) ?? connection.user }, database);
+  });
+  const abort = () => destroy(session);
+  signal.addEventListener("abort", abort);
+  return {
+    client: session,
+    async [Symbol.asyncDispose]() {
+      signal.removeEventListener("abort", abort);
+      if (!signal.aborted) await session.end();
+    },
+  };
+}
+
+async function* candidates(first: readonly string[], others: () => Promise<readonly string[]>) {
+  yield* first;
+  yield* (await others()).filter((name) => !first.includes(name));
+}
+
+/** As a superuser if one can log in. null: the server does not accept connections yet, or no longer does. */
+export async function logIn(preferred: Connection, folder: string): Promise<Session | null> {
+  const refusals = new Set<string>();
+  for await (const user of candidates([preferred.user], () => loginRoleNames(folder)))
+    for await (const database of candidates(["template1", "postgres"], () => databaseNames(folder)))
+      try {
+        return await asBestRole({ ...preferred, user }, database);
+      } catch (cause) {
+        const code = codeOf(cause);
+        if (!SQL_STATE.test(code) || code.startsWith("57P")) return null;
+        refusals.add((cause as Error).message);
+        if (!DATABASE_REFUSED.includes(code)) break;
+      }
+  throw new OutlastError({
+    code: "RESTORED_NO_LOGIN",
+    definite: true,
+    what: `no role can log in to a database of the restored cluster: ${[...refusals].slice(0, 3).join("; ")}`,
+    where: folder,
+    next: "restore to a point before the roles or databases were changed, or repair this directory with 'postgres --single'",
+  });
+}
+
+async function asBestRole(connection: Connection, database: string): Promise<Session> {
+  const client = await connect(connection, database);
+  try {
+    await client.query("set search_path = pg_catalog; set datestyle = ISO");
+    const user = (await bestRole(client)) ?? connection.user;
+    if (user === connection.user) return { client, connection };
+    destroy(client);
+    return await asBestRole({ ...connection, user }, database);
+  } catch (cause) {
+    destroy(client);
+    throw cause;
+  }
+}

@@ -1,0 +1,73 @@
+// Finds out whether the server behind a connection runs on this host, and where its files are.
+import { readFile, readlink, stat } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
+import type pg from "pg";
+import { optionsOf } from "../../engines/postgresql/adoption/running-server.ts";
+import { settingsIn } from "../../engines/postgresql/setting-lines.ts";
+
+export interface ServerPaths {
+  readonly data_directory: string;
+  readonly config_file: string;
+  readonly hba_file: string;
+  readonly ident_file: string;
+}
+
+const IDENTITY = `select pg_catalog.pg_backend_pid() as pid,
+  extract(epoch from pg_catalog.pg_postmaster_start_time())::float8 as started,
+  (select system_identifier::text from pg_catalog.pg_control_system()) as system`;
+/** postmaster.pid has the time of the start, pg_postmaster_start_time() that of its end, after shared memory is allocated. */
+const START_WITHIN_S = 600;
+const NOT_VISIBLE = ["ENOENT", "EACCES", "EPERM", "ESRCH", "ENOTDIR"];
+
+/**
+ * Not null only if the connection's backend is a process on this host that works in a data directory of the same cluster, and this process
+ * sees that directory under the same path. A standby on this host has the same system identifier, but not that backend. `shown`: the
+ * paths according to the server, if the role may see them.
+ */
+export async function localServerPaths(
+  client: pg.Client,
+  shown: ServerPaths | null,
+): Promise<ServerPaths | null> {
+  const [server] = (await client.query<{ pid: number; started: number; system: string }>(IDENTITY)).rows;
+  if (server === undefined) return null;
+  try {
+    const directory = await readlink(`/proc/${server.pid}/cwd`);
+    const [theirs, ours] = await Promise.all([stat(`/proc/${server.pid}/cwd`), stat(directory)]);
+    const control = await readFile(join(directory, "global", "pg_control"));
+    const started = Number((await readFile(join(directory, "postmaster.pid"), "utf8")).split("\n")[2]);
+    const isSame =
+      theirs.dev === ours.dev &&
+      theirs.ino === ours.ino &&
+      control.readBigUInt64LE(0).toString() === server.system &&
+      Math.abs(server.started - started) < START_WITHIN_S;
+    return isSame ? (shown ?? (await pathsFromFiles(directory))) : null;
+  } catch (cause) {
+    if (NOT_VISIBLE.includes((cause as NodeJS.ErrnoException).code ?? "")) return null;
+    throw cause;
+  }
+}
+
+/** As the server derives them from its command line and its main configuration file. */
+async function pathsFromFiles(directory: string): Promise<ServerPaths> {
+  const line = await readFile(join(directory, "postmaster.opts"), "utf8");
+  const given = settingsIn(
+    optionsOf(line)
+      .map((word) =>
+        word.replace(
+          /^(?:--|-c)?([\w-]+)=(.*)/,
+          (_, name: string, value: string) => `${name.replaceAll("-", "_")}='${value}'`,
+        ),
+      )
+      .join("\n"),
+  );
+  const home = /"-D" "(\/[^"]*)"/.exec(line)?.[1] ?? directory;
+  const file = resolve(home, given["config_file"] ?? "postgresql.conf");
+  const settings = { ...settingsIn(await readFile(file, "utf8")), ...given };
+  const beside = line.includes('"-D"') ? home : dirname(file);
+  return {
+    data_directory: directory,
+    config_file: file,
+    hba_file: resolve(beside, settings["hba_file"] ?? "pg_hba.conf"),
+    ident_file: resolve(beside, settings["ident_file"] ?? "pg_ident.conf"),
+  };
+}

@@ -1,0 +1,79 @@
+// Chooses the operating system user that a restored PostgreSQL runs as, because it refuses to run as root.
+import { stat } from "node:fs/promises";
+import { dirname } from "node:path";
+import { isRootOfMachine } from "../../linux/root-of-machine.ts";
+import type { Owner } from "../../runtime/owner.ts";
+import { findProgram, run, runOk } from "../../runtime/process.ts";
+
+export interface ServerAccount {
+  /** As the server sees the user who may connect by peer authentication. */
+  readonly name: string;
+  /** Put before a command to run it as that user. */
+  readonly prefix: readonly string[];
+  /** Whom root must give its files to. null: the files stay the caller's. */
+  readonly owner: Owner | null;
+}
+
+/** As during the restore (linux/ordinary-user.ts): the files stay the caller's. */
+const IN_NAMESPACE = ["unshare", "--user", "--map-user=1", "--map-group=1", "--"];
+const CHOWN_WITHIN_MS = 3_600_000;
+
+async function accountOf(user: string | number, signal: AbortSignal) {
+  const { code, stdout } = await run(["getent", "passwd", String(user)], { signal });
+  const [name = "", , uid = "", gid = ""] = stdout.split(":");
+  return code === 0 ? { name, uid: Number(uid), gid: Number(gid) } : null;
+}
+
+/** Under root: the directory's owner, else the owner of the directory that it replaces, else `postgres` if that user can reach it. */
+export async function serverAccount(
+  folder: string,
+  replaces: string | null,
+  program: string,
+  signal: AbortSignal,
+): Promise<ServerAccount> {
+  if (isRootOfMachine()) {
+    const owner = (await stat(folder)).uid;
+    const earlier = replaces === null ? 0 : (await stat(replaces)).uid;
+    const account = await accountOf(owner || earlier || "postgres", signal);
+    if (account !== null) {
+      const { name, uid, gid } = account;
+      const runuser = await findProgram("runuser");
+      const prefix =
+        runuser === null
+          ? ["setpriv", `--reuid=${uid}`, `--regid=${gid}`, "--init-groups", "--"]
+          : [runuser, "-u", name, "--"];
+      const reaches = [...prefix, "sh", "-c", 'test -x "$1" && test -x "$2"', "sh", dirname(folder), program];
+      if (owner !== 0 || (await run(reaches, { signal, cwd: "/" })).code === 0)
+        return { name, prefix, owner: { uid, gid } };
+    }
+  } else if (process.getuid?.() !== 0) {
+    const { code, stdout } = await run(["id", "-un"], { signal });
+    if (code === 0) return { name: stdout.trim(), prefix: [], owner: null };
+  }
+  return { name: (await accountOf(1, signal))?.name ?? "daemon", prefix: IN_NAMESPACE, owner: null };
+}
+
+/** Returns whether the directory had another owner. Symbolic links are not followed. */
+export async function handToAccount(
+  folder: string,
+  { owner }: ServerAccount,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (owner === null) return false;
+  const { uid } = await stat(folder);
+  const argv = [
+    "find",
+    `${folder}/`,
+    "-depth",
+    "-user",
+    "0",
+    "-execdir",
+    "chown",
+    "-h",
+    `${owner.uid}:${owner.gid}`,
+    "{}",
+    "+",
+  ];
+  await runOk(argv, { signal, timeoutMs: CHOWN_WITHIN_MS, cwd: "/", env: { PATH: "/usr/bin:/bin" } });
+  return uid !== owner.uid;
+}

@@ -1,0 +1,59 @@
+// Reads the names of roles, databases and subscriptions from the files of a data directory, for cases in which no connection is possible.
+// The commit log is not consulted, so a result can include a row of a transaction that rolled back. Layouts are those of PostgreSQL 15 to 18.
+import { join } from "node:path";
+import { readBytes } from "../../runtime/files.ts";
+
+const PG_AUTHID = 1260;
+const PG_DATABASE = 1262;
+const PG_SUBSCRIPTION = 6100;
+const NAME_BYTES = 64;
+const PAGE_HEADER_BYTES = 24;
+const LP_NORMAL = 1;
+/** HEAP_XMAX_INVALID | HEAP_XMAX_LOCK_ONLY (htup_details.h). */
+const NOT_DELETED = 0x0880;
+
+/** Shared catalogs move when they are rewritten; pg_filenode.map has pairs of OID and file number after a header of 8 bytes. */
+async function catalogFile(folder: string, oid: number): Promise<Buffer | null> {
+  const map = await readBytes(join(folder, "global", "pg_filenode.map"));
+  for (let at = 8; map !== null && at < 8 + 8 * map.readInt32LE(4); at += 8)
+    if (map.readUInt32LE(at) === oid)
+      return await readBytes(join(folder, "global", String(map.readUInt32LE(at + 4))));
+  return null;
+}
+
+function* rowsIn(file: Buffer | null): Generator<{ readonly row: Buffer; readonly isLive: boolean }> {
+  if (file === null || file.length < PAGE_HEADER_BYTES) return;
+  const pageBytes = file.readUInt16LE(18) & 0xff00;
+  for (let start = 0; pageBytes > 0 && start + pageBytes <= file.length; start += pageBytes) {
+    const page = file.subarray(start, start + pageBytes);
+    for (let at = PAGE_HEADER_BYTES; at < page.readUInt16LE(12); at += 4) {
+      const pointer = page.readUInt32LE(at);
+      if (((pointer >>> 15) & 3) !== LP_NORMAL) continue;
+      const tuple = page.subarray(pointer & 0x7fff, (pointer & 0x7fff) + (pointer >>> 17));
+      const isLive = tuple.readUInt32LE(4) === 0 || (tuple.readUInt16LE(20) & NOT_DELETED) !== 0;
+      yield { row: tuple.subarray(tuple.readUInt8(22)), isLive };
+    }
+  }
+}
+
+const nameAt = (row: Buffer, at: number): string =>
+  row.toString("utf8", at, at + NAME_BYTES).split("\0")[0] ?? "";
+
+const rowsOf = async (folder: string, oid: number) => [...rowsIn(await catalogFile(folder, oid))];
+
+/** Candidates to try, including earlier names. */
+export async function loginRoleNames(folder: string): Promise<string[]> {
+  const canLogIn = (await rowsOf(folder, PG_AUTHID)).filter(({ row }) => row[4 + NAME_BYTES + 4] === 1);
+  return [...new Set(canLogIn.map(({ row }) => nameAt(row, 4)))];
+}
+
+/** Candidates to try, including earlier names. */
+export const databaseNames = async (folder: string): Promise<string[]> => [
+  ...new Set((await rowsOf(folder, PG_DATABASE)).map(({ row }) => nameAt(row, 4))),
+];
+
+export async function enabledSubscriptionNames(folder: string): Promise<string[]> {
+  const rows = await rowsOf(folder, PG_SUBSCRIPTION);
+  const enabled = rows.filter(({ row, isLive }) => isLive && row[16 + NAME_BYTES + 4] === 1);
+  return [...new Set(enabled.map(({ row }) => nameAt(row, 16)))];
+}

@@ -1,0 +1,54 @@
+// Records in a restored data directory which settings `outlast restore` overrode to keep a copy inert, so that `outlast adopt` can remove them.
+// The overrides are the last lines of postgresql.auto.conf. ALTER SYSTEM drops that file's comments, so they are identified by name and value.
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { z } from "zod";
+import { readText, writeFileAtomic } from "../../runtime/files.ts";
+import { type Settings, settingIn } from "./setting-lines.ts";
+
+export const AUTO_CONF = "postgresql.auto.conf";
+export const OVERRIDES_HEADING = "# Added by outlast restore to keep this copy from affecting production:";
+const NOTE = "outlast-delivery.json";
+/** Not 0600, which would leave the file to root: these files belong to the server's user. */
+export const CONFIG_MODE = 0o640;
+
+const deliveryNote = z.object({
+  format: z.literal("outlast-delivery=1"),
+  /** A note with another id is part of the backup: its source was a restored server itself. */
+  backup: z.string(),
+  /** The files that delivery rewrote, as they were in the backup. null: there was no such file. */
+  originals: z.record(z.string(), z.string().nullable()),
+  overrides: z.record(z.string(), z.string()),
+});
+export type DeliveryNote = Readonly<z.infer<typeof deliveryNote>>;
+
+export async function readDeliveryNote(directory: string): Promise<DeliveryNote | null> {
+  const text = await readText(join(directory, NOTE));
+  return text === null ? null : deliveryNote.parse(JSON.parse(text));
+}
+
+export const writeDeliveryNote = (directory: string, note: Omit<DeliveryNote, "format">): Promise<void> =>
+  writeFileAtomic(
+    join(directory, NOTE),
+    `${JSON.stringify({ format: "outlast-delivery=1", ...note }, null, 2)}\n`,
+    CONFIG_MODE,
+  );
+
+/** Pure. An override that the user has changed since stays. */
+export function withoutOverrides(autoConf: string, overrides: Settings): string {
+  const lines = autoConf.split("\n").filter((line) => line !== OVERRIDES_HEADING);
+  for (const [name, value] of Object.entries(overrides)) {
+    const at = lines.findLastIndex((line) => settingIn(line)?.name === name);
+    if (at >= 0 && settingIn(lines[at] ?? "")?.value === value) lines.splice(at, 1);
+  }
+  return lines.join("\n");
+}
+
+/** Gives a restored copy its original settings back. Does nothing in any other data directory. */
+export async function removeOverrides(directory: string): Promise<void> {
+  const note = await readDeliveryNote(directory);
+  if (note === null) return;
+  const file = join(directory, AUTO_CONF);
+  await writeFileAtomic(file, withoutOverrides((await readText(file)) ?? "", note.overrides), CONFIG_MODE);
+  await rm(join(directory, NOTE));
+}

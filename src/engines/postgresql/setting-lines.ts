@@ -1,0 +1,47 @@
+// Reads and writes the lines of postgresql.conf and postgresql.auto.conf, following the grammar in PostgreSQL's guc-file.l. Pure.
+
+export type Settings = Readonly<Record<string, string>>;
+
+const LINE = /^[ \t\r]*([a-z_][\w$.]*)[ \t]*(?:=[ \t]*)?(?:'((?:[^'\\]|\\.|'')*)'|([^\s#']+))/i;
+const ESCAPES: Settings = { b: "\b", f: "\f", n: "\n", r: "\r", t: "\t" };
+
+const unescaped = (quoted: string): string =>
+  quoted.replace(/''|\\([0-7]{1,3})|\\(.)/g, (_, octal?: string, other?: string) => {
+    if (octal !== undefined) return String.fromCharCode(Number.parseInt(octal, 8));
+    return other === undefined ? "'" : (ESCAPES[other] ?? other);
+  });
+
+/** The name is in lower case. null: a comment or a blank line. */
+export function settingIn(line: string): { readonly name: string; readonly value: string } | null {
+  const [, name, quoted, bare = ""] = LINE.exec(line) ?? [];
+  if (name === undefined) return null;
+  return { name: name.toLowerCase(), value: quoted === undefined ? bare : unescaped(quoted) };
+}
+
+/** The last line for a name wins. Includes are not followed. */
+export const settingsIn = (text: string): Settings =>
+  Object.fromEntries(
+    text.split("\n").flatMap((line) => {
+      const setting = settingIn(line);
+      return setting === null ? [] : [[setting.name, setting.value]];
+    }),
+  );
+
+const quoted = (value: string): string =>
+  `'${value.replaceAll("\\", "\\\\").replaceAll("'", "''").replaceAll("\n", "\\n")}'`;
+
+export const settingsText = (settings: Settings): string =>
+  Object.entries(settings)
+    .map(([name, value]) => `${name} = ${quoted(value)}\n`)
+    .join("");
+
+/** Turns the lines that set one of `names` into comments. */
+export const commentedOut = (text: string, names: readonly string[]): string =>
+  text
+    .split("\n")
+    .map((line) => (names.includes(settingIn(line)?.name ?? "") ? `# removed by outlast: ${line}` : line))
+    .join("\n");
+
+/** For a boolean setting, and for one such as archive_mode that accepts the spellings of a boolean. */
+export const isOn = (value: string | undefined): boolean =>
+  value !== undefined && !/^(?:|off?|f(?:alse)?|no?|0)$/i.test(value);
