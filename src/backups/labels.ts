@@ -4,6 +4,12 @@ import { branchFrom, branchText } from "./branch.ts";
 
 /** Of the labels; a newer one is not read by this release (docs/formats.md). */
 const FORMAT = "outlast-backup=1";
+/** The label of a data snapshot: the id of the record that it was stored for follows. */
+export const DATA_OF = "data-of=";
+
+/** Whether the labels claim to be a record, in this format or any other. */
+export const claimsRecord = (labels: readonly string[]): boolean =>
+  labels.some((label) => label.startsWith("outlast-backup="));
 
 const TEXTS = ["id", "workload", "engine", "version", "cluster", "at", "since"] as const;
 const NUMBERS = ["line", "from", "to", "bytes", "tookMs"] as const;

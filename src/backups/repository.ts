@@ -1,32 +1,41 @@
 // A place that keeps backups: encrypted, without anything twice, on a folder, an SSH server or an S3 bucket. restic does the keeping
-// (docs/dependencies.md); this is the one file that knows its command line.
-import { basename, dirname, join, resolve } from "node:path";
+// (docs/dependencies.md); this file and restic-*.ts know its command line.
+import { basename, dirname, resolve } from "node:path";
 import { z } from "zod";
-import { type BackupRecord, placeText, type RepositorySpec } from "../domain/backup.ts";
-import { OutlastError } from "../domain/outcome.ts";
+import type { BackupRecord, RepositorySpec } from "../domain/backup.ts";
+import { type Failure, OutlastError } from "../domain/outcome.ts";
 import { endsWithParent } from "../linux/ends-with-parent.ts";
 import { systemClock as clock } from "../runtime/clock.ts";
-import { clearFolder, listFolder, readText, sizeOf } from "../runtime/files.ts";
+import { clearFolder, listFolder } from "../runtime/files.ts";
 import { type PassedOn, type PassOnOptions, type PassOnProgram, passOn } from "../runtime/pass-on.ts";
 import { passByThread } from "../runtime/pass-by-thread.ts";
 import { passStraight } from "../runtime/pass-straight.ts";
-import { type Finished, run, type RunOptions } from "../runtime/process.ts";
 import { startThread } from "../runtime/threads.ts";
-import type { Environment } from "./bucket.ts";
 import { keepLongerAt } from "./kept-from-deletion.ts";
-import { labelsOf, recordOf } from "./labels.ts";
+import { DATA_OF, labelsOf } from "./labels.ts";
 import { NICE } from "./nice.ts";
 import type { Packing, PackingTask } from "./packing-thread.ts";
+import { type CallOptions, LONG_MS, needPassword, resticCalls, type ResticOptions } from "./restic-calls.ts";
+import { checkRepository } from "./restic-check.ts";
 import { repositoryFailure } from "./restic-failures.ts";
+import { listForDeletion, listSnapshots } from "./restic-listing.ts";
 import { isQuick } from "./restic-program.ts";
-import { withSshReason } from "./ssh-reason.ts";
+import { snapshotsToForget } from "./snapshot-references.ts";
 
 export interface Repository {
   /** For people: where it is. */
   readonly place: string;
   /** Makes a new one. Throws REPOSITORY_EXISTS where there is one. */
   found(signal: AbortSignal): Promise<void>;
-  records(workload: string | null, signal: AbortSignal): Promise<BackupRecord[]>;
+  /**
+   * The complete catalogue. If part of it cannot be read, throws BACKUP_RECORD_UNREADABLE, or passes that failure to `onUnreadable` and
+   * returns the rest. Never decide what to delete from such a partial list.
+   */
+  records(
+    workload: string | null,
+    signal: AbortSignal,
+    onUnreadable?: (problem: Failure) => void,
+  ): Promise<BackupRecord[]>;
   /** What a program writes, as the file `id`/FILE; it is there only when that program has ended well. */
   keepStream(from: PassOnProgram, of: Kept, options: PassOnOptions): Promise<Stored & PassedOn>;
   /** A tar, packed on its way, in parts of that name which are tars by themselves (packing-thread.ts). */
@@ -58,10 +67,10 @@ export interface Repository {
   ): Promise<void>;
   /**
    * Those records with their data, and data of which no record came within a day. `room`: also frees what nothing needs any more, which
-   * takes long and keeps others out.
+   * takes long and keeps others out. Deletes nothing, and throws BACKUP_RECORD_UNREADABLE, unless the whole catalogue was read without a warning.
    */
   drop(ids: readonly string[], room: boolean, signal: AbortSignal): Promise<void>;
-  /** Reads the whole structure, and that much of the data: "10%", "100%". */
+  /** Reads the whole structure, and that much of the data: "10%", "100%". Takes no lock, so archiving goes on. */
   check(part: string, signal: AbortSignal): Promise<void>;
 }
 
@@ -75,101 +84,24 @@ export interface Stored {
   readonly snapshot: string;
 }
 
-export interface ResticOptions {
-  /** The program. */
-  readonly restic: string;
-  readonly cacheFolder: string;
-  /** Where restic finds it, when that is not the place itself: with what was deleted (bucket-versions.ts). Nothing can be kept there. */
-  readonly readFrom?: string;
-  /** Of the person: the keys of a bucket may stand there. */
-  readonly env?: Environment;
-}
-
-const CALL_MS = 120_000;
-/** What is in a repository: half a million snapshots. */
-const LISTED_MAX_BYTES = 256 * 2 ** 20;
-const LONG_MS = 24 * 3_600_000;
-/** A copy may take long; one whose record has not come then never will. */
-const FORSAKEN_MS = 24 * 3_600_000;
-/** To take its lock away. */
-const GRACE_MS = 10_000;
-const LOCKED_MS = 30_000;
-const LOCKED_AGAIN_MS = 1_000;
 /** Where the database runs on the same machine, its clients come first. */
 const GIVING_WAY = ["nice", "-n", String(NICE)] as const;
-/** Of a snapshot's name, as restic prints it. */
-const SHORT = 8;
-const DATA_OF = "data-of=";
-/** restic's exit code when it kept all but what it could not read. */
+/** restic's exit code for a snapshot that lacks files it could not read. */
 const MISSED_SOME = 3;
 /** While room is made nothing else gets in: so never much of it at once. */
 const REPACKED_AT_ONCE = "2G";
 /** Command lines have an end. */
 const DROPPED_AT_ONCE = 500;
 
-const snapshots = z.array(
-  z.object({ id: z.string(), tags: z.array(z.string()).nullish(), time: z.string() }),
-);
 const summary = z.object({ message_type: z.literal("summary"), snapshot_id: z.string() });
 
 export function openRepository(
   { place, passwordFile }: RepositorySpec,
-  { restic, cacheFolder, readFrom, env: person = {} }: ResticOptions,
+  resticOptions: ResticOptions,
 ): Repository {
-  const where = placeText(place.kind === "folder" ? { ...place, path: resolve(place.path) } : place);
-  const env: Record<string, string> = {
-    RESTIC_REPOSITORY: readFrom === undefined ? where : `s3:${readFrom}`,
-    RESTIC_PASSWORD_FILE: resolve(passwordFile),
-    RESTIC_CACHE_DIR: join(cacheFolder, "restic"),
-    RESTIC_PROGRESS_FPS: "0.1",
-    ...(place.kind === "s3" && place.credentialsFile !== null
-      ? { AWS_SHARED_CREDENTIALS_FILE: resolve(place.credentialsFile) }
-      : {}),
-  };
-  const fail = (words: string) => new OutlastError(repositoryFailure(words, where));
-
-  /**
-   * What a program that was killed has left locked is let go of: restic knows that it is dead, or half an hour old. Who drops backups of
-   * another database there is done in a moment.
-   */
-  async function unlocking<T>(signal: AbortSignal, doing: () => Promise<T>): Promise<T> {
-    const untilMs = clock.nowMs() + LOCKED_MS;
-    while (true) {
-      try {
-        return await doing();
-      } catch (cause) {
-        const isLocked = cause instanceof OutlastError && cause.failure.code === "REPOSITORY_LOCKED";
-        if (!isLocked || clock.nowMs() > untilMs) throw cause;
-      }
-      await callOnce(["unlock"], signal, {});
-      await clock.sleep(LOCKED_AGAIN_MS, signal);
-    }
-  }
-  const call = (args: readonly string[], signal: AbortSignal, more: CallOptions = {}): Promise<Finished> =>
-    unlocking(signal, () => callOnce(args, signal, more));
-
-  async function callOnce(
-    args: readonly string[],
-    signal: AbortSignal,
-    more: CallOptions,
-  ): Promise<Finished> {
-    await needPassword(passwordFile, where);
-    const argv = [restic, ...args];
-    const ended = await run(more.isBound === true ? endsWithParent(argv, "KILL") : argv, {
-      env,
-      signal,
-      timeoutMs: CALL_MS,
-      graceMs: GRACE_MS,
-      ...more,
-    }).catch((cause: unknown) => {
-      if (cause instanceof OutlastError && cause.failure.code === "PROGRAM_TIMED_OUT")
-        throw fail(`no answer within ${(more.timeoutMs ?? CALL_MS) / 1_000} s: i/o timeout`);
-      throw cause;
-    });
-    if (ended.code !== 0 && !(more.mayMissSome === true && ended.code === MISSED_SOME))
-      throw fail(await withSshReason(ended.stderr || ended.stdout, place, signal));
-    return ended;
-  }
+  const { restic, readFrom, env: person = {} } = resticOptions;
+  const calls = resticCalls({ place, passwordFile }, resticOptions);
+  const { where, env, fail, call, unlocking } = calls;
 
   /** Of two programs the failure may be either's: restic's own words are told as those of the repository. */
   const orRepositoryFailure = async <T>(passing: Promise<T>): Promise<T> => {
@@ -191,20 +123,36 @@ export function openRepository(
     ...what,
   ];
 
+  /**
+   * restic looks for a parent snapshot to skip unchanged files, and gives up if any snapshot is unreadable. Archiving must go on, so all
+   * files are then read again.
+   */
+  async function backUpFolder(
+    folder: string,
+    id: string,
+    flag: string,
+    signal: AbortSignal,
+    more: Pick<CallOptions, "acceptedCode"> = {},
+  ) {
+    const attempt = (...flags: string[]) =>
+      call(backup([DATA_OF + id], ...flags, "--", basename(folder)), signal, {
+        cwd: dirname(folder),
+        timeoutMs: LONG_MS,
+        ...more,
+      });
+    return await attempt(flag).catch((cause: unknown) => {
+      if (cause instanceof OutlastError && cause.failure.code === "BACKUP_RECORD_UNREADABLE")
+        return attempt(flag, "--force");
+      throw cause;
+    });
+  }
+
   /** What it keeps comes as its input. */
   const reading = ({ id, file }: Kept): string[] => [
     ...GIVING_WAY,
     restic,
     ...backup([DATA_OF + id], "--stdin", "--stdin-filename", file),
   ];
-
-  const listed = async (workload: string | null, signal: AbortSignal) => {
-    const tag = workload === null ? [] : ["--tag", `workload=${workload}`];
-    const { stdout } = await call(["snapshots", "--json", "--no-lock", ...tag], signal, {
-      outputMaxBytes: LISTED_MAX_BYTES,
-    });
-    return snapshots.parse(JSON.parse(stdout || "[]") ?? []);
-  };
 
   return {
     place: where,
@@ -224,8 +172,13 @@ export function openRepository(
         throw cause;
       });
     },
-    async records(workload, signal) {
-      return (await listed(workload, signal)).flatMap(({ id, tags }) => recordOf(tags ?? [], id) ?? []);
+    async records(workload, signal, onUnreadable) {
+      const { snapshots, unreadable } = await listSnapshots(calls, workload, signal);
+      if (unreadable !== null) {
+        if (onUnreadable === undefined) throw new OutlastError(unreadable);
+        onUnreadable(unreadable);
+      }
+      return snapshots.flatMap(({ record }) => record ?? []);
     },
     async keepStream(from, of, options) {
       await needPassword(passwordFile, where);
@@ -251,13 +204,11 @@ export function openRepository(
     },
     async keepFolder(folder, { id }, signal) {
       // A link to a file changes its ctime, not what is in it.
-      const args = backup([DATA_OF + id], "--ignore-ctime", basename(resolve(folder)));
-      const kept = await call(args, signal, { cwd: dirname(resolve(folder)), timeoutMs: LONG_MS });
+      const kept = await backUpFolder(resolve(folder), id, "--ignore-ctime", signal);
       return { snapshot: snapshotIn(kept.stdout, where) };
     },
     async keepFiles(folder, { id }, signal) {
-      const args = backup([DATA_OF + id], "--", basename(folder));
-      const kept = await call(args, signal, { cwd: dirname(folder), timeoutMs: LONG_MS, mayMissSome: true });
+      const kept = await backUpFolder(folder, id, "--with-atime", signal, { acceptedCode: MISSED_SOME });
       return { snapshot: snapshotIn(kept.stdout, where), unread: kept.code === 0 ? null : kept.stderr };
     },
     async restoreFolder(snapshot, into, signal) {
@@ -286,63 +237,16 @@ export function openRepository(
       );
     },
     async drop(ids, room, signal) {
-      const all = await listed(null, signal);
-      const gone = new Set(ids);
-      const recorded = new Set(all.flatMap(({ id, tags }) => recordOf(tags ?? [], id)?.id ?? []));
-      const nowMs = Date.parse(clock.wall());
-      /** Of a copy in parts the last one counts. */
-      const fresh = new Set(
-        all.filter(({ time }) => nowMs - Date.parse(time) <= FORSAKEN_MS).map(({ tags }) => dataOf(tags)),
-      );
-      const those = all.filter(({ id, tags }) => {
-        const record = recordOf(tags ?? [], id);
-        if (record !== null) return gone.has(record.id);
-        const of = dataOf(tags);
-        if (of === undefined) return false; // not of Outlast's
-        return gone.has(of) || (!recorded.has(of) && !fresh.has(of));
-      });
-      for (let at = 0; at < those.length; at += DROPPED_AT_ONCE) {
-        const some = those.slice(at, at + DROPPED_AT_ONCE).map(({ id }) => id);
-        await call(["forget", ...some], signal, { timeoutMs: LONG_MS });
-      }
+      const all = await listForDeletion(calls, signal);
+      for (const stage of snapshotsToForget(all, ids, Date.parse(clock.wall())))
+        for (let at = 0; at < stage.length; at += DROPPED_AT_ONCE)
+          await call(["forget", ...stage.slice(at, at + DROPPED_AT_ONCE)], signal, { timeoutMs: LONG_MS });
       if (room)
         await call(["prune", `--max-repack-size=${REPACKED_AT_ONCE}`], signal, { timeoutMs: LONG_MS });
     },
-    async check(part, signal) {
-      const all = await listed(null, signal);
-      const there = new Set(all.map(({ id }) => id.slice(0, SHORT)));
-      const records = all.flatMap(({ id, tags }) => recordOf(tags ?? [], id) ?? []);
-      const ids = new Set(records.map(({ id }) => id));
-      const without = records.find(
-        ({ kind, snapshot, parts, on = null }) =>
-          kind !== "proof" &&
-          ((parts ?? [snapshot]).some((part) => !there.has(part.slice(0, SHORT))) ||
-            (on !== null && !ids.has(on))),
-      );
-      if (without !== undefined)
-        throw new OutlastError({
-          code: "BACKUP_DATA_MISSING",
-          definite: true,
-          what: `the data of ${without.id}, as it was at ${without.at}, was deleted`,
-          where,
-          next: "take a new copy now: 'outlast backup now'; then find out who deletes in the repository",
-        });
-      const check = ["check", ...(readFrom === undefined ? [] : ["--no-lock"])];
-      await call(check, signal, { timeoutMs: LONG_MS }); // a missing file is waited for when its data is read
-      await call([...check, `--read-data-subset=${part}`], signal, { timeoutMs: LONG_MS });
-    },
+    check: (part, signal) => checkRepository(calls, part, signal),
   };
 }
-
-interface CallOptions extends Pick<RunOptions, "timeoutMs" | "cwd" | "input" | "outputMaxBytes"> {
-  readonly mayMissSome?: boolean;
-  /** It does not outlive this process: the next restore finds nobody at work in its folder. */
-  readonly isBound?: boolean;
-}
-
-/** undefined: it is a record, or not of Outlast's. */
-const dataOf = (tags: readonly string[] | null | undefined): string | undefined =>
-  tags?.find((tag) => tag.startsWith(DATA_OF))?.slice(DATA_OF.length);
 
 function snapshotIn(stdout: string, where: string): string {
   for (const line of stdout.trim().split("\n").reverse()) {
@@ -351,21 +255,4 @@ function snapshotIn(stdout: string, where: string): string {
     if (found.success) return found.data.snapshot_id;
   }
   throw new OutlastError(repositoryFailure("it did not say under which name it kept the backup", where));
-}
-
-/** restic would ask a terminal that is not there. */
-async function needPassword(file: string, where: string): Promise<void> {
-  const password = await readText(file);
-  if (password !== null && password.trim() !== "") return;
-  const missing = (await sizeOf(file)) === null;
-  throw new OutlastError(
-    {
-      code: "BACKUP_PASSWORD_MISSING",
-      definite: true,
-      what: `${file} ${missing ? "is not there" : "is empty"}: it has to hold the repository's password`,
-      where,
-      next: `for a new repository: (umask 077; openssl rand -base64 30 > ${file}), and keep a copy where no lost site takes it along`,
-    },
-    2,
-  );
 }

@@ -11,6 +11,12 @@ interface Known {
 
 const KNOWN: readonly Known[] = [
   {
+    says: /error loading snapshot/i,
+    code: "BACKUP_RECORD_UNREADABLE",
+    what: "a snapshot cannot be read",
+    next: "run 'outlast backup verify', which names the file and what to do",
+  },
+  {
     says: /wrong password or no key found/i,
     code: "REPOSITORY_PASSWORD_WRONG",
     what: "its password is another one",

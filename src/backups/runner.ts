@@ -11,6 +11,7 @@ import type { AnyDriver, Surroundings } from "./contract.ts";
 import { choose } from "./catalogue.ts";
 import { missingRows } from "./doubts.ts";
 import { due, neededFrom, type Rules } from "./due.ts";
+import { withPartialCatalogue } from "./partial-catalogue.ts";
 import { prove } from "./prove.ts";
 import { beginTurn, type Turn } from "./turn.ts";
 
@@ -30,7 +31,8 @@ const AGAIN_MS = 10_000;
 const WORK_AGAIN_MS = 300_000;
 
 /** Runs until the signal. A failure is told and tried again: the age of the last backup says how things stand. */
-export async function runBackups(task: RunnerTask): Promise<void> {
+export async function runBackups(given: RunnerTask): Promise<void> {
+  const task = { ...given, repository: withPartialCatalogue(given.repository, given.progress) };
   const { driver, clock, signal, progress } = task;
   let told = "";
   const tellOnce = (line: string) => {
@@ -74,6 +76,7 @@ async function keepUp(task: RunnerTask, turn: Turn): Promise<void> {
   /** One at a time: each needs the machine. The log goes on whatever comes of it. */
   const work: { now: Promise<void> | null } = { now: null };
   let notBeforeMs = 0;
+  let retentionNotBeforeMs = 0;
   const begin = (doing: Promise<BackupRecord>) => {
     work.now = doing
       .then(
@@ -103,7 +106,11 @@ async function keepUp(task: RunnerTask, turn: Turn): Promise<void> {
         progress(`taking a copy: ${next.copy}`);
         begin(takeCopy(task, next.inNoHurry));
       } else if (isFree && next.prove) begin(proveNewest(task, records));
-      else if (isFree && next.drop.length > 0) await drop(task, records, next.drop);
+      else if (isFree && next.drop.length > 0 && clock.nowMs() >= retentionNotBeforeMs)
+        await applyRetention(task, records, cluster).catch((cause: unknown) => {
+          if (!signal.aborted) progress(wordsOf(cause));
+          retentionNotBeforeMs = clock.nowMs() + WORK_AGAIN_MS;
+        });
       const leftMs = turn.everyMs - (clock.nowMs() - beganMs);
       await clock.sleep(Math.max(0, leftMs), signal);
     }
@@ -135,16 +142,20 @@ async function proveNewest(task: RunnerTask, records: readonly BackupRecord[]): 
   return proof;
 }
 
-async function drop(
-  task: RunnerTask,
-  records: BackupRecord[],
-  those: readonly BackupRecord[],
-): Promise<void> {
-  const gone = new Set(those);
-  await task.repository.drop(
-    those.map(({ id }) => id),
-    those.some(({ kind }) => kind === "whole"),
-    task.signal,
-  );
-  records.splice(0, records.length, ...records.filter((record) => !gone.has(record)));
+/** `records` may have been read while part of the catalogue was unreadable, so the decision is made again from a complete one. */
+async function applyRetention(task: RunnerTask, records: BackupRecord[], cluster: string): Promise<void> {
+  const { repository, workload, rules, clock, signal } = task;
+  const complete = await repository.records(workload, signal, (problem) => {
+    throw new OutlastError({ ...problem, what: `nothing was deleted, because ${problem.what}` });
+  });
+  const { drop } = due(complete, cluster, rules, Date.parse(clock.wall()));
+  const gone = new Set(drop.map(({ id }) => id));
+  if (gone.size > 0)
+    await repository.drop(
+      [...gone],
+      drop.some(({ kind }) => kind === "whole"),
+      signal,
+    );
+  records.length = 0;
+  for (const record of complete) if (!gone.has(record.id)) records.push(record);
 }

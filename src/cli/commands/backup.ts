@@ -7,6 +7,7 @@ import { type GroupStanding, groupStanding, groupWords } from "../../backups/gro
 import { backupSamples, standing } from "../../backups/standing.ts";
 import { driverOfScheme, usualPointMs } from "../../backups/table.ts";
 import { refuseShortPoint, type Rules } from "../../backups/due.ts";
+import { withPartialCatalogue } from "../../backups/partial-catalogue.ts";
 import { runBackups } from "../../backups/runner.ts";
 import { newBackupId } from "../../backups/backup-id.ts";
 import { protectionOf } from "../../backups/kept-from-deletion.ts";
@@ -102,7 +103,7 @@ async function now(address: string | undefined, options: NowOptions): Promise<vo
   const signal = interruption();
   const name = options.name === undefined ? null : nameFrom(options.name, "--name");
   const { repository: spec, url, workload, driver } = await sourceOf(address, await backupsMeant(options));
-  const repository = await repositoryOf(spec, signal);
+  const repository = withPartialCatalogue(await repositoryOf(spec, signal), say);
   await repository.records(workload, signal); // a repository that will not do is told before anything is copied
   const record = await driver.take({
     repository,

@@ -1,0 +1,20 @@
+// Lets work that deletes nothing, such as archiving or a new backup, go on when part of the catalogue cannot be read.
+import type { Repository } from "./repository.ts";
+
+/** `records()` of the result returns what is readable, and reports each distinct problem once. `drop()` still refuses. */
+export function withPartialCatalogue(repository: Repository, warn: (line: string) => void): Repository {
+  let reported = "";
+  return {
+    ...repository,
+    records: (workload, signal, onUnreadable) =>
+      repository.records(
+        workload,
+        signal,
+        onUnreadable ??
+          (({ code, what, where, next }) => {
+            if (what !== reported) warn(`${code} ${what} (${where}); ${next}`);
+            reported = what;
+          }),
+      ),
+  };
+}

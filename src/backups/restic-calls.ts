@@ -1,0 +1,135 @@
+// Runs restic commands on one repository, and turns their failures into Outlast's errors.
+import { join, resolve } from "node:path";
+import { placeText, type RepositorySpec } from "../domain/backup.ts";
+import { OutlastError } from "../domain/outcome.ts";
+import { endsWithParent } from "../linux/ends-with-parent.ts";
+import { systemClock as clock } from "../runtime/clock.ts";
+import { readText, sizeOf } from "../runtime/files.ts";
+import { type Finished, run, type RunOptions } from "../runtime/process.ts";
+import type { Environment } from "./bucket.ts";
+import { repositoryFailure } from "./restic-failures.ts";
+import { withSshReason } from "./ssh-reason.ts";
+
+export interface ResticOptions {
+  /** The program. */
+  readonly restic: string;
+  readonly cacheFolder: string;
+  /** Where restic finds it, when that is not the place itself: with what was deleted (bucket-versions.ts). Nothing can be kept there. */
+  readonly readFrom?: string;
+  /** Of the person: the keys of a bucket may stand there. */
+  readonly env?: Environment;
+}
+
+export interface CallOptions
+  extends Pick<RunOptions, "timeoutMs" | "cwd" | "input" | "outputMaxBytes" | "heard"> {
+  /** An exit code besides 0 that the caller handles itself. */
+  readonly acceptedCode?: number;
+  /** restic does not outlive this process, so the next restore finds nothing writing to its directory. */
+  readonly isBound?: boolean;
+}
+
+export type ResticCalls = ReturnType<typeof resticCalls>;
+
+export const LONG_MS = 24 * 3_600_000;
+const CALL_MS = 120_000;
+/** Time for an interrupted restic to remove its lock. */
+const GRACE_MS = 10_000;
+const LOCKED_MS = 30_000;
+const LOCKED_AGAIN_MS = 1_000;
+/** restic 0.14 retries each file that was deleted under it for most of a minute. */
+const RETRIES_DELETED_FILE = /returned error, retrying after .*(?:no such file|does not exist)/;
+const RESTARTS = 5;
+
+export function resticCalls(
+  { place, passwordFile }: RepositorySpec,
+  { restic, cacheFolder, readFrom }: ResticOptions,
+) {
+  const where = placeText(place.kind === "folder" ? { ...place, path: resolve(place.path) } : place);
+  const env: Record<string, string> = {
+    RESTIC_REPOSITORY: readFrom === undefined ? where : `s3:${readFrom}`,
+    RESTIC_PASSWORD_FILE: resolve(passwordFile),
+    RESTIC_CACHE_DIR: join(cacheFolder, "restic"),
+    RESTIC_PROGRESS_FPS: "0.1",
+    ...(place.kind === "s3" && place.credentialsFile !== null
+      ? { AWS_SHARED_CREDENTIALS_FILE: resolve(place.credentialsFile) }
+      : {}),
+  };
+  const fail = (words: string) => new OutlastError(repositoryFailure(words, where));
+
+  /**
+   * What a program that was killed has left locked is let go of: restic knows that it is dead, or half an hour old. Who drops backups of
+   * another database there is done in a moment.
+   */
+  async function unlocking<T>(signal: AbortSignal, doing: () => Promise<T>): Promise<T> {
+    const untilMs = clock.nowMs() + LOCKED_MS;
+    while (true) {
+      try {
+        return await doing();
+      } catch (cause) {
+        const isLocked = cause instanceof OutlastError && cause.failure.code === "REPOSITORY_LOCKED";
+        if (!isLocked || clock.nowMs() > untilMs) throw cause;
+      }
+      await callOnce(["unlock"], signal, {});
+      await clock.sleep(LOCKED_AGAIN_MS, signal);
+    }
+  }
+  const call = (args: readonly string[], signal: AbortSignal, more: CallOptions = {}): Promise<Finished> =>
+    unlocking(signal, () => callOnce(args, signal, more));
+
+  async function callOnce(
+    args: readonly string[],
+    signal: AbortSignal,
+    more: CallOptions,
+  ): Promise<Finished> {
+    await needPassword(passwordFile, where);
+    const argv = [restic, ...args];
+    const ended = await run(more.isBound === true ? endsWithParent(argv, "KILL") : argv, {
+      env,
+      signal,
+      timeoutMs: CALL_MS,
+      graceMs: GRACE_MS,
+      ...more,
+    }).catch((cause: unknown) => {
+      if (cause instanceof OutlastError && cause.failure.code === "PROGRAM_TIMED_OUT")
+        throw fail(`no answer within ${(more.timeoutMs ?? CALL_MS) / 1_000} s: i/o timeout`);
+      throw cause;
+    });
+    if (ended.code !== 0 && ended.code !== more.acceptedCode)
+      throw fail(await withSshReason(ended.stderr || ended.stdout, place, signal));
+    return ended;
+  }
+
+  /** Runs a read-only command without a lock. If retention deletes a file that it has already listed, it starts again. */
+  async function read(args: readonly string[], signal: AbortSignal, more: CallOptions): Promise<Finished> {
+    const unlocked = [...args, "--no-lock"];
+    for (let restart = 0; restart < RESTARTS; restart += 1) {
+      const stale = new AbortController();
+      const heard = (output: string) => void (RETRIES_DELETED_FILE.test(output) && stale.abort());
+      try {
+        return await callOnce(unlocked, AbortSignal.any([signal, stale.signal]), { ...more, heard });
+      } catch (cause) {
+        if (signal.aborted || !stale.signal.aborted) throw cause;
+      }
+    }
+    return await callOnce(unlocked, signal, more);
+  }
+
+  return { where, env, fail, call, read, unlocking };
+}
+
+/** restic would ask a terminal that is not there. */
+export async function needPassword(file: string, where: string): Promise<void> {
+  const password = await readText(file);
+  if (password !== null && password.trim() !== "") return;
+  const missing = (await sizeOf(file)) === null;
+  throw new OutlastError(
+    {
+      code: "BACKUP_PASSWORD_MISSING",
+      definite: true,
+      what: `${file} ${missing ? "is not there" : "is empty"}: it has to hold the repository's password`,
+      where,
+      next: `for a new repository: (umask 077; openssl rand -base64 30 > ${file}), and keep a copy where no lost site takes it along`,
+    },
+    2,
+  );
+}

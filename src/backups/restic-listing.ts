@@ -1,0 +1,110 @@
+// Lists a repository's snapshots and establishes whether the list is complete. `restic snapshots` skips what it cannot load, prints a
+// warning and exits 0. After a warning, the list is therefore compared with the names of the snapshot files.
+import { z } from "zod";
+import { type Failure, OutlastError } from "../domain/outcome.ts";
+import { claimsRecord, DATA_OF, recordOf } from "./labels.ts";
+import type { ResticCalls } from "./restic-calls.ts";
+import { shortId, type Snapshot } from "./snapshot-references.ts";
+
+export interface Listing {
+  readonly snapshots: readonly Snapshot[];
+  /** null: the list is complete. */
+  readonly unreadable: Failure | null;
+  /** What restic warned about, if anything. A complete list can have warnings: a snapshot was deleted while it was listed. */
+  readonly warning: string | null;
+}
+
+/** Half a million snapshots. */
+const LISTED_MAX_BYTES = 256 * 2 ** 20;
+const NAMED_MAX = 3;
+/** Output that says nothing about the list: ssh's banner, notes on the cache, and retries, whose final failure is reported separately. */
+const HARMLESS =
+  /^subprocess |old cache dir|unable to open cache|returned error, retrying after|operation successful after/;
+const LISTING_FAILED = /could not load snapshots/;
+
+const listed = z.array(z.object({ id: z.string(), tags: z.array(z.string()).nullish(), time: z.string() }));
+
+export async function listSnapshots(
+  calls: ResticCalls,
+  workload: string | null,
+  signal: AbortSignal,
+): Promise<Listing> {
+  const first = await listOnce(calls, workload, signal);
+  if (first.warning === null) return first;
+  const before = await listFiles(calls, "snapshots", signal);
+  const second = await listOnce(calls, null, signal);
+  const loaded = new Set(second.snapshots.map(({ id }) => id));
+  const after = new Set(await listFiles(calls, "snapshots", signal));
+  const skipped = before.filter((id) => !loaded.has(id) && after.has(id));
+  const { snapshots, unreadable } = second.of(workload);
+  return {
+    snapshots,
+    warning: second.warning,
+    unreadable: skipped.length === 0 ? unreadable : notLoaded(skipped, second.warning, calls.where),
+  };
+}
+
+/** All snapshots of all workloads. Throws BACKUP_RECORD_UNREADABLE unless they were read without any warning. */
+export async function listForDeletion(calls: ResticCalls, signal: AbortSignal): Promise<readonly Snapshot[]> {
+  const { snapshots, unreadable, warning } = await listSnapshots(calls, null, signal);
+  if (unreadable === null && warning === null) return snapshots;
+  const failure = unreadable ?? {
+    code: "BACKUP_RECORD_UNREADABLE",
+    definite: true,
+    what: `restic printed a warning while it read the catalogue (${warning})`,
+    where: calls.where,
+    next: "if this persists, run 'restic snapshots' on the repository and remove the cause of the warning",
+  };
+  throw new OutlastError({ ...failure, what: `nothing was deleted, because ${failure.what}` });
+}
+
+/** The ids of the repository's files of one type. Their content is not read. */
+export async function listFiles(
+  { read }: ResticCalls,
+  type: "snapshots" | "index",
+  signal: AbortSignal,
+): Promise<string[]> {
+  const { stdout } = await read(["list", type], signal, { outputMaxBytes: LISTED_MAX_BYTES });
+  return stdout.match(/^[0-9a-f]{64}$/gm) ?? [];
+}
+
+async function listOnce({ read, fail, where }: ResticCalls, workload: string | null, signal: AbortSignal) {
+  const filter = workload === null ? [] : ["--tag", `workload=${workload}`];
+  const { stdout, stderr } = await read(["snapshots", "--json", ...filter], signal, {
+    outputMaxBytes: LISTED_MAX_BYTES,
+  });
+  if (LISTING_FAILED.test(stderr)) throw fail(stderr);
+  const warning = stderr.split("\n").find((line) => line.trim() !== "" && !HARMLESS.test(line));
+  const all = listed.parse(JSON.parse(stdout || "[]") ?? []).map(({ id, time, tags }) => {
+    const labels = tags ?? [];
+    const dataOf = labels.find((label) => label.startsWith(DATA_OF))?.slice(DATA_OF.length) ?? null;
+    return { id, time, labels, dataOf, record: recordOf(labels, id) };
+  });
+  const of = (wanted: string | null) => {
+    const snapshots = all.filter(({ labels }) => wanted === null || labels.includes(`workload=${wanted}`));
+    const strange = snapshots.filter(({ labels, record }) => record === null && claimsRecord(labels));
+    return { snapshots, unreadable: strange.length === 0 ? null : notUnderstood(strange, where) };
+  };
+  return { ...of(null), of, warning: warning?.slice(0, 300) ?? null };
+}
+
+function named(ids: readonly string[]): string {
+  const more = ids.length > NAMED_MAX ? ` and ${ids.length - NAMED_MAX} more` : "";
+  return ids.slice(0, NAMED_MAX).join(", ") + more;
+}
+
+const notLoaded = (ids: readonly string[], warning: string | null, where: string): Failure => ({
+  code: "BACKUP_RECORD_UNREADABLE",
+  definite: true,
+  what: `the catalogue is incomplete: restic cannot read ${named(ids.map((id) => `snapshots/${id}`))}${warning === null ? "" : ` (${warning})`}`,
+  where,
+  next: "check the file's permissions and its storage, or put it back from a copy of the repository. If it is lost, move it out of the repository and take a new backup with 'outlast backup now'. Retention is suspended until then",
+});
+
+const notUnderstood = (snapshots: readonly Snapshot[], where: string): Failure => ({
+  code: "BACKUP_RECORD_UNREADABLE",
+  definite: true,
+  what: `the catalogue is incomplete: this release cannot parse the record in snapshot ${named(snapshots.map(({ id }) => shortId(id)))}`,
+  where,
+  next: "if a newer release of Outlast wrote it, upgrade. Otherwise inspect its tags with 'restic snapshots ID', and correct them with 'restic tag' or remove it with 'restic forget ID'. Retention is suspended until then",
+});

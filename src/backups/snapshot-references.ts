@@ -1,0 +1,68 @@
+// Which restic snapshots the catalogue's records need: what may be deleted, and what is missing. Pure.
+import type { BackupRecord } from "../domain/backup.ts";
+
+export interface Snapshot {
+  readonly id: string;
+  readonly time: string;
+  /** null: it holds data, or is not Outlast's. */
+  readonly record: BackupRecord | null;
+  /** The id of the record that this data was stored for. Later records may name it too. */
+  readonly dataOf: string | null;
+}
+
+/** A backup may take long, but data whose record has not been written by then is abandoned. */
+const ABANDONED_MS = 24 * 3_600_000;
+
+/** restic before 0.17 reports only this prefix of a new snapshot's id, and records hold what it reported. */
+export const shortId = (id: string): string => id.slice(0, 8);
+
+/** The record of a restore test repeats its backup's fields, but needs no data. */
+function namedBy({ kind, snapshot, parts, manifest, config }: BackupRecord): string[] {
+  return kind === "proof"
+    ? []
+    : [snapshot, ...(parts ?? []), manifest, config].flatMap((id) => (id == null ? [] : [shortId(id)]));
+}
+
+/**
+ * The snapshots to delete with the records `ids`, in stages: incremental backups, other records, data. In that order, an interrupted
+ * deletion or a concurrent reader never finds a record without what it needs.
+ */
+export function snapshotsToForget(
+  all: readonly Snapshot[],
+  ids: readonly string[],
+  nowMs: number,
+): string[][] {
+  const gone = new Set(ids);
+  const records = all.flatMap(({ record }) => record ?? []);
+  const remaining = records.filter(({ id }) => !gone.has(id));
+  const remainingIds = new Set(remaining.map(({ id }) => id));
+  const needed = new Set(remaining.flatMap(namedBy));
+  const released = new Set(records.filter(({ id }) => gone.has(id)).flatMap(namedBy));
+  // A backup in parts is in progress as long as its newest part is recent.
+  const inProgress = new Set(
+    all.filter(({ time }) => !(nowMs - Date.parse(time) > ABANDONED_MS)).map(({ dataOf }) => dataOf),
+  );
+  const unneeded = all.filter(({ id }) => !needed.has(shortId(id)));
+  const expired = unneeded.filter(({ record }) => record !== null && gone.has(record.id));
+  const data = unneeded.filter(
+    ({ id, record, dataOf }) =>
+      record === null &&
+      dataOf !== null &&
+      !remainingIds.has(dataOf) &&
+      (gone.has(dataOf) || released.has(shortId(id)) || !inProgress.has(dataOf)),
+  );
+  const isIncremental = ({ record }: Snapshot) => record?.on != null;
+  return [expired.filter(isIncremental), expired.filter((each) => !isIncremental(each)), data].map((stage) =>
+    stage.map(({ id }) => id),
+  );
+}
+
+/** Records that name a snapshot, or a base backup, that is not in the repository. */
+export function recordsWithoutData(all: readonly Snapshot[]): BackupRecord[] {
+  const present = new Set(all.map(({ id }) => shortId(id)));
+  const records = all.flatMap(({ record }) => (record === null || record.kind === "proof" ? [] : [record]));
+  const ids = new Set(records.map(({ id }) => id));
+  return records.filter(
+    (record) => namedBy(record).some((id) => !present.has(id)) || (record.on != null && !ids.has(record.on)),
+  );
+}

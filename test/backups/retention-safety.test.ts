@@ -1,0 +1,189 @@
+// Deletion and verification on a real restic repository that is damaged, or in use by others.
+import assert from "node:assert/strict";
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test, type TestContext } from "node:test";
+import { fileBackups } from "../../src/backups/files/driver.ts";
+import { RECORD } from "../../src/backups/record-example.ts";
+import { openRepository } from "../../src/backups/repository.ts";
+import { runBackups } from "../../src/backups/runner.ts";
+import { cacheFolder } from "../../src/cli/folders.ts";
+import type { BackupRecord } from "../../src/domain/backup.ts";
+import { orThrow, OutlastError } from "../../src/domain/outcome.ts";
+import { parseTargetUrl } from "../../src/engines/target-url.ts";
+import { provideTools } from "../../src/linux/tools.ts";
+import { systemClock as clock } from "../../src/runtime/clock.ts";
+import { removeTree } from "../../src/runtime/files.ts";
+import { runOk } from "../../src/runtime/process.ts";
+import { createQuickRepository } from "./quick-repository.ts";
+
+const signal = AbortSignal.timeout(280_000);
+const program = orThrow(await provideTools(["restic"], cacheFolder(), signal)).paths["restic"] ?? "restic";
+
+const failsWith =
+  (code: string, text = "") =>
+  (cause: unknown) =>
+    cause instanceof OutlastError && cause.failure.code === code && cause.failure.what.includes(text);
+
+async function setUp(t: TestContext) {
+  const root = await mkdtemp(join(tmpdir(), "outlast-retention-"));
+  t.after(() => removeTree(root));
+  const [path, passwordFile] = [join(root, "repository"), join(root, "password")];
+  await writeFile(passwordFile, "a password\n");
+  await createQuickRepository(path, passwordFile);
+  let caches = 0;
+  /** With a cold cache, as after a failover. */
+  const open = (restic = program) =>
+    openRepository(
+      { place: { kind: "folder", path }, passwordFile },
+      { restic, cacheFolder: join(root, `cache-${caches++}`) },
+    );
+  const files = async () => (await readdir(join(path, "snapshots"))).sort();
+  const restic = (...args: string[]) =>
+    runOk([program, "--no-cache", "-r", path, "-p", passwordFile, ...args], { input: args.join(), signal });
+  /** Comes to the id of the snapshot that `adding` creates. */
+  const added = async (adding: () => Promise<unknown>) => {
+    const before = await files();
+    await adding();
+    return (await files()).find((id) => !before.includes(id)) ?? "";
+  };
+  const oldData = (id: string) =>
+    added(() => restic("backup", "--stdin", "--tag", `data-of=${id}`, "--time", "2020-01-01 00:00:00"));
+  const record = (fields: Partial<BackupRecord>) =>
+    added(() => open().keepRecord({ ...RECORD, ...fields }, signal));
+  return { root, path, open, files, restic, added, oldData, record };
+}
+
+test("an unreadable record is reported, nothing is deleted, and new backups go on", async (t) => {
+  const { path, open, files, oldData, record } = await setUp(t);
+  const damaged = await record({ id: "a", snapshot: await oldData("a") });
+  await record({ id: "b", snapshot: await oldData("b") });
+  const file = join(path, "snapshots", damaged);
+  const content = await readFile(file);
+  await rm(file);
+  await writeFile(file, content.subarray(0, 100));
+  const before = await files();
+  const unreadable = failsWith("BACKUP_RECORD_UNREADABLE", damaged);
+  await assert.rejects(open().drop(["b"], true, signal), unreadable);
+  assert.deepEqual(await files(), before);
+  await assert.rejects(open().records("shop", signal), unreadable);
+  await assert.rejects(open().check("100%", signal), unreadable);
+
+  await record({
+    id: "c",
+    workload: "other",
+    snapshot: (await open().keepText("c", { id: "c", file: "c" }, signal)).snapshot,
+  });
+  const warnings: string[] = [];
+  const rest = await open().records("shop", signal, ({ code }) => warnings.push(code));
+  assert.deepEqual([rest.map(({ id }) => id), warnings], [["b"], ["BACKUP_RECORD_UNREADABLE"]]);
+
+  await writeFile(file, content);
+  await open().drop(["b"], true, signal);
+  await open().check("100%", signal);
+  assert.deepEqual(
+    (await open().records("shop", signal)).map(({ id }) => id),
+    ["a"],
+  );
+});
+
+test("the scheduler takes backups while a record is unreadable, and expires none", async (t) => {
+  const { root, path, open } = await setUp(t);
+  await writeFile(join(path, "snapshots", "ab".repeat(32)), "damaged".repeat(20));
+  await mkdir(join(root, "files"));
+  await writeFile(join(root, "files", "a"), "a");
+  const stop = new AbortController();
+  const state = { isRefused: false };
+  const repository = open();
+  const backups = async () => (await repository.records("shop", signal, () => undefined)).length;
+  const running = runBackups({
+    repository,
+    driver: fileBackups,
+    url: parseTargetUrl(`file://${root}/files`),
+    workload: "shop",
+    rules: {
+      schedule: { kind: "every", ms: 4_000 },
+      recoveryPointMs: 60_000,
+      keep: { last: 1, days: 0 },
+      proof: null,
+    },
+    cacheFolder: root,
+    folder: root,
+    home: root,
+    env: {},
+    clock,
+    signal: AbortSignal.any([signal, stop.signal]),
+    progress: (line) =>
+      void (state.isRefused ||= line.startsWith("BACKUP_RECORD_UNREADABLE nothing was deleted")),
+  });
+  try {
+    while (!state.isRefused || (await backups()) < 3) {
+      signal.throwIfAborted();
+      await clock.sleep(500, signal);
+    }
+  } finally {
+    stop.abort();
+    await running;
+  }
+  assert.ok((await backups()) >= 3);
+});
+
+test("a record in a newer format protects its data", async (t) => {
+  const { open, files, restic, added, oldData } = await setUp(t);
+  await oldData("new");
+  const newer = await added(() =>
+    restic("backup", "--stdin", "--tag", "outlast-backup=2,id=new,workload=shop"),
+  );
+  const unreadable = failsWith("BACKUP_RECORD_UNREADABLE", newer.slice(0, 8));
+  await assert.rejects(open().drop([], false, signal), unreadable);
+  await assert.rejects(open().records("shop", signal), unreadable);
+  assert.deepEqual(await open().records("other", signal), []);
+  assert.equal((await files()).length, 2);
+});
+
+test("data stays while any record names it, and verify misses none of it", async (t) => {
+  const { open, files, restic, oldData, record } = await setUp(t);
+  const [snapshot, manifest, config] = [await oldData("a"), await oldData("a"), await oldData("gone")];
+  await oldData("abandoned");
+  await record({ id: "a", snapshot, manifest });
+  const b = await record({ id: "b", snapshot, manifest, config: config.slice(0, 8) });
+  const proof = await record({ id: "p", kind: "proof", of: "b", snapshot });
+  await open().drop(["a"], false, signal);
+  assert.deepEqual(await files(), [snapshot, manifest, config, b, proof].sort());
+  await open().check("100%", signal);
+  await restic("forget", config);
+  await assert.rejects(open().check("100%", signal), failsWith("BACKUP_DATA_MISSING", "the data of b"));
+  await open().drop(["b"], false, signal);
+  assert.deepEqual(await files(), [proof]);
+});
+
+test("verify takes no lock and raises no alarm while archiving and retention run", async (t) => {
+  const { root, open, oldData, record } = await setUp(t);
+  await record({ id: "base", snapshot: await oldData("base") });
+  const logging = join(root, "restic");
+  await writeFile(logging, `#!/bin/sh\necho "$*" >> ${root}/calls\nexec ${program} "$@"\n`, { mode: 0o755 });
+  const [writer, reader] = [open(), open(logging)];
+  const state = { isWriting: true };
+  const write = async () => {
+    for (let batch = 1; batch <= 8; batch += 1) {
+      const id = `log-${batch}`;
+      const { snapshot } = await writer.keepText(id, { id, file: "wal" }, signal);
+      await writer.keepRecord({ ...RECORD, kind: "log", id, snapshot }, signal);
+      await writer.drop([`log-${batch - 1}`], batch % 3 === 0, signal);
+    }
+  };
+  const verify = async () => {
+    while (state.isWriting) {
+      await reader.check("100%", signal);
+      assert.ok((await reader.records("shop", signal)).some(({ id }) => id === "base"));
+    }
+  };
+  await Promise.all([write().finally(() => (state.isWriting = false)), verify()]);
+  const calls = (await readFile(join(root, "calls"), "utf8")).trim().split("\n");
+  assert.ok(calls.some((call) => call.includes("--read-data-subset")));
+  assert.deepEqual(
+    calls.filter((call) => !call.includes("--no-lock")),
+    [],
+  );
+});
