@@ -27,15 +27,8 @@ export const segmentFiles = (names: readonly string[]): SegmentFile[] =>
 export const positionOfFile = ({ high, low }: SegmentFile, segmentBytes: number): number =>
   high * 2 ** 32 + low * segmentBytes;
 
-/** Whole files that end before a position that nothing needs to go back beyond. The newest always stays: the receiver goes on from it. */
-export const outOfUse = (files: readonly SegmentFile[], position: number, segmentBytes: number): string[] =>
-  files
-    .slice(0, -1)
-    .filter(
-      (file) =>
-        !file.name.endsWith(".partial") && positionOfFile(file, segmentBytes) + segmentBytes <= position,
-    )
-    .map(({ name }) => name);
+export const segmentStart = (position: number, segmentBytes: number): number =>
+  position - (position % segmentBytes);
 
 export function segmentName(timeline: number, position: number, segmentBytes: number): string {
   const parts = [timeline, Math.floor(position / 2 ** 32), Math.floor((position % 2 ** 32) / segmentBytes)];

@@ -3,16 +3,17 @@ import type pg from "pg";
 import { OutlastError } from "../../domain/outcome.ts";
 import type { TakeTask } from "../contract.ts";
 import { hostsInTurn } from "../../engines/first-host.ts";
-import { bytesOf } from "../../engines/postgresql/control-data.ts";
 import { failureOf } from "../../engines/postgresql/target/answers.ts";
 import {
   destroy,
   type Dialled,
   dialHost,
   plainHosts,
+  type Reach,
   reachOf,
 } from "../../engines/postgresql/target/connect.ts";
-import { shownUrl } from "../../engines/target-url.ts";
+import { shownUrl, type TargetHost } from "../../engines/target-url.ts";
+import { within } from "../../runtime/within.ts";
 import type { Tablespace } from "./staged-copy.ts";
 
 export interface Facts {
@@ -20,6 +21,8 @@ export interface Facts {
   readonly cluster: string;
   readonly version: string;
   readonly admin: string;
+  /** pg_postmaster_start_time, in seconds since 1970. */
+  readonly startedAt: string;
   /** Of a file of the log. */
   readonly segmentBytes: number;
   /** A slot that nobody reads holds the log until the disk is full. */
@@ -32,86 +35,108 @@ export interface Facts {
   readonly tablespaces: readonly Tablespace[];
 }
 
-/** Where its log was at a moment of its own clock. */
-export interface Moment {
-  readonly at: string;
-  readonly position: number;
+/** One connection to one server. */
+export interface Session extends Disposable {
+  readonly client: pg.Client;
+  /** Throws what the server says against the statement, or CONNECTION_LOST if it does not answer. */
+  ask<Row extends object>(text: string): Promise<Row[]>;
 }
 
-export interface Source extends Disposable {
+export interface Source extends Session {
   /** For people, and for `--dbname` of PostgreSQL's tools, which find the password in their environment. */
   readonly place: string;
   readonly env: Readonly<Record<string, string>>;
   readonly facts: Facts;
-  now(): Promise<Moment>;
-  /** How far the receiver of that name has the log on its disk; 0: there is none. */
-  received(name: string): Promise<number>;
+  readonly host: TargetHost;
+  /** Another connection with the same credentials; by default to the same server. */
+  connect(to: { readonly host?: TargetHost; readonly replication?: boolean }): Promise<Session>;
 }
 
 const FACTS = `select (select system_identifier::text from pg_control_system()) as cluster,
   current_setting('server_version_num')::int as version,
   (select rolname from pg_roles where oid = 10) as admin,
+  extract(epoch from pg_postmaster_start_time())::text as "startedAt",
   (select setting::int from pg_settings where name = 'wal_segment_size') as "segmentBytes",
   current_setting('max_slot_wal_keep_size') = '-1' as "keepsWithoutEnd",
   current_setting('data_checksums') = 'on' as checksums,
   coalesce(current_setting('summarize_wal', true) = 'on', false) as summarizes,
   (select coalesce(json_agg(json_build_object('oid', oid::text, 'location', pg_tablespace_location(oid))), '[]')
     from pg_tablespace where spcname not in ('pg_default', 'pg_global')) as tablespaces`;
-const NOW = `select to_char(clock_timestamp() at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') as at,
-  case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_insert_lsn() end::text as position`;
+
+const ANSWER_MS = 30_000;
 
 type SourceTask = Pick<TakeTask, "url" | "env" | "home" | "signal">;
 
-/** One connection, to the host that serves. Throws what the server says against it. */
-export async function dialDatabase({ url, env, home, signal }: SourceTask): Promise<pg.Client> {
-  const reach = await reachOf({ url, run: "backup", env, home });
+async function dial(reach: Reach, where: string, signal: AbortSignal) {
   const plain = plainHosts();
-  const dialled = await hostsInTurn(reach.hosts).first<Dialled>(
+  const dialled = await hostsInTurn(reach.hosts).first<Dialled & { readonly host: TargetHost }>(
     async (host, ending) => {
       try {
-        return { kind: "done", value: await dialHost(reach, host, plain, ending) };
+        return { kind: "done", value: { ...(await dialHost(reach, host, plain, ending)), host } };
       } catch (cause) {
-        return { kind: "failed", failure: failureOf(cause, false, shownUrl(url), "PostgreSQL") };
+        return { kind: "failed", failure: failureOf(cause, false, where, "PostgreSQL") };
       }
     },
     ({ client }) => destroy(client),
     signal,
   );
   if (dialled.kind !== "done") throw new OutlastError(dialled.failure);
-  return dialled.value.client;
+  return dialled.value;
 }
 
-/** Throws what the server says against it. */
-export async function openSource(task: SourceTask): Promise<Source> {
-  const { url, env } = task;
-  const place = shownUrl(url);
-  const client = await dialDatabase(task);
-  const ask = async <Row extends object>(text: string): Promise<Row> => {
-    const { rows } = await client.query<Row>(text).catch((cause: unknown) => {
-      throw new OutlastError(failureOf(cause, true, place, "PostgreSQL"));
-    });
-    const [row] = rows;
-    if (row === undefined) throw new RangeError("PostgreSQL answered without a row");
-    return row;
-  };
-  const { version, ...facts } = await ask<Omit<Facts, "version"> & { readonly version: number }>(FACTS);
-  const password = url.password ?? url.options.get("password") ?? env["PGPASSWORD"];
+/** One connection, to the first host that answers. Throws what the server says against it. */
+export async function dialDatabase({ url, env, home, signal }: SourceTask): Promise<pg.Client> {
+  return (await dial(await reachOf({ url, run: "backup", env, home }), shownUrl(url), signal)).client;
+}
+
+function sessionOf(client: pg.Client, where: string, signal: AbortSignal): Session {
   return {
+    client,
+    ask: <Row extends object>(text: string) =>
+      within(ANSWER_MS, signal, async (bounded) => {
+        bounded.addEventListener("abort", () => destroy(client));
+        if (bounded.aborted) destroy(client);
+        try {
+          return (await client.query<Row>(text)).rows;
+        } catch (cause) {
+          throw new OutlastError(failureOf(cause, true, where, "PostgreSQL"));
+        }
+      }),
+    [Symbol.dispose]: () => destroy(client),
+  };
+}
+
+export async function askRow<Row extends object>(session: Session, text: string): Promise<Row> {
+  const [row] = await session.ask<Row>(text);
+  if (row === undefined) throw new RangeError("PostgreSQL answered without a row");
+  return row;
+}
+
+export const hasSqlState = (cause: unknown, state: string): boolean =>
+  cause instanceof OutlastError && cause.failure.code === `SQLSTATE_${state}`;
+
+/** Throws what the server says against it. */
+export async function openSource({ url, env, home, signal }: SourceTask): Promise<Source> {
+  const reach = await reachOf({ url, run: "backup", env, home });
+  const { client, host } = await within(ANSWER_MS, signal, (bounded) => dial(reach, shownUrl(url), bounded));
+  // Of several hosts, every further connection and pg_basebackup must reach the one that was chosen here.
+  const place = shownUrl(url.hosts.length > 1 ? { ...url, hosts: [host] } : url);
+  using opened = new DisposableStack();
+  const session = opened.use(sessionOf(client, place, signal));
+  type Row = Omit<Facts, "version"> & { readonly version: number };
+  const { version, ...facts } = await askRow<Row>(session, FACTS);
+  const password = url.password ?? url.options.get("password") ?? env["PGPASSWORD"];
+  opened.move();
+  return {
+    ...session,
     place,
+    host,
     env: { LC_ALL: "C", ...(password === undefined ? {} : { PGPASSWORD: password }) },
     facts: { ...facts, version: `${Math.floor(version / 10_000)}.${version % 10_000}` },
-    async now() {
-      const { at, position } = await ask<{ at: string; position: string }>(NOW);
-      return { at, position: bytesOf(position) };
+    async connect({ host: to = host, replication = false }) {
+      const further: Reach = { ...reach, hosts: [to], replication, applicationName: "outlast_backup" };
+      const dialled = await within(ANSWER_MS, signal, (bounded) => dial(further, place, bounded));
+      return sessionOf(dialled.client, place, signal);
     },
-    async received(name) {
-      // pg_stat_replication shows it to few roles; of its own processes each role sees everything.
-      const { position } = await ask<{ position: string | null }>(
-        `select max(slot.restart_lsn)::text as position from pg_replication_slots slot
-          join pg_stat_activity receiver on receiver.pid = slot.active_pid where receiver.application_name = '${name}'`,
-      );
-      return position === null ? 0 : bytesOf(position);
-    },
-    [Symbol.dispose]: () => destroy(client),
   };
 }

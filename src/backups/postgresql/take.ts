@@ -1,17 +1,25 @@
 // A whole copy by pg_basebackup, as one stream of tar, packed: without tablespaces nothing is written beside the repository. The log that
 // belongs to it is inside, so it can be restored alone.
-import type { BackupRecord } from "../../domain/backup.ts";
+import type { BackupRecord, Branch } from "../../domain/backup.ts";
 import { OutlastError, orThrow } from "../../domain/outcome.ts";
 import { bytesOf } from "../../engines/postgresql/control-data.ts";
 import { provisionPostgresql } from "../../engines/postgresql/provision.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
 import type { PassOnProgram } from "../../runtime/pass-on.ts";
+import { branchAt, lastTimeline } from "../branch.ts";
+import { instantOf } from "../instant.ts";
+import { otherClusterWarning } from "../other-cluster.ts";
 import { inWords, type KnownRefusal } from "../refusals.ts";
 import { telling } from "../telling.ts";
 import type { TakeTask } from "../contract.ts";
 import { bytesTogether } from "./changes.ts";
 import { type EarlierCopy, MANIFEST_FILE, openEarlierCopy } from "./earlier-copy.ts";
-import { type Moment, openSource, type Source } from "./source.ts";
+import { identifyBranch } from "./identify-branch.ts";
+import { serverMark } from "./mark.ts";
+import { type Moment, type Moments, momentsOf } from "./moments.ts";
+import { identifySystem, REPLICATION_REFUSALS } from "./replication.ts";
+import { holdWal } from "./slots.ts";
+import { openSource, type Source } from "./source.ts";
 import { staged } from "./staged-copy.ts";
 
 export const PACKED_FILE = "copy.tar.zst";
@@ -32,13 +40,19 @@ const POINTS = {
 
 /** Only what has changed since the last complete one, where the server can tell and that one will do. */
 export async function takeCopy(task: TakeTask): Promise<BackupRecord> {
-  const { signal, progress } = task;
+  const { repository, workload, signal, progress } = task;
   using source = await openSource(task);
+  const records = await repository.records(workload, signal);
+  const warning = otherClusterWarning(records, source.facts.cluster);
+  if (warning !== null) progress(warning);
+  await using _held = await holdWal(source, progress);
+  // Before the backup: its checkpoint may remove the WAL that is compared.
+  const { branch } = await identifyBranch(source, records, signal);
   const { version, tablespaces, summarizes, checksums } = source.facts;
   if (!checksums) progress(WITHOUT_CHECKSUMS);
   const { programs } = orThrow(await provisionPostgresql(version.split(".")[0] ?? null, signal, task));
   const canStand = summarizes && tablespaces.length === 0 && programs["pg_combinebackup"] !== undefined;
-  const lists = { ...task, source, programs, listsFiles: canStand };
+  const lists = { ...task, source, branch, programs, listsFiles: canStand };
   await using earlier = canStand ? await openEarlierCopy(task, source.facts) : null;
   if (earlier !== null)
     try {
@@ -59,6 +73,8 @@ const KNOWS_TOO_LITTLE = /WAL summar|backup manifest|found in manifest|increment
 
 interface CopyTask extends TakeTask {
   readonly source: Source;
+  /** The server's when the backup began. */
+  readonly branch: Branch;
   readonly programs: Readonly<Record<string, string>>;
   /** For the next one. */
   readonly listsFiles: boolean;
@@ -90,7 +106,9 @@ async function copy(task: CopyTask): Promise<BackupRecord> {
     tell(bytes);
   };
   const sampling = new AbortController();
-  const sampled = sample(source, sampling.signal);
+  const moments = momentsOf(source, progress);
+  const first = await moments.now();
+  const sampled = sample(moments, sampling.signal);
   sampled.catch(() => undefined); // a connection that breaks during the copy is told after it, and ends no process before
   const keep = (from: PassOnProgram) =>
     repository.keepPacked(
@@ -107,14 +125,18 @@ async function copy(task: CopyTask): Promise<BackupRecord> {
       throw cause instanceof OutlastError ? inWords(cause, source.place, REFUSALS) : cause;
     })
     .finally(() => sampling.abort());
-  const moments = [...(await sampled), await source.now()];
+  const samples = [first, ...(await sampled)];
+  const last = await moments.now();
   const [, from = "", line = ""] = POINTS.from.exec(kept.said) ?? [];
   const [, to = ""] = POINTS.to.exec(kept.said) ?? [];
   const end = bytesOf(to);
-  const inside = moments.findLast(({ position }) => position <= end);
-  const after = moments.find(({ position }) => position > end) ?? moments.at(-1);
+  const branch = branchAt(await branchAfter(task), end - 1);
+  const { timeline } = lastTimeline(branch);
+  const inside = [...samples, last]
+    .flatMap(({ own, upstream }) => (upstream?.timeline === timeline ? [own, upstream] : [own]))
+    .filter(({ position }) => position <= end);
+  const after = samples.find(({ own }) => own.position >= end) ?? last;
   const manifest = kept.member;
-  if (inside === undefined || after === undefined) throw new RangeError("a copy without a moment in it");
   if (earlier !== null && manifest === null)
     throw new RangeError("a copy of changes without a list of its files");
   const record: BackupRecord = {
@@ -127,8 +149,10 @@ async function copy(task: CopyTask): Promise<BackupRecord> {
     line: Number(line),
     from: bytesOf(from),
     to: end,
-    at: inside.at,
-    since: after.at,
+    at: instantOf(inside.reduce((latest, { atUs }) => Math.max(latest, atUs), first.checkpointUs)),
+    since: instantOf(after.notAfterUs),
+    branch,
+    mark: await serverMark(source, branch, end, signal),
     bytes: kept.bytes,
     tookMs: Math.round(clock.nowMs() - beganMs),
     name,
@@ -152,14 +176,19 @@ function partBytesOf(text: string): number {
   throw new OutlastError({ code: "USAGE", definite: true, what, where: PART_VARIABLE, next }, 2);
 }
 
-/** The first one before the copy begins, so there is one in it whatever its length. */
-async function sample(source: Source, signal: AbortSignal): Promise<Moment[]> {
-  const moments = [await source.now()];
+/** A standby can follow a timeline switch during its backup. */
+async function branchAfter({ source, branch, repository, workload, signal }: CopyTask): Promise<Branch> {
+  if ((await identifySystem(source)).timeline === lastTimeline(branch).timeline) return branch;
+  return (await identifyBranch(source, await repository.records(workload, signal), signal)).branch;
+}
+
+async function sample(moments: Moments, signal: AbortSignal): Promise<Moment[]> {
+  const samples: Moment[] = [];
   while (!signal.aborted) {
     await clock.sleep(SAMPLE_MS, signal);
-    if (!signal.aborted) moments.push(await source.now());
+    if (!signal.aborted) samples.push(await moments.now());
   }
-  return moments;
+  return samples;
 }
 
 /** What pg_basebackup refuses, with what helps. */
@@ -176,23 +205,9 @@ const REFUSALS: readonly KnownRefusal[] = [
     next: "a tablespace was made just now: take the copy again",
   },
   {
-    says: /must be superuser or (?:replication role|a role with the REPLICATION)|permission denied to start WAL sender/i,
-    code: "BACKUP_ROLE",
-    next: "give the role of the connection the right to copy: ALTER ROLE NAME REPLICATION",
-  },
-  {
-    says: /no pg_hba.conf entry for replication connection/,
-    code: "BACKUP_NOT_LET_IN",
-    next: "let the role in for replication: a line 'host replication NAME ADDRESS scram-sha-256' in pg_hba.conf, then 'select pg_reload_conf()'",
-  },
-  {
     says: /requested WAL segment .* has already been removed|could not find any WAL files/,
     code: "BACKUP_LOG_GONE",
-    next: "raise wal_keep_size above what is written during a copy, or leave the runner on, which holds the log",
+    next: "raise max_slot_wal_keep_size above the WAL that is written during a base backup, and leave one replication slot free for it",
   },
-  {
-    says: /number of requested standby connections exceeds max_wal_senders/,
-    code: "BACKUP_NO_SENDER",
-    next: "raise max_wal_senders by two",
-  },
+  ...REPLICATION_REFUSALS,
 ];

@@ -28,6 +28,8 @@ export interface Reach {
   readonly plainToo: boolean;
   /** Only a server that takes writes will do. */
   readonly writable: boolean;
+  /** A physical replication connection, which takes replication commands instead of SQL. */
+  readonly replication?: boolean;
 }
 
 const oneOf = <T extends string>(name: string, value: string, known: readonly T[], where: string): T => {
@@ -175,6 +177,7 @@ export async function dialHost(
       password: reach.password(host) ?? "",
       application_name: reach.applicationName,
       ssl: tls === null || host.host.startsWith("/") ? false : tls,
+      ...(reach.replication === true ? { replication: "true" } : {}),
     });
     // An idle connection that breaks tells it here; who uses it next sees that it has ended.
     client.on("error", () => destroy(client));

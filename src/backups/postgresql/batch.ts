@@ -1,0 +1,127 @@
+// Archives what a spool holds as one batch. Each batch is scanned from where the previous one ended, so that its record ends at a WAL record
+// boundary and takes its times from the data.
+import { readFile } from "node:fs/promises";
+import type { BackupRecord } from "../../domain/backup.ts";
+import { systemClock as clock } from "../../runtime/clock.ts";
+import { branchText, lastTimeline, lsnText, sharedUntil } from "../branch.ts";
+import type { FollowTask } from "../contract.ts";
+import { instantOf, microsOf } from "../instant.ts";
+import type { Known } from "./choose-branch.ts";
+import { markedFrom, markOf } from "./mark.ts";
+import { walRefused } from "./replication.ts";
+import { segmentStart } from "./segments.ts";
+import { segmentFile, type Spool, type Staged, stageBatch } from "./spool.ts";
+import { scanWal } from "./wal-records.ts";
+
+/** What a server that is still there says about the spool's timeline. */
+export interface Confirmed {
+  readonly atUs: number;
+  /** The spool has the WAL up to here. */
+  readonly position: number;
+  /** `atUs` is the primary's clock. Otherwise the batch's last transaction may be later. */
+  readonly isClock: boolean;
+}
+
+/** PostgreSQL flushes WAL up to the end of a record, or of a page in the middle of a record. */
+const PAGE_BYTES = 8_192;
+const RECORD_MAX_BYTES = 2 ** 30;
+
+export interface Archive {
+  /** Returns null if the spool has no complete record, or if nothing is confirmed and it has nothing that is not archived yet. */
+  ship(id: string, confirmed: Confirmed | null): Promise<BackupRecord | null>;
+}
+
+/** `known`: the catalogue's records of the spool's cluster. */
+export function archiveOf(task: FollowTask, spool: Spool, known: readonly Known[]): Archive {
+  const { repository, workload, signal } = task;
+  const { branch, cluster, version, admin, segmentBytes } = spool;
+  const timeline = lastTimeline(branch);
+  const own = known.filter((each) => each.kind === "log" && branchText(each.branch) === branchText(branch));
+  /** Records of earlier releases have no mark, and their `to` may be any position. */
+  let shippedTo = own.reduce((end, { to, mark = null }) => (mark === null ? end : Math.max(end, to)), 0);
+  let scannedTo: number | null = null;
+  const times = { promotionUs: Infinity, firstUs: Infinity, lastUs: 0 };
+  let sinceUs = own.reduce((earliest, { since }) => Math.min(earliest, microsOf(since)), Infinity);
+  let completeUs = 0;
+
+  async function scan({ directory, from, end }: Staged): Promise<number | null> {
+    const isResumed = shippedTo > from && shippedTo <= end;
+    const start = scannedTo ?? (isResumed ? shippedTo : Math.max(from, timeline.from));
+    const wal = { directory, branch, segmentBytes };
+    const to = await scanWal(wal, { from: start, until: end, signal }, (event) => {
+      if (event.kind === "promotion") times.promotionUs = event.atUs;
+      if (event.kind !== "transaction") return undefined;
+      times.firstUs = Math.min(times.firstUs, event.atUs);
+      times.lastUs = Math.max(times.lastUs, event.atUs);
+      return undefined;
+    });
+    if (to > Math.max(from, timeline.from)) scannedTo = to;
+    return scannedTo;
+  }
+
+  /** The latest time until which the WAL itself, or an earlier record, proves the timeline complete; 0 if there is none. */
+  function provenUs(to: number): number {
+    const latestOf = (records: readonly Known[]) =>
+      records
+        .filter((each) => each.to <= Math.min(to, sharedUntil(each.branch, branch)))
+        .reduce((latest, { at }) => Math.max(latest, microsOf(at)), 0);
+    const beganUs = Math.min(times.promotionUs, times.firstUs);
+    const onTimeline = latestOf(known.filter((each) => each.branch.length === branch.length));
+    return (
+      Math.max(times.lastUs, completeUs, onTimeline, beganUs < Infinity ? beganUs : 0) || latestOf(known)
+    );
+  }
+
+  async function markAt(to: number): Promise<string> {
+    const from = markedFrom(branch, to, segmentBytes);
+    const start = segmentStart(from, segmentBytes);
+    return markOf((await readFile(segmentFile(spool, from))).subarray(from - start, to - start), from);
+  }
+
+  return {
+    async ship(id, confirmed) {
+      const beganMs = clock.nowMs();
+      const staged = await stageBatch(spool);
+      const to = staged === null ? null : await scan(staged);
+      if (staged === null || to === null || (confirmed === null && to <= shippedTo)) return null;
+      const unreadBytes = (confirmed?.position ?? to) - to;
+      if (unreadBytes > ((to + unreadBytes) % PAGE_BYTES === 0 ? RECORD_MAX_BYTES : 0))
+        throw walRefused(
+          `the record at ${lsnText(to)} on timeline ${timeline.timeline} is not valid`,
+          spool.folder,
+          "check the server's WAL with pg_waldump, and this machine's disk",
+        );
+      const atUs =
+        confirmed?.isClock === true
+          ? confirmed.atUs
+          : Math.max(confirmed?.atUs ?? 0, provenUs(to)) || spool.openedUs;
+      const batchSinceUs = Math.min(sinceUs, times.promotionUs, times.firstUs, atUs);
+      const mark = await markAt(to);
+      const { snapshot } = await repository.keepFolder(staged.directory, { id }, signal);
+      const record: BackupRecord = {
+        kind: "log",
+        id,
+        workload,
+        engine: "postgresql",
+        version,
+        cluster,
+        line: timeline.timeline,
+        branch,
+        mark,
+        from: staged.from,
+        to,
+        at: instantOf(atUs),
+        since: instantOf(batchSinceUs),
+        bytes: Math.ceil((staged.end - staged.from) / segmentBytes) * segmentBytes,
+        tookMs: Math.round(clock.nowMs() - beganMs),
+        name: null,
+        admin,
+        of: null,
+        snapshot,
+      };
+      await repository.keepRecord(record, signal);
+      [shippedTo, sinceUs, completeUs] = [Math.max(shippedTo, to), batchSinceUs, atUs];
+      return record;
+    },
+  };
+}

@@ -1,0 +1,125 @@
+// Relates WAL positions to the primary's time. A standby's own clock says nothing about how fresh its data is: its time is that of the last
+// transaction it has replayed, unless the primary itself confirms a later one. What cannot be verified never counts as fresh.
+import { OutlastError } from "../../domain/outcome.ts";
+import { bytesOf } from "../../engines/postgresql/control-data.ts";
+import type { TargetHost } from "../../engines/target-url.ts";
+import { systemClock as clock } from "../../runtime/clock.ts";
+import { askRow, type Session, type Source } from "./source.ts";
+
+/** Every transaction that the primary acknowledged until `atUs` lies before `position`. */
+export interface Complete {
+  readonly atUs: number;
+  readonly position: number;
+  /** Null on a standby. */
+  readonly timeline: number | null;
+}
+
+export interface Moment {
+  readonly own: Complete;
+  /** Of a streaming standby: the primary's moment, if the primary could be asked. */
+  readonly upstream: Complete | null;
+  /** The end of the WAL that the server can send. On a primary the WAL of open transactions and asynchronous commits may lie beyond it. */
+  readonly flushed: number;
+  /** A primary flushes an asynchronous commit within this time. */
+  readonly flushMs: number;
+  /** No transaction before `own.position` is later than this. */
+  readonly notAfterUs: number;
+  /** When the primary began the last checkpoint that this server has completed. */
+  readonly checkpointUs: number;
+}
+
+export interface Moments {
+  now(): Promise<Moment>;
+}
+
+const micros = (time: string): string => `(extract(epoch from ${time}) * 1e6)::bigint::float8`;
+
+/** PostgreSQL evaluates the columns in order, so the position is read between the two times. */
+const READING = `select
+  ${micros("case when standby then greatest(pg_last_xact_replay_timestamp(), checkpoint_time) else date_trunc('milliseconds', clock_timestamp()) end")} as "atUs",
+  case when standby then pg_last_wal_replay_lsn() else pg_current_wal_insert_lsn() end::text as position,
+  case when standby then pg_last_wal_replay_lsn() else pg_current_wal_flush_lsn() end::text as flushed,
+  case when not standby then left(pg_walfile_name(pg_current_wal_lsn()), 8) end as timeline,
+  ${micros("greatest(clock_timestamp(), case when standby then pg_last_xact_replay_timestamp() end)")} as "notAfterUs",
+  ${micros("checkpoint_time")} as "checkpointUs",
+  (select 3 * setting::int from pg_settings where name = 'wal_writer_delay') as "flushMs",
+  (select system_identifier::text from pg_control_system()) as cluster,
+  (select json_build_object('host', sender_host, 'port', sender_port) from pg_stat_wal_receiver where status = 'streaming') as sender
+  from pg_is_in_recovery() as standby, pg_control_checkpoint()`;
+
+interface Row extends Pick<Moment, "notAfterUs" | "checkpointUs" | "flushMs"> {
+  readonly atUs: number;
+  readonly position: string;
+  readonly flushed: string;
+  readonly timeline: string | null;
+  readonly cluster: string;
+  /** Null also for a role without pg_read_all_stats. */
+  readonly sender: TargetHost | null;
+}
+
+const PAGE_BYTES = 8_192;
+const PAGE_HEADER_BYTES = 24;
+const SEGMENT_HEADER_BYTES = 40;
+const CASCADE_MAX = 4;
+const ASK_AGAIN_MS = 60_000;
+
+async function read(session: Session, segmentBytes: number) {
+  const row = await askRow<Row>(session, READING);
+  const insert = bytesOf(row.position);
+  // The insert position skips the header of a page on which nothing has been written yet, such as after a WAL switch.
+  const headerBytes = insert % segmentBytes < PAGE_BYTES ? SEGMENT_HEADER_BYTES : PAGE_HEADER_BYTES;
+  const position =
+    row.timeline !== null && insert % PAGE_BYTES === headerBytes ? insert - headerBytes : insert;
+  const timeline = row.timeline === null ? null : Number.parseInt(row.timeline, 16);
+  return { ...row, own: { atUs: row.atUs, position, timeline }, flushed: bytesOf(row.flushed) };
+}
+
+const isLocal = ({ host }: TargetHost): boolean => /^(?:[/@]|localhost$|127\.|::1$)/.test(host);
+
+export function momentsOf(source: Source, progress: (line: string) => void): Moments {
+  const { cluster, segmentBytes } = source.facts;
+  let notBeforeMs = 0;
+  let told = "";
+
+  /** Follows a cascade to its primary, with the source's credentials. Returns the reason if that is not possible. */
+  async function askPrimary(first: TargetHost | null): Promise<Complete | string> {
+    let [standby, sender] = [source.host, first];
+    for (let hops = 0; hops < CASCADE_MAX; hops += 1) {
+      if (sender === null) return "replication is not streaming, or the role lacks pg_read_all_stats";
+      // Such an address is relative to the standby's machine.
+      if (isLocal(sender) && !isLocal(standby)) return `its upstream server is on ${sender.host}`;
+      try {
+        using session = await source.connect({ host: sender });
+        const reading = await read(session, segmentBytes);
+        if (reading.cluster !== cluster) return `${sender.host} is another cluster from here`;
+        if (reading.own.timeline !== null) return reading.own;
+        [standby, sender] = [sender, reading.sender];
+      } catch (cause) {
+        if (!(cause instanceof OutlastError)) throw cause;
+        notBeforeMs = clock.nowMs() + ASK_AGAIN_MS;
+        return `its upstream server does not answer: ${cause.failure.what}`;
+      }
+    }
+    return `it is more than ${CASCADE_MAX} servers away from the primary`;
+  }
+
+  async function upstreamOf(sender: TargetHost | null): Promise<Complete | null> {
+    if (clock.nowMs() < notBeforeMs) return null;
+    const answer = await askPrimary(sender);
+    if (typeof answer !== "string") return answer;
+    if (answer !== told)
+      progress(
+        `the source is a standby and cannot be compared with the primary (${answer}): the RPO counts from the last commit it has received`,
+      );
+    told = answer;
+    return null;
+  }
+
+  return {
+    async now() {
+      const { own, flushed, flushMs, notAfterUs, checkpointUs, sender } = await read(source, segmentBytes);
+      const upstream = own.timeline === null ? await upstreamOf(sender) : null;
+      return { own, upstream, flushed, flushMs, notAfterUs, checkpointUs };
+    },
+  };
+}

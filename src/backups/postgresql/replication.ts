@@ -1,0 +1,170 @@
+// The client side of PostgreSQL's streaming replication protocol: identity, timeline history and WAL. It needs only the REPLICATION attribute.
+//
+// The client never reports a flush or apply position. PostgreSQL does not choose such a client as a synchronous standby, whatever
+// synchronous_standby_names says (syncrep.c, SyncRepGetCandidateStandbys), so it can neither acknowledge a commit nor make one wait.
+import type { Branch } from "../../domain/backup.ts";
+import { OutlastError } from "../../domain/outcome.ts";
+import { bytesOf } from "../../engines/postgresql/control-data.ts";
+import { failureOf } from "../../engines/postgresql/target/answers.ts";
+import { within } from "../../runtime/within.ts";
+import { branchOfHistory, lsnText } from "../branch.ts";
+import { inWords, type KnownRefusal, LOG_STANDS_STILL_MS } from "../refusals.ts";
+import { askRow, hasSqlState, type Session, type Source } from "./source.ts";
+
+export const REPLICATION_REFUSALS: readonly KnownRefusal[] = [
+  {
+    says: /must be superuser or (?:replication role|a role with the REPLICATION)|permission denied to (?:start WAL sender|use replication slots)/i,
+    code: "BACKUP_ROLE",
+    next: "give the role of the connection the REPLICATION attribute: ALTER ROLE NAME REPLICATION",
+  },
+  {
+    says: /no pg_hba.conf entry for replication connection/,
+    code: "BACKUP_NOT_LET_IN",
+    next: "allow replication connections: add 'host replication NAME ADDRESS scram-sha-256' to pg_hba.conf, then 'select pg_reload_conf()'",
+  },
+  {
+    says: /number of requested standby connections exceeds max_wal_senders/,
+    code: "BACKUP_NO_SENDER",
+    next: "raise max_wal_senders by two",
+  },
+];
+
+const QUEUED_MAX_BYTES = 8 * 2 ** 20;
+const MESSAGE = { wal: 0x77, keepalive: 0x6b, status: 0x72 } as const;
+const WAL_HEADER_BYTES = 25;
+const STATUS_BYTES = 34;
+
+/** The server no longer has the requested segment. */
+export const isWalRemoved = (cause: unknown): boolean => hasSqlState(cause, "58P01");
+
+const connect = (source: Source): Promise<Session> =>
+  source.connect({ replication: true }).catch((cause: unknown) => {
+    throw cause instanceof OutlastError ? inWords(cause, source.place, REPLICATION_REFUSALS) : cause;
+  });
+
+/** `position` is the end of the WAL that the server can send. */
+export async function identifySystem(source: Source): Promise<{ timeline: number; position: number }> {
+  using session = await connect(source);
+  type Row = { systemid: string; timeline: number | string; xlogpos: string };
+  const { systemid, timeline, xlogpos } = await askRow<Row>(session, "IDENTIFY_SYSTEM");
+  if (systemid === source.facts.cluster) return { timeline: Number(timeline), position: bytesOf(xlogpos) };
+  throw walRefused(
+    `two connections reached different clusters, ${source.facts.cluster} and ${systemid}`,
+    source.place,
+    "use an address that always leads to the same server",
+  );
+}
+
+/** The ancestors of `timeline` as the server knows them, without tags. */
+export async function timelineHistory(source: Source, timeline: number): Promise<Branch> {
+  if (timeline === 1) return [{ timeline, from: 0, tag: "" }];
+  using session = await connect(source);
+  const { content } = await askRow<{ content: string | Buffer }>(session, `TIMELINE_HISTORY ${timeline}`);
+  const history = branchOfHistory(timeline, content.toString());
+  if (history !== null) return history;
+  throw walRefused(
+    `the history file of timeline ${timeline} is malformed`,
+    source.place,
+    "compare it with the file of the same name in another member's pg_wal",
+  );
+}
+
+export const walRefused = (why: string, where: string, next: string): OutlastError =>
+  new OutlastError({
+    code: "BACKUP_LOG_REFUSED",
+    definite: false,
+    what: `the WAL cannot be archived: ${why}`,
+    where,
+    next,
+  });
+
+/**
+ * The WAL of one timeline from `from` on, without gaps. It ends with the timeline, or when the signal aborts. Throws what the server says
+ * against it, or CONNECTION_LOST, after it has yielded everything that arrived.
+ */
+export async function* streamWal(
+  source: Source,
+  timeline: number,
+  from: number,
+  signal: AbortSignal,
+): AsyncGenerator<Buffer> {
+  using session = await connect(source);
+  const { connection } = session.client;
+  const queue: Buffer[] = [];
+  const state = { received: from, yielded: from, isOver: false, failure: null as OutlastError | null };
+  let wake = (): void => undefined;
+  const end = (failure: OutlastError | null = null) => {
+    if (!state.isOver) Object.assign(state, { isOver: true, failure });
+    wake();
+  };
+  const abort = () => end();
+  connection.on("copyData", ({ chunk }: { chunk: Buffer }) => {
+    if (chunk[0] === MESSAGE.keepalive) connection.stream.write(statusMessage(state.received));
+    if (chunk[0] !== MESSAGE.wal) return;
+    queue.push(Buffer.from(chunk.subarray(WAL_HEADER_BYTES))); // The driver reuses its buffer.
+    state.received += chunk.length - WAL_HEADER_BYTES;
+    if (state.received - state.yielded > QUEUED_MAX_BYTES) connection.stream.pause();
+    wake();
+  });
+  connection.on("copyDone", () => end());
+  session.client.query(`START_REPLICATION PHYSICAL ${lsnText(from)} TIMELINE ${timeline}`).then(
+    () => end(),
+    (cause: unknown) => end(new OutlastError(failureOf(cause, true, source.place, "PostgreSQL"))),
+  );
+  signal.addEventListener("abort", abort);
+  try {
+    while (!signal.aborted) {
+      if (queue.length > 0) {
+        const bytes = Buffer.concat(queue.splice(0));
+        state.yielded += bytes.length;
+        connection.stream.resume();
+        yield bytes;
+      } else if (state.failure !== null) throw state.failure;
+      else if (state.isOver) return;
+      else
+        await new Promise<void>((resolve) => {
+          wake = resolve;
+        });
+    }
+  } finally {
+    signal.removeEventListener("abort", abort);
+  }
+}
+
+/** A standby status update in a CopyData message. A server that shuts down waits until the write position reaches the end of its WAL. */
+function statusMessage(written: number): Buffer {
+  const message = Buffer.alloc(5 + STATUS_BYTES);
+  message.write("d");
+  message.writeUInt32BE(4 + STATUS_BYTES, 1);
+  message[5] = MESSAGE.status;
+  message.writeBigUInt64BE(BigInt(written), 6);
+  return message;
+}
+
+/** Null if the server no longer has that range. It must not reach beyond the server's WAL. */
+export function readWal(
+  source: Source,
+  timeline: number,
+  { from, to }: { readonly from: number; readonly to: number },
+  signal: AbortSignal,
+): Promise<Buffer | null> {
+  return within(LOG_STANDS_STILL_MS, signal, async (bounded) => {
+    const parts: Buffer[] = [];
+    let position = from;
+    try {
+      for await (const bytes of streamWal(source, timeline, from, bounded)) {
+        parts.push(bytes);
+        position += bytes.length;
+        if (position >= to) return Buffer.concat(parts, to - from);
+      }
+    } catch (cause) {
+      if (isWalRemoved(cause)) return null;
+      throw cause;
+    }
+    throw walRefused(
+      `the server did not send timeline ${timeline} up to ${lsnText(to)}`,
+      source.place,
+      "check the connection and the server's log",
+    );
+  });
+}

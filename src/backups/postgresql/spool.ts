@@ -1,0 +1,152 @@
+// The local directory in which received WAL waits to be archived. It holds one timeline of one branch, so WAL of diverged branches never
+// mixes. A segment's file is as long as what has been received of it.
+//
+//   spool.json   whose WAL it is; written before the first segment and removed first
+//   wal/         the segments
+//   batch/log/   what is being archived: links to the complete segments, and a padded copy of the last one
+import { copyFile, type FileHandle, link, open, rm, truncate } from "node:fs/promises";
+import { join } from "node:path";
+import { z } from "zod";
+import { OutlastError } from "../../domain/outcome.ts";
+import {
+  listFolder,
+  makeFolder,
+  readText,
+  removeTree,
+  sizeOf,
+  writeFileAtomic,
+} from "../../runtime/files.ts";
+import { historyOfBranch, lastTimeline } from "../branch.ts";
+import { historyName, positionOfFile, segmentFiles, segmentName, segmentStart } from "./segments.ts";
+
+/** The name of a batch's directory in its snapshot. */
+const BATCH_DIRECTORY = "log";
+
+const description = z.object({
+  cluster: z.string(),
+  version: z.string(),
+  admin: z.string(),
+  segmentBytes: z.number(),
+  branch: z
+    .array(z.object({ timeline: z.number(), from: z.number(), tag: z.string() }))
+    .min(1)
+    .readonly(),
+  /** The time of a batch about which neither its WAL nor the catalogue says anything. */
+  openedUs: z.number(),
+});
+
+export type Spool = Readonly<z.infer<typeof description>> & { readonly folder: string };
+
+const descriptionFile = (folder: string) => join(folder, "spool.json");
+const walDirectory = (folder: string) => join(folder, "wal");
+
+/** The spool that an earlier archiver left in `folder`, if any. */
+export async function findSpool(folder: string): Promise<Spool | null> {
+  const text = await readText(descriptionFile(folder));
+  return text === null ? null : { ...description.parse(JSON.parse(text)), folder };
+}
+
+export async function removeSpool(folder: string): Promise<void> {
+  await rm(descriptionFile(folder), { force: true });
+  await removeTree(walDirectory(folder));
+  await removeTree(join(folder, "batch"));
+}
+
+/** Replaces the folder's spool with an empty one. */
+export async function createSpool({ folder, ...described }: Spool): Promise<void> {
+  await removeSpool(folder);
+  await makeFolder(walDirectory(folder), 0o700);
+  await writeFileAtomic(descriptionFile(folder), JSON.stringify(described));
+}
+
+export const segmentFile = ({ folder, branch, segmentBytes }: Spool, position: number): string =>
+  join(walDirectory(folder), segmentName(lastTimeline(branch).timeline, position, segmentBytes));
+
+const segmentsIn = async ({ folder, segmentBytes }: Spool): Promise<number[]> =>
+  segmentFiles(await listFolder(walDirectory(folder))).map((file) => positionOfFile(file, segmentBytes));
+
+/** Appends WAL from the segment boundary `from` on. A complete segment is flushed to disk before `written` passes its end. */
+export async function fillSpool(
+  spool: Spool,
+  from: number,
+  wal: AsyncIterable<Buffer>,
+  written: (position: number) => void,
+): Promise<void> {
+  const { segmentBytes } = spool;
+  let position = from;
+  let file: FileHandle | null = null;
+  try {
+    for await (const bytes of wal)
+      for (let at = 0; at < bytes.length; ) {
+        file ??= await open(segmentFile(spool, position), "wx", 0o600);
+        const length = Math.min(bytes.length - at, segmentBytes - (position % segmentBytes));
+        const { bytesWritten } = await file.write(bytes, at, length);
+        at += bytesWritten;
+        position += bytesWritten;
+        if (position % segmentBytes === 0) {
+          await file.datasync();
+          await file.close();
+          file = null;
+        }
+        written(position);
+      }
+  } catch (cause) {
+    throw spoolFailure(cause, spool.folder);
+  } finally {
+    await file?.close();
+  }
+}
+
+/** An error of the file system, such as a full disk, is a failure to report and retry. */
+export function spoolFailure(cause: unknown, folder: string): unknown {
+  if (!(cause instanceof Error) || !("syscall" in cause)) return cause;
+  return new OutlastError({
+    code: "BACKUP_SPOOL_FAILED",
+    definite: false,
+    what: `received WAL cannot be stored: ${cause.message}`,
+    where: folder,
+    next: "free space on that file system, or choose another directory with --folder",
+    cause,
+  });
+}
+
+export interface Staged {
+  readonly directory: string;
+  /** The start of the first segment, and the end of the received bytes. */
+  readonly from: number;
+  readonly end: number;
+}
+
+/** A directory that does not change while WAL keeps arriving. Null if nothing has been received. */
+export async function stageBatch(spool: Spool): Promise<Staged | null> {
+  const { folder, branch, segmentBytes } = spool;
+  const starts = await segmentsIn(spool);
+  const [from] = starts;
+  if (from === undefined) return null;
+  const directory = join(folder, "batch", BATCH_DIRECTORY);
+  await removeTree(directory);
+  await makeFolder(directory, 0o700);
+  const { timeline } = lastTimeline(branch);
+  if (branch.length > 1)
+    await writeFileAtomic(join(directory, historyName(timeline)), historyOfBranch(branch));
+  let end = from;
+  for (const start of starts) {
+    const bytes = (await sizeOf(segmentFile(spool, start))) ?? 0;
+    if (start !== end || bytes === 0) break;
+    end += bytes;
+    const staged = join(directory, segmentName(timeline, start, segmentBytes));
+    if (bytes === segmentBytes) await link(segmentFile(spool, start), staged);
+    else {
+      await copyFile(segmentFile(spool, start), `${staged}.partial`);
+      await truncate(`${staged}.partial`, bytes);
+      await truncate(`${staged}.partial`, segmentBytes);
+    }
+  }
+  return { directory, from, end };
+}
+
+/** Removes the segments before the one that contains `position`. */
+export async function trimSpool(spool: Spool, position: number): Promise<void> {
+  for (const start of await segmentsIn(spool))
+    if (start < segmentStart(position, spool.segmentBytes)) await rm(segmentFile(spool, start));
+}

@@ -1,0 +1,153 @@
+// What the archiver records across promotions, lost primaries and rolled-back servers.
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { microsOf } from "../../src/backups/instant.ts";
+import { OutlastError } from "../../src/domain/outcome.ts";
+import { churn, nameOf, replayed, type Rig, SEGMENT_BYTES, startRig } from "./archiver-rig.ts";
+
+const FIRST = "1@0/0";
+let rig: Rig;
+before(async () => {
+  rig = await startRig(62);
+});
+after(() => rig[Symbol.asyncDispose]());
+
+test("a batch has every commit until its time, and the WAL from the end of the base backup on", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  await using archiver = await archive.follow(primary);
+  const inBackup = await primary.write();
+  const base = await archive.take(primary);
+  const later = await primary.write();
+  const beforeUs = await primary.nowUs();
+  const batch = await archiver.ship();
+  const commits = await archive.commitsIn(batch);
+  assert.deepEqual([nameOf(base), nameOf(batch)], [FIRST, FIRST]);
+  assert.ok(base.mark != null && batch.mark != null);
+  assert.ok(batch.from % SEGMENT_BYTES === 0 && batch.from <= base.to && commits.has(later));
+  assert.ok(microsOf(batch.at) >= beforeUs - 1_000);
+  assert.equal(microsOf(batch.since), Math.min(...commits.values()));
+  assert.ok(microsOf(base.since) >= (commits.get(inBackup) ?? Infinity));
+});
+
+test("after a failover that loses commits, both timelines are archived and the new one from its fork point", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  const standby = await rig.standby(primary);
+  await standby.set("wal_keep_size", "64MB");
+  let lost: number;
+  {
+    await using archiver = await archive.follow(primary);
+    await primary.write();
+    await archiver.ship();
+    await replayed(standby, primary);
+    await standby.stop();
+    await churn(primary, 4);
+    lost = await primary.write();
+    await primary.stop(); // A fast shutdown waits until the archiver has received everything.
+  }
+  await assert.rejects(archive.follow(primary), OutlastError);
+  const abandoned = await archive.lastOn(FIRST);
+  assert.equal(microsOf(abandoned.at), (await archive.commitsIn(abandoned)).get(lost));
+
+  await standby.start();
+  const beforeUs = await standby.nowUs();
+  await standby.sql("select pg_promote()");
+  const afterUs = await standby.nowUs();
+  const kept = await standby.write();
+  await churn(standby, 2);
+  await using archiver = await archive.follow(standby);
+  const batch = await archiver.ship();
+  const fork = batch.branch?.[1]?.from ?? 0;
+  assert.match(nameOf(batch), /^1@0\/0\+2@[^~]+$/);
+  assert.equal(batch.from, fork - (fork % SEGMENT_BYTES));
+  assert.ok(batch.to < abandoned.to && (await archive.commitsIn(batch)).has(kept));
+  assert.ok(beforeUs < microsOf(batch.since) && microsOf(batch.since) < afterUs);
+});
+
+test("WAL of an ancestor timeline that was written while the archiver was away gets its own record", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  const standby = await rig.standby(primary);
+  await standby.set("wal_keep_size", "64MB");
+  {
+    await using archiver = await archive.follow(primary);
+    await archiver.ship();
+  }
+  await churn(primary, 2);
+  const missed = await primary.write();
+  await replayed(standby, primary);
+  await primary.crash();
+  await standby.sql("select pg_promote()");
+  await using archiver = await archive.follow(standby);
+  const batch = await archiver.ship();
+  const ancestor = await archive.lastOn(FIRST);
+  assert.equal(ancestor.to, batch.branch?.[1]?.from);
+  assert.equal(microsOf(ancestor.at), (await archive.commitsIn(ancestor)).get(missed));
+});
+
+test("a source that is promoted while the archiver is connected continues on its new timeline", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  const standby = await rig.standby(primary);
+  await using archiver = await archive.follow(standby);
+  await archiver.ship();
+  const early = await primary.write();
+  await replayed(standby, primary);
+  await standby.sql("select pg_promote()");
+  const late = await standby.write();
+  const batch = await archiver.ship();
+  const ancestor = await archive.lastOn(FIRST);
+  assert.equal(ancestor.to, batch.branch?.[1]?.from);
+  assert.ok((await archive.commitsIn(ancestor)).has(early) && (await archive.commitsIn(batch)).has(late));
+});
+
+test("two promotions at the same LSN are different branches, and each is recognized again", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  const one = await rig.standby(primary);
+  await one.set("wal_keep_size", "64MB");
+  await primary.stop();
+  await one.stop();
+  const two = await rig.clone(one);
+  await one.start();
+  const names: string[] = [];
+  for (const server of [one, two]) await server.sql("select pg_promote()");
+  for (const server of [one, two, one, two]) {
+    await churn(server, names.length + 1); // Never behind the other one, so that only the marks can tell.
+    await server.write();
+    await using archiver = await archive.follow(server);
+    names.push(nameOf(await archiver.ship()));
+  }
+  assert.match(names[1]?.replace(names[0] ?? "", "") ?? "", /^~\w+$/);
+  assert.deepEqual(names.slice(2), names.slice(0, 2));
+  assert.equal(nameOf(await archive.take(one)), names[0]);
+});
+
+test("a server that was rolled back gets a new tag from a base backup and the archiver alike", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  await primary.stop();
+  const rolledBack = await rig.clone(primary);
+  await primary.start();
+  await churn(primary, 8);
+  {
+    await using archiver = await archive.follow(primary);
+    assert.equal(nameOf(await archiver.ship()), FIRST);
+  }
+  await using archiver = await archive.follow(rolledBack);
+  const base = await archive.take(rolledBack);
+  assert.match(nameOf(base), /^1@0\/0~\w+$/);
+  assert.equal(nameOf(await archiver.ship()), nameOf(base));
+});
+
+test("another cluster under the same name is accepted with a warning", async () => {
+  await using archive = await rig.archive();
+  const first = await archive.take(await rig.primary());
+  const warnings = () => rig.said.filter((line) => line.includes(first.cluster));
+  assert.deepEqual(warnings(), []);
+  const second = await archive.take(await rig.otherCluster());
+  assert.notEqual(second.cluster, first.cluster);
+  assert.equal(nameOf(second), FIRST);
+  assert.equal(warnings().length, 1);
+});

@@ -1,0 +1,239 @@
+// Small real PostgreSQL servers that can be cloned, promoted, killed and rolled back, and a repository to archive them into.
+import assert from "node:assert/strict";
+import { appendFile, cp, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import pg from "pg";
+import { newBackupId } from "../../src/backups/backup-id.ts";
+import { branchText } from "../../src/backups/branch.ts";
+import type { Following } from "../../src/backups/contract.ts";
+import { microsOf } from "../../src/backups/instant.ts";
+import { postgresqlBackups as driver } from "../../src/backups/postgresql/driver.ts";
+import { scanWal } from "../../src/backups/postgresql/wal-records.ts";
+import { openRepository } from "../../src/backups/repository.ts";
+import { cacheFolder } from "../../src/cli/folders.ts";
+import type { BackupRecord } from "../../src/domain/backup.ts";
+import { orThrow } from "../../src/domain/outcome.ts";
+import { bytesOf } from "../../src/engines/postgresql/control-data.ts";
+import { provisionPostgresql } from "../../src/engines/postgresql/provision.ts";
+import { parseTargetUrl } from "../../src/engines/target-url.ts";
+import { asOrdinaryUser } from "../../src/linux/ordinary-user.ts";
+import { provideTools } from "../../src/linux/tools.ts";
+import { systemClock as clock } from "../../src/runtime/clock.ts";
+import { openProgramLog, removeTree } from "../../src/runtime/files.ts";
+import { type Child, runOk, start } from "../../src/runtime/process.ts";
+import { NET } from "../loopback.ts";
+import { createQuickRepository } from "./quick-repository.ts";
+
+export const SEGMENT_BYTES = 2 ** 20;
+const PORT = 6200;
+const WAIT_MS = 60_000;
+
+export type Rig = Awaited<ReturnType<typeof startRig>>;
+export type Server = Awaited<ReturnType<Rig["primary"]>>;
+
+export async function eventually(what: string, holds: () => Promise<boolean> | boolean): Promise<void> {
+  const untilMs = clock.nowMs() + WAIT_MS;
+  while (!(await holds())) {
+    assert.ok(clock.nowMs() < untilMs, `timed out waiting until ${what}`);
+    await clock.sleep(50);
+  }
+}
+
+export const nameOf = ({ branch }: BackupRecord): string => branchText(branch ?? []);
+
+/** `subnet` keeps the addresses of test files apart. */
+export async function startRig(subnet: number) {
+  const signal = AbortSignal.timeout(280_000);
+  const said: string[] = [];
+  const progress = (line: string) => void said.push(line);
+  const root = await mkdtemp(join(tmpdir(), "outlast-archiver-"));
+  const options = { cacheFolder: cacheFolder(), progress };
+  const { programs } = orThrow(await provisionPostgresql(null, signal, options));
+  const restic =
+    orThrow(await provideTools(["restic"], cacheFolder(), signal, progress)).paths["restic"] ?? "";
+  const program = (name: string, ...args: string[]) => asOrdinaryUser([programs[name] ?? name, ...args]);
+  const passwordFile = join(root, "password");
+  await writeFile(passwordFile, "a password\n", { mode: 0o600 });
+  const template = join(root, "template");
+  const initdb = async (data: string) => {
+    await runOk(program("initdb", "-D", data, "-U", "admin", "-A", "trust", "-N", "-k", "--wal-segsize=1"));
+    const settings = [
+      "fsync=off",
+      `port=${PORT}`,
+      "unix_socket_directories=''",
+      "shared_buffers=8MB",
+      "autovacuum=off",
+    ];
+    await appendFile(join(data, "postgresql.conf"), `${settings.join("\n")}\nmin_wal_size=2MB\n`);
+    await writeFile(
+      join(data, "pg_hba.conf"),
+      "host all all 127.0.0.0/8 trust\nhost replication all 127.0.0.0/8 trust\n",
+    );
+  };
+  await initdb(template);
+  const running = new Set<Child>();
+  let count = 0;
+
+  async function serverIn(fill: (data: string) => Promise<unknown>) {
+    count += 1;
+    const host = `127.${NET}.${subnet}.${count}`;
+    const data = join(root, `data-${count}`);
+    await fill(data);
+    let child: Child;
+    const connect = async () => {
+      const client = new pg.Client({ host, port: PORT, user: "admin", database: "postgres" });
+      client.on("error", () => undefined); // A server that is stopped under it.
+      await client.connect();
+      return client;
+    };
+    /** The first value of the last statement's first row. */
+    const sql = async (...statements: string[]): Promise<string> => {
+      const client = await connect();
+      try {
+        let value = "";
+        for (const text of statements)
+          value = String((await client.query({ text, rowMode: "array" })).rows[0]?.[0]);
+        return value;
+      } finally {
+        await client.end();
+      }
+    };
+    const server = {
+      host,
+      data,
+      connect,
+      sql,
+      url: parseTargetUrl(`postgres://backup@${host}:${PORT}/postgres?sslmode=disable`),
+      nowUs: async () => Number(await sql("select (extract(epoch from clock_timestamp()) * 1e6)::bigint")),
+      position: async () => bytesOf(await sql("select pg_current_wal_flush_lsn()")),
+      /** Commits a row and returns its transaction id. */
+      write: async () => Number(await sql("insert into rows values (1) returning xmin")),
+      async set(name: string, value: string) {
+        await sql(`alter system set ${name} = '${value}'`, "select pg_reload_conf()");
+        await eventually(`${name} is set`, async () => (await sql(`show ${name}`)) === value);
+      },
+      async start() {
+        await using log = await openProgramLog(`${data}.log`, 1e7);
+        const argv = program("postgres", "-D", data, "-c", `listen_addresses=${host}`);
+        child = await start(argv, { stdio: ["ignore", log.fd, log.fd] });
+        running.add(child);
+        await eventually("the server accepts connections", () => sql("select 1").then(Boolean, () => false));
+      },
+      stop: () => child.stop(30_000, "SIGINT").then(() => child.exited),
+      async crash() {
+        child.process.kill("SIGQUIT");
+        await child.exited;
+      },
+    };
+    await server.start();
+    return server;
+  }
+
+  const copyOf = (from: string) => (data: string) => cp(from, data, { recursive: true });
+
+  /** Runs a test with its own repository. Servers that it started end with it. */
+  async function archive() {
+    const folder = await mkdtemp(join(root, "archive-"));
+    const path = join(folder, "repository");
+    await createQuickRepository(path, passwordFile);
+    const repository = openRepository(
+      { place: { kind: "folder", path }, passwordFile },
+      { restic, cacheFolder: join(folder, "cache") },
+    );
+    const task = {
+      ...options,
+      repository,
+      env: {},
+      home: root,
+      signal,
+      workload: "shop",
+      folder: join(folder, "spool"),
+    };
+    const records = async () => await repository.records("shop", signal);
+    said.length = 0;
+    return {
+      task,
+      records,
+      take: ({ url }: Pick<Server, "url">) =>
+        driver.take({ ...task, url, id: newBackupId(clock.wall()), name: null }),
+      async follow({ url }: Pick<Server, "url">) {
+        const following = await driver.follow({ ...task, url });
+        assert.ok(following !== "taken");
+        return { ...following, ship: () => ship(following) };
+      },
+      /** The archive batch that reaches furthest on a branch. */
+      async lastOn(name: string) {
+        const logs = (await records()).filter((record) => record.kind === "log" && nameOf(record) === name);
+        const last = logs.toSorted((a, b) => a.to - b.to || microsOf(a.at) - microsOf(b.at)).at(-1);
+        assert.ok(last !== undefined, `no batch on ${name}`);
+        return last;
+      },
+      /** The commit times by transaction id, read from the repository. Asserts that the WAL is whole up to the record's end. */
+      async commitsIn({ snapshot, branch, from, to }: BackupRecord) {
+        const into = await mkdtemp(join(folder, "batch-"));
+        await repository.restoreFolder(snapshot, into, signal);
+        const commits = new Map<number, number>();
+        const wal = { directory: join(into, "log"), branch: branch ?? [], segmentBytes: SEGMENT_BYTES };
+        const end = await scanWal(wal, { from, until: to, signal }, (event) => {
+          if (event.kind === "transaction") commits.set(event.xid, event.atUs);
+          return undefined;
+        });
+        assert.equal(end, to);
+        return commits;
+      },
+      [Symbol.asyncDispose]: stopServers,
+    };
+  }
+
+  async function stopServers(): Promise<void> {
+    for (const child of running) child.process.kill("SIGQUIT");
+    await Promise.all([...running].map(({ exited }) => exited));
+    running.clear();
+  }
+
+  async function prepared(fill: (data: string) => Promise<unknown>) {
+    const server = await serverIn(fill);
+    await server.sql("create role backup login replication", "create table rows (id int)");
+    return server;
+  }
+
+  return {
+    said,
+    archive,
+    primary: () => prepared(copyOf(template)),
+    otherCluster: () => prepared(initdb),
+    /** Of a stopped server. */
+    clone: ({ data }: { readonly data: string }) => serverIn(copyOf(data)),
+    standby: ({ host }: { readonly host: string }) =>
+      serverIn(async (data) => {
+        const from = `host=${host} port=${PORT} user=admin`;
+        await runOk(program("pg_basebackup", "-d", from, "-D", data, "-R", "-N", "-c", "fast"));
+        await rm(join(data, "backup_manifest"));
+      }),
+    async [Symbol.asyncDispose]() {
+      await stopServers();
+      await removeTree(root);
+    },
+  };
+}
+
+async function ship(following: Following): Promise<BackupRecord> {
+  const record = await following.ship(newBackupId(clock.wall()), 0);
+  assert.ok(record !== "broken-off");
+  return record;
+}
+
+export async function replayed(standby: Server, primary: Server): Promise<void> {
+  const position = await primary.position();
+  await eventually(
+    "the standby has caught up",
+    async () => bytesOf(await standby.sql("select pg_last_wal_replay_lsn()")) >= position,
+  );
+}
+
+/** Fills segments, and lets the server remove those that nothing retains. */
+export async function churn(server: Server, segments: number): Promise<void> {
+  for (let at = 0; at < segments; at += 1)
+    await server.sql("insert into rows values (0)", "select pg_switch_wal()", "checkpoint");
+}
