@@ -16,7 +16,7 @@ import type { BackupRecord } from "../../src/domain/backup.ts";
 import { orThrow } from "../../src/domain/outcome.ts";
 import { bytesOf } from "../../src/engines/postgresql/control-data.ts";
 import { provisionPostgresql } from "../../src/engines/postgresql/provision.ts";
-import { parseTargetUrl } from "../../src/engines/target-url.ts";
+import { parseTargetUrl, type TargetUrl } from "../../src/engines/target-url.ts";
 import { asOrdinaryUser } from "../../src/linux/ordinary-user.ts";
 import { provideTools } from "../../src/linux/tools.ts";
 import { systemClock as clock } from "../../src/runtime/clock.ts";
@@ -155,9 +155,9 @@ export async function startRig(subnet: number) {
     return {
       task,
       records,
-      take: ({ url }: Pick<Server, "url">) =>
+      take: ({ url }: { readonly url: TargetUrl }) =>
         driver.take({ ...task, url, id: newBackupId(clock.wall()), name: null }),
-      async follow({ url }: Pick<Server, "url">) {
+      async follow({ url }: { readonly url: TargetUrl }) {
         const following = await driver.follow({ ...task, url });
         assert.ok(following !== "taken");
         return { ...following, ship: () => ship(following) };

@@ -12,7 +12,7 @@ import {
   type Reach,
   reachOf,
 } from "../../engines/postgresql/target/connect.ts";
-import { shownUrl, type TargetHost } from "../../engines/target-url.ts";
+import { shownUrl, type TargetHost, type TargetUrl } from "../../engines/target-url.ts";
 import { within } from "../../runtime/within.ts";
 import type { Tablespace } from "./staged-copy.ts";
 
@@ -47,6 +47,8 @@ export interface Source extends Session {
   readonly place: string;
   readonly env: Readonly<Record<string, string>>;
   readonly facts: Facts;
+  /** The task's address, with only the host that answered. */
+  readonly url: TargetUrl;
   readonly host: TargetHost;
   /** Another connection with the same credentials; by default to the same server. */
   connect(to: { readonly host?: TargetHost; readonly replication?: boolean }): Promise<Session>;
@@ -120,7 +122,8 @@ export async function openSource({ url, env, home, signal }: SourceTask): Promis
   const reach = await reachOf({ url, run: "backup", env, home });
   const { client, host } = await within(ANSWER_MS, signal, (bounded) => dial(reach, shownUrl(url), bounded));
   // Of several hosts, every further connection and pg_basebackup must reach the one that was chosen here.
-  const place = shownUrl(url.hosts.length > 1 ? { ...url, hosts: [host] } : url);
+  const chosen = url.hosts.length > 1 ? { ...url, hosts: [host] } : url;
+  const place = shownUrl(chosen);
   using opened = new DisposableStack();
   const session = opened.use(sessionOf(client, place, signal));
   type Row = Omit<Facts, "version"> & { readonly version: number };
@@ -130,6 +133,7 @@ export async function openSource({ url, env, home, signal }: SourceTask): Promis
   return {
     ...session,
     place,
+    url: chosen,
     host,
     env: { LC_ALL: "C", ...(password === undefined ? {} : { PGPASSWORD: password }) },
     facts: { ...facts, version: `${Math.floor(version / 10_000)}.${version % 10_000}` },

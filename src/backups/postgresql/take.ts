@@ -13,6 +13,7 @@ import { inWords, type KnownRefusal } from "../refusals.ts";
 import { telling } from "../telling.ts";
 import type { TakeTask } from "../contract.ts";
 import { bytesTogether } from "./changes.ts";
+import { keepConfigFiles } from "./config-files.ts";
 import { type EarlierCopy, MANIFEST_FILE, openEarlierCopy } from "./earlier-copy.ts";
 import { identifyBranch } from "./identify-branch.ts";
 import { serverMark } from "./mark.ts";
@@ -52,7 +53,8 @@ export async function takeCopy(task: TakeTask): Promise<BackupRecord> {
   if (!checksums) progress(WITHOUT_CHECKSUMS);
   const { programs } = orThrow(await provisionPostgresql(version.split(".")[0] ?? null, signal, task));
   const canStand = summarizes && tablespaces.length === 0 && programs["pg_combinebackup"] !== undefined;
-  const lists = { ...task, source, branch, programs, listsFiles: canStand };
+  const config = await keepConfigFiles({ ...task, url: source.url });
+  const lists = { ...task, source, branch, config, programs, listsFiles: canStand };
   await using earlier = canStand ? await openEarlierCopy(task, source.facts) : null;
   if (earlier !== null)
     try {
@@ -75,6 +77,7 @@ interface CopyTask extends TakeTask {
   readonly source: Source;
   /** The server's when the backup began. */
   readonly branch: Branch;
+  readonly config: string | null;
   readonly programs: Readonly<Record<string, string>>;
   /** For the next one. */
   readonly listsFiles: boolean;
@@ -152,6 +155,7 @@ async function copy(task: CopyTask): Promise<BackupRecord> {
     at: instantOf(inside.reduce((latest, { atUs }) => Math.max(latest, atUs), first.checkpointUs)),
     since: instantOf(after.notAfterUs),
     branch,
+    config: task.config,
     mark: await serverMark(source, branch, end, signal),
     bytes: kept.bytes,
     tookMs: Math.round(clock.nowMs() - beganMs),
