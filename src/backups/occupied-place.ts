@@ -2,8 +2,19 @@
 //
 //   /pgdata            ─►  /pgdata.before-2026-12-21T10-53-12Z      the old data, whole
 //   /pgdata.restoring  ─►  /pgdata                                  what was restored
-import { lstat, open, readFile, readlink, realpath, rename, rm, rmdir, symlink } from "node:fs/promises";
-import { dirname, join, relative } from "node:path";
+import {
+  lchown,
+  lstat,
+  open,
+  readFile,
+  readlink,
+  realpath,
+  rename,
+  rm,
+  rmdir,
+  symlink,
+} from "node:fs/promises";
+import { dirname, isAbsolute, join, relative } from "node:path";
 import type { BackupRecord } from "../domain/backup.ts";
 import { OutlastError } from "../domain/outcome.ts";
 import { isMountPoint } from "../engines/postgresql/adoption/inner-folder.ts";
@@ -184,7 +195,7 @@ export async function takePlace({ place, beside }: Occupied, engine: string, at:
   const found = ENGINES[engine];
   if (found === undefined) throw new RangeError(engine);
   await refuseRunning(place, found);
-  await linksFollow(beside, place);
+  await linksFollow(beside, beside, place);
   const kept = `${place}.before-${at.replaceAll(/[:.]/g, "-")}`;
   await rename(place, kept);
   try {
@@ -193,6 +204,7 @@ export async function takePlace({ place, beside }: Occupied, engine: string, at:
     await rename(kept, place);
     throw cause;
   }
+  await linksFollow(kept, place, kept); // or the old data would use the tablespaces of the restored one
   const parent = await open(dirname(place));
   try {
     await parent.sync();
@@ -202,15 +214,20 @@ export async function takePlace({ place, beside }: Occupied, engine: string, at:
   return kept;
 }
 
-/** Tablespaces lie within what was restored, and are found by links that name the whole way. */
-async function linksFollow(from: string, to: string): Promise<void> {
-  const spaces = join(from, "pg_tblspc");
+/** Redirects the tablespace links of `directory` that lead into `from`, which is renamed to `to`. */
+async function linksFollow(directory: string, from: string, to: string): Promise<void> {
+  const spaces = join(directory, "pg_tblspc");
   for (const name of await listFolder(spaces)) {
     const link = join(spaces, name);
     if (!(await lstat(link)).isSymbolicLink()) continue;
-    const within = relative(from, await readlink(link));
-    if (within.startsWith("..")) continue;
-    await rm(link);
-    await symlink(join(to, within), link);
+    const target = await readlink(link);
+    const within = relative(from, target);
+    if (!isAbsolute(target) || within.startsWith("..")) continue;
+    const { uid, gid } = await lstat(link);
+    const replacement = join(directory, "tablespace-link.new");
+    await rm(replacement, { force: true });
+    await symlink(join(to, within), replacement);
+    if (process.getuid?.() === 0) await lchown(replacement, uid, gid);
+    await rename(replacement, link);
   }
 }

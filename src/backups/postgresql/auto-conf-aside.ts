@@ -1,10 +1,10 @@
 // Keeps postgresql.auto.conf out of effect while an isolated server runs. PostgreSQL has no option to ignore that file, and overriding it
 // setting by setting would miss invalid values, includes and the settings of extensions.
-import { rename } from "node:fs/promises";
+import { link, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { AUTO_CONF, CONFIG_MODE } from "../../engines/postgresql/delivery-note.ts";
 import { settingsText } from "../../engines/postgresql/setting-lines.ts";
-import { readBytes, writeFileAtomic } from "../../runtime/files.ts";
+import { sizeOf, writeFileAtomic } from "../../runtime/files.ts";
 import { INERT } from "./inert-settings.ts";
 
 const ASIDE = `${AUTO_CONF}.outlast-original`;
@@ -13,8 +13,10 @@ const STAND_IN = `# Temporary file of outlast. If outlast is not running, replac
 
 export async function setAutoConfAside(folder: string): Promise<void> {
   const [file, aside] = [join(folder, AUTO_CONF), join(folder, ASIDE)];
-  if ((await readBytes(aside)) === null)
-    await writeFileAtomic(aside, (await readBytes(file)) ?? "", CONFIG_MODE);
+  if ((await sizeOf(aside)) === null) {
+    if ((await sizeOf(file)) === null) await writeFileAtomic(aside, "", CONFIG_MODE);
+    else await link(file, aside); // keeps its owner and mode, and the name is never missing
+  }
   await writeFileAtomic(file, STAND_IN, CONFIG_MODE);
 }
 
@@ -23,4 +25,5 @@ export async function putAutoConfBack(folder: string): Promise<void> {
   await rename(join(folder, ASIDE), join(folder, AUTO_CONF)).catch((cause: unknown) => {
     if ((cause as NodeJS.ErrnoException).code !== "ENOENT") throw cause;
   });
+  await rm(join(folder, ASIDE), { force: true }); // rename(2) does nothing if both are links to one file
 }

@@ -3,10 +3,7 @@ import { mkdtemp, readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type pg from "pg";
 import { z } from "zod";
-import { OutlastError } from "../../domain/outcome.ts";
-import { failureOf } from "../../engines/postgresql/target/answers.ts";
 import { destroy } from "../../engines/postgresql/target/connect.ts";
-import { shownUrl } from "../../engines/target-url.ts";
 import { makeFolder, removeTree } from "../../runtime/files.ts";
 import type { RestoreTask, TakeTask } from "../contract.ts";
 import { type ConfigReader, flattenConfig, isInside } from "./config-tree.ts";
@@ -33,6 +30,10 @@ export type StoredConfig = Readonly<z.infer<typeof storedConfig>>;
 /** Roles without pg_read_all_settings get no rows. */
 const PATHS = `select name, setting from pg_catalog.pg_settings
   where name in ('data_directory', 'config_file', 'hba_file', 'ident_file')`;
+/** An agent generates its server's files around the user's own (engines/postgresql/yours.ts). Only the user's are of use elsewhere. */
+const USERS_PATHS = `select pg_catalog.current_setting('outlast.settings_file', true) as config_file,
+  pg_catalog.current_setting('outlast.access_file', true) as hba_file`;
+const GENERATED_BY_AGENT = /^# Written by outlast/m;
 /** insufficient_privilege, undefined_file, wrong_object_type. */
 const NOT_READABLE = ["42501", "58P01", "42809"];
 const NOT_READABLE_LOCALLY = ["ENOENT", "EACCES", "EPERM", "EISDIR", "ENOTDIR"];
@@ -64,21 +65,32 @@ function serverFiles(client: pg.Client): ConfigReader {
 
 /** Returns the snapshot for `record.config`. null: no file is outside the data directory, or the role cannot find out. */
 export async function keepConfigFiles(task: TakeTask): Promise<string | null> {
-  const { repository, id, url, signal } = task;
-  const client = await dialDatabase(task);
+  const { repository, id, signal } = task;
   const giveUp = AbortSignal.any([signal, AbortSignal.timeout(READ_WITHIN_MS)]);
-  const close = () => destroy(client);
-  giveUp.addEventListener("abort", close);
-  const config = await readConfig(client, task.progress)
-    .catch((cause: unknown) => {
-      throw new OutlastError(failureOf(cause, true, shownUrl(url), "PostgreSQL"));
-    })
-    .finally(() => {
-      giveUp.removeEventListener("abort", close);
-      close();
-    });
+  const config = await withClient({ ...task, signal: giveUp }, (client) =>
+    readConfig(client, task.progress),
+  ).catch((cause: unknown) => {
+    if (signal.aborted) throw cause;
+    // A base backup without its configuration is better than none.
+    task.progress(
+      `warning: the configuration files could not be read, so those outside the data directory are not backed up: ${(cause as Error).message}`,
+    );
+    return null;
+  });
   if (config === null) return null;
   return (await repository.keepText(JSON.stringify(config), { id, file: FILE }, signal)).snapshot;
+}
+
+async function withClient<T>(task: TakeTask, body: (client: pg.Client) => Promise<T>): Promise<T> {
+  const client = await dialDatabase(task);
+  const close = () => destroy(client);
+  task.signal.addEventListener("abort", close);
+  try {
+    return await body(client);
+  } finally {
+    task.signal.removeEventListener("abort", close);
+    close();
+  }
 }
 
 async function readConfig(client: pg.Client, warn: (line: string) => void): Promise<StoredConfig | null> {
@@ -89,13 +101,22 @@ async function readConfig(client: pg.Client, warn: (line: string) => void): Prom
   const local = await localServerPaths(client, shown.data ?? null);
   const paths = shown.data ?? local;
   if (paths === null) {
-    warn(`configuration files outside the data directory, if there are any, are not backed up: ${ADVICE}`);
+    warn(
+      `warning: configuration files outside the data directory, if there are any, are not backed up: ${ADVICE}`,
+    );
     return null;
   }
   const readers = [serverFiles(client), ...(local === null ? [] : [localFiles])];
-  const { config, missing } = await collect(paths, readers);
+  const users = z
+    .object({ config_file: z.string().min(1), hba_file: z.string().min(1) })
+    .safeParse((await client.query(USERS_PATHS)).rows[0]);
+  const { config, missing } = await collect({ ...paths, ...users.data }, readers);
+  if (!users.success && GENERATED_BY_AGENT.test(config?.files[paths.config_file] ?? "")) return null;
   const outside = missing.filter((path) => !isInside(paths.data_directory, path));
-  if (outside.length > 0) warn(`not readable, so not backed up: ${outside.join(", ")}; ${ADVICE}`);
+  if (outside.length > 0)
+    warn(
+      `warning: configuration files are not readable, so they are not backed up: ${outside.join(", ")}; ${ADVICE}`,
+    );
   return config;
 }
 
@@ -126,7 +147,11 @@ async function collect(paths: ServerPaths, readers: readonly ConfigReader[]) {
     [paths.ident_file, "pg_ident.conf", "rules"],
   ] as const) {
     const flat = await flattenConfig(file, syntax, recording);
-    missing.push(...(flat?.missing ?? [file]));
+    const isOptional =
+      file === paths.ident_file &&
+      paths.hba_file in files &&
+      !/^[^#\n]*\bmap=/m.test(files[paths.hba_file] ?? "");
+    missing.push(...(flat?.missing ?? (isOptional ? [] : [file])));
     const leaves = flat?.includes.some(({ path, written }) => isOutside(path) || written.startsWith("/"));
     if (file !== join(paths.data_directory, name) || leaves === true) isSelfContained = false;
   }

@@ -2,12 +2,12 @@
 //
 //   postgresql.auto.conf = the original ─► corrections ─► overrides that keep a copy inert ─► the user's settings     (the last line wins)
 import { createHash } from "node:crypto";
-import { rm } from "node:fs/promises";
+import { realpath, rm } from "node:fs/promises";
 import { createServer } from "node:net";
 import { totalmem } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { shellQuoted } from "../../domain/shell-word.ts";
-import { debianCluster } from "../../engines/postgresql/adoption/debian.ts";
+import { type DebianCluster, debianCluster } from "../../engines/postgresql/adoption/debian.ts";
 import {
   AUTO_CONF,
   CONFIG_MODE,
@@ -21,9 +21,10 @@ import { findProgram, run } from "../../runtime/process.ts";
 import type { Delivery, Restored, RestoreTask } from "../contract.ts";
 import { replacedDirectory } from "../occupied-place.ts";
 import { putAutoConfBack } from "./auto-conf-aside.ts";
-import { fetchConfigFiles } from "./config-files.ts";
+import { fetchConfigFiles, type StoredConfig } from "./config-files.ts";
 import { type ControlSettings, readControlSettings } from "./control-settings.ts";
-import { inertCopy } from "./inert-settings.ts";
+import { type CopyHost, inertCopy } from "./inert-settings.ts";
+import { lastUsedPaths } from "./local-server.ts";
 import { checkedRecoveryOptions, invalidRecoveryOption } from "./recovery-options.ts";
 import { CONFIG_FILES, restoredConfig } from "./restored-config.ts";
 import { handToAccount, type ServerAccount, serverAccount } from "./server-account.ts";
@@ -61,24 +62,21 @@ export async function deliver(
   programs: Programs,
 ): Promise<Pick<Restored, "start" | "disabled">> {
   const { folder, choice, signal, progress } = task;
+  await putAutoConfBack(folder);
+  if (task.onTrial === true) {
+    await fetchConfigFiles(task); // a restore test only has to show that they are readable
+    return { start: null };
+  }
   const role = task.delivery?.role ?? "copy";
   const chosen = checkedRecoveryOptions(task.delivery?.settings ?? {});
-  const postgres = programs["postgres"] ?? "postgres";
-  const replaces = role === "copy" ? null : await replacedDirectory(folder);
-  const account = await serverAccount(folder, replaces, postgres, signal);
-  const admin = choice.backup.admin ?? "postgres";
-
-  await putAutoConfBack(folder);
+  const target = await targetOf(task, role, programs);
+  const { account, replaces, debian } = target;
   const hasNewOwner = await handToAccount(folder, account, signal);
+
   const originals = await originalFiles(folder, choice.backup.id);
-  const stored = await fetchConfigFiles(task);
-  const config = await restoredConfig({
-    folder,
-    replaces,
-    stored,
-    originals,
-    access: { user: account.name, role: admin },
-  });
+  const access = { user: account.name, role: choice.backup.admin ?? "postgres" };
+  const stored = await storedConfigFor(target, task);
+  const config = await restoredConfig({ folder, replaces, stored, originals, access });
   const corrections = correctionsFor(
     role,
     config.settings,
@@ -88,36 +86,30 @@ export async function deliver(
   const hasTlsFiles = await canReadTlsFiles({ ...settings, ...chosen }, account, task);
   const { overrides, disabled } =
     role === "copy"
-      ? inertCopy(settings, chosen, {
-          port: await freePort(folder, settings["port"]),
-          socketDirectory: socketDirectoryFor(folder),
-          memoryBytes: totalmem(),
-          hasTlsFiles,
-          subscriptions: await enabledSubscriptionNames(folder),
-        })
+      ? inertCopy(settings, chosen, await copyHost(folder, settings, hasTlsFiles))
       : { overrides: {}, disabled: [] };
 
   await writeDeliveryNote(folder, { backup: choice.backup.id, originals, overrides });
+  const { [AUTO_CONF]: originalAutoConf = "", ...files } = config.files;
   const autoConf = [
-    commentedOut(config.files[AUTO_CONF] ?? "", Object.keys(STALE)).replace(/(?<=[^\n])$/, "\n"),
+    commentedOut(originalAutoConf, Object.keys(STALE)).replace(/(?<=[^\n])$/, "\n"),
     settingsText(corrections),
     role === "copy" ? `${OVERRIDES_HEADING}\n${settingsText(overrides)}` : "",
   ].join("");
-  for (const [name, text] of Object.entries({ ...config.files, [AUTO_CONF]: autoConf }).reverse())
-    await writeIfChanged(join(folder, name), text);
+  await writeIfChanged(join(folder, AUTO_CONF), autoConf);
+  if (debian === null)
+    for (const [name, text] of Object.entries(files)) await writeIfChanged(join(folder, name), text);
   await rm(join(folder, "recovery.signal"), { force: true });
   if (role === "standby") await writeFileAtomic(join(folder, "standby.signal"), "", CONFIG_MODE);
   else await rm(join(folder, "standby.signal"), { force: true });
-
-  const check = async () => {
+  const problems = await applyChosen(join(folder, AUTO_CONF), autoConf, chosen, async () => {
     await handToAccount(folder, account, signal);
-    return await configProblems(postgres, account, task);
-  };
-  const problems = await applyChosen(join(folder, AUTO_CONF), autoConf, chosen, check);
+    return await configProblems(target, task);
+  });
 
   const final = { ...settings, ...overrides, ...chosen };
   const notices = [
-    ...config.notices,
+    ...(debian === null ? config.notices : [`the server uses this host's configuration: ${debian.settings}`]),
     hasNewOwner && `the files now belong to the system user ${account.name}`,
     problems.length > 0 &&
       `warning: the server will not start until its configuration is corrected: ${problems.join("; ")}`,
@@ -128,12 +120,52 @@ export async function deliver(
       !final["primary_conninfo"] &&
       !final["restore_command"] &&
       "warning: the standby has no source of WAL: set primary_conninfo before the start",
-    role === "copy" &&
-      `once it is started, connect with: psql -h ${shellQuoted(final["unix_socket_directories"]?.split(",")[0] || "localhost")} -p ${final["port"]} -U ${shellQuoted(admin)} postgres`,
+    role === "copy" && `once it is started, connect with: ${psqlCommand(final, access.role, account)}`,
   ];
   for (const notice of notices) if (notice !== false) progress(notice);
-  return { start: await startCommand(folder, replaces, postgres, account), disabled };
+  return { start: startCommand(folder, target), disabled };
 }
+
+interface Target {
+  readonly postgres: string;
+  readonly account: ServerAccount;
+  /** The data directory of the server whose place it takes. */
+  readonly replaces: string | null;
+  /** The cluster of this host that Debian's tools start in that place. */
+  readonly debian: DebianCluster | null;
+}
+
+async function targetOf(
+  { folder, signal }: RestoreTask,
+  role: Delivery["role"],
+  programs: Programs,
+): Promise<Target> {
+  const postgres = programs["postgres"] ?? "postgres";
+  const replaced = role === "copy" ? null : await replacedDirectory(folder);
+  const mayBeDebian = role !== "copy" && (await findProgram("pg_ctlcluster")) !== null;
+  const debian = mayBeDebian ? await debianCluster(replaced ?? (await realpath(folder))) : null;
+  const replaces = replaced ?? (debian === null ? null : folder);
+  return { postgres, account: await serverAccount(folder, replaces, postgres, signal), replaces, debian };
+}
+
+/** The backup's configuration, unless Debian's tools will use the host's. A backup without one takes that of the server it replaces. */
+async function storedConfigFor(
+  { replaces, debian }: Target,
+  task: RestoreTask,
+): Promise<StoredConfig | null> {
+  const stored = debian === null ? await fetchConfigFiles(task) : null;
+  if (replaces === null || stored?.files[stored.paths.config_file] !== undefined) return stored;
+  const paths = await lastUsedPaths(replaces, debian?.settings);
+  return paths === null ? stored : { format: "outlast-config=1", paths, files: {}, directories: {} };
+}
+
+const copyHost = async (folder: string, settings: Settings, hasTlsFiles: boolean): Promise<CopyHost> => ({
+  port: await freePort(folder, settings["port"]),
+  socketDirectory: socketDirectoryFor(folder),
+  memoryBytes: totalmem(),
+  hasTlsFiles,
+  subscriptions: await enabledSubscriptionNames(folder),
+});
 
 /** Returns the problems that the original configuration still has. A problem that `chosen` adds is an error. */
 async function applyChosen(
@@ -199,23 +231,22 @@ async function canReadTlsFiles(
 
 /** `postgres -C` reads and checks the whole configuration without starting a server. */
 async function configProblems(
-  postgres: string,
-  { prefix }: ServerAccount,
+  { postgres, account, debian }: Target,
   { folder, signal }: RestoreTask,
 ): Promise<string[]> {
+  const settings = [
+    `data_directory=${folder}`,
+    "log_min_messages=log",
+    ...(debian === null ? [] : [`config_file=${debian.settings}`]),
+  ];
   const argv = [
-    ...prefix,
+    ...account.prefix,
     postgres,
     "-C",
     "port",
     "-D",
     folder,
-    "-c",
-    "lc_messages=C",
-    "-c",
-    "log_line_prefix=",
-    "-c",
-    "log_min_messages=log",
+    ...settings.flatMap((setting) => ["-c", setting]),
   ];
   const { code, stderr } = await run(argv, { signal, cwd: "/", env: { LC_ALL: "C" } });
   if (code === 0) return [];
@@ -245,16 +276,17 @@ async function freePort(folder: string, production: string | undefined): Promise
 const socketDirectoryFor = (folder: string): string =>
   Buffer.byteLength(folder) <= SOCKET_DIRECTORY_BYTES_MAX && !/[,"]/.test(folder) ? folder : "/tmp";
 
-async function startCommand(
-  folder: string,
-  replaces: string | null,
-  postgres: string,
-  { prefix }: ServerAccount,
-): Promise<string> {
-  const word = (text: string) => (/^[\w/.=-]+$/.test(text) ? text : shellQuoted(text));
-  const debian = replaces === null ? null : await debianCluster(replaces);
-  if (debian !== null && (await findProgram("pg_ctlcluster")) !== null)
-    return `pg_ctlcluster ${word(debian.series)} ${word(debian.name)} start`;
-  const program = [...prefix, join(dirname(postgres), "pg_ctl")].map(word).join(" ");
+const commandOf = (argv: readonly string[]): string =>
+  argv.map((word) => (/^[\w/.=-]+$/.test(word) ? word : shellQuoted(word))).join(" ");
+
+function psqlCommand(settings: Settings, role: string, { prefix }: ServerAccount): string {
+  const host = settings["unix_socket_directories"]?.split(",")[0] || "localhost";
+  return commandOf([...prefix, "psql", "-h", host, "-p", settings["port"] ?? "5432", "-U", role, "postgres"]);
+}
+
+/** The directory is always in quotes: `restore --over` replaces it in this text after the rename. */
+function startCommand(folder: string, { postgres, account, debian }: Target): string {
+  if (debian !== null) return commandOf(["pg_ctlcluster", debian.series, debian.name, "start"]);
+  const program = commandOf([...account.prefix, join(dirname(postgres), "pg_ctl")]);
   return `${program} -D ${shellQuoted(folder)} -l ${shellQuoted(join(folder, "logfile"))} start`;
 }

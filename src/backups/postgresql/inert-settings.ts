@@ -91,6 +91,7 @@ export function inertCopy(
     const statements = names
       .filter((name) => name in overrides && original[name] !== overrides[name])
       .filter((name) => name in original || overrides[name] !== "")
+      .filter((name) => !LISTS.test(name) || original[name] !== "") // ALTER SYSTEM cannot write an empty list
       .map((name) => statementFor(name, original[name]));
     return wasOn && statements.length > 0
       ? [{ what, enable: `${statements.join(" ")} -- then restart` }]

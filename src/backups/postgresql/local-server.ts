@@ -42,14 +42,22 @@ export async function localServerPaths(
       Math.abs(server.started - started) < START_WITHIN_S;
     return isSame ? (shown ?? (await pathsFromFiles(directory))) : null;
   } catch (cause) {
-    if (NOT_VISIBLE.includes((cause as NodeJS.ErrnoException).code ?? "")) return null;
-    throw cause;
+    return nullIfNotVisible(cause);
   }
 }
 
+/** The files that a stopped server last ran with, or would with Debian's `configFile`. null: unknown, or not readable. */
+export const lastUsedPaths = (directory: string, configFile?: string): Promise<ServerPaths | null> =>
+  pathsFromFiles(directory, configFile).catch(nullIfNotVisible);
+
+function nullIfNotVisible(cause: unknown): null {
+  if (NOT_VISIBLE.includes((cause as NodeJS.ErrnoException).code ?? "")) return null;
+  throw cause;
+}
+
 /** As the server derives them from its command line and its main configuration file. */
-async function pathsFromFiles(directory: string): Promise<ServerPaths> {
-  const line = await readFile(join(directory, "postmaster.opts"), "utf8");
+async function pathsFromFiles(directory: string, configFile?: string): Promise<ServerPaths> {
+  const line = configFile === undefined ? await readFile(join(directory, "postmaster.opts"), "utf8") : "";
   const given = settingsIn(
     optionsOf(line)
       .map((word) =>
@@ -61,9 +69,9 @@ async function pathsFromFiles(directory: string): Promise<ServerPaths> {
       .join("\n"),
   );
   const home = /"-D" "(\/[^"]*)"/.exec(line)?.[1] ?? directory;
-  const file = resolve(home, given["config_file"] ?? "postgresql.conf");
+  const file = resolve(home, configFile ?? given["config_file"] ?? "postgresql.conf");
   const settings = { ...settingsIn(await readFile(file, "utf8")), ...given };
-  const beside = line.includes('"-D"') ? home : dirname(file);
+  const beside = line.includes('"-D"') ? home : dirname(file); // without -D, PGDATA named it
   return {
     data_directory: directory,
     config_file: file,

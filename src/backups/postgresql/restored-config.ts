@@ -113,6 +113,9 @@ export async function restoredConfig(source: ConfigSource): Promise<RestoredConf
       main === null && "postgresql.conf is not in the backup: generated one with default settings",
       !hasRules &&
         `pg_hba.conf is not completely in the backup: generated one that admits the system user ${access.user} as ${access.role} on the socket, and passwords from localhost`,
+      ident === null &&
+        /^[^#\n]*\bmap=/m.test(hba?.text ?? "") &&
+        "pg_ident.conf is not in the backup: rules with map= admit nobody until it is provided",
       lacking.length > 0 && `included files are not in the backup and were left out: ${lacking.join(", ")}`,
       main !== null &&
         mainText !== originals["postgresql.conf"] &&

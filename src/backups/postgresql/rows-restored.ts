@@ -1,7 +1,9 @@
 // A restored PostgreSQL as the source of rows: started over its folder, where nobody else reaches it, and stopped in order.
+import { realpath } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import pg from "pg";
 import { OutlastError, orThrow } from "../../domain/outcome.ts";
+import { runsOver } from "../../engines/postgresql/adoption/running-server.ts";
 import { destroy } from "../../engines/postgresql/target/connect.ts";
 import { provisionPostgresql } from "../../engines/postgresql/provision.ts";
 import { shellQuoted } from "../../domain/shell-word.ts";
@@ -32,6 +34,8 @@ export async function withRestoredRows<T>(
   const version = (await readText(join(folder, "PG_VERSION")))?.trim() ?? null;
   if (version === null) throw noDatabase(folder);
   if ((await sizeOf(join(folder, "standby.signal"))) !== null) throw isStandby(folder);
+  const pid = Number.parseInt((await readText(join(folder, "postmaster.pid"))) ?? "", 10);
+  if (await runsOver(pid, await realpath(folder))) throw stillRuns(folder);
   const { signal } = task;
   const { programs } = orThrow(await provisionPostgresql(version, signal, task));
   return await withOwnFolder(folder, async (own) => {

@@ -1,0 +1,126 @@
+// Small PostgreSQL clusters that are configured by files, with a repository: for the tests of isolated and delivered servers.
+import assert from "node:assert/strict";
+import { appendFile, mkdir, mkdtemp, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import pg from "pg";
+import { newBackupId } from "../../src/backups/backup-id.ts";
+import { choose } from "../../src/backups/catalogue.ts";
+import type { RestoreTask } from "../../src/backups/contract.ts";
+import { postgresqlBackups } from "../../src/backups/postgresql/driver.ts";
+import { openRepository } from "../../src/backups/repository.ts";
+import { cacheFolder } from "../../src/cli/folders.ts";
+import { orThrow } from "../../src/domain/outcome.ts";
+import { provisionPostgresql } from "../../src/engines/postgresql/provision.ts";
+import { parseTargetUrl } from "../../src/engines/target-url.ts";
+import { asOrdinaryUser } from "../../src/linux/ordinary-user.ts";
+import { provideTools } from "../../src/linux/tools.ts";
+import { systemClock as clock } from "../../src/runtime/clock.ts";
+import { readText, removeTree } from "../../src/runtime/files.ts";
+import { runOk } from "../../src/runtime/process.ts";
+import { NET } from "../loopback.ts";
+import { createQuickRepository } from "./quick-repository.ts";
+
+export const HOST = `127.${NET}.31.1`;
+
+export type Rig = Awaited<ReturnType<typeof startRig>>;
+
+export async function startRig() {
+  const signal = AbortSignal.timeout(280_000);
+  const root = await mkdtemp(join(tmpdir(), "outlast-delivery-"));
+  const messages: string[] = [];
+  const progress = (line: string) => void messages.push(line);
+  const { programs } = orThrow(
+    await provisionPostgresql(null, signal, { cacheFolder: cacheFolder(), progress }),
+  );
+  const { paths } = orThrow(await provideTools(["restic"], cacheFolder(), signal));
+  const passwordFile = join(root, "password");
+  await writeFile(passwordFile, "a password\n", { mode: 0o600 });
+  await createQuickRepository(join(root, "repository"), passwordFile);
+  const repository = openRepository(
+    { place: { kind: "folder", path: join(root, "repository") }, passwordFile },
+    { restic: paths["restic"] ?? "", cacheFolder: join(root, "cache") },
+  );
+  const surroundings = { repository, cacheFolder: cacheFolder(), env: {}, home: root, signal, progress };
+  const directories = new Set<string>();
+  const path = (name: string) => join(root, name);
+  const tool = (program: string, name: string, ...words: readonly string[]) =>
+    runOk(
+      asOrdinaryUser(
+        [join(dirname(programs["postgres"] ?? ""), program), "-D", path(name), ...words],
+        path(name),
+      ),
+    );
+  /** Lines of postmaster.pid: 3 is the port, 4 the socket directory. */
+  const pidFile = async (name: string) =>
+    (await readText(join(path(name), "postmaster.pid")))?.split("\n") ?? null;
+  const stop = (name: string, mode = "fast") => tool("pg_ctl", name, "-m", mode, "stop");
+  const takeTask = (workload: string, port: number, user = "admin") => ({
+    ...surroundings,
+    workload,
+    id: newBackupId(clock.wall()),
+    name: null,
+    url: parseTargetUrl(`postgres://${user}@${HOST}:${port}/postgres?sslmode=disable`),
+  });
+  const restoreTask = async (workload: string, name: string): Promise<RestoreTask> => {
+    const choice = choose(await repository.records(workload, signal), { kind: "latest" });
+    assert.ok("backup" in choice, JSON.stringify(choice));
+    directories.add(name);
+    await mkdir(path(name), { mode: 0o700, recursive: true });
+    return { ...surroundings, choice, folder: path(name), queries: [] };
+  };
+
+  return {
+    signal,
+    programs,
+    messages,
+    path,
+    tool,
+    pidFile,
+    stop,
+    takeTask,
+    restoreTask,
+    async create(name: string, port: number, settings = "") {
+      directories.add(name);
+      await tool("initdb", name, "-U", "admin", "-A", "trust", "--no-sync", "--wal-segsize=1", "--locale=C");
+      const own = `port = ${port}\nlisten_addresses = '${HOST}'\nunix_socket_directories = '${root}'\nfsync = off\n`;
+      await appendFile(join(path(name), "postgresql.conf"), `${own}${settings}\n`);
+    },
+    async start(name: string) {
+      await tool("pg_ctl", name, "-l", `${path(name)}.log`, "start");
+      directories.add(name);
+    },
+    /** Runs the statements one by one over the running server's socket. Returns the first value of the last one. */
+    async sql(name: string, ...statements: readonly string[]): Promise<unknown> {
+      const [, , , port, host] = (await pidFile(name)) ?? [];
+      const client = new pg.Client({ host, port: Number(port), user: "admin", database: "postgres" });
+      await client.connect();
+      try {
+        let value: unknown;
+        for (const text of statements)
+          value = (await client.query<unknown[]>({ text, rowMode: "array" })).rows?.[0]?.[0];
+        return value;
+      } finally {
+        await client.end();
+      }
+    },
+    backUp: (workload: string, port: number, user?: string) =>
+      postgresqlBackups.take(takeTask(workload, port, user)),
+    async restore(workload: string, name: string, more: Partial<RestoreTask> = {}) {
+      messages.length = 0;
+      return await postgresqlBackups.restore({ ...(await restoreTask(workload, name)), ...more });
+    },
+    async until(what: string, holds: () => Promise<boolean>) {
+      const endMs = clock.nowMs() + 60_000;
+      while (!(await holds())) {
+        assert.ok(clock.nowMs() < endMs, `timed out waiting until ${what}`);
+        await clock.sleep(50);
+      }
+    },
+    async [Symbol.asyncDispose]() {
+      for (const name of directories)
+        if ((await pidFile(name)) !== null) await stop(name, "immediate").catch(() => undefined); // left by a killed server
+      await removeTree(root);
+    },
+  };
+}
