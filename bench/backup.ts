@@ -7,7 +7,8 @@
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { choose, outdated } from "../src/backups/catalogue.ts";
+import { choose } from "../src/backups/catalogue.ts";
+import { outdated } from "../src/backups/retention.ts";
 import { NICE } from "../src/backups/nice.ts";
 import { postgresqlBackups as driver } from "../src/backups/postgresql/driver.ts";
 import { RECORD } from "../src/backups/record-example.ts";

@@ -2,7 +2,10 @@
 import type { BackupRecord, Query } from "../domain/backup.ts";
 import { OutlastError } from "../domain/outcome.ts";
 import { clearFolder } from "../runtime/files.ts";
-import { reaches, wholeReach } from "./catalogue.ts";
+import { sharedUntil } from "./branch.ts";
+import { reaches, type Selector, selected, wholeReach } from "./catalogue.ts";
+import { type Coverage, coverages, fullTimelineName, hasTimelines } from "./coverage.ts";
+import { microsOf } from "./instant.ts";
 import type { AnyDriver, BackupDriver, CopyDriver, Surroundings } from "./contract.ts";
 import { isGood } from "./good-answer.ts";
 import { newestGood } from "./newest-good.ts";
@@ -10,6 +13,7 @@ import { newestGood } from "./newest-good.ts";
 export interface MistakeTask extends Surroundings {
   readonly driver: AnyDriver;
   readonly records: readonly BackupRecord[];
+  readonly selector?: Selector;
   readonly query: Query;
   /** Empty, and empty again afterwards. */
   readonly folder: string;
@@ -18,6 +22,8 @@ export interface MistakeTask extends Surroundings {
 export interface GoodUntil {
   readonly at: string;
   readonly badAt: string;
+  /** The cluster and timeline on which `at` lies. */
+  readonly on?: Selector;
 }
 
 const refused = (code: string, what: string, next: string, { query }: MistakeTask): OutlastError =>
@@ -44,16 +50,38 @@ export async function beforeMistake(task: MistakeTask): Promise<GoodUntil> {
   return "lastGood" in driver ? await withLog(driver, task) : await withCopies(driver, task);
 }
 
+/** One coverage for each base backup in the past of the latest selected point, newest first. Other branches did not lead to the mistake. */
+function searched({ records, selector = {} }: MistakeTask): Coverage[] {
+  const all = coverages(records);
+  const some = selected(all, selector);
+  if ("refused" in some) return [];
+  const latest = some.reduce((best, each) => (microsOf(each.until) > microsOf(best.until) ? each : best));
+  if (!hasTimelines(latest.branch)) return some;
+  const isInPast = ({ backup, branch }: Coverage) =>
+    backup.cluster === latest.backup.cluster &&
+    (selector.backup === undefined || backup === latest.backup) &&
+    backup.to <= sharedUntil(branch, latest.branch) &&
+    sharedUntil(branch, latest.branch.slice(0, branch.length)) === Number.POSITIVE_INFINITY;
+  return [...Map.groupBy(all.filter(isInPast), ({ backup }) => backup).values()].map((own) =>
+    own.reduce((best, each) => (each.branch.length > best.branch.length ? each : best)),
+  );
+}
+
 async function withLog(driver: BackupDriver, task: MistakeTask): Promise<GoodUntil> {
   const { records, progress } = task;
   let after: string | null = null;
-  for (const reach of reaches(records)) {
+  for (const reach of searched(task)) {
+    const { backup, branch } = reach;
+    const on = {
+      cluster: backup.cluster,
+      timeline: hasTimelines(branch) ? fullTimelineName(branch) : undefined,
+    };
     progress(`looking into ${reach.backup.id}, which leads from ${reach.backup.at} to ${reach.until}`);
     const found = await driver.lastGood({ ...task, choice: wholeReach(records, reach) });
-    if (found.found === "good-until") return found;
+    if (found.found === "good-until") return { at: found.at, badAt: found.badAt, on };
     if (found.found === "good-to-the-end") {
       // The next copy was bad from its start: the log between was not kept.
-      if (after !== null) return { at: reach.until, badAt: after };
+      if (after !== null) return { at: reach.until, badAt: after, on };
       throw noMistake(reach.until, task);
     }
     after = reach.backup.at;
@@ -63,8 +91,8 @@ async function withLog(driver: BackupDriver, task: MistakeTask): Promise<GoodUnt
 
 /** Between two copies nothing can be had, so the moment of the last good one is the answer. */
 async function withCopies(driver: CopyDriver, task: MistakeTask): Promise<GoodUntil> {
-  const { records, query, folder, progress } = task;
-  const copies = reaches(records).map(({ backup }) => backup);
+  const { query, folder, progress } = task;
+  const copies = searched(task).map(({ backup }) => backup);
   const good = await newestGood(copies.length, async (place) => {
     const backup = copies[place];
     if (backup === undefined) return false;

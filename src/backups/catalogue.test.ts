@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import type { BackupRecord } from "../domain/backup.ts";
-import { choose, outdated, reaches, within } from "./catalogue.ts";
+import { choose, reaches } from "./catalogue.ts";
+import { outdated, within } from "./retention.ts";
 import { labelsOf, recordOf } from "./labels.ts";
 import { RECORD } from "./record-example.ts";
 
@@ -59,7 +60,7 @@ test("what can't be reached is refused with what can", () => {
   assert.deepEqual(choose([], { kind: "latest" }), { refused: "none" });
   assert.deepEqual(choose(records, { kind: "moment", at: moment(3) }), {
     refused: "before",
-    earliest: moment(10),
+    earliest: moment(11),
   });
   assert.deepEqual(choose(records, { kind: "moment", at: moment(30) }), {
     refused: "gap",
@@ -201,5 +202,5 @@ test("where nothing is written after a copy, it is as good as the newest look at
   const at = new Date(Date.parse(backup.at) + 3_600_000).toISOString();
   const records = [backup, record("log", 0, 10, { at })];
   assert.equal(reaches(records)[0]?.until, at);
-  assert.deepEqual(choose(records, { kind: "moment", at }), { backup, logs: [], to: null });
+  assert.partialDeepStrictEqual(choose(records, { kind: "moment", at }), { backup, logs: [], to: at });
 });

@@ -1,245 +1,313 @@
-// Which moments can be reached, and from what: the records of a repository as an answer to "can I get back, and to when?". Pure.
-import type { BackupRecord } from "../domain/backup.ts";
+// Answers "what can be restored, and from what?" from the records of a repository. Pure.
+import type { BackupRecord, Branch } from "../domain/backup.ts";
+import { branchAt, branchText, lastTimeline } from "./branch.ts";
+import {
+  type Coverage,
+  coverages,
+  earlier,
+  fullTimelineName,
+  hasTimelines,
+  later,
+  logsOn,
+  timelineName,
+} from "./coverage.ts";
+import { microsOf } from "./instant.ts";
 
-/** A whole copy, and how far the logs that follow it without a gap lead. */
-export interface Reach {
-  readonly backup: BackupRecord;
-  /** The last moment that can be restored from it. */
-  readonly until: string;
-  /** Of its last restore that was tried; null: nobody has tried. */
+/** A base backup with the latest point that it leads to, on any branch. */
+export interface Reach extends Coverage {
+  /** Of its last successful restore; null if it was never restored. */
   readonly provenAt: string | null;
   readonly provenMs: number | null;
 }
 
 export interface Choice {
   readonly backup: BackupRecord;
-  /** In the order in which they are replayed; none: the copy alone is what was asked for. */
+  /** In replay order. Empty if the backup alone is the target. */
   readonly logs: readonly BackupRecord[];
-  /** Everything that was acknowledged until then comes back; null: up to the copy's own end. */
+  /** Everything acknowledged until then is restored. Null if the time is unknown, or the target is the end of the backup. */
   readonly to: string | null;
+  /** If present, it decides instead of `to`: replay ends with the last transaction whose record begins at or before this LSN. */
+  readonly lsn?: number;
+  /** For engines with timelines: the branch to follow, and the highest timeline number that the cluster has used. */
+  readonly branch?: Branch;
+  readonly highestTimeline?: number;
+}
+
+/** A period in which every point in time can be restored. */
+export interface Restorable {
+  readonly workload: string;
+  readonly cluster: string;
+  /** As `--timeline` takes it; null for engines without timelines. */
+  readonly timeline: string | null;
+  readonly branch: Branch;
+  readonly since: string;
+  readonly until: string;
+  readonly sinceLsn: number;
+  readonly untilLsn: number;
 }
 
 export type Refused =
   | { readonly refused: "none" }
   | { readonly refused: "before"; readonly earliest: string }
   | { readonly refused: "after"; readonly latest: string }
-  /** No backup leads to it, as a log between is missing. */
+  /** The log of that time is missing. */
   | { readonly refused: "gap"; readonly before: string | null; readonly after: string | null }
-  | { readonly refused: "name"; readonly names: readonly string[] };
-
-const ms = (text: string): number => Date.parse(text);
-/** Each moment is read once: to read them takes longer than to sort them. */
-const newestFirst = (records: readonly BackupRecord[]): BackupRecord[] =>
-  records
-    .map((record) => ({ record, atMs: ms(record.at) }))
-    .sort((a, b) => b.atMs - a.atMs)
-    .map(({ record }) => record);
-
-/** Logs that join into one: [from, to], known to hold everything until `at`. */
-interface Run {
-  readonly from: number;
-  to: number;
-  at: string;
-  atMs: number;
-}
-
-function runsOf(logs: readonly BackupRecord[]): Map<string, Run[]> {
-  const runs = new Map<string, Run[]>();
-  for (const log of logs.toSorted((a, b) => a.from - b.from)) {
-    const own = runs.get(log.cluster) ?? [];
-    runs.set(log.cluster, own);
-    const last = own.at(-1);
-    const atMs = ms(log.at);
-    if (last === undefined || log.from > last.to) own.push({ from: log.from, to: log.to, at: log.at, atMs });
-    else if (log.to >= last.to) {
-      last.to = log.to;
-      if (atMs > last.atMs) [last.at, last.atMs] = [log.at, atMs];
+  | { readonly refused: "name"; readonly names: readonly string[] }
+  /** Several branches or clusters fit the target. */
+  | { readonly refused: "ambiguous"; readonly candidates: readonly Restorable[] }
+  /** The latest restorable point is on a timeline that the cluster has left for `newer`. */
+  | {
+      readonly refused: "abandoned";
+      readonly newer: number;
+      readonly timeline: string;
+      readonly until: string;
     }
-  }
-  return runs;
+  /** Nothing restorable has that LSN, timeline or cluster. */
+  | { readonly refused: "lsn" | "timeline" | "cluster"; readonly available: readonly Restorable[] };
+
+/** Narrows a target to one cluster, one timeline, or one base backup (by id or name). */
+export interface Selector {
+  readonly cluster?: string | undefined;
+  readonly timeline?: string | undefined;
+  readonly backup?: string | undefined;
 }
 
-/** The run that a backup's own end lies in. One that ends just there tells until when nothing was written. */
-function runAfter(runs: readonly Run[], position: number): Run | null {
-  let low = 0;
-  let high = runs.length;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if ((runs[middle]?.from ?? 0) <= position) low = middle + 1;
-    else high = middle;
-  }
-  const run = runs[low - 1];
-  return run !== undefined && run.to >= position ? run : null;
-}
+export type Wanted = Selector &
+  (
+    | { readonly kind: "latest" }
+    | { readonly kind: "moment"; readonly at: string }
+    | { readonly kind: "lsn"; readonly lsn: number }
+    /** The backup with this id or name, without any log after it. */
+    | { readonly kind: "named"; readonly name: string }
+  );
 
-/** Every whole copy with what it leads to, the newest first. */
-export function reaches(records: readonly BackupRecord[]): Reach[] {
-  const runs = runsOf(records.filter(({ kind }) => kind === "log"));
-  const proofs = new Map<string, BackupRecord>();
-  for (const proof of newestFirst(records.filter(({ kind }) => kind === "proof")))
-    if (proof.of !== null && !proofs.has(proof.of)) proofs.set(proof.of, proof);
-  const wholes = records.filter(({ kind }) => kind === "whole");
-  const ids = new Set(wholes.map(({ id }) => id));
-  return newestFirst(wholes)
-    .filter(({ on = null }) => on === null || ids.has(on))
-    .map((backup) => {
-      const run = runAfter(runs.get(backup.cluster) ?? [], backup.to);
-      const proof = proofs.get(backup.id);
-      return {
-        backup,
-        until: run !== null && run.atMs > ms(backup.at) ? run.at : backup.at,
-        provenAt: proof?.at ?? null,
-        provenMs: proof?.tookMs ?? null,
-      };
-    });
-}
-
-/** A log outlives its last use by so long: a restore may have been told of it when nothing stood in for it yet. */
+/** A batch outlives its last use by this long, because a running restore may have chosen it before another batch replaced it. */
 export const LOG_SPARED_MS = 3_600_000;
 
-/** The fewest logs that lead from the copy's end to that moment. */
-export function logsTo(records: readonly BackupRecord[], backup: BackupRecord, to: string): BackupRecord[] {
-  const logs = records
-    .filter(({ kind, cluster }) => kind === "log" && cluster === backup.cluster)
-    .toSorted((a, b) => a.from - b.from);
-  const chosen: BackupRecord[] = [];
-  // The copy may begin before it ends: what was written meanwhile is replayed from its own files.
-  let position = backup.to;
-  let next = 0;
-  while (true) {
-    let best: BackupRecord | null = null;
-    for (; next < logs.length; next += 1) {
-      const log = logs[next];
-      if (log === undefined || log.from > position) break;
-      if (log.to > position && (best === null || log.to > best.to)) best = log;
+const furthest = <C extends Coverage>(best: C, each: C): C =>
+  microsOf(each.until) > microsOf(best.until) ? each : best;
+
+/** Every base backup, the newest first. */
+export function reaches(records: readonly BackupRecord[]): Reach[] {
+  const proofs = new Map<string, BackupRecord>();
+  for (const proof of records)
+    if (proof.kind === "proof" && proof.of !== null) {
+      const known = proofs.get(proof.of);
+      if (known === undefined || microsOf(proof.at) > microsOf(known.at)) proofs.set(proof.of, proof);
     }
-    if (best === null) return chosen;
-    chosen.push(best);
-    position = best.to;
-    if (ms(best.at) >= ms(to)) return chosen;
-  }
-}
-
-/** All that a copy leads to. */
-export function wholeReach(records: readonly BackupRecord[], { backup, until }: Reach): Choice {
-  const logs = logsTo(records, backup, until);
-  return { backup, logs, to: logs.length === 0 ? null : until };
-}
-
-export type Wanted =
-  | { readonly kind: "latest" }
-  | { readonly kind: "moment"; readonly at: string }
-  /** A name that a person gave, or the id of a backup. */
-  | { readonly kind: "named"; readonly name: string };
-
-/** The newest copy that leads there: the least is left to replay. */
-export function choose(records: readonly BackupRecord[], wanted: Wanted): Choice | Refused {
-  const all = reaches(records);
-  const [newest] = all;
-  if (newest === undefined) return { refused: "none" };
-  if (wanted.kind === "named") {
-    const found = all.find(({ backup }) => backup.name === wanted.name || backup.id === wanted.name);
-    return found === undefined
-      ? { refused: "name", names: all.flatMap(({ backup }) => backup.name ?? []) }
-      : { backup: found.backup, logs: [], to: null };
-  }
-  if (wanted.kind === "latest")
-    return wholeReach(
-      records,
-      all.reduce((best, each) => (ms(each.until) > ms(best.until) ? each : best)),
-    );
-  const at = ms(wanted.at);
-  const exact = all.find(({ backup }) => ms(backup.at) === at);
-  if (exact !== undefined) return { backup: exact.backup, logs: [], to: null };
-  const begun = all.filter(({ backup }) => ms(backup.since) <= at);
-  if (begun.length === 0) return { refused: "before", earliest: all.at(-1)?.backup.at ?? newest.backup.at };
-  const leading = begun.find(({ until }) => ms(until) >= at);
-  if (leading !== undefined) return wholeReach(records, { ...leading, until: wanted.at });
-  const before = begun.map(({ until }) => until).reduce((a, b) => (ms(a) >= ms(b) ? a : b));
-  const after = all.findLast(({ backup }) => ms(backup.at) > at)?.backup.at ?? null;
-  return after === null ? { refused: "after", latest: before } : { refused: "gap", before, after };
-}
-
-/** What neither rule keeps: whole copies, and logs that lead from none that stays. The newest copy always stays. */
-export function outdated(
-  records: readonly BackupRecord[],
-  keep: { readonly last: number; readonly days: number },
-  nowMs: number,
-): BackupRecord[] {
-  const wholes = newestFirst(records.filter(({ kind }) => kind === "whole"));
-  const stays = new Set(
-    wholes.filter(
-      ({ at }, place) => place < Math.max(1, keep.last) || nowMs - ms(at) <= keep.days * 86_400_000,
-    ),
-  );
-  const oldest = new Map<string, number>();
-  for (const { cluster, from } of stays)
-    oldest.set(cluster, Math.min(from, oldest.get(cluster) ?? Number.POSITIVE_INFINITY));
-  const standsOn = new Set([...stays].map(({ on = null }) => on));
-  for (const whole of wholes) if (standsOn.has(whole.id)) stays.add(whole); // it needs no log: it is there for the others
-  const ids = new Set([...stays].map(({ id }) => id));
-  const others = replaced(records.filter(({ kind }) => kind === "log"));
-  // The next trial is compared with the last one, and that with the one before it, also when their copies are gone.
-  const counted = new Set(newestFirst(records.filter(({ rows = null }) => rows !== null)).slice(0, 2));
-  return records.filter((record) => {
-    if (counted.has(record)) return false;
-    if (record.kind === "whole") return !stays.has(record);
-    if (record.kind === "proof") return record.of === null || !ids.has(record.of);
-    const needed = oldest.get(record.cluster);
-    return needed === undefined || record.to <= needed || others.has(record);
+  return [...Map.groupBy(coverages(records), ({ backup }) => backup).values()].map((own) => {
+    const coverage = own.reduce(furthest);
+    const proof = proofs.get(coverage.backup.id);
+    return { ...coverage, provenAt: proof?.at ?? null, provenMs: proof?.tookMs ?? null };
   });
 }
 
-/**
- * Logs that others stand in for. `within`: a later batch holds everything of it. `between`: its neighbours overlap, so the way leads through
- * them; without that, a database that writes more in a day than a batch holds would leave a batch for each minute of it.
- */
-export function replaced(logs: readonly BackupRecord[]): Set<BackupRecord> {
-  const gone = new Set<BackupRecord>();
-  for (const own of Map.groupBy(logs, ({ cluster }) => cluster).values()) {
-    for (const log of within(own)) gone.add(log);
-    const left = own.filter((log) => !gone.has(log));
-    for (const line of Map.groupBy(left, (log) => log.line).values())
-      for (const log of between(line)) gone.add(log);
-  }
-  return gone;
+/** The base backup that leads to the latest restorable point; null if there is none. */
+export function latestReach(records: readonly BackupRecord[]): Reach | null {
+  const all = reaches(records);
+  return all.length === 0 ? null : all.reduce(furthest);
 }
 
-/** Whatever could hold another one comes before it. */
-const widestFirst = (a: BackupRecord, b: BackupRecord): number =>
-  a.from - b.from || b.to - a.to || (a.id === b.id ? 0 : a.id > b.id ? -1 : 1);
+const branchKey = ({ backup, branch }: Coverage): string =>
+  `${backup.workload} ${backup.cluster} ${branchText(branch)}`;
+const isPeriod = ({ since, until }: Coverage): boolean => microsOf(since) <= microsOf(until);
 
-export function within(logs: readonly BackupRecord[]): BackupRecord[] {
-  const found: BackupRecord[] = [];
-  /** How far those lead that came before, by line: there are as many as there were takeovers. */
-  const furthest = new Map<number, number>();
-  /** Of the same span and id: a record that was written twice. Neither stands in for the other, as both go by that id. */
-  let twins: BackupRecord[] = [];
-  for (const log of logs.toSorted(widestFirst)) {
-    if (twins[0] !== undefined && widestFirst(twins[0], log) !== 0) {
-      for (const { line, to } of twins) furthest.set(line, Math.max(to, furthest.get(line) ?? to));
-      twins = [];
-    }
-    twins.push(log);
-    for (const [line, to] of furthest)
-      if (line >= log.line && to >= log.to) {
-        found.push(log);
-        break;
+/** All restorable periods, oldest first. Between two periods lies a gap. */
+export const restorable = (records: readonly BackupRecord[]): Restorable[] => {
+  const all = coverages(records);
+  return periodsOf(all.filter(isPeriod), all);
+};
+
+/** Joins overlapping coverages. `all` decides which timelines need their full name. */
+function periodsOf(some: readonly Coverage[], all: readonly Coverage[]): Restorable[] {
+  const periods: Restorable[] = [];
+  const distinct = [...new Map(all.map((each) => [branchKey(each), each])).values()];
+  for (const own of Map.groupBy(some, branchKey).values()) {
+    let open: Restorable | undefined;
+    for (const each of own.toSorted((a, b) => microsOf(a.since) - microsOf(b.since))) {
+      const { backup, branch, until, untilLsn } = each;
+      const since = earlier(each.since, until);
+      if (open !== undefined && microsOf(since) <= microsOf(open.until)) {
+        open = { ...open, until: later(open.until, until), untilLsn: Math.max(open.untilLsn, untilLsn) };
+        periods[periods.length - 1] = open;
+        continue;
       }
+      const { workload, cluster } = backup;
+      const siblings = distinct.filter((other) => other.backup.cluster === cluster).map((it) => it.branch);
+      const timeline = hasTimelines(branch) ? timelineName(branch, siblings) : null;
+      const sinceLsn = Math.max(backup.to, lastTimeline(branch).from);
+      open = { workload, cluster, timeline, branch, since, until, sinceLsn, untilLsn };
+      periods.push(open);
+    }
   }
-  return found;
+  return periods.sort((a, b) => microsOf(a.since) - microsOf(b.since));
 }
 
-/** Of one line, none within another: each begins and ends later than the one before it. */
-function between(logs: readonly BackupRecord[]): BackupRecord[] {
-  const found: BackupRecord[] = [];
-  const sorted = logs.toSorted(widestFirst);
-  let before = sorted[0];
-  for (let at = 1; at < sorted.length - 1; at += 1) {
-    const [log, after] = [sorted[at], sorted[at + 1]];
-    if (before === undefined || log === undefined || after === undefined) break;
-    if (after.from <= before.to && log.id !== before.id && log.id !== after.id) found.push(log);
-    else before = log;
+/** The fewest batches that lead from the end of the backup to the target. */
+export function logsTo(
+  records: readonly BackupRecord[],
+  { backup, branch }: Pick<Coverage, "backup" | "branch">,
+  target: Pick<Choice, "to" | "lsn">,
+): BackupRecord[] {
+  const own = records.filter(
+    ({ workload, cluster }) => workload === backup.workload && cluster === backup.cluster,
+  );
+  const logs = logsOn(own, branch);
+  const chosen: BackupRecord[] = [];
+  let position = backup.to;
+  let next = 0;
+  while (true) {
+    let best: (typeof logs)[number] | null = null;
+    for (let each = logs[next]; each !== undefined && each.log.from <= position; each = logs[next]) {
+      if (each.to > position && (best === null || each.to > best.to)) best = each;
+      next += 1;
+    }
+    if (best === null) return chosen;
+    chosen.push(best.log);
+    position = best.to;
+    // The segment with the fork is read from the new timeline, so a target is never reached on an ancestor's batch.
+    const isReached =
+      target.lsn === undefined
+        ? target.to !== null && microsOf(best.log.at) > microsOf(target.to)
+        : position > target.lsn;
+    if (best.isOwn && isReached) return chosen;
   }
-  return found;
 }
+
+function choiceOf(
+  records: readonly BackupRecord[],
+  { backup, branch }: Coverage,
+  target: Pick<Choice, "to" | "lsn">,
+  logs = logsTo(records, { backup, branch }, target),
+): Choice {
+  if (!hasTimelines(branch)) return { backup, logs, to: logs.length === 0 ? null : target.to };
+  const highestTimeline = records.reduce(
+    (highest, { cluster, line }) => (cluster === backup.cluster ? Math.max(highest, line) : highest),
+    lastTimeline(branch).timeline,
+  );
+  const followed = logs.length === 0 ? branchAt(branch, Math.max(0, backup.to - 1)) : branch;
+  return { backup, logs, ...target, branch: followed, highestTimeline };
+}
+
+/** Everything that a backup leads to. */
+export function wholeReach(records: readonly BackupRecord[], coverage: Coverage): Choice {
+  const logs = logsTo(records, coverage, { to: null });
+  // By LSN, so that neither a clock that was set back nor a commit just after `until` shortens the replay.
+  const target = logs.length === 0 ? { to: null } : { to: coverage.until, lsn: coverage.untilLsn };
+  return choiceOf(records, coverage, target, logs);
+}
+
+const isNamed = ({ id, name }: BackupRecord, wanted: string): boolean => id === wanted || name === wanted;
+
+/** The coverages that a selector leaves, newest backup first. */
+export function selected(
+  all: readonly Coverage[],
+  { cluster, timeline, backup }: Selector,
+): Coverage[] | Refused {
+  if (all.length === 0) return { refused: "none" };
+  const ofCluster = all.filter((each) => cluster === undefined || each.backup.cluster === cluster);
+  if (ofCluster.length === 0) return { refused: "cluster", available: periodsOf(all, all) };
+  const ofBackup = ofCluster.filter((each) => backup === undefined || isNamed(each.backup, backup));
+  if (ofBackup.length === 0)
+    return { refused: "name", names: [...new Set(ofCluster.flatMap((each) => each.backup.name ?? []))] };
+  if (timeline === undefined) return ofBackup;
+  const ofTimeline = ofBackup.filter(
+    ({ branch }) =>
+      hasTimelines(branch) &&
+      [String(lastTimeline(branch).timeline), fullTimelineName(branch)].includes(timeline),
+  );
+  return ofTimeline.length === 0 ? { refused: "timeline", available: periodsOf(ofBackup, all) } : ofTimeline;
+}
+
+/** Refuses if the coverages lie on more than one branch. */
+export function ambiguity(fitting: readonly Coverage[], all: readonly Coverage[]): Refused | null {
+  return new Set(fitting.map(branchKey)).size > 1
+    ? { refused: "ambiguous", candidates: periodsOf(fitting, all) }
+    : null;
+}
+
+/** Chooses the newest base backup that leads to the target, which leaves the least to replay. */
+export function choose(records: readonly BackupRecord[], wanted: Wanted): Choice | Refused {
+  const all = coverages(records);
+  const some = selected(all, wanted.kind === "named" ? { ...wanted, backup: wanted.name } : wanted);
+  if ("refused" in some) return some;
+  switch (wanted.kind) {
+    case "named": {
+      const own = some.filter(({ backup }) => backup === some[0]?.backup);
+      const shortest = own.reduce((best, each) => (each.branch.length < best.branch.length ? each : best));
+      return choiceOf(records, shortest, { to: null }, []);
+    }
+    case "latest":
+      return (
+        (wanted.timeline === undefined ? null : ambiguity(some, all)) ??
+        wholeReach(records, some.reduce(furthest))
+      );
+    case "moment":
+      return chooseTime(records, some, all, wanted.at, wanted.timeline !== undefined);
+    case "lsn":
+      return chooseLsn(records, some, all, wanted.lsn, wanted.timeline !== undefined);
+    default:
+      return wanted satisfies never;
+  }
+}
+
+/** `followsTimeline`: the user named the branch, so its ancestors count up to the fork whenever they were primary. */
+function chooseTime(
+  records: readonly BackupRecord[],
+  some: readonly Coverage[],
+  all: readonly Coverage[],
+  at: string,
+  followsTimeline: boolean,
+): Choice | Refused {
+  const atUs = microsOf(at);
+  const start = (each: Coverage) => (followsTimeline ? each.backup.since : each.since);
+  const leading = some.filter((each) => microsOf(start(each)) <= atUs && atUs <= microsOf(each.until));
+  // With timelines, a backup under load holds commits later than its `at`. The restore checks that; replay from an older backup is exact.
+  const exact = some.find(({ backup }) => microsOf(backup.at) === atUs);
+  const refused = ambiguity(leading, all);
+  if (refused !== null) return refused;
+  if (exact !== undefined && !(hasTimelines(exact.branch) && leading.length > 0))
+    return choiceOf(records, exact, { to: at }, []);
+  if (leading[0] !== undefined) return choiceOf(records, leading[0], { to: at });
+  const starts = some.map((each) =>
+    hasTimelines(each.branch) && isPeriod(each) ? start(each) : each.backup.at,
+  );
+  const ends = some.map(({ until }) => until).filter((until) => microsOf(until) < atUs);
+  const laterStarts = starts.filter((time) => microsOf(time) > atUs);
+  if (ends.length === 0) return { refused: "before", earliest: starts.reduce(earlier) };
+  const before = ends.reduce(later);
+  return laterStarts.length === 0
+    ? { refused: "after", latest: before }
+    : { refused: "gap", before, after: laterStarts.reduce(earlier) };
+}
+
+function chooseLsn(
+  records: readonly BackupRecord[],
+  some: readonly Coverage[],
+  all: readonly Coverage[],
+  lsn: number,
+  followsTimeline: boolean,
+): Choice | Refused {
+  const leading = some.filter(
+    ({ backup, branch, untilLsn }) => hasTimelines(branch) && backup.to <= lsn && lsn <= untilLsn,
+  );
+  // Before a fork, every descendant has the same WAL as the ancestor.
+  const distinct = leading.map((each) =>
+    followsTimeline ? each : { ...each, branch: branchAt(each.branch, lsn) },
+  );
+  const refused = ambiguity(distinct, all);
+  if (refused !== null) return refused;
+  const direct = leading.find(({ branch }) => lastTimeline(branch).from <= lsn) ?? leading[0];
+  return direct === undefined
+    ? { refused: "lsn", available: periodsOf(some, all) }
+    : choiceOf(records, direct, { to: null, lsn });
+}
+
+/** Describes coverages for a refusal that is decided elsewhere. */
+export const periodsIn = (
+  records: readonly BackupRecord[],
+  keep: (coverage: Coverage) => boolean,
+): Restorable[] => {
+  const all = coverages(records);
+  return periodsOf(all.filter(keep), all);
+};

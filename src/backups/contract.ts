@@ -4,6 +4,7 @@ import type { BackupRecord, Query } from "../domain/backup.ts";
 import type { TargetUrl } from "../engines/target-url.ts";
 import type { Choice } from "./catalogue.ts";
 import type { Counted } from "./count-rows.ts";
+import type { Coverage } from "./coverage.ts";
 import type { Repository } from "./repository.ts";
 import type { Steps } from "./steps.ts";
 
@@ -22,6 +23,8 @@ export interface BackupDriver extends Copies {
   follow(task: FollowTask): Promise<Following | "taken">;
   /** Until when a question was answered well. The folder is empty again afterwards. */
   lastGood(task: SearchTask): Promise<Found>;
+  /** Every place in the archived log that has the marker. The folder is empty again afterwards. Absent: the engine has no such targets. */
+  locate?(task: LocateTask): Promise<Located[]>;
 }
 
 /** Of an engine without a log that can be followed: whole copies are all there is. */
@@ -113,6 +116,36 @@ export interface Disabled {
 
 export interface SearchTask extends Omit<RestoreTask, "queries"> {
   readonly query: Query;
+}
+
+export type Marker =
+  | { readonly kind: "xid"; readonly xid: number }
+  | { readonly kind: "restore-point"; readonly name: string };
+
+export interface LocateTask extends Surroundings {
+  readonly records: readonly BackupRecord[];
+  readonly coverages: readonly Coverage[];
+  readonly marker: Marker;
+  readonly folder: string;
+}
+
+export interface Located {
+  readonly coverage: Coverage;
+  readonly lsn: number;
+  readonly at: string;
+}
+
+/** How PostgreSQL's files are fetched from a repository that another tool has written. */
+export interface PostgresqlFiles {
+  /** Leaves a data directory with backup_label, its WAL in pg_wal, and each tablespace as a directory in pg_tblspc. */
+  fetchBackup(backup: BackupRecord, directory: string, signal: AbortSignal): Promise<void>;
+  /** Fetches the uncompressed segments of the log's timeline that overlap the range. */
+  fetchWal(
+    log: BackupRecord,
+    range: { readonly from: number; readonly to: number },
+    directory: string,
+    signal: AbortSignal,
+  ): Promise<void>;
 }
 
 export type Found =

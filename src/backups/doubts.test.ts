@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { BackupRecord } from "../domain/backup.ts";
-import { outdated } from "./catalogue.ts";
+import { outdated } from "./retention.ts";
 import { doubtsOf } from "./doubts.ts";
 import { RECORD } from "./record-example.ts";
 

@@ -1,8 +1,12 @@
 // What the records of a repository themselves tell is wrong, though every byte of it is whole. Pure.
 import type { BackupRecord } from "../domain/backup.ts";
+import { branchText } from "./branch.ts";
+import { latestReach } from "./catalogue.ts";
+import { branchesOf } from "./coverage.ts";
+import { microsOf } from "./instant.ts";
 
 export interface Doubt {
-  readonly code: "BACKUP_LOG_MISSING" | "BACKUP_EMPTY";
+  readonly code: "BACKUP_LOG_MISSING" | "BACKUP_EMPTY" | "BACKUP_NOT_PROVEN";
   readonly what: string;
   readonly next: string;
 }
@@ -13,9 +17,14 @@ const SHRUNK_TO = 0.1;
 export function doubtsOf(records: readonly BackupRecord[]): Doubt[] {
   const found: Doubt[] = [];
   for (const own of Map.groupBy(records, ({ workload }) => workload).values()) {
-    for (const cluster of Map.groupBy(own, (record) => record.cluster).values())
-      found.push(...missingLogs(cluster));
-    found.push(...missingRows(own));
+    for (const cluster of Map.groupBy(own, (record) => record.cluster).values()) {
+      const branchOf = branchesOf(cluster);
+      const gaps = [...Map.groupBy(cluster, (record) => branchText(branchOf(record))).values()].flatMap(
+        missingLogs,
+      );
+      found.push(...(gaps.length > 0 ? gaps : unreachableLog(cluster)));
+    }
+    found.push(...missingRows(own), ...failedTest(own));
     const copies = own
       .filter(({ kind }) => kind === "whole")
       .toSorted((a, b) => Date.parse(b.at) - Date.parse(a.at));
@@ -34,6 +43,44 @@ export function doubtsOf(records: readonly BackupRecord[]): Doubt[] {
       });
   }
   return found;
+}
+
+/** The last restore of one workload failed. A restore by hand does not replace a test, because it may skip the validation queries. */
+export function failedTest(records: readonly BackupRecord[]): Doubt[] {
+  const tests = records.filter(
+    ({ kind, failed, rows, engine }) =>
+      kind === "proof" && (failed != null || rows != null || engine === "files"),
+  );
+  const last = tests.toSorted((a, b) => microsOf(a.at) - microsOf(b.at)).at(-1);
+  if (last?.failed == null) return [];
+  return [
+    {
+      code: "BACKUP_NOT_PROVEN",
+      what: `the last restore test of ${last.workload}, at ${last.at}, failed with ${last.failed}`,
+      next: "the log of 'outlast backup run' has the cause; the next successful test clears this",
+    },
+  ];
+}
+
+/** The newest batch of one cluster lies on a branch that no base backup leads to. */
+function unreachableLog(records: readonly BackupRecord[]): Doubt[] {
+  const latest = latestReach(records);
+  const log = records.find(
+    ({ kind, branch, at }) =>
+      kind === "log" &&
+      latest !== null &&
+      branch != null &&
+      branchText(branch) !== branchText(latest.branch) &&
+      microsOf(at) > microsOf(latest.until),
+  );
+  if (log === undefined) return [];
+  return [
+    {
+      code: "BACKUP_LOG_MISSING",
+      what: `no base backup of ${log.workload} leads to timeline ${log.line}: nothing after ${latest?.until} can be restored`,
+      next: "take a base backup: 'outlast backup now'",
+    },
+  ];
 }
 
 /** Of one workload: what its trials have counted, the newest first. */

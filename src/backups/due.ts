@@ -2,7 +2,10 @@
 import type { BackupRecord, BackupSpec } from "../domain/backup.ts";
 import { OutlastError } from "../domain/outcome.ts";
 import { nextDueMs } from "../runtime/schedule.ts";
-import { LOG_SPARED_MS, outdated, reaches } from "./catalogue.ts";
+import { branchText } from "./branch.ts";
+import { LOG_SPARED_MS, latestReach, reaches } from "./catalogue.ts";
+import { microsOf } from "./instant.ts";
+import { expired } from "./retention.ts";
 import { leastPointMs } from "./table.ts";
 
 export type Rules = Pick<BackupSpec, "schedule" | "recoveryPointMs" | "keep" | "proof">;
@@ -23,7 +26,7 @@ const ofCluster = (records: readonly BackupRecord[], cluster: string) =>
 
 /** The log is not needed before it: the newest whole copy has everything of then. */
 export const neededFrom = (records: readonly BackupRecord[], cluster: string): number =>
-  reaches(ofCluster(records, cluster))[0]?.backup.from ?? 0;
+  latestReach(ofCluster(records, cluster))?.backup.from ?? 0;
 
 /** Of a log that others stand in for nothing is left but its name, and to forget one costs as much as to forget a hundred. */
 const LOGS_AT_ONCE = 100;
@@ -34,15 +37,19 @@ function worthIt(gone: readonly BackupRecord[], nowMs: number): readonly BackupR
 }
 
 export function due(all: readonly BackupRecord[], cluster: string, rules: Rules, nowMs: number): Due {
-  const drop = worthIt(outdated(all, rules.keep, nowMs), nowMs);
+  const drop = worthIt(expired(all, cluster, rules.keep, nowMs), nowMs);
   const records = ofCluster(all, cluster);
   const copies = reaches(records);
-  const [newest] = copies;
-  if (newest === undefined) return { copy: "there is none yet", inNoHurry: false, prove: false, drop };
+  const newest = latestReach(records);
+  if (newest === null) return { copy: "there is none yet", inNoHurry: false, prove: false, drop };
   const { backup, until } = newest;
   const takenMs = Date.parse(backup.at);
+  // A batch that ends before the backup does is merely behind it: the archiver catches up by itself.
   const leadsNowhere = records.some(
-    ({ kind, to, at }) => kind === "log" && to > backup.to && Date.parse(at) > Date.parse(until),
+    ({ kind, to, at, branch }) =>
+      kind === "log" &&
+      microsOf(at) > microsOf(until) &&
+      (to > backup.to || (branch != null && branchText(branch) !== branchText(newest.branch))),
   );
   const because = [
     { holds: nextDueMs(rules.schedule, takenMs) <= nowMs, copy: "it is time for the next" },

@@ -16,7 +16,7 @@ const SLOWER = 1.2;
 export function estimate(records: readonly BackupRecord[], { backup, logs }: Choice): Estimate {
   const bytes = backup.bytes + (backup.brought ?? 0) + logs.reduce((sum, log) => sum + log.bytes, 0);
   const proofs = records
-    .filter(({ kind, workload }) => kind === "proof" && workload === backup.workload)
+    .filter(({ of, workload }) => of !== null && workload === backup.workload)
     .toSorted((a, b) => Date.parse(b.at) - Date.parse(a.at));
   const [last] = proofs;
   const complete = records.find(({ id }) => id === backup.on) ?? backup;

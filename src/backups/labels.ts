@@ -13,7 +13,7 @@ export const claimsRecord = (labels: readonly string[]): boolean =>
 
 const TEXTS = ["id", "workload", "engine", "version", "cluster", "at", "since"] as const;
 const NUMBERS = ["line", "from", "to", "bytes", "tookMs"] as const;
-const MAYBE = ["name", "admin", "of", "file", "on", "manifest", "mark", "config"] as const;
+const MAYBE = ["name", "admin", "of", "file", "on", "manifest", "mark", "config", "failed"] as const;
 /** A comma would part two labels. */
 const BETWEEN_PARTS = "+";
 
@@ -66,6 +66,7 @@ export function recordOf(labels: readonly string[], snapshot: string): BackupRec
     manifest: fields.get("manifest") ?? null,
     branch,
     mark: fields.get("mark") ?? null,
+    failed: fields.get("failed") ?? null,
     config: fields.get("config") ?? null,
     snapshot: fields.get("snapshot") ?? snapshot,
   };

@@ -7,7 +7,7 @@ import { removeTree } from "../runtime/files.ts";
 import { newBackupId } from "./backup-id.ts";
 import { isGood } from "./good-answer.ts";
 import type { Choice } from "./catalogue.ts";
-import type { AnyDriver, Restored, Surroundings } from "./contract.ts";
+import type { AnyDriver, Delivery, Restored, Surroundings } from "./contract.ts";
 import { inSteps } from "./steps.ts";
 
 export interface ProofTask extends Surroundings {
@@ -16,6 +16,7 @@ export interface ProofTask extends Surroundings {
   readonly folder: string;
   readonly queries: readonly Query[];
   readonly onTrial?: true;
+  readonly delivery?: Delivery;
   /** Where it is noted how far it has come (steps.ts). Absent: nobody goes on with it. */
   readonly notes?: string;
   readonly clock: Clock;
@@ -58,13 +59,36 @@ export async function restoreProven(task: ProofTask): Promise<Proven> {
   return { restored, proof };
 }
 
-/** On trial: whatever comes of it, nothing is left. */
+/** A restore test. A failure is recorded too, so that status reports it. The directory is removed in any case. */
 export async function prove(task: ProofTask): Promise<BackupRecord> {
   try {
     return (await restoreProven({ ...task, onTrial: true })).proof;
+  } catch (cause) {
+    if (!task.signal.aborted && cause instanceof OutlastError) await recordFailure(task, cause.failure.code);
+    throw cause;
   } finally {
     await removeTree(task.folder);
   }
+}
+
+async function recordFailure(
+  { choice, repository, clock, signal, progress }: ProofTask,
+  code: string,
+): Promise<void> {
+  const at = clock.wall();
+  const record = {
+    ...choice.backup,
+    kind: "proof",
+    id: newBackupId(at),
+    of: null,
+    at,
+    since: at,
+    failed: code,
+  } as const;
+  await repository.keepRecord(record, signal).catch((cause: unknown) => {
+    if (!(cause instanceof OutlastError)) throw cause;
+    progress(`the failed restore test could not be recorded: ${cause.failure.what}`);
+  });
 }
 
 /** A database can start and have lost what it is for: its owner's questions tell. */

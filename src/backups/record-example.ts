@@ -27,5 +27,6 @@ export const RECORD: BackupRecord = {
   branch: null,
   mark: null,
   config: null,
+  failed: null,
   snapshot: "s",
 };

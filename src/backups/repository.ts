@@ -11,6 +11,7 @@ import { type PassedOn, type PassOnOptions, type PassOnProgram, passOn } from ".
 import { passByThread } from "../runtime/pass-by-thread.ts";
 import { passStraight } from "../runtime/pass-straight.ts";
 import { startThread } from "../runtime/threads.ts";
+import type { PostgresqlFiles } from "./contract.ts";
 import { keepLongerAt } from "./kept-from-deletion.ts";
 import { DATA_OF, labelsOf } from "./labels.ts";
 import { NICE } from "./nice.ts";
@@ -25,6 +26,8 @@ import { snapshotsToForget } from "./snapshot-references.ts";
 export interface Repository {
   /** For people: where it is. */
   readonly place: string;
+  /** Present if another tool has written the repository. */
+  readonly postgresql?: PostgresqlFiles;
   /** Makes a new one. Throws REPOSITORY_EXISTS where there is one. */
   found(signal: AbortSignal): Promise<void>;
   /**

@@ -3,7 +3,8 @@ import type { Sample } from "../api/metrics-text.ts";
 import type { BackupRecord, BackupSpec } from "../domain/backup.ts";
 import { nextDueMs } from "../runtime/schedule.ts";
 import { reaches } from "./catalogue.ts";
-import { missingRows } from "./doubts.ts";
+import { currentClusters } from "./clusters.ts";
+import { failedTest, missingRows } from "./doubts.ts";
 import { copiesOnly } from "./table.ts";
 
 export interface Standing {
@@ -48,6 +49,20 @@ function promisedMs(
   return waitMs + Math.max(UNDER_WAY_LEAST_MS, SLOWER * newest.tookMs);
 }
 
+const CLOCK_SKEW_MS = 60_000;
+
+/** The fresh backups of one cluster would hide that those of the other have stopped. */
+function sharedNames(records: readonly BackupRecord[]): string[] {
+  return [...Map.groupBy(records, ({ workload }) => workload)].flatMap(([workload, own]) => {
+    const clusters = currentClusters(own).map(({ cluster }) => cluster);
+    return clusters.length < 2
+      ? []
+      : [
+          `the clusters ${clusters.join(" and ")} share the name ${workload}: give each its own --workload, and remove the wrong one's backups with 'outlast backup expire --cluster ID'`,
+        ];
+  });
+}
+
 export function standing(
   records: readonly BackupRecord[],
   rules: Pick<BackupSpec, "schedule" | "recoveryPointMs" | "proof">,
@@ -73,7 +88,11 @@ export function standing(
     ...(late !== null && ageMs !== null && (provenAt === null || nowMs - Date.parse(provenAt) > late)
       ? [provenAt === null ? "no backup was ever restored" : `none was restored since ${provenAt}`]
       : []),
-    ...missingRows(records).map(({ what }) => what),
+    ...[...missingRows(records), ...failedTest(records)].map(({ what }) => what),
+    ...sharedNames(records),
+    ...(ageMs !== null && ageMs < -CLOCK_SKEW_MS
+      ? [`the latest restorable point, ${latest}, is in the future: a clock is wrong, so the RPO is unknown`]
+      : []),
   ];
   return {
     copies: copies.length,

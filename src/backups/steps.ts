@@ -10,7 +10,9 @@ import { z } from "zod";
 import { OutlastError } from "../domain/outcome.ts";
 import { clearFolder, listFolder, readText, removeTree, writeFileAtomic } from "../runtime/files.ts";
 import { settle } from "../runtime/settle.ts";
+import { branchText } from "./branch.ts";
 import type { Choice } from "./catalogue.ts";
+import type { Delivery } from "./contract.ts";
 import { walk } from "./files/walk.ts";
 import { orFullDisk } from "./full-disk.ts";
 
@@ -19,6 +21,8 @@ const inPlace = z.object({
   stage: z.enum(["arriving", "arrived", "replaying", "whole"]),
   /** The moment that was asked for. */
   to: z.string().nullable(),
+  /** What else decides the result: the branch, an LSN, and how the database is delivered. */
+  path: z.string().default(""),
   /** What the driver can't find out a second time. */
   found: z.string().nullable(),
 });
@@ -59,6 +63,7 @@ export interface StepsTask {
   /** The note's file. Whoever takes the folder's contents for their own removes it. */
   readonly notes: string;
   readonly choice: Choice;
+  readonly delivery?: Delivery;
   readonly signal: AbortSignal;
   readonly progress: (line: string) => void;
 }
@@ -160,11 +165,21 @@ async function openSteps(task: StepsTask) {
       await write({ ...now, done: [...now.done, name], files });
     },
     async note(stage: InPlace["stage"], found: string | null = null) {
-      await write({ ...now, files: {}, inPlace: { stage, to: choice.to, found } });
+      await write({ ...now, files: {}, inPlace: { stage, to: choice.to, path: pathOf(task), found } });
       await writing;
     },
   };
 }
+
+/** Targets with a time are ordered by it, so a replay can continue to a later one. */
+const pathOf = ({ choice: { branch, lsn, to }, delivery }: StepsTask): string =>
+  [
+    branch && branchText(branch),
+    to === null ? lsn : undefined,
+    delivery?.role === "copy" ? undefined : delivery?.role,
+  ]
+    .join(" ")
+    .trim();
 
 const STAGES = {
   arriving: "a part of the copy has arrived",
@@ -177,12 +192,13 @@ const howFar = ({ inPlace, done }: Note): string =>
   inPlace === null ? `${done.at(-1)} is there, and all before it` : STAGES[inPlace.stage];
 
 /** The note, with the folder as it says; or why there is nothing to go on with. */
-async function whatIsLeft({ folder, notes, choice }: StepsTask, wanted: Note): Promise<Note | string> {
+async function whatIsLeft(task: StepsTask, wanted: Note): Promise<Note | string> {
+  const { folder, notes, choice } = task;
   const left = noteIn((await readText(notes)) ?? "");
   if (left === null || left.folder !== wanted.folder) return "no part of it had arrived whole";
   if (left.backup !== wanted.backup) return `that was one of another backup, ${left.backup}`;
   if (left.inPlace?.stage === "whole" && left.inPlace.to !== choice.to) return "that was to another moment";
-  if (left.inPlace !== null) return left;
+  if (left.inPlace !== null) return left.inPlace.path === pathOf(task) ? left : "that was to another target";
   const files = await filesOf(folder);
   const changed = Object.keys(left.files).find((name) => files[name] !== left.files[name]);
   if (changed !== undefined) return `${changed} is not as it was`;

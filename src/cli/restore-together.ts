@@ -3,6 +3,7 @@ import { dirname, join, resolve } from "node:path";
 import { type Claimed, claimFolder } from "../backups/claimed-folder.ts";
 import { estimate } from "../backups/estimate.ts";
 import { restoreProven } from "../backups/prove.ts";
+import { readCatalogue } from "../backups/read-catalogue.ts";
 import { driverOfEngine } from "../backups/table.ts";
 import { together } from "../backups/together.ts";
 import { inDependencyOrder } from "../domain/backup.ts";
@@ -41,7 +42,7 @@ export async function restoreTogether(
   const members = inDependencyOrder(group);
   if (members === null || members.length < 2) throw alone();
   const repository = await repositoryOf(spec, signal, options.withDeleted);
-  const all = await repository.records(null, signal);
+  const all = await readCatalogue({ repository, signal, progress: say }, null);
   const found = together(
     members.map(({ name }) => ({ name, records: all.filter(({ workload }) => workload === name) })),
     wanted,

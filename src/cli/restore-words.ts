@@ -1,9 +1,35 @@
 // What people read of a restore: why it can't be, and what came of it.
-import type { Refused } from "../backups/catalogue.ts";
+import { lastTimeline, lsnText } from "../backups/branch.ts";
+import type { Choice, Refused, Restorable } from "../backups/catalogue.ts";
+import type { Estimate } from "../backups/estimate.ts";
 import type { Restored } from "../backups/contract.ts";
 import type { Query } from "../domain/backup.ts";
 import { OutlastError } from "../domain/outcome.ts";
 import { say } from "./backup-options.ts";
+
+const LISTED_MAX = 10;
+
+/** The options that select each period. */
+function choices(
+  periods: readonly Restorable[],
+  byCluster = new Set(periods.map(({ cluster }) => cluster)).size > 1,
+): string {
+  const options = ({ cluster, timeline }: Restorable) =>
+    byCluster || timeline === null ? `--cluster ${cluster}` : `--timeline ${timeline}`;
+  return periods
+    .slice(-LISTED_MAX)
+    .map((period) => `${options(period)} (${period.since} to ${period.until})`)
+    .join(", or ");
+}
+
+/** What a restore is about to do. */
+export function planLine({ backup, logs, to, lsn, branch }: Choice, expected: Estimate): string {
+  const batches =
+    logs.length === 0 ? "" : ` and ${logs.length} archive ${logs.length === 1 ? "batch" : "batches"}`;
+  const point = to ?? (lsn === undefined ? backup.at : `LSN ${lsnText(lsn)}`);
+  const timeline = branch === undefined ? "" : ` on timeline ${lastTimeline(branch).timeline}`;
+  return `${backup.id} of ${backup.workload}, ${(backup.bytes / 1e6).toFixed(0)} MB${batches}: as it was at ${point}${timeline}, ready in about ${Math.ceil(expected.ms / 1_000)} s (${expected.by})`;
+}
 
 export function refusal(refused: Refused, place: string): OutlastError {
   const tell = (code: string, what: string, next: string) =>
@@ -26,8 +52,8 @@ export function refusal(refused: Refused, place: string): OutlastError {
     case "gap":
       return tell(
         "MOMENT_IN_GAP",
-        "between two copies there is no log of that time",
-        `the nearest moments are ${[refused.before, refused.after].filter((each) => each !== null).join(" and ")}`,
+        "the archive has a gap at that time: it is not known what the primary had committed then",
+        `the nearest restorable points are ${[refused.before, refused.after].filter((each) => each !== null).join(" and ")}`,
       );
     case "name":
       return tell(
@@ -37,13 +63,48 @@ export function refusal(refused: Refused, place: string): OutlastError {
           ? "take its id from 'outlast backup list'"
           : `there are ${refused.names.slice(0, 10).join(", ")}`,
       );
+    case "ambiguous":
+      return tell(
+        "TARGET_AMBIGUOUS",
+        new Set(refused.candidates.map(({ cluster }) => cluster)).size > 1
+          ? "several clusters have backups under this workload name"
+          : "the target fits several timelines",
+        `choose one: ${choices(refused.candidates)}`,
+      );
+    case "abandoned":
+      return tell(
+        "TARGET_AMBIGUOUS",
+        `timeline ${refused.newer} is the current one, but no base backup leads to it; the latest restorable point, ${refused.until}, is on an abandoned timeline`,
+        `restore that with --timeline ${refused.timeline}; if the server still runs, take a base backup: 'outlast backup now'`,
+      );
+    case "lsn":
+      return tell(
+        "TARGET_NOT_FOUND",
+        "no base backup and archived WAL lead to that LSN",
+        refused.available.every(({ timeline }) => timeline === null)
+          ? "LSN targets are for PostgreSQL: give a time with --at"
+          : `these can be restored: ${refused.available
+              .slice(-LISTED_MAX)
+              .map(
+                ({ timeline, sinceLsn, untilLsn }) =>
+                  `${lsnText(sinceLsn)} to ${lsnText(untilLsn)} on timeline ${timeline}`,
+              )
+              .join(", ")}`,
+      );
+    case "timeline":
+    case "cluster":
+      return tell(
+        "TARGET_NOT_FOUND",
+        `no base backup leads to that ${refused.refused}`,
+        `these can be restored: ${choices(refused.available, refused.refused === "cluster")}`,
+      );
     default:
       return refused satisfies never;
   }
 }
 
 export function tellRestored(
-  { databases, holds, lastWriteAt, answers, start }: Restored,
+  { databases, holds, lastWriteAt, answers, start, recoveredTo, disabled = [] }: Restored,
   queries: readonly Query[],
 ): void {
   for (const { name, bytes } of databases) process.stdout.write(`${name}  ${(bytes / 1e6).toFixed(0)} MB\n`);
@@ -51,6 +112,11 @@ export function tellRestored(
   for (const [at, { database, text }] of queries.entries())
     process.stdout.write(`${database}: ${text}  ${answers[at] ?? "nothing"}\n`);
   if (lastWriteAt !== null) process.stdout.write(`last write: ${lastWriteAt}\n`);
+  if (recoveredTo !== undefined)
+    process.stdout.write(
+      `replay verified: ended at LSN ${recoveredTo.lsn} on timeline ${recoveredTo.timeline}\n`,
+    );
+  for (const { what, enable } of disabled) say(`disabled in this copy: ${what}; to enable: ${enable}`);
   say(
     start === null
       ? "next: it is whole; use it where it lies, or move it to its place"

@@ -156,6 +156,8 @@ export interface BackupRecord {
   readonly mark?: string | null;
   /** Base backup: the snapshot with the configuration files that were outside the data directory. */
   readonly config?: string | null;
+  /** A restore test that failed: its error code. `of` is then null, so that earlier releases do not count it as a success. */
+  readonly failed?: string | null;
 }
 
 /** As people write it, in restic's notation; null if it is none of them. */

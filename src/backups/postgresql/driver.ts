@@ -1,8 +1,8 @@
 import type { BackupDriver } from "../contract.ts";
 import { lastGood } from "./last-good.ts";
-import { layOutCopy } from "./lay-out.ts";
+import { locate } from "./locate.ts";
 import { followLog } from "./logs.ts";
-import { restoreCopy } from "./restore.ts";
+import { layOutCopy, restoreCopy } from "./restore.ts";
 import { takeCopy } from "./take.ts";
 
 export const postgresqlBackups: BackupDriver = {
@@ -11,4 +11,5 @@ export const postgresqlBackups: BackupDriver = {
   restore: restoreCopy,
   layOut: layOutCopy,
   lastGood,
+  locate,
 };

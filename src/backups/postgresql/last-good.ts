@@ -3,29 +3,24 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Query } from "../../domain/backup.ts";
-import { roomTold } from "../../engines/postgresql/room.ts";
 import { clearFolder } from "../../runtime/files.ts";
 import { OutlastError } from "../../domain/outcome.ts";
-import { runOk } from "../../runtime/process.ts";
 import type { Found, SearchTask } from "../contract.ts";
+import { later } from "../coverage.ts";
 import { isGood } from "../good-answer.ts";
+import { instantOf } from "../instant.ts";
 import { holdBack, replayerOf, replayTo } from "./held-replay.ts";
 import { type Isolated, notStarted, type Place, startIsolated, withOwnFolder } from "./isolated-server.ts";
 import { unpackCopy } from "./restore.ts";
+import { replaySettings, rollForward } from "./roll-forward.ts";
 
 /** Moments that are asked about in one replay. */
 const STEPS = 200;
 /** Nearer than this nobody has to know; each replay narrows it by the number of steps. */
 const NEAR_MS = 1_000;
 const REPLAYS_MAX = 3;
-
-/** A standby wants as much room as its primary had. */
-async function roomOf({ programs, folder }: Place): Promise<Record<string, string>> {
-  const { stdout } = await runOk([programs["pg_controldata"] ?? "pg_controldata", "-D", folder], {
-    env: { LC_ALL: "C" },
-  });
-  return Object.fromEntries(Object.entries(roomTold(stdout)).map(([setting, has]) => [setting, String(has)]));
-}
+/** A held replay never releases the locks that it has taken. */
+const LOCKED_AFTER = "100ms";
 
 export async function lastGood(task: SearchTask): Promise<Found> {
   const { backup, to } = task.choice;
@@ -36,13 +31,41 @@ export async function lastGood(task: SearchTask): Promise<Found> {
     task.progress(`good at ${found.at}, no longer at ${found.badAt}: looking more closely`);
     found = await replayAsking(task, good, bad);
   }
-  return found;
+  const { doubtfulAt = null } = found;
+  return (doubtfulAt === null ? null : await askExactly(task, doubtfulAt)) ?? found;
 }
 
-async function replayAsking(task: SearchTask, fromMs: number, untilMs: number): Promise<Found> {
+/**
+ * A delayed replay waits at the next commit, after the records that precede it: a dropped database is gone by then, and a dropped table
+ * is locked. `doubtfulAt` is the first bad answer if it may be due to that.
+ */
+type Searched = Found & { readonly doubtfulAt?: string | null };
+
+/** Recovers to exactly that commit. Returns null if the answer is bad there too. */
+async function askExactly(task: SearchTask, at: string): Promise<Found | null> {
+  const { lsn: _end, ...choice } = task.choice;
+  const exact = { ...task, choice: { ...choice, to: later(at, choice.backup.since) }, queries: [task.query] };
   try {
-    const place = await unpackCopy(task);
-    return await withOwnFolder(place.folder, (own) => askAlong(task, place, own, fromMs, untilMs));
+    const { place, replay } = await unpackCopy(exact);
+    const { answers } = await rollForward({ ...exact, ...place }, replay);
+    if (!isGood(answers[0] ?? null)) return null;
+    const next = replay?.target.next ?? null;
+    return next === null
+      ? { found: "good-to-the-end" }
+      : { found: "good-until", at: exact.choice.to, badAt: instantOf(next.atUs) };
+  } catch (cause) {
+    if (isUnanswerable(cause)) return null;
+    throw cause;
+  } finally {
+    await clearFolder(task.folder);
+  }
+}
+
+async function replayAsking(task: SearchTask, fromMs: number, untilMs: number): Promise<Searched> {
+  try {
+    const { place, replay } = await unpackCopy(task);
+    const settings = replay === null ? {} : await replaySettings(place, replay);
+    return await withOwnFolder(place.folder, (own) => askAlong(task, place, own, settings, fromMs, untilMs));
   } finally {
     await clearFolder(task.folder);
   }
@@ -52,15 +75,17 @@ async function askAlong(
   task: SearchTask,
   place: Place,
   own: string,
+  settings: Readonly<Record<string, string>>,
   fromMs: number,
   untilMs: number,
-): Promise<Found> {
+): Promise<Searched> {
   await writeFile(join(place.folder, "standby.signal"), ""); // at the log's end it waits instead of becoming a primary
   await holdBack(own);
   const server = await startIsolated(place, own, {
     hot_standby: "on",
     fsync: "off",
-    ...(await roomOf(place)),
+    lock_timeout: LOCKED_AFTER,
+    ...settings,
   });
   if ("words" in server) throw notStarted(server.words, place.folder);
   await using running = server;
@@ -68,6 +93,7 @@ async function askAlong(
   /** The last one that was good, and the first one after it that was not. */
   let good: string | null = null;
   let bad: string | null = null;
+  let doubtfulAt: string | null = null;
   let last: string | null = null;
   for (let step = 0; step <= STEPS; step += 1) {
     // PostgreSQL's moments are finer: the last one is in it.
@@ -75,20 +101,27 @@ async function askAlong(
     const at = (await replayTo(momentMs, running, replayer, own, task.signal)) ?? task.choice.backup.at;
     if (at === last) continue; // nothing was written meanwhile
     last = at;
-    if (await answersWell(running, task.query)) [good, bad] = [at, null];
-    else bad ??= at;
+    const answer = await answerOf(running, task.query);
+    if (answer === "good") [good, bad, doubtfulAt] = [at, null, null];
+    else if (bad === null) [bad, doubtfulAt] = [at, answer === "unanswerable" ? at : null];
   }
-  if (good === null) return { found: "never-good" };
-  return bad === null ? { found: "good-to-the-end" } : { found: "good-until", at: good, badAt: bad };
+  if (good === null) return { found: "never-good", doubtfulAt };
+  return bad === null
+    ? { found: "good-to-the-end" }
+    : { found: "good-until", at: good, badAt: bad, doubtfulAt };
 }
 
-/** A table that is not there, or is locked away by a replayed command, answers nothing. */
-async function answersWell(server: Isolated, query: Query): Promise<boolean> {
+async function answerOf(server: Isolated, query: Query): Promise<"good" | "bad" | "unanswerable"> {
   try {
-    return isGood(await server.ask(query));
+    return isGood(await server.ask(query)) ? "good" : "bad";
   } catch (cause) {
-    const told = cause instanceof OutlastError ? cause.cause : cause;
-    if (/^(?:42|3D)/.test((told as { readonly code?: string }).code ?? "")) return false;
+    if (isUnanswerable(cause)) return "unanswerable";
     throw cause;
   }
+}
+
+/** The table or database is missing (42, 3D), half dropped (55000) or locked (55P03). */
+function isUnanswerable(cause: unknown): boolean {
+  const error = cause instanceof OutlastError ? cause.cause : cause;
+  return /^(?:42|3D|55000|55P03)/.test((error as { readonly code?: string } | undefined)?.code ?? "");
 }

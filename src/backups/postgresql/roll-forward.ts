@@ -1,61 +1,180 @@
-// A database out of a copy that was unpacked: replays the log to the wanted moment, is asked what it has, and stopped in order.
-import { writeFile } from "node:fs/promises";
+// Replays the WAL to a resolved target, verifies that replay ended exactly there, runs the validation queries and stops the server.
+import { lstat, rename, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { shellQuoted } from "../../domain/shell-word.ts";
-import { sizeOf } from "../../runtime/files.ts";
+import type { Branch } from "../../domain/backup.ts";
+import { OutlastError } from "../../domain/outcome.ts";
+import { roomTold } from "../../engines/postgresql/room.ts";
+import { systemClock as clock } from "../../runtime/clock.ts";
+import { listFolder, makeFolderOf, readText, sizeOf } from "../../runtime/files.ts";
+import { otherOwner } from "../../runtime/owner.ts";
+import { runOk } from "../../runtime/process.ts";
 import { canSettle, settle } from "../../runtime/settle.ts";
+import { branchAt, branchOfHistory, lastTimeline, lsnFrom, lsnText } from "../branch.ts";
 import type { Restored, RestoreTask } from "../contract.ts";
 import { countRows } from "../count-rows.ts";
+import { instantOf, microsOf } from "../instant.ts";
 import { NO_STEPS } from "../steps.ts";
 import { type Isolated, notStarted, type Place, startIsolated, withOwnFolder } from "./isolated-server.ts";
+import type { RecoveryTarget } from "./recovery-target.ts";
+import { historyName } from "./segments.ts";
 
 type RollTask = RestoreTask & Place;
+type Recovered = Pick<Restored, "lastWriteAt" | "recoveredTo">;
 
-/** The log ended before the wanted moment: nothing was written after it, so its end is that moment. */
-const ENDED_BEFORE = /recovery ended before configured recovery target was reached/;
-
-/** As PostgreSQL's settings have it. */
-const targetTime = (moment: string): string => moment.replace("T", " ").replace("Z", "+00");
-
-const SIGNAL = "recovery.signal";
-
-/**
- * Of a replay to `begun` that was interrupted. PostgreSQL takes the signal away before its new timeline is on the disk: started in between, it
- * would replay past the wanted moment.
- */
-export async function canReplayOn(folder: string, begun: string | null, to: string | null): Promise<boolean> {
-  if (begun === null || to === null) return begun === to;
-  return Date.parse(to) >= Date.parse(begun) && (await sizeOf(join(folder, SIGNAL))) !== null;
+export interface Replay {
+  readonly branch: Branch;
+  readonly target: RecoveryTarget;
 }
 
-export async function rollForward(task: RollTask): Promise<Omit<Restored, "copiedMs" | "replayedMs">> {
-  const { folder, programs, logs, choice, steps = NO_STEPS } = task;
-  const left = steps.inPlace();
-  if (logs !== null) await writeFile(join(folder, SIGNAL), "");
-  if (left?.stage !== "whole") await steps.note("replaying");
+const SIGNAL = "recovery.signal";
+const TABLESPACES = "tablespaces";
+const POLL_MS = 20;
+/** One record, such as the copy of a template database, can take long to replay. */
+const STALLED_MS = 1_800_000;
+
+/**
+ * Whether an interrupted replay to `begun` can continue to `to`. PostgreSQL removes the signal file before its new timeline is on disk:
+ * started in between, it would replay past the target.
+ */
+export async function canReplayOn(folder: string, begun: string | null, to: string | null): Promise<boolean> {
+  const isAhead = begun === null || to === null ? begun === to : microsOf(to) >= microsOf(begun);
+  return isAhead && (await sizeOf(join(folder, SIGNAL))) !== null;
+}
+
+/** The settings with which a server follows the branch. Its limits are the highest that the backup and its WAL ask for. */
+export async function replaySettings(
+  { programs, folder }: Place,
+  { branch, target }: Replay,
+): Promise<Record<string, string>> {
+  const { stdout } = await runOk([programs["pg_controldata"] ?? "pg_controldata", "-D", folder], {
+    env: { LC_ALL: "C" },
+  });
+  const limits = Object.entries(roomTold(stdout)).map(
+    ([setting, value]) => [setting, String(Math.max(Number(value), target.limits[setting] ?? 0))] as const,
+  );
+  return {
+    ...Object.fromEntries(limits),
+    allow_in_place_tablespaces: "on",
+    recovery_target_timeline: branch.length === 1 ? "current" : String(lastTimeline(branch).timeline),
+  };
+}
+
+/** `replay` is null if an interrupted attempt had finished recovery. */
+export async function rollForward(
+  task: RollTask,
+  replay: Replay | null,
+): Promise<Omit<Restored, "copiedMs" | "replayedMs" | "start">> {
+  const { folder, delivery, steps = NO_STEPS } = task;
+  const isStandby = delivery?.role === "standby";
+  if (replay !== null) {
+    await writeFile(join(folder, SIGNAL), "");
+    await steps.note("replaying");
+  }
+  const settings =
+    replay === null
+      ? { allow_in_place_tablespaces: "on" }
+      : {
+          ...(await replaySettings(task, replay)),
+          // Without hot standby, the first connection that succeeds finds the target and nothing before it.
+          hot_standby: isStandby ? "on" : "off",
+          recovery_target_action: isStandby ? "pause" : "promote",
+          ...(replay.target.last === null
+            ? { recovery_target: "immediate" }
+            : { recovery_target_lsn: lsnText(replay.target.last.lsn), recovery_target_inclusive: "on" }),
+          ...(canSettle() ? { recovery_init_sync_method: "syncfs" } : {}),
+        };
   return await withOwnFolder(folder, async (own) => {
-    // Whoever is let in finds the wanted moment and nothing before it.
-    const begin = (settings: Readonly<Record<string, string>>) =>
-      startIsolated(task, own, {
-        hot_standby: "off",
-        recovery_target_action: "promote",
-        ...(canSettle() ? { recovery_init_sync_method: "syncfs" } : {}), // not one file after the other
-        ...settings,
-      });
-    const to = logs === null ? null : choice.to;
-    let server = await begin(to === null ? {} : { recovery_target_time: targetTime(to) });
-    if ("words" in server && to !== null && ENDED_BEFORE.test(server.words)) server = await begin({});
+    const server = await startIsolated(task, own, settings);
     if ("words" in server) throw notStarted(server.words, folder);
     await using running = server;
-    const last = /last completed transaction was at log time (.+)/.exec(await running.said())?.[1]?.trim();
-    const lastWriteAt = left?.stage === "whole" ? left.found : (last ?? null);
-    await steps.note("whole", lastWriteAt);
+    const recovered =
+      replay === null
+        ? (JSON.parse(steps.inPlace()?.found ?? "{}") as Recovered)
+        : verified(
+            replay,
+            isStandby ? await pausedAt(running, replay, task) : await promotedAt(running, folder),
+            folder,
+          );
+    // A standby stays in recovery, so there is no finished state to resume from.
+    if (!isStandby) await steps.note("whole", JSON.stringify(recovered));
     const found = await contents(running, task);
     await running.stop();
+    await rm(join(folder, SIGNAL), { force: true });
+    await linkTablespaces(folder);
     if (canSettle()) await settle(folder, task.signal);
-    const start = `${(programs["postgres"] ?? "").replace(/postgres$/, "pg_ctl")} -D ${shellQuoted(folder)} start`;
-    return { ...found, lastWriteAt, start };
+    return { ...found, ...recovered };
   });
+}
+
+interface ReplayEnd {
+  readonly timeline: number;
+  readonly lsn: number;
+}
+
+/** The history file of the new timeline records where replay ended. */
+async function promotedAt({ client }: Isolated, folder: string): Promise<ReplayEnd> {
+  const { rows } = await client.query<{ file: string }>(
+    "select pg_walfile_name(pg_current_wal_insert_lsn()) as file",
+  );
+  const timeline = Number.parseInt(rows[0]?.file.slice(0, 8) ?? "", 16);
+  const branch = branchOfHistory(
+    timeline,
+    (await readText(join(folder, "pg_wal", historyName(timeline)))) ?? "",
+  );
+  return { timeline: branch?.at(-2)?.timeline ?? 0, lsn: branch?.at(-1)?.from ?? 0 };
+}
+
+async function pausedAt(
+  { client, said }: Isolated,
+  { branch }: Replay,
+  { folder, signal }: RollTask,
+): Promise<ReplayEnd> {
+  let [lsn, movedMs] = [0, clock.nowMs()];
+  while (clock.nowMs() - movedMs < STALLED_MS) {
+    signal.throwIfAborted();
+    const { rows } = await client
+      .query<{ lsn: string; paused: boolean }>(
+        "select pg_is_wal_replay_paused() as paused, pg_last_wal_replay_lsn()::text as lsn",
+      )
+      .catch(async () => {
+        throw notStarted(await said(), folder); // Recovery has failed, and the server's log says why.
+      });
+    const now = lsnFrom(rows[0]?.lsn ?? "") ?? 0;
+    if (now > lsn) [lsn, movedMs] = [now, clock.nowMs()];
+    if (rows[0]?.paused === true) break;
+    await clock.sleep(POLL_MS, signal);
+  }
+  return { timeline: lastTimeline(branchAt(branch, Math.max(0, lsn - 1))).timeline, lsn };
+}
+
+function verified({ branch, target }: Replay, end: ReplayEnd, folder: string): Recovered {
+  const { last, next, lastWriteUs } = target;
+  const isExact = last === null ? end.lsn > 0 && end.lsn <= (next?.lsn ?? end.lsn) : end.lsn === last.end;
+  if (!isExact || !branch.some(({ timeline }) => timeline === end.timeline))
+    throw new OutlastError({
+      code: "RESTORED_WRONG_POINT",
+      definite: true,
+      what: `replay ended at ${lsnText(end.lsn)} on timeline ${end.timeline}, but the target is ${last === null ? "the end of the backup" : lsnText(last.end)} on the way to timeline ${lastTimeline(branch).timeline}`,
+      where: folder,
+      next: "do not use this directory; run 'outlast backup verify', and restore from another base backup with --backup",
+    });
+  const timeline = lastTimeline(branchAt(branch, last?.lsn ?? end.lsn)).timeline;
+  return {
+    lastWriteAt: lastWriteUs === null ? null : instantOf(lastWriteUs).replace("T", " ").replace("Z", "+00"),
+    recoveredTo: { timeline: String(timeline), lsn: lsnText(last?.lsn ?? end.lsn) },
+  };
+}
+
+/** Tablespaces are recovered in place, as directories in pg_tblspc. An ordinary server expects links there. */
+async function linkTablespaces(folder: string): Promise<void> {
+  const links = join(folder, "pg_tblspc");
+  const spaces = join(folder, TABLESPACES);
+  for (const oid of await listFolder(links)) {
+    if (!(await lstat(join(links, oid))).isDirectory()) continue;
+    await makeFolderOf(await otherOwner(folder), spaces);
+    await rename(join(links, oid), join(spaces, oid));
+    await symlink(join(spaces, oid), join(links, oid));
+  }
 }
 
 /** Those that PostgreSQL reads by itself: no library of an extension is loaded here. */

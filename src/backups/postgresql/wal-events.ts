@@ -18,19 +18,41 @@ export type WalEvent = {
   /** The first record of a timeline. After a shutdown checkpoint the time is only exact to the second, and rounded up. */
   | { readonly kind: "promotion"; readonly timeline: number; readonly atUs: number }
   /** CREATE TABLESPACE with a location outside the data directory. `record` is the complete record; the path starts at `pathAt`. */
-  | { readonly kind: "tablespace"; readonly record: Buffer; readonly pathAt: number }
+  | {
+      readonly kind: "tablespace";
+      readonly record: Buffer;
+      readonly pathAt: number;
+      /** The LSN of a byte of the record, which page headers may interrupt. */
+      readonly locate: (offset: number) => number;
+    }
+  /** The primary restarted with other limits. Recovery needs at least as much. */
+  | { readonly kind: "limits"; readonly limits: Readonly<Record<string, number>> }
 );
 
 export const RECORD_HEADER_BYTES = 24;
 
 const RMGR = { xlog: 0, xact: 1, tablespace: 5 } as const;
-const XLOG = { shutdownCheckpoint: 0x00, restorePoint: 0x70, endOfRecovery: 0x90 } as const;
+const XLOG = {
+  shutdownCheckpoint: 0x00,
+  parameterChange: 0x60,
+  restorePoint: 0x70,
+  endOfRecovery: 0x90,
+} as const;
 const XACT = { commit: 0x00, prepare: 0x10, commitPrepared: 0x30, abortPrepared: 0x40 } as const;
 const TABLESPACE_CREATE = 0x00;
 const XACT_OPERATION = 0x70;
 const XACT_HAS_INFO = 0x80;
 /** PostgreSQL counts microseconds from 2000-01-01. */
 const EPOCH_US = 946_684_800_000_000;
+
+/** In the order of xl_parameter_change. */
+const LIMITS = [
+  "max_connections",
+  "max_worker_processes",
+  "max_wal_senders",
+  "max_prepared_transactions",
+  "max_locks_per_transaction",
+];
 
 const XLOG_EVENTS: ReadonlySet<number> = new Set(Object.values(XLOG));
 const XACT_EVENTS: ReadonlySet<number> = new Set(Object.values(XACT));
@@ -55,14 +77,23 @@ function mainDataAt(record: Buffer): number {
 const timeAt = (data: Buffer, at: number): number => Number(data.readBigInt64LE(at)) + EPOCH_US;
 
 /** `record` must be complete and have a valid checksum. */
-export function decodeEvent(record: Buffer, lsn: number, end: number): WalEvent | null {
+export function decodeEvent(
+  record: Buffer,
+  lsn: number,
+  end: number,
+  locate: (offset: number) => number,
+): WalEvent | null {
   const info = record.readUInt8(16) & 0xf0;
   const rmgr = record.readUInt8(17);
   const dataAt = mainDataAt(record);
   const data = record.subarray(dataAt);
   if (rmgr === RMGR.tablespace)
-    return data[4] === 0 ? null : { lsn, end, kind: "tablespace", record, pathAt: dataAt + 4 };
+    return data[4] === 0 ? null : { lsn, end, kind: "tablespace", record, pathAt: dataAt + 4, locate };
   if (rmgr === RMGR.xact) return { lsn, end, kind: "transaction", ...transaction(record, info, data) };
+  if (info === XLOG.parameterChange) {
+    const limits = Object.fromEntries(LIMITS.map((setting, at) => [setting, data.readInt32LE(4 * at)]));
+    return { lsn, end, kind: "limits", limits };
+  }
   if (info === XLOG.restorePoint) {
     const name = data.toString("utf8", 8, data.indexOf(0, 8));
     return { lsn, end, kind: "restore-point", name, atUs: timeAt(data, 0) };

@@ -42,76 +42,107 @@ const aligned = (position: number): number => Math.ceil(position / 8) * 8;
 export const recordCrc = (record: Buffer): number =>
   crc32c([record.subarray(RECORD_HEADER_BYTES), record.subarray(0, CRC_AT)]);
 
-/**
- * Calls `visit` for each event, in WAL order, until it returns "stop". Returns the LSN at which the next unread record begins: the
- * caller must compare it with what it expects, because a missing segment or a damaged record ends the scan like the end of the WAL.
- */
-export async function scanWal(
+export interface WalRead {
+  /** Where the first unread record begins. */
+  readonly next: number;
+  /** Where the last record that was read begins; null if there was none. */
+  readonly lastLsn: number | null;
+  /** False if a missing segment, a damaged record or the end of the WAL came before `until` and before "stop". */
+  readonly isComplete: boolean;
+}
+
+/** Like `readWal`, for callers that only need to know where the scan ended. */
+export const scanWal = async (...scan: Parameters<typeof readWal>): Promise<number> =>
+  (await readWal(...scan)).next;
+
+/** Calls `visit` for each event, in WAL order, until it returns "stop". */
+export async function readWal(
   wal: WalDirectory,
   { from, until, signal }: WalScan,
   visit: (event: WalEvent) => "stop" | undefined,
-): Promise<number> {
+): Promise<WalRead> {
   const { segmentBytes } = wal;
   await using reader = openReader(wal);
   let next = from;
   let record: OpenRecord | null = null;
   let position = from;
+  let lastLsn: number | null = null;
+  const complete = (): WalRead => ({ next, lastLsn, isComplete: true });
+  // PostgreSQL reports the insert position at the start of a page as the one after its header, before that page is written.
+  const broken = (): WalRead => ({
+    next,
+    lastLsn,
+    isComplete: until - next <= (next % 1_024 === 0 ? LONG_PAGE_HEADER_BYTES : 0),
+  });
   while (position < until) {
     signal.throwIfAborted();
     const chunk = await reader.read(position);
-    if (chunk === null) return next;
+    if (chunk === null) return broken();
     const { bytes, start, pageBytes } = chunk;
     while (position < until && position < start + bytes.length) {
       const pageAt = position - (position % pageBytes);
       const page = bytes.subarray(pageAt - start, pageAt - start + pageBytes);
-      if (page.length < SHORT_PAGE_HEADER_BYTES || Number(page.readBigUInt64LE(8)) !== pageAt) return next;
+      if (page.length < SHORT_PAGE_HEADER_BYTES || Number(page.readBigUInt64LE(8)) !== pageAt)
+        return broken();
       let at = position - pageAt;
       if (at === 0) {
         at = pageAt % segmentBytes === 0 ? LONG_PAGE_HEADER_BYTES : SHORT_PAGE_HEADER_BYTES;
         const flags = page.readUInt16LE(2);
         const restBytes = flags & CONTINUES ? page.readUInt32LE(16) : 0;
         if (flags & OVERWRITES) record = null;
-        else if (record !== null && restBytes !== record.leftBytes) return next;
+        else if (record !== null && restBytes !== record.leftBytes) return broken();
         else if (record === null && restBytes > 0) at = aligned(at + restBytes); // It began before `from`.
       }
       position = pageAt + pageBytes;
       while (at < page.length) {
         if (record === null) {
+          if (pageAt + at >= until) return complete();
           const totalBytes = page.readUInt32LE(at);
-          if (totalBytes < RECORD_HEADER_BYTES || totalBytes > RECORD_MAX_BYTES) return next;
-          record = { lsn: pageAt + at, leftBytes: totalBytes, parts: [], isWanted: null };
+          if (totalBytes < RECORD_HEADER_BYTES || totalBytes > RECORD_MAX_BYTES) return broken();
+          record = { lsn: pageAt + at, leftBytes: totalBytes, parts: [], starts: [], isWanted: null };
         }
         const partBytes = Math.min(record.leftBytes, page.length - at);
-        if (pageAt + at + partBytes > until) return next;
-        collect(record, page, at, partBytes);
+        if (pageAt + at + partBytes > until) return complete();
+        collect(record, page, pageAt, at, partBytes);
         at = aligned(at + partBytes);
         if (record.leftBytes > 0) continue;
-        const { lsn, parts, isWanted } = record;
+        const { lsn, parts, starts, isWanted } = record;
         record = null;
         if (isWanted !== true) {
-          next = pageAt + at;
+          [lastLsn, next] = [lsn, pageAt + at];
           continue;
         }
         const whole = Buffer.concat(parts);
-        if (recordCrc(whole) !== whole.readUInt32LE(CRC_AT)) return next;
-        next = pageAt + at;
+        if (recordCrc(whole) !== whole.readUInt32LE(CRC_AT)) return broken();
+        [lastLsn, next] = [lsn, pageAt + at];
         if (isSwitch(whole, 0)) {
           next = Math.ceil(next / segmentBytes) * segmentBytes;
           position = next;
           break;
         }
-        const event = decodeEvent(whole, lsn, next);
-        if (event !== null && visit(event) === "stop") return next;
+        const event = decodeEvent(whole, lsn, next, (offset) => positionIn(parts, starts, offset));
+        if (event !== null && visit(event) === "stop") return complete();
       }
     }
   }
-  return next;
+  return complete();
+}
+
+function positionIn(parts: readonly Buffer[], starts: readonly number[], offset: number): number {
+  let left = offset;
+  for (const [at, { length }] of parts.entries()) {
+    if (left < length) return (starts[at] ?? 0) + left;
+    left -= length;
+  }
+  throw new RangeError("the offset is outside the record");
 }
 
 interface OpenRecord {
   readonly lsn: number;
   leftBytes: number;
   parts: Buffer[];
+  /** The LSN of each part. */
+  starts: number[];
   /** Null until the header, which may span two pages, is complete. */
   isWanted: boolean | null;
 }
@@ -120,13 +151,14 @@ const isSwitch = (bytes: Buffer, at: number): boolean =>
   bytes[at + 17] === 0 && ((bytes[at + 16] ?? 0) & 0xf0) === XLOG_SWITCH;
 
 /** Keeps the bytes of wanted records only. Most records are skipped by their header, without a copy. */
-function collect(record: OpenRecord, page: Buffer, at: number, partBytes: number): void {
+function collect(record: OpenRecord, page: Buffer, pageAt: number, at: number, partBytes: number): void {
   record.leftBytes -= partBytes;
   const wants = (bytes: Buffer, header: number) => isSwitch(bytes, header) || isEventRecord(bytes, header);
   if (record.isWanted === null && record.parts.length === 0 && partBytes >= RECORD_HEADER_BYTES)
     record.isWanted = wants(page, at);
   if (record.isWanted === false) return;
   record.parts.push(Buffer.from(page.subarray(at, at + partBytes)));
+  record.starts.push(pageAt + at);
   if (record.isWanted === null && record.parts.length > 1)
     record.isWanted = wants(Buffer.concat(record.parts), 0);
 }

@@ -1,7 +1,8 @@
 // `outlast backup init | now | list | verify`: copies of a database away from where it runs; docs/backup.md.
 import { join } from "node:path";
 import { Argument, Command, InvalidArgumentError, Option } from "commander";
-import { reaches, type Reach } from "../../backups/catalogue.ts";
+import { periodsIn } from "../../backups/catalogue.ts";
+import { readCatalogue } from "../../backups/read-catalogue.ts";
 import { doubtsOf } from "../../backups/doubts.ts";
 import { type GroupStanding, groupStanding, groupWords } from "../../backups/group-standing.ts";
 import { backupSamples, standing } from "../../backups/standing.ts";
@@ -12,7 +13,7 @@ import { runBackups } from "../../backups/runner.ts";
 import { newBackupId } from "../../backups/backup-id.ts";
 import { protectionOf } from "../../backups/kept-from-deletion.ts";
 import { readOnlyStanza } from "../../backups/pgbackrest/repository.ts";
-import type { BackupRecord, BackupSpec, Query, RepositoryPlace } from "../../domain/backup.ts";
+import type { BackupSpec, Query, RepositoryPlace } from "../../domain/backup.ts";
 import { OutlastError } from "../../domain/outcome.ts";
 import { parseTargetUrl } from "../../engines/target-url.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
@@ -31,6 +32,8 @@ import {
   repositoryOptions,
   say,
 } from "../backup-options.ts";
+import { changesOf, listingJson, listingLines, size } from "../backup-listing.ts";
+import { refusal } from "../restore-words.ts";
 import { cacheFolder } from "../folders.ts";
 import { testStanza } from "../test-stanza.ts";
 import { serveMetrics } from "../serve-metrics.ts";
@@ -60,9 +63,6 @@ function nameFrom(given: string, option: string): string {
     2,
   );
 }
-
-const size = (bytes: number): string =>
-  bytes >= 1e9 ? `${(bytes / 1e9).toFixed(1)} GB` : `${(bytes / 1e6).toFixed(0)} MB`;
 
 async function init(options: RepositoryOptions): Promise<void> {
   const signal = interruption();
@@ -212,37 +212,47 @@ async function keepRunning(address: string | undefined, options: RunOptions): Pr
   );
 }
 
-/** For people: of a copy that needs another one. */
-const changesOf = ({ on = null, brought }: BackupRecord): string[] =>
-  on === null ? [] : [`${size(brought ?? 0)} of it changes since ${on}`];
-
-const line = ({ backup, until, provenAt }: Reach): string =>
-  [
-    backup.id,
-    backup.workload,
-    backup.at === until ? backup.at : `${backup.since} to ${until}`,
-    size(backup.bytes),
-    provenAt === null ? "never restored" : `restored ${provenAt}`,
-    ...(backup.name === null ? [] : [backup.name]),
-    ...changesOf(backup),
-  ].join("  ");
-
 async function list(options: ListOptions): Promise<void> {
   const signal = interruption();
   const { repository: spec, workload } = await backupsMeant(options);
   const repository = await repositoryOf(spec, signal, options.withDeleted);
-  const found = reaches(await repository.records(workload, signal));
-  if (options.output === "json") {
-    const items = found.map(({ backup, until, provenAt, provenMs }) => ({
-      ...backup,
-      until,
-      provenAt,
-      provenMs,
-    }));
-    process.stdout.write(`${JSON.stringify({ items }, null, 2)}\n`);
-    return;
-  }
-  process.stdout.write(found.length === 0 ? "no backups\n" : `${found.map(line).join("\n")}\n`);
+  const records = await readCatalogue({ repository, signal, progress: say }, workload);
+  const text =
+    options.output === "json"
+      ? JSON.stringify(listingJson(records), null, 2)
+      : listingLines(records).join("\n");
+  process.stdout.write(`${text}\n`);
+}
+
+/** Retention never deletes another cluster's backups. This is how an operator does. */
+async function expire(
+  options: RepositoryOptions & { readonly cluster: string; readonly yes?: true },
+): Promise<void> {
+  const signal = interruption();
+  const { repository: spec, workload } = await backupsMeant(options);
+  const repository = await repositoryOf(spec, signal);
+  const records = await repository.records(workload, signal);
+  const own = records.filter(({ cluster }) => cluster === options.cluster);
+  if (own.length === 0)
+    throw refusal({ refused: "cluster", available: periodsIn(records, () => true) }, repository.place);
+  process.stdout.write(`${listingLines(own).join("\n")}\n`);
+  if (options.yes !== true)
+    throw new OutlastError(
+      {
+        code: "NOT_AGREED",
+        definite: true,
+        what: `this deletes all backups of cluster ${options.cluster}, which are listed above`,
+        where: repository.place,
+        next: "nothing was deleted; add --yes to delete them",
+      },
+      4,
+    );
+  await repository.drop(
+    own.map(({ id }) => id),
+    true,
+    signal,
+  );
+  say(`deleted all backups of cluster ${options.cluster}`);
 }
 
 /** Exit code 1 when something is not as promised, so that any monitoring can ask. */
@@ -352,11 +362,15 @@ export function build(): Command {
     )
     .addOption(new Option("--folder <folder>", "for the log that is not shipped yet, and for trials"))
     .action(keepRunning);
-  add("list", "Which moments can be restored, and which backups were ever restored")
+  add("list", "List base backups, restorable periods, timelines and gaps")
     .addOption(deletedOption())
     .addOption(new Option("-o, --output <format>", "format").choices(["text", "json"]).default("text"))
     .action(list);
-  add("status", "Is what was promised of backups so now? Exit code 1: no")
+  add("expire", "Delete all backups of one cluster, such as one that was backed up here by mistake")
+    .addOption(new Option("--cluster <id>", "as 'outlast backup list' prints it").makeOptionMandatory())
+    .addOption(new Option("--yes", "delete them; without it they are only listed"))
+    .action(expire);
+  add("status", "Check that backups meet their RPO (exit code 1 if not)")
     .addOption(new Option("--recovery-point <duration>", "what was promised (1m)").argParser(durationFrom))
     .addOption(new Option("--prove-every <duration>", "so often a restore is tried").argParser(durationFrom))
     .addOption(new Option("-o, --output <format>", "format").choices(["text", "json"]).default("text"))

@@ -1,13 +1,12 @@
 // `outlast restore`: a database out of a repository, in a folder of its own, beside whatever runs; docs/backup.md.
 import { resolve } from "node:path";
-import { Command, Option } from "commander";
-import { beforeMistake } from "../../backups/before-mistake.ts";
+import { Command, InvalidArgumentError, Option } from "commander";
 import { type Claimed, claimFolder } from "../../backups/claimed-folder.ts";
-import { choose, type Wanted } from "../../backups/catalogue.ts";
+import type { Delivery } from "../../backups/contract.ts";
+import { readCatalogue } from "../../backups/read-catalogue.ts";
 import { estimate } from "../../backups/estimate.ts";
 import { restoreProven } from "../../backups/prove.ts";
 import { driverOfEngine } from "../../backups/table.ts";
-import { type Query, queryFrom } from "../../domain/backup.ts";
 import { OutlastError } from "../../domain/outcome.ts";
 import { shellQuoted } from "../../domain/shell-word.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
@@ -16,7 +15,6 @@ import {
   backupsMeant,
   here,
   deletedOption,
-  momentFrom,
   repositoryOf,
   type RepositoryOptions,
   repositoryOptions,
@@ -25,13 +23,20 @@ import {
 import { cacheFolder } from "../folders.ts";
 import { restoreOver } from "../restore-over.ts";
 import { restoreTogether } from "../restore-together.ts";
-import { refusal, tellRestored } from "../restore-words.ts";
+import {
+  chooseTarget,
+  queryOption,
+  targetFlag,
+  type TargetOptions,
+  targetOptions,
+  usage,
+} from "../restore-target.ts";
+import { planLine, tellRestored } from "../restore-words.ts";
 
-interface Options extends RepositoryOptions {
+interface Options extends RepositoryOptions, TargetOptions {
   readonly to: string;
-  readonly at?: string;
-  readonly backup?: string;
-  readonly beforeMistake?: string;
+  readonly standby?: boolean;
+  readonly recoveryOption?: Readonly<Record<string, string>>;
   readonly ask: readonly string[];
   readonly output: "text" | "json";
   readonly dryRun?: boolean;
@@ -40,41 +45,57 @@ interface Options extends RepositoryOptions {
   readonly over?: string | true;
 }
 
-const usage = (what: string, where: string, next: string): OutlastError =>
-  new OutlastError({ code: "USAGE", definite: true, what, where, next }, 2);
-
-function wantedFrom({ at, backup, beforeMistake }: Options): Wanted {
-  if ([at, backup, beforeMistake].filter((each) => each !== undefined).length > 1)
-    throw usage("several moments were named", "--at, --backup, --before-mistake", "name one of them");
-  if (backup !== undefined) return { kind: "named", name: backup };
-  if (at === undefined) return { kind: "latest" };
-  return { kind: "moment", at };
+function settingFrom(text: string, earlier: Readonly<Record<string, string>> = {}): Record<string, string> {
+  const [, name, value] = /^\s*([A-Za-z_][\w.-]*)\s*=(.*)$/s.exec(text) ?? [];
+  if (name !== undefined && value !== undefined)
+    return { ...earlier, [name.toLowerCase().replaceAll("-", "_")]: value };
+  throw new InvalidArgumentError("expected NAME=VALUE, such as primary_conninfo='host=db1 user=replicator'");
 }
 
-function asked(text: string, option = "--ask"): Query {
-  const query = queryFrom(text);
-  if (query !== null) return query;
-  throw usage(`"${text}" names no database`, option, "write 'shop: select count(*) from orders'");
+function deliveryOf({ standby, over, recoveryOption = {} }: Options, target: string | null): Delivery {
+  if (standby === true && target !== null)
+    throw usage(
+      "a standby follows its primary and does not stop at a target",
+      `--standby, ${target}`,
+      "leave one of them out",
+    );
+  return {
+    role: standby === true ? "standby" : over === undefined ? "copy" : "replacement",
+    settings: recoveryOption,
+  };
+}
+
+function refuseWithTogether(options: Options, target: string | null): void {
+  if (options.over !== undefined)
+    throw usage("--over replaces one database, not a group", "--together", "leave out --over");
+  const { ask, backup, timeline, cluster, standby, recoveryOption } = options;
+  if (
+    ask.length > 0 ||
+    (target ?? "--at") !== "--at" ||
+    (backup ?? timeline ?? cluster ?? standby ?? recoveryOption) !== undefined
+  )
+    throw usage(
+      "--together restores all members to one point in time and runs the plan's validation queries",
+      "--together",
+      "give that time with --at, and leave out the other options",
+    );
 }
 
 async function restore(options: Options): Promise<void> {
   const signal = interruption();
-  const wanted = wantedFrom(options);
-  const queries = options.ask.map((text) => asked(text));
+  const target = targetFlag(options);
+  const delivery = deliveryOf(options, target);
+  const queries = options.ask.map((text) => queryOption(text, "--ask"));
+  if (options.at !== undefined) say(`recovery target: ${options.at}`);
   if (options.together === true) {
-    if (options.over !== undefined)
-      throw usage("one of them can take the place of another, not all", "--together", "leave out --over");
-    if (queries.length > 0 || wanted.kind === "named" || options.beforeMistake !== undefined)
-      throw usage(
-        "with --together each is asked what the plan says, at one moment",
-        "--together",
-        "name that moment with --at, or leave the others out",
-      );
-    return await restoreTogether(options, wanted.kind === "moment" ? wanted.at : null, signal);
+    refuseWithTogether(options, target);
+    return await restoreTogether(options, options.at ?? null, signal);
   }
   const { repository: spec, workload } = await backupsMeant(options);
   const repository = await repositoryOf(spec, signal, options.withDeleted);
-  const records = await repository.records(workload, signal);
+  const surroundings = { repository, signal, progress: say, ...here() };
+  const reread = () => readCatalogue(surroundings, workload);
+  const records = await reread();
   const workloads = [...new Set(records.map(({ workload }) => workload))];
   if (workloads.length > 1)
     throw usage(
@@ -82,43 +103,36 @@ async function restore(options: Options): Promise<void> {
       repository.place,
       `say which one is meant: --workload ${workloads[0]}`,
     );
-  const surroundings = { repository, signal, progress: say, ...here() };
   await using over =
     options.over === undefined || records.length === 0
       ? null
       : await restoreOver(options.to, options.over, records);
   await using claims = new AsyncDisposableStack();
-  const claim = async (): Promise<Claimed> => {
+  let claiming: Promise<Claimed> | undefined;
+  const claimOnce = async (): Promise<Claimed> => {
     await over?.make();
     const noting = { cacheFolder: cacheFolder(), clock, progress: say };
     return claims.use(await claimFolder(over?.folder ?? options.to, noting));
   };
-  const searched = options.beforeMistake === undefined ? null : await claim();
-  await searched?.empty();
-  const good =
-    searched === null
-      ? null
-      : await beforeMistake({
-          ...surroundings,
-          records,
-          query: asked(options.beforeMistake ?? "", "--before-mistake"),
-          driver: await driverOfEngine(records[0]?.engine ?? "postgresql"),
-          folder: searched.folder,
-        });
-  if (good !== null) say(`good until ${good.at}, no longer at ${good.badAt}`);
-  // A search takes long, and the runner puts pieces of log together meanwhile: those that were read before may be gone.
-  const now = good === null ? records : await repository.records(workload, signal);
-  const choice = choose(now, good === null ? wanted : { kind: "moment", at: good.at });
-  if ("refused" in choice) throw refusal(choice, repository.place);
-  const { backup, logs } = choice;
-  const expected = estimate(now, choice);
-  say(
-    `${backup.id} of ${backup.workload}, ${(backup.bytes / 1e6).toFixed(0)} MB${logs.length === 0 ? "" : ` and ${logs.length} pieces of log`}: as it was at ${choice.to ?? backup.at}, ready in about ${Math.ceil(expected.ms / 1_000)} s (${expected.by})`,
-  );
+  const claim = () => (claiming ??= claimOnce());
+  const scratch = async (): Promise<string> => {
+    const claimed = await claim();
+    await claimed.empty();
+    return claimed.folder;
+  };
+  const choice = await chooseTarget(options, { ...surroundings, records, reread, scratch });
+  const { backup } = choice;
+  if (backup.engine !== "postgresql" && (delivery.role === "standby" || options.recoveryOption !== undefined))
+    throw usage(
+      `these options are for PostgreSQL, and this is a backup of ${backup.engine}`,
+      "--standby, --recovery-option",
+      "leave them out",
+    );
+  say(planLine(choice, estimate(records, choice)));
   await over?.agree(choice.to ?? backup.at, options.dryRun === true, signal);
   if (options.dryRun === true) return;
   const driver = await driverOfEngine(backup.engine);
-  const claimed = searched ?? (await claim());
+  const claimed = await claim();
   const { folder } = claimed;
   const { restored, proof } = await restoreProven({
     ...surroundings,
@@ -127,6 +141,7 @@ async function restore(options: Options): Promise<void> {
     folder,
     notes: claimed.notes,
     queries,
+    delivery,
     clock,
   }).catch(async (cause: unknown) => {
     // It is whole: whoever asked may want to see why it does not answer.
@@ -141,7 +156,7 @@ async function restore(options: Options): Promise<void> {
     const told = { backup: backup.id, moment, folder: lies, tookMs: proof.tookMs, ...found };
     process.stdout.write(`${JSON.stringify(told, null, 2)}\n`);
   } else {
-    if (over === null && "lastGood" in driver)
+    if (delivery.role === "copy" && "lastGood" in driver)
       say(
         `what is missing in the running database: outlast put-back --from ${shellQuoted(folder)} --into ADDRESS --dry-run`,
       );
@@ -150,24 +165,20 @@ async function restore(options: Options): Promise<void> {
 }
 
 export function build(): Command {
-  const command = new Command("restore").description(
-    "A database out of a backup, in a new folder, beside whatever runs",
-  );
-  for (const option of [...repositoryOptions(), deletedOption()]) command.addOption(option);
+  const command = new Command("restore").description("Restore a database from a backup into a new directory");
+  for (const option of [...repositoryOptions(), deletedOption(), ...targetOptions()])
+    command.addOption(option);
   return command
     .addOption(new Option("--to <folder>", "where it will be: empty, or not there yet").makeOptionMandatory())
     .addOption(
-      new Option("--at <moment>", "as it was then: 2026-01-31T08:15:00Z; else the latest").argParser(
-        momentFrom,
-      ),
+      new Option("--standby", "leave the server in recovery, as a standby with its original settings"),
     )
     .addOption(
       new Option(
-        "--before-mistake <database: query>",
-        "as it was when this was last answered by something other than nothing, false or 0",
-      ),
+        "--recovery-option <name=value>",
+        "add this setting to the restored server (repeatable)",
+      ).argParser(settingFrom),
     )
-    .addOption(new Option("--backup <name>", "this one, by its id or name"))
     .addOption(
       new Option("--ask <database: query>", "ask the restored database, as often as you like")
         .argParser((text: string, all: string[]) => [...all, text])

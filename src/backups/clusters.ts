@@ -1,0 +1,46 @@
+// Several clusters under one workload name: which one has taken another's place, and which merely share the name. Pure.
+import type { BackupRecord } from "../domain/backup.ts";
+import { microsOf } from "./instant.ts";
+
+export interface ClusterLife {
+  readonly cluster: string;
+  readonly engine: string;
+  readonly major: number;
+  /** The times of its first and last backup or archive batch. */
+  readonly firstUs: number;
+  readonly lastUs: number;
+}
+
+/** `records` are those of one workload. The most recently active cluster comes first. */
+export function clusterLives(records: readonly BackupRecord[]): ClusterLife[] {
+  const lives = new Map<string, ClusterLife>();
+  for (const { kind, cluster, engine, version, at } of records) {
+    if (kind === "proof") continue;
+    const atUs = microsOf(at);
+    const { firstUs = atUs, lastUs = atUs } = lives.get(cluster) ?? {};
+    const major = Number.parseInt(version, 10);
+    lives.set(cluster, {
+      cluster,
+      engine,
+      major,
+      firstUs: Math.min(firstUs, atUs),
+      lastUs: Math.max(lastUs, atUs),
+    });
+  }
+  return [...lives.values()].sort((a, b) => b.lastUs - a.lastUs);
+}
+
+/**
+ * A PostgreSQL cluster keeps its system identifier through failovers and restores; only a major upgrade changes it. The identity of the
+ * other engines changes with every failover or restore, so for them the order in time is all that is known.
+ */
+export const succeeds = (next: ClusterLife, previous: ClusterLife): boolean =>
+  next.engine === previous.engine &&
+  next.firstUs > previous.lastUs &&
+  (next.engine !== "postgresql" || next.major > previous.major);
+
+/** The clusters that no other has succeeded. More than one means that unrelated databases share the name. */
+export function currentClusters(records: readonly BackupRecord[]): ClusterLife[] {
+  const lives = clusterLives(records);
+  return lives.filter((life) => !lives.some((other) => succeeds(other, life)));
+}

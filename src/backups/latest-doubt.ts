@@ -1,0 +1,41 @@
+// Decides whether "the latest" is one point, when a restore names no target. Pure.
+import type { BackupRecord } from "../domain/backup.ts";
+import { branchText, lastTimeline, sharedUntil } from "./branch.ts";
+import { type Choice, periodsIn, type Refused, type Selector } from "./catalogue.ts";
+import { currentClusters } from "./clusters.ts";
+import { branchesOf, fullTimelineName } from "./coverage.ts";
+import { microsOf } from "./instant.ts";
+
+/** Returns null if `latest` is what the user can be assumed to mean. */
+export function doubtAboutLatest(
+  records: readonly BackupRecord[],
+  latest: Choice,
+  selector: Selector,
+): Refused | null {
+  const clusters = new Set(currentClusters(records).map(({ cluster }) => cluster));
+  if (selector.cluster === undefined && selector.backup === undefined && clusters.size > 1)
+    return {
+      refused: "ambiguous",
+      candidates: periodsIn(records, ({ backup }) => clusters.has(backup.cluster)),
+    };
+  const { branch, backup, to } = latest;
+  if (branch === undefined || selector.timeline !== undefined) return null;
+  const own = records.filter(({ cluster, kind }) => cluster === backup.cluster && kind !== "proof");
+  const branchOf = branchesOf(own);
+  // A newer branch that no base backup leads to: what can be restored has been abandoned, unless all of it precedes the fork.
+  const newer = own.find(
+    (record) =>
+      microsOf(record.at) > microsOf(to ?? backup.at) &&
+      branchText(branchOf(record)) !== branchText(branch) &&
+      sharedUntil(branchOf(record), branch) < (latest.lsn ?? backup.to) &&
+      microsOf(record.since) > microsOf(backup.at),
+  );
+  return newer === undefined
+    ? null
+    : {
+        refused: "abandoned",
+        newer: lastTimeline(branchOf(newer)).timeline,
+        timeline: fullTimelineName(branch),
+        until: to ?? backup.at,
+      };
+}

@@ -1,0 +1,177 @@
+// Fetches the WAL that a restore needs and lays it out as one archive directory, which holds only files of the chosen branch.
+import { link, open, rename, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import type { BackupRecord, Branch } from "../../domain/backup.ts";
+import { OutlastError } from "../../domain/outcome.ts";
+import { listFolder, makeFolderOf, removeTree } from "../../runtime/files.ts";
+import { otherOwner } from "../../runtime/owner.ts";
+import { historyOfBranch, lastTimeline, lsnText } from "../branch.ts";
+import type { RestoreTask, Surroundings } from "../contract.ts";
+import { NO_STEPS } from "../steps.ts";
+import { historyName, segmentFiles, segmentName } from "./segments.ts";
+import { unpackInto } from "./unpack.ts";
+import type { WalDirectory } from "./wal-records.ts";
+
+/** Inside the target directory while the restore runs. */
+export const LOGS = "outlast-logs";
+/** The directory of a batch's snapshot. */
+export const LOG_FOLDER = "log";
+
+/** Bytes before the end of a batch that must equal those of the next one. They include the checksum of the last record. */
+const COMPARED_BYTES = 64;
+
+export interface Batch {
+  readonly record: BackupRecord;
+  readonly directory: string;
+}
+
+/** `owner`: a directory of the user who must be able to read the files. */
+export async function fetchBatch(
+  { repository, signal }: Pick<Surroundings, "repository" | "signal">,
+  log: BackupRecord,
+  range: { readonly from: number; readonly to: number },
+  into: string,
+  owner: string,
+): Promise<void> {
+  if (repository.postgresql === undefined)
+    return await repository.stream(log.snapshot, `/${LOG_FOLDER}`, unpackInto(owner, into), {
+      signal,
+      isStraight: true,
+    });
+  for (const directory of [into, join(into, LOG_FOLDER)])
+    await makeFolderOf(await otherOwner(owner), directory);
+  await repository.postgresql.fetchWal(log, range, join(into, LOG_FOLDER), signal);
+}
+
+/** The backup's own WAL comes first, then each batch in replay order. */
+export async function fetchWal(
+  task: Omit<RestoreTask, "queries">,
+  logs: readonly BackupRecord[],
+): Promise<Batch[]> {
+  const { folder, choice, steps = NO_STEPS } = task;
+  const own = join(folder, LOGS, "backup");
+  // Left in pg_wal, PostgreSQL would fall back on these files, which are not checked or patched there.
+  await steps.once("the WAL of the backup", async () => {
+    for (const directory of [join(folder, LOGS), own])
+      await makeFolderOf(await otherOwner(folder), directory);
+    for (const { name } of segmentFiles(await listFolder(join(folder, "pg_wal"))))
+      await rename(join(folder, "pg_wal", name), join(own, name));
+  });
+  const batches: Batch[] = [{ record: choice.backup, directory: own }];
+  for (const log of logs) {
+    const into = join(folder, LOGS, `batch-${encodeURIComponent(log.id)}`);
+    const range = { from: choice.backup.from, to: log.to };
+    await steps.once(`the WAL batch ${log.id}`, () => fetchBatch(task, log, range, into, folder));
+    batches.push({ record: log, directory: join(into, LOG_FOLDER) });
+  }
+  return batches;
+}
+
+/** Reads the size from the header of a segment. Null if the directory has no segment with a header. */
+export async function segmentBytesIn(directory: string): Promise<number | null> {
+  for (const { name } of segmentFiles(await listFolder(directory))) {
+    const bytes = (await bytesAt(join(directory, name), 32, 4)).readUInt32LE();
+    if (bytes > 0) return bytes;
+  }
+  return null;
+}
+
+async function bytesAt(file: string, at: number, length: number): Promise<Buffer> {
+  await using handle = await open(file, "r");
+  return (await handle.read(Buffer.alloc(length), 0, length, at)).buffer;
+}
+
+/**
+ * Links the batches into one directory. Of two files with one name the later batch's is longer. The batches themselves stay as they
+ * arrived, so that an interrupted restore can resume.
+ */
+export async function joinBatches(
+  batches: readonly Batch[],
+  branch: Branch,
+  into: string,
+  owner: string,
+): Promise<WalDirectory> {
+  const files = new Map<string, string>();
+  const timelines = new Set(branch.map(({ timeline }) => timeline));
+  let segmentBytes: number | null = null;
+  let previous: BackupRecord | null = null;
+  for (const { record, directory } of batches) {
+    segmentBytes ??= await segmentBytesIn(directory);
+    const own = new Map<string, string>();
+    for (const { name, line } of segmentFiles(await listFolder(directory))) {
+      const complete = name.replace(/\.partial$/, "");
+      if (timelines.has(line) && (complete === name || !own.has(complete)))
+        own.set(complete, join(directory, name));
+    }
+    if (previous !== null && segmentBytes !== null)
+      await refuseDivergence(previous, record, files, own, segmentBytes);
+    for (const [name, file] of own)
+      if (
+        !file.endsWith(".partial") ||
+        (files.get(name) ?? ".partial").endsWith(".partial") ||
+        previous?.kind === "whole"
+      )
+        files.set(name, file);
+    previous = record;
+  }
+  if (segmentBytes === null) throw walMissing(batches[0]?.record.id ?? "", "it has no WAL segment");
+  await removeTree(into);
+  await makeFolderOf(await otherOwner(owner), into);
+  for (const [name, file] of files) await link(file, join(into, name));
+  return { directory: into, branch, segmentBytes };
+}
+
+/** PostgreSQL would replay the WAL of another server without noticing, if its records happen to begin at the same LSNs. */
+async function refuseDivergence(
+  previous: BackupRecord,
+  next: BackupRecord,
+  previousFiles: ReadonlyMap<string, string>,
+  nextFiles: ReadonlyMap<string, string>,
+  segmentBytes: number,
+): Promise<void> {
+  const name = segmentName(previous.line, previous.to, segmentBytes);
+  const [ours, theirs] = [previousFiles.get(name), nextFiles.get(name)];
+  const at = (previous.to % segmentBytes) - COMPARED_BYTES;
+  if (ours === undefined || theirs === undefined || at < 0 || next.line !== previous.line) return;
+  if ((await bytesAt(ours, at, COMPARED_BYTES)).equals(await bytesAt(theirs, at, COMPARED_BYTES))) return;
+  throw new OutlastError(
+    {
+      code: "BACKUP_WAL_DIVERGED",
+      definite: true,
+      what: `${previous.id} and ${next.id} have different WAL before ${lsnText(previous.to)}: they come from two servers that diverged`,
+      where: `timeline ${previous.line} of cluster ${previous.cluster}`,
+      next: `restore a point up to ${previous.at}, or start from another base backup with --backup ('outlast backup list')`,
+    },
+    1,
+  );
+}
+
+/**
+ * Writes the history of each timeline of the branch, and a placeholder for every higher number that the cluster has used. PostgreSQL
+ * promotes to the first number without a history file, so the restored server does not reuse one.
+ */
+export async function writeHistories(
+  { directory, branch }: WalDirectory,
+  highestTimeline: number,
+): Promise<void> {
+  for (let length = 2; length <= branch.length; length += 1) {
+    const part = branch.slice(0, length);
+    await writeFile(join(directory, historyName(lastTimeline(part).timeline)), historyOfBranch(part), {
+      mode: 0o644,
+    });
+  }
+  for (let timeline = lastTimeline(branch).timeline + 1; timeline <= highestTimeline; timeline += 1)
+    await writeFile(join(directory, historyName(timeline)), "", { mode: 0o644 });
+}
+
+export const walMissing = (id: string, why: string, nearest = "an earlier point"): OutlastError =>
+  new OutlastError(
+    {
+      code: "BACKUP_LOG_MISSING",
+      definite: true,
+      what: `the WAL of backup ${id} is incomplete: ${why}`,
+      where: `backup ${id}`,
+      next: `restore ${nearest}, or a later base backup ('outlast backup list'); then run 'outlast backup verify'`,
+    },
+    1,
+  );

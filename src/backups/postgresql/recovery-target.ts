@@ -1,0 +1,113 @@
+// Resolves a recovery target to one WAL record before recovery starts. PostgreSQL's own time target stops only at the next commit, so it
+// replays what precedes that commit, such as the removal of a dropped database's files.
+import { copyFile, open, rename } from "node:fs/promises";
+import { join } from "node:path";
+import { OutlastError } from "../../domain/outcome.ts";
+import { lsnText, sharedUntil } from "../branch.ts";
+import type { Choice } from "../catalogue.ts";
+import { instantOf, microsOf } from "../instant.ts";
+import { walMissing } from "./fetch-wal.ts";
+import type { WalEvent } from "./wal-events.ts";
+import { readWal, recordCrc, segmentAt, type WalDirectory } from "./wal-records.ts";
+
+export interface RecoveryTarget {
+  /** The last record to replay. Null if the backup is consistent before its first record ends, as that of an idle standby can be. */
+  readonly last: { readonly lsn: number; readonly end: number } | null;
+  /** Of the last transaction up to the target; null if there is none since the backup began. */
+  readonly lastWriteUs: number | null;
+  /** The first transaction that is left out; null if the fetched WAL has none. */
+  readonly next: { readonly lsn: number; readonly atUs: number } | null;
+  /** The highest limits that the primary had during the replayed WAL, by setting. */
+  readonly limits: Readonly<Record<string, number>>;
+}
+
+type Tablespace = Extract<WalEvent, { kind: "tablespace" }>;
+
+/** Also rewrites the WAL so that tablespaces are created inside the data directory. */
+export async function resolveTarget(
+  wal: WalDirectory,
+  choice: Choice,
+  signal: AbortSignal,
+): Promise<RecoveryTarget> {
+  const { backup, logs, to, lsn } = choice;
+  const untilUs = lsn === undefined && to !== null ? microsOf(to) : Number.POSITIVE_INFINITY;
+  const limits: Record<string, number> = {};
+  const tablespaces: Tablespace[] = [];
+  const found: { -readonly [Key in "last" | "lastWriteUs" | "next"]: RecoveryTarget[Key] } = {
+    last: null,
+    lastWriteUs: null,
+    next: null,
+  };
+  const visit = (event: WalEvent): "stop" | undefined => {
+    if (event.kind === "tablespace") tablespaces.push(event);
+    if (event.kind === "limits")
+      for (const [name, value] of Object.entries(event.limits))
+        limits[name] = Math.max(value, limits[name] ?? 0);
+    if (event.kind === "restore-point" && event.lsn === lsn) found.last = event;
+    if (event.kind !== "transaction") return undefined;
+    if (event.atUs > untilUs || (lsn !== undefined && event.lsn > lsn)) {
+      found.next = event;
+      return "stop";
+    }
+    [found.last, found.lastWriteUs] = [event, event.atUs];
+    return undefined;
+  };
+
+  const own = await readWal(wal, { from: backup.from, until: backup.to, signal }, visit);
+  if (found.next !== null) throw insideBackup(choice, found.next.atUs);
+  if (!own.isComplete) throw walMissing(backup.id, `it cannot be read beyond ${lsnText(own.next)}`);
+  found.last = own.lastLsn === null ? null : { lsn: own.lastLsn, end: own.next };
+  const newest = logs.at(-1);
+  if (newest !== undefined) {
+    const until = Math.min(newest.to, sharedUntil(newest.branch ?? wal.branch, wal.branch));
+    const rest = await readWal(wal, { from: own.next, until, signal }, visit);
+    if (!rest.isComplete && rest.next <= (lsn ?? Number.POSITIVE_INFINITY)) {
+      const nearest =
+        found.lastWriteUs === null ? `--backup ${backup.id}` : `--at ${instantOf(found.lastWriteUs)}`;
+      throw walMissing(
+        backup.id,
+        `a segment is missing or damaged at ${lsnText(rest.next)}`,
+        `with ${nearest}`,
+      );
+    }
+  }
+  for (const tablespace of tablespaces) await makeInPlace(wal, tablespace);
+  return { ...found, limits };
+}
+
+const insideBackup = ({ backup, to }: Choice, atUs: number): OutlastError =>
+  new OutlastError(
+    {
+      code: "MOMENT_TOO_EARLY",
+      definite: true,
+      what: `backup ${backup.id} is consistent only after a commit of ${instantOf(atUs)}, which is later than ${to}`,
+      where: `backup ${backup.id}`,
+      next: `restore the backup as it is with --backup ${backup.id}, or choose a point from 'outlast backup list'`,
+    },
+    1,
+  );
+
+/**
+ * A CREATE TABLESPACE record names a directory of the production server, and replay would write there. With an empty path PostgreSQL
+ * creates an in-place tablespace instead (create_tablespace_directories in tablespace.c). The record keeps its length, so no LSN changes.
+ */
+async function makeInPlace(wal: WalDirectory, { record, pathAt, locate }: Tablespace): Promise<void> {
+  const patched = Buffer.from(record);
+  patched[pathAt] = 0;
+  patched.writeUInt32LE(recordCrc(patched), 20);
+  const changes = [...patched.entries()]
+    .filter(([at, byte]) => byte !== record[at])
+    .map(([at, byte]) => ({ position: locate(at), byte }));
+  for (const [name, own] of Map.groupBy(changes, ({ position }) => segmentAt(wal, position))) {
+    // The file is a hard link to a fetched batch, which must stay unchanged.
+    const file = join(wal.directory, name);
+    await copyFile(file, `${file}.patched`);
+    {
+      await using handle = await open(`${file}.patched`, "r+");
+      await handle.chmod(0o644);
+      for (const { position, byte } of own)
+        await handle.write(Buffer.of(byte), 0, 1, position % wal.segmentBytes);
+    }
+    await rename(`${file}.patched`, file);
+  }
+}

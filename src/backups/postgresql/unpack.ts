@@ -1,0 +1,61 @@
+// Unpacks one base backup from the repository into a directory.
+import type { BackupRecord } from "../../domain/backup.ts";
+import { asOrdinaryUser } from "../../linux/ordinary-user.ts";
+import { findProgram } from "../../runtime/process.ts";
+import type { RestoreTask } from "../contract.ts";
+import { unpackedTar } from "../packed.ts";
+import { NO_STEPS } from "../steps.ts";
+import { telling } from "../telling.ts";
+import { PACKED_FILE } from "./take.ts";
+
+/** Backups of earlier releases. */
+const PLAIN_FILE = "copy.tar";
+
+/** Its files are those of the folder's user, whoever had them where they were copied. */
+const EXTRACT = `tar --extract --no-same-owner --directory "$1"`;
+/** In bites that a file system takes well, where tar is GNU's; others do not look there. */
+const PREPARE = `umask 077 && mkdir -p "$1" && export TAR_OPTIONS="--read-full-records --blocking-factor=512"`;
+const UNPACK = `${PREPARE} && exec ${EXTRACT}`;
+/**
+ * Through pipes of 64 kB three programs take turns instead of working at once: 1 MB saves a fifth of the time. 1031 is Linux's F_SETPIPE_SZ, which
+ * neither a shell nor Node can ask for. Without Perl, or the right to it, they stay as they are.
+ */
+const WIDEN = `perl -e 'if ($^O eq "linux") { fcntl($_, 1031, 2 ** 20) for *STDIN, *STDOUT }' 2>/dev/null`;
+/**
+ * A shell tells only how the last program of a line has ended. Between two pipes, threads of its own only cost zstd time; before 1.5.3 it has
+ * none, and does not know the word.
+ */
+const UNPACK_PACKED = `${PREPARE} &&
+  alone=--no-asyncio && { zstd "$alone" --version >/dev/null 2>&1 || alone=--quiet; } &&
+  unpacked=$({ { ${WIDEN}; zstd --decompress --stdout --quiet "$alone" && echo well >&3; } | ${EXTRACT}; } 3>&1) && [ "$unpacked" = well ]`;
+
+export const unpackInto = (folder: string, into: string, script = UNPACK) => ({
+  argv: asOrdinaryUser(["sh", "-c", script, "sh", into], folder),
+});
+
+export async function unpack(
+  record: BackupRecord,
+  into: string,
+  task: Omit<RestoreTask, "queries">,
+): Promise<void> {
+  const { repository, folder, signal, progress, steps = NO_STEPS } = task;
+  const parts = record.parts ?? [record.snapshot];
+  const file = record.parts == null ? (record.file ?? PLAIN_FILE) : PACKED_FILE;
+  const isPacked = file === PACKED_FILE;
+  const unpacks = isPacked && (await findProgram("zstd")) !== null; // in a third of the time
+  for (const [at, snapshot] of parts.entries()) {
+    const which = `part ${at + 1} of ${parts.length}`;
+    await steps.once(`${which} of ${record.id}`, async () => {
+      if (parts.length > 1) progress(`fetching ${which}`);
+      const tell = telling(progress);
+      await repository.stream(
+        snapshot,
+        `/${file}`,
+        unpackInto(folder, into, unpacks ? UNPACK_PACKED : UNPACK),
+        isPacked && !unpacks
+          ? { signal, through: (packed) => unpackedTar(packed, tell) }
+          : { signal, progress: tell, isStraight: true },
+      );
+    });
+  }
+}

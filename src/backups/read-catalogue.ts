@@ -1,0 +1,14 @@
+// Reads the records from which a restore chooses.
+import type { BackupRecord } from "../domain/backup.ts";
+import type { Surroundings } from "./contract.ts";
+
+/** `workload` null: all of them. */
+export async function readCatalogue(
+  task: Pick<Surroundings, "repository" | "signal" | "progress">,
+  workload: string | null,
+): Promise<BackupRecord[]> {
+  const records = await task.repository.records(workload, task.signal);
+  if (!records.some(({ engine, branch }) => engine === "postgresql" && branch == null)) return records;
+  const { withBranches } = await import("./postgresql/earlier-records.ts");
+  return await withBranches(records, task);
+}

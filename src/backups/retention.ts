@@ -1,0 +1,161 @@
+// Decides which records retention may delete. Pure.
+import type { BackupRecord, BackupsKept } from "../domain/backup.ts";
+import { branchText, sharedUntil } from "./branch.ts";
+import { latestReach } from "./catalogue.ts";
+import { clusterLives, succeeds } from "./clusters.ts";
+import { byCluster } from "./coverage.ts";
+import { microsOf } from "./instant.ts";
+
+const DAY_MS = 86_400_000;
+/** Succession is inferred and not proven, so the backups of a predecessor stay at least this long. */
+const PREDECESSOR_DAYS_MIN = 30;
+
+const newestFirst = (records: readonly BackupRecord[]): BackupRecord[] =>
+  records
+    .map((record) => ({ record, atUs: microsOf(record.at) }))
+    .sort((a, b) => b.atUs - a.atUs)
+    .map(({ record }) => record);
+
+/** What the archiver of `cluster` may delete: its own outdated records, and those of clusters that it succeeded long ago. */
+export function expired(
+  records: readonly BackupRecord[],
+  cluster: string,
+  keep: BackupsKept,
+  nowMs: number,
+): BackupRecord[] {
+  const own = records.filter((record) => record.cluster === cluster);
+  const lives = clusterLives(records);
+  const current = lives.find((life) => life.cluster === cluster);
+  const hasEnough = own.filter(({ kind }) => kind === "whole").length >= Math.max(1, keep.last);
+  const beforeUs = (nowMs - Math.max(keep.days, PREDECESSOR_DAYS_MIN) * DAY_MS) * 1_000;
+  const gone = new Set(
+    lives
+      .filter(
+        (life) => hasEnough && current !== undefined && succeeds(current, life) && life.lastUs < beforeUs,
+      )
+      .map((life) => life.cluster),
+  );
+  return [...outdated(own, keep, nowMs), ...records.filter((record) => gone.has(record.cluster))];
+}
+
+/** The backups that neither rule keeps, and the batches that no kept backup needs. The rules apply to each cluster separately. */
+export const outdated = (
+  records: readonly BackupRecord[],
+  keep: BackupsKept,
+  nowMs: number,
+): BackupRecord[] => byCluster(records).flatMap((own) => outdatedOfCluster(own, keep, nowMs));
+
+function outdatedOfCluster(
+  records: readonly BackupRecord[],
+  keep: BackupsKept,
+  nowMs: number,
+): BackupRecord[] {
+  const backups = newestFirst(records.filter(({ kind }) => kind === "whole"));
+  const kept = new Set(
+    backups.filter(
+      ({ at }, rank) => rank < Math.max(1, keep.last) || nowMs - Date.parse(at) <= keep.days * DAY_MS,
+    ),
+  );
+  // After a restore to an earlier point, the newest backup lies on an abandoned timeline and an older one leads to the present.
+  const latest = latestReach(records);
+  if (latest !== null) kept.add(latest.backup);
+  const isNeeded = neededBy([...kept]);
+  const bases = new Set([...kept].map(({ on = null }) => on));
+  for (const backup of backups) if (bases.has(backup.id)) kept.add(backup); // Kept for its incrementals only, without its log.
+  const ids = new Set([...kept].map(({ id }) => id));
+  const superseded = replaced(records.filter(({ kind }) => kind === "log"));
+  const proofs = newestFirst(records.filter(({ kind }) => kind === "proof"));
+  // Status needs the last result, and each restore test is compared with the one before it, even if their backups are gone.
+  const lastProofs = new Set([
+    ...proofs.slice(0, 1).filter(({ failed = null }) => failed !== null),
+    ...proofs.filter(({ rows = null }) => rows !== null).slice(0, 2),
+  ]);
+  return records.filter((record) => {
+    if (record.kind === "whole") return !kept.has(record);
+    if (record.kind === "proof")
+      return !lastProofs.has(record) && (record.of === null || !ids.has(record.of));
+    return superseded.has(record) || !isNeeded(record);
+  });
+}
+
+/** A batch is needed if a kept backup lies in its past, or if it is newer than all of them: a backup may be running. */
+function neededBy(backups: readonly BackupRecord[]): (log: BackupRecord) => boolean {
+  const newestUs = backups.reduce((best, { at }) => Math.max(best, microsOf(at)), Number.NEGATIVE_INFINITY);
+  const starts = new Map<string, number>();
+  return (log) => {
+    const key = branchText(log.branch ?? []);
+    const start =
+      starts.get(key) ??
+      backups
+        .filter(
+          ({ branch, to }) => branch == null || log.branch == null || to <= sharedUntil(branch, log.branch),
+        )
+        .reduce((best, { from }) => Math.min(best, from), Number.POSITIVE_INFINITY);
+    starts.set(key, start);
+    return log.to > start || microsOf(log.at) > newestUs;
+  };
+}
+
+/**
+ * The batches of one cluster that others on the same branch make redundant. `within`: a later batch contains it. `between`: its neighbours
+ * overlap. Without the second rule, a busy database would keep one batch for every minute.
+ */
+export function replaced(logs: readonly BackupRecord[]): Set<BackupRecord> {
+  const gone = new Set<BackupRecord>();
+  const keyOf = ({ cluster, branch, engine, line }: BackupRecord) =>
+    `${cluster} ${branch != null ? branchText(branch) : engine === "postgresql" ? line : ""}`;
+  for (const own of Map.groupBy(logs, keyOf).values()) {
+    for (const log of within(own)) gone.add(log);
+    const left = own.filter((log) => !gone.has(log));
+    for (const line of Map.groupBy(left, (log) => log.line).values())
+      for (const log of between(line)) gone.add(log);
+    // The restorable period of a branch begins and ends with times that only one of its batches may know.
+    const keepBest = (score: (log: BackupRecord) => number) => {
+      const isBetter = (a: BackupRecord, b: BackupRecord) =>
+        score(a) > score(b) || (score(a) === score(b) && !gone.has(a));
+      gone.delete(own.reduce((best, each) => (isBetter(each, best) ? each : best)));
+    };
+    keepBest(({ at }) => microsOf(at));
+    if ((own[0]?.branch?.length ?? 0) > 1) keepBest(({ since }) => -microsOf(since));
+  }
+  return gone;
+}
+
+/** Whatever could hold another one comes before it. */
+const widestFirst = (a: BackupRecord, b: BackupRecord): number =>
+  a.from - b.from || b.to - a.to || (a.id === b.id ? 0 : a.id > b.id ? -1 : 1);
+
+export function within(logs: readonly BackupRecord[]): BackupRecord[] {
+  const found: BackupRecord[] = [];
+  /** How far those lead that came before, by line: there are as many as there were failovers. */
+  const furthest = new Map<number, number>();
+  /** Of the same span and id: a record that was written twice. Neither stands in for the other, as both go by that id. */
+  let twins: BackupRecord[] = [];
+  for (const log of logs.toSorted(widestFirst)) {
+    if (twins[0] !== undefined && widestFirst(twins[0], log) !== 0) {
+      for (const { line, to } of twins) furthest.set(line, Math.max(to, furthest.get(line) ?? to));
+      twins = [];
+    }
+    twins.push(log);
+    for (const [line, to] of furthest)
+      if (line >= log.line && to >= log.to) {
+        found.push(log);
+        break;
+      }
+  }
+  return found;
+}
+
+/** Of one line, none within another: each begins and ends later than the one before it. */
+function between(logs: readonly BackupRecord[]): BackupRecord[] {
+  const found: BackupRecord[] = [];
+  const sorted = logs.toSorted(widestFirst);
+  let before = sorted[0];
+  for (let at = 1; at < sorted.length - 1; at += 1) {
+    const [log, after] = [sorted[at], sorted[at + 1]];
+    if (before === undefined || log === undefined || after === undefined) break;
+    if (after.from <= before.to && log.id !== before.id && log.id !== after.id) found.push(log);
+    else before = log;
+  }
+  return found;
+}

@@ -1,0 +1,107 @@
+// The output of `outlast backup list`: base backups, then the restorable periods with their timelines and gaps.
+import { lastTimeline, lsnText } from "../backups/branch.ts";
+import { type Reach, type Restorable, reaches, restorable } from "../backups/catalogue.ts";
+import { microsOf } from "../backups/instant.ts";
+import type { BackupRecord } from "../domain/backup.ts";
+
+export const size = (bytes: number): string =>
+  bytes >= 1e9 ? `${(bytes / 1e9).toFixed(1)} GB` : `${(bytes / 1e6).toFixed(0)} MB`;
+
+/** Describes an incremental backup; empty for a full one. */
+export const changesOf = ({ on = null, brought }: BackupRecord): string[] =>
+  on === null ? [] : [`${size(brought ?? 0)} of it changes since ${on}`];
+
+/** One backup can lead to several timelines with gaps between them, so its line promises no period: those follow below. */
+const backupLine = ({ backup, provenAt }: Reach): string =>
+  [
+    backup.id,
+    backup.workload,
+    backup.at,
+    size(backup.bytes),
+    provenAt === null ? "never restored" : `restored ${provenAt}`,
+    ...(backup.name === null ? [] : [backup.name]),
+    ...changesOf(backup),
+  ].join("  ");
+
+function periodLine({ timeline, branch, since, until, sinceLsn, untilLsn }: Restorable): string {
+  if (timeline === null) return `${since} to ${until}`;
+  const parent = branch.at(-2);
+  const fork =
+    parent === undefined
+      ? ""
+      : `  forked from timeline ${parent.timeline} at ${lsnText(lastTimeline(branch).from)}`;
+  return `${since} to ${until}  timeline ${timeline}  LSN ${lsnText(sinceLsn)} to ${lsnText(untilLsn)}${fork}`;
+}
+
+interface Gap {
+  readonly workload: string;
+  readonly cluster: string;
+  readonly after: string;
+  readonly before: string;
+}
+
+/** `periods` are those of one cluster, oldest first. Returns the gap before each period, or null. */
+function gapsBefore(periods: readonly Restorable[]): (Gap | null)[] {
+  let covered: string | null = null;
+  return periods.map(({ workload, cluster, since, until }) => {
+    const after = covered;
+    if (after === null || microsOf(until) > microsOf(after)) covered = until;
+    return after !== null && microsOf(since) > microsOf(after)
+      ? { workload, cluster, after, before: since }
+      : null;
+  });
+}
+
+const ofEachCluster = (periods: readonly Restorable[]): Restorable[][] => [
+  ...Map.groupBy(periods, ({ workload, cluster }) => `${workload} ${cluster}`).values(),
+];
+
+export function listingLines(records: readonly BackupRecord[]): string[] {
+  const backups = reaches(records);
+  if (backups.length === 0) return ["no backups"];
+  const isShared = (workload: string) =>
+    new Set(backups.filter(({ backup }) => backup.workload === workload).map(({ backup }) => backup.cluster))
+      .size > 1;
+  const shared = new Set([...new Set(backups.map(({ backup }) => backup.workload))].filter(isShared));
+  const lines = backups.map(
+    (reach) =>
+      backupLine(reach) + (shared.has(reach.backup.workload) ? `  cluster ${reach.backup.cluster}` : ""),
+  );
+  // Without a log, every period is a single backup, which is listed already.
+  const logged = new Set(records.filter(({ kind }) => kind === "log").map(({ cluster }) => cluster));
+  for (const periods of ofEachCluster(restorable(records).filter(({ cluster }) => logged.has(cluster)))) {
+    lines.push("", `Point-in-time recovery of ${periods[0]?.workload} (cluster ${periods[0]?.cluster}):`);
+    const gaps = gapsBefore(periods);
+    for (const [at, period] of periods.entries()) {
+      if (gaps[at] != null) lines.push("  gap");
+      lines.push(`  ${periodLine(period)}`);
+    }
+  }
+  return lines;
+}
+
+export function listingJson(records: readonly BackupRecord[]): object {
+  const periods = restorable(records);
+  const items = reaches(records).map(({ backup, until, provenAt, provenMs }) => ({
+    ...backup,
+    until,
+    provenAt,
+    provenMs,
+  }));
+  return {
+    items,
+    restorable: periods.map(({ branch, sinceLsn, untilLsn, ...period }) =>
+      period.timeline === null
+        ? period
+        : {
+            ...period,
+            sinceLsn: lsnText(sinceLsn),
+            untilLsn: lsnText(untilLsn),
+            history: branch.map(({ timeline, from }) => ({ timeline, fromLsn: lsnText(from) })),
+          },
+    ),
+    gaps: ofEachCluster(periods)
+      .flatMap(gapsBefore)
+      .filter((gap) => gap !== null),
+  };
+}

@@ -1,0 +1,173 @@
+// Turns the target options of `outlast restore` into a base backup and the log to replay.
+import { InvalidArgumentError, Option } from "commander";
+import { beforeMistake } from "../backups/before-mistake.ts";
+import { lsnFrom, lsnText } from "../backups/branch.ts";
+import { type Choice, choose, type Selector, selected, type Wanted } from "../backups/catalogue.ts";
+import type { Located, Marker, Surroundings } from "../backups/contract.ts";
+import { coverages, fullTimelineName } from "../backups/coverage.ts";
+import { doubtAboutLatest } from "../backups/latest-doubt.ts";
+import { driverOfEngine } from "../backups/table.ts";
+import { type BackupRecord, type Query, queryFrom } from "../domain/backup.ts";
+import { OutlastError } from "../domain/outcome.ts";
+import { momentFrom } from "./backup-options.ts";
+import { refusal } from "./restore-words.ts";
+
+export interface TargetOptions extends Selector {
+  readonly at?: string;
+  readonly lsn?: number;
+  readonly xid?: number;
+  readonly restorePoint?: string;
+  readonly beforeMistake?: string;
+}
+
+export const usage = (what: string, where: string, next: string): OutlastError =>
+  new OutlastError({ code: "USAGE", definite: true, what, where, next }, 2);
+
+function lsnOption(text: string): number {
+  const lsn = lsnFrom(text.trim());
+  if (lsn !== null) return lsn;
+  throw new InvalidArgumentError("expected an LSN such as 16/B374D848");
+}
+
+/** pg_current_xact_id() includes an epoch, which the WAL does not. */
+function xidOption(text: string): number {
+  if (/^\d{1,20}$/.test(text.trim())) return Number(BigInt(text.trim()) % 2n ** 32n);
+  throw new InvalidArgumentError("expected a transaction id such as 7421");
+}
+
+function timelineOption(text: string): string {
+  if (/^[1-9]\d*(?:\.[0-9a-f]{6})?$/.test(text.trim())) return text.trim();
+  throw new InvalidArgumentError("expected a timeline as 'outlast backup list' prints it, such as 2");
+}
+
+export const targetOptions = (): Option[] => [
+  new Option(
+    "--at <time>",
+    'restore to this time: "2026-01-31 08:15:00+00", "2026-01-31 08:15", "10 minutes ago" (default: the latest)',
+  ).argParser(momentFrom),
+  new Option(
+    "--lsn <lsn>",
+    "restore to the last transaction whose commit record begins at or before this LSN",
+  ).argParser(lsnOption),
+  new Option("--xid <id>", "restore up to and including this transaction").argParser(xidOption),
+  new Option("--restore-point <name>", "restore to this point of pg_create_restore_point()"),
+  new Option(
+    "--before-mistake <database: query>",
+    "restore to the last point in time at which this query returned true",
+  ),
+  new Option("--backup <name>", "restore this base backup (id or name); with a target, start from it"),
+  new Option(
+    "--timeline <timeline>",
+    "follow this timeline (default: the one that was primary at the target)",
+  ).argParser(timelineOption),
+  new Option("--cluster <id>", "choose among several clusters that share the workload name"),
+];
+
+const TARGETS = {
+  at: "--at",
+  lsn: "--lsn",
+  xid: "--xid",
+  restorePoint: "--restore-point",
+  beforeMistake: "--before-mistake",
+} as const;
+
+/** The flag of the target that was given; null if there is none. */
+export function targetFlag(options: TargetOptions): string | null {
+  const given = Object.entries(TARGETS).filter(([key]) => options[key as keyof typeof TARGETS] !== undefined);
+  const flags = given.map(([, flag]) => flag);
+  if (flags.length > 1)
+    throw usage("several recovery targets were given", flags.join(", "), "give one of them");
+  return flags[0] ?? null;
+}
+
+export function queryOption(text: string, option: string): Query {
+  const query = queryFrom(text);
+  if (query !== null) return query;
+  throw usage(`"${text}" names no database`, option, "write 'shop: select count(*) from orders'");
+}
+
+export interface TargetTask extends Surroundings {
+  readonly records: readonly BackupRecord[];
+  /** Reads the catalogue again. */
+  readonly reread: () => Promise<readonly BackupRecord[]>;
+  /** An empty directory in which a search can work. */
+  readonly scratch: () => Promise<string>;
+}
+
+export async function chooseTarget(options: TargetOptions, task: TargetTask): Promise<Choice> {
+  const { at, lsn, xid, restorePoint, cluster, timeline, backup } = options;
+  const selector = { cluster, timeline, backup };
+  const pick = (records: readonly BackupRecord[], wanted: Wanted): Choice => {
+    const choice = choose(records, wanted);
+    if ("refused" in choice) throw refusal(choice, task.repository.place);
+    return choice;
+  };
+  if (at !== undefined) return pick(task.records, { ...selector, kind: "moment", at });
+  if (lsn !== undefined) return pick(task.records, { ...selector, kind: "lsn", lsn });
+  const marker: Marker | null =
+    xid !== undefined
+      ? { kind: "xid", xid }
+      : restorePoint !== undefined
+        ? { kind: "restore-point", name: restorePoint }
+        : null;
+  // A search takes long, and retention may replace batches meanwhile: the catalogue is read again after it.
+  if (marker !== null) {
+    const found = await locateOnce(marker, selector, task);
+    const { coverage } = found;
+    const on = { backup, cluster: coverage.backup.cluster, timeline: fullTimelineName(coverage.branch) };
+    return { ...pick(await task.reread(), { ...on, kind: "lsn", lsn: found.lsn }), to: found.at };
+  }
+  if (backup !== undefined && timeline === undefined && options.beforeMistake === undefined)
+    return pick(task.records, { cluster, kind: "named", name: backup });
+  const latest = pick(task.records, { ...selector, kind: "latest" });
+  const doubt = doubtAboutLatest(task.records, latest, selector);
+  if (doubt !== null) throw refusal(doubt, task.repository.place);
+  if (options.beforeMistake === undefined) return latest;
+  const good = await beforeMistake({
+    ...task,
+    selector,
+    query: queryOption(options.beforeMistake, "--before-mistake"),
+    driver: await driverOfEngine(latest.backup.engine),
+    folder: await task.scratch(),
+  });
+  task.progress(`good until ${good.at}, no longer at ${good.badAt}`);
+  return pick(await task.reread(), { ...selector, ...good.on, kind: "moment", at: good.at });
+}
+
+async function locateOnce(marker: Marker, selector: Selector, task: TargetTask): Promise<Located> {
+  const { place } = task.repository;
+  const some = selected(coverages(task.records), selector);
+  if ("refused" in some) throw refusal(some, place);
+  const engine = some[0]?.backup.engine ?? "";
+  const driver = await driverOfEngine(engine);
+  const name =
+    marker.kind === "xid" ? `commit of transaction ${marker.xid}` : `restore point "${marker.name}"`;
+  if (!("follow" in driver) || driver.locate === undefined)
+    throw usage(
+      `backups of ${engine} have no such targets`,
+      "--xid, --restore-point",
+      "give a time with --at",
+    );
+  const found = await driver.locate({ ...task, marker, coverages: some, folder: await task.scratch() });
+  const [only, second] = found;
+  if (only !== undefined && second === undefined) return only;
+  const each = found
+    .slice(0, 10)
+    .map(
+      ({ coverage, lsn, at }) =>
+        `--timeline ${fullTimelineName(coverage.branch)} --lsn ${lsnText(lsn)} (${at})`,
+    );
+  const failure =
+    only === undefined
+      ? {
+          code: "TARGET_NOT_FOUND",
+          what: `the archived WAL after the base backups has no ${name}`,
+          next: "check the value, or wait until its WAL is archived; 'outlast backup list' shows the restorable periods",
+        }
+      : {
+          code: "TARGET_AMBIGUOUS",
+          what: `the ${name} occurs ${found.length} times`,
+          next: `choose one: ${each.join(", or ")}`,
+        };
+  throw new OutlastError({ ...failure, definite: true, where: place }, 1);
+}
