@@ -41,7 +41,7 @@ const refusedWith = (code: string) => (cause: unknown) =>
 test("the newest copy that knows a good moment is asked last", async () => {
   assert.equal((await search({ 1: "good-until", 2: "good-until", 3: "never-good" })).at, "copy 2");
   const gap = await search({ 1: "good-until", 2: "good-to-the-end", 3: "never-good" });
-  assert.deepEqual(gap, { at: copy(2).at, badAt: copy(3).at }, "it went wrong where the log is missing");
+  assert.deepEqual([gap.at, gap.badAt], [copy(2).at, copy(3).at], "it went wrong where the log is missing");
 });
 
 test("without a mistake, or without a good moment, there is nothing to go back to", async () => {

@@ -3,7 +3,7 @@ import { rm } from "node:fs/promises";
 import { OutlastError } from "../domain/outcome.ts";
 import { choose } from "./catalogue.ts";
 import type { AnyDriver, Surroundings } from "./contract.ts";
-import { readCatalogue } from "./read-catalogue.ts";
+import { readCatalogue, warnAbout } from "./read-catalogue.ts";
 import { inSteps } from "./steps.ts";
 
 export interface BringTask extends Surroundings {
@@ -31,7 +31,7 @@ export async function bringNewest(task: BringTask): Promise<string> {
 
 async function layOutNewest(task: BringTask): Promise<string> {
   const { repository, workload, engine, driverOf } = task;
-  const choice = choose(await readCatalogue(task, workload), { kind: "latest" });
+  const choice = choose(await readCatalogue(task, workload, warnAbout(task.progress)), { kind: "latest" });
   const refused = (code: string, what: string, next: string) =>
     new OutlastError({ code, definite: true, what, where: repository.place, next }, 1);
   if ("refused" in choice)

@@ -64,7 +64,7 @@ async function askExactly(task: SearchTask, at: string): Promise<Found | null> {
 async function replayAsking(task: SearchTask, fromMs: number, untilMs: number): Promise<Searched> {
   try {
     const { place, replay } = await unpackCopy(task);
-    const settings = replay === null ? {} : await replaySettings(place, replay);
+    const settings = replay === null ? {} : replaySettings(replay);
     return await withOwnFolder(place.folder, (own) => askAlong(task, place, own, settings, fromMs, untilMs));
   } finally {
     await clearFolder(task.folder);

@@ -3,11 +3,9 @@ import { lstat, rename, rm, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Branch } from "../../domain/backup.ts";
 import { OutlastError } from "../../domain/outcome.ts";
-import { roomTold } from "../../engines/postgresql/room.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
 import { listFolder, makeFolderOf, readText, sizeOf } from "../../runtime/files.ts";
 import { otherOwner } from "../../runtime/owner.ts";
-import { runOk } from "../../runtime/process.ts";
 import { canSettle, settle } from "../../runtime/settle.ts";
 import { branchAt, branchOfHistory, lastTimeline, lsnFrom, lsnText } from "../branch.ts";
 import type { Restored, RestoreTask } from "../contract.ts";
@@ -41,23 +39,12 @@ export async function canReplayOn(folder: string, begun: string | null, to: stri
   return isAhead && (await sizeOf(join(folder, SIGNAL))) !== null;
 }
 
-/** The settings with which a server follows the branch. Its limits are the highest that the backup and its WAL ask for. */
-export async function replaySettings(
-  { programs, folder }: Place,
-  { branch, target }: Replay,
-): Promise<Record<string, string>> {
-  const { stdout } = await runOk([programs["pg_controldata"] ?? "pg_controldata", "-D", folder], {
-    env: { LC_ALL: "C" },
-  });
-  const limits = Object.entries(roomTold(stdout)).map(
-    ([setting, value]) => [setting, String(Math.max(Number(value), target.limits[setting] ?? 0))] as const,
-  );
-  return {
-    ...Object.fromEntries(limits),
-    allow_in_place_tablespaces: "on",
-    recovery_target_timeline: branch.length === 1 ? "current" : String(lastTimeline(branch).timeline),
-  };
-}
+/** The settings with which a server follows the branch. */
+export const replaySettings = ({ branch, target }: Replay): Record<string, string> => ({
+  ...Object.fromEntries(Object.entries(target.limits).map(([setting, value]) => [setting, String(value)])),
+  allow_in_place_tablespaces: "on",
+  recovery_target_timeline: branch.length === 1 ? "current" : String(lastTimeline(branch).timeline),
+});
 
 /** `replay` is null if an interrupted attempt had finished recovery. */
 export async function rollForward(
@@ -74,7 +61,7 @@ export async function rollForward(
     replay === null
       ? { allow_in_place_tablespaces: "on" }
       : {
-          ...(await replaySettings(task, replay)),
+          ...replaySettings(replay),
           // Without hot standby, the first connection that succeeds finds the target and nothing before it.
           hot_standby: isStandby ? "on" : "off",
           recovery_target_action: isStandby ? "pause" : "promote",

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { Argument, Command, InvalidArgumentError, Option } from "commander";
 import { periodsIn } from "../../backups/catalogue.ts";
-import { readCatalogue } from "../../backups/read-catalogue.ts";
+import { readCatalogue, warnAbout } from "../../backups/read-catalogue.ts";
 import { doubtsOf } from "../../backups/doubts.ts";
 import { type GroupStanding, groupStanding, groupWords } from "../../backups/group-standing.ts";
 import { backupSamples, standing } from "../../backups/standing.ts";
@@ -216,7 +216,10 @@ async function list(options: ListOptions): Promise<void> {
   const signal = interruption();
   const { repository: spec, workload } = await backupsMeant(options);
   const repository = await repositoryOf(spec, signal, options.withDeleted);
-  const records = await readCatalogue({ repository, signal, progress: say }, workload);
+  const records = await readCatalogue({ repository, signal, progress: say }, workload, (problem) => {
+    warnAbout(say)(problem);
+    process.exitCode = 1;
+  });
   const text =
     options.output === "json"
       ? JSON.stringify(listingJson(records), null, 2)

@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { type Claimed, claimFolder } from "../../backups/claimed-folder.ts";
 import type { Delivery } from "../../backups/contract.ts";
-import { readCatalogue } from "../../backups/read-catalogue.ts";
+import { readCatalogue, warnAbout } from "../../backups/read-catalogue.ts";
 import { estimate } from "../../backups/estimate.ts";
 import { restoreProven } from "../../backups/prove.ts";
 import { driverOfEngine } from "../../backups/table.ts";
@@ -94,7 +94,9 @@ async function restore(options: Options): Promise<void> {
   const { repository: spec, workload } = await backupsMeant(options);
   const repository = await repositoryOf(spec, signal, options.withDeleted);
   const surroundings = { repository, signal, progress: say, ...here() };
-  const reread = () => readCatalogue(surroundings, workload);
+  // A named backup or timeline does not depend on what an unreadable record might say.
+  const isExplicit = (options.backup ?? options.timeline) !== undefined;
+  const reread = () => readCatalogue(surroundings, workload, isExplicit ? warnAbout(say) : undefined);
   const records = await reread();
   const workloads = [...new Set(records.map(({ workload }) => workload))];
   if (workloads.length > 1)
