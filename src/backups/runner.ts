@@ -11,6 +11,7 @@ import type { AnyDriver, Surroundings } from "./contract.ts";
 import { choose } from "./catalogue.ts";
 import { missingRows } from "./doubts.ts";
 import { due, neededFrom, type Rules } from "./due.ts";
+import { otherClusterWarning } from "./other-cluster.ts";
 import { withPartialCatalogue } from "./partial-catalogue.ts";
 import { prove } from "./prove.ts";
 import { beginTurn, type Turn } from "./turn.ts";
@@ -29,93 +30,143 @@ export interface RunnerTask extends Surroundings {
 const AGAIN_MS = 10_000;
 /** After a copy or a trial that failed: each is much work for the database. */
 const WORK_AGAIN_MS = 300_000;
+/** After one that failed because of the repository, such as a lock. */
+const REPOSITORY_AGAIN_MS = 60_000;
+/** The catalogue is read again at least this often, and always before a decision is acted on. */
+const CATALOGUE_MS = 300_000;
 
-/** Runs until the signal. A failure is told and tried again: the age of the last backup says how things stand. */
+/** Runs until the signal. A failure is reported and retried: the age of the last backup says how things stand. */
 export async function runBackups(given: RunnerTask): Promise<void> {
-  const task = { ...given, repository: withPartialCatalogue(given.repository, given.progress) };
+  const ending = new AbortController();
+  const task = {
+    ...given,
+    repository: withPartialCatalogue(given.repository, given.progress),
+    signal: AbortSignal.any([given.signal, ending.signal]),
+  };
   const { driver, clock, signal, progress } = task;
   let told = "";
   const tellOnce = (line: string) => {
     if (line !== told) progress(line);
     told = line;
   };
+  const work = workSlot(task);
+  await using cleanup = new AsyncDisposableStack();
+  cleanup.defer(async () => {
+    ending.abort();
+    await work.ended();
+  });
   while (!signal.aborted) {
     try {
       const turn = await beginTurn(driver, task, task.rules.recoveryPointMs);
       if (turn === "taken") tellOnce("another runner is at work; this one takes its place when it ends");
       else {
-        tellOnce(turn.doing);
         await using held = turn;
         try {
-          await keepUp({ ...task, signal: AbortSignal.any([signal, held.lost]) }, held);
+          await keepUp({ ...task, signal: AbortSignal.any([signal, held.lost]) }, held, work, tellOnce);
         } finally {
-          if (!signal.aborted) held.lost.throwIfAborted(); // what that interrupted is told as that
+          // A base backup outlives the archiver's connection. Without a log, the turn is what permits the backup.
+          if (!("follow" in driver)) await work.ended();
+          if (!signal.aborted) held.lost.throwIfAborted(); // It is the cause of whatever it interrupted.
         }
       }
     } catch (cause) {
       if (signal.aborted) return;
-      if (!(cause instanceof OutlastError)) throw cause;
       tellOnce(wordsOf(cause));
     }
     await clock.sleep(AGAIN_MS, signal);
   }
 }
 
-/** An error that is none of ours is a fault of this program: it ends it. */
+/** Any other error than an OutlastError is a bug, and ends the program. */
 function wordsOf(cause: unknown): string {
   if (!(cause instanceof OutlastError)) throw cause;
   const { code, what, where, next } = cause.failure;
   return `${code} ${what} (${where}); ${next}`;
 }
 
-/** Until the log breaks off, or the turn is lost. Copies take long, and the log goes on meanwhile. */
-async function keepUp(task: RunnerTask, turn: Turn): Promise<void> {
-  const { repository, workload, rules, clock, signal, progress } = task;
-  const { cluster } = turn;
-  const records = await repository.records(workload, signal);
-  /** One at a time: each needs the machine. The log goes on whatever comes of it. */
-  const work: { now: Promise<void> | null } = { now: null };
+const isOfRepository = (cause: unknown): boolean =>
+  cause instanceof OutlastError && cause.failure.code.startsWith("REPOSITORY_");
+
+/** Base backups and restore tests run beside archiving, one at a time because each needs the machine. */
+function workSlot({ clock, progress }: RunnerTask) {
+  let running: Promise<void> | null = null;
   let notBeforeMs = 0;
-  let retentionNotBeforeMs = 0;
-  const begin = (doing: Promise<BackupRecord>) => {
-    work.now = doing
-      .then(
-        (record) => void records.push(record),
-        (cause: unknown) => {
+  return {
+    isFree: () => running === null && clock.nowMs() >= notBeforeMs,
+    begin(doing: Promise<unknown>, signal: AbortSignal): void {
+      running = doing
+        .catch((cause: unknown) => {
           if (signal.aborted) return;
           progress(wordsOf(cause));
-          notBeforeMs = clock.nowMs() + WORK_AGAIN_MS;
-        },
-      )
-      .finally(() => {
-        work.now = null;
-      });
+          notBeforeMs = clock.nowMs() + (isOfRepository(cause) ? REPOSITORY_AGAIN_MS : WORK_AGAIN_MS);
+        })
+        .then(() => {
+          running = null;
+        });
+    },
+    ended: () => running ?? Promise.resolve(),
   };
-  try {
-    while (!signal.aborted) {
-      const beganMs = clock.nowMs();
+}
+
+/** Until the log breaks off, the server fails or the turn is lost. While only the repository fails, the log is still received. */
+async function keepUp(
+  task: RunnerTask,
+  turn: Turn,
+  work: ReturnType<typeof workSlot>,
+  tellOnce: (line: string) => void,
+): Promise<void> {
+  const { repository, workload, rules, clock, signal, progress } = task;
+  const { cluster } = turn;
+  let records = await repository.records(workload, signal);
+  let readMs = clock.nowMs();
+  let retentionNotBeforeMs = 0;
+  tellOnce(turn.doing);
+  const warning = otherClusterWarning(records, cluster);
+  if (warning !== null) progress(warning);
+
+  function decide() {
+    const next = due(records, cluster, rules, Date.parse(clock.wall()));
+    const expires = next.drop.length > 0 && clock.nowMs() >= retentionNotBeforeMs;
+    return { ...next, expires, isDue: next.copy !== null || next.prove || expires };
+  }
+
+  /** Others write to the catalogue too: `backup now`, the running work, and an archiver that completes earlier timelines. */
+  async function doWhatIsDue(): Promise<void> {
+    const isFree = work.isFree();
+    if (!(isFree && decide().isDue) && clock.nowMs() - readMs < CATALOGUE_MS) return;
+    records = await repository.records(workload, signal);
+    readMs = clock.nowMs();
+    if (!isFree) return;
+    const next = decide();
+    if (next.copy !== null) {
+      progress(`taking a copy: ${next.copy}`);
+      work.begin(takeCopy(task, next.inNoHurry), signal);
+    } else if (next.prove) work.begin(proveNewest(task, records), signal);
+    else if (next.expires)
+      await applyRetention(task, records, cluster).catch((cause: unknown) => {
+        if (!signal.aborted) progress(wordsOf(cause));
+        retentionNotBeforeMs = clock.nowMs() + WORK_AGAIN_MS;
+      });
+  }
+
+  while (!signal.aborted) {
+    const beganMs = clock.nowMs();
+    let everyMs = turn.everyMs;
+    try {
       const shipped = await turn.ship(newBackupId(clock.wall()), neededFrom(records, cluster));
       if (shipped === "broken-off") {
         progress("the log of this server does not follow what was received before: a new copy is taken");
         return;
       }
       if (shipped !== null) records.push(shipped);
-      const next = due(records, cluster, rules, Date.parse(clock.wall()));
-      const isFree = work.now === null && clock.nowMs() >= notBeforeMs;
-      if (isFree && next.copy !== null) {
-        progress(`taking a copy: ${next.copy}`);
-        begin(takeCopy(task, next.inNoHurry));
-      } else if (isFree && next.prove) begin(proveNewest(task, records));
-      else if (isFree && next.drop.length > 0 && clock.nowMs() >= retentionNotBeforeMs)
-        await applyRetention(task, records, cluster).catch((cause: unknown) => {
-          if (!signal.aborted) progress(wordsOf(cause));
-          retentionNotBeforeMs = clock.nowMs() + WORK_AGAIN_MS;
-        });
-      const leftMs = turn.everyMs - (clock.nowMs() - beganMs);
-      await clock.sleep(Math.max(0, leftMs), signal);
+      await doWhatIsDue();
+      tellOnce(turn.doing);
+    } catch (cause) {
+      if (signal.aborted || !isOfRepository(cause)) throw cause;
+      tellOnce(wordsOf(cause));
+      everyMs = AGAIN_MS;
     }
-  } finally {
-    await work.now;
+    await clock.sleep(Math.max(0, everyMs - (clock.nowMs() - beganMs)), signal);
   }
 }
 

@@ -101,6 +101,7 @@ export async function startRig(subnet: number) {
     };
     const server = {
       host,
+      port: PORT,
       data,
       connect,
       sql,
@@ -200,6 +201,7 @@ export async function startRig(subnet: number) {
 
   return {
     said,
+    programs,
     archive,
     primary: () => prepared(copyOf(template)),
     otherCluster: () => prepared(initdb),

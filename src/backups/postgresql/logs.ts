@@ -14,14 +14,14 @@ import { newBackupId } from "../backup-id.ts";
 import { lastTimeline } from "../branch.ts";
 import type { FollowTask, Following } from "../contract.ts";
 import { LOG_STANDS_STILL_MS, logLate } from "../refusals.ts";
-import { archiveOf, type Confirmed } from "./batch.ts";
-import { knownOf } from "./choose-branch.ts";
+import type { Confirmed } from "./batch.ts";
+import { shipLeftovers } from "./leftovers.ts";
 import { type Moments, momentsOf } from "./moments.ts";
 import { type Receiver, startReceiver } from "./receiver.ts";
 import { segmentStart } from "./segments.ts";
 import { advanceSlot, ensureSlot, LOCK_EXPIRES_MS, lockArchiving } from "./slots.ts";
 import { openSource, type Source } from "./source.ts";
-import { findSpool, removeSpool, spoolFailure, trimSpool } from "./spool.ts";
+import { spoolFailure, trimSpool } from "./spool.ts";
 
 const LOOK_MS = 20;
 /** A batch that has everything since the last base backup replaces earlier batches, so archived WAL stays in the spool up to this size. */
@@ -47,22 +47,22 @@ async function startArchiver(task: FollowTask): Promise<Following | "taken"> {
   await using made = new AsyncDisposableStack();
   await makeFolder(folder, 0o700);
   if ((await findProgram("flock")) !== null && made.use(await takeLock(folder, "r")) === null) return "taken";
-  await shipLeftover(task);
+  await shipLeftovers(task);
   const source = made.use(await openSource(task));
   if (made.use(await lockArchiving(source)) === null) return "taken";
   if (source.facts.keepsWithoutEnd) progress(WITHOUT_END);
   const moments = momentsOf(source, progress);
-  let receiver: Receiver;
-  const stop = new AbortController();
+  const start = async (floor: number) =>
+    await startReceiver(task, source, await repository.records(workload, signal), floor);
+  // The lock is kept alive from here on, because reading the catalogue can take long.
   let received = () => 0;
+  const stop = new AbortController();
   const keeping = keepSession(source, () => received(), stop.signal);
   made.defer(async () => {
     stop.abort();
     await keeping;
   });
-  const start = async (floor: number) =>
-    await startReceiver(task, source, await repository.records(workload, signal), floor);
-  receiver = await start(0);
+  let receiver = await start(0);
   received = () => receiver.received();
   made.defer(() => receiver[Symbol.asyncDispose]());
 
@@ -99,16 +99,6 @@ async function startArchiver(task: FollowTask): Promise<Following | "taken"> {
       }),
     [Symbol.asyncDispose]: () => held.disposeAsync(),
   };
-}
-
-/** Archives what an earlier archiver received, which may be all that is left of a lost primary. */
-async function shipLeftover(task: FollowTask): Promise<void> {
-  const { repository, workload, folder, signal } = task;
-  const spool = await findSpool(folder);
-  if (spool === null) return;
-  const known = knownOf(await repository.records(workload, signal), spool.cluster, spool.branch);
-  await archiveOf(task, spool, known).ship(newBackupId(clock.wall()), null);
-  await removeSpool(folder);
 }
 
 /**

@@ -42,8 +42,8 @@ const POINTS = {
 /** Only what has changed since the last complete one, where the server can tell and that one will do. */
 export async function takeCopy(task: TakeTask): Promise<BackupRecord> {
   const { repository, workload, signal, progress } = task;
-  using source = await openSource(task);
   const records = await repository.records(workload, signal);
+  using source = await openSource(task);
   const warning = otherClusterWarning(records, source.facts.cluster);
   if (warning !== null) progress(warning);
   await using _held = await holdWal(source, progress);

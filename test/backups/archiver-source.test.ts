@@ -1,0 +1,189 @@
+// The archiver and base backups beside a server in use: they never hold up commits, survive lost slots, and report the data's age.
+import assert from "node:assert/strict";
+import { mkdir, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { microsOf } from "../../src/backups/instant.ts";
+import { postgresqlBackups as driver } from "../../src/backups/postgresql/driver.ts";
+import { lsnText } from "../../src/backups/branch.ts";
+import { OutlastError } from "../../src/domain/outcome.ts";
+import { bytesOf } from "../../src/engines/postgresql/control-data.ts";
+import { systemClock as clock } from "../../src/runtime/clock.ts";
+import { runOk } from "../../src/runtime/process.ts";
+import { churn, eventually, replayed, type Rig, type Server, startRig } from "./archiver-rig.ts";
+
+let rig: Rig;
+before(async () => {
+  rig = await startRig(63);
+});
+after(() => rig[Symbol.asyncDispose]());
+
+const slot = (server: Server, column: string) =>
+  server.sql(`select ${column} from pg_replication_slots where slot_name = 'outlast_backup'`);
+const WAITING = "select count(*) from pg_stat_activity where wait_event = 'SyncRep'";
+
+test("the archiver is never a synchronous standby, and its slot advances all the same", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  await using archiver = await archive.follow(primary);
+  await archiver.ship();
+  for (const names of ["*", "ANY 1 (*)", "FIRST 1 (outlast_backup)"]) {
+    await primary.set("synchronous_standby_names", names);
+    const writing = primary.write();
+    await eventually("the commit waits for a standby", async () => (await primary.sql(WAITING)) === "1");
+    const { to } = await archiver.ship();
+    assert.equal(await primary.sql(WAITING), "1", "archiving the commit does not acknowledge it");
+    assert.equal(await primary.sql("select string_agg(sync_state, ',') from pg_stat_replication"), "async");
+    assert.equal(bytesOf(await slot(primary, "restart_lsn")), to - 1);
+    await primary.set("synchronous_standby_names", "");
+    await writing;
+  }
+  // The archiver connected first, so it would take precedence over this standby.
+  await rig.standby(primary);
+  await primary.set("synchronous_standby_names", "*");
+  await primary.sql("set synchronous_commit = remote_apply", "insert into rows values (1)");
+});
+
+test("neither a WAL switch on an idle server nor an open transaction stalls a batch, and asynchronous commits are in it", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  await primary.sql("select pg_switch_wal()");
+  await using archiver = await archive.follow(primary);
+  const promptly = async () => {
+    const beganMs = clock.nowMs();
+    const batch = await archiver.ship();
+    assert.ok(clock.nowMs() - beganMs - batch.tookMs < 8_000, "the background writer would flush after 15 s");
+    return batch;
+  };
+  await archive.commitsIn(await promptly());
+  const open = await primary.connect();
+  await open.query("begin; insert into rows values (1)");
+  await archive.commitsIn(await promptly());
+  const xid = await primary.sql("set synchronous_commit = off", "insert into rows values (2) returning xmin");
+  assert.ok((await archive.commitsIn(await promptly())).has(Number(xid)));
+  await open.end();
+});
+
+test("an invalidated slot is created again, and archiving resumes after the gap", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  await primary.set("max_slot_wal_keep_size", "1MB");
+  {
+    await using archiver = await archive.follow(primary);
+    await archiver.ship();
+  }
+  const earlier = await archive.lastOn("1@0/0");
+  await churn(primary, 6);
+  assert.equal(await slot(primary, "wal_status"), "lost");
+  await using archiver = await archive.follow(primary);
+  const xid = await primary.write();
+  const batch = await archiver.ship();
+  assert.ok(batch.from > earlier.to, lsnText(batch.from));
+  assert.ok((await archive.commitsIn(batch)).has(xid));
+  assert.equal(await slot(primary, "wal_status"), "reserved");
+});
+
+test("a base backup retains its WAL while checkpoints run, and leaves no slot behind", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  const taking = { isOver: false };
+  const base = archive.take(primary).finally(() => {
+    taking.isOver = true;
+  });
+  const churning = async () => {
+    while (!taking.isOver) await churn(primary, 1);
+  };
+  const [{ mark }] = await Promise.all([base, churning()]);
+  assert.ok(mark != null);
+  assert.equal(await primary.sql("select count(*) from pg_replication_slots"), "0");
+});
+
+test("a standby is as fresh as its last commit, unless the primary confirms more", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  const middle = await rig.standby(primary);
+  const standby = await rig.standby(middle);
+  await using archiver = await archive.follow(standby);
+  await archive.commitsIn(await archiver.ship()); // It has been idle since pg_basebackup.
+  const committedUs = async (xid: number) => {
+    await replayed(standby, primary);
+    return (await archive.commitsIn(await archiver.ship())).get(xid);
+  };
+  const lastUs = await committedUs(await primary.write());
+  assert.equal(microsOf((await archiver.ship()).at), lastUs, "the role cannot see the upstream server");
+
+  await primary.sql("grant pg_read_all_stats to backup");
+  await replayed(standby, primary);
+  const idleUs = await primary.nowUs();
+  assert.ok(
+    microsOf((await archiver.ship()).at) >= idleUs - 1_000,
+    "an idle primary is asked through the cascade",
+  );
+
+  await standby.sql("select pg_wal_replay_pause()");
+  const unreplayed = await primary.write();
+  const paused = await archiver.ship();
+  const unreplayedUs = (await archive.commitsIn(paused)).get(unreplayed) ?? 0;
+  assert.ok(microsOf(paused.at) >= unreplayedUs - 1_000 && unreplayedUs > 0, "received WAL is archived");
+  assert.ok(microsOf((await archive.take(standby)).at) < unreplayedUs, "a base backup has what was replayed");
+  await standby.sql("select pg_wal_replay_resume()");
+
+  // The source still streams, from a standby that does not.
+  await middle.set("primary_conninfo", "");
+  await eventually(
+    "it has stopped streaming",
+    async () => (await middle.sql("select count(*) from pg_stat_wal_receiver")) === "0",
+  );
+  const stalledUs = await primary.nowUs();
+  await primary.write();
+  assert.ok(microsOf((await archiver.ship()).at) < stalledUs);
+  assert.ok(microsOf((await archive.take(standby)).at) < stalledUs);
+});
+
+test("WAL received from a server that is gone is archived by the batch that fails", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  await using archiver = await archive.follow(primary);
+  await archiver.ship();
+  const xid = await primary.write();
+  await primary.stop();
+  await assert.rejects(archiver.ship(), OutlastError);
+  const batch = await archive.lastOn("1@0/0");
+  assert.equal(microsOf(batch.at), (await archive.commitsIn(batch)).get(xid));
+});
+
+test("WAL that pg_receivewal of an earlier release left is archived", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  const { cluster } = await archive.take(primary);
+  const xid = await primary.write();
+  const end = await primary.position();
+  await primary.write();
+  const directory = join(archive.task.folder, "log");
+  await mkdir(directory, { recursive: true });
+  await writeFile(join(archive.task.folder, "cluster"), cluster);
+  const from = ["-h", primary.host, "-p", String(primary.port), "-U", "backup"];
+  await runOk([rig.programs["pg_receivewal"] ?? "", ...from, "-D", directory, "-n", "-E", lsnText(end)]);
+  await primary.crash();
+  await assert.rejects(archive.follow(primary), OutlastError);
+  assert.ok((await archive.commitsIn(await archive.lastOn("1@0/0"))).has(xid));
+});
+
+test("one archiver is admitted for a server, and one for a directory", async () => {
+  await using archive = await rig.archive();
+  const [primary, other] = [await rig.primary(), await rig.primary()];
+  await using archiver = await archive.follow(primary);
+  const { task } = archive;
+  assert.equal(await driver.follow({ ...task, url: primary.url, folder: `${task.folder}-2` }), "taken");
+  assert.equal(await driver.follow({ ...task, url: other.url }), "taken");
+  await archive.commitsIn(await archiver.ship());
+});
+
+test("a role without REPLICATION is told what it lacks", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  await primary.sql("alter role backup noreplication");
+  const lacksIt = (cause: unknown) => cause instanceof OutlastError && cause.failure.code === "BACKUP_ROLE";
+  await assert.rejects(archive.follow(primary), lacksIt);
+  await assert.rejects(archive.take(primary), lacksIt);
+});

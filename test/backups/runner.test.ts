@@ -1,0 +1,142 @@
+// The runner on a real server, with a repository whose calls can be made to fail or wait.
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import type { Rules } from "../../src/backups/due.ts";
+import { postgresqlBackups as driver } from "../../src/backups/postgresql/driver.ts";
+import type { Repository } from "../../src/backups/repository.ts";
+import { runBackups } from "../../src/backups/runner.ts";
+import { OutlastError } from "../../src/domain/outcome.ts";
+import { type Clock, systemClock } from "../../src/runtime/clock.ts";
+import { churn, eventually, type Rig, type Server, startRig } from "./archiver-rig.ts";
+
+let rig: Rig;
+before(async () => {
+  rig = await startRig(64);
+});
+after(() => rig[Symbol.asyncDispose]());
+
+type Archive = Awaited<ReturnType<Rig["archive"]>>;
+
+const RULES: Rules = {
+  schedule: { kind: "every", ms: 3_600_000 },
+  recoveryPointMs: 600,
+  keep: { last: 9, days: 0 },
+  proof: null,
+};
+/** Retries come after 300 ms at most. */
+const clock: Clock = { ...systemClock, sleep: (ms, signal) => systemClock.sleep(Math.min(ms, 300), signal) };
+const locked = () =>
+  new OutlastError({
+    code: "REPOSITORY_LOCKED",
+    definite: true,
+    what: "locked",
+    where: "test",
+    next: "wait",
+  });
+
+function run({ task }: Archive, { url }: Server, calls: Partial<Repository> = {}, rules = RULES) {
+  const stop = new AbortController();
+  const signal = AbortSignal.any([task.signal, stop.signal]);
+  const repository = { ...task.repository, ...calls };
+  const running = runBackups({ ...task, repository, driver, url, rules, clock, signal });
+  return {
+    async [Symbol.asyncDispose]() {
+      stop.abort();
+      await running;
+    },
+  };
+}
+
+const countOf = async (archive: Archive, wanted: string) =>
+  (await archive.records()).filter(({ kind }) => kind === wanted).length;
+
+async function moreBatches(archive: Archive, count: number): Promise<void> {
+  const wanted = (await countOf(archive, "log")) + count;
+  await eventually(
+    `${count} more batches are archived`,
+    async () => (await countOf(archive, "log")) >= wanted,
+  );
+}
+
+test("a base backup and archiving survive each other's delays and failures", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  const { repository } = archive.task;
+  const mayEnd = Promise.withResolvers<void>();
+  const seen = { backups: 0, refusals: 0 };
+  await using _runner = run(archive, primary, {
+    async keepPacked(...args) {
+      seen.backups += 1;
+      await mayEnd.promise;
+      return await repository.keepPacked(...args);
+    },
+    keepFolder(...args) {
+      if (seen.backups === 0 || seen.refusals === 2) return repository.keepFolder(...args);
+      seen.refusals += 1;
+      return Promise.reject(locked());
+    },
+  });
+  try {
+    await eventually("two batches were refused", () => seen.refusals === 2);
+    await moreBatches(archive, 1);
+    await primary.sql("select pg_terminate_backend(pid) from pg_stat_replication");
+    await moreBatches(archive, 3);
+  } finally {
+    mayEnd.resolve();
+  }
+  await eventually("the base backup is complete", async () => (await countOf(archive, "whole")) === 1);
+  await moreBatches(archive, 2);
+  assert.equal(seen.backups, 1);
+});
+
+test("a base backup that somebody else takes meanwhile counts", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  let taken: Promise<unknown> | undefined;
+  await using _runner = run(archive, primary, {
+    async keepFolder(...args) {
+      await (taken ??= archive.take(primary));
+      return await archive.task.repository.keepFolder(...args);
+    },
+  });
+  await moreBatches(archive, 4);
+  assert.deepEqual(
+    rig.said.filter((line) => line.startsWith("taking a copy")),
+    [],
+  );
+  assert.equal(await countOf(archive, "whole"), 1);
+});
+
+test("archiving goes on when retention fails", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  await primary.set("wal_keep_size", "64MB");
+  await archive.take(primary);
+  await archive.take(primary);
+  let drops = 0;
+  const drop = () => {
+    drops += 1;
+    return Promise.reject(locked());
+  };
+  await using _runner = run(archive, primary, { drop }, { ...RULES, keep: { last: 1, days: 0 } });
+  await eventually("retention was tried", () => drops > 0);
+  await moreBatches(archive, 3);
+  assert.equal(drops, 1);
+});
+
+test("exactly one new base backup follows a lost slot", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  {
+    await using _runner = run(archive, primary);
+    await eventually("there is a base backup", async () => (await countOf(archive, "whole")) === 1);
+    await moreBatches(archive, 2);
+  }
+  await primary.set("max_slot_wal_keep_size", "1MB");
+  await churn(primary, 6);
+  await primary.set("max_slot_wal_keep_size", "1GB");
+  await using _runner = run(archive, primary);
+  await eventually("there is a new base backup", async () => (await countOf(archive, "whole")) === 2);
+  await moreBatches(archive, 4);
+  assert.equal(rig.said.filter((line) => line.startsWith("taking a copy")).length, 2);
+});
