@@ -106,6 +106,42 @@ test("owners, links, times and odd names come back", async () => {
   assert.deepEqual(said, []);
 });
 
+test("extended attributes, ACLs, special modes and special files come back, also those of the top directory", async () => {
+  const { paths: env } = orThrow(
+    await provideTools(["getfattr", "setfattr", "setfacl"], cacheFolder(), signal),
+  );
+  const shell = async (cwd: string, script: string) =>
+    (await runOk(["sh", "-ec", script], { cwd, env })).stdout;
+  const [original, into] = [await mkdtemp(join(root, "attributes-")), await mkdtemp(join(root, "back-"))];
+  await shell(
+    original,
+    `mkdir shared read-only; echo a > plain; echo b > setuid; echo c > read-only/file; mkfifo fifo; ln plain shared/link
+    if [ $(id -u) = 0 ]; then
+      chown 12345:54321 . setuid; mknod device c 1 3; "$setfattr" -n trusted.note -v root .
+      "$setfattr" -n security.capability -v 0x0100000200200000000000000000000000000000 setuid
+    fi
+    "$setfattr" -n user.note -v 0x00ff0a . setuid shared
+    "$setfacl" -m u:4242:r-x . shared setuid; "$setfacl" -d -m g:4343:rwx . shared
+    chmod 6755 setuid; chmod 3775 shared; chmod 555 read-only; chmod 2555 .
+    touch -m -d @1000000000.123456789 . plain shared; touch -a -d @1100000000.987654321 plain`,
+  );
+  await shell(into, '"$setfacl" -d -m u:999:rwx .');
+  const attributes = (path: string) =>
+    shell(
+      path,
+      `stat -c %x plain; find . | LC_ALL=C sort | while read -r name; do
+        stat -c '%n %F %a %u %g %h %t:%T %y' "$name"; "$getfattr" -h -d -m - -e hex "$name" | LC_ALL=C sort
+      done`,
+    );
+  const expected = await attributes(original);
+  assert.match(expected, /posix_acl_default/);
+  const choice = { backup: await take(original), logs: [], to: null };
+  await driver.restore({ ...surroundings(), choice, folder: into, queries: [] });
+  const found = await attributes(into);
+  await runOk(["chmod", "-R", "u+w", original, into]);
+  assert.equal(found, expected);
+});
+
 test("an empty folder, or none, is no backup", async () => {
   const earlier = await repository.records(null, signal);
   await assert.rejects(take(join(folder, "2026", "empty")), refusedWith("BACKUP_SOURCE_EMPTY"));

@@ -1,13 +1,13 @@
-// A folder as it was: owners (when root restores it), links, times and names.
-import { chmod, chown, readdir, rename, stat, utimes } from "node:fs/promises";
+// Restores a directory with every attribute that restic stores. Owners and device files need root.
 import { join, matchesGlob } from "node:path";
 import { OutlastError } from "../../domain/outcome.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
-import { listFolder, makeFolder, removeTree } from "../../runtime/files.ts";
+import { makeFolder, removeTree } from "../../runtime/files.ts";
 import type { Restored, RestoreTask } from "../contract.ts";
 import { orFullDisk } from "../full-disk.ts";
 import { queryRefused } from "../query-refused.ts";
 import { NO_STEPS } from "../steps.ts";
+import { moveUp, stopInheritance } from "./move-up.ts";
 import { walk } from "./walk.ts";
 
 export async function restoreFiles(task: RestoreTask): Promise<Restored> {
@@ -46,6 +46,7 @@ async function fetchFiles({
   steps = NO_STEPS,
 }: RestoreTask): Promise<void> {
   const made = await makeFolder(join(folder, `.outlast-${encodeURIComponent(choice.backup.id)}`), 0o700);
+  await stopInheritance(made, signal);
   await steps.note("arriving");
   try {
     await orFullDisk(folder, repository.restoreFolder(choice.backup.snapshot, made, signal));
@@ -55,26 +56,10 @@ async function fetchFiles({
     throw cause;
   }
   await steps.note("arrived");
-  await moveUp(made, folder);
+  await moveUp(made, folder, signal);
   await steps.note("whole");
 }
 
 /** As a shell has it, but that "*" also stands for names that begin with a dot. */
 const hasName = (name: string, pattern: string): boolean =>
   matchesGlob(name, pattern) || matchesGlob(name.replaceAll(/(^|\/)\./g, "$1_"), pattern);
-
-/** restic gives the folder back under its own name; what is wanted is what was in it. */
-async function moveUp(made: string, folder: string): Promise<void> {
-  const [name = ""] = await listFolder(made);
-  const inner = join(made, name);
-  const { uid, gid, mode, atimeMs, mtimeMs } = await stat(inner);
-  for (const child of await readdir(inner, { encoding: "buffer" }))
-    await rename(
-      Buffer.concat([Buffer.from(`${inner}/`), child]),
-      Buffer.concat([Buffer.from(`${folder}/`), child]),
-    );
-  await removeTree(made);
-  if (process.getuid?.() === 0) await chown(folder, uid, gid);
-  await chmod(folder, mode & 0o7777);
-  await utimes(folder, atimeMs / 1_000, mtimeMs / 1_000);
-}

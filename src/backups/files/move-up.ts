@@ -1,0 +1,67 @@
+// Moves a restored directory's content and its own attributes to the target. restic restores a directory under its name, one level down.
+// Node.js can set neither extended attributes nor nanoseconds, so cp(1) and touch(1) do.
+import { chmod, lstat, mkdtemp, readdir, rename } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { listFolder, removeTree } from "../../runtime/files.ts";
+import { runOk } from "../../runtime/process.ts";
+
+const OWNER_WRITE = 0o200;
+
+/** `from` is an empty directory. "mode" includes the ACLs. */
+const copyAttributes = (from: string, to: string, attributes: string, signal: AbortSignal) =>
+  runOk(["cp", "-R", "-T", `--preserve=${attributes}`, "--", from, to], { signal });
+
+/** Removes an inherited default ACL, which every file restored below `staging` would otherwise get. */
+export async function stopInheritance(staging: string, signal: AbortSignal): Promise<void> {
+  const plain = await mkdtemp(join(tmpdir(), "outlast-plain-"));
+  try {
+    await copyAttributes(plain, staging, "mode", signal);
+  } finally {
+    await removeTree(plain);
+  }
+}
+
+/** `staging` lies in `target`, holds the restored directory, and is removed. */
+export async function moveUp(staging: string, target: string, signal: AbortSignal): Promise<void> {
+  const [name = ""] = await listFolder(staging);
+  const top = join(staging, name);
+  const { atimeNs, mtimeNs } = await lstat(top, { bigint: true });
+  await whileWritable(top, async (path) => {
+    for (const child of await readdir(path, { encoding: "buffer" })) {
+      const [from, to] = [top, target].map((parent) => Buffer.concat([Buffer.from(`${parent}/`), child])) as [
+        Buffer,
+        Buffer,
+      ];
+      await whileWritable(from, async () => {
+        await rename(from, to);
+        return to;
+      });
+    }
+    return path;
+  });
+  await copyAttributes(top, target, process.getuid?.() === 0 ? "mode,xattr,ownership" : "mode,xattr", signal);
+  await whileWritable(target, async (path) => {
+    await removeTree(staging);
+    return path;
+  });
+  await runOk(["touch", "-a", "-d", epochText(atimeNs), "--", target], { signal });
+  await runOk(["touch", "-m", "-d", epochText(mtimeNs), "--", target], { signal });
+}
+
+/** Only root can move a read-only directory, or anything out of one. `change` returns where the directory is afterwards. */
+async function whileWritable<Path extends string | Buffer>(
+  path: Path,
+  change: (path: Path) => Promise<Path>,
+): Promise<void> {
+  const stats = await lstat(path);
+  const isReadOnly = stats.isDirectory() && (stats.mode & OWNER_WRITE) === 0;
+  if (isReadOnly) await chmod(path, stats.mode | OWNER_WRITE);
+  const moved = await change(path);
+  if (isReadOnly) await chmod(moved, stats.mode);
+}
+
+function epochText(ns: bigint): string {
+  const digits = String(ns < 0n ? -ns : ns).padStart(10, "0");
+  return `@${ns < 0n ? "-" : ""}${digits.slice(0, -9)}.${digits.slice(-9)}`;
+}
