@@ -10,6 +10,7 @@ import { btrfsCopier } from "../volumes/asynchronous/btrfs-copier.ts";
 import { type Copier, refused } from "../volumes/asynchronous/copier.ts";
 import { parsePlace, type Place } from "../volumes/asynchronous/place.ts";
 import { parseDataset, zfsCopier } from "../volumes/asynchronous/zfs-copier.ts";
+import { momentFrom } from "./backup-options.ts";
 import { cacheFolder } from "./folders.ts";
 import { numberFrom } from "./number-option.ts";
 
@@ -159,7 +160,7 @@ export function addCopies(volume: Command): void {
     .description("Make a folder that can be written to of a copy: the newest, or that of a moment")
     .requiredOption("--in <folder>", "where the copies are")
     .requiredOption("--as <path>", "the new one, on the same file system")
-    .option("--at <time>", "the last copy before this moment")
+    .option("--at <time>", "use the last snapshot at or before this time, e.g. '10 minutes ago'", momentFrom)
     .option(...ZFS)
     .action(open);
 }

@@ -38,7 +38,7 @@ const connection = (
       volume: 0,
       "replication-state": state === "Connected" ? "Established" : "Off",
       "peer-disk-state": disk,
-      "peer-client": disk === "Diskless",
+      "peer-client": id === 2,
       "resync-suspended": "no",
       received: 0,
       sent: 1024,

@@ -104,6 +104,13 @@ function pretend(version: string, status: string, settings = drbdSettings()) {
   };
 }
 
+test("a data site whose disk failed is not shown as a witness", async () => {
+  const peer = await says(["status"], pretend("9.2.8", drbdStatus({ other: { disk: "Diskless" } })).env);
+  assert.match(peer.words, /frankfurt HAS NO DISK.*\n {2}london votes/);
+  const own = await says(["status"], pretend("9.2.8", drbdStatus({ role: "Primary", disk: "Diskless" })).env);
+  assert.match(own.words, /^shop {2}leads, and HAS NO DISK/);
+});
+
 test("the kernel is asked to lead and to follow, and never forced", async () => {
   const follows = pretend("9.2.8", drbdStatus({ other: { disk: "Inconsistent", outOfSync: 3_000 } }));
   assert.deepEqual(await says(["status"], follows.env), {

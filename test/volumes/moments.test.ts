@@ -6,7 +6,9 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { cacheFolder } from "../../src/cli/folders.ts";
 import { done, orThrow } from "../../src/domain/outcome.ts";
+import { provideTools } from "../../src/linux/tools.ts";
 import { systemClock as clock } from "../../src/runtime/clock.ts";
+import { runOk } from "../../src/runtime/process.ts";
 import { whyNoCopies } from "../../src/volumes/asynchronous/disk.ts";
 import { type CopiedSide, serveCopied } from "../../src/volumes/asynchronous/side.ts";
 import { copiedKind } from "../../src/volumes/member/copied-kind.ts";
@@ -145,6 +147,18 @@ test("a side whose moments are gone gets a whole copy, and people are told", { s
   await a.follow(true);
   orThrow(await again.lead(2));
   assert.equal(rome.read("paid"), "yes");
+});
+
+test("a nested subvolume stops replication, and the status names it", { skip }, async (t) => {
+  const { paris, rome } = await sites(t);
+  const [a, b] = [await paris.start(), await rome.start()];
+  orThrow(await a.lead(1));
+  const { btrfs = "" } = orThrow(await provideTools(["btrfs"], cacheFolder(), paris.around.signal)).paths;
+  await runOk([btrfs, "subvolume", "create", paris.file("db")]);
+  await until("it is reported", () => /nested subvolume \S*db/.test(a.standing().trouble ?? ""));
+  await runOk([btrfs, "subvolume", "delete", paris.file("db")]);
+  await copied(a, b);
+  assert.equal(a.standing().trouble, null);
 });
 
 test("a full disk is no moment, and said; its side follows all the same, and the other one leads", {

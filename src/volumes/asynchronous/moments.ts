@@ -8,6 +8,7 @@ import { runOk } from "../../runtime/process.ts";
 import { LIFE, type Life } from "../synchronous/memory.ts";
 import { type Disk, LIVE } from "./disk.ts";
 import { type Moment, nameAfter } from "./history.ts";
+import { refuseNestedSubvolumes } from "./nested.ts";
 import { copiesAt } from "./place.ts";
 import { roomOn } from "./room.ts";
 
@@ -64,6 +65,7 @@ export function momentsOn(disk: Disk): Moments {
     },
     read,
     async take(life, wall) {
+      await refuseNestedSubvolumes(at(LIVE), btrfs, NEVER);
       await write(life);
       const name = nextName(wall);
       await subvolume("snapshot", "-r", at(LIVE), at(name));

@@ -1,11 +1,13 @@
 // A subvolume of btrfs, copied to another place as it was at a moment, again and again: each time only what has changed since the last copy that
 // arrived. Whatever lies in the subvolume is of the same moment.
+import { realpath } from "node:fs/promises";
 import { join } from "node:path";
 import { OutlastError } from "../../domain/outcome.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import { listFolder, makeFolder } from "../../runtime/files.ts";
 import { passOn } from "../../runtime/pass-on.ts";
 import { run, runOk } from "../../runtime/process.ts";
+import { listMounts, refuseMountsBelow, refuseNestedSubvolumes, SNAPSHOTS } from "./nested.ts";
 import { copiesAt, type Place, runAt } from "./place.ts";
 
 export interface ShipTask {
@@ -26,9 +28,6 @@ export interface Shipped {
   readonly since: string | null;
 }
 
-/** Inside of the subvolume, and in none of its copies, as btrfs leaves subvolumes of a subvolume out. */
-const SNAPSHOTS = ".outlast";
-
 /** What to begin from: the newest that both have. */
 export const newestCommon = (here: readonly string[], there: readonly string[]): string | null =>
   here.toSorted().findLast((name) => there.includes(name)) ?? null;
@@ -36,6 +35,7 @@ export const newestCommon = (here: readonly string[], there: readonly string[]):
 export async function shipOnce(task: ShipTask): Promise<Shipped> {
   const { subvolume, to, keep, btrfs, clock, signal } = task;
   await refuseOthers(subvolume, btrfs.here, signal);
+  refuseMountsBelow([await realpath(subvolume)], await listMounts(signal), subvolume);
   const snapshots = await makeFolder(join(subvolume, SNAPSHOTS), 0o700);
   const arrived = await copiesAt(to, btrfs.there, signal);
   if (arrived.halves.length > 0) await forget(to, btrfs.there, arrived.halves, signal);
@@ -44,6 +44,11 @@ export async function shipOnce(task: ShipTask): Promise<Shipped> {
   const name = clock.wall();
   const snapshot = join(snapshots, name);
   await runOk([btrfs.here, "subvolume", "snapshot", "-r", subvolume, snapshot], { signal });
+  // Checked after the snapshot, so that a subvolume created just before it is noticed too.
+  await refuseNestedSubvolumes(subvolume, btrfs.here, signal).catch(async (cause: unknown) => {
+    await forget({ host: null, folder: snapshots }, btrfs.here, [name], signal);
+    throw cause;
+  });
   const parent = since === null ? [] : ["-p", join(snapshots, since)];
   const { bytes } = await passOn(
     { argv: [btrfs.here, "send", ...parent, snapshot] },

@@ -6,6 +6,7 @@ import type { Clock } from "../../runtime/clock.ts";
 import { passOn } from "../../runtime/pass-on.ts";
 import { run, runOk } from "../../runtime/process.ts";
 import { type Copier, refused } from "./copier.ts";
+import { listMounts, type Mount, refuseMountsBelow } from "./nested.ts";
 import { type Place, placeInWords, runAt } from "./place.ts";
 
 const WHOLE = "outlast:whole";
@@ -135,6 +136,14 @@ export function zfsCopier(clock: Clock, signal: AbortSignal): Copier {
       const [here, there] = [await look(source), await look(to)];
       if (here.size === 0)
         throw refused("NO_DATASET", "there is no such dataset of ZFS", from, "'zfs list' names them");
+      const mounts = await listMounts(signal);
+      const isShipped = (mount: Mount) => `${mount.source?.split("@")[0]}/`.startsWith(`${from}/`);
+      const directories = mounts.filter(isShipped).map(({ target }) => target);
+      refuseMountsBelow(
+        directories,
+        mounts.filter((mount) => !isShipped(mount)),
+        from,
+      );
       const bases = basesOf(here, there, to);
       const mark = createHash("sha256")
         .update(`${from} ${placeInWords(to)}`)

@@ -1,11 +1,22 @@
 // What DRBD 9 says of a resource, as `drbdsetup status --json` and `drbdsetup show --json` print it. Pure.
 import { z } from "zod";
 
-const disk = z.object({ volume: z.number(), "disk-state": z.string(), quorum: z.boolean() });
+/** DRBD calls a node that is diskless on purpose a client. Depending on the release it prints a boolean or "yes", "no", "unknown". */
+const intended = z
+  .union([z.boolean(), z.string()])
+  .optional()
+  .transform((value) => value === true || value === "yes");
+const disk = z.object({
+  volume: z.number(),
+  "disk-state": z.string(),
+  client: intended,
+  quorum: z.boolean(),
+});
 const peerDisk = z.object({
   volume: z.number(),
   "replication-state": z.string(),
   "peer-disk-state": z.string(),
+  "peer-client": intended,
   /** KiB */
   "out-of-sync": z.number(),
 });
@@ -42,6 +53,8 @@ export interface DrbdPeer {
   readonly leads: boolean;
   /** In DRBD's words: UpToDate, Inconsistent, Outdated, Diskless, DUnknown … */
   readonly disk: string;
+  /** It is Diskless, but not on purpose: its disk has failed or was detached. */
+  readonly hasLostDisk: boolean;
   readonly lacksBytes: number;
 }
 
@@ -49,6 +62,7 @@ export interface DrbdStanding {
   readonly name: string;
   readonly role: "leads" | "follows";
   readonly disk: string;
+  readonly hasLostDisk: boolean;
   /** It sees enough of the others to be written to. */
   readonly hasMajority: boolean;
   /** Writes wait. */
@@ -77,6 +91,7 @@ export function drbdStanding(
     name,
     role: found.role === "Primary" ? "leads" : "follows",
     disk: device["disk-state"],
+    hasLostDisk: device["disk-state"] === "Diskless" && !device.client,
     hasMajority: device.quorum,
     isSuspended: found.suspended,
     isFenced: ["majority", "all"].includes(String(quorum)) && !letsTwoLead,
@@ -88,6 +103,7 @@ export function drbdStanding(
         isConnected: connection["connection-state"] === "Connected",
         leads: connection["peer-role"] === "Primary",
         disk: peer?.["peer-disk-state"] ?? "DUnknown",
+        hasLostDisk: peer?.["peer-disk-state"] === "Diskless" && !peer["peer-client"],
         lacksBytes: (peer?.["out-of-sync"] ?? 0) * 1024,
       };
     }),
@@ -126,8 +142,11 @@ export function whyNotLead({
 
 const inMiB = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`;
 
-function peerInWords({ site, isConnected, leads, disk: held, lacksBytes }: DrbdPeer): string {
+const DISK_LOST = "HAS NO DISK: it failed or was detached, so this site holds no replica";
+
+function peerInWords({ site, isConnected, leads, disk: held, hasLostDisk, lacksBytes }: DrbdPeer): string {
   if (!isConnected) return `${site} is away`;
+  if (hasLostDisk) return `${site} ${leads ? "leads, and " : ""}${DISK_LOST}`;
   if (held === "Diskless") return `${site} votes`;
   const has = held === "UpToDate" ? "has every write" : `is ${held} and lacks ${inMiB(lacksBytes)}`;
   return `${site} ${leads ? "leads, and " : ""}${has}`;
@@ -135,8 +154,9 @@ function peerInWords({ site, isConnected, leads, disk: held, lacksBytes }: DrbdP
 
 export function drbdInWords(standing: DrbdStanding): string {
   const { name, role, disk: own, hasMajority, isSuspended, isFenced, others } = standing;
+  const diskless = standing.hasLostDisk ? `${role}, and ${DISK_LOST}` : "has no disk here, and votes";
   const lines = [
-    `${name}  ${own === "Diskless" ? "has no disk here, and votes" : `${role}; its disk is ${own}`}`,
+    `${name}  ${own === "Diskless" ? diskless : `${role}; its disk is ${own}`}`,
     ...others.map(peerInWords),
     ...(hasMajority ? [] : ["it sees no majority, so nothing can be written here"]),
     ...(isSuspended ? ["writes wait"] : []),
