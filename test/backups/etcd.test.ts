@@ -9,6 +9,9 @@ import { beforeMistake } from "../../src/backups/before-mistake.ts";
 import { choose, type Wanted } from "../../src/backups/catalogue.ts";
 import type { Restored } from "../../src/backups/contract.ts";
 import { etcdBackups as driver } from "../../src/backups/etcd/driver.ts";
+import { withIsolated } from "../../src/backups/etcd/isolated-server.ts";
+import { provisionEtcd } from "../../src/engines/etcd/provision.ts";
+import { KV } from "../../src/protocols/etcd/generated/etcdserverpb/rpc_pb.ts";
 import { openRepository, type Repository } from "../../src/backups/repository.ts";
 import { runBackups } from "../../src/backups/runner.ts";
 import { cacheFolder } from "../../src/cli/folders.ts";
@@ -54,6 +57,19 @@ async function restored(wanted: Wanted): Promise<Restored> {
   const queries = [{ database: "etcd", text: "/shop/" }];
   const found = await driver.restore({ ...surroundings(), choice, folder, queries });
   assert.deepEqual(await readdir(folder), ["member"], "nothing but etcd's own is left");
+  const { programs } = orThrow(await provisionEtcd(null, signal, surroundings()));
+  const old = await withIsolated(programs["etcd"] ?? "", folder, signal, (call) =>
+    call(
+      KV.method.range,
+      { key: Buffer.from("/"), revision: BigInt(choice.backup.from) },
+      { signal, readOnly: true },
+    ),
+  );
+  assert.match(
+    old.kind === "done" ? "" : old.failure.what,
+    /compacted/,
+    "revisions that clients have seen are gone",
+  );
   await removeTree(folder);
   return found;
 }
@@ -82,7 +98,7 @@ test("a copy comes back as it was, with its users, and everything that was ackno
   await put("/shop/later");
   const { answers, holds, databases } = await restored({ kind: "latest" });
   assert.deepEqual(answers, ["21"], "the server's own first order, and 20");
-  assert.match(holds ?? "", /^21 keys at revision 22$/);
+  assert.match(holds ?? "", /^21 keys at revision 1\d{9}$/);
   assert.ok((databases[0]?.bytes ?? 0) > 10_000);
 });
 

@@ -10,19 +10,13 @@ import { orFullDisk } from "../full-disk.ts";
 import { leaseOf } from "./hold.ts";
 import { answer, withIsolated } from "./isolated-server.ts";
 import { unpack } from "./restore.ts";
-
-/** For clocks that differ. */
-const SKIPPED_LEAST = 1_000_000_000;
-/** More than etcd can write. By the snapshot's age, so that one that is restored twice is ahead of its first life, too. */
-const SKIPPED_A_MS = 100;
+import { revisionBump } from "./revision-bump.ts";
 
 export async function layOut(task: Omit<RestoreTask, "queries">): Promise<void> {
   const { choice, folder, signal } = task;
   const { workload, from, at } = choice.backup;
-  const ageMs = Math.max(0, Date.parse(clock.wall()) - Date.parse(at));
   const options = [
-    `--bump-revision=${SKIPPED_LEAST + ageMs * SKIPPED_A_MS}`,
-    "--mark-compacted",
+    ...revisionBump(at, clock.wall()),
     `--initial-cluster-token=${newId()}`, // of another cluster the runner takes a copy at once
   ];
   const etcd = await orFullDisk(folder, unpack(task, options));

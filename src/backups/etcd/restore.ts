@@ -22,6 +22,7 @@ import { orFullDisk } from "../full-disk.ts";
 import { queryRefused } from "../query-refused.ts";
 import { NO_STEPS } from "../steps.ts";
 import { answer, type Call, withIsolated } from "./isolated-server.ts";
+import { revisionBump } from "./revision-bump.ts";
 import { SNAPSHOT_FILE } from "./take.ts";
 
 const LONG_MS = 3_600_000;
@@ -33,7 +34,9 @@ export async function restoreSnapshot(task: RestoreTask): Promise<Restored> {
   if (strange !== undefined)
     throw queryRefused(strange, "etcd: /registry/", "the number of keys below that prefix");
   const beganMs = clock.nowMs();
-  const etcd = await orFullDisk(folder, unpack(task));
+  // A restore test has no clients, and compares the snapshot's own revision with the catalogue's.
+  const options = task.onTrial === true ? [] : revisionBump(choice.backup.at, clock.wall());
+  const etcd = await orFullDisk(folder, unpack(task, options));
   const copiedMs = clock.nowMs() - beganMs;
   await steps.note("whole");
   progress("starting it");
@@ -41,6 +44,10 @@ export async function restoreSnapshot(task: RestoreTask): Promise<Restored> {
     folder,
     withIsolated(etcd, folder, signal, (call) => contents(call, choice.backup, queries, signal)),
   );
+  if (options.length > 0)
+    progress(
+      `the revision was raised from ${choice.backup.from} and marked as compacted, so that watchers list again`,
+    );
   if ((await otherOwner(folder)) !== null)
     await runOk(["chown", "-R", `--reference=${folder}`, folder], { signal });
   return {
