@@ -7,6 +7,7 @@ import pg from "pg";
 import { newBackupId } from "../../src/backups/backup-id.ts";
 import { choose } from "../../src/backups/catalogue.ts";
 import type { RestoreTask } from "../../src/backups/contract.ts";
+import { deliver } from "../../src/backups/postgresql/deliver.ts";
 import { postgresqlBackups } from "../../src/backups/postgresql/driver.ts";
 import { openRepository } from "../../src/backups/repository.ts";
 import { cacheFolder } from "../../src/cli/folders.ts";
@@ -106,9 +107,12 @@ export async function startRig() {
     },
     backUp: (workload: string, port: number, user?: string) =>
       postgresqlBackups.take(takeTask(workload, port, user)),
+    /** Delivers a second time, as a resumed restore does. */
     async restore(workload: string, name: string, more: Partial<RestoreTask> = {}) {
+      const task = { ...(await restoreTask(workload, name)), ...more };
+      await postgresqlBackups.restore(task);
       messages.length = 0;
-      return await postgresqlBackups.restore({ ...(await restoreTask(workload, name)), ...more });
+      return await deliver(task, programs);
     },
     async until(what: string, holds: () => Promise<boolean>) {
       const endMs = clock.nowMs() + 60_000;

@@ -1,10 +1,12 @@
 // The settings that pg_control records: recovery fails, or discards data, if the server is started with less.
+import { parseControlData } from "../../engines/postgresql/control-data.ts";
 import { roomTold } from "../../engines/postgresql/room.ts";
 import type { Settings } from "../../engines/postgresql/setting-lines.ts";
 import { run } from "../../runtime/process.ts";
 import { doesNotStart } from "../restored-server.ts";
 
 export interface ControlSettings {
+  readonly timeline: number;
   /** max_connections, max_prepared_transactions and the other limits that a standby must match. */
   readonly limits: Readonly<Record<string, number>>;
   /** A start with track_commit_timestamp off deletes the commit timestamps; logical slots need their wal_level. */
@@ -18,9 +20,11 @@ export async function readControlSettings(
 ): Promise<ControlSettings> {
   const argv = [programs["pg_controldata"] ?? "pg_controldata", "-D", folder];
   const { code, stdout, stderr } = await run(argv, { signal, env: { LC_ALL: "C" } });
-  if (code !== 0) throw doesNotStart("PostgreSQL", stderr, folder);
+  const control = code === 0 ? parseControlData(stdout) : null;
+  if (control === null) throw doesNotStart("PostgreSQL", stderr, folder);
   const value = (name: string) => new RegExp(`^${name} setting: *(\\w+)`, "m").exec(stdout)?.[1];
   return {
+    timeline: control.timeline,
     limits: roomTold(stdout),
     modes: {
       wal_level: value("wal_level") === "logical" ? "logical" : "replica",

@@ -1,13 +1,8 @@
 // Prepares a recovered, stopped data directory for its user: configuration files, settings for its role, ownership and a start command.
 //
 //   postgresql.auto.conf = the original ─► corrections ─► overrides that keep a copy inert ─► the user's settings     (the last line wins)
-import { createHash } from "node:crypto";
-import { realpath, rm } from "node:fs/promises";
-import { createServer } from "node:net";
-import { totalmem } from "node:os";
-import { dirname, join, resolve } from "node:path";
-import { shellQuoted } from "../../domain/shell-word.ts";
-import { type DebianCluster, debianCluster } from "../../engines/postgresql/adoption/debian.ts";
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
 import {
   AUTO_CONF,
   CONFIG_MODE,
@@ -16,19 +11,26 @@ import {
   writeDeliveryNote,
 } from "../../engines/postgresql/delivery-note.ts";
 import { commentedOut, isOn, type Settings, settingsText } from "../../engines/postgresql/setting-lines.ts";
-import { readText, writeFileAtomic } from "../../runtime/files.ts";
-import { findProgram, run } from "../../runtime/process.ts";
+import { readText, sizeOf, writeFileAtomic } from "../../runtime/files.ts";
 import type { Delivery, Restored, RestoreTask } from "../contract.ts";
-import { replacedDirectory } from "../occupied-place.ts";
 import { putAutoConfBack } from "./auto-conf-aside.ts";
 import { fetchConfigFiles, type StoredConfig } from "./config-files.ts";
 import { type ControlSettings, readControlSettings } from "./control-settings.ts";
-import { type CopyHost, inertCopy } from "./inert-settings.ts";
+import { copyHost } from "./copy-host.ts";
+import {
+  canUseTlsFiles,
+  configProblems,
+  type DeliveryTarget,
+  deliveryTarget,
+  psqlCommand,
+  startCommand,
+  unusableSocketDirectories,
+} from "./delivery-target.ts";
+import { inertCopy } from "./inert-settings.ts";
 import { lastUsedPaths } from "./local-server.ts";
 import { checkedRecoveryOptions, invalidRecoveryOption } from "./recovery-options.ts";
 import { CONFIG_FILES, restoredConfig } from "./restored-config.ts";
-import { handToAccount, type ServerAccount, serverAccount } from "./server-account.ts";
-import { enabledSubscriptionNames } from "./shared-catalogs.ts";
+import { handToAccount } from "./server-account.ts";
 
 type Programs = Readonly<Record<string, string>>;
 
@@ -52,10 +54,6 @@ const DEFAULT_LIMITS: Readonly<Record<string, number>> = {
   max_prepared_transactions: 0,
   max_locks_per_transaction: 64,
 };
-/** Above the ports that clusters usually get, below the kernel's ephemeral ports. */
-const PORTS = { first: 20_000, count: 10_000, tries: 100 };
-const SOCKET_DIRECTORY_BYTES_MAX = 107 - "/.s.PGSQL.20000".length;
-
 /** Idempotent: a second call starts again from the files that the backup had. */
 export async function deliver(
   task: RestoreTask,
@@ -69,7 +67,7 @@ export async function deliver(
   }
   const role = task.delivery?.role ?? "copy";
   const chosen = checkedRecoveryOptions(task.delivery?.settings ?? {});
-  const target = await targetOf(task, role, programs);
+  const target = await deliveryTarget(task, role, programs);
   const { account, replaces, debian } = target;
   const hasNewOwner = await handToAccount(folder, account, signal);
 
@@ -77,13 +75,10 @@ export async function deliver(
   const access = { user: account.name, role: choice.backup.admin ?? "postgres" };
   const stored = await storedConfigFor(target, task);
   const config = await restoredConfig({ folder, replaces, stored, originals, access });
-  const corrections = correctionsFor(
-    role,
-    config.settings,
-    await readControlSettings(folder, programs, signal),
-  );
+  const control = await readControlSettings(folder, programs, signal);
+  const corrections = correctionsFor(role, config.settings, control);
   const settings = { ...config.settings, ...corrections };
-  const hasTlsFiles = await canReadTlsFiles({ ...settings, ...chosen }, account, task);
+  const hasTlsFiles = await canUseTlsFiles({ ...settings, ...chosen }, target, task);
   const { overrides, disabled } =
     role === "copy"
       ? inertCopy(settings, chosen, await copyHost(folder, settings, hasTlsFiles))
@@ -99,23 +94,29 @@ export async function deliver(
   await writeIfChanged(join(folder, AUTO_CONF), autoConf);
   if (debian === null)
     for (const [name, text] of Object.entries(files)) await writeIfChanged(join(folder, name), text);
-  await rm(join(folder, "recovery.signal"), { force: true });
-  if (role === "standby") await writeFileAtomic(join(folder, "standby.signal"), "", CONFIG_MODE);
-  else await rm(join(folder, "standby.signal"), { force: true });
-  const problems = await applyChosen(join(folder, AUTO_CONF), autoConf, chosen, async () => {
+  await writeMarkers(folder, role, control.timeline);
+  const check = async () => {
     await handToAccount(folder, account, signal);
     return await configProblems(target, task);
-  });
+  };
+  const before = await check();
+  const sockets = "unix_socket_directories" in chosen ? null : await unusableSocketDirectories(target, task);
+  const added = sockets === null ? chosen : { unix_socket_directories: "/tmp", ...chosen };
+  const problems =
+    Object.keys(added).length === 0
+      ? before
+      : await addSettings(join(folder, AUTO_CONF), autoConf, added, before, check);
 
-  const final = { ...settings, ...overrides, ...chosen };
+  const final = { ...settings, ...overrides, ...added };
   const notices = [
     ...(debian === null ? config.notices : [`the server uses this host's configuration: ${debian.settings}`]),
     hasNewOwner && `the files now belong to the system user ${account.name}`,
+    sockets !== null && `the socket is in /tmp, because ${account.name} cannot write to ${sockets} here`,
     problems.length > 0 &&
       `warning: the server will not start until its configuration is corrected: ${problems.join("; ")}`,
     isOn(final["ssl"]) &&
       !hasTlsFiles &&
-      `warning: ssl is on, but ${account.name} cannot read the certificate or key here: provide them before the start`,
+      `warning: ssl is on, but ${account.name} cannot use the certificate or key here: provide them before the start`,
     role === "standby" &&
       !final["primary_conninfo"] &&
       !final["restore_command"] &&
@@ -126,31 +127,9 @@ export async function deliver(
   return { start: startCommand(folder, target), disabled };
 }
 
-interface Target {
-  readonly postgres: string;
-  readonly account: ServerAccount;
-  /** The data directory of the server whose place it takes. */
-  readonly replaces: string | null;
-  /** The cluster of this host that Debian's tools start in that place. */
-  readonly debian: DebianCluster | null;
-}
-
-async function targetOf(
-  { folder, signal }: RestoreTask,
-  role: Delivery["role"],
-  programs: Programs,
-): Promise<Target> {
-  const postgres = programs["postgres"] ?? "postgres";
-  const replaced = role === "copy" ? null : await replacedDirectory(folder);
-  const mayBeDebian = role !== "copy" && (await findProgram("pg_ctlcluster")) !== null;
-  const debian = mayBeDebian ? await debianCluster(replaced ?? (await realpath(folder))) : null;
-  const replaces = replaced ?? (debian === null ? null : folder);
-  return { postgres, account: await serverAccount(folder, replaces, postgres, signal), replaces, debian };
-}
-
 /** The backup's configuration, unless Debian's tools will use the host's. A backup without one takes that of the server it replaces. */
 async function storedConfigFor(
-  { replaces, debian }: Target,
+  { replaces, debian }: DeliveryTarget,
   task: RestoreTask,
 ): Promise<StoredConfig | null> {
   const stored = debian === null ? await fetchConfigFiles(task) : null;
@@ -159,23 +138,25 @@ async function storedConfigFor(
   return paths === null ? stored : { format: "outlast-config=1", paths, files: {}, directories: {} };
 }
 
-const copyHost = async (folder: string, settings: Settings, hasTlsFiles: boolean): Promise<CopyHost> => ({
-  port: await freePort(folder, settings["port"]),
-  socketDirectory: socketDirectoryFor(folder),
-  memoryBytes: totalmem(),
-  hasTlsFiles,
-  subscriptions: await enabledSubscriptionNames(folder),
-});
+async function writeMarkers(folder: string, role: Delivery["role"], timeline: number): Promise<void> {
+  await rm(join(folder, "recovery.signal"), { force: true });
+  if (role === "standby") return await writeFileAtomic(join(folder, "standby.signal"), "", CONFIG_MODE);
+  await rm(join(folder, "standby.signal"), { force: true });
+  // The server was promoted with archiving off. Without this file, archive_command would never get the new timeline's history.
+  const history = `${timeline.toString(16).toUpperCase().padStart(8, "0")}.history`;
+  const status = join(folder, "pg_wal", "archive_status", history);
+  if ((await sizeOf(join(folder, "pg_wal", history))) !== null && (await sizeOf(`${status}.done`)) === null)
+    await writeFileAtomic(`${status}.ready`, "", CONFIG_MODE);
+}
 
-/** Returns the problems that the original configuration still has. A problem that `chosen` adds is an error. */
-async function applyChosen(
+/** Returns the problems that remain of those `before`. A new one is an error. */
+async function addSettings(
   file: string,
   autoConf: string,
   chosen: Settings,
+  before: readonly string[],
   check: () => Promise<string[]>,
 ): Promise<string[]> {
-  const before = await check();
-  if (Object.keys(chosen).length === 0) return before;
   await writeIfChanged(file, autoConf + settingsText(chosen));
   const after = await check();
   const added = after.filter((problem) => !before.includes(problem));
@@ -212,81 +193,4 @@ function correctionsFor(
     ...Object.fromEntries([...stale, ...raised]),
     ...(losesTimestamps ? { track_commit_timestamp: "on" } : {}),
   };
-}
-
-async function canReadTlsFiles(
-  settings: Settings,
-  { prefix }: ServerAccount,
-  { folder, signal }: RestoreTask,
-): Promise<boolean> {
-  if (!isOn(settings["ssl"])) return true;
-  const files = [
-    settings["ssl_cert_file"] ?? "server.crt",
-    settings["ssl_key_file"] ?? "server.key",
-    ...["ssl_ca_file", "ssl_crl_file", "ssl_dh_params_file"].flatMap((name) => settings[name] || []),
-  ].map((file) => resolve(folder, file));
-  const script = 'for file; do test -r "$file" || exit 1; done';
-  return (await run([...prefix, "sh", "-c", script, "sh", ...files], { signal, cwd: "/" })).code === 0;
-}
-
-/** `postgres -C` reads and checks the whole configuration without starting a server. */
-async function configProblems(
-  { postgres, account, debian }: Target,
-  { folder, signal }: RestoreTask,
-): Promise<string[]> {
-  const settings = [
-    `data_directory=${folder}`,
-    "log_min_messages=log",
-    ...(debian === null ? [] : [`config_file=${debian.settings}`]),
-  ];
-  const argv = [
-    ...account.prefix,
-    postgres,
-    "-C",
-    "port",
-    "-D",
-    folder,
-    ...settings.flatMap((setting) => ["-c", setting]),
-  ];
-  const { code, stderr } = await run(argv, { signal, cwd: "/", env: { LC_ALL: "C" } });
-  if (code === 0) return [];
-  const lines = stderr
-    .trim()
-    .split("\n")
-    .map((line) => line.replace(/^.*?\b(?:LOG|ERROR|FATAL): +/, ""));
-  return lines.filter((line) => lines.length === 1 || !line.endsWith("contains errors"));
-}
-
-const isFree = (port: number): Promise<boolean> =>
-  new Promise((answer) => {
-    const probe = createServer();
-    probe.once("error", () => answer(false));
-    probe.listen(port, "127.0.0.1", () => probe.close(() => answer(true)));
-  });
-
-/** Derived from the path, so that copies that are not running yet get different ports. */
-async function freePort(folder: string, production: string | undefined): Promise<number> {
-  const offset = createHash("sha256").update(folder).digest().readUInt32BE(0);
-  const ports = Array.from({ length: PORTS.tries }, (_, at) => PORTS.first + ((offset + at) % PORTS.count));
-  for (const port of ports) if (String(port) !== production && (await isFree(port))) return port;
-  return PORTS.first + (offset % PORTS.count); // no loopback here, so none could be checked
-}
-
-/** The data directory admits only the server's user. The setting is a list, and a socket's path is limited. */
-const socketDirectoryFor = (folder: string): string =>
-  Buffer.byteLength(folder) <= SOCKET_DIRECTORY_BYTES_MAX && !/[,"]/.test(folder) ? folder : "/tmp";
-
-const commandOf = (argv: readonly string[]): string =>
-  argv.map((word) => (/^[\w/.=-]+$/.test(word) ? word : shellQuoted(word))).join(" ");
-
-function psqlCommand(settings: Settings, role: string, { prefix }: ServerAccount): string {
-  const host = settings["unix_socket_directories"]?.split(",")[0] || "localhost";
-  return commandOf([...prefix, "psql", "-h", host, "-p", settings["port"] ?? "5432", "-U", role, "postgres"]);
-}
-
-/** The directory is always in quotes: `restore --over` replaces it in this text after the rename. */
-function startCommand(folder: string, { postgres, account, debian }: Target): string {
-  if (debian !== null) return commandOf(["pg_ctlcluster", debian.series, debian.name, "start"]);
-  const program = commandOf([...account.prefix, join(dirname(postgres), "pg_ctl")]);
-  return `${program} -D ${shellQuoted(folder)} -l ${shellQuoted(join(folder, "logfile"))} start`;
 }

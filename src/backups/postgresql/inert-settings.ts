@@ -127,7 +127,7 @@ export function inertCopy(
       "log_destination",
       "external_pid_file",
     ]),
-    feature("TLS, because its certificate or key is not readable here", ["ssl"]),
+    feature("TLS, because its certificate or key is not usable here", ["ssl"]),
     feature(
       "the original memory settings",
       ["shared_buffers", "huge_pages"],

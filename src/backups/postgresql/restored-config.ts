@@ -40,9 +40,6 @@ export interface RestoredConfig {
   readonly notices: readonly string[];
 }
 
-const locationLines = (text: string): number =>
-  text.split("\n").filter((line) => LOCATIONS.includes(settingIn(line)?.name ?? "")).length;
-
 /** Files in the data directory come from the base backup, others from the stored configuration. */
 function readerOf({ folder, replaces, stored, originals }: ConfigSource, home: string): ConfigReader {
   const fallback = replaces === null ? null : localFiles;
@@ -81,6 +78,14 @@ export async function restoredConfig(source: ConfigSource): Promise<RestoredConf
     const local = isInside(home, path) ? join(folder, relative(home, path)) : path;
     return (await localFiles.read(local)) !== null || (await localFiles.list(local)) !== null;
   };
+  // A replacement goes on using this host's rules outside the data directory.
+  const removed: string[] = [];
+  for (const name of LOCATIONS) {
+    const path = name === "hba_file" || name === "ident_file" ? resolve(home, settings[name] ?? ".") : home;
+    if (replaces !== home || isInside(home, path) || !(await isHere(path))) removed.push(name);
+  }
+  const locationLines = (text: string): number =>
+    text.split("\n").filter((line) => removed.includes(settingIn(line)?.name ?? "")).length;
   /** The backup's own text if it works here as it is, otherwise the text with its includes resolved. */
   const textOf = async (name: string, path: string | undefined, flat: Flattened): Promise<string> => {
     const original = originals[name] ?? null;
@@ -103,10 +108,10 @@ export async function restoredConfig(source: ConfigSource): Promise<RestoredConf
   const lacking = [main, auto, ident].flatMap((flat) => flat?.missing ?? []);
   return {
     files: {
-      "postgresql.conf": commentedOut(mainText, LOCATIONS),
+      "postgresql.conf": commentedOut(mainText, removed),
       "pg_hba.conf": hasRules ? await textOf("pg_hba.conf", hbaFile, hba) : MINIMAL_RULES,
       "pg_ident.conf": hasRules ? maps : `${maps}\noutlast "${access.user}" "${access.role}"\n`,
-      [AUTO_CONF]: commentedOut(autoText, LOCATIONS),
+      [AUTO_CONF]: commentedOut(autoText, removed),
     },
     settings,
     notices: [

@@ -1,0 +1,125 @@
+// How a delivered PostgreSQL runs on this host: as which user, by which command, and whether the host has what its settings name.
+import { realpath } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
+import { shellQuoted } from "../../domain/shell-word.ts";
+import { type DebianCluster, debianCluster } from "../../engines/postgresql/adoption/debian.ts";
+import { isOn, type Settings } from "../../engines/postgresql/setting-lines.ts";
+import { findProgram, run } from "../../runtime/process.ts";
+import type { Delivery, RestoreTask } from "../contract.ts";
+import { replacedDirectory } from "../occupied-place.ts";
+import { type ServerAccount, serverAccount } from "./server-account.ts";
+
+export interface DeliveryTarget {
+  readonly postgres: string;
+  readonly account: ServerAccount;
+  /** The data directory of the server whose place it takes. */
+  readonly replaces: string | null;
+  /** The cluster of this host that Debian's tools start in that place. */
+  readonly debian: DebianCluster | null;
+}
+
+export async function deliveryTarget(
+  { folder, signal }: RestoreTask,
+  role: Delivery["role"],
+  programs: Readonly<Record<string, string>>,
+): Promise<DeliveryTarget> {
+  const postgres = programs["postgres"] ?? "postgres";
+  const replaced = role === "copy" ? null : await replacedDirectory(folder);
+  const mayBeDebian = role !== "copy" && (await findProgram("pg_ctlcluster")) !== null;
+  const debian = mayBeDebian ? await debianCluster(replaced ?? (await realpath(folder))) : null;
+  const replaces = replaced ?? (debian === null ? null : folder);
+  return { postgres, account: await serverAccount(folder, replaces, postgres, signal), replaces, debian };
+}
+
+/** The key's owner and mode are checked as in PostgreSQL's check_ssl_key_file_permissions. */
+const TLS_FILES_USABLE = `for file; do test -r "$file" || exit 1; done
+case $(stat -Lc %u:%a "$1") in "$(id -u)":?00 | 0:?[04]0) ;; *) exit 1 ;; esac`;
+
+async function succeeds(
+  { account }: DeliveryTarget,
+  script: string,
+  words: readonly string[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  return (
+    (await run([...account.prefix, "sh", "-c", script, "sh", ...words], { signal, cwd: "/" })).code === 0
+  );
+}
+
+export async function canUseTlsFiles(
+  settings: Settings,
+  target: DeliveryTarget,
+  { folder, signal }: RestoreTask,
+): Promise<boolean> {
+  if (!isOn(settings["ssl"])) return true;
+  const files = [
+    settings["ssl_key_file"] ?? "server.key",
+    settings["ssl_cert_file"] ?? "server.crt",
+    ...["ssl_ca_file", "ssl_crl_file", "ssl_dh_params_file"].flatMap((name) => settings[name] || []),
+  ].map((file) => resolve(folder, file));
+  return await succeeds(target, TLS_FILES_USABLE, files, signal);
+}
+
+/** `postgres -C` reads and checks the whole configuration without starting a server. */
+function showSetting(
+  name: string,
+  { postgres, account, debian }: DeliveryTarget,
+  { folder, signal }: RestoreTask,
+) {
+  const settings = [
+    `data_directory=${folder}`,
+    "log_min_messages=log",
+    ...(debian === null ? [] : [`config_file=${debian.settings}`]),
+  ];
+  const argv = [
+    ...account.prefix,
+    postgres,
+    "-C",
+    name,
+    "-D",
+    folder,
+    ...settings.flatMap((setting) => ["-c", setting]),
+  ];
+  return run(argv, { signal, cwd: "/", env: { LC_ALL: "C" } });
+}
+
+export async function configProblems(target: DeliveryTarget, task: RestoreTask): Promise<string[]> {
+  const { code, stderr } = await showSetting("port", target, task);
+  if (code === 0) return [];
+  const lines = stderr
+    .trim()
+    .split("\n")
+    .map((line) => line.replace(/^.*?\b(?:LOG|ERROR|FATAL): +/, ""));
+  return lines.filter((line) => lines.length === 1 || !line.endsWith("contains errors"));
+}
+
+/** The configured directories if the server could not create its socket in one of them, which is fatal. Debian's tools create theirs. */
+export async function unusableSocketDirectories(
+  target: DeliveryTarget,
+  task: RestoreTask,
+): Promise<string | null> {
+  if (target.debian !== null) return null;
+  const value = (await showSetting("unix_socket_directories", target, task)).stdout.trim();
+  const directories = value
+    .split(",")
+    .map((each) => each.trim().replace(/^"(.*)"$/, "$1"))
+    .filter((each) => each.startsWith("/"));
+  return (await succeeds(target, 'for each; do test -w "$each" || exit 1; done', directories, task.signal))
+    ? null
+    : value;
+}
+
+const commandOf = (argv: readonly string[]): string =>
+  argv.map((word) => (/^[\w/.=-]+$/.test(word) ? word : shellQuoted(word))).join(" ");
+
+export function psqlCommand(settings: Settings, role: string, { prefix }: ServerAccount): string {
+  const host = settings["unix_socket_directories"]?.split(",")[0] || "localhost";
+  return commandOf([...prefix, "psql", "-h", host, "-p", settings["port"] ?? "5432", "-U", role, "postgres"]);
+}
+
+/** The directory is always in quotes: `restore --over` replaces it in this text after the rename. */
+export function startCommand(folder: string, { postgres, account, debian }: DeliveryTarget): string {
+  if (debian !== null) return commandOf(["pg_ctlcluster", debian.series, debian.name, "start"]);
+  const program = commandOf([...account.prefix, join(dirname(postgres), "pg_ctl")]);
+  return `${program} -D ${shellQuoted(folder)} -l ${shellQuoted(join(folder, "logfile"))} start`;
+}

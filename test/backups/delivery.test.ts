@@ -1,0 +1,244 @@
+// What a restore hands over: a copy is inert beside production, a replacement or a standby has its settings, and the printed command starts it.
+import assert from "node:assert/strict";
+import {
+  appendFile,
+  chmod,
+  mkdir,
+  readdir,
+  readFile,
+  readlink,
+  rename,
+  stat,
+  symlink,
+  writeFile,
+} from "node:fs/promises";
+import { after, before, test } from "node:test";
+import { takePlace } from "../../src/backups/occupied-place.ts";
+import { deliver } from "../../src/backups/postgresql/deliver.ts";
+import type { OutlastError } from "../../src/domain/outcome.ts";
+import { lookAtData } from "../../src/engines/postgresql/adoption/found-server.ts";
+import { removeOverrides } from "../../src/engines/postgresql/delivery-note.ts";
+import { isRootOfMachine } from "../../src/linux/root-of-machine.ts";
+import { run, runOk } from "../../src/runtime/process.ts";
+import { HOST, type Rig, startRig } from "./delivery-rig.ts";
+
+const [PUBLISHER, LIVE, DEBIAN, STANDBY] = [6311, 6312, 6313, 6314];
+let rig: Rig;
+
+const startAsPrinted = ({ start }: { readonly start: string | null }) =>
+  runOk(["sh", "-c", start ?? "false"]);
+const show = (name: string, setting: string) => rig.sql(name, `show ${setting}`);
+const told = () => rig.messages.join("\n");
+
+before(async () => {
+  rig = await startRig();
+  await rig.create("publisher", PUBLISHER, "wal_level = logical");
+  await rig.start("publisher");
+  await rig.sql("publisher", "create table t (i int primary key)", "create publication p for table t");
+  await mkdir(rig.path("archive"));
+  await mkdir(rig.path("logs"));
+  await rig.create(
+    "live",
+    LIVE,
+    `data_directory = '${rig.path("live")}'
+archive_mode = on
+archive_command = 'cp %p ${rig.path("archive")}/%f'
+external_pid_file = '${rig.path("live.pid")}'
+logging_collector = on
+log_directory = '${rig.path("logs")}'
+shared_preload_libraries = 'pg_stat_statements, auto_explain'
+recovery_target_time = '2001-01-01'`,
+  );
+  await rig.start("live");
+  await rig.sql(
+    "live",
+    "create table t (i int primary key)",
+    `create subscription orders connection 'host=${HOST} port=${PUBLISHER} user=admin dbname=postgres' publication p`,
+    "alter system set work_mem = '7MB'",
+    "alter system set recovery_min_apply_delay = '1h'",
+  );
+  await rig.until(
+    "it has subscribed",
+    async () => (await rig.sql("live", "select srsubstate from pg_subscription_rel")) === "r",
+  );
+  await rig.backUp("live", LIVE);
+});
+after(() => rig[Symbol.asyncDispose]());
+
+test("a copy runs beside production without touching its archive, slot, port, logs or PID file", async () => {
+  const pid = await readFile(rig.path("live.pid"), "utf8");
+  const logs = await readdir(rig.path("logs"));
+  const copy = await rig.restore("live", "the copy's");
+  await startAsPrinted(copy);
+  assert.equal(await show("the copy's", "data_directory"), rig.path("the copy's"));
+  assert.equal(await show("the copy's", "work_mem"), "7MB");
+  assert.equal(await show("the copy's", "archive_mode"), "off");
+  const workers = "select count(*) from pg_stat_activity where backend_type ~ 'logical|archiver'";
+  assert.equal(await rig.sql("the copy's", workers), "0");
+  assert.equal(await readFile(rig.path("live.pid"), "utf8"), pid);
+  assert.deepEqual(await readdir(rig.path("logs")), logs);
+  assert.deepEqual(
+    copy.disabled?.map(({ what }) => what),
+    [
+      "WAL archiving",
+      "logical replication subscriptions (orders)",
+      "preloaded libraries and their background workers",
+      "the original port, addresses and socket",
+      "log and PID files outside the data directory",
+    ],
+  );
+
+  await rig.stop("live");
+  for (const { enable } of copy.disabled ?? [])
+    await rig.sql("the copy's", ...enable.split(/(?<=;) /).slice(0, -1));
+  await rig.stop("the copy's");
+  await rig.start("the copy's");
+  assert.equal(await show("the copy's", "port"), String(LIVE));
+  assert.equal(await show("the copy's", "archive_command"), `cp %p ${rig.path("archive")}/%f`);
+  assert.equal(await show("the copy's", "shared_preload_libraries"), "pg_stat_statements, auto_explain");
+  await rig.sql("publisher", "insert into t values (1)");
+  await rig.until(
+    "the subscription works",
+    async () => (await rig.sql("the copy's", "select count(*) from t")) === "1",
+  );
+  await rig.stop("the copy's");
+});
+
+test("adoption removes the overrides of a copy and keeps what its user has changed since", async () => {
+  await startAsPrinted(await rig.restore("live", "adopted"));
+  await rig.sql("adopted", "alter system set archive_command = 'true'");
+  await rig.stop("adopted");
+  assert.doesNotMatch((await lookAtData(rig.path("adopted")))?.altered ?? "", /primary_conninfo|port/);
+  await removeOverrides(rig.path("adopted"));
+  await rig.start("adopted");
+  const values = [];
+  for (const name of ["archive_mode", "archive_command", "port", "max_logical_replication_workers"])
+    values.push(await show("adopted", name));
+  assert.deepEqual(values, ["on", "true", String(LIVE), "4"]);
+  await rig.stop("adopted");
+});
+
+test("extra settings are quoted, and PostgreSQL's objections are an error", async () => {
+  const name = "it's a \\ # name";
+  await startAsPrinted(
+    await rig.restore("live", "options", { delivery: { role: "copy", settings: { "Cluster-Name": name } } }),
+  );
+  assert.equal(await show("options", "cluster_name"), name);
+  await rig.stop("options");
+  const task = await rig.restoreTask("live", "options");
+  for (const settings of [
+    { no_such: "1" },
+    { work_mem: "much" },
+    { "a b": "1" },
+    { work_mem: "1MB\nport=1" },
+    { include: "x" },
+  ])
+    await assert.rejects(
+      deliver({ ...task, delivery: { role: "copy", settings } }, rig.programs),
+      (cause: OutlastError) => cause.failure.code === "RECOVERY_OPTION_INVALID",
+      JSON.stringify(settings),
+    );
+});
+
+test("a replacement has the original settings in its new place, without stale recovery settings", async () => {
+  const [place, beside] = [rig.path("live"), rig.path("live.restoring")];
+  const { start, disabled } = await rig.restore("live", "live.restoring", {
+    delivery: { role: "replacement", settings: {} },
+  });
+  await symlink(`${place}/tablespaces/1`, `${place}/pg_tblspc/1`);
+  const kept = await takePlace({ place, beside, writtenUntil: "", log: null }, "postgresql", "now");
+  assert.equal(
+    await readlink(`${kept}/pg_tblspc/1`),
+    `${kept}/tablespaces/1`,
+    "the old data keeps its own tablespaces",
+  );
+  await startAsPrinted({ start: start?.replaceAll(beside, place) ?? null });
+  const values = [];
+  for (const name of ["archive_mode", "port", "recovery_target_time", "recovery_min_apply_delay"])
+    values.push(await show("live", name));
+  assert.deepEqual(values, ["on", String(LIVE), "", "0"]);
+  assert.deepEqual(disabled, []);
+  await rig.sql("live", "create table later ()", "select pg_switch_wal()");
+  await rig.until("the new timeline's history is archived", async () =>
+    (await readdir(rig.path("archive"))).includes("00000002.history"),
+  );
+  await rig.stop("live");
+});
+
+test("a standby follows its primary with the limits of the primary", async () => {
+  await rig.sql("publisher", "alter system set wal_keep_size = '64MB'", "select pg_reload_conf()");
+  await rig.stop("publisher");
+  await rig.tool(
+    "pg_ctl",
+    "publisher",
+    "-l",
+    rig.path("publisher.log"),
+    "-o",
+    "-c max_connections=120",
+    "start",
+  );
+  await rig.backUp("publisher", PUBLISHER);
+  const settings = { port: String(STANDBY), primary_conninfo: `host=${HOST} port=${PUBLISHER} user=admin` };
+  await startAsPrinted(
+    await rig.restore("publisher", "standby", { delivery: { role: "standby", settings } }),
+  );
+  await rig.sql("publisher", "insert into t values (2)");
+  await rig.until("it has the new row", async () => (await rig.sql("standby", "select max(i) from t")) === 2);
+  await rig.stop("standby");
+});
+
+test("configuration outside the data directory comes back with its includes, or is generated", async () => {
+  await rig.create(
+    "debian",
+    DEBIAN,
+    `data_directory = '${rig.path("debian")}'\ninclude_dir = 'conf.d'\nssl_cert_file = '/missing'`,
+  );
+  await mkdir(rig.path("etc/conf.d"), { recursive: true });
+  for (const name of ["postgresql.conf", "pg_hba.conf", "pg_ident.conf"])
+    await rename(rig.path(`debian/${name}`), rig.path(`etc/${name}`));
+  await writeFile(rig.path("etc/conf.d/memory.conf"), "work_mem = 9MB\n");
+  await writeFile(rig.path("etc/readers"), "ann # and\nbob\n");
+  await appendFile(rig.path("etc/pg_hba.conf"), "host all @readers 10.0.0.0/8 reject\n");
+  await rig.tool("pg_ctl", "etc", "-l", rig.path("debian.log"), "start");
+  await rig.sql("debian", "create role backup login replication");
+  await rig.backUp("by-sql", DEBIAN);
+  await rig.backUp("by-files", DEBIAN, "backup");
+  await rename(rig.path("etc"), rig.path("etc-gone"));
+  rig.messages.length = 0;
+  await rig.backUp("unreadable", DEBIAN);
+  assert.match(told(), /not readable.*etc\/postgresql\.conf/);
+  await rig.stop("debian");
+
+  for (const workload of ["by-sql", "by-files"]) {
+    await startAsPrinted(await rig.restore(workload, workload));
+    assert.equal(await show(workload, "work_mem"), "9MB");
+    assert.equal(await show(workload, "data_directory"), rig.path(workload));
+    assert.equal(
+      await rig.sql(workload, "select user_name::text from pg_hba_file_rules where auth_method = 'reject'"),
+      "{ann,bob}",
+    );
+    await rig.stop(workload);
+  }
+  await startAsPrinted(await rig.restore("unreadable", "generated"));
+  assert.match(
+    told(),
+    /postgresql\.conf is not in the backup[^]*pg_hba\.conf is not completely in the backup/,
+  );
+  const psql = /connect with: (.*)/.exec(told())?.[1] ?? "false";
+  const { stdout } = await runOk(["sh", "-c", `${psql} -XAtc 'select current_user'`], { cwd: "/" });
+  assert.equal(stdout, "admin\n");
+  await rig.stop("generated");
+});
+
+test("root gives the copy to the user postgres if that user can reach it", async (t) => {
+  const reachable =
+    isRootOfMachine() &&
+    (await run(["runuser", "-u", "postgres", "--", "test", "-x", rig.programs["postgres"] ?? ""])).code === 0;
+  if (!reachable) return t.skip("as root, where there is a user postgres");
+  await chmod(rig.path(""), 0o755);
+  await startAsPrinted(await rig.restore("live", "owned"));
+  const uid = Number((await runOk(["id", "-u", "postgres"])).stdout);
+  assert.equal((await stat(`/proc/${(await rig.pidFile("owned"))?.[0]}`)).uid, uid);
+  assert.equal((await runOk(["find", rig.path("owned"), "!", "-user", "postgres"])).stdout, "");
+  await rig.stop("owned");
+});
