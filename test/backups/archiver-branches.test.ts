@@ -141,6 +141,29 @@ test("a server that was rolled back gets a new tag from a base backup and the ar
   assert.equal(nameOf(await archiver.ship()), nameOf(base));
 });
 
+test("the standby of a rolled-back server adds nothing to the branch that it has left", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  await primary.stop();
+  const rolledBack = await rig.clone(primary);
+  await primary.start();
+  await churn(primary, 6);
+  await primary.write();
+  {
+    await using archiver = await archive.follow(primary);
+    await archiver.ship();
+  }
+  const left = await archive.lastOn(FIRST);
+  const standby = await rig.standby(rolledBack);
+  await using archiver = await archive.follow(standby);
+  assert.equal((await archiver.ship()).id, left.id, "so far it may merely be behind");
+  await rolledBack.set("wal_keep_size", "64MB");
+  await churn(rolledBack, 8);
+  await replayed(standby, rolledBack);
+  assert.match(nameOf(await archiver.ship()), /^1@0\/0~\w+$/);
+  assert.equal((await archive.lastOn(FIRST)).id, left.id);
+});
+
 test("another cluster under the same name is accepted with a warning", async () => {
   await using archive = await rig.archive();
   const first = await archive.take(await rig.primary());

@@ -31,10 +31,11 @@ test("the archiver is never a synchronous standby, and its slot advances all the
     await primary.set("synchronous_standby_names", names);
     const writing = primary.write();
     await eventually("the commit waits for a standby", async () => (await primary.sql(WAITING)) === "1");
+    const committed = await primary.position();
     const { to } = await archiver.ship();
     assert.equal(await primary.sql(WAITING), "1", "archiving the commit does not acknowledge it");
     assert.equal(await primary.sql("select string_agg(sync_state, ',') from pg_stat_replication"), "async");
-    assert.equal(bytesOf(await slot(primary, "restart_lsn")), to - 1);
+    assert.ok(bytesOf(await slot(primary, "restart_lsn")) >= committed - 1 && to >= committed);
     await primary.set("synchronous_standby_names", "");
     await writing;
   }

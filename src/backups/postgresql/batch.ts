@@ -7,7 +7,7 @@ import { branchText, lastTimeline, lsnText, sharedUntil } from "../branch.ts";
 import type { FollowTask } from "../contract.ts";
 import { instantOf, microsOf } from "../instant.ts";
 import type { Known } from "./choose-branch.ts";
-import { markedFrom, markOf } from "./mark.ts";
+import { markedFrom, markOf, rangeOfMark, type WalRange } from "./mark.ts";
 import { walRefused } from "./replication.ts";
 import { segmentStart } from "./segments.ts";
 import { segmentFile, type Spool, type Staged, stageBatch } from "./spool.ts";
@@ -27,8 +27,11 @@ const PAGE_BYTES = 8_192;
 const RECORD_MAX_BYTES = 2 ** 30;
 
 export interface Archive {
-  /** Returns null if the spool has no complete record, or if nothing is confirmed and it has nothing that is not archived yet. */
-  ship(id: string, confirmed: Confirmed | null): Promise<BackupRecord | null>;
+  /**
+   * Returns the newest record of the branch, which is an earlier one while a standby is behind the archive. Null if the spool has no complete
+   * record, or if nothing is confirmed and nothing is new. "diverged": the spool's WAL is not this branch's, and nothing was archived.
+   */
+  ship(id: string, confirmed: Confirmed | null): Promise<BackupRecord | "diverged" | null>;
 }
 
 /** `known`: the catalogue's records of the spool's cluster. */
@@ -38,14 +41,17 @@ export function archiveOf(task: FollowTask, spool: Spool, known: readonly Known[
   const timeline = lastTimeline(branch);
   const own = known.filter((each) => each.kind === "log" && branchText(each.branch) === branchText(branch));
   /** Records of earlier releases have no mark, and their `to` may be any position. */
-  let shippedTo = own.reduce((end, { to, mark = null }) => (mark === null ? end : Math.max(end, to)), 0);
+  let [last] = own
+    .filter(({ mark = null }) => mark !== null)
+    .toSorted((a, b) => b.to - a.to || microsOf(b.at) - microsOf(a.at));
+  let isCompared = false;
   let scannedTo: number | null = null;
   const times = { promotionUs: Infinity, firstUs: Infinity, lastUs: 0 };
   let sinceUs = own.reduce((earliest, { since }) => Math.min(earliest, microsOf(since)), Infinity);
-  let completeUs = 0;
 
   async function scan({ directory, from, end }: Staged): Promise<number | null> {
-    const isResumed = shippedTo > from && shippedTo <= end;
+    const shippedTo = last?.to ?? 0;
+    const isResumed = shippedTo > from && shippedTo <= Math.min(end, spool.comparedTo);
     const start = scannedTo ?? (isResumed ? shippedTo : Math.max(from, timeline.from));
     const wal = { directory, branch, segmentBytes };
     const to = await scanWal(wal, { from: start, until: end, signal }, (event) => {
@@ -66,14 +72,22 @@ export function archiveOf(task: FollowTask, spool: Spool, known: readonly Known[
         .filter((each) => each.to <= Math.min(to, sharedUntil(each.branch, branch)))
         .reduce((latest, { at }) => Math.max(latest, microsOf(at)), 0);
     const beganUs = Math.min(times.promotionUs, times.firstUs);
-    const onTimeline = latestOf(known.filter((each) => each.branch.length === branch.length));
-    return (
-      Math.max(times.lastUs, completeUs, onTimeline, beganUs < Infinity ? beganUs : 0) || latestOf(known)
+    const onTimeline = latestOf(
+      [...known, ...(last === undefined ? [] : [last])].filter(
+        (each) => each.branch.length === branch.length,
+      ),
     );
+    return Math.max(times.lastUs, onTimeline, beganUs < Infinity ? beganUs : 0) || latestOf(known);
   }
 
-  async function markAt(to: number): Promise<string> {
-    const from = markedFrom(branch, to, segmentBytes);
+  /** A standby that was behind the archive when its branch was identified shows only now whether it is on that branch. */
+  async function hasDiverged(staged: Staged): Promise<boolean> {
+    const range = isCompared ? null : rangeOfMark(last?.mark ?? "");
+    if (range === null || range.to <= spool.comparedTo || range.from < staged.from) return false;
+    return (await markIn(range)) !== last?.mark;
+  }
+
+  async function markIn({ from, to }: WalRange): Promise<string> {
     const start = segmentStart(from, segmentBytes);
     return markOf((await readFile(segmentFile(spool, from))).subarray(from - start, to - start), from);
   }
@@ -83,7 +97,7 @@ export function archiveOf(task: FollowTask, spool: Spool, known: readonly Known[
       const beganMs = clock.nowMs();
       const staged = await stageBatch(spool);
       const to = staged === null ? null : await scan(staged);
-      if (staged === null || to === null || (confirmed === null && to <= shippedTo)) return null;
+      if (staged === null || to === null || (confirmed === null && to <= (last?.to ?? 0))) return null;
       const unreadBytes = (confirmed?.position ?? to) - to;
       if (unreadBytes > ((to + unreadBytes) % PAGE_BYTES === 0 ? RECORD_MAX_BYTES : 0))
         throw walRefused(
@@ -91,14 +105,17 @@ export function archiveOf(task: FollowTask, spool: Spool, known: readonly Known[
           spool.folder,
           "check the server's WAL with pg_waldump, and this machine's disk",
         );
+      if (last !== undefined && to < last.to) return last;
+      if (await hasDiverged(staged)) return "diverged";
+      isCompared = true;
       const atUs =
         confirmed?.isClock === true
           ? confirmed.atUs
           : Math.max(confirmed?.atUs ?? 0, provenUs(to)) || spool.openedUs;
       const batchSinceUs = Math.min(sinceUs, times.promotionUs, times.firstUs, atUs);
-      const mark = await markAt(to);
+      const mark = await markIn({ from: markedFrom(branch, to, segmentBytes), to });
       const { snapshot } = await repository.keepFolder(staged.directory, { id }, signal);
-      const record: BackupRecord = {
+      const record: Known = {
         kind: "log",
         id,
         workload,
@@ -120,7 +137,7 @@ export function archiveOf(task: FollowTask, spool: Spool, known: readonly Known[
         snapshot,
       };
       await repository.keepRecord(record, signal);
-      [shippedTo, sinceUs, completeUs] = [Math.max(shippedTo, to), batchSinceUs, atUs];
+      [last, sinceUs] = [record, batchSinceUs];
       return record;
     },
   };

@@ -18,9 +18,7 @@ export interface ServerHistory {
 }
 
 /** A base backup or an archive batch of the server's cluster. */
-export type Known = Pick<BackupRecord, "kind" | "from" | "to" | "at" | "since" | "mark"> & {
-  readonly branch: Branch;
-};
+export type Known = BackupRecord & { readonly branch: Branch };
 
 /** Records of earlier releases name only a timeline number. They are taken to lie on the server's timeline of that number. */
 export function knownOf(records: readonly BackupRecord[], cluster: string, history: Branch): Known[] {

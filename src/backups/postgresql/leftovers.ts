@@ -48,6 +48,7 @@ async function shipEarlierRelease(task: FollowTask): Promise<void> {
       segmentBytes,
       branch,
       openedUs: microsOf(at),
+      comparedTo: 0,
     };
     await createSpool(spool);
     // A segment that exists twice is complete under the name without `.partial`.

@@ -81,10 +81,16 @@ async function startArchiver(task: FollowTask): Promise<Following | "taken"> {
       }
       const record = await receiver.archive.ship(id, confirmed);
       if (record === null) break;
+      if (record === "diverged") {
+        await receiver[Symbol.asyncDispose]();
+        receiver = await start(0);
+        continue;
+      }
+      const last = Math.min(record.to, confirmed.position) - 1;
       // The segment with the record's mark stays on both sides.
-      await trimSpool(receiver.spool, Math.min(Math.max(needed, record.to - HELD_MAX_BYTES), record.to - 1));
+      await trimSpool(receiver.spool, Math.min(Math.max(needed, last - HELD_MAX_BYTES), last));
       await ensureSlot(source, progress);
-      await advanceSlot(source, record.to - 1);
+      await advanceSlot(source, last);
       return record;
     }
     throw logLate(source.place);
@@ -111,7 +117,7 @@ async function keepSession(source: Source, received: () => number, signal: Abort
     while (true) {
       await clock.sleep(LOCK_EXPIRES_MS / 3, signal);
       if (signal.aborted) return;
-      recent.push(segmentStart(received(), source.facts.segmentBytes));
+      recent.push(Math.max(0, segmentStart(received(), source.facts.segmentBytes) - 1));
       await advanceSlot(source, recent.shift() ?? 0);
     }
   } catch (cause) {

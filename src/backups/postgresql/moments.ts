@@ -30,6 +30,8 @@ export interface Moment {
 
 export interface Moments {
   now(): Promise<Moment>;
+  /** Without `upstream`, which costs a connection to the primary. */
+  sample(): Promise<Moment>;
 }
 
 const micros = (time: string): string => `(extract(epoch from ${time}) * 1e6)::bigint::float8`;
@@ -117,9 +119,12 @@ export function momentsOf(source: Source, progress: (line: string) => void): Mom
 
   return {
     async now() {
-      const { own, flushed, flushMs, notAfterUs, checkpointUs, sender } = await read(source, segmentBytes);
-      const upstream = own.timeline === null ? await upstreamOf(sender) : null;
-      return { own, upstream, flushed, flushMs, notAfterUs, checkpointUs };
+      const reading = await read(source, segmentBytes);
+      return {
+        ...reading,
+        upstream: reading.own.timeline === null ? await upstreamOf(reading.sender) : null,
+      };
     },
+    sample: async () => ({ ...(await read(source, segmentBytes)), upstream: null }),
   };
 }

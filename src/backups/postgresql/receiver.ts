@@ -45,7 +45,16 @@ export async function startReceiver(
       `the server has removed the WAL from ${lsnText(wanted)} to ${lsnText(position - 1)}: the archive has a gap, and later points need a new base backup`,
     );
   const { branch, timeline, from } = requestFor(server, position, segmentBytes);
-  const spool = { folder, cluster, version, admin, segmentBytes, branch, openedUs: microsOf(clock.wall()) };
+  const spool = {
+    folder,
+    cluster,
+    version,
+    admin,
+    segmentBytes,
+    branch,
+    openedUs: microsOf(clock.wall()),
+    comparedTo: server.position,
+  };
   await createSpool(spool);
   const stop = new AbortController();
   let received = from;

@@ -13,6 +13,7 @@ import {
   reachOf,
 } from "../../engines/postgresql/target/connect.ts";
 import { shownUrl, type TargetHost, type TargetUrl } from "../../engines/target-url.ts";
+import { inTurn } from "../../runtime/in-turn.ts";
 import { within } from "../../runtime/within.ts";
 import type { Tablespace } from "./staged-copy.ts";
 
@@ -92,18 +93,21 @@ export async function dialDatabase({ url, env, home, signal }: SourceTask): Prom
 }
 
 function sessionOf(client: pg.Client, where: string, signal: AbortSignal): Session {
+  const turn = inTurn();
   return {
     client,
     ask: <Row extends object>(text: string) =>
-      within(ANSWER_MS, signal, async (bounded) => {
-        bounded.addEventListener("abort", () => destroy(client));
-        if (bounded.aborted) destroy(client);
-        try {
-          return (await client.query<Row>(text)).rows;
-        } catch (cause) {
-          throw new OutlastError(failureOf(cause, true, where, "PostgreSQL"));
-        }
-      }),
+      turn(() =>
+        within(ANSWER_MS, signal, async (bounded) => {
+          bounded.addEventListener("abort", () => destroy(client));
+          if (bounded.aborted) destroy(client);
+          try {
+            return (await client.query<Row>(text)).rows;
+          } catch (cause) {
+            throw new OutlastError(failureOf(cause, true, where, "PostgreSQL"));
+          }
+        }),
+      ),
     [Symbol.dispose]: () => destroy(client),
   };
 }

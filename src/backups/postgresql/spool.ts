@@ -33,6 +33,8 @@ const description = z.object({
     .readonly(),
   /** The time of a batch about which neither its WAL nor the catalogue says anything. */
   openedUs: z.number(),
+  /** The end of the server's WAL when its branch was identified. Marks beyond it have not been compared. */
+  comparedTo: z.number().default(0),
 });
 
 export type Spool = Readonly<z.infer<typeof description>> & { readonly folder: string };

@@ -139,6 +139,7 @@ async function copy(task: CopyTask): Promise<BackupRecord> {
     .flatMap(({ own, upstream }) => (upstream?.timeline === timeline ? [own, upstream] : [own]))
     .filter(({ position }) => position <= end);
   const after = samples.find(({ own }) => own.position >= end) ?? last;
+  const atUs = inside.reduce((latest, each) => Math.max(latest, each.atUs), first.checkpointUs);
   const manifest = kept.member;
   if (earlier !== null && manifest === null)
     throw new RangeError("a copy of changes without a list of its files");
@@ -152,8 +153,8 @@ async function copy(task: CopyTask): Promise<BackupRecord> {
     line: Number(line),
     from: bytesOf(from),
     to: end,
-    at: instantOf(inside.reduce((latest, { atUs }) => Math.max(latest, atUs), first.checkpointUs)),
-    since: instantOf(after.notAfterUs),
+    at: instantOf(atUs),
+    since: instantOf(Math.max(atUs, after.notAfterUs)),
     branch,
     config: task.config,
     mark: await serverMark(source, branch, end, signal),
@@ -190,7 +191,7 @@ async function sample(moments: Moments, signal: AbortSignal): Promise<Moment[]> 
   const samples: Moment[] = [];
   while (!signal.aborted) {
     await clock.sleep(SAMPLE_MS, signal);
-    if (!signal.aborted) samples.push(await moments.now());
+    if (!signal.aborted) samples.push(await moments.sample());
   }
   return samples;
 }

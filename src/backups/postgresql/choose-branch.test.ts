@@ -1,0 +1,80 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { branchFrom, branchText } from "../branch.ts";
+import { chooseBranch, type Known, probesFor, resumePoint, type ServerHistory } from "./choose-branch.ts";
+
+const branchOf = (text: string) => branchFrom(text) ?? assert.fail(text);
+
+function batch(branch: string, from: number, to: number, second: number): Known {
+  const at = `2026-01-01T00:00:${String(second).padStart(2, "0")}.000Z`;
+  return {
+    kind: "log",
+    id: `${branch} ${to}`,
+    workload: "shop",
+    engine: "postgresql",
+    version: "15.1",
+    cluster: "1",
+    line: 1,
+    from,
+    to,
+    at,
+    since: at,
+    bytes: 0,
+    tookMs: 0,
+    name: null,
+    admin: null,
+    of: null,
+    snapshot: "",
+    branch: branchOf(branch),
+    mark: `${(to - 8).toString(16)}-${to.toString(16)}-digest`,
+  };
+}
+
+/** `verdicts`: by branch, whether the server's WAL matches. It has removed the WAL of the others. */
+function chosen(
+  history: string,
+  server: Partial<ServerHistory>,
+  known: readonly Known[],
+  verdicts: Readonly<Record<string, boolean>> = {},
+): string {
+  const state = { history: branchOf(history), position: 0x900, isPrimary: true, startedAt: "1", ...server };
+  const compared = probesFor(state, known).flatMap((probe) => {
+    const matches = verdicts[branchText(probe.branch)];
+    return matches === undefined ? [] : [{ ...probe, matches }];
+  });
+  return branchText(chooseBranch(state, known, compared));
+}
+
+const RIVALS = [batch("1@0/0", 0, 0x200, 1), batch("1@0/0~b", 0, 0x300, 2)];
+
+test("a matching mark decides, and without one the most recently archived branch that is not refuted", () => {
+  assert.equal(chosen("1@0/0", {}, RIVALS, { "1@0/0": true }), "1@0/0");
+  assert.equal(chosen("1@0/0", {}, RIVALS), "1@0/0~b");
+  assert.equal(chosen("1@0/0", {}, RIVALS, { "1@0/0~b": false }), "1@0/0");
+});
+
+test("being behind the archive refutes a primary, but not a standby", () => {
+  assert.match(chosen("1@0/0", { position: 0x100 }, RIVALS), /~\w{8}$/);
+  assert.equal(chosen("1@0/0", { position: 0x100, isPrimary: false }, RIVALS), "1@0/0~b");
+});
+
+test("a second rollback with the same start time gets another tag", () => {
+  const first = chosen("1@0/0", { position: 0x100 }, RIVALS);
+  const second = chosen("1@0/0", { position: 0x100 }, [...RIVALS, batch(first, 0, 0x400, 3)]);
+  assert.match(second, /~\w{8}$/);
+  assert.notEqual(second, first);
+});
+
+test("the only known ancestor is trusted, and of several the one that this history is known to descend from", () => {
+  const history = "1@0/0+2@0/400";
+  assert.equal(chosen(history, {}, RIVALS.slice(1), { "1@0/0~b": false }), "1@0/0~b+2@0/400");
+  assert.equal(chosen(history, {}, RIVALS, { "1@0/0~b": false }), history);
+  assert.equal(chosen(history, {}, [batch(history, 0x400, 0x500, 0), ...RIVALS]), history);
+});
+
+test("archiving resumes at the fork point, however far an abandoned timeline went", () => {
+  const known = [batch("1@0/0", 0, 0x900, 1), batch("1@0/0+2@0/400", 0x400, 0x800, 2)];
+  assert.equal(resumePoint(branchOf("1@0/0+2@0/400~b"), known), 0x400);
+  assert.equal(resumePoint(branchOf("1@0/0+2@0/400"), known), 0x800);
+  assert.equal(resumePoint(branchOf("1@0/0~b"), known), null);
+});
