@@ -94,6 +94,7 @@ export function grouped(files: readonly string[]): Record<"sideBySide" | "inPair
 /** Of the slow ones: what a newcomer meets first, what nothing else would find, and files whose own tests take turns. */
 const EVERY_DAY = [
   "backup-drill",
+  "backup-histories",
   "backup-mistakes",
   "cassandra",
   "demo",

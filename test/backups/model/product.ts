@@ -1,0 +1,95 @@
+// Every call that the model-based test makes into Outlast, as the backup scheduler and the commands make them.
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { newBackupId } from "../../../src/backups/backup-id.ts";
+import { type Choice, choose, restorable, type Wanted } from "../../../src/backups/catalogue.ts";
+import { neededFrom } from "../../../src/backups/due.ts";
+import { postgresqlBackups as driver } from "../../../src/backups/postgresql/driver.ts";
+import { openRepository } from "../../../src/backups/repository.ts";
+import { outdated } from "../../../src/backups/retention.ts";
+import { parseTargetUrl } from "../../../src/engines/target-url.ts";
+import { systemClock as clock } from "../../../src/runtime/clock.ts";
+import { createQuickRepository } from "../quick-repository.ts";
+import { DIGEST_QUERY, PORT, type Server, USER } from "./server.ts";
+
+const WORKLOAD = "model";
+/** A call that takes longer counts as hung. */
+const CALL_MS = 90_000;
+
+export type Target = Wanted;
+export type Product = Awaited<ReturnType<typeof openProduct>>;
+export type Archiver = Exclude<Awaited<ReturnType<Product["startArchiver"]>>, "taken">;
+
+export async function openProduct(
+  root: string,
+  tools: { readonly restic: string; readonly cacheFolder: string },
+) {
+  const [path, passwordFile] = [join(root, "repository"), join(root, "password")];
+  await writeFile(passwordFile, "a password\n", { mode: 0o600 });
+  await createQuickRepository(path, passwordFile);
+  const repository = openRepository(
+    { place: { kind: "folder", path }, passwordFile },
+    { restic: tools.restic, cacheFolder: join(root, "cache") },
+  );
+  const bounded = () => AbortSignal.timeout(CALL_MS);
+  const task = { repository, cacheFolder: tools.cacheFolder, env: {}, home: root, progress: () => undefined };
+  const source = ({ host }: Server) => ({
+    url: parseTargetUrl(`postgres://${USER}@${host}:${PORT}/postgres?sslmode=disable`),
+    workload: WORKLOAD,
+  });
+  const records = () => repository.records(WORKLOAD, bounded());
+  const newId = () => newBackupId(clock.wall());
+  return {
+    takeBackup: (server: Server) =>
+      driver.take({ ...task, ...source(server), signal: bounded(), id: newId(), name: null }),
+
+    async startArchiver(server: Server, spool: string) {
+      const killed = new AbortController();
+      const signal = AbortSignal.any([killed.signal, AbortSignal.timeout(10 * CALL_MS)]);
+      const following = await driver.follow({ ...task, ...source(server), signal, folder: spool });
+      if (following === "taken") return following;
+      return {
+        ship: async () => following.ship(newId(), neededFrom(await records(), following.cluster)),
+        /** Interrupts whatever it is doing. */
+        kill: () => killed.abort(),
+        stop: () => following[Symbol.asyncDispose](),
+      };
+    },
+
+    /** The archiver also stores batches that `ship` does not return: those of earlier timelines, and what its predecessor left. */
+    batches: async () => (await records()).filter(({ kind }) => kind === "log"),
+
+    /** The ids of the records that retention deletes. */
+    async expired(cluster: string, last: number): Promise<string[]> {
+      const own = (await records()).filter((record) => record.cluster === cluster);
+      return outdated(own, { last, days: 0 }, Date.parse(clock.wall())).map(({ id }) => id);
+    },
+
+    drop: (ids: readonly string[]) => repository.drop(ids, false, bounded()),
+
+    /** The ranges that `backup list` offers, and how `restore` resolves a target. */
+    async catalogue() {
+      const all = await records();
+      return { ranges: restorable(all), resolve: (target: Target) => choose(all, target) };
+    },
+
+    async restore(
+      choice: Choice,
+      folder: string,
+      databases: readonly string[],
+      role: "copy" | "replacement",
+    ) {
+      const queries = databases.map((database) => ({ database, text: DIGEST_QUERY }));
+      const delivery = { role, settings: {} };
+      const { answers, recoveredTo } = await driver.restore({
+        ...task,
+        signal: bounded(),
+        choice,
+        folder,
+        queries,
+        delivery,
+      });
+      return { digest: Object.fromEntries(databases.map((name, at) => [name, answers[at]])), recoveredTo };
+    },
+  };
+}
