@@ -135,17 +135,19 @@ export interface Located {
   readonly at: string;
 }
 
+export interface WalRange {
+  readonly from: number;
+  readonly to: number;
+  /** Segments that a recovery to this target does not read may be left out. */
+  readonly target?: Pick<Choice, "to" | "lsn">;
+}
+
 /** How PostgreSQL's files are fetched from a repository that another tool has written. */
 export interface PostgresqlFiles {
   /** Leaves a data directory with backup_label, its WAL in pg_wal, and each tablespace as a directory in pg_tblspc. */
   fetchBackup(backup: BackupRecord, directory: string, signal: AbortSignal): Promise<void>;
   /** Fetches the uncompressed segments of the log's timeline that overlap the range. */
-  fetchWal(
-    log: BackupRecord,
-    range: { readonly from: number; readonly to: number },
-    directory: string,
-    signal: AbortSignal,
-  ): Promise<void>;
+  fetchWal(log: BackupRecord, range: WalRange, directory: string, signal: AbortSignal): Promise<void>;
 }
 
 export type Found =

@@ -28,6 +28,8 @@ export interface Repository {
   readonly place: string;
   /** Present if another tool has written the repository. */
   readonly postgresql?: PostgresqlFiles;
+  /** Damage that the last `records()` found and that its records do not show, such as a backup that had to be left out. */
+  readonly defects?: () => readonly string[];
   /** Makes a new one. Throws REPOSITORY_EXISTS where there is one. */
   found(signal: AbortSignal): Promise<void>;
   /**

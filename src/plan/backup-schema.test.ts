@@ -29,3 +29,8 @@ test("a source that can't be backed up is refused before anybody relies on it", 
     /^source: there are no backups of redis/,
   );
 });
+
+test("a plan cannot send its backups to a pgBackRest stanza", () => {
+  const written = { source: "postgres://backup@db.example.test/postgres", repository: "pgbackrest:shop" };
+  assert.match(refused(written).join(), /^repository: Outlast cannot write/);
+});

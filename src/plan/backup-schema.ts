@@ -123,6 +123,12 @@ export const timesOf = (theirs: WrittenCompanion, own: WrittenBackup): Timed => 
 };
 
 export const backup = written.superRefine((backup, context) => {
+  if (placeFrom(backup.repository, null)?.kind === "pgbackrest")
+    context.addIssue({
+      code: "custom",
+      path: ["repository"],
+      message: "Outlast cannot write backups to a pgBackRest stanza; to read one, pass it with --repository",
+    });
   refuseTimes(backup, [], context);
   for (const [at, each] of backup.with.entries()) refuseTimes(timesOf(each, backup), ["with", at], context);
 });

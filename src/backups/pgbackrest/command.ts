@@ -30,6 +30,14 @@ const INTO_FILE = `file=$1 && shift && umask 077 && exec "$@" >"$file"`;
 export const pgbackrestFailure = (stanza: string, code: string, what: string, next: string): OutlastError =>
   new OutlastError({ code, definite: true, what, where: `pgbackrest:${stanza}`, next }, 1);
 
+export const noLongerThere = (stanza: string, what: string): OutlastError =>
+  pgbackrestFailure(
+    stanza,
+    "PGBACKREST_FAILED",
+    `${what} is no longer in the repository`,
+    "check with 'outlast backup list' what can be restored now",
+  );
+
 /** Returns the standard output, unless it goes to the file `into`. Throws PGBACKREST_FAILED. */
 export async function runPgbackrest(
   { program, stanza, env }: Pgbackrest,

@@ -60,7 +60,8 @@ export async function fetchBackupFiles(
     await rm(link);
     await rename(tablespace, link);
   }
-  await rm(join(data, "tablespace_map"), { force: true }); // It has the paths of production.
+  // The map has the paths of production. pgBackRest creates the signal file also for --type=none.
+  for (const name of ["tablespace_map", "recovery.signal"]) await rm(join(data, name), { force: true });
   // As root, pgBackRest gives the files to the user who owned them in production.
   if (process.getuid?.() === 0)
     await runOk(["chown", "-R", "-h", `--reference=${directory}`, data], { signal, timeoutMs: CHOWN_MS });

@@ -31,6 +31,8 @@ export interface StanzaCluster {
 export interface Inventory {
   readonly repos: readonly number[];
   readonly clusters: readonly StanzaCluster[];
+  /** One message for each repository that cannot be read. */
+  readonly unreadable: readonly string[];
   readonly problems: readonly string[];
 }
 
@@ -81,13 +83,13 @@ async function readInfo(pgbackrest: Pgbackrest, signal: AbortSignal) {
   const [info] = parsed(z.tuple([stanzaSchema]), json.replaceAll(/(?<="system-id":)\d+/g, '"$&"'), stanza);
   const isReadable = (code: number) => code === STATUS.ok || code === STATUS.noBackup;
   const repos = info.repo.filter(({ status }) => isReadable(status.code)).map(({ key }) => key);
-  const problems = info.repo
+  const unreadable = info.repo
     .filter(({ status }) => !isReadable(status.code))
     .map(
       ({ key, status }) =>
         `repo${key} cannot be read: ${status.message.replaceAll(/\s+/g, " ").slice(0, 400)}`,
     );
-  if (repos.length > 0) return { ...info, repos, problems };
+  if (repos.length > 0) return { ...info, repos, unreadable };
   if (info.repo.every(({ status }) => status.code === STATUS.noStanza))
     throw pgbackrestFailure(
       stanza,
@@ -98,14 +100,15 @@ async function readInfo(pgbackrest: Pgbackrest, signal: AbortSignal) {
   throw pgbackrestFailure(
     stanza,
     "PGBACKREST_FAILED",
-    problems.join("; "),
+    unreadable.join("; "),
     "check repo-cipher-type and repo-cipher-pass in pgBackRest's configuration, and that this user may read the repository",
   );
 }
 
 export async function readInventory(pgbackrest: Pgbackrest, signal: AbortSignal): Promise<Inventory> {
   const { stanza } = pgbackrest;
-  const { backup: backups, db: databases, repos, problems } = await readInfo(pgbackrest, signal);
+  const { backup: backups, db: databases, repos, unreadable } = await readInfo(pgbackrest, signal);
+  const problems: string[] = [];
   const list = async (repo: number, ...what: string[]) => {
     const json = await runPgbackrest(pgbackrest, ["repo-ls", `--repo=${repo}`, "--output=json", ...what], {
       signal,
@@ -145,7 +148,7 @@ export async function readInventory(pgbackrest: Pgbackrest, signal: AbortSignal)
       }
     }
   }
-  return { repos, clusters: [...clusters.values()], problems };
+  return { repos, clusters: [...clusters.values()], unreadable, problems };
 }
 
 function addSegment({ segments }: StanzaCluster, segment: ArchivedSegment, stanza: string): void {

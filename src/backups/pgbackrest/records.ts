@@ -1,6 +1,8 @@
 // Describes one cluster of a stanza as catalogue records: one per backup, and one per run of consecutive WAL segments on a timeline.
 import type { BackupRecord, Branch } from "../../domain/backup.ts";
 import { lsnFrom } from "../branch.ts";
+import { instantOf, microsOf } from "../instant.ts";
+import { segmentName } from "../postgresql/segments.ts";
 import { segmentAt } from "../postgresql/wal-records.ts";
 import type { ArchivedSegment, StanzaBackup, StanzaCluster } from "./inventory.ts";
 import { type SegmentScan, type SegmentTimes, startOf, timelineOf } from "./segment-times.ts";
@@ -13,14 +15,13 @@ export interface ClusterReader {
   /** Whether the backup contains its own WAL (`archive-copy`). */
   readonly hasWal: (backup: StanzaBackup) => Promise<boolean>;
   readonly problem: (text: string) => void;
+  /** For what is no fault of the repository. */
+  readonly warn: (text: string) => void;
 }
 
 /** How far back from the end of a backup its last commit is searched for. Otherwise the backup's stop time is used. */
 const BACKUP_SEGMENTS_SCANNED = 3;
 const NO_LIMIT = Number.POSITIVE_INFINITY;
-
-/** Rounded up, so that a recovery target at this time includes the commit. */
-const instant = (us: number): string => new Date(Math.ceil(us / 1_000)).toISOString();
 
 /** Without a history file a timeline has no known ancestors. PostgreSQL assumes the same. */
 const branchOf = ({ branches }: StanzaCluster, timeline: number): Branch =>
@@ -59,7 +60,8 @@ export async function clusterRecords(reader: ClusterReader): Promise<BackupRecor
   }
   const backups = [...records];
   const runs = runsOf([...cluster.segments.values()], segmentBytes);
-  for (const run of runs) records.push(await logRecord(reader, run, backups));
+  for (const run of runs)
+    records.push(...(await ancestorTails(reader, run[0])), await logRecord(reader, run, backups));
   const timelines = [...new Set(records.map(({ line }) => line))];
   for (const timeline of timelines)
     if (!cluster.branches.has(timeline) && timelines.some((other) => other < timeline))
@@ -74,7 +76,7 @@ async function backupRecord(reader: ClusterReader, backup: StanzaBackup): Promis
   const { label, timestamp, archive, lsn } = backup;
   const [from, to] = [lsnFrom(lsn?.start ?? ""), lsnFrom(lsn?.stop ?? "")];
   if (archive.stop === null || from === null || to === null) {
-    problem(`backup ${label} is left out: it has no LSNs, as after 'pgbackrest backup --no-online'`);
+    reader.warn(`backup ${label} is left out: it has no LSNs, as after 'pgbackrest backup --no-online'`);
     return null;
   }
   if (backup.error === true) problem(`backup ${label} contains pages with checksum errors`);
@@ -91,7 +93,7 @@ async function backupRecord(reader: ClusterReader, backup: StanzaBackup): Promis
   const tailFrom = Math.max(0, to - BACKUP_SEGMENTS_SCANNED * segmentBytes);
   const tail = segmentsBetween(shared.branch, tailFrom, to, segmentBytes);
   const archived = tail.slice(tail.findLastIndex((name) => !cluster.segments.has(name)) + 1);
-  const lastUs = await lastCommitUs(
+  const lastUs = await lastEventUs(
     reader,
     archived.flatMap((name) => cluster.segments.get(name) ?? []),
     to,
@@ -104,8 +106,8 @@ async function backupRecord(reader: ClusterReader, backup: StanzaBackup): Promis
     snapshot: label,
     from,
     to,
-    at: instant(atUs),
-    since: instant(lastUs === null ? (timestamp.stop + 1) * 1e6 : atUs),
+    at: instantOf(atUs),
+    since: instantOf(lastUs === null ? (timestamp.stop + 1) * 1e6 : atUs),
     bytes: backup.info.size,
     tookMs: (timestamp.stop - timestamp.start) * 1_000,
   };
@@ -120,14 +122,13 @@ function runsOf(segments: readonly ArchivedSegment[], segmentBytes: number): Run
     const { name } = segment;
     if (name === expected) runs.at(-1)?.push(segment);
     else runs.push([segment]);
-    const branch = [{ timeline: timelineOf(name), from: 0, tag: "" }];
-    expected = segmentAt({ branch, segmentBytes }, startOf(name, segmentBytes) + segmentBytes);
+    expected = segmentName(timelineOf(name), startOf(name, segmentBytes) + segmentBytes, segmentBytes);
   }
   return runs;
 }
 
 /** `run` has consecutive segments. */
-async function lastCommitUs(
+async function lastEventUs(
   { times }: ClusterReader,
   run: readonly ArchivedSegment[],
   until: number,
@@ -141,13 +142,15 @@ async function lastCommitUs(
   return null;
 }
 
-/** The promotion if the run begins with it, else its first commit. */
+/** The promotion if the run begins with it, else its first commit. A promotion's time may be rounded up beyond the first commit. */
 async function beginningUs({ times }: ClusterReader, run: Run): Promise<number | null> {
+  let promotedUs: number | null = null;
   for (const [at, segment] of run.entries()) {
     const { promotionUs, firstUs } = await times({ segment, next: run[at + 1] ?? null, until: NO_LIMIT });
-    if ((promotionUs ?? firstUs) !== null) return promotionUs ?? firstUs;
+    promotedUs ??= promotionUs;
+    if (firstUs !== null) return Math.min(firstUs, promotedUs ?? firstUs);
   }
-  return null;
+  return promotedUs;
 }
 
 /**
@@ -167,10 +170,10 @@ async function logRecord(
   const sinceUs = await beginningUs(reader, run);
   const knownUs = [
     sinceUs,
-    await lastCommitUs(reader, run, NO_LIMIT),
+    await lastEventUs(reader, run, NO_LIMIT),
     ...backups
       .filter((each) => each.line === line && each.to > from && each.to <= to)
-      .map(({ at }) => Date.parse(at) * 1_000),
+      .map(({ at }) => microsOf(at)),
   ].filter((us) => us !== null);
   // A run without a commit, a promotion or a backup follows a gap. Nothing restores from it, and its time only dates that gap.
   if (knownUs.length === 0) knownUs.push(first.archivedMs * 1_000);
@@ -182,9 +185,43 @@ async function logRecord(
     snapshot: id,
     from,
     to,
-    at: instant(Math.max(...knownUs)),
-    since: instant(sinceUs ?? Math.min(...knownUs)),
+    at: instantOf(Math.max(...knownUs)),
+    since: instantOf(sinceUs ?? Math.min(...knownUs)),
     bytes: to - from,
     tookMs: 0,
   };
+}
+
+/**
+ * After a failover the old timeline's last segment was never completed. Its commits are in the first segment of the new timeline, before
+ * the fork. `file` names that segment.
+ */
+async function ancestorTails(reader: ClusterReader, segment: ArchivedSegment): Promise<BackupRecord[]> {
+  const { cluster, segmentBytes, times } = reader;
+  const from = startOf(segment.name, segmentBytes);
+  const branch = branchOf(cluster, timelineOf(segment.name));
+  const tails: BackupRecord[] = [];
+  let earlierUs: number | null = null;
+  for (const [at, { timeline }] of branch.entries()) {
+    const fork = branch[at + 1]?.from ?? 0;
+    if (fork <= from) continue;
+    const { lastUs } = await times({ segment, next: null, until: fork });
+    const name = segmentName(timeline, from, segmentBytes);
+    if (lastUs !== null && lastUs !== earlierUs && !cluster.segments.has(name))
+      tails.push({
+        ...common(reader, timeline),
+        kind: "log",
+        id: `wal-${cluster.systemId}-${name}-in-${segment.name}`,
+        snapshot: name,
+        file: segment.name,
+        from,
+        to: fork,
+        at: instantOf(lastUs),
+        since: instantOf(lastUs),
+        bytes: fork - from,
+        tookMs: 0,
+      });
+    earlierUs = lastUs;
+  }
+  return tails;
 }

@@ -2,18 +2,15 @@
 import { join } from "node:path";
 import type { BackupRecord } from "../../domain/backup.ts";
 import { OutlastError } from "../../domain/outcome.ts";
-import { sizeOf } from "../../runtime/files.ts";
+import type { PostgresqlFiles } from "../contract.ts";
 import type { Repository } from "../repository.ts";
-import { type Pgbackrest, pgbackrestFailure, runPgbackrest } from "./command.ts";
+import { noLongerThere, type Pgbackrest, pgbackrestFailure, runPgbackrest } from "./command.ts";
 import { fetchBackupFiles } from "./fetch-backup.ts";
-import { fetchSegments } from "./fetch-segments.ts";
+import { fetchWalRange } from "./fetch-wal-range.ts";
 import { type Inventory, readInventory, type StanzaBackup, type StanzaCluster } from "./inventory.ts";
-import { backupId, clusterRecords, segmentsBetween } from "./records.ts";
-import { segmentTimes } from "./segment-times.ts";
+import { backupId, clusterRecords } from "./records.ts";
+import { segmentBytesOf, segmentTimes } from "./segment-times.ts";
 import { keepTestRecord, readTestRecords } from "./test-records.ts";
-
-/** initdb's default. It is assumed only if the archive is empty. */
-const DEFAULT_SEGMENT_BYTES = 16 * 2 ** 20;
 
 export const readOnlyStanza = (stanza: string): OutlastError =>
   new OutlastError(
@@ -27,25 +24,18 @@ export const readOnlyStanza = (stanza: string): OutlastError =>
     2,
   );
 
-export function openPgbackrest(
-  pgbackrest: Pgbackrest,
-  stateFolder: string,
-): Repository & {
-  readonly postgresql: {
-    fetchBackup(record: BackupRecord, directory: string, signal: AbortSignal): Promise<void>;
-    fetchWal(
-      record: BackupRecord,
-      range: { from: number; to: number },
-      directory: string,
-      signal: AbortSignal,
-    ): Promise<void>;
-  };
-} {
+export function openPgbackrest(pgbackrest: Pgbackrest, stateFolder: string): Repository {
   const { stanza, progress } = pgbackrest;
   const tests = join(stateFolder, "pgbackrest", stanza);
   const refuse = () => Promise.reject(readOnlyStanza(stanza));
+  const warned = new Set<string>();
+  const warn = (text: string) => {
+    if (!warned.has(text)) progress(`warning: ${text}`);
+    warned.add(text);
+  };
   /** The inventory that the latest records were made from. */
   let latest: Inventory | null = null;
+  let defects: readonly string[] = [];
 
   async function read(workload: string, signal: AbortSignal) {
     const inventory = await readInventory(pgbackrest, signal);
@@ -62,60 +52,52 @@ export function openPgbackrest(
           times: (scan) => segmentTimes(pgbackrest, scan, signal),
           hasWal: (backup) => hasWal(pgbackrest, backup, signal),
           problem,
+          warn,
         })),
       );
     for (const test of await readTestRecords(tests, problem))
       if (inventory.clusters.some(({ systemId }) => systemId === test.cluster))
         records.push({ ...test, workload });
-    return { records, problems, repos: inventory.repos };
+    return { records, problems, repos: inventory.repos, unreadable: inventory.unreadable };
   }
-
-  const expired = (what: string) =>
-    pgbackrestFailure(
-      stanza,
-      "PGBACKREST_FAILED",
-      `${what} is no longer in the repository`,
-      "check with 'outlast backup list' what can be restored now",
-    );
 
   async function clusterOf({ cluster, id }: BackupRecord, signal: AbortSignal): Promise<StanzaCluster> {
     latest ??= await readInventory(pgbackrest, signal);
     const found = latest.clusters.find(({ systemId }) => systemId === cluster);
-    if (found === undefined) throw expired(id);
+    if (found === undefined) throw noLongerThere(stanza, id);
     return found;
   }
 
-  /** Segments that are in the directory already are not fetched again. */
-  async function fetchWal(
-    record: BackupRecord,
-    { from, to }: { readonly from: number; readonly to: number },
-    directory: string,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const cluster = await clusterOf(record, signal);
-    const segmentBytes = await segmentBytesOf(pgbackrest, cluster, signal);
-    const [start, end] = [Math.max(from, record.from), Math.min(to, record.to)];
-    const wanted = [];
-    for (const name of segmentsBetween(record.branch ?? [], start, end, segmentBytes)) {
-      if ((await sizeOf(join(directory, name))) === segmentBytes) continue;
-      const segment = cluster.segments.get(name);
-      if (segment === undefined) throw expired(`WAL segment ${name}`);
-      wanted.push(segment);
-    }
-    await fetchSegments(pgbackrest, wanted, directory, signal);
-  }
+  const fetchWal: PostgresqlFiles["fetchWal"] = async (record, range, directory, signal) =>
+    await fetchWalRange(
+      pgbackrest,
+      { cluster: await clusterOf(record, signal), record, range, directory },
+      signal,
+    );
 
   return {
     place: `pgbackrest:${stanza}`,
-    async records(workload, signal) {
-      const { records, problems } = await read(workload ?? stanza, signal);
-      for (const text of problems) progress(`warning: ${text}`);
+    async records(workload, signal, onUnreadable) {
+      const { records, problems, unreadable } = await read(workload ?? stanza, signal);
+      // One damaged backup must not prevent a restore from another. An unreadable repository, however, may hold the latest WAL.
+      for (const text of problems) warn(text);
+      defects = problems;
+      if (unreadable.length === 0) return records;
+      const error = pgbackrestFailure(
+        stanza,
+        "BACKUP_RECORD_UNREADABLE",
+        unreadable.join("; "),
+        "repair that repository, or select another one, as with PGBACKREST_REPO=2",
+      );
+      if (onUnreadable === undefined) throw error;
+      onUnreadable(error.failure);
       return records;
     },
+    defects: () => defects,
     postgresql: {
       async fetchBackup(record, directory, signal) {
         const backup = (await clusterOf(record, signal)).backups.find((each) => backupId(each) === record.id);
-        if (backup === undefined) throw expired(`backup ${record.id}`);
+        if (backup === undefined) throw noLongerThere(stanza, `backup ${record.id}`);
         await fetchBackupFiles(pgbackrest, backup, directory, signal);
         await fetchWal(record, record, join(directory, "pg_wal"), signal);
       },
@@ -124,14 +106,15 @@ export function openPgbackrest(
     keepRecord: (record) => (record.kind === "proof" ? keepTestRecord(tests, record) : refuse()),
     async check(part, signal) {
       if (part !== "100%") progress("pgbackrest verify cannot read a part: it reads all data");
-      const { problems, repos } = await read(stanza, signal);
+      const { problems, repos, unreadable } = await read(stanza, signal);
+      problems.push(...unreadable);
       for (const repo of repos) problems.push(...(await verifyRepo(pgbackrest, repo, signal)));
       if (problems.length > 0)
         throw pgbackrestFailure(
           stanza,
           "REPOSITORY_DAMAGED",
           problems.join("; "),
-          `find the cause, then take a new backup: 'pgbackrest --stanza=${stanza} --type=full backup'`,
+          "find the cause, take a new full backup with pgBackRest, and expire the backups that are affected",
         );
     },
     found: refuse,
@@ -144,14 +127,6 @@ export function openPgbackrest(
     stream: refuse,
     drop: refuse,
   };
-}
-
-/** pgBackRest does not record the segment size, so it is taken from the newest segment, which is read anyway. */
-async function segmentBytesOf(pgbackrest: Pgbackrest, { segments }: StanzaCluster, signal: AbortSignal) {
-  const segment = segments.get([...segments.keys()].reduce((a, b) => (a > b ? a : b), ""));
-  if (segment === undefined) return DEFAULT_SEGMENT_BYTES;
-  const scan = { segment, next: null, until: Number.POSITIVE_INFINITY };
-  return (await segmentTimes(pgbackrest, scan, signal)).segmentBytes;
 }
 
 async function hasWal(pgbackrest: Pgbackrest, { label, repo }: StanzaBackup, signal: AbortSignal) {

@@ -7,14 +7,19 @@ import { makeFolder, readText, removeTree, writeFileAtomic } from "../../runtime
 import { scanWal } from "../postgresql/wal-records.ts";
 import type { Pgbackrest } from "./command.ts";
 import { fetchSegments } from "./fetch-segments.ts";
-import type { ArchivedSegment } from "./inventory.ts";
+import type { ArchivedSegment, StanzaCluster } from "./inventory.ts";
+
+/** initdb's default. It is assumed only if the archive is empty. */
+const DEFAULT_SEGMENT_BYTES = 16 * 2 ** 20;
 
 const timesSchema = z.object({
   segmentBytes: z.number(),
   /** The earliest and the latest transaction or restore point that begins in the segment, in microseconds since 1970. */
   firstUs: z.number().nullable(),
   lastUs: z.number().nullable(),
-  /** The promotion that began the segment's own timeline. */
+  /** The latest transaction alone. */
+  lastCommitUs: z.number().nullable(),
+  /** The promotion that began the segment's own timeline. `firstUs` then counts only what follows it. */
   promotionUs: z.number().nullable(),
 });
 export type SegmentTimes = z.output<typeof timesSchema>;
@@ -53,6 +58,18 @@ export async function segmentTimes(
   }
 }
 
+/** pgBackRest does not record the segment size, so it is taken from the newest segment, which is read anyway. */
+export async function segmentBytesOf(
+  pgbackrest: Pgbackrest,
+  { segments }: StanzaCluster,
+  signal: AbortSignal,
+): Promise<number> {
+  const segment = segments.get([...segments.keys()].reduce((a, b) => (a > b ? a : b), ""));
+  if (segment === undefined) return DEFAULT_SEGMENT_BYTES;
+  const scan = { segment, next: null, until: Number.POSITIVE_INFINITY };
+  return (await segmentTimes(pgbackrest, scan, signal)).segmentBytes;
+}
+
 /** A damaged cache file counts as absent. */
 function cachedTimes(json: string | null): SegmentTimes | null {
   try {
@@ -71,15 +88,25 @@ async function scan(
   const { size: segmentBytes } = await stat(join(directory, name));
   const timeline = timelineOf(name);
   const from = startOf(name, segmentBytes);
-  const times: SegmentTimes = { segmentBytes, firstUs: null, lastUs: null, promotionUs: null };
+  const times: SegmentTimes = {
+    segmentBytes,
+    firstUs: null,
+    lastUs: null,
+    lastCommitUs: null,
+    promotionUs: null,
+  };
   const wal = { directory, branch: [{ timeline, from: 0, tag: "" }], segmentBytes };
   await scanWal(wal, { from, until, signal }, (event) => {
     if (event.lsn >= from + segmentBytes) return "stop";
-    if (event.kind === "promotion" && event.timeline === timeline) times.promotionUs = event.atUs;
+    if (event.kind === "promotion" && event.timeline === timeline) {
+      times.promotionUs = event.atUs;
+      times.firstUs = null;
+    }
     if (event.kind === "transaction" || event.kind === "restore-point") {
       times.firstUs = Math.min(event.atUs, times.firstUs ?? event.atUs);
       times.lastUs = Math.max(event.atUs, times.lastUs ?? event.atUs);
     }
+    if (event.kind === "transaction") times.lastCommitUs = Math.max(event.atUs, times.lastCommitUs ?? 0);
     return undefined;
   });
   return times;

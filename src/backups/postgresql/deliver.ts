@@ -13,6 +13,7 @@ import {
 import { commentedOut, isOn, type Settings, settingsText } from "../../engines/postgresql/setting-lines.ts";
 import { readText, sizeOf, writeFileAtomic } from "../../runtime/files.ts";
 import type { Delivery, Restored, RestoreTask } from "../contract.ts";
+import { bootstrapSuperuser } from "./bootstrap-superuser.ts";
 import { putAutoConfBack } from "./auto-conf-aside.ts";
 import { fetchConfigFiles, type StoredConfig } from "./config-files.ts";
 import { type ControlSettings, readControlSettings } from "./control-settings.ts";
@@ -72,7 +73,7 @@ export async function deliver(
   const hasNewOwner = await handToAccount(folder, account, signal);
 
   const originals = await originalFiles(folder, choice.backup.id);
-  const access = { user: account.name, role: choice.backup.admin ?? "postgres" };
+  const access = { user: account.name, role: choice.backup.admin ?? (await bootstrapSuperuser(folder)) };
   const stored = await storedConfigFor(target, task);
   const config = await restoredConfig({ folder, replaces, stored, originals, access });
   const control = await readControlSettings(folder, programs, signal);

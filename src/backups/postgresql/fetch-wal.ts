@@ -6,7 +6,7 @@ import { OutlastError } from "../../domain/outcome.ts";
 import { listFolder, makeFolderOf, removeTree } from "../../runtime/files.ts";
 import { otherOwner } from "../../runtime/owner.ts";
 import { historyOfBranch, lastTimeline, lsnText } from "../branch.ts";
-import type { RestoreTask, Surroundings } from "../contract.ts";
+import type { RestoreTask, Surroundings, WalRange } from "../contract.ts";
 import { NO_STEPS } from "../steps.ts";
 import { historyName, segmentFiles, segmentName } from "./segments.ts";
 import { unpackInto } from "./unpack.ts";
@@ -29,7 +29,7 @@ export interface Batch {
 export async function fetchBatch(
   { repository, signal }: Pick<Surroundings, "repository" | "signal">,
   log: BackupRecord,
-  range: { readonly from: number; readonly to: number },
+  range: WalRange,
   into: string,
   owner: string,
 ): Promise<void> {
@@ -60,8 +60,9 @@ export async function fetchWal(
   const batches: Batch[] = [{ record: choice.backup, directory: own }];
   for (const log of logs) {
     const into = join(folder, LOGS, `batch-${encodeURIComponent(log.id)}`);
-    const range = { from: choice.backup.from, to: log.to };
-    await steps.once(`the WAL batch ${log.id}`, () => fetchBatch(task, log, range, into, folder));
+    const range = { from: choice.backup.from, to: log.to, target: choice };
+    const extent = task.repository.postgresql === undefined ? "" : ` up to ${choice.lsn ?? choice.to}`;
+    await steps.once(`the WAL batch ${log.id}${extent}`, () => fetchBatch(task, log, range, into, folder));
     batches.push({ record: log, directory: join(into, LOG_FOLDER) });
   }
   return batches;

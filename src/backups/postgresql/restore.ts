@@ -11,6 +11,7 @@ import { type Choice, LOG_SPARED_MS, logsTo } from "../catalogue.ts";
 import type { Restored, RestoreTask } from "../contract.ts";
 import { readCatalogue } from "../read-catalogue.ts";
 import { NO_STEPS } from "../steps.ts";
+import { bootstrapSuperuser } from "./bootstrap-superuser.ts";
 import { combined } from "./combined.ts";
 import { deliver } from "./deliver.ts";
 import { refuseMislabelled } from "./earlier-records.ts";
@@ -55,12 +56,18 @@ export async function unpackCopy(
   const beganMs = clock.nowMs();
   const { version, admin, line } = task.choice.backup;
   const { programs } = orThrow(await provisionPostgresql(version.split(".")[0] ?? null, signal, task));
-  const place: Place = { folder, signal, programs, logs: null, admin: admin ?? "postgres" };
   const stage = steps.inPlace()?.stage ?? null;
   // Left by a server that was killed. Another process may have its id by now.
   if (stage !== null) await rm(join(folder, "postmaster.pid"), { force: true });
+  if (stage !== "whole") await fetchBackup(task, programs);
+  const place: Place = {
+    folder,
+    signal,
+    programs,
+    logs: null,
+    admin: admin ?? (await bootstrapSuperuser(folder)),
+  };
   if (stage === "whole") return { place, replay: null };
-  await fetchBackup(task, programs);
   const choice = await choiceNow(task, beganMs);
   const { branch = [{ timeline: line, from: 0, tag: "" }] } = choice;
   const batches = await fetchWal(task, choice.logs);

@@ -11,6 +11,7 @@ import { asOrdinaryUser } from "../../linux/ordinary-user.ts";
 import { readText, sizeOf } from "../../runtime/files.ts";
 import { runOk } from "../../runtime/process.ts";
 import type { Counter, Restored, RestoredRows, RowsTask } from "../rows/contract.ts";
+import { bootstrapSuperuser } from "./bootstrap-superuser.ts";
 import { type Isolated, notStarted, type Place, startIsolated, withOwnFolder } from "./isolated-server.ts";
 import { inPostgresqlsWords } from "./rows-refusals.ts";
 import * as sql from "./rows-statements.ts";
@@ -39,7 +40,7 @@ export async function withRestoredRows<T>(
   const { signal } = task;
   const { programs } = orThrow(await provisionPostgresql(version, signal, task));
   return await withOwnFolder(folder, async (own) => {
-    const place = { folder, signal, programs, logs: null, admin: "postgres" };
+    const place = { folder, signal, programs, logs: null, admin: await bootstrapSuperuser(folder) };
     const server = await startIsolated(place, own, {});
     if ("words" in server)
       throw /lock file .* already exists/.test(server.words)

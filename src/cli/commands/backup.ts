@@ -273,7 +273,8 @@ async function status(options: RunOptions & ListOptions & { readonly listen?: st
     const records = await repository.records(together ? null : workload, signal);
     if (together) return groupStanding(group, records, Date.parse(clock.wall()));
     const rules = rulesOf(meant, backup, records[0]?.engine ?? "");
-    return standing(records, rules, Date.parse(clock.wall()));
+    const found = standing(records, rules, Date.parse(clock.wall()));
+    return { ...found, amiss: [...found.amiss, ...(repository.defects?.() ?? [])] };
   };
   if (options.listen !== undefined)
     return await serveMetrics(

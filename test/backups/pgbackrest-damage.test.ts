@@ -1,0 +1,178 @@
+// pgBackRest stanzas that are empty, damaged, spread over two repositories or upgraded. Each test puts back what it took away.
+import assert from "node:assert/strict";
+import { globSync } from "node:fs";
+import { mkdir, readFile, rename, symlink, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { findProgram } from "../../src/runtime/process.ts";
+import { type Rig, STANZA, startRig } from "./pgbackrest-rig.ts";
+
+const signal = AbortSignal.timeout(280_000);
+const ROWS = "postgres: select string_agg(id::text, ',' order by id) from orders";
+const ONLY_REPO1 = { PGBACKREST_REPO: "1" };
+let rig: Rig;
+let restores = 0;
+/** By the id of the row that was inserted. */
+const writes = new Map<number, { readonly segment: string; readonly after: string }>();
+
+async function insert(id: number): Promise<void> {
+  await rig.sql(`insert into orders values (${id})`);
+  writes.set(id, { after: await rig.now(), segment: await rig.archive() });
+}
+
+const restore = (target: readonly string[], env = {}) =>
+  rig.outlast(
+    [
+      "restore",
+      ...STANZA,
+      "--to",
+      join(rig.root, `restored-${++restores}`),
+      "--ask",
+      ROWS,
+      "-o",
+      "json",
+      ...target,
+    ],
+    env,
+  );
+
+async function rows(target: readonly string[], env = {}): Promise<string | undefined> {
+  const { code, stdout, stderr } = await restore(target, env);
+  assert.equal(code, 0, stderr);
+  return (JSON.parse(stdout) as { answers: string[] }).answers[0];
+}
+
+async function fails(command: string, message: RegExp, env = {}): Promise<void> {
+  const objective = command === "status" ? ["--recovery-point", "1h"] : [];
+  const { code, stdout, stderr } = await rig.outlast(["backup", command, ...STANZA, ...objective], env);
+  assert.equal(code, 1, stdout + stderr);
+  assert.match(stdout + stderr, message);
+}
+
+function inRepo1(pattern: string): string {
+  const [file] = globSync(join(rig.root, "repo1", pattern));
+  assert.ok(file !== undefined, pattern);
+  return file;
+}
+const segmentOf = (id: number) => inRepo1(`archive/shop/*/*/${writes.get(id)?.segment}-*`);
+const at = (id: number) => ["--at", writes.get(id)?.after ?? ""];
+
+async function without(path: string): Promise<AsyncDisposable> {
+  await rename(path, join(rig.root, "aside"));
+  return { [Symbol.asyncDispose]: () => rename(join(rig.root, "aside"), path) };
+}
+
+before(async () => {
+  rig = await startRig(signal, (root) => `repo2-path=${root}/repo2\ncompress-type=lz4`);
+});
+after(() => rig[Symbol.asyncDispose]());
+
+test("a stanza without backups is reported as such", async () => {
+  await fails("status", /no backup/);
+  assert.notEqual((await restore([])).code, 0);
+});
+
+test("the backups of all repositories are listed and restored", async () => {
+  await rig.sql("create table orders (id int)");
+  await insert(1);
+  await rig.pgbackrest("backup", "--repo=1");
+  for (const id of [2, 3, 4]) await insert(id);
+  await rig.pgbackrest("backup", "--repo=2");
+  await insert(5);
+  const { stdout } = await rig.outlast(["backup", "list", ...STANZA, "-o", "json"]);
+  const { items } = JSON.parse(stdout) as { items: { id: string }[] };
+  assert.deepEqual(
+    items.map(({ id }) => id.slice(15)),
+    ["F-repo2", "F"],
+  );
+  assert.equal(await rows([]), "1,2,3,4,5");
+});
+
+test("a missing segment is a gap, unless another repository has it", async () => {
+  await using _ = await without(segmentOf(3));
+  assert.equal(await rows(at(3)), "1,2,3");
+  const refused = await restore(at(4), ONLY_REPO1);
+  assert.notEqual(refused.code, 0, refused.stdout);
+  await fails("verify", /missing/, ONLY_REPO1);
+});
+
+test("a damaged segment fails the restore and verify", async () => {
+  const file = segmentOf(3);
+  const whole = await readFile(file);
+  await writeFile(file, await readFile(segmentOf(2)));
+  try {
+    assert.match((await restore(at(4))).stderr, /PGBACKREST_WAL_DAMAGED/);
+    await fails("verify", /checksum invalid: 1/);
+  } finally {
+    await writeFile(file, whole);
+  }
+});
+
+test("a backup whose files or WAL are missing is not offered", async () => {
+  const stop = /"stop":"(\w{24})"/.exec(
+    (await rig.pgbackrest("info", "--repo=1", "--output=json")).stdout,
+  )?.[1];
+  for (const lost of [inRepo1("backup/shop/2*F"), inRepo1(`archive/shop/*/*/${stop}-*`)]) {
+    await using _ = await without(lost);
+    await fails("status", /cannot be restored: .* is missing/, ONLY_REPO1);
+  }
+});
+
+test("one unreadable repository fails status, and the other one still restores", async () => {
+  await using _ = await without(join(rig.root, "repo1"));
+  await fails("status", /repo1 cannot be read/);
+  assert.match((await restore([])).stderr, /BACKUP_RECORD_UNREADABLE[^]*PGBACKREST_REPO=2/);
+  assert.equal(await rows([], { PGBACKREST_REPO: "2" }), "1,2,3,4,5");
+});
+
+test("commits just before a failover are restored from the first segment of the new timeline", async () => {
+  await rig.sql("insert into orders values (50)");
+  const between = await rig.now();
+  await rig.sql("delete from orders where id = 50");
+  await rig.stop("immediate");
+  await writeFile(join(rig.data, "standby.signal"), "");
+  await rig.start("promote");
+  await insert(6);
+  assert.equal(await rows(["--at", between], ONLY_REPO1), "1,2,3,4,5,50");
+  assert.equal(await rows([], ONLY_REPO1), "1,2,3,4,5,6");
+});
+
+test("a missing history file is named, and the old timeline is not passed off as the latest state", async () => {
+  await using _ = await without(inRepo1("archive/shop/*/00000002.history"));
+  await fails("status", /history file of timeline 2 is missing/, ONLY_REPO1);
+  for (const target of [at(6), []]) {
+    const refused = await restore(target, ONLY_REPO1);
+    assert.notEqual(refused.code, 0, refused.stdout);
+    assert.match(refused.stderr, /history file of timeline 2 is missing/);
+  }
+});
+
+test("after a stanza upgrade both clusters restore", async () => {
+  await rig.stop();
+  await rig.initdb();
+  await rig.pgbackrest("stanza-upgrade");
+  await rig.sql("create table orders (id int)");
+  await rig.pgbackrest("backup", "--repo=1", "--type=full", "--compress-type=bz2");
+  await insert(100);
+  const cluster = await rig.sql("select system_identifier from pg_control_system()");
+  assert.equal(await rows(["--cluster", cluster]), "100");
+  assert.equal(await rows(at(2)), "1,2");
+});
+
+test("a backup with page checksum errors fails status and verify", async () => {
+  const file = join(rig.data, await rig.sql("select pg_relation_filepath('orders')"));
+  await rig.stop();
+  await writeFile(file, (await readFile(file)).fill(7, 4_000, 4_100));
+  await rig.start();
+  await rig.pgbackrest("backup", "--repo=1", "--type=full");
+  for (const command of ["status", "verify"]) await fails(command, /contains pages with checksum errors/);
+});
+
+test("without pgbackrest and a package manager, the error says what to install", async () => {
+  const bin = join(rig.root, "bin");
+  await mkdir(bin);
+  await symlink((await findProgram("sh")) ?? "", join(bin, "sh"));
+  const env = { PATH: bin, OUTLAST_CACHE: join(rig.root, "cache") };
+  const { stderr } = await rig.outlast(["backup", "list", ...STANZA], env);
+  assert.match(stderr, /TOOLS_MISSING pgbackrest is missing[^]*apt-get install pgbackrest/);
+});

@@ -1,0 +1,97 @@
+// A real PostgreSQL that archives to real pgBackRest repositories, and the command line pointed at its stanza.
+import { mkdir, mkdtemp, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { providePgbackrest } from "../../src/backups/pgbackrest/program.ts";
+import { cacheFolder } from "../../src/cli/folders.ts";
+import { orThrow } from "../../src/domain/outcome.ts";
+import { provisionPostgresql } from "../../src/engines/postgresql/provision.ts";
+import { asOrdinaryUser } from "../../src/linux/ordinary-user.ts";
+import { systemClock as clock } from "../../src/runtime/clock.ts";
+import { removeTree, sizeOf } from "../../src/runtime/files.ts";
+import { outlastCommand, run, runOk } from "../../src/runtime/process.ts";
+
+export const STANZA = ["--repository", "pgbackrest:shop"] as const;
+export type Rig = Awaited<ReturnType<typeof startRig>>;
+
+/** `settings` returns further lines of the section [global]. The superuser is not called postgres, which pgBackRest does not record. */
+export async function startRig(signal: AbortSignal, settings: (root: string) => string) {
+  const root = await mkdtemp(join(tmpdir(), "outlast-pgbackrest-"));
+  const wanted = { cacheFolder: cacheFolder(), signal, progress: () => undefined };
+  const program = await providePgbackrest(wanted);
+  const { programs } = orThrow(await provisionPostgresql("15", signal, wanted));
+  const bin = (programs["postgres"] ?? "").replace(/postgres$/, "");
+  const [data, config] = [join(root, "data"), join(root, "pgbackrest.conf")];
+  await mkdir(join(root, "log"));
+  await writeFile(
+    config,
+    `[global]\nrepo1-path=${root}/repo1\nlock-path=${root}/lock\nspool-path=${root}/spool\nlog-path=${root}/log\nstart-fast=y
+${settings(root)}\n[shop]\npg1-path=${data}\npg1-socket-path=${root}\npg1-user=admin\n`,
+  );
+  const env = { PGBACKREST_CONFIG: config, OUTLAST_STATE: join(root, "state") };
+  const options = { signal, env, timeoutMs: 120_000 };
+  const server = (name: string, ...args: string[]) =>
+    runOk(asOrdinaryUser([`${bin}${name}`, "-D", data, ...args]), options);
+  const pgbackrest = (...args: string[]) => runOk([program, "--stanza=shop", ...args], options);
+  const sql = async (...statements: string[]) => {
+    const psql = [`${bin}psql`, "-XAtq", "-v", "ON_ERROR_STOP=1", "-h", root, "-U", "admin", "postgres"];
+    return (await runOk([...psql, ...statements.flatMap((text) => ["-c", text])], options)).stdout.trim();
+  };
+  const until = async (query: string) => {
+    while ((await sql(query)) !== "t") await clock.sleep(50);
+  };
+  const start = async (then?: "promote") => {
+    await server("pg_ctl", "-l", join(root, "server.log"), "start");
+    if (then !== undefined) await server("pg_ctl", then);
+    await until("select not pg_is_in_recovery()");
+  };
+  const stop = (mode = "fast") => server("pg_ctl", "-m", mode, "stop");
+  const initdb = async () => {
+    await removeTree(data);
+    await server("initdb", "-U", "admin", "-A", "trust", "--no-sync", "--wal-segsize=1", "--data-checksums");
+    await writeFile(
+      join(data, "postgresql.auto.conf"),
+      `listen_addresses=''\nunix_socket_directories='${root}'\nfsync=off\nautovacuum=off\narchive_mode=on
+archive_command='${program} --stanza=shop archive-push %p'\n`,
+    );
+    await start();
+  };
+  await initdb();
+  await pgbackrest("stanza-create");
+  return {
+    root,
+    data,
+    env,
+    pgbackrest,
+    sql,
+    start,
+    stop,
+    initdb,
+    /** Switches the WAL segment, and returns its name once it is archived. */
+    async archive(): Promise<string> {
+      const name = await sql("select pg_walfile_name(pg_switch_wal())");
+      await until(`select pg_stat_file('pg_wal/archive_status/${name}.ready', true) is null`);
+      return name;
+    },
+    /** A time after every commit until now, and before every later one. */
+    now: async () =>
+      new Date(
+        await sql(
+          "select to_json(clock_timestamp() + '2 ms') #>> '{}'",
+          "do 'begin perform pg_sleep(0.005); end'",
+        ),
+      ).toISOString(),
+    outlast: (words: readonly string[], more: Readonly<Record<string, string>> = {}) =>
+      run(outlastCommand(...words), { ...options, env: { ...env, ...more } }),
+    /** Names, change times and contents of everything below these directories of the rig. */
+    async digest(...directories: string[]): Promise<string> {
+      const script = `{ find "$@" -printf '%p %C@\\n'; find "$@" -type f -exec sha1sum {} +; } | sort`;
+      return (await runOk(["sh", "-c", script, "sh", ...directories], { cwd: root, signal })).stdout;
+    },
+    async [Symbol.asyncDispose]() {
+      if ((await sizeOf(join(data, "postmaster.pid"))) !== null)
+        await runOk(asOrdinaryUser([`${bin}pg_ctl`, "-D", data, "-m", "immediate", "stop"]));
+      await removeTree(root);
+    },
+  };
+}
