@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { beforeMistake } from "../../src/backups/before-mistake.ts";
+import { lsnFrom } from "../../src/backups/branch.ts";
 import { choose, reaches, type Wanted } from "../../src/backups/catalogue.ts";
 import { newBackupId } from "../../src/backups/backup-id.ts";
 import { postgresqlBackups as driver } from "../../src/backups/postgresql/driver.ts";
@@ -114,13 +115,23 @@ test("a copy is restored as it was, whatever has happened since", async () => {
 
 test("a copy of an earlier release, which is not packed, is restored too", async () => {
   const id = newBackupId(clock.wall());
-  const argv = [join(server.programs, "pg_basebackup"), "--pgdata=-", "--format=tar", "--wal-method=fetch"];
+  const argv = [
+    join(server.programs, "pg_basebackup"),
+    "--pgdata=-",
+    "--format=tar",
+    "--wal-method=fetch",
+    "--verbose",
+  ];
   const env = { PGHOST: server.host, PGPORT: String(server.port), PGUSER: "backup", PGPASSWORD: PASSWORD };
-  const { snapshot } = await repository.keepStream({ argv, env }, { id, file: "copy.tar" }, { signal });
+  const { snapshot, said } = await repository.keepStream({ argv, env }, { id, file: "copy.tar" }, { signal });
+  const point = (which: string) => lsnFrom(new RegExp(`${which} point: (\\S+)`).exec(said)?.[1] ?? "") ?? 0;
   const [record] = await repository.records("shop", signal);
   assert.ok(record !== undefined);
-  const { file: _, ...earlier } = record;
-  await repository.keepRecord({ ...earlier, id, name: "earlier", snapshot }, signal);
+  const { file: _file, branch: _branch, mark: _mark, ...earlier } = record;
+  await repository.keepRecord(
+    { ...earlier, id, name: "earlier", snapshot, from: point("start"), to: point("end") },
+    signal,
+  );
   assert.deepEqual(await restored({ kind: "named", name: "earlier" }), ["2:2"]);
   await repository.drop([id], false, signal);
 });

@@ -10,7 +10,7 @@ import type { Restored } from "../../src/backups/contract.ts";
 import { postgresqlBackups as driver } from "../../src/backups/postgresql/driver.ts";
 import { openRepository, type Repository } from "../../src/backups/repository.ts";
 import { cacheFolder } from "../../src/cli/folders.ts";
-import { orThrow, OutlastError } from "../../src/domain/outcome.ts";
+import { orThrow } from "../../src/domain/outcome.ts";
 import { parseTargetUrl } from "../../src/engines/target-url.ts";
 import { provideTools } from "../../src/linux/tools.ts";
 import { systemClock as clock } from "../../src/runtime/clock.ts";
@@ -105,10 +105,11 @@ test("a log that makes a tablespace is not replayed over the running one", async
   await server.sql("create table late tablespace later as select 1 as id", "shop");
   await held.ship(newBackupId(clock.wall()), 0);
   const untouched = await beside();
-  await assert.rejects(restored({ kind: "latest" }, await mkdtemp(join(root, "back-"))), (cause: unknown) => {
-    assert.ok(cause instanceof OutlastError, String(cause));
-    return cause.failure.code === "BACKUP_NEW_TABLESPACE";
-  });
+  const folder = await mkdtemp(join(root, "back-"));
+  assert.deepEqual((await restored({ kind: "latest" }, folder)).answers, ["0", "1"]);
+  const links = await readdir(join(folder, "pg_tblspc"));
+  assert.equal(links.length, 2);
+  for (const link of links) assert.ok((await readlink(join(folder, "pg_tblspc", link))).startsWith(folder));
   const { answers } = await restored({ kind: "moment", at: earlier.at }, await mkdtemp(join(root, "back-")));
   assert.deepEqual(answers, ["0", "1"], "the rows were deleted before it");
   await driver.take({ ...task(), id: newBackupId(clock.wall()), name: null });

@@ -37,7 +37,7 @@ export async function lastGood(task: SearchTask): Promise<Found> {
 
 /**
  * A delayed replay waits at the next commit, after the records that precede it: a dropped database is gone by then, and a dropped table
- * is locked. `doubtfulAt` is the first bad answer if it may be due to that.
+ * is locked. `doubtfulAt` is the last commit at which that prevented an answer.
  */
 type Searched = Found & { readonly doubtfulAt?: string | null };
 
@@ -54,7 +54,7 @@ async function askExactly(task: SearchTask, at: string): Promise<Found | null> {
       ? { found: "good-to-the-end" }
       : { found: "good-until", at: exact.choice.to, badAt: instantOf(next.atUs) };
   } catch (cause) {
-    if (isUnanswerable(cause)) return null;
+    if (answerOfError(cause) === "bad") return null;
     throw cause;
   } finally {
     await clearFolder(task.folder);
@@ -103,7 +103,8 @@ async function askAlong(
     last = at;
     const answer = await answerOf(running, task.query);
     if (answer === "good") [good, bad, doubtfulAt] = [at, null, null];
-    else if (bad === null) [bad, doubtfulAt] = [at, answer === "unanswerable" ? at : null];
+    else bad ??= at;
+    if (answer === "in-flight") doubtfulAt = at;
   }
   if (good === null) return { found: "never-good", doubtfulAt };
   return bad === null
@@ -111,17 +112,21 @@ async function askAlong(
     : { found: "good-until", at: good, badAt: bad, doubtfulAt };
 }
 
-async function answerOf(server: Isolated, query: Query): Promise<"good" | "bad" | "unanswerable"> {
+type Answer = "good" | "bad" | "in-flight";
+
+async function answerOf(server: Isolated, query: Query): Promise<Answer> {
   try {
     return isGood(await server.ask(query)) ? "good" : "bad";
   } catch (cause) {
-    if (isUnanswerable(cause)) return "unanswerable";
-    throw cause;
+    return answerOfError(cause);
   }
 }
 
-/** The table or database is missing (42, 3D), half dropped (55000) or locked (55P03). */
-function isUnanswerable(cause: unknown): boolean {
+/** A table or database that is missing (42, 3D) is a bad answer; one that is half dropped (55000) or locked (55P03) is none yet. Throws other errors. */
+function answerOfError(cause: unknown): Answer {
   const error = cause instanceof OutlastError ? cause.cause : cause;
-  return /^(?:42|3D|55000|55P03)/.test((error as { readonly code?: string } | undefined)?.code ?? "");
+  const { code = "", detail = "" } = (error ?? {}) as { readonly code?: string; readonly detail?: string };
+  if (code === "55000" || code === "55P03" || /subdirectory .* is missing/.test(detail)) return "in-flight";
+  if (/^(?:42|3D)/.test(code)) return "bad";
+  throw cause;
 }

@@ -1,0 +1,180 @@
+// The catalogue and retention on generated trees of timelines. The oracle is the generator's own knowledge of who was primary when.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import type { BackupRecord, Branch } from "../domain/backup.ts";
+import { branchAt, branchFrom, branchOfHistory, branchText, historyOfBranch } from "./branch.ts";
+import { choose, restorable } from "./catalogue.ts";
+import { due } from "./due.ts";
+import { doubtAboutLatest } from "./latest-doubt.ts";
+import { RECORD } from "./record-example.ts";
+import { expired, outdated } from "./retention.ts";
+
+const T0 = Date.parse("2026-01-01T00:00:00Z");
+const DAY_S = 86_400;
+const time = (second: number): string => new Date(T0 + second * 1_000).toISOString();
+const ROOT: Branch = [{ timeline: 1, from: 0, tag: "" }];
+const fork = (parent: Branch, from: number, tag = ""): Branch => [
+  ...parent,
+  { timeline: parent.length + 1, from, tag },
+];
+
+const record = (
+  kind: BackupRecord["kind"],
+  branch: Branch,
+  [from, to]: [number, number],
+  [since, at]: [number, number],
+): BackupRecord => ({
+  ...RECORD,
+  kind,
+  id: `${kind} ${branchText(branch)} ${from}-${to} ${String(at).padStart(8, "0")}`,
+  branch,
+  line: branch.length,
+  from,
+  to,
+  since: time(since),
+  at: time(at),
+});
+
+const steps = fc.array(fc.tuple(fc.constantFrom("write", "write", "backup", "fork"), fc.nat(1_000)), {
+  maxLength: 25,
+});
+
+/** Every step takes ten seconds and is archived. A fork returns to any earlier point, and reuses timeline numbers. */
+function history(plan: readonly (readonly [string, number])[]) {
+  let [branch, lsn, second, since] = [ROOT, 10, 0, 0];
+  const records = [record("whole", branch, [5, 10], [0, 0])];
+  const points: { second: number; branch: Branch; lsn: number }[] = [];
+  for (const [kind, random] of plan) {
+    second += 10;
+    if (kind === "fork") {
+      const earlier = points[random % Math.max(1, points.length)] ?? { branch, lsn };
+      [branch, lsn, since] = [
+        fork(branchAt(earlier.branch, earlier.lsn - 1), earlier.lsn, `t${second}`),
+        earlier.lsn,
+        second - 5,
+      ];
+    }
+    const from = Math.max(branch.at(-1)?.from ?? 0, lsn - (random % 30));
+    lsn += 10;
+    if (kind === "backup") records.push(record("whole", branch, [lsn - 5, lsn], [second - 2, second - 2]));
+    records.push(record("log", branch, [from, lsn], [since, second]));
+    points.push({ second: second - 1, branch, lsn });
+  }
+  return { records, points };
+}
+
+test("a time is restored on the branch that was primary then, from WAL of that branch only", () => {
+  fc.assert(
+    fc.property(steps, (plan) => {
+      const { records, points } = history(plan);
+      for (const { second, branch, lsn } of points) {
+        const choice = choose(records, { kind: "moment", at: time(second) });
+        assert.ok("backup" in choice, JSON.stringify(choice));
+        assert.deepEqual(choice.branch, branch);
+        assert.deepEqual(choice.backup.branch, branchAt(branch, choice.backup.to - 1));
+        let position = choice.backup.to;
+        for (const log of choice.logs) {
+          const depth = log.branch?.length ?? 0;
+          assert.deepEqual(log.branch, branch.slice(0, depth));
+          assert.ok(log.from <= position);
+          position = Math.min(log.to, branch[depth]?.from ?? log.to);
+        }
+        assert.ok(position >= lsn);
+      }
+      for (const [at, [kind]] of plan.entries())
+        if (kind === "fork" && at > 0)
+          assert.partialDeepStrictEqual(choose(records, { kind: "moment", at: time(at * 10 + 2) }), {
+            refused: "gap",
+          });
+    }),
+    { seed: 31, numRuns: 400 },
+  );
+});
+
+test("retention keeps every point that a kept backup leads to, and the latest one", () => {
+  fc.assert(
+    fc.property(steps, fc.integer({ min: 1, max: 3 }), (plan, last) => {
+      const { records } = history(plan);
+      const gone = new Set(outdated(records, { last, days: 0 }, T0 + 1e9));
+      const left = records.filter((each) => !gone.has(each));
+      const withAllLogs = records.filter((each) => each.kind === "log" || !gone.has(each));
+      assert.deepEqual(restorable(left), restorable(withAllLogs));
+      const latest = (some: BackupRecord[]) =>
+        restorable(some)
+          .map(({ until }) => until)
+          .sort()
+          .at(-1);
+      assert.equal(latest(left), latest(records));
+    }),
+    { seed: 31, numRuns: 400 },
+  );
+});
+
+test("branches survive their stored form and PostgreSQL's history file", () => {
+  const branches = fc
+    .array(fc.maxSafeNat(), { maxLength: 5 })
+    .map((forks) => forks.reduce((parent, from) => fork(parent, from), ROOT));
+  fc.assert(
+    fc.property(branches, (branch) => {
+      assert.deepEqual(branchFrom(branchText(branch)), branch);
+      assert.deepEqual(branchOfHistory(branch.length, `# comment\n\n${historyOfBranch(branch)}`), branch);
+    }),
+    { seed: 31 },
+  );
+  assert.equal(branchOfHistory(2, "3\t0/10\treason\n"), null);
+});
+
+test("two primaries at one time need --timeline, and two timelines of one number have different names", () => {
+  const [left, right] = [fork(ROOT, 20), fork(ROOT, 20, "b")];
+  const records = [
+    record("whole", ROOT, [5, 10], [0, 0]),
+    record("log", ROOT, [0, 20], [0, 10]),
+    record("log", left, [20, 40], [11, 30]),
+    record("log", right, [20, 30], [12, 31]),
+  ];
+  for (const wanted of [
+    { kind: "moment", at: time(20) },
+    { kind: "lsn", lsn: 25 },
+    { kind: "latest", timeline: "2" },
+  ] as const) {
+    const refused = choose(records, wanted);
+    assert.ok("candidates" in refused);
+    const chosen = refused.candidates.map(({ timeline }) =>
+      choose(records, { ...wanted, timeline: timeline ?? "" }),
+    );
+    assert.deepEqual(
+      chosen.map((choice) => "branch" in choice && choice.branch),
+      [left, right],
+    );
+  }
+  assert.partialDeepStrictEqual(choose(records, { kind: "lsn", lsn: 15 }), { branch: ROOT });
+});
+
+test("a new timeline needs a base backup only if none leads to it; until then the latest point is not assumed", () => {
+  const rules = {
+    schedule: { kind: "every", ms: 1e9 },
+    recoveryPointMs: 1e4,
+    keep: { last: 7, days: 30 },
+    proof: null,
+  } as const;
+  const old = [record("whole", ROOT, [5, 10], [0, 0]), record("log", ROOT, [0, 900], [0, 10])];
+  const joined = [...old, record("log", fork(ROOT, 20), [20, 30], [11, 20])];
+  assert.equal(due(joined, "7", rules, T0 + 21_000).copy, null);
+  const apart = [...old, record("log", fork(ROOT, 20), [25, 30], [11, 20])];
+  assert.notEqual(due(apart, "7", rules, T0 + 21_000).copy, null);
+  const latest = choose(apart, { kind: "latest" });
+  assert.ok("backup" in latest);
+  assert.equal(doubtAboutLatest(apart, latest, {})?.refused, "abandoned");
+});
+
+test("retention deletes another cluster's backups only a month after a major upgrade", () => {
+  const theirs = record("whole", ROOT, [5, 10], [0, 0]);
+  const ours = (version: string) => ({ ...record("whole", ROOT, [5, 10], [9, 9]), cluster: "8", version });
+  const goneAfter = (days: number, version: string) =>
+    expired([theirs, ours(version)], "8", { last: 1, days: 0 }, T0 + days * DAY_S * 1_000);
+  assert.deepEqual(
+    [goneAfter(400, "15.19"), goneAfter(29, "18.1"), goneAfter(31, "18.1")],
+    [[], [], [theirs]],
+  );
+});
