@@ -158,6 +158,7 @@ test("a replacement has the original settings in its new place, without stale re
     values.push(await show("live", name));
   assert.deepEqual(values, ["on", String(LIVE), "", "0"]);
   assert.deepEqual(disabled, []);
+  assert.match(told(), /resynchronize the subscriptions orders/);
   await rig.sql("live", "create table later ()", "select pg_switch_wal()");
   await rig.until("the new timeline's history is archived", async () =>
     (await readdir(rig.path("archive"))).includes("00000002.history"),

@@ -31,6 +31,7 @@ import { inertCopy } from "./inert-settings.ts";
 import { lastUsedPaths } from "./local-server.ts";
 import { checkedRecoveryOptions, invalidRecoveryOption } from "./recovery-options.ts";
 import { CONFIG_FILES, restoredConfig } from "./restored-config.ts";
+import { enabledSubscriptionNames } from "./shared-catalogs.ts";
 import { handToAccount } from "./server-account.ts";
 
 type Programs = Readonly<Record<string, string>>;
@@ -118,11 +119,12 @@ export async function deliver(
     isOn(final["ssl"]) &&
       !hasTlsFiles &&
       `warning: ssl is on, but ${account.name} cannot use the certificate or key here: provide them before the start`,
+    ...(role === "replacement" ? replacementWarnings(final, await enabledSubscriptionNames(folder)) : []),
     role === "standby" &&
       !final["primary_conninfo"] &&
       !final["restore_command"] &&
       "warning: the standby has no source of WAL: set primary_conninfo before the start",
-    role === "copy" && `once it is started, connect with: ${psqlCommand(final, access.role, account)}`,
+    role === "copy" && `once it is started, connect with: ${psqlCommand(final, access.role, target)}`,
   ];
   for (const notice of notices) if (notice !== false) progress(notice);
   return { start: startCommand(folder, target), disabled };
@@ -137,6 +139,17 @@ async function storedConfigFor(
   if (replaces === null || stored?.files[stored.paths.config_file] !== undefined) return stored;
   const paths = await lastUsedPaths(replaces, debian?.settings);
   return paths === null ? stored : { format: "outlast-config=1", paths, files: {}, directories: {} };
+}
+
+/** Pure. The original settings assume other servers that have not gone back in time. */
+function replacementWarnings(settings: Settings, subscriptions: readonly string[]): string[] {
+  const standbys = settings["synchronous_standby_names"] ?? "";
+  return [
+    standbys !== "" &&
+      `warning: commits will wait for a synchronous standby (${standbys}): clone the standbys again, or reset synchronous_standby_names`,
+    subscriptions.length > 0 &&
+      `warning: publishers do not resend changes that were received after the recovery target: resynchronize the subscriptions ${subscriptions.join(", ")}`,
+  ].filter((warning) => warning !== false);
 }
 
 async function writeMarkers(folder: string, role: Delivery["role"], timeline: number): Promise<void> {

@@ -112,9 +112,19 @@ export async function unusableSocketDirectories(
 const commandOf = (argv: readonly string[]): string =>
   argv.map((word) => (/^[\w/.=-]+$/.test(word) ? word : shellQuoted(word))).join(" ");
 
-export function psqlCommand(settings: Settings, role: string, { prefix }: ServerAccount): string {
+export function psqlCommand(settings: Settings, role: string, { postgres, account }: DeliveryTarget): string {
   const host = settings["unix_socket_directories"]?.split(",")[0] || "localhost";
-  return commandOf([...prefix, "psql", "-h", host, "-p", settings["port"] ?? "5432", "-U", role, "postgres"]);
+  return commandOf([
+    ...account.prefix,
+    join(dirname(postgres), "psql"),
+    "-h",
+    host,
+    "-p",
+    settings["port"] ?? "5432",
+    "-U",
+    role,
+    "postgres",
+  ]);
 }
 
 /** The directory is always in quotes: `restore --over` replaces it in this text after the rename. */
