@@ -44,6 +44,10 @@ export function due(all: readonly BackupRecord[], cluster: string, rules: Rules,
   if (newest === null) return { copy: "there is none yet", inNoHurry: false, prove: false, drop };
   const { backup, until } = newest;
   const takenMs = Date.parse(backup.at);
+  // The data of a backup from an idle or stalled standby is older than the backup. The schedule counts from when it was taken.
+  const scheduledMs = copies
+    .map((copy) => Date.parse(copy.backup.since))
+    .reduce((latest, sinceMs) => (sinceMs > nowMs + CLOCK_MS ? latest : Math.max(latest, sinceMs)), takenMs);
   // A batch that ends before the backup does is merely behind it: the archiver catches up by itself.
   const leadsNowhere = records.some(
     ({ kind, to, at, branch }) =>
@@ -52,7 +56,7 @@ export function due(all: readonly BackupRecord[], cluster: string, rules: Rules,
       (to > backup.to || (branch != null && branchText(branch) !== branchText(newest.branch))),
   );
   const because = [
-    { holds: nextDueMs(rules.schedule, takenMs) <= nowMs, copy: "it is time for the next" },
+    { holds: nextDueMs(rules.schedule, scheduledMs) <= nowMs, copy: "it is time for the next" },
     { holds: takenMs > nowMs + CLOCK_MS, copy: "the last one is of a time to come: a clock was changed" },
     { holds: leadsNowhere, copy: "a part of the log since the last one is missing" },
   ].find(({ holds }) => holds);

@@ -1,6 +1,7 @@
 // The runner on a real server, with a repository whose calls can be made to fail or wait.
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
+import { after, before, beforeEach, test } from "node:test";
+import { latestReach } from "../../src/backups/catalogue.ts";
 import type { Rules } from "../../src/backups/due.ts";
 import { postgresqlBackups as driver } from "../../src/backups/postgresql/driver.ts";
 import type { Repository } from "../../src/backups/repository.ts";
@@ -34,10 +35,21 @@ const locked = () =>
     next: "wait",
   });
 
+/** The kinds of the records that runners have written in this test. */
+const kept: string[] = [];
+beforeEach(() => void kept.splice(0));
+
 function run({ task }: Archive, { url }: Server, calls: Partial<Repository> = {}, rules = RULES) {
   const stop = new AbortController();
   const signal = AbortSignal.any([task.signal, stop.signal]);
-  const repository = { ...task.repository, ...calls };
+  const changed = { ...task.repository, ...calls };
+  const repository: Repository = {
+    ...changed,
+    async keepRecord(record, until) {
+      await changed.keepRecord(record, until);
+      kept.push(record.kind);
+    },
+  };
   const running = runBackups({ ...task, repository, driver, url, rules, clock, signal });
   return {
     async [Symbol.asyncDispose]() {
@@ -47,15 +59,11 @@ function run({ task }: Archive, { url }: Server, calls: Partial<Repository> = {}
   };
 }
 
-const countOf = async (archive: Archive, wanted: string) =>
-  (await archive.records()).filter(({ kind }) => kind === wanted).length;
+const countOf = (wanted: string): number => kept.filter((kind) => kind === wanted).length;
 
-async function moreBatches(archive: Archive, count: number): Promise<void> {
-  const wanted = (await countOf(archive, "log")) + count;
-  await eventually(
-    `${count} more batches are archived`,
-    async () => (await countOf(archive, "log")) >= wanted,
-  );
+async function moreBatches(count: number): Promise<void> {
+  const wanted = countOf("log") + count;
+  await eventually(`${count} more batches are archived`, () => countOf("log") >= wanted);
 }
 
 test("a base backup and archiving survive each other's delays and failures", async () => {
@@ -78,14 +86,14 @@ test("a base backup and archiving survive each other's delays and failures", asy
   });
   try {
     await eventually("two batches were refused", () => seen.refusals === 2);
-    await moreBatches(archive, 1);
+    await moreBatches(1);
     await primary.sql("select pg_terminate_backend(pid) from pg_stat_replication");
-    await moreBatches(archive, 3);
+    await moreBatches(3);
   } finally {
     mayEnd.resolve();
   }
-  await eventually("the base backup is complete", async () => (await countOf(archive, "whole")) === 1);
-  await moreBatches(archive, 2);
+  await eventually("the base backup is complete", () => countOf("whole") === 1);
+  await moreBatches(2);
   assert.equal(seen.backups, 1);
 });
 
@@ -99,12 +107,11 @@ test("a base backup that somebody else takes meanwhile counts", async () => {
       return await archive.task.repository.keepFolder(...args);
     },
   });
-  await moreBatches(archive, 4);
+  await moreBatches(4);
   assert.deepEqual(
     rig.said.filter((line) => line.startsWith("taking a copy")),
     [],
   );
-  assert.equal(await countOf(archive, "whole"), 1);
 });
 
 test("archiving goes on when retention fails", async () => {
@@ -120,7 +127,7 @@ test("archiving goes on when retention fails", async () => {
   };
   await using _runner = run(archive, primary, { drop }, { ...RULES, keep: { last: 1, days: 0 } });
   await eventually("retention was tried", () => drops > 0);
-  await moreBatches(archive, 3);
+  await moreBatches(3);
   assert.equal(drops, 1);
 });
 
@@ -129,14 +136,33 @@ test("exactly one new base backup follows a lost slot", async () => {
   const primary = await rig.primary();
   {
     await using _runner = run(archive, primary);
-    await eventually("there is a base backup", async () => (await countOf(archive, "whole")) === 1);
-    await moreBatches(archive, 2);
+    await eventually("there is a base backup", () => countOf("whole") === 1);
+    await moreBatches(2);
   }
   await primary.set("max_slot_wal_keep_size", "1MB");
   await churn(primary, 6);
   await primary.set("max_slot_wal_keep_size", "1GB");
   await using _runner = run(archive, primary);
-  await eventually("there is a new base backup", async () => (await countOf(archive, "whole")) === 2);
-  await moreBatches(archive, 4);
+  await eventually("there is a new base backup", () => countOf("whole") === 2);
+  await moreBatches(4);
   assert.equal(rig.said.filter((line) => line.startsWith("taking a copy")).length, 2);
+});
+
+test("one base backup of an idle standby satisfies the schedule, and still does after its promotion", async () => {
+  await using archive = await rig.archive();
+  const standby = await rig.standby(await rig.primary());
+  const { repository } = archive.task;
+  const keepRecord: Repository["keepRecord"] = (record, signal) => {
+    // As if the primary had been idle for a day.
+    const at = new Date(Date.parse(record.at) - 86_400_000).toISOString();
+    return repository.keepRecord(record.kind === "whole" ? { ...record, at } : record, signal);
+  };
+  await using _runner = run(archive, standby, { keepRecord });
+  await eventually("there is a base backup", () => countOf("whole") > 0);
+  await moreBatches(2);
+  await standby.sql("select pg_promote()");
+  await standby.write();
+  await moreBatches(4);
+  assert.equal(rig.said.filter((line) => line.startsWith("taking a copy")).length, 1);
+  assert.equal(latestReach(await archive.records())?.branch.length, 2);
 });

@@ -49,9 +49,10 @@ export function archiveOf(task: FollowTask, spool: Spool, known: readonly Known[
   const times = { promotionUs: Infinity, firstUs: Infinity, lastUs: 0 };
   let sinceUs = own.reduce((earliest, { since }) => Math.min(earliest, microsOf(since)), Infinity);
 
-  async function scan({ directory, from, end }: Staged): Promise<number | null> {
+  async function scan(staged: Staged): Promise<number | null> {
+    const { directory, from, end } = staged;
     const shippedTo = last?.to ?? 0;
-    const isResumed = shippedTo > from && shippedTo <= Math.min(end, spool.comparedTo);
+    const isResumed = shippedTo > from && shippedTo <= end && !(await hasDiverged(staged));
     const start = scannedTo ?? (isResumed ? shippedTo : Math.max(from, timeline.from));
     const wal = { directory, branch, segmentBytes };
     const to = await scanWal(wal, { from: start, until: end, signal }, (event) => {
