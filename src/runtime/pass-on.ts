@@ -124,6 +124,7 @@ export async function passOn(
         // Told also when nobody takes it any more.
         const taken = new Promise<void>((resolve) => (isFull = !input.write(chunk, () => resolve())));
         if (isFull) await taken;
+        if (output.readableEnded && input.destroyed && ((await sink.exited).code ?? 1) !== 0) break; // `through` has more, for nobody
       }
     } catch (cause) {
       broken = { cause, isFirst: !output.readableEnded && early === null };

@@ -133,7 +133,13 @@ export async function startMysqlServer(
   await freshData(installed, data);
   const socketFile = join(root, "s");
   const log = await openProgramLog(join(root, "log"), 1e7);
-  const options = [`datadir=${data}`, `bind-address=${host}`, `port=${port}`, `socket=${socketFile}`];
+  const options = [
+    `datadir=${data}`,
+    `bind-address=${host}`,
+    `port=${port}`,
+    `socket=${socketFile}`,
+    `tmpdir=${root}`,
+  ];
   const server = await start(
     asOrdinaryUser([
       programOf(installed, "mariadbd"),

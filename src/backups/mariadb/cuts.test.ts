@@ -1,6 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { collectCuts, cutAt, readTransactions, type Transaction } from "./cuts.ts";
+import {
+  collectCuts,
+  cutAt,
+  doubtAt,
+  type EventHeader,
+  GTID_EVENT,
+  type Observation,
+  readHeaders,
+} from "./cuts.ts";
 
 /** A header with nothing but what is read of it, and a body. */
 function event(kind: number, second: number, bodyBytes: number): Buffer {
@@ -22,8 +30,10 @@ const LOG = Buffer.concat([
 
 test("transactions are found however the file is cut into pieces", () => {
   for (const size of [1, 7, 19, 300, 100_000]) {
-    const found: Transaction[] = [];
-    const read = readTransactions((each) => found.push(each));
+    const found: Pick<EventHeader, "offset" | "second">[] = [];
+    const read = readHeaders(
+      ({ kind, offset, second }) => kind === GTID_EVENT && found.push({ offset, second }),
+    );
     for (let at = 0; at < LOG.length; at += size) read(LOG.subarray(at, at + size));
     assert.deepEqual(found, [
       { offset: 253, second: 101 },
@@ -33,27 +43,69 @@ test("transactions are found however the file is cut into pieces", () => {
 });
 
 test("what is no log is refused instead of read for ever", () => {
-  assert.throws(() => readTransactions(() => undefined)(Buffer.alloc(100)), RangeError);
+  assert.throws(() => readHeaders(() => undefined)(Buffer.alloc(100)), RangeError);
 });
 
-test("a cut has all that was acknowledged before a moment, and nothing that began in a later second", () => {
-  const cuts = collectCuts(10, 100);
-  // The third began at second 4 and took until after the one of second 6.
-  for (const [position, second] of [
-    [5, 3],
-    [10, 4],
-    [20, 6],
-    [30, 4],
-    [40, 6],
-    [50, 9],
-    [100, 10],
-  ] as const)
-    cuts.add({ position, second });
-  const all = cuts.end();
-  const at = (second: number) => cutAt(all, new Date(second * 1_000 + 500).toISOString())?.position;
-  assert.deepEqual([3, 4, 5, 6, 8, 9, 99].map(at), [undefined, 20, 20, 50, 50, 100, 100]);
+const seen = (position: number, fromSecond: number, untilSecond = fromSecond): Observation => ({
+  position,
+  seenMs: fromSecond * 1_000,
+  afterMs: untilSecond * 1_000,
+});
+
+/** Transaction n lies at position n. Returns how many of them a restore to each target has. */
+function restoredAt(
+  timestamps: readonly number[],
+  observations: readonly Observation[],
+  targets: readonly number[],
+) {
+  const collected = collectCuts(0, timestamps.length, observations);
+  for (const [position, second] of timestamps.entries()) collected.add({ position, second });
+  const { cuts, doubts } = collected.end();
+  return targets.map((second) =>
+    doubtAt(doubts, second * 1_000) === null ? (cutAt(cuts, second * 1_000)?.position ?? 0) : "ambiguous",
+  );
+}
+
+test("without observations in between, timestamps decide to the second", () => {
+  const edges = [seen(0, 100), seen(5, 200)];
+  assert.deepEqual(
+    restoredAt([104, 106, 105, 106, 109], edges, [103.5, 104.5, 106.5, 108, 109]),
+    [0, 1, 4, 4, 5],
+  );
+});
+
+test("observations override timestamps that are in the future or in the past", () => {
+  const observations = [seen(0, 100, 110), seen(1, 110.2, 120), seen(2, 120.2, 130), seen(3, 130.2, 140)];
+  for (const forged of [5, 101, 125, 90_000])
+    assert.deepEqual(
+      restoredAt([110, forged, 130], observations, [109, 119, 121, 129, 131]),
+      [0, 1, 2, 2, 3],
+    );
+});
+
+test("an unobserved transaction with an impossible timestamp makes only the time between its neighbours ambiguous", () => {
+  for (const forged of [5, 90_000])
+    assert.deepEqual(
+      restoredAt([110, forged, 130, 140], [seen(0, 100), seen(4, 200)], [110, 120, 130, 150]),
+      [1, "ambiguous", 3, 4],
+    );
+});
+
+test("an unobserved timestamp that later ones contradict is not trusted", () => {
+  assert.deepEqual(restoredAt([110, 180, 130, 181], [seen(0, 100), seen(4, 200)], [110, 135, 181]), [
+    1,
+    "ambiguous",
+    4,
+  ]);
+});
+
+test("a long statement on a busy server causes no ambiguity", () => {
+  assert.deepEqual(
+    restoredAt([110, 111, 112, 113, 110, 114], [seen(0, 100), seen(6, 200)], [111.5, 113.5]),
+    [2, 5],
+  );
 });
 
 test("a log in which nothing was written has no cut", () => {
-  assert.deepEqual(collectCuts(0, 100).end(), []);
+  assert.deepEqual(collectCuts(0, 100, []).end(), { cuts: [], doubts: [] });
 });

@@ -1,27 +1,53 @@
-// Where a binary log can be cut so that a moment comes back. Each transaction says in which second its last statement began, and stands where
-// it was committed: so whatever was acknowledged before a moment stands before the first one that began in a later second. Pure.
+// Decides where replay of a binlog must stop for a recovery target time. Pure.
+//
+// A transaction's timestamp is the second in which its last statement began, and any session can set it (SET timestamp). So timestamps are
+// checked against what the archiver observed: which position the binlog had at which time.
 //
 //   header of an event: second (4 bytes), kind (1), server (4), length (4), position (4), flags (2); all with the lowest byte first
 
 const MAGIC_BYTES = 4;
 const HEADER_BYTES = 19;
 /** Each transaction begins with one. */
-const GTID_EVENT = 162;
+export const GTID_EVENT = 162;
+const SECOND_MS = 1_000;
+const NEVER = Number.POSITIVE_INFINITY;
+/** Between observations this close together, timestamps add nothing. */
+const OBSERVED_MS = 2_000;
 
-/** Replay that ends at `position` has all of that second, and nothing of a later one. */
+/** Replay that ends at `position` has every transaction committed up to `ms`, and up to the next cut. */
 export interface Cut {
-  readonly second: number;
+  readonly ms: number;
   readonly position: number;
 }
 
-export interface Transaction {
+/** Transactions before `position` were committed by `seenMs`, and all others after `afterMs`. */
+export interface Observation {
+  readonly position: number;
+  readonly afterMs: number;
+  readonly seenMs: number;
+}
+
+/** For a target with fromMs < target < toMs, it is unknown which transactions had been committed. */
+export interface Doubt {
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+export interface Cuts {
+  readonly cuts: readonly Cut[];
+  readonly doubts: readonly Doubt[];
+}
+
+export interface EventHeader {
   /** In its file. */
   readonly offset: number;
   readonly second: number;
+  readonly kind: number;
+  readonly length: number;
 }
 
-/** Reads a log's file, piece by piece. Tells each transaction that begins in it. */
-export function readTransactions(found: (transaction: Transaction) => void): (piece: Buffer) => void {
+/** The returned function takes a binlog file piece by piece, and reports each event. */
+export function readHeaders(found: (header: EventHeader) => void): (piece: Buffer) => void {
   let rest: Buffer = Buffer.alloc(0);
   /** Of what comes next, from the file's beginning. */
   let at = 0;
@@ -33,7 +59,7 @@ export function readTransactions(found: (transaction: Transaction) => void): (pi
       const header = next - at;
       const length = bytes.readUInt32LE(header + 9);
       if (length < HEADER_BYTES) throw new RangeError(`no event of a binary log at ${next}`);
-      if (bytes[header + 4] === GTID_EVENT) found({ offset: next, second: bytes.readUInt32LE(header) });
+      found({ offset: next, second: bytes.readUInt32LE(header), kind: bytes.readUInt8(header + 4), length });
       next += length;
     }
     const used = Math.min(bytes.length, next - at);
@@ -42,21 +68,71 @@ export function readTransactions(found: (transaction: Transaction) => void): (pi
   };
 }
 
-/** Of the log between two positions: one for each second in which something was written. */
-export function collectCuts(from: number, to: number) {
+/** Takes the transactions of a binlog in order, and gives each the earliest time at which it can have been committed. */
+export function collectCuts(from: number, to: number, observations: readonly Observation[]) {
+  const sorted = observations.toSorted((a, b) => a.position - b.position || a.seenMs - b.seenMs);
   const cuts: Cut[] = [];
-  let second: number | null = null;
+  const doubts: Doubt[] = [];
+  let next = 0;
+  let observedMs = 0;
+  /** The time of the previous transaction, and what it was before its last increase. */
+  let [currentMs, earlierMs] = [0, 0];
+  /** Open while the newest transactions, from `position` on, have no usable timestamp. */
+  let open: (Doubt & { readonly position: number }) | null = null;
+  const advance = (ms: number, position: number) => {
+    if (ms <= currentMs) return;
+    if (currentMs > 0) cuts.push({ ms: currentMs, position });
+    [currentMs, earlierMs] = [ms, currentMs];
+  };
+  const close = (byMs: number) => {
+    if (open === null) return;
+    const { fromMs, position } = open;
+    const toMs = Math.min(open.toMs, byMs);
+    const isDoubtful = toMs - fromMs > SECOND_MS;
+    if (isDoubtful) doubts.push({ fromMs, toMs });
+    advance(isDoubtful ? toMs : fromMs, position);
+    open = null;
+  };
   return {
-    add(transaction: Cut): void {
-      if (transaction.position < from || transaction.position >= to) return;
-      if (second !== null && transaction.second <= second) return;
-      if (second !== null) cuts.push({ second, position: transaction.position });
-      ({ second } = transaction);
+    add({ position, second }: { readonly position: number; readonly second: number }): void {
+      if (position < from || position >= to) return;
+      for (; (sorted[next]?.position ?? NEVER) <= position; next += 1) {
+        observedMs = Math.max(observedMs, sorted[next]?.afterMs ?? 0);
+        close(NEVER);
+      }
+      const { seenMs: latestMs = NEVER, afterMs = NEVER } = sorted[next] ?? {};
+      const earliestMs = Math.max(observedMs, currentMs);
+      const claimedMs = second * SECOND_MS;
+      if (claimedMs <= latestMs + SECOND_MS && claimedMs > earliestMs - 2 * SECOND_MS) {
+        close(claimedMs);
+        advance(Math.max(earliestMs, Math.min(claimedMs, latestMs)), position);
+      } else if (latestMs - observedMs <= OBSERVED_MS) advance(earliestMs, position);
+      else {
+        open ??= { fromMs: earliestMs, toMs: Math.min(latestMs, afterMs), position };
+        // Either this statement ran for long, or the timestamp before it was set ahead.
+        const mayBeTrue = claimedMs < currentMs && claimedMs > Math.max(observedMs, earlierMs) - SECOND_MS;
+        if (mayBeTrue && doubts.at(-1)?.toMs !== currentMs)
+          doubts.push({ fromMs: Math.max(observedMs, earlierMs), toMs: currentMs });
+      }
     },
-    end: (): readonly Cut[] => (second === null ? cuts : [...cuts, { second, position: to }]),
+    end(): Cuts {
+      close(NEVER);
+      return { cuts: currentMs === 0 ? cuts : [...cuts, { ms: currentMs, position: to }], doubts };
+    },
   };
 }
 
-/** null: nothing was written until then. */
-export const cutAt = (cuts: readonly Cut[], moment: string): Cut | null =>
-  cuts.findLast(({ second }) => second * 1_000 <= Date.parse(moment)) ?? null;
+/** null: nothing was committed until then. */
+export const cutAt = (cuts: readonly Cut[], targetMs: number): Cut | null =>
+  cuts.findLast(({ ms }) => ms <= targetMs) ?? null;
+
+/** The whole stretch of doubt around a target; null if the target is unambiguous. */
+export function doubtAt(doubts: readonly Doubt[], targetMs: number): Doubt | null {
+  let found: Doubt | null = null;
+  for (const { fromMs, toMs } of doubts.toSorted((a, b) => a.fromMs - b.fromMs)) {
+    if (found !== null && fromMs < found.toMs)
+      found = { fromMs: found.fromMs, toMs: Math.max(found.toMs, toMs) };
+    else if (fromMs < targetMs) found = { fromMs, toMs };
+  }
+  return found !== null && targetMs < found.toMs ? found : null;
+}

@@ -8,6 +8,7 @@ export const mariadbBackups: BackupDriver = {
   take: takeCopy,
   follow: followLog,
   restore: restoreCopy,
-  layOut: async (task) => void (await restoreCopy({ ...task, queries: [] })),
+  layOut: async (task) =>
+    void (await restoreCopy({ delivery: { role: "replacement", settings: {} }, ...task, queries: [] })),
   lastGood,
 };

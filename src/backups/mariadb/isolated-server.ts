@@ -7,6 +7,7 @@ import type { Query } from "../../domain/backup.ts";
 import { OutlastError } from "../../domain/outcome.ts";
 import { endsWithParent } from "../../linux/ends-with-parent.ts";
 import { asOrdinaryUser } from "../../linux/ordinary-user.ts";
+import { withoutNetwork } from "../../linux/without-network.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
 import { readText } from "../../runtime/files.ts";
 import { type Child, start } from "../../runtime/process.ts";
@@ -14,9 +15,12 @@ import { notAnswered } from "../query-refused.ts";
 import { doesNotStart, withFolderBeside } from "../restored-server.ts";
 import type { RestoreTask } from "../contract.ts";
 import { KEPT_LOG } from "./position.ts";
+import { asArguments, dataSettings, type Settings } from "./settings.ts";
 
 export interface Place extends Pick<RestoreTask, "folder" | "signal"> {
   readonly programs: Readonly<Record<string, string>>;
+  /** Of the server that was backed up. Empty for backups of earlier releases. */
+  readonly settings: Settings;
 }
 
 export type Rows = readonly Readonly<Record<string, unknown>>[];
@@ -24,7 +28,7 @@ export type Rows = readonly Readonly<Record<string, unknown>>[];
 export interface Isolated extends AsyncDisposable {
   /** For MariaDB's own client. */
   readonly reach: readonly string[];
-  query(text: string): Promise<Rows>;
+  readonly query: (text: string) => Promise<Rows>;
   /** One more connection, as whoever may do everything. */
   enter(database: string): CoreConnection;
   /** The first row's first value, as the server writes it. */
@@ -45,10 +49,16 @@ const ENTRY = [
 ].join("\n");
 
 /**
- * Accounts, views, routines and events that were made while the copy was taken are in it already, and in the log again: "exists", "there is
- * none". Later on the log has no such thing.
+ * Backups of earlier releases may already contain accounts, views, routines and events that their binlog creates or drops again. Only for
+ * those are the errors "exists" and "does not exist" skipped.
  */
 const REPEATED = "1050,1051,1141,1147,1304,1305,1359,1360,1396,1537,1539,4092";
+
+/** Plugins that connect to other servers, listen on ports, or write files elsewhere. The restored mysql.plugin table may name them. */
+export const OUTBOUND_PLUGINS: readonly string[] =
+  "federated spider connect sphinx s3 feedback handlersocket server_audit sql_error_log hashicorp_key_management".split(
+    " ",
+  );
 
 const SETTINGS: Readonly<Record<string, string>> = {
   "skip-networking": "ON",
@@ -58,12 +68,13 @@ const SETTINGS: Readonly<Record<string, string>> = {
   "replicate-same-server-id": "ON",
   "relay-log": KEPT_LOG,
   "relay-log-purge": "OFF",
-  "slave-skip-errors": REPEATED,
+  tmpdir: ".", // a starting server deletes the temporary tables of every other server in its tmpdir
+  "symbolic-links": "OFF", // DATA DIRECTORY would write into the directories of production
+  ...Object.fromEntries(OUTBOUND_PLUGINS.map((name) => [`loose-plugin-${name}`, "OFF"])),
   "max-allowed-packet": "1G",
   "innodb-strict-mode": "OFF", // tables that were made before it was on
   "innodb-flush-log-at-trx-commit": "0", // its orderly end writes all of it out; any other loses the last second
   "innodb-buffer-pool-dump-at-shutdown": "OFF",
-  "character-set-server": "utf8mb4",
   "log-warnings": "1",
 };
 
@@ -71,18 +82,32 @@ export const withOwnFolder = <T>(folder: string, body: (own: string) => Promise<
   withFolderBeside(folder, { "entry.sql": ENTRY }, body);
 
 /** Throws RESTORED_DOES_NOT_START with its last words. */
-export async function startIsolated({ folder, programs, signal }: Place, own: string): Promise<Isolated> {
+export async function startIsolated(
+  { folder, programs, settings, signal }: Place,
+  own: string,
+): Promise<Isolated> {
   const socketPath = join(own, "socket");
-  const log = join(own, "log");
-  const all = { ...SETTINGS, datadir: folder, socket: socketPath, "init-file": join(own, "entry.sql") };
+  const log = join(own, "log.err");
+  const all = {
+    ...(Object.keys(settings).length === 0
+      ? { "slave-skip-errors": REPEATED, "character-set-server": "utf8mb4" }
+      : dataSettings(settings)),
+    ...SETTINGS,
+    datadir: folder,
+    "secure-file-priv": own,
+    socket: socketPath,
+    "init-file": join(own, "entry.sql"),
+  };
   const argv = [
     programs["mariadbd"] ?? "mariadbd",
     "--no-defaults",
     `--log-error=${log}`,
-    ...Object.entries(all).map(([name, value]) => `--${name}=${value}`),
+    ...asArguments(all),
   ];
   const bound = endsWithParent(argv, "KILL"); // the next restore finds nobody at work
-  const server = await start(asOrdinaryUser(bound, folder), { stdio: ["ignore", "ignore", "ignore"] });
+  const server = await start(withoutNetwork(asOrdinaryUser(bound, folder)), {
+    stdio: ["ignore", "ignore", "ignore"],
+  });
   const entry = { socketPath, user: ACCOUNT, charset: "utf8mb4" };
   const enter = () => createConnection(entry);
   const connection = await untilIn(server, enter, signal).catch(async (cause: unknown) => {

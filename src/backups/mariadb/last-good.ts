@@ -47,7 +47,7 @@ async function askEachStop(task: SearchTask, between: readonly [Stop, Stop] | nu
   const { choice, signal, folder, query } = task;
   const loaded = await loadCopy(task);
   const { log } = loaded;
-  const cuts = log === null ? [] : await readCuts(folder, log.from, log.to);
+  const cuts = log === null ? [] : (await readCuts(folder, log, choice)).cuts;
   const all = stopsOf(choice.backup, cuts);
   const [first, last] = between ?? [all[0], all.at(-1)];
   const within = all.filter(

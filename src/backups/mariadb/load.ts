@@ -1,27 +1,39 @@
 // A copy and the logs after it as a data folder: new system tables, the copy loaded into them, the logs beside them.
-import { readFile, rm } from "node:fs/promises";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { OutlastError, orThrow } from "../../domain/outcome.ts";
 import { provisionMariadb } from "../../engines/mariadb/provision.ts";
 import { asOrdinaryUser } from "../../linux/ordinary-user.ts";
-import { listFolder } from "../../runtime/files.ts";
+import { listFolder, readText } from "../../runtime/files.ts";
 import { runOk } from "../../runtime/process.ts";
 import type { RestoreTask } from "../contract.ts";
 import { type Isolated, type Place, startIsolated, withOwnFolder } from "./isolated-server.ts";
-import { LOG_FOLDER } from "./logs.ts";
-import { KEPT_LOG, keptFile, type LogPlace, numberOfFile, placeOf, positionOf } from "./position.ts";
+import {
+  KEPT_LOG,
+  keptFile,
+  LOG_FOLDER,
+  type LogPlace,
+  numberOfFile,
+  placeOf,
+  positionOf,
+} from "./position.ts";
 import { OWN_DATABASES, restOfDump, tableKey } from "./rest-of-dump.ts";
-import { COPY_FILE, HEAD_BYTES } from "./take.ts";
+import type { Observation } from "./cuts.ts";
+import { COPY_FILE } from "./dump.ts";
+import { OBSERVATIONS_FILE, observationsIn } from "./observer.ts";
+import type { LoadedLog } from "./read-cuts.ts";
+import { asArguments, dataSettings, SETTINGS_FILE, storedSettings } from "./settings.ts";
+import { storedText } from "./stored-text.ts";
 import { NO_STEPS } from "../steps.ts";
 import { telling } from "../telling.ts";
 
 export interface Loaded extends Place {
   /** Between which positions the log is there; null: only the copy is. */
-  readonly log: { readonly from: number; readonly to: number } | null;
+  readonly log: LoadedLog | null;
 }
 
-/** What its beginning says is kept aside, and the whole goes on to the program. */
-const LOAD = `head=$1 && shift && { head -c ${HEAD_BYTES} | tee "$head"; cat; } | exec "$@"`;
+/** The binlog position is at the start of a dump. The GTID position is there too, or at the end in dumps of earlier releases. */
+const EDGE_BYTES = 65_536;
 const UNPACK = `umask 077 && exec tar --extract --no-same-owner --strip-components=1 --directory "$1"`;
 const INDEX = `umask 077 && exec cat >"$1"`;
 
@@ -33,14 +45,14 @@ export function placeInLog(head: string): LogPlace | null {
   return file === null ? null : { file, offset: Number(offset) };
 }
 
-/** Pure. From the same lines: the last transactions that the copy has, as MariaDB names them; null: it does not say. */
+/** Pure. The GTID position of a dump; null if the text has none. */
 const transactionsIn = (head: string): string | null =>
   /^-- SET GLOBAL gtid_slave_pos='([\d,-]*)';/m.exec(head)?.[1] ?? null;
 
 const TABLES = `SELECT TABLE_SCHEMA AS owner, TABLE_NAME AS name FROM information_schema.TABLES
   WHERE ENGINE = 'InnoDB' AND TABLE_TYPE <> 'SEQUENCE' AND TABLE_SCHEMA NOT IN ('${OWN_DATABASES.join("', '")}')`;
 
-async function makeSystemTables({ programs, folder, signal }: Place): Promise<void> {
+async function makeSystemTables({ programs, folder, settings, signal }: Place): Promise<void> {
   const made = [
     programs["mariadb-install-db"] ?? "mariadb-install-db",
     "--no-defaults",
@@ -48,6 +60,10 @@ async function makeSystemTables({ programs, folder, signal }: Place): Promise<vo
     "--auth-root-authentication-method=normal",
     "--skip-test-db",
     "--skip-name-resolve",
+    "--tmpdir=.",
+    ...asArguments(dataSettings(settings)).filter((option) =>
+      /^--(?:lower_case|innodb_(?:page|data|undo))/.test(option),
+    ),
   ];
   await runOk(asOrdinaryUser(made, folder), { signal });
 }
@@ -55,10 +71,10 @@ async function makeSystemTables({ programs, folder, signal }: Place): Promise<vo
 /** What an interrupted load has left in the server is not loaded again. */
 async function withoutTablesOf(server: Isolated, progress: (line: string) => void) {
   const tables = await server.query(TABLES);
-  if (tables.length < 2) return {};
+  if (tables.length < 2) return (dump: AsyncIterable<Buffer>) => dump;
   progress(`${tables.length - 1} tables are loaded already`);
   const there = new Set(tables.map(({ owner, name }) => tableKey(String(owner), String(name))));
-  return { through: (dump: AsyncIterable<Buffer>) => restOfDump(dump, there) };
+  return (dump: AsyncIterable<Buffer>) => restOfDump(dump, there);
 }
 
 /** Comes to the position in the log at which the copy was made, as a text; null: the server had none. */
@@ -67,16 +83,33 @@ async function loadDump(place: Place, task: Omit<RestoreTask, "queries">): Promi
   const { backup } = choice;
   return await withOwnFolder(folder, async (own) => {
     await using server = await startIsolated(place, own);
-    const client = [place.programs["mariadb"] ?? "mariadb", ...server.reach, "--max-allowed-packet=1G"];
-    const kept = join(own, "head");
-    const argv = asOrdinaryUser(["sh", "-c", LOAD, "sh", kept, ...client], folder);
-    const options = { signal, progress: telling(progress), ...(await withoutTablesOf(server, progress)) };
+    // Otherwise the dump's DROP PROCEDURE revokes the grants on each routine, and its CREATE adds others.
+    await server.query("SET GLOBAL automatic_sp_privileges = OFF");
+    // Without the last two options the client changes routine bodies: it strips comments and carriage returns.
+    const client = [
+      place.programs["mariadb"] ?? "mariadb",
+      ...server.reach,
+      "--max-allowed-packet=1G",
+      "--comments",
+      "--binary-mode",
+    ];
+    const argv = asOrdinaryUser(client, folder);
+    let [head, tail] = ["", ""];
+    async function* keepingEdges(dump: AsyncIterable<Buffer>) {
+      for await (const piece of dump) {
+        if (head.length < EDGE_BYTES) head += piece.toString("latin1");
+        tail = (tail + piece.subarray(-EDGE_BYTES).toString("latin1")).slice(-EDGE_BYTES);
+        yield piece;
+      }
+    }
+    const rest = await withoutTablesOf(server, progress);
+    const through = (dump: AsyncIterable<Buffer>) => rest(keepingEdges(dump));
+    const options = { signal, progress: telling(progress), through };
     await repository.stream(backup.snapshot, `/${COPY_FILE}`, { argv }, options).catch((cause: unknown) => {
       throw notLoaded(cause, backup.id);
     });
-    const head = await readFile(kept, "latin1");
     // The copy brings how far its source had followed another server, which is not how far the copy goes.
-    const transactions = transactionsIn(head);
+    const transactions = transactionsIn(head) ?? transactionsIn(tail);
     if (transactions !== null) await server.query(`SET GLOBAL gtid_slave_pos = '${transactions}'`);
     await server.stop();
     const begin = placeInLog(head);
@@ -89,7 +122,13 @@ export async function loadCopy(task: Omit<RestoreTask, "queries">): Promise<Load
   const { backup, logs } = choice;
   const series = backup.version.split(".").slice(0, 2).join(".");
   const { programs } = orThrow(await provisionMariadb(series, signal, task));
-  const place = { folder, signal, programs };
+  const settings =
+    backup.config == null
+      ? {}
+      : storedSettings.parse(
+          JSON.parse(await storedText(repository, backup.config, `/${SETTINGS_FILE}`, signal)),
+        );
+  const place = { folder, signal, programs, settings };
   const left = steps.inPlace();
   if (left?.stage === "whole") return { ...place, log: null };
   if (left === null) {
@@ -104,14 +143,19 @@ export async function loadCopy(task: Omit<RestoreTask, "queries">): Promise<Load
   if (last === undefined || position === null) return { ...place, log: null };
   const from = Number(position);
   const begin = placeOf(from);
-  for (const { snapshot } of logs)
+  let observations: readonly Observation[] = [];
+  for (const { snapshot } of logs) {
     await repository.stream(
       snapshot,
       `/${LOG_FOLDER}`,
       { argv: asOrdinaryUser(["sh", "-c", UNPACK, "sh", folder], folder) },
       { signal },
     );
-  const log = { from, to: last.to };
+    const observed = join(folder, OBSERVATIONS_FILE);
+    observations = observations.concat(observationsIn((await readText(observed)) ?? ""));
+    await rm(observed, { force: true });
+  }
+  const log = { from, to: last.to, observations };
   // A server lists its logs in a file; what is not there stops it.
   const names: string[] = [];
   for (let { file } = begin; file <= placeOf(log.to).file; file += 1) names.push(`./${keptFile(file)}\n`);

@@ -12,13 +12,12 @@ import { start } from "../../runtime/process.ts";
 import { newId, newSeed } from "../../runtime/random.ts";
 import { LOG_STANDS_STILL_MS, logLate } from "../refusals.ts";
 import type { FollowTask, Following } from "../contract.ts";
+import { OBSERVATIONS_FILE, type Observer, startObserver } from "./observer.ts";
 import { beginOf, type Origin } from "./origin.ts";
-import { keptFile, numberOfFile, placeOf, positionOf } from "./position.ts";
+import { fileName, keptFile, LOG_FOLDER, numberOfFile, placeOf, positionOf } from "./position.ts";
 import { secondMade } from "./read-cuts.ts";
 import { type Moment, openSource, type Source } from "./source.ts";
 
-/** As it lies in the repository. */
-export const LOG_FOLDER = "log";
 const LOCK = "outlast_backup";
 const RECEIVED = "received-";
 const LOOK_MS = 20;
@@ -59,11 +58,13 @@ export async function followLog(task: FollowTask): Promise<Following | "taken"> 
   void child.ended().then(() => {
     ended = true;
   });
+  const observer = made.use(await startObserver(source, origin.cluster, task));
   const held = made.move();
   return following(task, {
     source,
     base: log.base,
     origin,
+    observer,
     received,
     ended: () => ended,
     said: () => said,
@@ -84,12 +85,11 @@ async function ownFolder(folder: string): Promise<string> {
   return await makeFolder(join(folder, RECEIVED + newId().slice(0, 8)), 0o700);
 }
 
-const fileName = (base: string, file: number): string => `${base}.${String(file).padStart(6, "0")}`;
-
 interface Receiver {
   readonly source: Source;
   readonly base: string;
   readonly origin: Origin;
+  readonly observer: Observer;
   readonly received: string;
   readonly ended: () => boolean;
   readonly said: () => string;
@@ -97,22 +97,26 @@ interface Receiver {
 }
 
 function following({ repository, workload, folder, signal }: FollowTask, receiver: Receiver): Following {
-  const { source, base, origin, received, ended, said, held } = receiver;
+  const { source, base, origin, observer, received, ended, said, held } = receiver;
   const { cluster } = origin;
   let from = beginOf(origin);
+  let shipped = from;
   return {
     cluster,
     async ship(id) {
-      if (!(await source.isSame())) return "broken-off";
       const moment = await arrived(receiver, signal);
       if (moment === null) {
         if (BROKEN_OFF.test(said())) return "broken-off";
         throw refusedBy(said(), source.place, ended());
       }
+      // Checked after the position is fixed, so that the batch has nothing from after a change.
+      if (moment.position < shipped || !(await source.isSame())) return "broken-off";
+      shipped = moment.position;
       const beganMs = clock.nowMs();
       const last = placeOf(moment.position).file;
       const still = join(folder, "batch", LOG_FOLDER);
       const bytes = await holdStill(received, still, last);
+      const seenAt = await observer.save(still, from);
       const { snapshot } = await repository.keepFolder(still, { id }, signal);
       const record: BackupRecord = {
         kind: "log",
@@ -125,13 +129,15 @@ function following({ repository, workload, folder, signal }: FollowTask, receive
         from,
         to: moment.position,
         at: moment.at,
-        since: moment.at,
+        since: seenAt,
         bytes,
         tookMs: Math.round(clock.nowMs() - beganMs),
         name: null,
         admin: null,
         of: null,
         snapshot,
+        file: OBSERVATIONS_FILE,
+        mark: source.dataCreated,
       };
       await repository.keepRecord(record, signal);
       // Earlier files are whole in the repository now; of the last one the next batch has all again, and takes this one's place.

@@ -8,6 +8,8 @@ import { placeOf, positionOf } from "./position.ts";
 const LOG: ServerLog = {
   server: 7,
   unwritten: "",
+  dataCreated: "1000",
+  isUnrestorable: false,
   files: [
     { number: 4, bytes: 900 },
     { number: 5, bytes: 500 },
@@ -16,7 +18,7 @@ const LOG: ServerLog = {
 const record = (file: number, offset: number, more: Partial<BackupRecord> = {}): BackupRecord => ({
   ...RECORD,
   kind: "log",
-  cluster: newOrigin(LOG, 2, 1_700_000_000).cluster,
+  cluster: newOrigin(LOG, 2, 1_700_000_000, new Set()).cluster,
   to: positionOf({ file, offset }),
   ...more,
 });
@@ -35,18 +37,31 @@ test("a log does not go on where files are gone, shorter than what was received,
 test("a server that was a replica meanwhile, and wrote none of it down, begins a new log", () => {
   const after = { ...LOG, unwritten: "0-8-1200,1-9-4" };
   assert.equal(sameFile(record(5, 200), after), null);
-  const { cluster } = newOrigin(after, 5, 1_700_000_000);
+  const { cluster } = newOrigin(after, 5, 1_700_000_000, new Set());
   assert.equal(cluster, "7-5-1700000000-after-0-8-1200+1-9-4", "it is a label, which has no comma");
   assert.equal(sameFile(record(5, 200, { cluster }), after), 5);
   assert.equal(sameFile(record(5, 200, { cluster }), LOG), null);
 });
 
+test("restored data starts a new cluster, even if the binlog files have survived", () => {
+  const restored = { ...LOG, dataCreated: String(Date.parse(RECORD.since) / 1_000 + 60) };
+  assert.equal(sameFile(record(5, 200, { mark: "1000" }), LOG), 5);
+  assert.equal(sameFile(record(5, 200, { mark: "1000" }), restored), null);
+  assert.equal(sameFile(record(5, 200, { mark: null }), restored), null, "a record of an earlier release");
+});
+
+test("a new cluster never reuses a name", () => {
+  const { cluster } = newOrigin(LOG, 5, 9, new Set(["7-5-9"]));
+  assert.equal(cluster, "7-5-9.1");
+  assert.equal(sameFile(record(5, 200, { cluster }), LOG), 5);
+});
+
 test("the last word counts, whichever log it is of", () => {
   const at = (second: number) => `2026-01-01T00:00:0${second}.000Z`;
   const [old, other, proof] = [
-    record(9, 1, { at: at(1) }),
-    record(1, 5, { at: at(2), cluster: "8-1-1" }),
-    record(1, 5, { at: at(3), kind: "proof" }),
+    record(9, 1, { since: at(1) }),
+    record(1, 5, { since: at(2), cluster: "8-1-1" }),
+    record(1, 5, { since: at(3), kind: "proof" }),
   ];
   assert.equal(newestOf([other, old, proof]), other);
   assert.equal(newestOf([]), null);

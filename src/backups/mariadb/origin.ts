@@ -13,6 +13,10 @@ export interface ServerLog {
   /** What it has applied of other servers' writes and not written into its own log, which then lacks them; "": nothing. */
   readonly unwritten: string;
   readonly files: readonly LogFile[];
+  /** The second in which the account table was created. A restore changes it, even if the binlog directory survives. */
+  readonly dataCreated: string;
+  /** The server has tables whose binlog events cannot be replayed. Such a stretch is kept apart from the restorable binlog. */
+  readonly isUnrestorable: boolean;
 }
 
 export interface Origin {
@@ -29,37 +33,49 @@ export const newestOf = (records: readonly BackupRecord[]): BackupRecord | null 
     .reduce<BackupRecord | null>(
       (newest, each) =>
         newest === null ||
-        Date.parse(each.at) > Date.parse(newest.at) ||
-        (each.at === newest.at && each.to > newest.to)
+        Date.parse(each.since) > Date.parse(newest.since) ||
+        (each.since === newest.since && each.to > newest.to)
           ? each
           : newest,
       null,
     );
 
-const suffix = ({ unwritten }: ServerLog): string =>
-  unwritten === "" ? "" : `-after-${unwritten.replaceAll(/[^0-9-]+/g, "+")}`;
+const suffix = ({ unwritten, isUnrestorable }: ServerLog): string =>
+  (unwritten === "" ? "" : `-after-${unwritten.replaceAll(/[^0-9-]+/g, "+")}`) +
+  (isUnrestorable ? "-unrestorable" : "");
+
+/** Records of earlier releases have no mark, but their data cannot be younger than they are. */
+const isSameData = ({ mark, since }: BackupRecord, { dataCreated }: ServerLog): boolean =>
+  mark == null ? Number(dataCreated) * 1_000 <= Date.parse(since) : mark === dataCreated;
 
 /** The file in which the record ends, when this server may have written it; null: certainly not. */
 export function sameFile(newest: BackupRecord, log: ServerLog): number | null {
   const { file, offset } = placeOf(newest.to);
   const there = log.files.some(({ number, bytes }) => number === file && bytes >= offset);
-  const [, server, rest] = /^(\d+)-\d+-\d+(.*)$/.exec(newest.cluster) ?? [];
-  return there && server === String(log.server) && rest === suffix(log) ? file : null;
+  const [, server, rest] = /^(\d+)-\d+-[\d.]+(.*)$/.exec(newest.cluster) ?? [];
+  return there && isSameData(newest, log) && server === String(log.server) && rest === suffix(log)
+    ? file
+    : null;
 }
 
-/** A log that begins with this file, as far as backups know. */
-export const newOrigin = (log: ServerLog, file: number, line: number): Origin => ({
-  cluster: `${log.server}-${file}-${line}${suffix(log)}`,
-  line,
-  file,
-});
+/** A binlog that begins with this file, as far as backups know. Its name is none of `used`, so it is never joined to earlier records. */
+export function newOrigin(log: ServerLog, file: number, line: number, used: ReadonlySet<string>): Origin {
+  const name = (count: number) =>
+    `${log.server}-${file}-${line}${count === 0 ? "" : `.${count}`}${suffix(log)}`;
+  let count = 0;
+  while (used.has(name(count))) count += 1;
+  return { cluster: name(count), line, file };
+}
 
 export const beginOf = ({ file }: Origin): number => positionOf({ file, offset: 0 });
 
 /** When a file was made, from what mariadb-binlog says of its first event in UTC: "#261221 13:43:50 server id 7 … Start: binlog v 4". */
-export function secondTold(text: string): number | null {
-  const [, year, month, day, time] =
-    /^#(\d\d)(\d\d)(\d\d) +(\d+:\d\d:\d\d) server id .*Start: binlog/m.exec(text) ?? [];
+export const secondTold = (text: string): number | null =>
+  secondInHeader(/^#.*Start: binlog/m.exec(text)?.[0] ?? "");
+
+/** The time in an event's header line, as mariadb-binlog prints it in UTC. */
+export function secondInHeader(line: string): number | null {
+  const [, year, month, day, time] = /^#(\d\d)(\d\d)(\d\d) +(\d+:\d\d:\d\d) server id /.exec(line) ?? [];
   return time === undefined
     ? null
     : Date.parse(`20${year}-${month}-${day}T${time.padStart(8, "0")}Z`) / 1_000;

@@ -21,6 +21,11 @@ export function numberOfFile(name: string): number | null {
   return digits === undefined ? null : Number(digits);
 }
 
+export const fileName = (base: string, file: number): string => `${base}.${String(file).padStart(6, "0")}`;
+
+/** The directory of an archive batch in the repository. */
+export const LOG_FOLDER = "log";
+
 /** As a batch has it, and the server that replays it, beside the data. */
 export const KEPT_LOG = "outlast-log";
-export const keptFile = (file: number): string => `${KEPT_LOG}.${String(file).padStart(6, "0")}`;
+export const keptFile = (file: number): string => fileName(KEPT_LOG, file);

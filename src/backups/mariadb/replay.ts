@@ -3,7 +3,7 @@
 import { OutlastError } from "../../domain/outcome.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
 import type { Isolated } from "./isolated-server.ts";
-import { keptFile, placeOf } from "./position.ts";
+import { keptFile, numberOfFile, placeOf, positionOf } from "./position.ts";
 
 const LOOK_MS = 5;
 
@@ -30,7 +30,15 @@ export async function replayUntil(
     const [status] = await server.query("SHOW SLAVE STATUS");
     if (Number(status?.["Last_SQL_Errno"]) !== 0)
       throw notReplayed(String(status?.["Last_SQL_Error"]), folder);
-    if (status?.["Slave_SQL_Running"] === "No") return;
+    if (status?.["Slave_SQL_Running"] === "No") {
+      const file = numberOfFile(String(status["Relay_Log_File"])) ?? 0;
+      const offset = Number(status["Relay_Log_Pos"]);
+      if (positionOf({ file, offset }) >= position) return;
+      throw notReplayed(
+        `replay stopped at ${at(positionOf({ file, offset }))}, before ${at(position)}`,
+        folder,
+      );
+    }
     await clock.sleep(LOOK_MS, signal);
   }
   signal.throwIfAborted();

@@ -10,6 +10,7 @@ import { refusedBy } from "./rows-refusals.ts";
 import { valuesOf } from "./rows-running.ts";
 import * as sql from "./rows-statements.ts";
 import { type Query, tablesOf } from "./rows-tables.ts";
+import { OPTION_FILE, settingsInOptionFile } from "./settings.ts";
 
 const BATCH = 2_000;
 
@@ -30,8 +31,9 @@ export async function withRestoredRows<T>(
   if ((await sizeOf(join(folder, "ibdata1"))) === null) throw noDatabase(folder);
   const { signal } = task;
   const { programs } = orThrow(await provisionMariadb(await seriesOf(folder), signal, task));
+  const settings = settingsInOptionFile((await readText(join(folder, OPTION_FILE))) ?? "");
   return await withOwnFolder(folder, async (own) => {
-    await using server = await startIsolated({ folder, programs, signal }, own);
+    await using server = await startIsolated({ folder, programs, settings, signal }, own);
     const [reading, asking] = [server.enter(database), server.enter(database)];
     const where = `what was restored in ${folder}`;
     try {

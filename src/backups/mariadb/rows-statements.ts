@@ -1,8 +1,8 @@
 // The statements that compare and move rows of MariaDB. A row is a list of its values in hexadecimal, which temporary tables of the same columns
 // turn back into what they were: so keys are found by their own type and collation. Pure.
 import type { Matched, NeededBy } from "../rows/contract.ts";
+import { exactly, identifier as id } from "./column-values.ts";
 
-const id = (name: string): string => `\`${name.replaceAll("`", "``")}\``;
 const list = (parts: readonly string[]): string => parts.join(", ");
 const all = (parts: readonly string[]): string => parts.join(" and ");
 
@@ -39,12 +39,14 @@ export const TRIGGERS = `select event_object_table as of, trigger_name as name f
 const keyColumns = ({ key, uniques }: Matched): readonly string[] => [
   ...new Set([...key, ...uniques.flat()]),
 ];
-const hexOf = (alias: string, columns: readonly string[]): string =>
-  `concat('[', concat_ws(',', ${list(columns.map((name) => `ifnull(concat('"', hex(cast(${alias}.${id(name)} as binary)), '"'), 'null')`))}), ']')`;
-const keyOf = (table: Matched): string => hexOf("live", keyColumns(table));
-const wholeOf = (table: Matched): string => hexOf("live", table.columns);
-const digestOf = (alias: string, { columns }: Matched): string =>
-  `md5(concat_ws(',', ${list(columns.map((name) => `ifnull(md5(${alias}.${id(name)}), '-')`))}))`;
+const valueOf = (alias: string, { types }: Matched, name: string): string =>
+  exactly(`${alias}.${id(name)}`, types?.[name] ?? "");
+const hexOf = (table: Matched, columns: readonly string[]): string =>
+  `concat('[', concat_ws(',', ${list(columns.map((name) => `ifnull(concat('"', hex(cast(${valueOf("live", table, name)} as binary)), '"'), 'null')`))}), ']')`;
+const keyOf = (table: Matched): string => hexOf(table, keyColumns(table));
+const wholeOf = (table: Matched): string => hexOf(table, table.columns);
+const digestOf = (alias: string, table: Matched): string =>
+  `md5(concat_ws(',', ${list(table.columns.map((name) => `ifnull(md5(${valueOf(alias, table, name)}), '-')`))}))`;
 const sameKey = ({ key }: Matched, back = "back"): string =>
   all(key.map((name) => `live.${id(name)} = ${back}.${id(name)}`));
 
@@ -102,7 +104,7 @@ const byRows = (table: Matched): string =>
 export const read = (table: Matched): string =>
   `select ${wholeOf(table)} as whole ${byKeys(table)} order by back.outlast_place`;
 export const values = (table: Matched): string =>
-  `select json_array(${list(table.columns.map((name) => `convert(live.${id(name)} using utf8mb4)`))}) as told ${byKeys(table)}`;
+  `select json_array(${list(table.columns.map((name) => `convert(${valueOf("live", table, name)} using utf8mb4)`))}) as told ${byKeys(table)}`;
 export const present = (table: Matched): string =>
   `select back.outlast_place as place, ${digestOf("live", table)} as digest ${byKeys(table)}`;
 

@@ -11,12 +11,15 @@ import { shownUrl } from "../../engines/target-url.ts";
 import { removeTree } from "../../runtime/files.ts";
 import { runOk } from "../../runtime/process.ts";
 import type { TakeTask } from "../contract.ts";
+import type { Observation } from "./cuts.ts";
 import { writeOptions } from "./options.ts";
 import { newestOf, newOrigin, type Origin, sameFile, secondTold, type ServerLog } from "./origin.ts";
-import { type LogPlace, numberOfFile, placeOf, positionOf } from "./position.ts";
+import { fileName, numberOfFile, placeOf } from "./position.ts";
 import { lackOfLog, lackOfRights, type LogSettings } from "./rights.ts";
+import { sourceClock } from "./source-clock.ts";
+import { tablesNeedingPlugins } from "./unsupported.ts";
 
-/** Where its log was at a moment of its own clock: everything that was acknowledged before stands before it. */
+/** Every transaction that the primary acknowledged before `at` lies before `position` in the source's binlog. */
 export interface Moment {
   readonly at: string;
   readonly position: number;
@@ -32,8 +35,16 @@ export interface Source extends AsyncDisposable {
   /** null: there is none that backups could go on with; `lackOfLog` says why. */
   readonly log: { readonly base: string } | null;
   readonly lacks: Omit<Failure, "where"> | null;
-  query(text: string): Promise<readonly Readonly<Record<string, unknown>>[]>;
+  /** A private temporary directory. */
+  readonly folder: string;
+  /** See `ServerLog.dataCreated`. */
+  readonly dataCreated: string;
+  readonly query: (text: string) => Promise<readonly Readonly<Record<string, unknown>>[]>;
+  /** Opens another connection to the same server. */
+  connect(): Promise<Wire>;
   now(): Promise<Moment>;
+  /** Like `now`, but cheap enough to call several times a second. */
+  sample(): Promise<Observation>;
   /** The second in which the file was made that a position is in: the `line` of a record that ends there. */
   lineAt(position: number): Promise<number>;
   /** Which log this is, as records have it. */
@@ -44,10 +55,11 @@ export interface Source extends AsyncDisposable {
 
 const FACTS = `SELECT VERSION() AS version, CURRENT_USER() AS user, @@global.log_bin AS log, @@global.binlog_format AS format,
   @@global.server_id AS server, @@global.log_slave_updates AS others,
-  IF(@@global.log_slave_updates, '', @@global.gtid_slave_pos) AS unwritten`;
+  IF(@@global.log_slave_updates, '', @@global.gtid_slave_pos) AS unwritten,
+  (SELECT IFNULL(FLOOR(UNIX_TIMESTAMP(CREATE_TIME)), 0) FROM information_schema.TABLES
+    WHERE TABLE_SCHEMA = 'mysql' AND TABLE_NAME = 'global_priv') AS created`;
 const HELD = `SELECT GRANTEE AS account, PRIVILEGE_TYPE AS held, CURRENT_ROLE() AS role
   FROM information_schema.USER_PRIVILEGES`;
-const NOW = "SELECT DATE_FORMAT(UTC_TIMESTAMP(3), '%Y-%m-%dT%H:%i:%s.%f') AS at";
 
 type SourceTask = Pick<
   TakeTask,
@@ -114,6 +126,8 @@ export async function openSource(task: SourceTask): Promise<Source> {
       leavesOutOthers: Number(now["others"]) === 0 && Number(slaves?.["Value"]) > 0,
       server: Number(now["server"]),
       unwritten: String(now["unwritten"]),
+      dataCreated: String(now["created"]),
+      isUnrestorable: (await tablesNeedingPlugins(query)).length > 0,
       files: isOn
         ? (await query("SHOW BINARY LOGS")).flatMap((row) => {
             const number = numberOfFile(String(row["Log_name"]));
@@ -122,22 +136,16 @@ export async function openSource(task: SourceTask): Promise<Source> {
         : [],
     };
   };
-  const current = async (): Promise<LogPlace & { readonly base: string }> => {
-    const status = await first("SHOW MASTER STATUS");
-    const name = String(status["File"]);
-    return {
-      file: numberOfFile(name) ?? 0,
-      offset: Number(status["Position"]),
-      base: name.replace(/\.\d+$/, ""),
-    };
-  };
   const opened = await settings();
   const lacks = lackOfLog(opened);
-  const log = lacks === null ? { base: (await current()).base } : null;
+  const log =
+    lacks === null
+      ? { base: String((await first("SHOW MASTER STATUS"))["File"]).replace(/\.\d+$/, "") }
+      : null;
 
   /** The second in which a file of its log was made. */
   async function madeAt(file: number): Promise<number> {
-    const name = `${log?.base}.${String(file).padStart(6, "0")}`;
+    const name = fileName(log?.base ?? "", file);
     const tool = programs["mariadb-binlog"] ?? "mariadb-binlog";
     // As text it ends after the first event; as raw bytes it would send the whole file.
     const { stdout } = await runOk(
@@ -149,6 +157,7 @@ export async function openSource(task: SourceTask): Promise<Source> {
     return second;
   }
 
+  const seesReplication = held.includes("SLAVE MONITOR");
   const kept = made.move();
   return {
     place,
@@ -158,24 +167,29 @@ export async function openSource(task: SourceTask): Promise<Source> {
     log,
     lacks,
     query,
-    async now() {
-      const { at } = await first(NOW);
-      const position = log === null ? 0 : positionOf(await current());
-      return { at: `${String(at).slice(0, 23)}Z`, position };
-    },
+    folder,
+    dataCreated: opened.dataCreated,
+    connect: async () => orThrow(await dialPlace(reach, at, plain, signal, place)),
+    ...sourceClock({ ...task, query, log, programs, reach: options, seesReplication }),
     lineAt: (position) => madeAt(placeOf(position).file),
     async origin() {
-      const newest = newestOf(await repository.records(workload, signal));
+      const records = await repository.records(workload, signal);
+      const newest = newestOf(records);
       const here = await settings();
       const file = newest === null ? null : sameFile(newest, here);
       if (newest !== null && file !== null && (await madeAt(file)) === newest.line)
         return { cluster: newest.cluster, line: newest.line, file };
       const last = here.files.at(-1)?.number ?? 0;
-      return newOrigin(here, last, await madeAt(last));
+      return newOrigin(here, last, await madeAt(last), new Set(records.map(({ cluster }) => cluster)));
     },
     async isSame() {
       const now = await settings();
-      return lackOfLog(now) === null && now.server === opened.server && now.unwritten === opened.unwritten;
+      return (
+        lackOfLog(now) === null &&
+        now.server === opened.server &&
+        now.unwritten === opened.unwritten &&
+        now.isUnrestorable === opened.isUnrestorable
+      );
     },
     [Symbol.asyncDispose]: () => kept.disposeAsync(),
   };

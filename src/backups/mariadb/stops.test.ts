@@ -5,7 +5,7 @@ import { evenly, stopsOf } from "./stops.ts";
 test("a search stops at the copy and at each second that a restore can name", () => {
   const copy = { at: "2026-01-01T00:00:01.200Z", since: "2026-01-01T00:00:03.400Z" };
   const second = (of: number) => Date.parse("2026-01-01T00:00:00Z") / 1_000 + of;
-  const cuts = [2, 3, 7].map((of) => ({ second: second(of), position: of * 10 }));
+  const cuts = [2, 3, 7].map((of) => ({ ms: second(of) * 1_000, position: of * 10 }));
   assert.deepEqual(stopsOf(copy, cuts), [
     { position: 0, from: copy.at, until: copy.at },
     { position: 30, from: "2026-01-01T00:00:03.000Z", until: "2026-01-01T00:00:03.999Z" },

@@ -12,18 +12,18 @@ export interface Stop {
 
 const LAST_OF_SECOND_MS = 999;
 
-/** The copy itself, then each second in which something was written and to which the copy can be rolled forward. */
+/** The base backup itself, then each cut to which it can be rolled forward. */
 export function stopsOf(copy: Pick<BackupRecord, "at" | "since">, cuts: readonly Cut[]): readonly Stop[] {
-  const least = Math.floor(Date.parse(copy.since) / 1_000);
+  const stops = cuts.map(({ ms, position }, at) => ({
+    position,
+    from: new Date(ms).toISOString(),
+    until: new Date(
+      Math.min(ms + LAST_OF_SECOND_MS, (cuts[at + 1]?.ms ?? Number.POSITIVE_INFINITY) - 1),
+    ).toISOString(),
+  }));
   return [
     { position: 0, from: copy.at, until: copy.at },
-    ...cuts
-      .filter(({ second }) => second >= least)
-      .map(({ second, position }) => ({
-        position,
-        from: new Date(second * 1_000).toISOString(),
-        until: new Date(second * 1_000 + LAST_OF_SECOND_MS).toISOString(),
-      })),
+    ...stops.filter(({ until }) => Date.parse(until) >= Date.parse(copy.since)),
   ];
 }
 

@@ -51,6 +51,8 @@ export interface Matched extends Pick<Table, "name" | "uniques" | "isAlone"> {
   readonly settable: readonly string[];
   /** All of the running one, in its order: the shape of a row's text. */
   readonly shape: readonly string[];
+  /** By column. Absent in undo records of earlier releases. */
+  readonly types?: Readonly<Record<string, string>> | undefined;
 }
 
 export interface Digest {

@@ -96,6 +96,7 @@ function match(before: Table, now: Table, rights: readonly Right[]): Matched | L
       .filter(({ isComputed, isFixed }) => !isComputed && !isFixed)
       .flatMap((column) => (key.includes(column.name) ? [] : [column.name])),
     shape: now.columns.map((column) => column.name),
+    types: Object.fromEntries(now.columns.map((column) => [column.name, column.type])),
     uniques: now.uniques.filter((unique) => unique.every((column) => columns.includes(column))),
     isAlone: now.isAlone,
   };

@@ -35,6 +35,7 @@ const head = z.object({
         columns: names,
         settable: names,
         shape: names,
+        types: z.record(z.string(), z.string()).readonly().optional(),
         uniques: z.array(names).readonly(),
         isAlone: z.boolean(),
       }),

@@ -1,0 +1,37 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type Channel, looksLikeReplica, watchChannels } from "./data-time.ts";
+
+const HEALTHY: Channel = {
+  isRunning: true,
+  isCaughtUp: true,
+  behindMs: 0,
+  heartbeatMs: 5_000,
+  received: "a",
+};
+
+test("a primary and a replica that has caught up have the data of the present", () => {
+  assert.equal(watchChannels()([], 100_000), 100_000);
+  assert.equal(watchChannels()([HEALTHY], 100_000), 100_000);
+});
+
+test("the slowest channel decides, and a stopped one makes the time unknown", () => {
+  assert.equal(
+    watchChannels()([HEALTHY, { ...HEALTHY, isCaughtUp: false, behindMs: 30_000 }], 100_000),
+    69_000,
+  );
+  assert.equal(watchChannels()([HEALTHY, { ...HEALTHY, isRunning: false }], 100_000), null);
+});
+
+test("time stands still once a heartbeat is overdue", () => {
+  const watch = watchChannels();
+  watch([HEALTHY], 100_000);
+  assert.equal(watch([HEALTHY], 150_000), 106_000);
+  assert.equal(watch([{ ...HEALTHY, received: "b" }], 151_000), 151_000);
+});
+
+test("a stopped replica is recognised by its binlog, and a promoted one is not", () => {
+  const stopped = { server: 2, running: 0, heartbeat: 30, slavePosition: "0-1-9", binlogPosition: "0-1-9" };
+  assert.equal(looksLikeReplica(stopped), true);
+  assert.equal(looksLikeReplica({ ...stopped, binlogPosition: "0-2-10" }), false);
+});

@@ -1,0 +1,68 @@
+// Determines up to when a server has the data of its primary. For a primary that is the present; for a replica it depends on replication. Pure.
+import type { Rows } from "./isolated-server.ts";
+
+export interface Channel {
+  /** The SQL thread is running and the I/O thread is connected. */
+  readonly isRunning: boolean;
+  readonly isCaughtUp: boolean;
+  readonly behindMs: number;
+  readonly heartbeatMs: number;
+  /** Changes whenever an event or a heartbeat arrives. */
+  readonly received: string;
+}
+
+/** A heartbeat may be this late, and Seconds_Behind_Master is rounded down by up to this much. */
+const SLACK_MS = 1_000;
+
+/** From SHOW ALL SLAVES STATUS. */
+export const channelsOf = (rows: Rows): Channel[] =>
+  rows.map((row) => {
+    const text = (...names: string[]) => names.map((name) => String(row[name])).join(" ");
+    return {
+      isRunning: text("Slave_IO_Running", "Slave_SQL_Running") === "Yes Yes",
+      isCaughtUp:
+        text("Master_Log_File", "Read_Master_Log_Pos") ===
+        text("Relay_Master_Log_File", "Exec_Master_Log_Pos"),
+      behindMs: Number(row["Seconds_Behind_Master"]) * 1_000,
+      heartbeatMs: Number(row["Slave_heartbeat_period"]) * 1_000,
+      received: text("Master_Log_File", "Read_Master_Log_Pos", "Slave_received_heartbeats"),
+    };
+  });
+
+/** The returned function takes successive observations. Its result is null if replication is not running. */
+export function watchChannels(): (channels: readonly Channel[], nowMs: number) => number | null {
+  const heard: { received: string; atMs: number }[] = [];
+  return (channels, nowMs) => {
+    const times = channels.map(({ isRunning, isCaughtUp, behindMs, heartbeatMs, received }, at) => {
+      if (heard[at]?.received !== received) heard[at] = { received, atMs: nowMs };
+      if (!isRunning) return Number.NaN;
+      // The I/O thread reports "Yes" until slave_net_timeout even if nothing arrives.
+      const connectedMs = heartbeatMs > 0 ? (heard[at]?.atMs ?? nowMs) + heartbeatMs + SLACK_MS : nowMs;
+      return Math.min(connectedMs, isCaughtUp ? nowMs : nowMs - behindMs - SLACK_MS);
+    });
+    const oldest = Math.min(nowMs, ...times);
+    return Number.isNaN(oldest) ? null : oldest;
+  };
+}
+
+export interface ReplicaSigns {
+  readonly server: number;
+  readonly running: number;
+  /** Slave_heartbeat_period: not 0 once a primary was configured, even after RESET SLAVE ALL. */
+  readonly heartbeat: number;
+  readonly slavePosition: string;
+  readonly binlogPosition: string;
+}
+
+/** For an account that may not see the replication status: a replica is replicating, or its binlog ends with replicated transactions. */
+export function looksLikeReplica({
+  server,
+  running,
+  heartbeat,
+  slavePosition,
+  binlogPosition,
+}: ReplicaSigns): boolean {
+  const isReplicated = (gtid: string) =>
+    gtid !== "" && gtid.split("-")[1] !== String(server) && slavePosition.split(",").includes(gtid);
+  return running > 0 || (heartbeat > 0 && binlogPosition.split(",").some(isReplicated));
+}

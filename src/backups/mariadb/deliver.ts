@@ -1,0 +1,100 @@
+// Writes the option file of a restored data directory and builds the command that starts a server on it.
+import { createServer } from "node:net";
+import { join } from "node:path";
+import { OutlastError } from "../../domain/outcome.ts";
+import { shellQuoted } from "../../domain/shell-word.ts";
+import { asOrdinaryUser } from "../../linux/ordinary-user.ts";
+import { otherOwner } from "../../runtime/owner.ts";
+import { runOk } from "../../runtime/process.ts";
+import type { Delivery, Disabled, Restored } from "../contract.ts";
+import { type Isolated, OUTBOUND_PLUGINS, type Place } from "./isolated-server.ts";
+import { preparedNow } from "./prepared-xa.ts";
+import { copySettings, OPTION_FILE, optionFileText, type Settings } from "./settings.ts";
+
+const EVENTS = "SELECT CONCAT(db, '.', name) AS name FROM mysql.event WHERE status = 'ENABLED' ORDER BY 1";
+const PLUGINS = "SELECT LOWER(name) AS name FROM mysql.plugin ORDER BY 1";
+const COPY_PORTS = { first: 3307, last: 3406 };
+/** sun_path holds 108 bytes. */
+const SOCKET_MAX_BYTES = 107;
+
+export function refuseUnsupported(delivery: Delivery | undefined, folder: string): void {
+  const refused = (what: string, next: string) =>
+    new OutlastError({ code: "RESTORE_OPTION_UNSUPPORTED", definite: true, what, where: folder, next }, 2);
+  if (delivery?.role === "standby")
+    throw refused(
+      "a MariaDB backup cannot be restored as a standby",
+      "restore it without that option, then run CHANGE MASTER TO … MASTER_USE_GTID=slave_pos: gtid_slave_pos is already set",
+    );
+  const names = Object.keys(delivery?.settings ?? {});
+  if (names.length > 0)
+    throw refused(
+      `recovery options are not supported for MariaDB: ${names.join(", ")}`,
+      `restore without them, then add them to ${OPTION_FILE} in the restored directory`,
+    );
+}
+
+export async function deliver(
+  server: Isolated,
+  place: Place,
+  role: Delivery["role"],
+): Promise<Pick<Restored, "start" | "disabled">> {
+  const { folder, settings, signal } = place;
+  const file = join(folder, OPTION_FILE);
+  const isCopy = role === "copy";
+  const { off, disabled } = isCopy ? await inert(server, settings, file) : { off: {}, disabled: [] };
+  const input = optionFileText(isCopy ? { ...copySettings(settings), ...off } : settings);
+  await runOk(asOrdinaryUser(["sh", "-c", 'umask 077 && exec cat >"$1"', "sh", file], folder), {
+    input,
+    signal,
+  });
+  const socket = join(folder, "mariadbd.sock");
+  const words = [
+    place.programs["mariadbd"],
+    `--defaults-file=${shellQuoted(file)}`,
+    `--datadir=${shellQuoted(folder)}`,
+    // The server resolves a relative path in its data directory.
+    `--socket=${Buffer.byteLength(socket) > SOCKET_MAX_BYTES ? "mariadbd.sock" : shellQuoted(socket)}`,
+    ...(isCopy ? [await freePortOption()] : []),
+    ...(process.getuid?.() === 0 ? [`--user=${(await otherOwner(folder))?.uid ?? "root"}`] : []),
+  ];
+  const prepared = (await preparedNow(server)).map((xid) => ({
+    what: `XA transaction ${xid} is prepared and holds its locks`,
+    enable: `XA COMMIT ${xid}, or XA ROLLBACK ${xid}`,
+  }));
+  return { start: words.join(" "), disabled: [...disabled, ...prepared] };
+}
+
+async function inert(server: Isolated, settings: Settings, file: string) {
+  const names = async (text: string) => (await server.query(text)).map(({ name }) => String(name));
+  const events = await names(EVENTS);
+  const plugins = (await names(PLUGINS)).filter((name) => OUTBOUND_PLUGINS.includes(name));
+  const off: Settings = {
+    bind_address: "127.0.0.1",
+    event_scheduler: "OFF",
+    skip_slave_start: "ON",
+    tmpdir: ".", // a starting server deletes the temporary tables of every other server in its tmpdir
+    ...Object.fromEntries(plugins.map((name) => [`loose_plugin_${name}`, "OFF"])),
+  };
+  const disabled: Disabled[] = plugins.map((name) => ({
+    what: `plugin ${name}`,
+    enable: `remove loose_plugin_${name} from ${file} and restart the server`,
+  }));
+  if (events.length > 0 && settings["event_scheduler"] !== "OFF")
+    disabled.push({
+      what: `event scheduler (${events.join(", ")})`,
+      enable: "SET GLOBAL event_scheduler = ON",
+    });
+  return { off, disabled };
+}
+
+/** Production may be using the default port on this host. */
+async function freePortOption(): Promise<string> {
+  for (let port = COPY_PORTS.first; port <= COPY_PORTS.last; port += 1) {
+    const isFree = await new Promise<boolean>((resolve) => {
+      const probe = createServer().once("error", () => resolve(false));
+      probe.listen(port, "127.0.0.1", () => probe.close(() => resolve(true)));
+    });
+    if (isFree) return `--port=${port}`;
+  }
+  return "--skip-networking";
+}

@@ -1,0 +1,129 @@
+// A logical base backup: the schema from mariadb-dump, with the rows of one snapshot inserted after each CREATE TABLE. mariadb-dump does not
+// write the rows because it rounds FLOAT values to six digits. Only a client connection is needed.
+import { readFile } from "node:fs/promises";
+import { OutlastError } from "../../domain/outcome.ts";
+import type { TakeTask } from "../contract.ts";
+import { inWords, type KnownRefusal } from "../refusals.ts";
+import { telling } from "../telling.ts";
+import { fileName, placeOf } from "./position.ts";
+import { tableKey } from "./rest-of-dump.ts";
+import { openSnapshot, type Snapshot } from "./snapshot.ts";
+import type { Moment, Source } from "./source.ts";
+import { refuseUndumpable } from "./unsupported.ts";
+
+export const COPY_FILE = "copy.sql";
+
+export interface StoredBackup extends Moment {
+  readonly since: string;
+  readonly bytes: number;
+  readonly snapshot: string;
+}
+
+const DATABASE = /^-- Current Database: `(.*)`\n$/;
+const TABLE = /^-- Table structure for table `(.*)`\n$/;
+const TABLE_END = "/*!40101 SET character_set_client = @saved_cs_client */;\n";
+/** Rows are loaded as they were stored, even if today's rules would reject them. */
+const BEFORE_ROWS =
+  "SET sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES', check_constraint_checks = 0, system_versioning_insert_history = 1;\n";
+
+export async function storeDump(source: Source, task: TakeTask): Promise<StoredBackup> {
+  const { repository, id, signal, progress } = task;
+  try {
+    await refuseUndumpable(source);
+    using snapshot = await openSnapshot(source, signal);
+    const head = await headOf(source, snapshot.moment.position);
+    let failure: unknown = null;
+    let bytes = 0;
+    const tell = telling(progress);
+    async function* through(start: AsyncIterable<Buffer>) {
+      yield* start;
+      try {
+        for await (const piece of withRows(snapshot)) {
+          bytes += piece.length;
+          tell(bytes);
+          yield piece;
+        }
+      } catch (cause) {
+        failure = cause;
+        throw cause;
+      }
+    }
+    const kept = await repository
+      .keepStream({ argv: ["printf", "%s", head] }, { id, file: COPY_FILE }, { signal, through })
+      .catch((cause: unknown) => {
+        throw signal.aborted ? cause : (failure ?? cause);
+      });
+    return { ...snapshot.moment, since: snapshot.since, bytes, snapshot: kept.snapshot };
+  } catch (cause) {
+    throw signal.aborted ? cause : explained(cause, source.place);
+  }
+}
+
+/** The binlog and GTID positions, as mariadb-dump --master-data=2 writes them. */
+async function headOf({ log, query }: Source, position: number): Promise<string> {
+  if (log === null) return "";
+  const { file, offset } = placeOf(position);
+  const name = fileName(log.base, file);
+  const [row] = await query(`SELECT BINLOG_GTID_POS('${name}', ${offset}) AS gtid`);
+  if (row?.["gtid"] == null) throw new RangeError(`${name} has no GTID position at ${offset}`);
+  return `-- CHANGE MASTER TO MASTER_LOG_FILE='${name}', MASTER_LOG_POS=${offset};\n-- SET GLOBAL gtid_slave_pos='${String(row["gtid"])}';\n`;
+}
+
+async function* withRows(snapshot: Snapshot): AsyncGenerator<Buffer> {
+  const left = new Map(snapshot.tables.map((table) => [tableKey(table.database, table.name), table]));
+  // Routines are in the character set of the session that created them, so the bytes must not be decoded.
+  const lines = (await readFile(snapshot.schemaFile, "latin1")).split(/(?<=\n)/);
+  const nameIn = (pattern: RegExp, line: string) => {
+    const name = pattern.exec(line)?.[1];
+    return name === undefined ? null : Buffer.from(name, "latin1").toString().replaceAll("``", "`");
+  };
+  let [database, current, written] = ["", "", 0];
+  for (const [at, line] of lines.entries()) {
+    database = nameIn(DATABASE, line) ?? database;
+    const name = nameIn(TABLE, line);
+    if (name !== null) current = tableKey(database, name);
+    const table = line === TABLE_END ? left.get(current) : undefined;
+    if (table === undefined) continue;
+    left.delete(current);
+    yield Buffer.from(lines.slice(written, at + 1).join("") + BEFORE_ROWS, "latin1");
+    written = at + 1;
+    yield* snapshot.inserts(table);
+  }
+  const [missing] = left.keys();
+  if (missing !== undefined) throw new Error(`mariadb-dump wrote no definition of the table ${missing}`);
+  yield Buffer.from(lines.slice(written).join(""), "latin1");
+}
+
+function explained(cause: unknown, place: string): unknown {
+  if (cause instanceof OutlastError)
+    return /^(?:BACKUP|REPOSITORY)_/.test(cause.failure.code) ? cause : inWords(cause, place, REFUSALS);
+  if (!(cause instanceof Error)) return cause;
+  const next = "check the server's error log, then take the backup again";
+  const failure = {
+    code: "BACKUP_DUMP_FAILED",
+    definite: false,
+    what: cause.message,
+    where: place,
+    next,
+    cause,
+  };
+  return inWords(new OutlastError(failure), place, REFUSALS);
+}
+
+const REFUSALS: readonly KnownRefusal[] = [
+  {
+    says: /Table definition has changed|doesn't exist|Unknown column/,
+    code: "BACKUP_TABLES_CHANGED",
+    next: "take the backup again when the schema change has finished",
+  },
+  {
+    says: /Lost connection|Connection lost|closed state|ECONN|EPIPE|gone away|Can't connect|shutdown in progress|interrupted|killed/,
+    code: "BACKUP_BROKEN_OFF",
+    next: "check that the server is running and reachable, then take the backup again",
+  },
+  {
+    says: /[Aa]ccess denied|command denied/,
+    code: "BACKUP_ROLE",
+    next: "grant the privileges listed in docs/backup-mariadb.md",
+  },
+];

@@ -1,0 +1,25 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { applyEventStatement, eventKey } from "./event-statement.ts";
+
+const CREATE = "CREATE DEFINER=`root`@`localhost` EVENT e ON SCHEDULE EVERY 1 DAY";
+const cases: readonly (readonly [statements: string[], name: string, status: string | undefined])[] = [
+  [[`${CREATE} COMMENT 'do not disable' DO ALTER EVENT e DISABLE`], "e", "ENABLED"],
+  [[`${CREATE} /* enable */ disable DO SELECT 1`], "e", "DISABLED"],
+  [[`${CREATE} DISABLE ON SLAVE DO SELECT 1`], "e", "SLAVESIDE_DISABLED"],
+  [[`${CREATE} DISABLE DO SELECT 1`, "alter event shop.E rename to `a b`"], "a b", "DISABLED"],
+  [
+    [`${CREATE} DO SELECT 1`, "CREATE EVENT IF NOT EXISTS e ON SCHEDULE EVERY 1 DAY DISABLE DO SELECT 1"],
+    "e",
+    "ENABLED",
+  ],
+  [[`${CREATE} DO SELECT 1`, "/*!50106 DROP EVENT IF EXISTS e */"], "e", undefined],
+  [["CREATE TABLE event (e int)"], "e", undefined],
+];
+
+for (const [statements, name, status] of cases)
+  test(`${name} is ${status ?? "absent"} after: ${statements.at(-1)}`, () => {
+    const statuses = new Map<string, string>();
+    for (const text of statements) applyEventStatement(statuses, "shop", text);
+    assert.deepEqual([...statuses], status === undefined ? [] : [[eventKey("shop", name), status]]);
+  });

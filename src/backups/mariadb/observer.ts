@@ -1,0 +1,80 @@
+// Samples the source's binlog position several times a second. The samples are stored with each archive batch, and give every transaction a
+// commit time that no session can influence (cuts.ts).
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { systemClock as clock } from "../../runtime/clock.ts";
+import type { FollowTask } from "../contract.ts";
+import type { Observation } from "./cuts.ts";
+import { newestOf } from "./origin.ts";
+import { LOG_FOLDER } from "./position.ts";
+import type { Source } from "./source.ts";
+import { storedText } from "./stored-text.ts";
+
+/** One line for each position: "position afterMs seenMs". */
+export const OBSERVATIONS_FILE = "outlast-observed";
+const SAMPLE_MS = 200;
+
+export interface Observer extends AsyncDisposable {
+  /** Writes the observations from position `from` on into `folder`. Returns the source's present time. */
+  save(folder: string, from: number): Promise<string>;
+}
+
+export const observationsIn = (text: string): Observation[] =>
+  [...text.matchAll(/^(\d+) (\d+) (\d+)$/gm)].map(([, position, afterMs, seenMs]) => ({
+    position: Number(position),
+    afterMs: Number(afterMs),
+    seenMs: Number(seenMs),
+  }));
+
+export async function startObserver(source: Source, cluster: string, task: FollowTask): Promise<Observer> {
+  let observations = await earlierObservations(cluster, task);
+  const observe = async (): Promise<number> => {
+    const sample = await source.sample();
+    const last = observations.at(-1);
+    if (last?.position !== sample.position) observations.push(sample);
+    else observations[observations.length - 1] = { ...last, afterMs: Math.max(last.afterMs, sample.afterMs) };
+    return sample.seenMs;
+  };
+  await source.now(); // finds out whether the source is a replica
+  await observe();
+  const stop = new AbortController();
+  const signal = AbortSignal.any([task.signal, stop.signal]);
+  const sampling = (async () => {
+    while (!signal.aborted) {
+      await observe();
+      await clock.sleep(SAMPLE_MS, signal);
+    }
+  })();
+  const failures: unknown[] = [];
+  sampling.catch((cause: unknown) => failures.push(cause));
+  return {
+    async save(folder, from) {
+      if (failures.length > 0) throw failures[0];
+      const seenMs = await observe();
+      observations = observations.slice(
+        Math.max(
+          0,
+          observations.findLastIndex(({ position }) => position <= from),
+        ),
+      );
+      const lines = observations.map((each) => `${each.position} ${each.afterMs} ${each.seenMs}\n`);
+      await writeFile(join(folder, OBSERVATIONS_FILE), lines.join(""));
+      return new Date(seenMs).toISOString();
+    },
+    // A sample in progress ends when the source's connection is closed.
+    [Symbol.asyncDispose]: async () => stop.abort(),
+  };
+}
+
+/** The next batch supersedes the newest one, so it has to carry that batch's observations on. */
+async function earlierObservations(
+  cluster: string,
+  { repository, workload, signal }: FollowTask,
+): Promise<Observation[]> {
+  const records = await repository.records(workload, signal);
+  const newest = newestOf(records.filter((record) => record.kind === "log" && record.cluster === cluster));
+  if (newest?.file !== OBSERVATIONS_FILE) return [];
+  return observationsIn(
+    await storedText(repository, newest.snapshot, `/${LOG_FOLDER}/${OBSERVATIONS_FILE}`, signal),
+  );
+}

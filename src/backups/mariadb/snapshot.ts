@@ -1,0 +1,158 @@
+// Opens a consistent snapshot of a MariaDB server, together with the schema and the accounts as of that snapshot.
+//
+// Schema and accounts are not transactional. They are read before and after the snapshot starts, and the attempt is repeated if the two
+// differ. No lock is held, so the server's clients never wait.
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { OutlastError, orThrow } from "../../domain/outcome.ts";
+import { ask, destroy, type Wire } from "../../engines/mariadb/target/connect.ts";
+import { systemClock as clock } from "../../runtime/clock.ts";
+import { runOk } from "../../runtime/process.ts";
+import { numberOfFile, positionOf } from "./position.ts";
+import { preparedAt } from "./prepared-xa.ts";
+import type { Query } from "./rows-tables.ts";
+import type { Moment, Source } from "./source.ts";
+import { type DumpedTable, insertsOf, isUnchanged, listTables } from "./table-rows.ts";
+
+export interface Snapshot extends Disposable {
+  /** `position` is exact, and 0 without a binlog. Everything committed before `at` is in the snapshot. */
+  readonly moment: Moment;
+  /** No commit in the snapshot is later. */
+  readonly since: string;
+  /** The output of mariadb-dump --no-data. */
+  readonly schemaFile: string;
+  readonly tables: readonly DumpedTable[];
+  inserts(table: DumpedTable): AsyncIterable<Buffer>;
+}
+
+const SESSION = `SET SESSION time_zone = '+00:00', sql_mode = '', character_set_results = binary, max_statement_time = 0,
+  net_write_timeout = 3600, wait_timeout = 86400, idle_transaction_timeout = 0, idle_readonly_transaction_timeout = 0,
+  sql_big_selects = 1, system_versioning_asof = DEFAULT`;
+const ACCOUNTS =
+  "global_priv db tables_priv columns_priv procs_priv proxies_priv roles_mapping servers func plugin".split(
+    " ",
+  );
+/** Read at once, while they are known to match the snapshot. */
+const READ_FIRST = new Set([...ACCOUNTS, "proc", "event"]);
+/** What changes in a schema dump without any DDL. */
+const COUNTERS = / AUTO_INCREMENT=\d+|^(?:DO|SELECT) SETVAL\(.*$/gm;
+const SCHEMA_ATTEMPTS = 5;
+const SCHEMA_MS = 3_600_000;
+const XA_WAIT_MS = 10_000;
+const XA_AGAIN_MS = 50;
+
+export async function openSnapshot(source: Source, signal: AbortSignal): Promise<Snapshot> {
+  const wire = await source.connect();
+  const close = () => destroy(wire);
+  using opened = new DisposableStack();
+  signal.addEventListener("abort", close, { once: true });
+  opened.defer(() => {
+    signal.removeEventListener("abort", close);
+    close();
+  });
+  const query: Query = async (text) =>
+    orThrow(await ask(wire, { text, begins: true }, signal, source.place)).rows;
+  await query(SESSION);
+  const schemaFile = join(source.folder, "schema.sql");
+  let before = await dumpSchema(source, schemaFile, signal);
+  for (let attempt = 1; attempt <= SCHEMA_ATTEMPTS; attempt += 1) {
+    const { moment, since } = await begin(source, query, signal);
+    const tables = await listTables(source.query);
+    const read = new Map<DumpedTable, Buffer[]>();
+    for (const table of tables)
+      if (table.database === "mysql" && READ_FIRST.has(table.name))
+        read.set(table, [await buffer(readTable(table, wire, query, source))]);
+    const after = await dumpSchema(source, schemaFile, signal);
+    if (after === before) {
+      const held = opened.move();
+      return {
+        moment,
+        since,
+        schemaFile,
+        tables,
+        async *inserts(table) {
+          yield* read.get(table) ?? readTable(table, wire, query, source);
+        },
+        [Symbol.dispose]: () => held.dispose(),
+      };
+    }
+    before = after;
+  }
+  throw changed(
+    `the schema or the accounts changed during each of ${SCHEMA_ATTEMPTS} attempts to read them`,
+    source,
+  );
+}
+
+async function* readTable(
+  table: DumpedTable,
+  wire: Wire,
+  query: Query,
+  source: Source,
+): AsyncGenerator<Buffer> {
+  yield* insertsOf(table, wire);
+  // The metadata lock is still held. A table that was renamed into this one's place would have given its own rows.
+  if (!(await isUnchanged(table, source.query)))
+    throw changed(`${table.database}.${table.name} was altered or replaced during the backup`, source);
+  await query("ROLLBACK TO SAVEPOINT unlocked");
+}
+
+/** Starts the transaction at a binlog position where no XA transaction is prepared. */
+async function begin(source: Source, query: Query, signal: AbortSignal) {
+  const untilMs = clock.nowMs() + XA_WAIT_MS;
+  while (true) {
+    const { at } = await source.now();
+    await query("START TRANSACTION WITH CONSISTENT SNAPSHOT");
+    await query("SAVEPOINT unlocked");
+    const since = new Date((await source.sample()).seenMs).toISOString();
+    if (source.log === null) return { moment: { at, position: 0 }, since };
+    const status = await query("SHOW SESSION STATUS LIKE 'Binlog_snapshot_%'");
+    const value = (name: string) =>
+      String(status.find((row) => String(row["Variable_name"]) === name)?.["Value"]);
+    const file = numberOfFile(value("Binlog_snapshot_file"));
+    if (file === null) throw new RangeError("the snapshot has no binlog position");
+    const position = positionOf({ file, offset: Number(value("Binlog_snapshot_position")) });
+    const prepared = await preparedAt(source, source.log.base, position);
+    if (prepared.length === 0) return { moment: { at, position }, since };
+    if (clock.nowMs() > untilMs)
+      throw new OutlastError({
+        code: "BACKUP_XA_PREPARED",
+        definite: true,
+        what: `a dump cannot contain prepared XA transactions, and some were prepared throughout ${XA_WAIT_MS / 1_000} s: ${prepared.slice(0, 3).join("; ")}`,
+        where: source.place,
+        next: "finish them with XA COMMIT or XA ROLLBACK (XA RECOVER lists them), then take the backup again",
+      });
+    await clock.sleep(XA_AGAIN_MS, signal);
+  }
+}
+
+/** Writes `file`, and returns a text that changes whenever the schema or an account does. */
+async function dumpSchema(source: Source, file: string, signal: AbortSignal): Promise<string> {
+  const argv = [
+    source.programs["mariadb-dump"] ?? "mariadb-dump",
+    source.reach,
+    "--all-databases",
+    "--no-data",
+    "--single-transaction",
+    "--routines",
+    "--triggers",
+    "--events",
+    "--flush-privileges",
+    "--skip-dump-date",
+    "--default-character-set=utf8mb4",
+    `--result-file=${file}`,
+  ];
+  await runOk(argv, { signal, timeoutMs: SCHEMA_MS });
+  const accounts = await source.query(`CHECKSUM TABLE ${ACCOUNTS.map((name) => `mysql.${name}`).join(", ")}`);
+  return JSON.stringify(accounts) + (await readFile(file, "latin1")).replaceAll(COUNTERS, "");
+}
+
+const changed = (what: string, { place }: Source): OutlastError =>
+  new OutlastError({
+    code: "BACKUP_TABLES_CHANGED",
+    definite: true,
+    what,
+    where: place,
+    next: "take the backup again when the schema change has finished",
+  });

@@ -1,0 +1,118 @@
+// Relates the binlog position of a source to time. The time comes from the data: it stands still while a replica receives nothing.
+import { OutlastError } from "../../domain/outcome.ts";
+import { runOk } from "../../runtime/process.ts";
+import type { Observation } from "./cuts.ts";
+import { channelsOf, looksLikeReplica, watchChannels } from "./data-time.ts";
+import { secondInHeader } from "./origin.ts";
+import { fileName, numberOfFile, placeOf, positionOf } from "./position.ts";
+import type { Source } from "./source.ts";
+
+export interface ClockTask extends Pick<Source, "query" | "log" | "programs" | "reach"> {
+  /** The account has SLAVE MONITOR. */
+  readonly seesReplication: boolean;
+  readonly signal: AbortSignal;
+  readonly progress: (line: string) => void;
+}
+
+const NOW = "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000 AS ms";
+const SIGNS = `SELECT @@server_id AS server, @@gtid_slave_pos AS slave, @@gtid_binlog_pos AS binlog`;
+const STATUS = "SHOW GLOBAL STATUS WHERE Variable_name IN ('Slaves_running', 'Slave_heartbeat_period')";
+const LAST_TRANSACTION = `{ "$@" || echo failed; } | grep -aE '^failed$|^#[0-9]{6} .*[[:space:]]GTID [0-9]+-' | tail -n 1`;
+const READ_MS = 600_000;
+
+export function sourceClock(task: ClockTask): Pick<Source, "now" | "sample"> {
+  const { query, log, seesReplication, progress } = task;
+  const watch = watchChannels();
+  let isHiddenReplica = false;
+  let isKnown = true;
+  let wasKnown = true;
+  let knownMs = 0;
+  /** How far the binlog was searched for its last transaction. */
+  let searched = 0;
+  let last = { ms: 0, position: 0 };
+
+  async function sample(): Promise<Observation> {
+    const seenMs = Number((await query(NOW))[0]?.["ms"]);
+    const dataMs = isHiddenReplica
+      ? null
+      : watch(seesReplication ? channelsOf(await query("SHOW ALL SLAVES STATUS")) : [], seenMs);
+    isKnown = dataMs !== null;
+    knownMs = Math.min(seenMs, Math.max(knownMs, dataMs ?? 0));
+    const afterMs = knownMs;
+    if (log === null) return { position: 0, afterMs, seenMs };
+    const [status] = await query("SHOW MASTER STATUS");
+    const file = numberOfFile(String(status?.["File"])) ?? 0;
+    return { position: positionOf({ file, offset: Number(status?.["Position"]) }), afterMs, seenMs };
+  }
+
+  return {
+    sample,
+    async now() {
+      isHiddenReplica = !seesReplication && (await showsReplicaSigns(task));
+      const { position, seenMs } = await sample();
+      if (!isKnown) {
+        if (wasKnown) progress(seesReplication ? STOPPED : HIDDEN);
+        const commitMs = log === null ? seenMs : await lastCommitMs(task, log.base, searched, position);
+        searched = position;
+        // A timestamp in the future was set by a session, and says nothing.
+        if (commitMs <= seenMs) knownMs = Math.max(knownMs, commitMs);
+      }
+      wasKnown = isKnown;
+      // The catalogue orders batches by time, so a later position needs a later time.
+      last = { ms: Math.max(knownMs, last.ms + (position > last.position ? 1 : 0)), position };
+      return { at: new Date(last.ms).toISOString(), position };
+    },
+  };
+}
+
+const STOPPED =
+  "replication on this server is not running, so the recovery point stays at its last transaction: run START SLAVE, or RESET SLAVE ALL if it is now the primary";
+const HIDDEN =
+  "this server is a replica whose status the account may not see, so the recovery point is its last transaction: GRANT SLAVE MONITOR ON *.* to the account";
+
+async function showsReplicaSigns({ query }: ClockTask): Promise<boolean> {
+  const [signs] = await query(SIGNS);
+  const status = await query(STATUS);
+  const value = (name: string) => Number(status.find((row) => row["Variable_name"] === name)?.["Value"] ?? 0);
+  return looksLikeReplica({
+    server: Number(signs?.["server"]),
+    running: value("Slaves_running"),
+    heartbeat: value("Slave_heartbeat_period"),
+    slavePosition: String(signs?.["slave"]),
+    binlogPosition: String(signs?.["binlog"]),
+  });
+}
+
+/** The timestamp of the last transaction between two positions; 0 if there is none. */
+async function lastCommitMs(task: ClockTask, base: string, from: number, to: number): Promise<number> {
+  if (from >= to) return 0;
+  const { programs, reach, query, signal } = task;
+  const [first, last] = [placeOf(from), placeOf(to)];
+  const files = (await query("SHOW BINARY LOGS"))
+    .map((row) => numberOfFile(String(row["Log_name"])) ?? 0)
+    .filter((file) => file >= first.file && file <= last.file);
+  for (const file of files.toReversed()) {
+    const argv = [
+      programs["mariadb-binlog"] ?? "mariadb-binlog",
+      reach,
+      "--read-from-remote-server",
+      "--base64-output=decode-rows",
+      ...(file === first.file ? [`--start-position=${first.offset}`] : []),
+      ...(file === last.file ? [`--stop-position=${last.offset}`] : []),
+      fileName(base, file),
+    ];
+    const options = { signal, env: { TZ: "UTC" }, timeoutMs: READ_MS };
+    const { stdout, stderr } = await runOk(["sh", "-c", LAST_TRANSACTION, "sh", ...argv], options);
+    if (stdout.startsWith("failed"))
+      throw new OutlastError({
+        code: "BACKUP_LOG_REFUSED",
+        definite: false,
+        what: `the binlog could not be read: ${stderr.trim()}`,
+        where: fileName(base, file),
+        next: "check that the server is running and reachable",
+      });
+    const second = secondInHeader(stdout);
+    if (second !== null) return second * 1_000;
+  }
+  return 0;
+}

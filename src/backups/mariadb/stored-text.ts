@@ -1,0 +1,19 @@
+// Reads one small text file from a snapshot of the repository.
+import type { Repository } from "../repository.ts";
+
+export async function storedText(
+  repository: Repository,
+  snapshot: string,
+  file: string,
+  signal: AbortSignal,
+): Promise<string> {
+  const pieces: Buffer[] = [];
+  async function* through(stored: AsyncIterable<Buffer>) {
+    for await (const piece of stored) {
+      pieces.push(piece);
+      yield piece;
+    }
+  }
+  await repository.stream(snapshot, file, { argv: ["sh", "-c", "exec cat >/dev/null"] }, { signal, through });
+  return Buffer.concat(pieces).toString();
+}

@@ -1,0 +1,89 @@
+// Lists the tables of a dump and writes their rows as INSERT statements.
+import type { Wire } from "../../engines/mariadb/target/connect.ts";
+import { type DumpedColumn, identifier, literalWriter, selected } from "./column-values.ts";
+import type { Query } from "./rows-tables.ts";
+
+export interface DumpedTable {
+  readonly database: string;
+  readonly name: string;
+  readonly isVersioned: boolean;
+  /** Changes when the table is altered, renamed or replaced. */
+  readonly created: string;
+  /** Without generated columns. */
+  readonly columns: readonly DumpedColumn[];
+}
+
+const DUMPED = "TABLE_SCHEMA NOT IN ('sys', 'information_schema', 'performance_schema')";
+const CREATED = "IFNULL(UNIX_TIMESTAMP(CREATE_TIME), '') AS created";
+const TABLES = `SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, TABLE_TYPE AS type, ${CREATED} FROM information_schema.TABLES
+  WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') AND ${DUMPED}`;
+const COLUMNS = `SELECT TABLE_SCHEMA AS db, TABLE_NAME AS owner, COLUMN_NAME AS name, DATA_TYPE AS type, CHARACTER_SET_NAME AS charset,
+  IFNULL(GENERATION_EXPRESSION, '') IN ('ROW START', 'ROW END') AS period FROM information_schema.COLUMNS
+  WHERE ${DUMPED} AND (IS_GENERATED = 'NEVER' OR GENERATION_EXPRESSION IN ('ROW START', 'ROW END')) ORDER BY ORDINAL_POSITION`;
+/** Logs and state that a restored server builds for itself. */
+const SERVER_STATE =
+  /^(?:general_log|slow_log|innodb_(?:index|table)_stats|transaction_registry|gtid_slave_pos.*)$/;
+const IMPLICIT_PERIOD = ["row_start", "row_end"].map((name) => ({ name, type: "timestamp", charset: null }));
+const STATEMENT_BYTES = 2 ** 20;
+
+export async function listTables(query: Query): Promise<readonly DumpedTable[]> {
+  const key = (database: unknown, name: unknown) => JSON.stringify([database, name]);
+  const columns = Map.groupBy(await query(COLUMNS), ({ db, owner }) => key(db, owner));
+  return (await query(TABLES))
+    .filter(({ db, name }) => db !== "mysql" || !SERVER_STATE.test(String(name)))
+    .map(({ db, name, type, created }) => {
+      const own = columns.get(key(db, name)) ?? [];
+      const isVersioned = type === "SYSTEM VERSIONED";
+      const hidden = isVersioned && !own.some(({ period }) => Number(period) === 1) ? IMPLICIT_PERIOD : [];
+      return {
+        database: String(db),
+        name: String(name),
+        isVersioned,
+        created: String(created),
+        columns: [...(own as unknown as DumpedColumn[]), ...hidden],
+      };
+    });
+}
+
+const text = (value: string): string => `_utf8mb4 x'${Buffer.from(value).toString("hex")}'`;
+
+export async function isUnchanged({ database, name, created }: DumpedTable, query: Query): Promise<boolean> {
+  const rows = await query(
+    `SELECT ${CREATED} FROM information_schema.TABLES WHERE TABLE_SCHEMA = ${text(database)} AND TABLE_NAME = ${text(name)}`,
+  );
+  return rows.some((row) => String(row["created"]) === created);
+}
+
+/** The session of `wire` must have character_set_results = binary and time_zone = '+00:00'. Throws the driver's errors. */
+export async function* insertsOf(table: DumpedTable, { connection, socket }: Wire): AsyncGenerator<Buffer> {
+  const { database, name, columns, isVersioned } = table;
+  const from = `${identifier(database)}.${identifier(name)}${isVersioned ? " FOR SYSTEM_TIME ALL" : ""}`;
+  const sql = `SELECT SQL_NO_CACHE ${columns.map(selected).join(", ") || "1"} FROM ${from}`;
+  const head = `INSERT INTO ${identifier(name)} (${columns.map((column) => identifier(column.name)).join(",")}) VALUES\n`;
+  const writers = columns.map(literalWriter);
+  const rows = connection.query({ sql, rowsAsArray: true, typeCast: false }).stream({ highWaterMark: 16 });
+  // The driver does not end the stream when the connection is lost.
+  const lost = () => rows.destroy(new Error("Lost connection to the server"));
+  socket.once("close", lost);
+  if (socket.destroyed) lost();
+  let tuples: string[] = [];
+  let bytes = 0;
+  const statement = () => Buffer.from(`${head}${tuples.join(",\n")};\n`);
+  try {
+    for await (const row of rows as AsyncIterable<readonly (Buffer | null)[]>) {
+      const values = writers.map((write, at) => {
+        const value = row[at];
+        return value == null ? "NULL" : write(value);
+      });
+      const tuple = `(${values.join(",")})`;
+      tuples.push(tuple);
+      bytes += tuple.length;
+      if (bytes < STATEMENT_BYTES) continue;
+      yield statement();
+      [tuples, bytes] = [[], 0];
+    }
+  } finally {
+    socket.off("close", lost);
+  }
+  if (tuples.length > 0) yield statement();
+}

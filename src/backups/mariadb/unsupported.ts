@@ -1,0 +1,45 @@
+// Finds the tables that a restored server cannot reproduce, so that the backup is refused before it is taken.
+import { OutlastError } from "../../domain/outcome.ts";
+import { lackOfTransactions } from "./rights.ts";
+import type { Query } from "./rows-tables.ts";
+import type { Source } from "./source.ts";
+
+const BUILT_IN = "'InnoDB', 'Aria', 'MyISAM', 'MRG_MyISAM', 'MEMORY', 'CSV'";
+const USER_TABLES = `TABLE_SCHEMA NOT IN ('sys', 'information_schema', 'performance_schema')`;
+const named = (reason: string) =>
+  `SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME, ' (', ${reason}, ')') AS name`;
+
+const PLUGINS = `SELECT 1 FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE'
+  AND (PLUGIN_TYPE = 'ENCRYPTION' OR PLUGIN_TYPE = 'STORAGE ENGINE' AND PLUGIN_LIBRARY IS NOT NULL)`;
+const NEEDS_PLUGIN = `${named(`IF(ENGINE IN (${BUILT_IN}), 'encrypted', ENGINE)`)} FROM information_schema.TABLES
+  WHERE TABLE_TYPE <> 'VIEW' AND ${USER_TABLES}
+  AND (ENGINE NOT IN (${BUILT_IN}) OR CREATE_OPTIONS RLIKE '(?i)encrypted.?=.?yes|encryption_key_id') ORDER BY 1`;
+const WITHOUT_TRANSACTIONS = `${named("ENGINE")} FROM information_schema.TABLES
+  WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') AND ${USER_TABLES} AND TABLE_SCHEMA <> 'mysql' AND ENGINE <> 'InnoDB' ORDER BY 1`;
+const VERSIONED_BY_TRANSACTION = `${named("'system-versioned by transaction id'")} FROM information_schema.COLUMNS
+  WHERE GENERATION_EXPRESSION = 'ROW START' AND DATA_TYPE = 'bigint' ORDER BY 1`;
+const NAMED_MAX = 10;
+
+const names = async (query: Query, text: string) => (await query(text)).map(({ name }) => String(name));
+
+/** Tables that need a key or a storage engine plugin. Neither a base backup nor a binlog that has them can be restored. */
+export const tablesNeedingPlugins = async (query: Query): Promise<string[]> =>
+  (await query(PLUGINS)).length === 0 ? [] : await names(query, NEEDS_PLUGIN);
+
+export function refuseTables(tables: readonly string[], where: string): void {
+  if (tables.length === 0) return;
+  const more = tables.length > NAMED_MAX ? ` and ${tables.length - NAMED_MAX} more` : "";
+  throw new OutlastError({
+    code: "BACKUP_TABLES_UNSUPPORTED",
+    definite: true,
+    what: `a restore could not reproduce ${tables.slice(0, NAMED_MAX).join(", ")}${more}`,
+    where,
+    next: "convert them to plain InnoDB tables (ALTER TABLE … ENGINE=InnoDB ENCRYPTED=DEFAULT), or back this server up with another tool",
+  });
+}
+
+export async function refuseUndumpable({ query, place }: Source): Promise<void> {
+  const lack = lackOfTransactions(await names(query, WITHOUT_TRANSACTIONS));
+  if (lack !== null) throw new OutlastError({ ...lack, where: place });
+  refuseTables(await names(query, VERSIONED_BY_TRANSACTION), place);
+}

@@ -1,0 +1,113 @@
+// A repository and the MariaDB driver for tests, and servers that are started with the command that a restore prints.
+import assert from "node:assert/strict";
+import { mkdtemp, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { newBackupId } from "../../../src/backups/backup-id.ts";
+import type { Choice } from "../../../src/backups/catalogue.ts";
+import type { Delivery } from "../../../src/backups/contract.ts";
+import { mariadbBackups as driver } from "../../../src/backups/mariadb/driver.ts";
+import { openRepository } from "../../../src/backups/repository.ts";
+import { cacheFolder } from "../../../src/cli/folders.ts";
+import { orThrow, OutlastError } from "../../../src/domain/outcome.ts";
+import { parseTargetUrl } from "../../../src/engines/target-url.ts";
+import { provideTools } from "../../../src/linux/tools.ts";
+import { systemClock as clock } from "../../../src/runtime/clock.ts";
+import { removeTree } from "../../../src/runtime/files.ts";
+import { start } from "../../../src/runtime/process.ts";
+import { asRoot, type MysqlServer, untilUp } from "../../targets/mysql-server.ts";
+import { createQuickRepository } from "../quick-repository.ts";
+import { contentsOf } from "./contents.ts";
+
+export type Reachable = Pick<MysqlServer, "host" | "port" | "sql">;
+export type Rig = Awaited<ReturnType<typeof openRig>>;
+
+export const BINLOG = ["log-bin=binlog", "server-id=7", "binlog-format=ROW"];
+/** As docs/backup-mariadb.md has it. */
+export const BACKUP_ACCOUNT = [
+  "CREATE USER backup@'%' IDENTIFIED BY 'pw'",
+  "GRANT SELECT, SHOW VIEW, TRIGGER, EVENT, BINLOG MONITOR, REPLICATION SLAVE, SLAVE MONITOR ON *.* TO backup@'%'",
+];
+
+export async function openRig(signal: AbortSignal) {
+  const root = await mkdtemp(join(tmpdir(), "outlast-mariadb-"));
+  const said: string[] = [];
+  const progress = (line: string) => void said.push(line);
+  const { paths } = orThrow(await provideTools(["restic"], cacheFolder(), signal, progress));
+  const [path, passwordFile] = [join(root, "repository"), join(root, "password")];
+  await writeFile(passwordFile, "a password\n", { mode: 0o600 });
+  await createQuickRepository(path, passwordFile);
+  const repository = openRepository(
+    { place: { kind: "folder", path }, passwordFile },
+    { restic: paths["restic"] ?? "", cacheFolder: join(root, "cache") },
+  );
+  const surroundings = { repository, cacheFolder: cacheFolder(), env: {}, home: root, signal, progress };
+  const task = ({ host, port }: Reachable, workload: string) => ({
+    ...surroundings,
+    url: parseTargetUrl(`mysql://backup:pw@${host}:${port}`),
+    workload,
+  });
+  const newFolder = () => mkdtemp(join(root, "d-"));
+
+  async function restore(choice: Choice, delivery: Delivery = { role: "copy", settings: {} }) {
+    const folder = await newFolder();
+    const restored = await driver.restore({ ...surroundings, choice, folder, queries: [], delivery });
+    return {
+      ...restored,
+      folder,
+      async run(options: readonly string[] = ["--skip-networking"]) {
+        const server = await start(["sh", "-c", `exec ${restored.start} "$@"`, "sh", ...options], {
+          stdio: "ignore",
+        });
+        const socketFile = join(folder, "mariadbd.sock");
+        await untilUp(socketFile).catch(async (cause: unknown) => {
+          await server.stop();
+          throw cause;
+        });
+        const sql: Reachable["sql"] = (...texts) => asRoot(socketFile, texts);
+        return { socketFile, sql, [Symbol.asyncDispose]: () => server.stop(30_000) };
+      },
+    };
+  }
+
+  return {
+    said,
+    repository,
+    newFolder,
+    restore,
+    records: (workload: string) => repository.records(workload, signal),
+    take: (server: Reachable, workload: string) =>
+      driver.take({ ...task(server, workload), id: newBackupId(clock.wall()), name: null }),
+    async follow(server: Reachable, workload: string) {
+      // The lock of the previous archiver goes when the server notices that its connection has closed.
+      await server.sql("DO GET_LOCK('outlast_backup', 10)", "DO RELEASE_LOCK('outlast_backup')");
+      const following = await driver.follow({ ...task(server, workload), folder: await newFolder() });
+      if (following === "taken") throw new Error("another archiver is running");
+      return { ...following, ship: () => following.ship(newBackupId(clock.wall()), 0) };
+    },
+    /** Also returns the GTID position. */
+    async restoredContents(choice: Choice) {
+      const restored = await restore(choice);
+      await using _removed = { [Symbol.asyncDispose]: () => removeTree(restored.folder) };
+      await using server = await restored.run();
+      const [row] = await server.sql("SELECT @@gtid_slave_pos AS gtid");
+      return { contents: await contentsOf(server.socketFile), gtid: String(row?.["gtid"]) };
+    },
+    [Symbol.asyncDispose]: () => removeTree(root),
+  };
+}
+
+/** The same of a live server. */
+export async function liveContents(server: Pick<MysqlServer, "sql" | "socketFile">) {
+  const [row] = await server.sql("SELECT @@gtid_current_pos AS gtid");
+  return { contents: await contentsOf(server.socketFile), gtid: String(row?.["gtid"]) };
+}
+
+export const failsWith =
+  (code: string, what = /./) =>
+  (cause: unknown) => {
+    assert.ok(cause instanceof OutlastError, String(cause));
+    assert.equal(cause.failure.code, code, cause.failure.what);
+    assert.match(cause.failure.what, what);
+    return true;
+  };
