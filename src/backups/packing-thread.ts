@@ -25,7 +25,8 @@ export interface Packing {
 
 /** Memory is asked for once for so much of what comes: views of it go on. */
 const SLAB_BYTES = 4 * 2 ** 20;
-/** A pipe holds as much. */
+const PIPE_BYTES = 2 ** 20;
+/** The least that is asked for at once. */
 const READ_BYTES = 2 ** 16;
 
 function beginPacking({ input, member, partBytes }: PackingTask): (output: number) => Promise<Packing> {
@@ -34,7 +35,7 @@ function beginPacking({ input, member, partBytes }: PackingTask): (output: numbe
   async function* read(): AsyncGenerator<Buffer> {
     for (let [slab, at] = [Buffer.allocUnsafeSlow(SLAB_BYTES), 0]; ; ) {
       if (at + READ_BYTES > SLAB_BYTES) [slab, at] = [Buffer.allocUnsafeSlow(SLAB_BYTES), 0];
-      const got = readSync(input, slab, at, READ_BYTES, null);
+      const got = readSync(input, slab, at, Math.min(PIPE_BYTES, SLAB_BYTES - at), null);
       if (got === 0) return;
       yield slab.subarray(at, at + got);
       at += got;

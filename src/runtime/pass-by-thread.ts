@@ -10,7 +10,7 @@ import {
   type PassOnProgram,
   senseless,
 } from "./pass-on.ts";
-import { openPipe, watchWritten } from "./pipe.ts";
+import { openPipe, watchWritten, widenPipe } from "./pipe.ts";
 import { type Child, start } from "./process.ts";
 import type { Thread } from "./threads.ts";
 
@@ -44,6 +44,7 @@ async function startSink(to: PassOnProgram): Promise<Sink> {
   const { argv, env = {} } = to;
   await using made = new AsyncDisposableStack();
   const pipe = made.use(await openPipe());
+  await widenPipe(pipe);
   const child = made.use(await start(argv, { env, stdio: [pipe.output.fd, "pipe", "pipe"] }));
   const [complained, stdout] = [heard(child.process.stderr), heard(child.process.stdout)];
   await pipe.output.close(); // its own now
@@ -69,6 +70,7 @@ export async function passByThread(
   { signal, progress = () => undefined }: Omit<PassOnOptions, "through">,
 ): Promise<PassedByThread> {
   await using before = await openPipe();
+  await widenPipe(before);
   await using all = new AsyncDisposableStack();
   /** Each ends only when the next one has had its part, so that what they hold, such as a lock, is never let go of in between. */
   const sinks: Sink[] = [];

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { systemClock as clock } from "./clock.ts";
 import { readText, removeTree } from "./files.ts";
-import { type Child, runOk } from "./process.ts";
+import { type Child, findProgram, run, runOk } from "./process.ts";
 
 const LOOK_MS = 1_000;
 
@@ -33,6 +33,18 @@ export async function openPipe(): Promise<Pipe> {
   } finally {
     await removeTree(folder);
   }
+}
+
+/**
+ * Raises the pipe's capacity from 64 kB to 1 MB, so that its two ends work at the same time instead of in turns. Node.js cannot call
+ * fcntl(F_SETPIPE_SZ), which is 1031 on Linux. Without Perl, or above the user's limit for pipes, the pipe stays as it is and is only slower.
+ */
+export async function widenPipe({ output }: Pipe): Promise<void> {
+  const perl = process.platform === "linux" ? await findProgram("perl") : null;
+  if (perl !== null)
+    await run([perl, "-e", 'open(my $pipe, "<&=", 3) or exit 1; fcntl($pipe, 1031, 2 ** 20)'], {
+      inherit: [output.fd],
+    });
 }
 
 /** How much it has written, every second, where the system tells. */

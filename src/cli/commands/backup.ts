@@ -104,7 +104,8 @@ async function now(address: string | undefined, options: NowOptions): Promise<vo
   const name = options.name === undefined ? null : nameFrom(options.name, "--name");
   const { repository: spec, url, workload, driver } = await sourceOf(address, await backupsMeant(options));
   const repository = withPartialCatalogue(await repositoryOf(spec, signal), say);
-  await repository.records(workload, signal); // a repository that will not do is told before anything is copied
+  // An unusable repository is reported before anything is copied. PostgreSQL's driver starts with the same call, which takes half a second.
+  if (!url.scheme.startsWith("postgres")) await repository.records(workload, signal);
   const record = await driver.take({
     repository,
     url,
