@@ -141,7 +141,14 @@ async function keepUp(
     if (next.copy !== null) {
       progress(`taking a copy: ${next.copy}`);
       work.begin(takeCopy(task, next.inNoHurry), signal);
-    } else if (next.prove) work.begin(proveNewest(task, records), signal);
+    } else if (next.prove)
+      work.begin(
+        proveNewest(
+          task,
+          records.filter((record) => record.cluster === cluster),
+        ),
+        signal,
+      );
     else if (next.expires)
       await applyRetention(task, records, cluster).catch((cause: unknown) => {
         if (!signal.aborted) progress(wordsOf(cause));

@@ -202,7 +202,7 @@ const REFUSALS: readonly KnownRefusal[] = [
     says: /checksum (?:error occurred|verification fail)/i,
     tells: /checksum verification failed in file/i,
     code: "BACKUP_PAGE_DAMAGED",
-    next: "the disk has damaged that file, and earlier backups have it whole: docs/backup.md has what to do",
+    next: "the disk has damaged that file, and earlier backups have it whole: docs/restore.md has what to do",
   },
   {
     says: /can only write single tablespace to stdout/,
