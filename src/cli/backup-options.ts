@@ -61,7 +61,7 @@ export const deletedOption = (): Option =>
 export function momentFrom(text: string): string {
   // Intl does not know every value of TZ, and mistakes POSIX rules ("CET-1CEST") for UTC. A time without a zone is then refused.
   const unknown = `TZ=${process.env["TZ"] ?? ""}`;
-  const { timeZone = unknown } = new Intl.DateTimeFormat().resolvedOptions();
+  const timeZone = new Intl.DateTimeFormat().resolvedOptions().timeZone || unknown;
   const zone = timeZone === "UTC" && /[1-9]/.test(unknown) ? unknown : timeZone;
   const parsed = parseTime(text, { nowMs: Date.parse(systemClock.wall()), zone });
   if (parsed.kind === "refused") throw new InvalidArgumentError(parsed.why);

@@ -1,5 +1,7 @@
 // Deletion and verification on a real restic repository that is damaged, or in use by others.
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { globSync, statSync } from "node:fs";
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -156,6 +158,18 @@ test("data stays while any record names it, and verify misses none of it", async
   await assert.rejects(open().check("100%", signal), failsWith("BACKUP_DATA_MISSING", "the data of b"));
   await open().drop(["b"], false, signal);
   assert.deepEqual(await files(), [proof]);
+});
+
+test("verify without a lock still finds a damaged pack and a missing one", async (t) => {
+  const { path, open } = await setUp(t);
+  await open().keepText(randomBytes(50_000).toString("hex"), { id: "a", file: "a" }, signal);
+  const packs = globSync(join(path, "data", "*", "*"));
+  const largest = packs.toSorted((a, b) => statSync(b).size - statSync(a).size)[0] ?? "";
+  const content = await readFile(largest);
+  await rm(largest);
+  await assert.rejects(open().check("100%", signal), failsWith("REPOSITORY_DAMAGED"));
+  await writeFile(largest, content.fill(0, 100, 200));
+  await assert.rejects(open().check("100%", signal), failsWith("REPOSITORY_DAMAGED"));
 });
 
 test("verify takes no lock and raises no alarm while archiving and retention run", async (t) => {

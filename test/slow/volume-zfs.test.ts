@@ -65,6 +65,11 @@ describe("moments of ZFS", { skip: !isRootOfMachine() && "only root mounts" }, (
     assert.equal(await sh("zfs mount rome/both/log; cat /run/theirs/n"), "theirs");
   });
 
+  test("another pool's dataset that is mounted inside is refused by name", async () => {
+    await sh("zfs create paris/host; zfs create -o mountpoint=/run/paris/host/guest rome/guest");
+    await refused(ship("host"), /NESTED_MOUNT.*host\/guest/);
+  });
+
   test("a snapshot that is missing, somebody else's dataset and wrong names are refused", async () => {
     await sh("zfs create paris/gone; zfs create paris/taken; zfs create rome/taken");
     await well(ship("gone"));
