@@ -13,17 +13,43 @@ import { type Cluster, catchUp, instant, type World } from "./world.ts";
 const ARCHIVER_STARTS_MAX = 2;
 /** About as long as shipping a batch takes. */
 const KILL_WITHIN_MS = 600;
+const WRITE_WITHIN_MS = 300;
 
-export async function baseBackup(world: World, cluster: Cluster): Promise<void> {
-  const { term, head, source, primary } = cluster;
+/** `writes` transactions commit while the backup runs. */
+export async function baseBackup(world: World, cluster: Cluster, writes = 0): Promise<void> {
+  const { term, source, primary } = cluster;
   await catchUp(cluster);
-  const { id, to } = await world.product.takeBackup(source);
+  const heads = [cluster.head];
+  const write = async () => {
+    for (let left = writes; left > 0; left -= 1) {
+      await clock.sleep(world.random.below(WRITE_WITHIN_MS));
+      await dml(world, cluster);
+      heads.push(cluster.head);
+    }
+  };
+  const [taken, written] = await Promise.allSettled([world.product.takeBackup(source), write()]);
+  if (taken.status === "rejected") throw taken.reason;
+  if (written.status === "rejected") throw written.reason;
+  const { id, to, on: base = null } = taken.value;
   const fromStandby = source !== primary;
-  world.archive.backups.push({ id, term, head, fromStandby, endLsn: to, doneMs: await instant() });
+  const head = heads.findLast(({ lsn }) => lsn < to) ?? cluster.head;
+  world.archive.backups.push({
+    id,
+    term,
+    head,
+    fromStandby,
+    base,
+    isOnlyBase: false,
+    endLsn: to,
+    doneMs: await instant(),
+  });
   world.trace.push(
-    `  base backup ${id} ends at ${to.toString(16)}${fromStandby ? ", from the standby" : ""}`,
+    `  base backup ${id} of the ${fromStandby ? "standby" : "primary"} ends at ${to.toString(16)}${base === null ? "" : `, incremental on ${base}`}`,
   );
 }
+
+export const busyBaseBackup = (world: World, cluster: Cluster): Promise<void> =>
+  baseBackup(world, cluster, cluster.source === cluster.primary ? world.random.pick([0, 3]) : 0);
 
 export async function stopArchiver(cluster: Cluster): Promise<void> {
   await cluster.archiver?.stop();
@@ -101,7 +127,9 @@ export async function resumeBackups(world: World, cluster: Cluster): Promise<voi
   const { term } = cluster;
   const leadsOn = backups.some(
     (backup) =>
-      isAncestor(backup, term) && archivedUntil(batches, term, backup.endLsn) >= archiveEnd(batches, term),
+      !backup.isOnlyBase &&
+      isAncestor(backup, term) &&
+      archivedUntil(batches, term, backup.endLsn) >= archiveEnd(batches, term),
   );
   if (!leadsOn) await baseBackup(world, cluster);
 }
@@ -158,7 +186,12 @@ export async function retention(world: World, cluster: Cluster): Promise<void> {
   const last = 1 + world.random.below(3);
   const own = world.archive.backups.filter(({ term }) => term.cluster === cluster.term.cluster);
   const deleted = await world.product.expired(cluster.term.cluster, last);
-  const retained = world.archive.backups.filter(({ id }) => !deleted.includes(id));
+  const left = world.archive.backups.filter(({ id }) => !deleted.includes(id));
+  const retained = left.map((backup) =>
+    own.slice(0, -last).includes(backup) && left.some(({ base }) => base === backup.id)
+      ? { ...backup, isOnlyBase: true }
+      : backup,
+  );
   // This is the last chance to restore the commits that only the deleted backups lead to.
   await restoreOffered(
     world,

@@ -42,7 +42,7 @@ const STEPS = {
   "two-phase commit": [3, data.twoPhase],
   "WAL switch": [3, data.switchWal],
   archive: [4, backups.resumeBackups],
-  "base backup": [3, backups.baseBackup],
+  "base backup": [3, backups.busyBaseBackup],
   "killed archiver": [2, backups.killArchiver],
   "lost slot": [1, backups.loseSlot],
   retention: [3, backups.retention],
@@ -78,9 +78,7 @@ export interface HistoryResult {
 }
 
 /** `series`: such as "15". null: the version on this machine. */
-export async function openRig(
-  series: string | null,
-): Promise<Rig & AsyncDisposable & { readonly version: string }> {
+export async function openRig(series: string | null): Promise<Rig & AsyncDisposable> {
   const signal = AbortSignal.timeout(240_000);
   const progress = (line: string) => void process.stderr.write(`${line}\n`);
   let cache = cacheFolder();
@@ -123,6 +121,8 @@ export async function runHistory(
     random: seededRandom(~seed),
     product: await openProduct(root, rig),
     pgbackrest: pgbackrest === null ? null : openPgbackrest(pgbackrest, rig.bin, root),
+    // With WAL summaries, Outlast takes incremental backups.
+    settings: Number.parseInt(rig.version, 10) >= 17 && seed % 2 === 0 ? ["summarize_wal=on"] : [],
     servers: [],
     clusters: [],
     terms: [],

@@ -33,9 +33,13 @@ export interface BaseBackup {
   readonly term: Term;
   readonly endLsn: number;
   readonly doneMs: number;
-  /** The primary's last commit when the backup was taken. */
+  /** The primary's last commit when the backup ended. */
   readonly head: Commit;
   readonly fromStandby: boolean;
+  /** The full backup that this incremental backup depends on. */
+  readonly base: string | null;
+  /** Expired, and kept only because an incremental backup depends on it. Its WAL may be deleted. */
+  readonly isOnlyBase: boolean;
 }
 
 export interface Batch {
@@ -94,8 +98,10 @@ const backupsBefore = ({ backups }: Archive, { term, lsn }: Commit): BaseBackup[
 /** The commit is archived, and so is all WAL since a retained base backup. Its LSN and its timestamp are valid targets. */
 export const mustRestore = (archive: Archive, commit: Commit): boolean =>
   backupsBefore(archive, commit).some(
-    ({ endLsn, doneMs }) =>
-      doneMs <= commit.beganMs && archivedUntil(archive.batches, commit.term, endLsn) >= commit.endLsn,
+    ({ endLsn, doneMs, isOnlyBase }) =>
+      !isOnlyBase &&
+      doneMs <= commit.beganMs &&
+      archivedUntil(archive.batches, commit.term, endLsn) >= commit.endLsn,
   );
 
 /** In addition, the archive shows that no other commit came between this one and `atMs`. */

@@ -63,7 +63,10 @@ export function openPgbackrest(program: string, bin: string, root: string): Pgba
         `--pg1-port=${PORT}`,
         `--pg1-user=${USER}`,
       ];
-      if (inherited === undefined) await call(repository, ...server, "stanza-create");
+      if (inherited === undefined) {
+        await primary.sql("checkpoint"); // pgBackRest reads the timeline from pg_control
+        await call(repository, ...server, "stanza-create");
+      }
       await primary.sql(
         `alter system set archive_command = '${command(repository).join(" ")} ${path} archive-push %p'`,
       );

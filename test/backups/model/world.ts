@@ -14,6 +14,7 @@ import { parseLsn, type Server, startServer, waitFor } from "./server.ts";
 export interface Rig {
   readonly root: string;
   readonly bin: string;
+  readonly version: string;
   readonly templates: readonly string[];
   readonly restic: string;
   readonly cacheFolder: string;
@@ -42,6 +43,8 @@ export interface World {
   readonly product: Product;
   /** null: this history is not cross-checked. */
   readonly pgbackrest: Pgbackrest | null;
+  /** Additional settings of every server. */
+  readonly settings: readonly string[];
   readonly servers: Server[];
   readonly clusters: Cluster[];
   readonly terms: Term[];
@@ -75,7 +78,7 @@ export async function instant(): Promise<number> {
 }
 
 export async function launch(world: World, data: string): Promise<Server> {
-  const server = await (world.pgbackrest?.start(data) ?? startServer(world.rig.bin, data));
+  const server = await (world.pgbackrest?.start(data) ?? startServer(world.rig.bin, data, world.settings));
   world.servers.push(server);
   return server;
 }
