@@ -27,12 +27,18 @@ test("the archiver is never a synchronous standby, and its slot advances all the
   const primary = await rig.primary();
   await using archiver = await archive.follow(primary);
   await archiver.ship();
+  await primary.set("wal_sender_timeout", "8s"); // The server asks for the archiver's position after half of it.
   for (const names of ["*", "ANY 1 (*)", "FIRST 1 (outlast_backup)"]) {
     await primary.set("synchronous_standby_names", names);
     const writing = primary.write();
     await eventually("the commit waits for a standby", async () => (await primary.sql(WAITING)) === "1");
     const committed = await primary.position();
     const { to } = await archiver.ship();
+    const reported = `select bool_and(write_lsn >= '${lsnText(committed)}') from pg_stat_replication`;
+    await eventually(
+      "the archiver has reported the commit",
+      async () => (await primary.sql(reported)) === "true",
+    );
     assert.equal(await primary.sql(WAITING), "1", "archiving the commit does not acknowledge it");
     assert.equal(await primary.sql("select string_agg(sync_state, ',') from pg_stat_replication"), "async");
     assert.ok(bytesOf(await slot(primary, "restart_lsn")) >= committed - 1 && to >= committed);
@@ -63,6 +69,18 @@ test("neither a WAL switch on an idle server nor an open transaction stalls a ba
   const xid = await primary.sql("set synchronous_commit = off", "insert into rows values (2) returning xmin");
   assert.ok((await archive.commitsIn(await promptly())).has(Number(xid)));
   await open.end();
+});
+
+test("a backlog with records that span many segments is archived whole", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  await using archiver = await archive.follow(primary);
+  await primary.sql(
+    "select pg_logical_emit_message(true, 'x', repeat('x', 5000000)) from generate_series(1, 8)",
+  );
+  await primary.sql("insert into rows select generate_series(1, 200000)");
+  const xid = await primary.write();
+  assert.ok((await archive.commitsIn(await archiver.ship())).has(xid));
 });
 
 test("an invalidated slot is created again, and archiving resumes after the gap", async () => {
