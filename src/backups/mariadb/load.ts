@@ -21,6 +21,7 @@ import { OWN_DATABASES, restOfDump, tableKey } from "./rest-of-dump.ts";
 import type { Observation } from "./cuts.ts";
 import { COPY_FILE } from "./dump.ts";
 import { OBSERVATIONS_FILE, observationsIn } from "./observer.ts";
+import { loadPhysical, PHYSICAL_FILE } from "./physical.ts";
 import type { LoadedLog } from "./read-cuts.ts";
 import { asArguments, dataSettings, SETTINGS_FILE, storedSettings } from "./settings.ts";
 import { storedText } from "./stored-text.ts";
@@ -117,6 +118,23 @@ async function loadDump(place: Place, task: Omit<RestoreTask, "queries">): Promi
   });
 }
 
+/** Returns the binlog position of the base backup, as text; null if the server had no binlog. */
+async function loadBase(place: Place, task: Omit<RestoreTask, "queries">): Promise<string | null> {
+  const { choice, steps = NO_STEPS } = task;
+  const isStarted = steps.inPlace() !== null;
+  if (choice.backup.file === PHYSICAL_FILE) {
+    if (isStarted) await steps.beginAnew("a partly extracted physical backup cannot be continued");
+    await steps.note("arriving");
+    await loadPhysical(place, task);
+    return choice.backup.to === 0 ? null : String(choice.backup.to);
+  }
+  if (!isStarted) {
+    await makeSystemTables(place);
+    await steps.note("arriving");
+  }
+  return await loadDump(place, task);
+}
+
 export async function loadCopy(task: Omit<RestoreTask, "queries">): Promise<Loaded> {
   const { choice, folder, repository, signal, steps = NO_STEPS } = task;
   const { backup, logs } = choice;
@@ -131,11 +149,7 @@ export async function loadCopy(task: Omit<RestoreTask, "queries">): Promise<Load
   const place = { folder, signal, programs, settings };
   const left = steps.inPlace();
   if (left?.stage === "whole") return { ...place, log: null };
-  if (left === null) {
-    await makeSystemTables(place);
-    await steps.note("arriving");
-  }
-  const position = left?.stage === "arrived" ? left.found : await loadDump(place, task);
+  const position = left?.stage === "arrived" ? left.found : await loadBase(place, task);
   await steps.note("arrived", position);
   for (const name of await listFolder(folder))
     if (name.startsWith(`${KEPT_LOG}.`)) await rm(join(folder, name));

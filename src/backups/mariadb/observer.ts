@@ -14,7 +14,7 @@ import { storedText } from "./stored-text.ts";
 export const OBSERVATIONS_FILE = "outlast-observed";
 const SAMPLE_MS = 200;
 
-export interface Observer extends AsyncDisposable {
+export interface Observer extends Disposable {
   /** Writes the observations from position `from` on into `folder`. Returns the source's present time. */
   save(folder: string, from: number): Promise<string>;
 }
@@ -26,43 +26,51 @@ export const observationsIn = (text: string): Observation[] =>
     seenMs: Number(seenMs),
   }));
 
-export async function startObserver(source: Source, cluster: string, task: FollowTask): Promise<Observer> {
-  let observations = await earlierObservations(cluster, task);
-  const observe = async (): Promise<number> => {
-    const sample = await source.sample();
+/** Adds to `observations` until it is disposed of. A sample in progress then ends with the source's connection. */
+export async function observe(source: Source, observations: Observation[], outer: AbortSignal) {
+  const sample = async (): Promise<number> => {
+    const now = await source.sample();
     const last = observations.at(-1);
-    if (last?.position !== sample.position) observations.push(sample);
-    else observations[observations.length - 1] = { ...last, afterMs: Math.max(last.afterMs, sample.afterMs) };
-    return sample.seenMs;
+    if (last?.position !== now.position) observations.push(now);
+    else observations[observations.length - 1] = { ...last, afterMs: Math.max(last.afterMs, now.afterMs) };
+    return now.seenMs;
   };
-  await source.now(); // finds out whether the source is a replica
-  await observe();
+  await sample();
   const stop = new AbortController();
-  const signal = AbortSignal.any([task.signal, stop.signal]);
-  const sampling = (async () => {
+  const signal = AbortSignal.any([outer, stop.signal]);
+  const failures: unknown[] = [];
+  void (async () => {
     while (!signal.aborted) {
-      await observe();
+      await sample();
       await clock.sleep(SAMPLE_MS, signal);
     }
-  })();
-  const failures: unknown[] = [];
-  sampling.catch((cause: unknown) => failures.push(cause));
+  })().catch((cause: unknown) => failures.push(cause));
+  return {
+    /** Takes one more sample, whose time is `seenMs`. Throws if sampling has failed. */
+    async soFar() {
+      if (failures.length > 0) throw failures[0];
+      return { seenMs: await sample(), observations };
+    },
+    [Symbol.dispose]: () => stop.abort(),
+  };
+}
+
+export async function startObserver(source: Source, cluster: string, task: FollowTask): Promise<Observer> {
+  const earlier = await earlierObservations(cluster, task);
+  await source.now(); // finds out whether the source is a replica
+  const observed = await observe(source, earlier, task.signal);
   return {
     async save(folder, from) {
-      if (failures.length > 0) throw failures[0];
-      const seenMs = await observe();
-      observations = observations.slice(
-        Math.max(
-          0,
-          observations.findLastIndex(({ position }) => position <= from),
-        ),
+      const { observations, seenMs } = await observed.soFar();
+      observations.splice(
+        0,
+        observations.findLastIndex(({ position }) => position <= from),
       );
       const lines = observations.map((each) => `${each.position} ${each.afterMs} ${each.seenMs}\n`);
       await writeFile(join(folder, OBSERVATIONS_FILE), lines.join(""));
       return new Date(seenMs).toISOString();
     },
-    // A sample in progress ends when the source's connection is closed.
-    [Symbol.asyncDispose]: async () => stop.abort(),
+    [Symbol.dispose]: observed[Symbol.dispose],
   };
 }
 

@@ -35,6 +35,8 @@ export interface Source extends AsyncDisposable {
   /** null: there is none that backups could go on with; `lackOfLog` says why. */
   readonly log: { readonly base: string } | null;
   readonly lacks: Omit<Failure, "where"> | null;
+  /** The global privileges of the account. */
+  readonly privileges: readonly string[];
   /** A private temporary directory. */
   readonly folder: string;
   /** See `ServerLog.dataCreated`. */
@@ -167,6 +169,7 @@ export async function openSource(task: SourceTask): Promise<Source> {
     log,
     lacks,
     query,
+    privileges: held,
     folder,
     dataCreated: opened.dataCreated,
     connect: async () => orThrow(await dialPlace(reach, at, plain, signal, place)),

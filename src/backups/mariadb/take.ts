@@ -1,10 +1,13 @@
 // Takes a base backup of a MariaDB server, stores the server's settings with it, and records both.
 import type { BackupRecord } from "../../domain/backup.ts";
+import { OutlastError } from "../../domain/outcome.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
 import type { TakeTask } from "../contract.ts";
-import { storeDump } from "./dump.ts";
+import { COPY_FILE, type StoredBackup, storeDump } from "./dump.ts";
+import { PHYSICAL_FILE, storePhysical } from "./physical.ts";
+import { physicalAccess } from "./physical-access.ts";
 import { readSettings, SETTINGS_FILE } from "./settings.ts";
-import { openSource } from "./source.ts";
+import { openSource, type Source } from "./source.ts";
 import { refuseTables, tablesNeedingPlugins } from "./unsupported.ts";
 
 export async function takeCopy(task: TakeTask): Promise<BackupRecord> {
@@ -16,7 +19,7 @@ export async function takeCopy(task: TakeTask): Promise<BackupRecord> {
   const cluster = log === null ? "no-log" : (await source.origin()).cluster;
   const beganMs = clock.nowMs();
   const settings = await readSettings(source.query);
-  const { at, since, position, bytes, snapshot } = await storeDump(source, task);
+  const { at, since, position, bytes, snapshot, file } = await store(source, task);
   const config = await repository.keepText(JSON.stringify(settings), { id, file: SETTINGS_FILE }, signal);
   const record: BackupRecord = {
     kind: "whole",
@@ -36,9 +39,25 @@ export async function takeCopy(task: TakeTask): Promise<BackupRecord> {
     admin: null,
     of: null,
     snapshot,
+    file,
     config: config.snapshot,
     mark: source.dataCreated,
   };
   await repository.keepRecord(record, signal);
   return record;
+}
+
+/** With mariadb-backup where that is possible, otherwise as a dump. */
+async function store(source: Source, task: TakeTask): Promise<StoredBackup & { readonly file: string }> {
+  const access = await physicalAccess(source, task);
+  if (typeof access === "string") task.progress(`taking a dump; mariadb-backup cannot be used: ${access}`);
+  else
+    try {
+      task.progress("taking a physical backup with mariadb-backup");
+      return { ...(await storePhysical(source, access, task)), file: PHYSICAL_FILE };
+    } catch (cause) {
+      if (!(cause instanceof OutlastError) || cause.failure.code !== "PROGRAM_FAILED") throw cause;
+      task.progress(`taking a dump, because mariadb-backup failed: ${cause.failure.what}`);
+    }
+  return { ...(await storeDump(source, task)), file: COPY_FILE };
 }

@@ -28,6 +28,8 @@ export const BACKUP_ACCOUNT = [
   "CREATE USER backup@'%' IDENTIFIED BY 'pw'",
   "GRANT SELECT, SHOW VIEW, TRIGGER, EVENT, BINLOG MONITOR, REPLICATION SLAVE, SLAVE MONITOR ON *.* TO backup@'%'",
 ];
+/** With these privileges too, base backups are taken with mariadb-backup. */
+export const PHYSICAL = "GRANT RELOAD, PROCESS, LOCK TABLES ON *.* TO backup@'%'";
 
 export async function openRig(signal: AbortSignal) {
   const root = await mkdtemp(join(tmpdir(), "outlast-mariadb-"));

@@ -1,0 +1,76 @@
+// Decides whether a base backup can be taken with mariadb-backup, which reads the server's files directly, and provides that program.
+import { stat } from "node:fs/promises";
+import { hostname } from "node:os";
+import { join } from "node:path";
+import { done, type Outcome } from "../../domain/outcome.ts";
+import { provideTools } from "../../linux/tools.ts";
+import { run } from "../../runtime/process.ts";
+import type { Surroundings } from "../contract.ts";
+import type { Source } from "./source.ts";
+
+export interface PhysicalTools {
+  readonly backup: string;
+  readonly stream: string;
+}
+
+type ToolsTask = Pick<Surroundings, "cacheFolder" | "signal" | "progress">;
+
+const PRIVILEGES = ["RELOAD", "PROCESS", "LOCK TABLES"];
+const FACTS = `SELECT @@hostname AS host, @@datadir AS folder,
+  (SELECT UNIX_TIMESTAMP(CREATE_TIME) FROM information_schema.TABLES
+    WHERE TABLE_SCHEMA = 'mysql' AND TABLE_NAME = 'innodb_table_stats') AS created,
+  (SELECT COUNT(*) FROM information_schema.PLUGINS WHERE PLUGIN_TYPE = 'ENCRYPTION' AND PLUGIN_STATUS = 'ACTIVE') AS encryption,
+  (SELECT COUNT(*) FROM information_schema.TABLES WHERE ENGINE NOT IN ('InnoDB', 'Aria', 'MyISAM')
+    AND TABLE_SCHEMA NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')) AS others`;
+/** Prints the first file that is unreadable, or that points to a tablespace elsewhere. */
+const FIRST_OBSTACLE =
+  "-name lost+found -prune -o ( ! -readable -o -name *.isl -o -type l ) -print -quit".split(" ");
+
+/** Returns the programs, or the reason why they cannot be used. */
+export async function physicalAccess(source: Source, task: ToolsTask): Promise<PhysicalTools | string> {
+  const missing = PRIVILEGES.filter((privilege) => !source.privileges.includes(privilege));
+  if (missing.length > 0) return `the account lacks ${missing.join(", ")}`;
+  const [facts = {}] = await source.query(FACTS);
+  const folder = String(facts["folder"]);
+  if (facts["host"] !== hostname() || !(await hasCreated(folder, Number(facts["created"]))))
+    return `the server's data directory ${folder} is not accessible on this host`;
+  if (Number(facts["encryption"]) > 0)
+    return "an encryption plugin is active, and a restore would need its keys";
+  if (Number(facts["others"]) > 0) return "some tables are not InnoDB, Aria or MyISAM";
+  const found = await run(["find", "-H", folder, ...FIRST_OBSTACLE], { signal: task.signal });
+  if (found.stdout !== "") return `${found.stdout.trim()} is unreadable or points outside the data directory`;
+  const tools = await physicalTools(source.version, task);
+  return tools.kind === "done" ? tools.value : tools.failure.what;
+}
+
+/** The path may belong to another server here, for example if the source runs in a container. CREATE_TIME is a time of the .frm file. */
+async function hasCreated(folder: string, second: number): Promise<boolean> {
+  const [file] = await Promise.allSettled([stat(join(folder, "mysql", "innodb_table_stats.frm"))]);
+  return (
+    file.status === "fulfilled" &&
+    [file.value.ctimeMs, file.value.mtimeMs].some((ms) => Math.floor(ms / 1_000) === second)
+  );
+}
+
+/** The redo log format changes between release series, so mariadb-backup must be of the server's. */
+export async function physicalTools(
+  version: string,
+  { cacheFolder, signal, progress }: ToolsTask,
+): Promise<Outcome<PhysicalTools>> {
+  const provided = await provideTools(["mariadb-backup", "mbstream"], cacheFolder, signal, progress);
+  if (provided.kind !== "done") return provided;
+  const { "mariadb-backup": backup = "", mbstream: stream = "" } = provided.value.paths;
+  const series = version.split(".").slice(0, 2).join(".");
+  const { stdout, stderr } = await run([backup, "--no-defaults", "--version"], { signal });
+  if (`${stdout}${stderr}`.includes(` ${series}.`)) return done({ backup, stream });
+  return {
+    kind: "failed",
+    failure: {
+      code: "ENGINE_NOT_AVAILABLE",
+      definite: true,
+      what: `${backup} is not of MariaDB ${series}`,
+      where: backup,
+      next: `put mariadb-backup and mbstream of MariaDB ${series} on PATH`,
+    },
+  };
+}

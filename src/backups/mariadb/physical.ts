@@ -1,0 +1,91 @@
+// A physical base backup: streams the server's files with mariadb-backup, and turns that stream into a consistent data directory again.
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { OutlastError, orThrow } from "../../domain/outcome.ts";
+import { endsWithParent } from "../../linux/ends-with-parent.ts";
+import { asOrdinaryUser } from "../../linux/ordinary-user.ts";
+import { listFolder, readText } from "../../runtime/files.ts";
+import { run } from "../../runtime/process.ts";
+import type { RestoreTask, TakeTask } from "../contract.ts";
+import { telling } from "../telling.ts";
+import type { StoredBackup } from "./dump.ts";
+import { type Place, startIsolated, withOwnFolder } from "./isolated-server.ts";
+import { observe } from "./observer.ts";
+import { type PhysicalTools, physicalTools } from "./physical-access.ts";
+import { numberOfFile, positionOf } from "./position.ts";
+import type { Source } from "./source.ts";
+
+export const PHYSICAL_FILE = "copy.xbstream";
+const POSITION = /binlog position: filename '([^']+)', position '(\d+)'/;
+/** What mariadb-backup adds to the data. Its prefix changed in 11.1. */
+const METADATA = /^(?:xtrabackup_|mariadb_backup_|backup-my\.cnf$)/;
+const PREPARE_MS = 24 * 3_600_000;
+
+export async function storePhysical(
+  source: Source,
+  tools: PhysicalTools,
+  task: TakeTask,
+): Promise<StoredBackup> {
+  const { repository, id, signal, progress } = task;
+  const before = await source.now();
+  using observed = await observe(source, [], signal);
+  const argv = [tools.backup, source.reach, "--backup", "--stream=xbstream", `--target-dir=${source.folder}`];
+  const { said, bytes, snapshot } = await repository.keepStream(
+    // The backup locks must not outlive this process.
+    { argv: endsWithParent(argv, "KILL"), name: tools.backup },
+    { id, file: PHYSICAL_FILE },
+    { signal, progress: telling(progress) },
+  );
+  const { observations, seenMs } = await observed.soFar();
+  const time = (ms: number) => new Date(ms).toISOString();
+  if (source.log === null) return { ...before, since: time(seenMs), bytes, snapshot };
+  const [, name = "", offset] = POSITION.exec(said) ?? [];
+  const file = numberOfFile(name);
+  if (file === null) throw new RangeError(`mariadb-backup reported no binlog position: ${said}`);
+  const position = positionOf({ file, offset: Number(offset) });
+  // The backup is consistent as of a point near its end.
+  const atMs = Math.max(
+    Date.parse(before.at),
+    observations.findLast((each) => each.position <= position)?.afterMs ?? 0,
+  );
+  const sinceMs = Math.max(atMs, observations.find((each) => each.position >= position)?.seenMs ?? seenMs);
+  return { at: time(atMs), since: time(sinceMs), position, bytes, snapshot };
+}
+
+/** `place.folder` is empty. */
+export async function loadPhysical(place: Place, task: Omit<RestoreTask, "queries">): Promise<void> {
+  const { choice, folder, repository, signal, progress } = task;
+  const { backup } = choice;
+  const tools = orThrow(await physicalTools(backup.version, task));
+  const asOwner = (...argv: string[]) => asOrdinaryUser(endsWithParent(argv, "KILL"), folder);
+  const extract = { argv: asOwner(tools.stream, "--extract", `--directory=${folder}`) };
+  await repository.stream(backup.snapshot, `/${PHYSICAL_FILE}`, extract, {
+    signal,
+    progress: telling(progress),
+    isStraight: true,
+  });
+  const prepare = asOwner(tools.backup, "--no-defaults", "--prepare", `--target-dir=${folder}`);
+  const prepared = await run(prepare, { signal, timeoutMs: PREPARE_MS });
+  if (prepared.code !== 0)
+    throw new OutlastError({
+      code: "BACKUP_NOT_LOADED",
+      definite: false,
+      what: `mariadb-backup --prepare failed: ${prepared.stderr.trim().slice(-600)}`,
+      where: `backup ${backup.id}`,
+      next: "try another backup: 'outlast backup list' shows them",
+    });
+  let gtid = "";
+  for (const name of (await listFolder(folder)).filter((each) => METADATA.test(each))) {
+    // "file TAB offset TAB GTID position"
+    if (name.endsWith("_binlog_info"))
+      gtid = /\t([\d,-]*)\s*$/.exec((await readText(join(folder, name))) ?? "")?.[1] ?? "";
+    await rm(join(folder, name));
+  }
+  await withOwnFolder(folder, async (own) => {
+    await using server = await startIsolated(place, own);
+    await server.query(`SET GLOBAL gtid_slave_pos = '${gtid}'`);
+    // The creation time of this table tells restored data from the original (origin.ts).
+    await server.query("ALTER TABLE mysql.global_priv FORCE");
+    await server.stop();
+  });
+}
