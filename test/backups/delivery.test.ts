@@ -15,6 +15,7 @@ import {
 import { after, before, test } from "node:test";
 import { takePlace } from "../../src/backups/occupied-place.ts";
 import { deliver } from "../../src/backups/postgresql/deliver.ts";
+import { withRestoredRows } from "../../src/backups/postgresql/rows-restored.ts";
 import type { OutlastError } from "../../src/domain/outcome.ts";
 import { lookAtData } from "../../src/engines/postgresql/adoption/found-server.ts";
 import { removeOverrides } from "../../src/engines/postgresql/delivery-note.ts";
@@ -104,6 +105,21 @@ test("a copy runs beside production without touching its archive, slot, port, lo
   await rig.stop("the copy's");
 });
 
+test("put-back leaves the settings of a copy as they are, and refuses one that runs", async () => {
+  const copy = await rig.restore("live", "rows");
+  const autoConf = () => readFile(rig.path("rows/postgresql.auto.conf"), "utf8");
+  const delivered = await autoConf();
+  const open = () =>
+    withRestoredRows(rig.path("rows"), "postgres", rig.takeTask("live", LIVE), () =>
+      rig.sql("rows", "show max_logical_replication_workers"),
+    );
+  assert.equal(await open(), "0");
+  assert.equal(await autoConf(), delivered);
+  await startAsPrinted(copy);
+  await assert.rejects(open(), (cause: OutlastError) => cause.failure.code === "RESTORED_RUNS");
+  await rig.stop("rows");
+});
+
 test("adoption removes the overrides of a copy and keeps what its user has changed since", async () => {
   await startAsPrinted(await rig.restore("live", "adopted"));
   await rig.sql("adopted", "alter system set archive_command = 'true'");
@@ -132,6 +148,7 @@ test("extra settings are quoted, and PostgreSQL's objections are an error", asyn
     { "a b": "1" },
     { work_mem: "1MB\nport=1" },
     { include: "x" },
+    { recovery_target_xid: "700" },
   ])
     await assert.rejects(
       deliver({ ...task, delivery: { role: "copy", settings } }, rig.programs),

@@ -68,7 +68,7 @@ export async function deliver(
     return { start: null };
   }
   const role = task.delivery?.role ?? "copy";
-  const chosen = checkedRecoveryOptions(task.delivery?.settings ?? {});
+  const chosen = checkedRecoveryOptions({ role, settings: task.delivery?.settings ?? {} });
   const target = await deliveryTarget(task, role, programs);
   const { account, replaces, debian } = target;
   const hasNewOwner = await handToAccount(folder, account, signal);

@@ -1,6 +1,7 @@
 // Validates the additional server settings of a restore (`--recovery-option`) as far as that is possible without PostgreSQL. Pure.
 import { OutlastError } from "../../domain/outcome.ts";
 import type { Settings } from "../../engines/postgresql/setting-lines.ts";
+import type { Delivery } from "../contract.ts";
 
 const NAME = /^[a-z_][a-z0-9_]*(?:\.[a-z_][a-z0-9_]*)*$/;
 const RESERVED = /^(?:data_directory|config_file|include|include_dir|include_if_exists)$/;
@@ -18,12 +19,16 @@ export const invalidRecoveryOption = (what: string): OutlastError =>
   );
 
 /** Returns them with PostgreSQL's spelling of the names; pgBackRest users write `primary-conninfo`. */
-export const checkedRecoveryOptions = (settings: Settings): Settings =>
+export const checkedRecoveryOptions = ({ role, settings }: Delivery): Settings =>
   Object.fromEntries(
     Object.entries(settings).map(([given, value]) => {
       const name = given.toLowerCase().replaceAll("-", "_");
       if (!NAME.test(name))
         throw invalidRecoveryOption(`${JSON.stringify(given)} is not the name of a setting`);
+      if (role !== "standby" && name.startsWith("recovery_target"))
+        throw invalidRecoveryOption(
+          `${name} would have no effect, because these settings apply after recovery: choose the target with the options of 'outlast restore'`,
+        );
       if (RESERVED.test(name)) throw invalidRecoveryOption(`${name} cannot be set in postgresql.auto.conf`);
       if (["\n", "\r", "\0"].some((character) => value.includes(character)))
         throw invalidRecoveryOption(`the value of ${name} contains a line break or a null character`);

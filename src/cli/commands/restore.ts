@@ -5,6 +5,7 @@ import { type Claimed, claimFolder } from "../../backups/claimed-folder.ts";
 import type { Delivery } from "../../backups/contract.ts";
 import { readCatalogue, warnAbout } from "../../backups/read-catalogue.ts";
 import { estimate } from "../../backups/estimate.ts";
+import { checkedRecoveryOptions } from "../../backups/postgresql/recovery-options.ts";
 import { restoreProven } from "../../backups/prove.ts";
 import { driverOfEngine } from "../../backups/table.ts";
 import { OutlastError } from "../../domain/outcome.ts";
@@ -85,6 +86,7 @@ async function restore(options: Options): Promise<void> {
   const signal = interruption();
   const target = targetFlag(options);
   const delivery = deliveryOf(options, target);
+  checkedRecoveryOptions(delivery); // before anything is fetched
   const queries = options.ask.map((text) => queryOption(text, "--ask"));
   if (options.at !== undefined) say(`recovery target: ${options.at}`);
   if (options.together === true) {
