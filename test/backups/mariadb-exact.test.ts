@@ -4,11 +4,12 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { choose } from "../../src/backups/catalogue.ts";
 import type { BackupRecord } from "../../src/domain/backup.ts";
+import { programOf } from "../../src/engines/mariadb/launch.ts";
 import { systemClock as clock } from "../../src/runtime/clock.ts";
 import { listFolder } from "../../src/runtime/files.ts";
 import { seededRandom } from "../../src/runtime/random.ts";
 import { NET } from "../loopback.ts";
-import { type MysqlServer, startMysqlServer } from "../targets/mysql-server.ts";
+import { type MysqlServer, provision, startMysqlServer } from "../targets/mysql-server.ts";
 import { CHANGES, SCHEMA } from "./mariadb-model/changes.ts";
 import { LENIENT } from "./mariadb-model/column-types.ts";
 import { BACKUP_ACCOUNT, BINLOG, failsWith, liveContents, openRig, type Rig } from "./mariadb-model/rig.ts";
@@ -52,7 +53,32 @@ test("a dump restores every column type, privilege and setting, and the GTID pos
   assert.deepEqual(await rig.restoredContents({ backup, logs: [], to: null }), await liveContents(server));
 });
 
-test("so does the binlog, and SET timestamp moves no transaction across the recovery target", async () => {
+test("a dump of an earlier release restores with its grants on routines and its GTID position", async () => {
+  // Such a dump has no settings, and the trigger there depends on lower_case_table_names.
+  await server.sql("DROP DATABASE IF EXISTS aa", "DROP DATABASE IF EXISTS zz");
+  const options = [
+    "--all-databases",
+    "--single-transaction",
+    "--master-data=2",
+    "--routines",
+    "--flush-privileges",
+    "--hex-blob",
+  ];
+  const dump = programOf(await provision(), "mariadb-dump");
+  const argv = [dump, "--no-defaults", `--socket=${server.socketFile}`, "--user=root", ...options];
+  const kept = await rig.repository.keepStream(
+    { argv },
+    { id: "old", file: "copy.sql" },
+    { signal: AbortSignal.timeout(60_000) },
+  );
+  const old = { ...backup, snapshot: kept.snapshot, file: null, config: null };
+  const restored = await rig.restoredContents({ backup: old, logs: [], to: null });
+  const live = await liveContents(server);
+  const grants = (lines: readonly string[]) => lines.filter((line) => line.startsWith("GRANT"));
+  assert.deepEqual([restored.gtid, grants(restored.contents)], [live.gtid, grants(live.contents)]);
+});
+
+test("the binlog restores them too, and SET timestamp moves no transaction across the recovery target", async () => {
   await using archiver = await rig.follow(server, "shop");
   await server.sql("SET timestamp = UNIX_TIMESTAMP() + 86400", "INSERT INTO shop.orders VALUES (2)");
   for (const statements of everyChange(100)) await server.sql(...statements);

@@ -130,7 +130,11 @@ test("the recovery point of a replica stands still while replication is stopped"
   const stopped = clock.wall();
   await server.sql("INSERT INTO shop.orders VALUES (3)");
   assert.ok((await shippedAt()) <= stopped);
-  for (const change of ["DO 0", "REVOKE SLAVE MONITOR ON *.* FROM backup@'%'"]) {
+  for (const change of [
+    "DO 0",
+    "REVOKE SLAVE MONITOR ON *.* FROM backup@'%'",
+    "SET GLOBAL binlog_format = 'MIXED'",
+  ]) {
     await replica.sql("SET sql_log_bin = 0", change);
     const { at } = await rig.take(replica, "replica");
     assert.ok(

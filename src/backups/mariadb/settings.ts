@@ -17,7 +17,7 @@ const list = (names: string): readonly string[] => names.trim().split(/\s+/);
 const DATA = list(`
   lower_case_table_names innodb_page_size innodb_data_file_path innodb_undo_tablespaces innodb_file_per_table innodb_default_row_format
   innodb_ft_min_token_size innodb_ft_max_token_size innodb_ft_enable_stopword ft_min_word_len ft_max_word_len
-  character_set_server collation_server default_storage_engine explicit_defaults_for_timestamp old_mode mysql56_temporal_format
+  character_set_server collation_server character_set_collations default_storage_engine explicit_defaults_for_timestamp old_mode mysql56_temporal_format
   div_precision_increment default_week_format lc_time_names group_concat_max_len automatic_sp_privileges plugin_load_add`);
 /** These are what applications expect of the server. */
 const SESSIONS = list(`

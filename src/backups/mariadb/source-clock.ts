@@ -18,6 +18,8 @@ const NOW = "SELECT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) D
 const SIGNS = `SELECT @@server_id AS server, @@gtid_slave_pos AS slave, @@gtid_binlog_pos AS binlog`;
 const STATUS = "SHOW GLOBAL STATUS WHERE Variable_name IN ('Slaves_running', 'Slave_heartbeat_period')";
 const LAST_TRANSACTION = `{ "$@" || echo failed; } | grep -aE '^failed$|^#[0-9]{6} .*[[:space:]]GTID [0-9]+-' | tail -n 1`;
+const LAST_WRITE =
+  "SELECT UNIX_TIMESTAMP(MAX(UPDATE_TIME)) AS second FROM information_schema.TABLES WHERE ENGINE = 'InnoDB'";
 const READ_MS = 600_000;
 
 export function sourceClock(task: ClockTask): Pick<Source, "now" | "sample"> {
@@ -52,10 +54,11 @@ export function sourceClock(task: ClockTask): Pick<Source, "now" | "sample"> {
       const { position, seenMs } = await sample();
       if (!isKnown) {
         if (wasKnown) progress(seesReplication ? STOPPED : HIDDEN);
-        const commitMs = log === null ? seenMs : await lastCommitMs(task, log.base, searched, position);
+        const commitMs = log === null ? 0 : await lastCommitMs(task, log.base, searched, position);
         searched = position;
         // A timestamp in the future was set by a session, and says nothing.
         if (commitMs <= seenMs) knownMs = Math.max(knownMs, commitMs);
+        if (knownMs === 0) knownMs = await lastWriteMs(task, seenMs);
       }
       wasKnown = isKnown;
       // The catalogue orders batches by time, so a later position needs a later time.
@@ -81,6 +84,14 @@ async function showsReplicaSigns({ query }: ClockTask): Promise<boolean> {
     slavePosition: String(signs?.["slave"]),
     binlogPosition: String(signs?.["binlog"]),
   });
+}
+
+/** An estimate for a replica whose binlog has no transaction: when a table was last written, or else when the server started. */
+async function lastWriteMs({ query }: ClockTask, nowMs: number): Promise<number> {
+  const [written] = await query(LAST_WRITE);
+  if (written?.["second"] != null) return Math.min(nowMs, Number(written["second"]) * 1_000);
+  const [uptime] = await query("SHOW GLOBAL STATUS LIKE 'Uptime'");
+  return nowMs - Number(uptime?.["Value"]) * 1_000;
 }
 
 /** The timestamp of the last transaction between two positions; 0 if there is none. */
