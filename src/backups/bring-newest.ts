@@ -3,7 +3,8 @@ import { rm } from "node:fs/promises";
 import { OutlastError } from "../domain/outcome.ts";
 import { choose } from "./catalogue.ts";
 import type { AnyDriver, Surroundings } from "./contract.ts";
-import { readCatalogue, warnAbout } from "./read-catalogue.ts";
+import { withPartialCatalogue } from "./partial-catalogue.ts";
+import { readCatalogue } from "./read-catalogue.ts";
 import { inSteps } from "./steps.ts";
 
 export interface BringTask extends Surroundings {
@@ -20,7 +21,9 @@ export interface BringTask extends Surroundings {
 /** Comes to which one it was, and until when it has everything. */
 export async function bringNewest(task: BringTask): Promise<string> {
   const forget = () => rm(task.notes, { force: true });
-  const which = await layOutNewest(task).catch(async (cause: unknown) => {
+  // A failover has nobody to ask, and the readable backups are better than none.
+  const repository = withPartialCatalogue(task.repository, task.progress);
+  const which = await layOutNewest({ ...task, repository }).catch(async (cause: unknown) => {
     const isPassing = cause instanceof OutlastError && cause.failure.code.startsWith("REPOSITORY_");
     if (!isPassing && !task.signal.aborted) await forget();
     throw cause;
@@ -31,7 +34,7 @@ export async function bringNewest(task: BringTask): Promise<string> {
 
 async function layOutNewest(task: BringTask): Promise<string> {
   const { repository, workload, engine, driverOf } = task;
-  const choice = choose(await readCatalogue(task, workload, warnAbout(task.progress)), { kind: "latest" });
+  const choice = choose(await readCatalogue(task, workload), { kind: "latest" });
   const refused = (code: string, what: string, next: string) =>
     new OutlastError({ code, definite: true, what, where: repository.place, next }, 1);
   if ("refused" in choice)

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { Argument, Command, InvalidArgumentError, Option } from "commander";
 import { periodsIn } from "../../backups/catalogue.ts";
-import { readCatalogue, warnAbout } from "../../backups/read-catalogue.ts";
+import { readCatalogue } from "../../backups/read-catalogue.ts";
 import { doubtsOf } from "../../backups/doubts.ts";
 import { type GroupStanding, groupStanding, groupWords } from "../../backups/group-standing.ts";
 import { backupSamples, standing } from "../../backups/standing.ts";
@@ -216,11 +216,11 @@ async function keepRunning(address: string | undefined, options: RunOptions): Pr
 async function list(options: ListOptions): Promise<void> {
   const signal = interruption();
   const { repository: spec, workload } = await backupsMeant(options);
-  const repository = await repositoryOf(spec, signal, options.withDeleted);
-  const records = await readCatalogue({ repository, signal, progress: say }, workload, (problem) => {
-    warnAbout(say)(problem);
+  const repository = withPartialCatalogue(await repositoryOf(spec, signal, options.withDeleted), (line) => {
+    say(`warning: ${line}`);
     process.exitCode = 1;
   });
+  const records = await readCatalogue({ repository, signal, progress: say }, workload);
   const text =
     options.output === "json"
       ? JSON.stringify(listingJson(records), null, 2)

@@ -3,7 +3,8 @@ import { resolve } from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { type Claimed, claimFolder } from "../../backups/claimed-folder.ts";
 import type { Delivery } from "../../backups/contract.ts";
-import { readCatalogue, warnAbout } from "../../backups/read-catalogue.ts";
+import { withPartialCatalogue } from "../../backups/partial-catalogue.ts";
+import { readCatalogue } from "../../backups/read-catalogue.ts";
 import { estimate } from "../../backups/estimate.ts";
 import { checkedRecoveryOptions } from "../../backups/postgresql/recovery-options.ts";
 import { restoreProven } from "../../backups/prove.ts";
@@ -94,11 +95,12 @@ async function restore(options: Options): Promise<void> {
     return await restoreTogether(options, options.at ?? null, signal);
   }
   const { repository: spec, workload } = await backupsMeant(options);
-  const repository = await repositoryOf(spec, signal, options.withDeleted);
-  const surroundings = { repository, signal, progress: say, ...here() };
+  const opened = await repositoryOf(spec, signal, options.withDeleted);
   // A named backup or timeline does not depend on what an unreadable record might say.
   const isExplicit = (options.backup ?? options.timeline) !== undefined;
-  const reread = () => readCatalogue(surroundings, workload, isExplicit ? warnAbout(say) : undefined);
+  const repository = isExplicit ? withPartialCatalogue(opened, (line) => say(`warning: ${line}`)) : opened;
+  const surroundings = { repository, signal, progress: say, ...here() };
+  const reread = () => readCatalogue(surroundings, workload);
   const records = await reread();
   const workloads = [...new Set(records.map(({ workload }) => workload))];
   if (workloads.length > 1)
