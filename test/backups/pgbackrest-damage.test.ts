@@ -96,13 +96,26 @@ test("a missing segment is a gap, unless another repository has it", async () =>
   await fails("verify", /missing/, ONLY_REPO1);
 });
 
-test("a damaged segment fails the restore and verify", async () => {
-  const file = segmentOf(3);
+test("a damaged segment fails verify, and only the restores that need it", async () => {
+  const file = segmentOf(4);
   const whole = await readFile(file);
   await writeFile(file, await readFile(segmentOf(2)));
   try {
     assert.match((await restore(at(4))).stderr, /PGBACKREST_WAL_DAMAGED/);
+    assert.equal(await rows(at(2)), "1,2");
     await fails("verify", /checksum invalid: 1/);
+  } finally {
+    await writeFile(file, whole);
+  }
+});
+
+test("a damaged newest segment counts as missing", async () => {
+  await rig.sql("select pg_current_xact_id()");
+  const file = inRepo1(`archive/shop/*/*/${await rig.archive()}-*`);
+  const whole = await readFile(file);
+  await writeFile(file, whole.subarray(0, 50));
+  try {
+    await fails("status", /amiss: WAL segment \w+ in repo1 is damaged/);
   } finally {
     await writeFile(file, whole);
   }

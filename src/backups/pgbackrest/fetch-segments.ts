@@ -3,11 +3,11 @@ import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { chown, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { orThrow } from "../../domain/outcome.ts";
+import { orThrow, OutlastError } from "../../domain/outcome.ts";
 import { provideTools, type ToolName } from "../../linux/tools.ts";
 import { otherOwner } from "../../runtime/owner.ts";
 import { run } from "../../runtime/process.ts";
-import { type Pgbackrest, pgbackrestFailure, runPgbackrest } from "./command.ts";
+import { type Pgbackrest, runPgbackrest } from "./command.ts";
 import type { ArchivedSegment } from "./inventory.ts";
 
 const DECOMPRESSORS: Readonly<Record<string, ToolName>> = {
@@ -20,7 +20,25 @@ const DECOMPRESS = `umask 077 && exec "$1" -d -c <"$2" >"$3"`;
 const DECOMPRESS_MS = 600_000;
 const AT_ONCE = 4;
 
-/** Each file gets its PostgreSQL name only after its checksum was verified. Throws PGBACKREST_WAL_DAMAGED. */
+export class DamagedSegment extends OutlastError {
+  readonly segmentName: string;
+
+  constructor(stanza: string, { name, repo }: ArchivedSegment, why: string) {
+    super(
+      {
+        code: "PGBACKREST_WAL_DAMAGED",
+        definite: true,
+        what: `WAL segment ${name} in repo${repo} is damaged: ${why}`,
+        where: `pgbackrest:${stanza}`,
+        next: "restore an earlier point, or select another repository with PGBACKREST_REPO; then run 'outlast backup verify'",
+      },
+      1,
+    );
+    this.segmentName = name;
+  }
+}
+
+/** Each file gets its PostgreSQL name only after its checksum was verified. Throws DamagedSegment. */
 export async function fetchSegments(
   pgbackrest: Pgbackrest,
   segments: readonly ArchivedSegment[],
@@ -38,18 +56,13 @@ export async function fetchSegments(
 
 async function fetchOne(
   pgbackrest: Pgbackrest,
-  { name, repo, path, checksum, compression }: ArchivedSegment,
+  segment: ArchivedSegment,
   directory: string,
   signal: AbortSignal,
 ): Promise<void> {
+  const { name, repo, path, checksum, compression } = segment;
   const { stanza, cacheFolder, progress } = pgbackrest;
-  const damaged = (why: string) =>
-    pgbackrestFailure(
-      stanza,
-      "PGBACKREST_WAL_DAMAGED",
-      `WAL segment ${name} in repo${repo} is damaged: ${why}`,
-      `run 'pgbackrest --stanza=${stanza} verify' and take a new backup; PGBACKREST_REPO selects another repository`,
-    );
+  const damaged = (why: string) => new DamagedSegment(stanza, segment, why);
   const stored = join(directory, `${name}.stored`);
   const plain = compression === "" ? stored : join(directory, `${name}.plain`);
   try {

@@ -80,7 +80,9 @@ async function readInfo(pgbackrest: Pgbackrest, signal: AbortSignal) {
   const { stanza } = pgbackrest;
   const json = await runPgbackrest(pgbackrest, ["info", "--output=json"], { signal });
   // A system identifier has 64 bits, which is more than a number keeps.
-  const [info] = parsed(z.tuple([stanzaSchema]), json.replaceAll(/(?<="system-id":)\d+/g, '"$&"'), stanza);
+  const exact = json.replaceAll(/(?<="system-id":)\d+/g, '"$&"');
+  // With a wrong cipher, a status message can quote random bytes without escaping them.
+  const [info] = parsed(z.tuple([stanzaSchema]), exact.replaceAll(/\p{Cc}/gu, " "), stanza);
   const isReadable = (code: number) => code === STATUS.ok || code === STATUS.noBackup;
   const repos = info.repo.filter(({ status }) => isReadable(status.code)).map(({ key }) => key);
   const unreadable = info.repo

@@ -6,11 +6,14 @@ import type { PostgresqlFiles } from "../contract.ts";
 import type { Repository } from "../repository.ts";
 import { noLongerThere, type Pgbackrest, pgbackrestFailure, runPgbackrest } from "./command.ts";
 import { fetchBackupFiles } from "./fetch-backup.ts";
+import { DamagedSegment } from "./fetch-segments.ts";
 import { fetchWalRange } from "./fetch-wal-range.ts";
 import { type Inventory, readInventory, type StanzaBackup, type StanzaCluster } from "./inventory.ts";
 import { backupId, clusterRecords } from "./records.ts";
 import { segmentBytesOf, segmentTimes } from "./segment-times.ts";
 import { keepTestRecord, readTestRecords } from "./test-records.ts";
+
+const DAMAGED_SEGMENTS_MAX = 20;
 
 export const readOnlyStanza = (stanza: string): OutlastError =>
   new OutlastError(
@@ -37,24 +40,41 @@ export function openPgbackrest(pgbackrest: Pgbackrest, stateFolder: string): Rep
   let latest: Inventory | null = null;
   let defects: readonly string[] = [];
 
+  /** A damaged segment counts as missing, so that everything before it can still be restored. */
+  async function describe(cluster: StanzaCluster, workload: string, signal: AbortSignal) {
+    const damaged: string[] = [];
+    while (true) {
+      const problems = [...damaged];
+      try {
+        const records = await clusterRecords({
+          workload,
+          cluster,
+          segmentBytes: await segmentBytesOf(pgbackrest, cluster, signal),
+          times: (scan) => segmentTimes(pgbackrest, scan, signal),
+          hasWal: (backup) => hasWal(pgbackrest, backup, signal),
+          problem: (text) => void problems.push(text),
+          warn,
+        });
+        return { records, problems };
+      } catch (cause) {
+        if (!(cause instanceof DamagedSegment) || damaged.length >= DAMAGED_SEGMENTS_MAX) throw cause;
+        cluster.segments.delete(cause.segmentName);
+        damaged.push(cause.failure.what);
+      }
+    }
+  }
+
   async function read(workload: string, signal: AbortSignal) {
     const inventory = await readInventory(pgbackrest, signal);
     latest = inventory;
     const problems = [...inventory.problems];
     const problem = (text: string) => void problems.push(text);
     const records: BackupRecord[] = [];
-    for (const cluster of inventory.clusters)
-      records.push(
-        ...(await clusterRecords({
-          workload,
-          cluster,
-          segmentBytes: await segmentBytesOf(pgbackrest, cluster, signal),
-          times: (scan) => segmentTimes(pgbackrest, scan, signal),
-          hasWal: (backup) => hasWal(pgbackrest, backup, signal),
-          problem,
-          warn,
-        })),
-      );
+    for (const cluster of inventory.clusters) {
+      const described = await describe(cluster, workload, signal);
+      records.push(...described.records);
+      problems.push(...described.problems);
+    }
     for (const test of await readTestRecords(tests, problem))
       if (inventory.clusters.some(({ systemId }) => systemId === test.cluster))
         records.push({ ...test, workload });
