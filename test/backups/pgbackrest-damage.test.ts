@@ -93,7 +93,8 @@ test("a missing segment is a gap, unless another repository has it", async () =>
   assert.equal(await rows(at(3)), "1,2,3");
   const refused = await restore(at(4), ONLY_REPO1);
   assert.notEqual(refused.code, 0, refused.stdout);
-  await fails("verify", /missing/, ONLY_REPO1);
+  for (const command of ["status", "verify"])
+    await fails(command, /gap at LSN .* no backup after it/, ONLY_REPO1);
 });
 
 test("a damaged segment fails verify, and only the restores that need it", async () => {
@@ -115,7 +116,7 @@ test("a damaged newest segment counts as missing", async () => {
   const whole = await readFile(file);
   await writeFile(file, whole.subarray(0, 50));
   try {
-    await fails("status", /amiss: WAL segment \w+ in repo1 is damaged/);
+    await fails("status", /WAL segment \w+ in repo1 is damaged/);
   } finally {
     await writeFile(file, whole);
   }

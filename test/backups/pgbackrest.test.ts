@@ -182,3 +182,19 @@ test("commands that would write, an unknown stanza and a wrong cipher are refuse
 test("the repository, and production's tablespace, spool, locks and logs, are unchanged", async () => {
   assert.equal(await rig.digest(...PRODUCTION), untouched);
 });
+
+test("WAL that pgBackRest's own retention has expired is not reported as damage", async () => {
+  await rig.start();
+  await rig.pgbackrest("backup", "--type=full", "--repo1-retention-full=9", "--repo1-retention-archive=1");
+  const { code, stderr } = await rig.outlast(["backup", "verify", ...STANZA]);
+  assert.equal(code, 0, stderr);
+  const refused = await rig.outlast([
+    "restore",
+    ...STANZA,
+    "--to",
+    join(rig.root, "gone"),
+    "--at",
+    times.get("after 7") ?? "",
+  ]);
+  assert.match(refused.stderr, /MOMENT_IN_GAP/);
+});

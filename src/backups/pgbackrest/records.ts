@@ -1,6 +1,7 @@
 // Describes one cluster of a stanza as catalogue records: one per backup, and one per run of consecutive WAL segments on a timeline.
 import type { BackupRecord, Branch } from "../../domain/backup.ts";
-import { lsnFrom } from "../branch.ts";
+import { lastTimeline, lsnFrom, lsnText } from "../branch.ts";
+import { latestReach } from "../catalogue.ts";
 import { instantOf, microsOf } from "../instant.ts";
 import { segmentName } from "../postgresql/segments.ts";
 import { segmentAt } from "../postgresql/wal-records.ts";
@@ -68,6 +69,11 @@ export async function clusterRecords(reader: ClusterReader): Promise<BackupRecor
       problem(
         `the history file of timeline ${timeline} is missing, so backups of earlier timelines do not lead to it`,
       );
+  const reach = latestReach(records);
+  if (reach !== null && records.some(({ at }) => microsOf(at) > microsOf(reach.until)))
+    problem(
+      `the archive has a gap at LSN ${lsnText(reach.untilLsn)} and no backup after it: later WAL exists, but nothing after ${reach.until} can be restored`,
+    );
   return records;
 }
 
@@ -165,8 +171,14 @@ async function logRecord(
   const { cluster, segmentBytes } = reader;
   const [first] = run;
   const line = timelineOf(first.name);
-  const from = startOf(first.name, segmentBytes);
-  const to = from + run.length * segmentBytes;
+  const start = startOf(first.name, segmentBytes);
+  const to = start + run.length * segmentBytes;
+  // Archive retention cuts the WAL at a backup's first segment. Beginning with that backup, the run does not look like lost WAL.
+  const opening = backups.filter(
+    (each) => each.line === line && each.from >= start && each.from < start + segmentBytes,
+  );
+  const isCut = opening.length > 0 && lastTimeline(branchOf(cluster, line)).from < start;
+  const from = isCut ? Math.min(...opening.map((each) => each.from)) : start;
   const sinceUs = await beginningUs(reader, run);
   const knownUs = [
     sinceUs,

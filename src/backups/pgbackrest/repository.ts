@@ -64,7 +64,15 @@ export function openPgbackrest(pgbackrest: Pgbackrest, stateFolder: string): Rep
     }
   }
 
+  /** Parallel archiving and a running `expire` leave holes for a moment, so a problem counts only if a second read finds it too. */
   async function read(workload: string, signal: AbortSignal) {
+    const first = await readOnce(workload, signal);
+    if (first.problems.length === 0) return first;
+    const second = await readOnce(workload, signal);
+    return { ...second, problems: second.problems.filter((text) => first.problems.includes(text)) };
+  }
+
+  async function readOnce(workload: string, signal: AbortSignal) {
     const inventory = await readInventory(pgbackrest, signal);
     latest = inventory;
     const problems = [...inventory.problems];
