@@ -1,52 +1,21 @@
-// pgBackRest stanzas that are empty, damaged, spread over two repositories or upgraded. Each test puts back what it took away.
+// pgBackRest stanzas that are empty, damaged or spread over two repositories. Each test puts back what it took away.
 import assert from "node:assert/strict";
 import { globSync } from "node:fs";
-import { mkdir, readFile, rename, symlink, writeFile } from "node:fs/promises";
+import { readFile, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { findProgram } from "../../src/runtime/process.ts";
-import { type Rig, STANZA, startRig } from "./pgbackrest-rig.ts";
+import { commandsOf, type Rig, STANZA, startRig } from "./pgbackrest-rig.ts";
 
 const signal = AbortSignal.timeout(280_000);
-const ROWS = "postgres: select string_agg(id::text, ',' order by id) from orders";
 const ONLY_REPO1 = { PGBACKREST_REPO: "1" };
 let rig: Rig;
-let restores = 0;
+const { restore, rows, fails } = commandsOf(() => rig);
 /** By the id of the row that was inserted. */
 const writes = new Map<number, { readonly segment: string; readonly after: string }>();
 
 async function insert(id: number): Promise<void> {
   await rig.sql(`insert into orders values (${id})`);
   writes.set(id, { after: await rig.now(), segment: await rig.archive() });
-}
-
-const restore = (target: readonly string[], env = {}) =>
-  rig.outlast(
-    [
-      "restore",
-      ...STANZA,
-      "--to",
-      join(rig.root, `restored-${++restores}`),
-      "--ask",
-      ROWS,
-      "-o",
-      "json",
-      ...target,
-    ],
-    env,
-  );
-
-async function rows(target: readonly string[], env = {}): Promise<string | undefined> {
-  const { code, stdout, stderr } = await restore(target, env);
-  assert.equal(code, 0, stderr);
-  return (JSON.parse(stdout) as { answers: string[] }).answers[0];
-}
-
-async function fails(command: string, message: RegExp, env = {}): Promise<void> {
-  const objective = command === "status" ? ["--recovery-point", "1h"] : [];
-  const { code, stdout, stderr } = await rig.outlast(["backup", command, ...STANZA, ...objective], env);
-  assert.equal(code, 1, stdout + stderr);
-  assert.match(stdout + stderr, message);
 }
 
 function inRepo1(pattern: string): string {
@@ -159,34 +128,4 @@ test("a missing history file is named, and the old timeline is not passed off as
     assert.notEqual(refused.code, 0, refused.stdout);
     assert.match(refused.stderr, /history file of timeline 2 is missing/);
   }
-});
-
-test("after a stanza upgrade both clusters restore", async () => {
-  await rig.stop();
-  await rig.initdb();
-  await rig.pgbackrest("stanza-upgrade");
-  await rig.sql("create table orders (id int)");
-  await rig.pgbackrest("backup", "--repo=1", "--type=full", "--compress-type=bz2");
-  await insert(100);
-  const cluster = await rig.sql("select system_identifier from pg_control_system()");
-  assert.equal(await rows(["--cluster", cluster]), "100");
-  assert.equal(await rows(at(2)), "1,2");
-});
-
-test("a backup with page checksum errors fails status and verify", async () => {
-  const file = join(rig.data, await rig.sql("select pg_relation_filepath('orders')"));
-  await rig.stop();
-  await writeFile(file, (await readFile(file)).fill(7, 4_000, 4_100));
-  await rig.start();
-  await rig.pgbackrest("backup", "--repo=1", "--type=full");
-  for (const command of ["status", "verify"]) await fails(command, /contains pages with checksum errors/);
-});
-
-test("without pgbackrest and a package manager, the error says what to install", async () => {
-  const bin = join(rig.root, "bin");
-  await mkdir(bin);
-  await symlink((await findProgram("sh")) ?? "", join(bin, "sh"));
-  const env = { PATH: bin, OUTLAST_CACHE: join(rig.root, "cache") };
-  const { stderr } = await rig.outlast(["backup", "list", ...STANZA], env);
-  assert.match(stderr, /TOOLS_MISSING pgbackrest is missing[^]*apt-get install pgbackrest/);
 });

@@ -1,4 +1,5 @@
 // A real PostgreSQL that archives to real pgBackRest repositories, and the command line pointed at its stanza.
+import assert from "node:assert/strict";
 import { mkdir, mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,6 +13,7 @@ import { removeTree, sizeOf } from "../../src/runtime/files.ts";
 import { outlastCommand, run, runOk } from "../../src/runtime/process.ts";
 
 export const STANZA = ["--repository", "pgbackrest:shop"] as const;
+export const ROWS = "postgres: select string_agg(id::text, ',' order by id) from orders";
 export type Rig = Awaited<ReturnType<typeof startRig>>;
 
 /** `settings` returns further lines of the section [global]. The superuser is not called postgres, which pgBackRest does not record. */
@@ -94,4 +96,39 @@ archive_command='${program} --stanza=shop archive-push %p'\n`,
       await removeTree(root);
     },
   };
+}
+
+/** Commands on a rig that is started later. */
+export function commandsOf(rig: () => Rig) {
+  let restores = 0;
+  const restore = (target: readonly string[], env = {}) =>
+    rig().outlast(
+      [
+        "restore",
+        ...STANZA,
+        "--to",
+        join(rig().root, `restored-${(restores += 1)}`),
+        "--ask",
+        ROWS,
+        "-o",
+        "json",
+        ...target,
+      ],
+      env,
+    );
+
+  async function rows(target: readonly string[], env = {}): Promise<string | undefined> {
+    const { code, stdout, stderr } = await restore(target, env);
+    assert.equal(code, 0, stderr);
+    return (JSON.parse(stdout) as { answers: string[] }).answers[0];
+  }
+
+  async function fails(command: string, message: RegExp, env = {}): Promise<void> {
+    const objective = command === "status" ? ["--recovery-point", "1h"] : [];
+    const { code, stdout, stderr } = await rig().outlast(["backup", command, ...STANZA, ...objective], env);
+    assert.equal(code, 1, stdout + stderr);
+    assert.match(stdout + stderr, message);
+  }
+
+  return { restore, rows, fails };
 }

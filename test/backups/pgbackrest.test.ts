@@ -4,10 +4,9 @@ import { mkdir, readlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { outlastCommand, run } from "../../src/runtime/process.ts";
-import { type Rig, STANZA, startRig } from "./pgbackrest-rig.ts";
+import { type Rig, ROWS, STANZA, startRig } from "./pgbackrest-rig.ts";
 
 const signal = AbortSignal.timeout(280_000);
-const ROWS = "postgres: select string_agg(id::text, ',' order by id) from orders";
 const PRODUCTION = ["repo1", "space", "spool", "lock", "log"];
 let rig: Rig;
 let untouched: string;

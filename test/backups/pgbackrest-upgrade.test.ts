@@ -1,0 +1,52 @@
+// A pgBackRest stanza with two clusters after `stanza-upgrade`, a backup with corrupt pages, and a machine without pgBackRest.
+import assert from "node:assert/strict";
+import { mkdir, readFile, symlink, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { findProgram } from "../../src/runtime/process.ts";
+import { commandsOf, type Rig, STANZA, startRig } from "./pgbackrest-rig.ts";
+
+let rig: Rig;
+const { rows, fails } = commandsOf(() => rig);
+
+before(async () => {
+  rig = await startRig(AbortSignal.timeout(280_000), () => "");
+});
+after(() => rig[Symbol.asyncDispose]());
+
+test("after a stanza upgrade both clusters restore", async () => {
+  await rig.sql("create table orders (id int)", "insert into orders values (1)");
+  await rig.pgbackrest("backup");
+  await rig.sql("insert into orders values (2)");
+  const beforeUpgrade = await rig.now();
+  await rig.sql("insert into orders values (3)");
+  await rig.archive();
+  await rig.stop();
+  await rig.initdb();
+  await rig.pgbackrest("stanza-upgrade");
+  await rig.sql("create table orders (id int)");
+  await rig.pgbackrest("backup", "--type=full");
+  await rig.sql("insert into orders values (100)");
+  await rig.archive();
+  const cluster = await rig.sql("select system_identifier from pg_control_system()");
+  assert.equal(await rows(["--cluster", cluster]), "100");
+  assert.equal(await rows(["--at", beforeUpgrade]), "1,2");
+});
+
+test("a backup with page checksum errors fails status and verify", async () => {
+  const file = join(rig.data, await rig.sql("select pg_relation_filepath('orders')"));
+  await rig.stop();
+  await writeFile(file, (await readFile(file)).fill(7, 4_000, 4_100));
+  await rig.start();
+  await rig.pgbackrest("backup", "--type=full");
+  for (const command of ["status", "verify"]) await fails(command, /contains pages with checksum errors/);
+});
+
+test("without pgbackrest and a package manager, the error says what to install", async () => {
+  const bin = join(rig.root, "bin");
+  await mkdir(bin);
+  await symlink((await findProgram("sh")) ?? "", join(bin, "sh"));
+  const env = { PATH: bin, OUTLAST_CACHE: join(rig.root, "cache") };
+  const { stderr } = await rig.outlast(["backup", "list", ...STANZA], env);
+  assert.match(stderr, /TOOLS_MISSING pgbackrest is missing[^]*apt-get install pgbackrest/);
+});
