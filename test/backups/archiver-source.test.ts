@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { coverages } from "../../src/backups/coverage.ts";
 import { microsOf } from "../../src/backups/instant.ts";
 import { postgresqlBackups as driver } from "../../src/backups/postgresql/driver.ts";
 import { lsnText } from "../../src/backups/branch.ts";
@@ -205,4 +206,34 @@ test("a role without REPLICATION is told what it lacks", async () => {
   const lacksIt = (cause: unknown) => cause instanceof OutlastError && cause.failure.code === "BACKUP_ROLE";
   await assert.rejects(archive.follow(primary), lacksIt);
   await assert.rejects(archive.take(primary), lacksIt);
+});
+
+test("WAL written with wal_level = minimal is a gap, also for the next archiver", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  await primary.set("wal_keep_size", "64MB");
+  await archive.take(primary);
+  const shipOnce = async () => {
+    await primary.write();
+    await using archiver = await archive.follow(primary);
+    return await archiver.ship();
+  };
+  const restartWith = async (...statements: string[]) => {
+    await primary.sql(...statements);
+    await primary.stop();
+    await primary.start();
+  };
+  const { at } = await shipOnce();
+  await restartWith(
+    "select pg_drop_replication_slot('outlast_backup')",
+    "alter system set wal_level = minimal",
+    "alter system set max_wal_senders = 0",
+  );
+  await restartWith("alter system reset wal_level", "alter system reset max_wal_senders");
+  await shipOnce();
+  await shipOnce();
+  assert.equal(coverages(await archive.records())[0]?.until, at);
+  await archive.take(primary);
+  const later = await shipOnce();
+  assert.equal(coverages(await archive.records())[0]?.until, later.at);
 });

@@ -36,7 +36,7 @@ export interface Archive {
 
 /** `known`: the catalogue's records of the spool's cluster. */
 export function archiveOf(task: FollowTask, spool: Spool, known: readonly Known[]): Archive {
-  const { repository, workload, signal } = task;
+  const { repository, workload, signal, progress } = task;
   const { branch, cluster, version, admin, segmentBytes } = spool;
   const timeline = lastTimeline(branch);
   const own = known.filter((each) => each.kind === "log" && branchText(each.branch) === branchText(branch));
@@ -46,6 +46,11 @@ export function archiveOf(task: FollowTask, spool: Spool, known: readonly Known[
     .toSorted((a, b) => b.to - a.to || microsOf(b.at) - microsOf(a.at));
   let isCompared = false;
   let scannedTo: number | null = null;
+  /** No batch begins earlier. This leaves a gap in the catalogue at a record that PostgreSQL cannot replay. */
+  let replayableFrom = known
+    .filter((each) => each.kind === "log" && each.from % segmentBytes !== 0)
+    .filter((each) => each.from <= sharedUntil(each.branch, branch))
+    .reduce((latest, { from }) => Math.max(latest, from), 0);
   const times = { promotionUs: Infinity, firstUs: Infinity, lastUs: 0 };
   let sinceUs = own.reduce((earliest, { since }) => Math.min(earliest, microsOf(since)), Infinity);
 
@@ -56,6 +61,12 @@ export function archiveOf(task: FollowTask, spool: Spool, known: readonly Known[
     const start = scannedTo ?? (isResumed ? shippedTo : Math.max(from, timeline.from));
     const wal = { directory, branch, segmentBytes };
     const to = await scanWal(wal, { from: start, until: end, signal }, (event) => {
+      if (event.kind === "minimal") {
+        replayableFrom = Math.max(replayableFrom, event.end);
+        progress(
+          `the server ran with wal_level = minimal from ${lsnText(event.lsn)}: the archive has a gap, and later points need a new base backup`,
+        );
+      }
       if (event.kind === "promotion") times.promotionUs = event.atUs;
       if (event.kind !== "transaction") return undefined;
       times.firstUs = Math.min(times.firstUs, event.atUs);
@@ -126,7 +137,7 @@ export function archiveOf(task: FollowTask, spool: Spool, known: readonly Known[
         line: timeline.timeline,
         branch,
         mark,
-        from: staged.from,
+        from: Math.max(staged.from, replayableFrom),
         to,
         at: instantOf(atUs),
         since: instantOf(batchSinceUs),

@@ -27,6 +27,8 @@ export type WalEvent = {
     }
   /** The primary restarted with other limits. Recovery needs at least as much. */
   | { readonly kind: "limits"; readonly limits: Readonly<Record<string, number>> }
+  /** The primary restarted with wal_level = minimal. PostgreSQL refuses to replay past this record. */
+  | { readonly kind: "minimal" }
 );
 
 export const RECORD_HEADER_BYTES = 24;
@@ -39,13 +41,14 @@ const XLOG = {
   endOfRecovery: 0x90,
 } as const;
 const XACT = { commit: 0x00, prepare: 0x10, commitPrepared: 0x30, abortPrepared: 0x40 } as const;
+const WAL_LEVEL_MINIMAL = 0;
 const TABLESPACE_CREATE = 0x00;
 const XACT_OPERATION = 0x70;
 const XACT_HAS_INFO = 0x80;
 /** PostgreSQL counts microseconds from 2000-01-01. */
 const EPOCH_US = 946_684_800_000_000;
 
-/** In the order of xl_parameter_change. */
+/** In the order of xl_parameter_change, where wal_level follows them. */
 const LIMITS = [
   "max_connections",
   "max_worker_processes",
@@ -91,6 +94,7 @@ export function decodeEvent(
     return data[4] === 0 ? null : { lsn, end, kind: "tablespace", record, pathAt: dataAt + 4, locate };
   if (rmgr === RMGR.xact) return { lsn, end, kind: "transaction", ...transaction(record, info, data) };
   if (info === XLOG.parameterChange) {
+    if (data.readInt32LE(4 * LIMITS.length) === WAL_LEVEL_MINIMAL) return { lsn, end, kind: "minimal" };
     const limits = Object.fromEntries(LIMITS.map((setting, at) => [setting, data.readInt32LE(4 * at)]));
     return { lsn, end, kind: "limits", limits };
   }
