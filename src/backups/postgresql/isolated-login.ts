@@ -27,6 +27,7 @@ export function connectionTo(host: string, user: string, version: number) {
     "idle_in_transaction_session_timeout=0",
     "default_transaction_isolation=read\\ committed",
     "exit_on_error=off",
+    "enable_indexonlyscan=off", // a row count must read the table, or a restore test misses its damaged pages
     ...(version >= 17 ? ["transaction_timeout=0", "event_triggers=off"] : []),
   ];
   const sessionOptions = options.map((option) => `-c ${option}`).join(" ");

@@ -128,6 +128,7 @@ async function copy(task: CopyTask): Promise<BackupRecord> {
       throw cause instanceof OutlastError ? inWords(cause, source.place, REFUSALS) : cause;
     })
     .finally(() => sampling.abort());
+  refuseUnverified(kept.said, source.place);
   const samples = [first, ...(await sampled)];
   const last = await moments.now();
   const [, from = "", line = ""] = POINTS.from.exec(kept.said) ?? [];
@@ -173,6 +174,15 @@ async function copy(task: CopyTask): Promise<BackupRecord> {
   };
   await repository.keepRecord(record, signal);
   return record;
+}
+
+/** pg_basebackup only warns of a file that is not a whole number of pages, and verifies none of its checksums. */
+function refuseUnverified(said: string, where: string): void {
+  const [what] = /could not verify checksum in file .*/.exec(said) ?? [];
+  if (what === undefined) return;
+  const next =
+    "take the backup again; if the same file is named, the disk has damaged it: see docs/backup.md";
+  throw new OutlastError({ code: "BACKUP_PAGE_DAMAGED", definite: true, what, where, next });
 }
 
 function partBytesOf(text: string): number {
