@@ -84,7 +84,6 @@ test("a copy runs beside production without touching its archive, slot, port, lo
       "WAL archiving",
       "logical replication subscriptions (orders)",
       "preloaded libraries and their background workers",
-      "the original port, addresses and socket",
       "log and PID files outside the data directory",
     ],
   );
@@ -107,6 +106,7 @@ test("a copy runs beside production without touching its archive, slot, port, lo
 
 test("put-back leaves the settings of a copy as they are, and refuses one that runs", async () => {
   const copy = await rig.restore("live", "rows");
+  assert.doesNotMatch(copy.start ?? "", / -o /, "with production stopped, the copy keeps its address");
   const autoConf = () => readFile(rig.path("rows/postgresql.auto.conf"), "utf8");
   const delivered = await autoConf();
   const open = () =>

@@ -1,8 +1,10 @@
-// Chooses a port and a socket directory for a restored copy that production does not use.
+// Finds out what this host offers a restored copy, and chooses another address for it if its own is taken.
 import { createHash } from "node:crypto";
 import { createServer } from "node:net";
 import { totalmem } from "node:os";
+import { join } from "node:path";
 import type { Settings } from "../../engines/postgresql/setting-lines.ts";
+import { sizeOf } from "../../runtime/files.ts";
 import type { CopyHost } from "./inert-settings.ts";
 import { enabledSubscriptionNames } from "./shared-catalogs.ts";
 
@@ -10,27 +12,48 @@ import { enabledSubscriptionNames } from "./shared-catalogs.ts";
 const PORTS = { first: 20_000, count: 10_000, tries: 100 };
 const SOCKET_DIRECTORY_BYTES_MAX = 107 - "/.s.PGSQL.20000".length;
 
-export const copyHost = async (
-  folder: string,
-  settings: Settings,
-  hasTlsFiles: boolean,
-): Promise<CopyHost> => ({
-  port: await freePort(folder, settings["port"]),
-  socketDirectory: socketDirectoryFor(folder),
+export const copyHost = async (folder: string, hasTlsFiles: boolean): Promise<CopyHost> => ({
   memoryBytes: totalmem(),
   hasTlsFiles,
   subscriptions: await enabledSubscriptionNames(folder),
 });
 
-const isFree = (port: number): Promise<boolean> =>
+const listOf = (text: string): string[] =>
+  text
+    .split(",")
+    .map((each) => each.trim().replace(/^"(.*)"$/, "$1"))
+    .filter((each) => each !== "");
+
+/**
+ * Options for the start command if the configured address is in use or belongs to another host; otherwise none. They are not written to
+ * the configuration, where they would override a port that the user sets afterwards. `chosen`: the user's own settings, which stay.
+ */
+export async function spareAddress(folder: string, settings: Settings, chosen: Settings): Promise<Settings> {
+  const { port = "5432", listen_addresses: addresses = "localhost" } = settings;
+  const taken: boolean[] = [];
+  for (const address of listOf(addresses))
+    taken.push(!(await isFree(Number(port), address === "*" ? "0.0.0.0" : address)));
+  for (const directory of listOf(settings["unix_socket_directories"] ?? "/var/run/postgresql, /tmp"))
+    taken.push((await sizeOf(join(directory, `.s.PGSQL.${port}.lock`))) !== null);
+  if (!taken.includes(true)) return {};
+  const spare = {
+    port: String(await freePort(folder, port)),
+    listen_addresses: addresses === "" ? "" : "localhost",
+    unix_socket_directories: socketDirectoryFor(folder),
+  };
+  return Object.fromEntries(Object.entries(spare).filter(([name]) => !(name in chosen)));
+}
+
+const isFree = (port: number, address = "127.0.0.1"): Promise<boolean> =>
   new Promise((answer) => {
     const probe = createServer();
     probe.once("error", () => answer(false));
-    probe.listen(port, "127.0.0.1", () => probe.close(() => answer(true)));
+    if (!(port > 0 && port < 2 ** 16)) return answer(false);
+    probe.listen(port, address, () => probe.close(() => answer(true)));
   });
 
 /** Derived from the path, so that copies that are not running yet get different ports. */
-async function freePort(folder: string, production: string | undefined): Promise<number> {
+async function freePort(folder: string, production: string): Promise<number> {
   const offset = createHash("sha256").update(folder).digest().readUInt32BE(0);
   const ports = Array.from({ length: PORTS.tries }, (_, at) => PORTS.first + ((offset + at) % PORTS.count));
   for (const port of ports) if (String(port) !== production && (await isFree(port))) return port;

@@ -17,7 +17,7 @@ import { bootstrapSuperuser } from "./bootstrap-superuser.ts";
 import { putAutoConfBack } from "./auto-conf-aside.ts";
 import { fetchConfigFiles, type StoredConfig } from "./config-files.ts";
 import { type ControlSettings, readControlSettings } from "./control-settings.ts";
-import { copyHost } from "./copy-host.ts";
+import { copyHost, spareAddress } from "./copy-host.ts";
 import {
   canUseTlsFiles,
   configProblems,
@@ -83,7 +83,7 @@ export async function deliver(
   const hasTlsFiles = await canUseTlsFiles({ ...settings, ...chosen }, target, task);
   const { overrides, disabled } =
     role === "copy"
-      ? inertCopy(settings, chosen, await copyHost(folder, settings, hasTlsFiles))
+      ? inertCopy(settings, chosen, await copyHost(folder, hasTlsFiles))
       : { overrides: {}, disabled: [] };
 
   await writeDeliveryNote(folder, { backup: choice.backup.id, originals, overrides });
@@ -109,7 +109,9 @@ export async function deliver(
       ? before
       : await addSettings(join(folder, AUTO_CONF), autoConf, added, before, check);
 
-  const final = { ...settings, ...overrides, ...added };
+  const configured = { ...settings, ...overrides, ...added };
+  const address = role === "copy" ? await spareAddress(folder, configured, chosen) : {};
+  const final = { ...configured, ...address };
   const notices = [
     ...(debian === null ? config.notices : [`the server uses this host's configuration: ${debian.settings}`]),
     hasNewOwner && `the files now belong to the system user ${account.name}`,
@@ -124,10 +126,13 @@ export async function deliver(
       !final["primary_conninfo"] &&
       !final["restore_command"] &&
       "warning: the standby has no source of WAL: set primary_conninfo before the start",
+    role === "copy" &&
+      !("port" in address) &&
+      "the copy has the original's port: clients of the original may reach it",
     role === "copy" && `once it is started, connect with: ${psqlCommand(final, access.role, target)}`,
   ];
   for (const notice of notices) if (notice !== false) progress(notice);
-  return { start: startCommand(folder, target), disabled };
+  return { start: startCommand(folder, target, address), disabled };
 }
 
 /** The backup's configuration, unless Debian's tools will use the host's. A backup without one takes that of the server it replaces. */

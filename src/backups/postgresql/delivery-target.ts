@@ -128,8 +128,14 @@ export function psqlCommand(settings: Settings, role: string, { postgres, accoun
 }
 
 /** The directory is always in quotes: `restore --over` replaces it in this text after the rename. */
-export function startCommand(folder: string, { postgres, account, debian }: DeliveryTarget): string {
+export function startCommand(
+  folder: string,
+  { postgres, account, debian }: DeliveryTarget,
+  settings: Settings,
+): string {
   if (debian !== null) return commandOf(["pg_ctlcluster", debian.series, debian.name, "start"]);
   const program = commandOf([...account.prefix, join(dirname(postgres), "pg_ctl")]);
-  return `${program} -D ${shellQuoted(folder)} -l ${shellQuoted(join(folder, "logfile"))} start`;
+  // pg_ctl passes these through a shell of its own.
+  const options = commandOf(Object.entries(settings).map(([name, value]) => `--${name}=${value}`));
+  return `${program} -D ${shellQuoted(folder)} -l ${shellQuoted(join(folder, "logfile"))}${options === "" ? "" : ` -o ${shellQuoted(options)}`} start`;
 }

@@ -21,8 +21,6 @@ export const INERT: Settings = {
 };
 
 export interface CopyHost {
-  readonly port: number;
-  readonly socketDirectory: string;
   readonly memoryBytes: number;
   /** The server's user can read the configured certificate and key. */
   readonly hasTlsFiles: boolean;
@@ -45,9 +43,6 @@ function sharedBuffersBytes(value = "0"): number {
 function hostOverrides(original: Settings, host: CopyHost): Settings {
   const logs = original["log_directory"] ?? "";
   return {
-    port: String(host.port),
-    listen_addresses: original["listen_addresses"] === "" ? "" : "localhost",
-    unix_socket_directories: host.socketDirectory,
     huge_pages: "off", // the host's huge pages are reserved for production
     ...(original["unix_socket_group"] ? { unix_socket_group: "" } : {}),
     ...(original["external_pid_file"] ? { external_pid_file: "external.pid" } : {}),
@@ -60,7 +55,7 @@ function hostOverrides(original: Settings, host: CopyHost): Settings {
   };
 }
 
-const LISTS = /_preload_libraries$|^unix_socket_directories$/;
+const LISTS = /_preload_libraries$/;
 const sqlText = (text: string): string => `'${text.replaceAll("'", "''")}'`;
 const withoutPassword = (text: string): string =>
   text
@@ -117,11 +112,7 @@ export function inertCopy(
     feature("synchronous replication", ["synchronous_standby_names"]),
     feature("the connection to a primary", ["primary_conninfo", "primary_slot_name"]),
     feature("recovery commands", ["restore_command", "archive_cleanup_command", "recovery_end_command"]),
-    feature(
-      "the original port, addresses and socket",
-      ["port", "listen_addresses", "unix_socket_directories", "unix_socket_group"],
-      true,
-    ),
+    feature("the group of the socket", ["unix_socket_group"]),
     feature("log and PID files outside the data directory", [
       "log_directory",
       "log_destination",

@@ -38,6 +38,7 @@ import { planLine, tellRestored } from "../restore-words.ts";
 interface Options extends RepositoryOptions, TargetOptions {
   readonly to: string;
   readonly standby?: boolean;
+  readonly replacement?: boolean;
   readonly recoveryOption?: Readonly<Record<string, string>>;
   readonly ask: readonly string[];
   readonly output: "text" | "json";
@@ -54,7 +55,10 @@ function settingFrom(text: string, earlier: Readonly<Record<string, string>> = {
   throw new InvalidArgumentError("expected NAME=VALUE, such as primary_conninfo='host=db1 user=replicator'");
 }
 
-function deliveryOf({ standby, over, recoveryOption = {} }: Options, target: string | null): Delivery {
+function deliveryOf(
+  { standby, replacement, over, recoveryOption = {} }: Options,
+  target: string | null,
+): Delivery {
   if (standby === true && target !== null)
     throw usage(
       "a standby follows its primary and does not stop at a target",
@@ -62,7 +66,7 @@ function deliveryOf({ standby, over, recoveryOption = {} }: Options, target: str
       "leave one of them out",
     );
   return {
-    role: standby === true ? "standby" : over === undefined ? "copy" : "replacement",
+    role: standby === true ? "standby" : (over ?? replacement) === undefined ? "copy" : "replacement",
     settings: recoveryOption,
   };
 }
@@ -70,11 +74,11 @@ function deliveryOf({ standby, over, recoveryOption = {} }: Options, target: str
 function refuseWithTogether(options: Options, target: string | null): void {
   if (options.over !== undefined)
     throw usage("--over replaces one database, not a group", "--together", "leave out --over");
-  const { ask, backup, timeline, cluster, standby, recoveryOption } = options;
+  const { ask, backup, timeline, cluster, standby, replacement, recoveryOption } = options;
   if (
     ask.length > 0 ||
     (target ?? "--at") !== "--at" ||
-    (backup ?? timeline ?? cluster ?? standby ?? recoveryOption) !== undefined
+    (backup ?? timeline ?? cluster ?? standby ?? replacement ?? recoveryOption) !== undefined
   )
     throw usage(
       "--together restores all members to one point in time and runs the plan's validation queries",
@@ -176,6 +180,12 @@ export function build(): Command {
     command.addOption(option);
   return command
     .addOption(new Option("--to <folder>", "where it will be: empty, or not there yet").makeOptionMandatory())
+    .addOption(
+      new Option(
+        "--replacement",
+        "keep the original settings, because this server replaces production",
+      ).conflicts("standby"),
+    )
     .addOption(
       new Option("--standby", "leave the server in recovery, as a standby with its original settings"),
     )
