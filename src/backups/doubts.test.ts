@@ -59,3 +59,10 @@ test("a trial that finds a fraction of the rows is noticed, though the copy is a
   assert.deepEqual(trials(1_000, 0, null), ["BACKUP_EMPTY"], "a restore by hand counts nothing");
   for (const counts of [[1_000, 100], [0, 0], [0], [1_000, 5, 5]]) assert.deepEqual(trials(...counts), []);
 });
+
+test("retention keeps a failed restore test although a restore by hand came later", () => {
+  const backup = record("whole", 0, 10);
+  const failed = { ...record("proof", 0, 20), failed: "BACKUP_NOT_PROVEN" };
+  const byHand = { ...record("proof", 0, 30), of: backup.id };
+  assert.deepEqual(outdated([backup, failed, byHand], { last: 1, days: 0 }, Date.parse(byHand.at)), []);
+});

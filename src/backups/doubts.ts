@@ -45,13 +45,20 @@ export function doubtsOf(records: readonly BackupRecord[]): Doubt[] {
   return found;
 }
 
-/** The last restore of one workload failed. A restore by hand does not replace a test, because it may skip the validation queries. */
+/** In a record's `failed`: `backup verify` found damage. It is not the result of a restore test. */
+export const VERIFY_FAILED = "VERIFY_FAILED";
+
+/** A restore by hand does not replace a test, because it may skip the validation queries. */
+export const lastTest = (records: readonly BackupRecord[]): BackupRecord | undefined =>
+  records
+    .filter(({ kind, failed }) => kind === "proof" && failed !== VERIFY_FAILED)
+    .filter(({ failed, rows, engine }) => failed != null || rows != null || engine === "files")
+    .toSorted((a, b) => microsOf(a.at) - microsOf(b.at))
+    .at(-1);
+
+/** The last restore test of one workload failed. */
 export function failedTest(records: readonly BackupRecord[]): Doubt[] {
-  const tests = records.filter(
-    ({ kind, failed, rows, engine }) =>
-      kind === "proof" && (failed != null || rows != null || engine === "files"),
-  );
-  const last = tests.toSorted((a, b) => microsOf(a.at) - microsOf(b.at)).at(-1);
+  const last = lastTest(records);
   if (last?.failed == null) return [];
   return [
     {

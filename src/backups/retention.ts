@@ -4,6 +4,7 @@ import { branchText, sharedUntil } from "./branch.ts";
 import { latestReach } from "./catalogue.ts";
 import { clusterLives, succeeds } from "./clusters.ts";
 import { byCluster } from "./coverage.ts";
+import { lastTest, VERIFY_FAILED } from "./doubts.ts";
 import { microsOf } from "./instant.ts";
 
 const DAY_MS = 86_400_000;
@@ -65,9 +66,10 @@ function outdatedOfCluster(
   const ids = new Set([...kept].map(({ id }) => id));
   const superseded = replaced(records.filter(({ kind }) => kind === "log"));
   const proofs = newestFirst(records.filter(({ kind }) => kind === "proof"));
+  const tested = lastTest(records);
   // Status needs the last result, and each restore test is compared with the one before it, even if their backups are gone.
   const lastProofs = new Set([
-    ...proofs.slice(0, 1).filter(({ failed = null }) => failed !== null),
+    ...proofs.filter((proof) => proof.failed === VERIFY_FAILED || (proof === tested && proof.failed != null)),
     ...proofs.filter(({ rows = null }) => rows !== null).slice(0, 2),
   ]);
   return records.filter((record) => {

@@ -4,7 +4,7 @@ import type { BackupRecord, BackupSpec } from "../domain/backup.ts";
 import { nextDueMs } from "../runtime/schedule.ts";
 import { reaches } from "./catalogue.ts";
 import { currentClusters } from "./clusters.ts";
-import { failedTest, missingRows } from "./doubts.ts";
+import { failedTest, missingRows, VERIFY_FAILED } from "./doubts.ts";
 import { copiesOnly } from "./table.ts";
 
 export interface Standing {
@@ -89,6 +89,12 @@ export function standing(
       ? [provenAt === null ? "no backup was ever restored" : `none was restored since ${provenAt}`]
       : []),
     ...[...missingRows(records), ...failedTest(records)].map(({ what }) => what),
+    ...records
+      .filter(({ failed }) => failed === VERIFY_FAILED)
+      .map(
+        ({ at }) =>
+          `the repository was found damaged at ${at}, which may affect later backups too: repair it, then run 'outlast backup verify --read 100%'`,
+      ),
     ...sharedNames(records),
     ...(ageMs !== null && ageMs < -CLOCK_SKEW_MS
       ? [`the latest restorable point, ${latest}, is in the future: a clock is wrong, so the RPO is unknown`]

@@ -7,6 +7,7 @@ import { doubtsOf } from "../../backups/doubts.ts";
 import { type GroupStanding, groupStanding, groupWords } from "../../backups/group-standing.ts";
 import { backupSamples, standing } from "../../backups/standing.ts";
 import { driverOfScheme, usualPointMs } from "../../backups/table.ts";
+import { verifyAndRecord } from "../../backups/verify.ts";
 import { refuseShortPoint, type Rules } from "../../backups/due.ts";
 import { withPartialCatalogue } from "../../backups/partial-catalogue.ts";
 import { runBackups } from "../../backups/runner.ts";
@@ -297,7 +298,9 @@ async function verify(options: RepositoryOptions & { readonly read: string }): P
   const signal = interruption();
   const { repository: spec } = await backupsMeant(options);
   const repository = await repositoryOf(spec, signal, options.withDeleted);
-  await repository.check(options.read, signal);
+  const isReadOnly = repository.postgresql !== undefined || options.withDeleted !== undefined;
+  if (isReadOnly) await repository.check(options.read, signal);
+  else await verifyAndRecord(repository, options.read, signal, say);
   const [first, ...others] = doubtsOf(await repository.records(null, signal));
   if (first !== undefined) {
     const more = others.length === 0 ? "" : ` (and ${others.length} more like it)`;

@@ -1,0 +1,55 @@
+// Damage that a verification finds stays visible in status until it is repaired.
+import assert from "node:assert/strict";
+import { mkdtemp, readdir, rename, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { RECORD } from "../../src/backups/record-example.ts";
+import { openRepository } from "../../src/backups/repository.ts";
+import { outdated } from "../../src/backups/retention.ts";
+import { standing } from "../../src/backups/standing.ts";
+import { verifyAndRecord } from "../../src/backups/verify.ts";
+import { cacheFolder } from "../../src/cli/folders.ts";
+import { orThrow, OutlastError } from "../../src/domain/outcome.ts";
+import { provideTools } from "../../src/linux/tools.ts";
+import { removeTree } from "../../src/runtime/files.ts";
+import { createQuickRepository } from "./quick-repository.ts";
+
+test("status fails from a verification that finds a pack file missing until one passes", async (t) => {
+  const signal = AbortSignal.timeout(240_000);
+  const progress = (line: string) => t.diagnostic(line);
+  const root = await mkdtemp(join(tmpdir(), "outlast-verify-"));
+  t.after(() => removeTree(root));
+  const [path, passwordFile, aside] = [join(root, "repository"), join(root, "password"), join(root, "pack")];
+  await writeFile(passwordFile, "a password\n", { mode: 0o600 });
+  await createQuickRepository(path, passwordFile);
+  const { paths } = orThrow(await provideTools(["restic"], cacheFolder(), signal, progress));
+  const repository = openRepository(
+    { place: { kind: "folder", path }, passwordFile },
+    { restic: paths["restic"] ?? "", cacheFolder: root },
+  );
+  const { snapshot } = await repository.keepText("rows", { id: RECORD.id, file: "copy" }, signal);
+  const files = await readdir(join(path, "data"), { recursive: true });
+  const pack = join(path, "data", files.find((name) => name.includes("/")) ?? "");
+  await repository.keepRecord({ ...RECORD, snapshot }, signal);
+  const amiss = async () => {
+    const records = await repository.records(null, signal);
+    const nowMs = Date.parse(RECORD.at);
+    assert.deepEqual(outdated(records, { last: 1, days: 0 }, nowMs), []);
+    return standing(
+      records,
+      { schedule: { kind: "every", ms: 86_400_000 }, recoveryPointMs: 60_000, proof: null },
+      nowMs,
+    ).amiss;
+  };
+
+  await rename(pack, aside);
+  await assert.rejects(
+    verifyAndRecord(repository, "100%", signal, progress),
+    (cause) => cause instanceof OutlastError && cause.failure.code === "REPOSITORY_DAMAGED",
+  );
+  assert.match((await amiss()).join(), /^the repository was found damaged/);
+  await rename(aside, pack);
+  await verifyAndRecord(repository, "100%", signal, progress);
+  assert.deepEqual(await amiss(), []);
+});
