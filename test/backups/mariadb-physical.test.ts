@@ -9,7 +9,14 @@ import { NET } from "../loopback.ts";
 import { type MysqlServer, startMysqlServer } from "../targets/mysql-server.ts";
 import { CHANGES, SCHEMA } from "./mariadb-model/changes.ts";
 import { LENIENT } from "./mariadb-model/column-types.ts";
-import { BACKUP_ACCOUNT, BINLOG, liveContents, openRig, PHYSICAL, type Rig } from "./mariadb-model/rig.ts";
+import {
+  allowPhysical,
+  BACKUP_ACCOUNT,
+  BINLOG,
+  liveContents,
+  openRig,
+  type Rig,
+} from "./mariadb-model/rig.ts";
 
 let rig: Rig;
 let server: MysqlServer;
@@ -18,7 +25,8 @@ let backup: BackupRecord;
 before(async () => {
   rig = await openRig(AbortSignal.timeout(280_000));
   server = await startMysqlServer(`127.${NET}.8.24`, [...BINLOG, "lower-case-table-names=1"]);
-  await server.sql(...BACKUP_ACCOUNT, PHYSICAL, LENIENT, ...SCHEMA);
+  await server.sql(...BACKUP_ACCOUNT, LENIENT, ...SCHEMA);
+  await allowPhysical(server);
 });
 after(async () => {
   await server?.[Symbol.asyncDispose]();

@@ -4,7 +4,7 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { done, type Outcome } from "../../domain/outcome.ts";
 import { provideTools } from "../../linux/tools.ts";
-import { run } from "../../runtime/process.ts";
+import { findProgram, run } from "../../runtime/process.ts";
 import type { Surroundings } from "../contract.ts";
 import type { Source } from "./source.ts";
 
@@ -39,6 +39,9 @@ export async function physicalAccess(source: Source, task: ToolsTask): Promise<P
   if (Number(facts["others"]) > 0) return "some tables are not InnoDB, Aria or MyISAM";
   const found = await run(["find", "-H", folder, ...FIRST_OBSTACLE], { signal: task.signal });
   if (found.stdout !== "") return `${found.stdout.trim()} is unreadable or points outside the data directory`;
+  // A backup never waits for a download: a dump is always possible.
+  for (const name of ["mariadb-backup", "mbstream"])
+    if ((await findProgram(name)) === null) return `${name} is not installed`;
   const tools = await physicalTools(source.version, task);
   return tools.kind === "done" ? tools.value : tools.failure.what;
 }

@@ -12,7 +12,7 @@ import { seededRandom } from "../../../src/runtime/random.ts";
 import { type MysqlServer, SMALL, startMysqlServer } from "../../targets/mysql-server.ts";
 import { CHANGES, SCHEMA } from "./changes.ts";
 import { LENIENT } from "./column-types.ts";
-import { BACKUP_ACCOUNT, BINLOG, liveContents, openRig, PHYSICAL, type Rig } from "./rig.ts";
+import { allowPhysical, BACKUP_ACCOUNT, BINLOG, liveContents, openRig, type Rig } from "./rig.ts";
 
 const OPERATIONS = [
   "baseBackup",
@@ -129,7 +129,8 @@ async function play(
   let server: Pick<MysqlServer, "host" | "port" | "sql" | "socketFile"> & AsyncDisposable = running.use(
     await startMysqlServer(host, [...BINLOG, binlog, ...settings], port),
   );
-  await server.sql(...BACKUP_ACCOUNT, ...(seed % 2 === 0 ? [PHYSICAL] : []), LENIENT, ...SCHEMA);
+  await server.sql(...BACKUP_ACCOUNT, LENIENT, ...SCHEMA);
+  if (seed % 2 === 0) await allowPhysical(server);
   const points: Point[] = [];
   const unobserved = new Set<number>();
   let unshipped: number[] = [];
@@ -188,7 +189,7 @@ async function play(
   };
 
   await record(-2);
-  await rig.take(server, WORKLOAD);
+  assert.equal((await rig.take(server, WORKLOAD)).file, seed % 2 === 0 ? "copy.xbstream" : "copy.sql");
   await record(-1);
   for (const [step, kind] of steps.entries()) {
     await commitPrepared();

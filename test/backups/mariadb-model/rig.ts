@@ -11,7 +11,7 @@ import { openRepository } from "../../../src/backups/repository.ts";
 import { cacheFolder } from "../../../src/cli/folders.ts";
 import { orThrow, OutlastError } from "../../../src/domain/outcome.ts";
 import { parseTargetUrl } from "../../../src/engines/target-url.ts";
-import { provideTools } from "../../../src/linux/tools.ts";
+import { foldersOf, provideTools } from "../../../src/linux/tools.ts";
 import { systemClock as clock } from "../../../src/runtime/clock.ts";
 import { removeTree } from "../../../src/runtime/files.ts";
 import { start } from "../../../src/runtime/process.ts";
@@ -28,8 +28,17 @@ export const BACKUP_ACCOUNT = [
   "CREATE USER backup@'%' IDENTIFIED BY 'pw'",
   "GRANT SELECT, SHOW VIEW, TRIGGER, EVENT, BINLOG MONITOR, REPLICATION SLAVE, SLAVE MONITOR ON *.* TO backup@'%'",
 ];
-/** With these privileges too, base backups are taken with mariadb-backup. */
-export const PHYSICAL = "GRANT RELOAD, PROCESS, LOCK TABLES ON *.* TO backup@'%'";
+
+/** Puts mariadb-backup on PATH and grants what it needs, so that base backups are taken with it. */
+export async function allowPhysical(server: Reachable): Promise<void> {
+  const tools = orThrow(
+    await provideTools(["mariadb-backup", "mbstream"], cacheFolder(), AbortSignal.timeout(240_000)),
+  );
+  process.env["PATH"] = [...new Set([...(process.env["PATH"] ?? "").split(":"), ...foldersOf(tools)])].join(
+    ":",
+  );
+  await server.sql("GRANT RELOAD, PROCESS, LOCK TABLES ON *.* TO backup@'%'");
+}
 
 export async function openRig(signal: AbortSignal) {
   const root = await mkdtemp(join(tmpdir(), "outlast-mariadb-"));
