@@ -6,6 +6,7 @@ import type { BackupRecord, Branch } from "../domain/backup.ts";
 import { branchAt, branchFrom, branchOfHistory, branchText, historyOfBranch } from "./branch.ts";
 import { choose, restorable } from "./catalogue.ts";
 import { due } from "./due.ts";
+import { standing } from "./standing.ts";
 import { doubtAboutLatest } from "./latest-doubt.ts";
 import { RECORD } from "./record-example.ts";
 import { expired, outdated } from "./retention.ts";
@@ -163,6 +164,14 @@ test("a new timeline needs a base backup only if none leads to it; until then th
   assert.equal(due(joined, "7", rules, T0 + 21_000).copy, null);
   const apart = [...old, record("log", fork(ROOT, 20), [25, 30], [11, 20])];
   assert.notEqual(due(apart, "7", rules, T0 + 21_000).copy, null);
+  const problems = (records: BackupRecord[]) =>
+    standing(records, { ...rules, recoveryPointMs: 1e6 }, T0 + 21_000).amiss.length;
+  const afterGap = [...old, record("log", ROOT, [950, 990], [0, 20])];
+  assert.deepEqual(
+    [joined, apart, afterGap].map(problems),
+    [0, 1, 1],
+    "status does not wait for the RPO to be missed",
+  );
   const latest = choose(apart, { kind: "latest" });
   assert.ok("backup" in latest);
   assert.equal(doubtAboutLatest(apart, latest, {})?.refused, "abandoned");

@@ -22,7 +22,8 @@ export function doubtsOf(records: readonly BackupRecord[]): Doubt[] {
       const gaps = [...Map.groupBy(cluster, (record) => branchText(branchOf(record))).values()].flatMap(
         missingLogs,
       );
-      found.push(...(gaps.length > 0 ? gaps : unreachableLog(cluster)));
+      const unreachable = unreachableLog(cluster);
+      found.push(...(unreachable.length > 0 ? unreachable : gaps));
     }
     found.push(...missingRows(own), ...failedTest(own));
     const copies = own
@@ -69,23 +70,24 @@ export function failedTest(records: readonly BackupRecord[]): Doubt[] {
   ];
 }
 
-/** The newest batch of one cluster lies on a branch that no base backup leads to. */
-function unreachableLog(records: readonly BackupRecord[]): Doubt[] {
+/** Later WAL exists, but it follows a gap or lies on a branch that no base backup leads to. Waiting does not make it restorable. */
+export function unreachableLog(records: readonly BackupRecord[]): Doubt[] {
   const latest = latestReach(records);
+  if (latest === null) return [];
+  const { backup, until, untilLsn } = latest;
   const log = records.find(
-    ({ kind, branch, at }) =>
+    ({ kind, cluster, branch, from, at }) =>
       kind === "log" &&
-      latest !== null &&
-      branch != null &&
-      branchText(branch) !== branchText(latest.branch) &&
-      microsOf(at) > microsOf(latest.until),
+      cluster === backup.cluster &&
+      microsOf(at) > microsOf(until) &&
+      (from > untilLsn || (branch != null && branchText(branch) !== branchText(latest.branch))),
   );
   if (log === undefined) return [];
   return [
     {
       code: "BACKUP_LOG_MISSING",
-      what: `no base backup of ${log.workload} leads to timeline ${log.line}: nothing after ${latest?.until} can be restored`,
-      next: "take a base backup: 'outlast backup now'",
+      what: `the archive has a gap and no base backup after it: it goes on until ${log.at}, but nothing after ${until} can be restored`,
+      next: "take a new base backup",
     },
   ];
 }

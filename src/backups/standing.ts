@@ -4,7 +4,7 @@ import type { BackupRecord, BackupSpec } from "../domain/backup.ts";
 import { nextDueMs } from "../runtime/schedule.ts";
 import { reaches } from "./catalogue.ts";
 import { currentClusters } from "./clusters.ts";
-import { failedTest, missingRows, VERIFY_FAILED } from "./doubts.ts";
+import { failedTest, missingRows, unreachableLog, VERIFY_FAILED } from "./doubts.ts";
 import { copiesOnly } from "./table.ts";
 
 export interface Standing {
@@ -88,7 +88,7 @@ export function standing(
     ...(late !== null && ageMs !== null && (provenAt === null || nowMs - Date.parse(provenAt) > late)
       ? [provenAt === null ? "no backup was ever restored" : `none was restored since ${provenAt}`]
       : []),
-    ...[...missingRows(records), ...failedTest(records)].map(({ what }) => what),
+    ...[...missingRows(records), ...failedTest(records), ...unreachableLog(records)].map(({ what }) => what),
     ...records
       .filter(({ failed }) => failed === VERIFY_FAILED)
       .map(

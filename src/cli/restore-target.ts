@@ -5,6 +5,7 @@ import { lsnFrom, lsnText } from "../backups/branch.ts";
 import { type Choice, choose, type Selector, selected, type Wanted } from "../backups/catalogue.ts";
 import type { Located, Marker, Surroundings } from "../backups/contract.ts";
 import { coverages, fullTimelineName } from "../backups/coverage.ts";
+import { unreachableLog } from "../backups/doubts.ts";
 import { doubtAboutLatest } from "../backups/latest-doubt.ts";
 import { driverOfEngine } from "../backups/table.ts";
 import { type BackupRecord, type Query, queryFrom } from "../domain/backup.ts";
@@ -122,6 +123,7 @@ export async function chooseTarget(options: TargetOptions, task: TargetTask): Pr
   const latest = pick(task.records, { ...selector, kind: "latest" });
   const doubt = doubtAboutLatest(task.records, latest, selector);
   if (doubt !== null) throw refusal(doubt, task.repository.place);
+  for (const { what } of unreachableLog(task.records)) task.progress(`warning: ${what}`);
   if (options.beforeMistake === undefined) return latest;
   const good = await beforeMistake({
     ...task,

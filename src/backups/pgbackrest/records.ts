@@ -1,7 +1,6 @@
 // Describes one cluster of a stanza as catalogue records: one per backup, and one per run of consecutive WAL segments on a timeline.
 import type { BackupRecord, Branch } from "../../domain/backup.ts";
-import { lastTimeline, lsnFrom, lsnText } from "../branch.ts";
-import { latestReach } from "../catalogue.ts";
+import { lastTimeline, lsnFrom } from "../branch.ts";
 import { instantOf, microsOf } from "../instant.ts";
 import { segmentName } from "../postgresql/segments.ts";
 import { segmentAt } from "../postgresql/wal-records.ts";
@@ -69,11 +68,6 @@ export async function clusterRecords(reader: ClusterReader): Promise<BackupRecor
       problem(
         `the history file of timeline ${timeline} is missing, so backups of earlier timelines do not lead to it`,
       );
-  const reach = latestReach(records);
-  if (reach !== null && records.some(({ at }) => microsOf(at) > microsOf(reach.until)))
-    problem(
-      `the archive has a gap at LSN ${lsnText(reach.untilLsn)} and no backup after it: later WAL exists, but nothing after ${reach.until} can be restored`,
-    );
   return records;
 }
 
