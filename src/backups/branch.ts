@@ -42,7 +42,12 @@ export function branchOfHistory(timeline: number, history: string): Branch | nul
     branch.push({ timeline: Number(parent), from, tag: "" });
     from = end;
   }
-  return timeline > (branch.at(-1)?.timeline ?? 0) ? [...branch, { timeline, from, tag: "" }] : null;
+  if (timeline <= (branch.at(-1)?.timeline ?? 0)) return null;
+  // A recovery that stops before a fork still names its target timeline as the parent, although it has none of that timeline's WAL.
+  return [...branch, { timeline, from, tag: "" }].map((each, at, all) => ({
+    ...each,
+    from: Math.min(...all.slice(at).map((later) => later.from)),
+  }));
 }
 
 /** The history file of the branch's last timeline, as PostgreSQL reads it. */

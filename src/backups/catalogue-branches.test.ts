@@ -115,7 +115,7 @@ test("retention keeps every point that a kept backup leads to, and the latest on
 test("branches survive their stored form and PostgreSQL's history file", () => {
   const branches = fc
     .array(fc.maxSafeNat(), { maxLength: 5 })
-    .map((forks) => forks.reduce((parent, from) => fork(parent, from), ROOT));
+    .map((forks) => forks.toSorted((a, b) => a - b).reduce((parent, from) => fork(parent, from), ROOT));
   fc.assert(
     fc.property(branches, (branch) => {
       assert.deepEqual(branchFrom(branchText(branch)), branch);
@@ -124,6 +124,19 @@ test("branches survive their stored form and PostgreSQL's history file", () => {
     { seed: 31 },
   );
   assert.equal(branchOfHistory(2, "3\t0/10\treason\n"), null);
+});
+
+test("a recovery that stopped before a fork shares no WAL beyond the point where it stopped", () => {
+  assert.deepEqual(branchOfHistory(3, "1\t0/50\treason\n2\t0/20\treason\n"), fork(fork(ROOT, 0x20), 0x20));
+});
+
+test("retention keeps a failed restore test that only a restore by hand has followed", () => {
+  const backup = record("whole", ROOT, [5, 10], [0, 0]);
+  const failed = { ...record("proof", ROOT, [5, 10], [1, 1]), of: null, failed: "BACKUP_NOT_PROVEN" };
+  const byHand = { ...record("proof", ROOT, [5, 10], [2, 2]), of: backup.id };
+  const goneWith = (last: BackupRecord) => outdated([backup, failed, last], { last: 1, days: 0 }, T0 + 1e9);
+  assert.deepEqual(goneWith(byHand), []);
+  assert.deepEqual(goneWith({ ...byHand, rows: 1 }), [failed]);
 });
 
 test("two primaries at one time need --timeline, and two timelines of one number have different names", () => {

@@ -31,6 +31,8 @@ export interface Choice {
   /** For engines with timelines: the branch to follow, and the highest timeline number that the cluster has used. */
   readonly branch?: Branch;
   readonly highestTimeline?: number;
+  /** The user chose the branch, so it need not have been the primary's at `to`. */
+  readonly isTimelineNamed?: boolean;
 }
 
 /** A period in which every point in time can be restored. */
@@ -268,7 +270,11 @@ function chooseTime(
   if (refused !== null) return refused;
   if (exact !== undefined && !(hasTimelines(exact.branch) && leading.length > 0))
     return choiceOf(records, exact, { to: at }, []);
-  if (leading[0] !== undefined) return choiceOf(records, leading[0], { to: at });
+  if (leading[0] !== undefined)
+    return {
+      ...choiceOf(records, leading[0], { to: at }),
+      ...(followsTimeline && { isTimelineNamed: true }),
+    };
   const starts = some.map((each) =>
     hasTimelines(each.branch) && isPeriod(each) ? start(each) : each.backup.at,
   );

@@ -1,11 +1,12 @@
 // What `outlast status` says of a plan's backups: asked of the repository itself, which may be away or closed to whoever asks.
 import { type GroupStanding, groupStanding, groupWords } from "../backups/group-standing.ts";
+import { readCatalogue } from "../backups/read-catalogue.ts";
 import { groupOf } from "../domain/backup.ts";
 import { type Failure, OutlastError } from "../domain/outcome.ts";
 import type { Plan } from "../domain/plan.ts";
 import type { Clock } from "../runtime/clock.ts";
 import { within } from "../runtime/within.ts";
-import { repositoryOf } from "./backup-options.ts";
+import { repositoryOf, say } from "./backup-options.ts";
 
 export type BackupsSeen = GroupStanding | { readonly unknown: Failure };
 
@@ -22,7 +23,10 @@ export async function seeBackups(
   try {
     return await within(ANSWER_MAX_MS, signal, async (bounded) => {
       const repository = await repositoryOf(backup, bounded);
-      const records = await repository.records(backup.with === undefined ? name : null, bounded);
+      const records = await readCatalogue(
+        { repository, signal: bounded, progress: say },
+        backup.with === undefined ? name : null,
+      );
       return groupStanding(groupOf(name, backup), records, Date.parse(clock.wall()));
     });
   } catch (cause) {

@@ -4,77 +4,21 @@ import { mkdir, readdir, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { choose } from "../../src/backups/catalogue.ts";
-import { instantOf } from "../../src/backups/instant.ts";
 import { postgresqlBackups as driver } from "../../src/backups/postgresql/driver.ts";
 import { prove } from "../../src/backups/prove.ts";
 import { systemClock as clock } from "../../src/runtime/clock.ts";
-import { outlastCommand, run } from "../../src/runtime/process.ts";
-import { type Rig, type Server, startRig } from "./archiver-rig.ts";
-
-type Archive = Awaited<ReturnType<Rig["archive"]>>;
+import { type Rig, startRig } from "./archiver-rig.ts";
+import { NOTES, note, notes, now, outlast, primary, refused, restored } from "./restore-rig.ts";
 
 let rig: Rig;
-let restores = 0;
 before(async () => {
   rig = await startRig(61);
 });
 after(() => rig?.[Symbol.asyncDispose]());
 
-const outlast = ({ task }: Archive, ...words: string[]) =>
-  run(
-    outlastCommand(
-      ...words,
-      "--repository",
-      task.repository.place,
-      "--password-file",
-      join(task.home, "password"),
-    ),
-    { timeoutMs: 120_000 },
-  );
-
-function restore(archive: Archive, ...words: string[]) {
-  restores += 1;
-  return outlast(
-    archive,
-    "restore",
-    "--to",
-    join(dirname(archive.task.folder), `back-${restores}`),
-    "-o",
-    "json",
-    ...words,
-  );
-}
-
-async function restored(archive: Archive, query: string, ...words: string[]) {
-  const { code, stdout, stderr } = await restore(archive, "--ask", query, ...words);
-  assert.equal(code, 0, stderr);
-  return JSON.parse(stdout);
-}
-
-const NOTES = "postgres: select string_agg(note, ',' order by id) from notes";
-const notes = async (archive: Archive, ...words: string[]) =>
-  (await restored(archive, NOTES, ...words)).answers[0];
-const note = (server: Server, text: string) =>
-  server.sql(`insert into notes (note) values ('${text}') returning xmin`);
-const now = async (server: Server) => instantOf(await server.nowUs());
-
-async function refused(archive: Archive, code: string, ...words: string[]): Promise<string> {
-  const { code: exit, stderr } = await restore(archive, ...words);
-  assert.match(stderr, new RegExp(`^outlast: ${code} `, "m"));
-  assert.equal(exit, 1);
-  return stderr;
-}
-
-async function primary(): Promise<Server> {
-  const server = await rig.primary();
-  await server.sql("create table notes (id serial, note text)");
-  await note(server, "first");
-  return server;
-}
-
 test("a transaction id, a restore point, an LSN and a time each select their own point", async () => {
   await using archive = await rig.archive();
-  const server = await primary();
+  const server = await primary(rig);
   await using archiver = await archive.follow(server);
   await archive.take(server);
   const xid = await note(server, "xid");
@@ -117,7 +61,7 @@ test("a transaction id, a restore point, an LSN and a time each select their own
 
 test("a dropped database comes back with its last commit, and a new tablespace stays inside the target", async () => {
   await using archive = await rig.archive();
-  const server = await primary();
+  const server = await primary(rig);
   await using archiver = await archive.follow(server);
   await archive.take(server);
   const location = join(dirname(archive.task.folder), "space");
@@ -134,53 +78,14 @@ test("a dropped database comes back with its last commit, and a new tablespace s
   await assert.rejects(readdir(location), { code: "ENOENT" });
 });
 
-test("after a failover with loss, a time restores the timeline that was primary then", async () => {
-  await using archive = await rig.archive();
-  const old = await primary();
-  const times = { lost: "", down: "" };
-  let promoted: Server;
-  {
-    await using archiver = await archive.follow(old);
-    await archive.take(old);
-    promoted = await rig.standby(old);
-    await promoted.stop();
-    for (let segment = 0; segment < 4; segment += 1)
-      await old.sql("insert into rows values (1)", "select pg_switch_wal()");
-    await note(old, "lost");
-    times.lost = await now(old);
-    await archiver.ship();
-  }
-  times.down = await now(old);
-  await old.crash();
-  await promoted.start();
-  await promoted.sql("select pg_promote()");
-  await note(promoted, "new");
-  const time = await now(promoted);
-  await note(promoted, "later");
-  await using archiver = await archive.follow(promoted);
-  await archiver.ship();
-
-  assert.equal(await notes(archive, "--at", time), "first,new");
-  assert.equal(await notes(archive), "first,new,later");
-  const abandoned = await restored(archive, NOTES, "--at", times.lost);
-  assert.deepEqual(abandoned.answers, ["first,lost"]);
-  assert.ok(
-    (await readdir(join(abandoned.folder, "pg_wal"))).includes("00000003.history"),
-    "timeline 2 is not reused",
-  );
-  assert.equal(await notes(archive, "--timeline", "1"), "first,lost");
-  await refused(archive, "MOMENT_IN_GAP", "--at", times.down);
-  const listed = JSON.parse((await outlast(archive, "backup", "list", "-o", "json")).stdout);
-  assert.deepEqual(
-    listed.restorable.map((period: { timeline: string }) => period.timeline),
-    ["1", "2"],
-  );
-  assert.equal(listed.gaps.length, 1);
-});
-
 test("two clusters under one name turn status red and need --cluster, until one is expired", async () => {
   await using archive = await rig.archive();
-  const [ours, theirs] = [await primary(), await rig.otherCluster()];
+  const [ours, theirs] = [await primary(rig), await rig.otherCluster()];
+  // What an interrupted DROP DATABASE leaves. It must not fail the restore tests below.
+  await ours.sql(
+    "create database invalid",
+    "update pg_database set datconnlimit = -2 where datname = 'invalid'",
+  );
   const [first, second] = [await archive.take(ours), await archive.take(theirs)];
   const status = () => outlast(archive, "backup", "status", "--recovery-point", "1h");
   await refused(archive, "TARGET_AMBIGUOUS");

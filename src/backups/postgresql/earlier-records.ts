@@ -20,17 +20,59 @@ export async function withBranches(records: readonly BackupRecord[], task: Task)
   const isEarlier = ({ engine, branch, line }: BackupRecord) =>
     engine === "postgresql" && branch == null && line > 1;
   const branches = new Map<string, Branch | null>();
-  for (const [key, logs] of Map.groupBy(
-    records.filter((each) => isEarlier(each) && each.kind === "log"),
-    keyOf,
-  )) {
-    const newest = logs.reduce((best, each) => (each.at > best.at ? each : best));
-    branches.set(key, await branchIn(newest, task));
+  const newestFirst = records
+    .filter((each) => isEarlier(each) && each.kind === "log")
+    .toSorted((a, b) => b.line - a.line || microsOf(b.at) - microsOf(a.at));
+  for (const log of newestFirst) {
+    if (branches.has(keyOf(log))) continue;
+    const branch = await branchIn(log, task);
+    branches.set(keyOf(log), branch);
+    // One history file describes the ancestors too, which saves a call to the repository for each.
+    for (const [at, { timeline }] of (branch ?? []).entries())
+      branches.set(keyOf({ ...log, line: timeline }), branch?.slice(0, at + 1) ?? null);
   }
+  const starts = new Map<string, string>();
   return records.map((record) => {
-    const branch = isEarlier(record) ? branches.get(keyOf(record)) : null;
-    return branch == null ? record : { ...record, branch };
+    const key = keyOf(record);
+    const branch = isEarlier(record) ? branches.get(key) : null;
+    if (branch == null) return record;
+    if (record.kind !== "log") return { ...record, branch };
+    const since = starts.get(key) ?? startOfTimeline(records, record);
+    starts.set(key, since);
+    return { ...record, branch, since };
   });
+}
+
+/**
+ * Earlier releases did not store when a timeline began, and deleted a batch once one of a later timeline contained it. The batches of a
+ * timeline therefore stand for all the time since the last record of an older one. `refuseDuringFailover` checks the target against the WAL.
+ */
+function startOfTimeline(records: readonly BackupRecord[], { cluster, line, at }: BackupRecord): string {
+  const timesOf = (isMeant: (timeline: number) => boolean) =>
+    records
+      .filter((each) => each.cluster === cluster && each.kind !== "proof" && isMeant(each.line))
+      .map((each) => microsOf(each.at));
+  const firstUs = timesOf((timeline) => timeline === line).reduce((a, b) => Math.min(a, b), microsOf(at));
+  const before = timesOf((timeline) => timeline < line).filter((atUs) => atUs < firstUs);
+  return instantOf(before.length === 0 ? firstUs : before.reduce((a, b) => Math.max(a, b)) + 1);
+}
+
+/** Between the last commit before a fork and the promotion, the old primary may have acknowledged commits that the new timeline lacks. */
+export function refuseDuringFailover(
+  { to, isTimelineNamed = false }: Choice,
+  { laterTimeline, lastWriteUs }: RecoveryTarget,
+): void {
+  if (laterTimeline === null || isTimelineNamed || to === null || lastWriteUs === microsOf(to)) return;
+  throw new OutlastError(
+    {
+      code: "TARGET_AMBIGUOUS",
+      definite: true,
+      what: `the target precedes the promotion to timeline ${laterTimeline}, and the repository does not show whether the old primary had further commits by then`,
+      where: `recovery target ${to}`,
+      next: `add --timeline ${laterTimeline} to restore the data with which that timeline began`,
+    },
+    1,
+  );
 }
 
 async function branchIn(log: BackupRecord, { repository, signal, progress }: Task): Promise<Branch | null> {
@@ -63,7 +105,7 @@ export async function refuseMislabelled(
   { next, lastWriteUs }: RecoveryTarget,
 ): Promise<void> {
   const newest = batches.at(-1);
-  if (newest?.record.kind !== "log" || newest.record.branch != null || next !== null) return;
+  if (newest?.record.kind !== "log" || newest.record.mark != null || next !== null) return;
   const { timeline } = lastTimeline(branch);
   const later = segmentFiles(await listFolder(newest.directory)).find(({ line }) => line > timeline)?.line;
   if (later === undefined || to === null || lastWriteUs === microsOf(to)) return;

@@ -1,16 +1,16 @@
 // Fetches the WAL that a restore needs and lays it out as one archive directory, which holds only files of the chosen branch.
-import { link, open, rename, writeFile } from "node:fs/promises";
+import { chmod, copyFile, link, open, rename, rm, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { BackupRecord, Branch } from "../../domain/backup.ts";
 import { OutlastError } from "../../domain/outcome.ts";
 import { listFolder, makeFolderOf, removeTree } from "../../runtime/files.ts";
 import { otherOwner } from "../../runtime/owner.ts";
-import { historyOfBranch, lastTimeline, lsnText } from "../branch.ts";
+import { branchAt, historyOfBranch, lastTimeline, lsnText } from "../branch.ts";
 import type { RestoreTask, Surroundings, WalRange } from "../contract.ts";
 import { NO_STEPS } from "../steps.ts";
 import { historyName, segmentFiles, segmentName } from "./segments.ts";
 import { unpackInto } from "./unpack.ts";
-import type { WalDirectory } from "./wal-records.ts";
+import { segmentAt, type WalDirectory } from "./wal-records.ts";
 
 /** Inside the target directory while the restore runs. */
 export const LOGS = "outlast-logs";
@@ -145,6 +145,23 @@ async function refuseDivergence(
     },
     1,
   );
+}
+
+/**
+ * Shortens the branch to the timeline on which replay ends, at `end`. PostgreSQL names recovery_target_timeline as the parent of its new
+ * timeline even if replay stopped before it began (StartupXLOG in xlog.c), and that history would claim WAL which the server never had.
+ */
+export async function endingAt(wal: WalDirectory, end: number): Promise<WalDirectory> {
+  const shortened = { ...wal, branch: branchAt(wal.branch, end - 1) };
+  const [source, file] = [wal, shortened].map((each) => join(wal.directory, segmentAt(each, end - 1)));
+  if (source === undefined || file === undefined || source === file) return shortened;
+  // Only the later timeline's file is certain to reach the fork. Read-ahead must not find that timeline's pages in the copy.
+  await rm(file, { force: true });
+  await copyFile(source, file);
+  await chmod(file, 0o644);
+  await truncate(file, ((end - 1) % wal.segmentBytes) + 1);
+  await truncate(file, wal.segmentBytes);
+  return shortened;
 }
 
 /**

@@ -44,7 +44,11 @@ type Searched = Found & { readonly doubtfulAt?: string | null };
 /** Recovers to exactly that commit. Returns null if the answer is bad there too. */
 async function askExactly(task: SearchTask, at: string): Promise<Found | null> {
   const { lsn: _end, ...choice } = task.choice;
-  const exact = { ...task, choice: { ...choice, to: later(at, choice.backup.since) }, queries: [task.query] };
+  const exact = {
+    ...task,
+    choice: { ...choice, to: later(at, choice.backup.since), isTimelineNamed: true },
+    queries: [task.query],
+  };
   try {
     const { place, replay } = await unpackCopy(exact);
     const { answers } = await rollForward({ ...exact, ...place }, replay);
@@ -63,7 +67,7 @@ async function askExactly(task: SearchTask, at: string): Promise<Found | null> {
 
 async function replayAsking(task: SearchTask, fromMs: number, untilMs: number): Promise<Searched> {
   try {
-    const { place, replay } = await unpackCopy(task);
+    const { place, replay } = await unpackCopy(task, false);
     const settings = replay === null ? {} : replaySettings(replay);
     return await withOwnFolder(place.folder, (own) => askAlong(task, place, own, settings, fromMs, untilMs));
   } finally {

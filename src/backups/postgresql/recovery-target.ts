@@ -17,6 +17,8 @@ export interface RecoveryTarget {
   readonly lastWriteUs: number | null;
   /** The first transaction that is left out; null if the fetched WAL has none. */
   readonly next: { readonly lsn: number; readonly atUs: number } | null;
+  /** A timeline that began after the target time and before `next`; null if there is none. */
+  readonly laterTimeline: number | null;
   /** The highest limits that the primary had during the replayed WAL, by setting. */
   readonly limits: Readonly<Record<string, number>>;
 }
@@ -33,10 +35,11 @@ export async function resolveTarget(
   const untilUs = lsn === undefined && to !== null ? microsOf(to) : Number.POSITIVE_INFINITY;
   const limits: Record<string, number> = {};
   const tablespaces: Tablespace[] = [];
-  const found: { -readonly [Key in "last" | "lastWriteUs" | "next"]: RecoveryTarget[Key] } = {
+  const found: { -readonly [Key in Exclude<keyof RecoveryTarget, "limits">]: RecoveryTarget[Key] } = {
     last: null,
     lastWriteUs: null,
     next: null,
+    laterTimeline: null,
   };
   const visit = (event: WalEvent): "stop" | undefined => {
     if (event.kind === "tablespace") tablespaces.push(event);
@@ -44,12 +47,13 @@ export async function resolveTarget(
       for (const [name, value] of Object.entries(event.limits))
         limits[name] = Math.max(value, limits[name] ?? 0);
     if (event.kind === "restore-point" && event.lsn === lsn) found.last = event;
+    if (event.kind === "promotion" && event.atUs > untilUs) found.laterTimeline = event.timeline;
     if (event.kind !== "transaction") return undefined;
     if (event.atUs > untilUs || (lsn !== undefined && event.lsn > lsn)) {
       found.next = event;
       return "stop";
     }
-    [found.last, found.lastWriteUs] = [event, event.atUs];
+    [found.last, found.lastWriteUs, found.laterTimeline] = [event, event.atUs, null];
     return undefined;
   };
 

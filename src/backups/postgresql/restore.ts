@@ -14,8 +14,8 @@ import { NO_STEPS } from "../steps.ts";
 import { bootstrapSuperuser } from "./bootstrap-superuser.ts";
 import { combined } from "./combined.ts";
 import { deliver } from "./deliver.ts";
-import { refuseMislabelled } from "./earlier-records.ts";
-import { fetchWal, joinBatches, LOG_FOLDER, LOGS, writeHistories } from "./fetch-wal.ts";
+import { refuseDuringFailover, refuseMislabelled } from "./earlier-records.ts";
+import { endingAt, fetchWal, joinBatches, LOG_FOLDER, LOGS, writeHistories } from "./fetch-wal.ts";
 import type { Place } from "./isolated-server.ts";
 import { resolveTarget } from "./recovery-target.ts";
 import { canReplayOn, type Replay, rollForward } from "./roll-forward.ts";
@@ -51,6 +51,7 @@ async function fetchBackup(task: Task, programs: Place["programs"]): Promise<voi
 /** Fetches everything that recovery needs. `replay` is null if an interrupted attempt had finished recovery. */
 export async function unpackCopy(
   task: Task,
+  isPromoted = task.delivery?.role !== "standby",
 ): Promise<{ readonly place: Place; readonly replay: Replay | null }> {
   const { folder, signal, steps = NO_STEPS } = task;
   const beganMs = clock.nowMs();
@@ -72,10 +73,14 @@ export async function unpackCopy(
   const { branch = [{ timeline: line, from: 0, tag: "" }] } = choice;
   const batches = await fetchWal(task, choice.logs);
   const wal = await joinBatches(batches, branch, join(folder, LOGS, LOG_FOLDER), folder);
-  await writeHistories(wal, choice.highestTimeline ?? lastTimeline(branch).timeline);
   const target = await resolveTarget(wal, choice, signal);
-  await refuseMislabelled(batches, branch, choice, target);
-  return { place: { ...place, logs: wal.directory }, replay: { branch, target } };
+  if (task.repository.postgresql === undefined) {
+    refuseDuringFailover(choice, target);
+    await refuseMislabelled(batches, branch, choice, target);
+  }
+  const followed = isPromoted ? await endingAt(wal, target.last?.end ?? choice.backup.to) : wal;
+  await writeHistories(followed, choice.highestTimeline ?? lastTimeline(branch).timeline);
+  return { place: { ...place, logs: wal.directory }, replay: { branch: followed.branch, target } };
 }
 
 export const restoreCopy = (task: RestoreTask): Promise<Restored> =>

@@ -171,8 +171,9 @@ const TABLES = `select json_agg(format('only %I.%I', nspname, relname))
   and not exists (select from pg_index join pg_class i on i.oid = indexrelid where indrelid = pg_class.oid and i.relam >= 16384)`;
 
 async function contents(server: Isolated, { queries, onTrial, signal }: RollTask) {
+  // A connection limit of -2 marks a database whose DROP was interrupted.
   const { rows } = await server.client.query<{ name: string; bytes: string }>(
-    "select datname as name, pg_database_size(oid)::text as bytes from pg_database where datallowconn order by 1",
+    "select datname as name, pg_database_size(oid)::text as bytes from pg_database where datallowconn and datconnlimit <> -2 order by 1",
   );
   const answers: (string | null)[] = [];
   for (const query of queries) answers.push(await server.ask(query));

@@ -272,7 +272,7 @@ async function status(options: RunOptions & ListOptions & { readonly listen?: st
       ? { ...options, every: options.recoveryPoint }
       : options;
   const look = async (): Promise<GroupStanding> => {
-    const records = await repository.records(together ? null : workload, signal);
+    const records = await readCatalogue({ repository, signal, progress: say }, together ? null : workload);
     if (together) return groupStanding(group, records, Date.parse(clock.wall()));
     const rules = rulesOf(meant, backup, records[0]?.engine ?? "");
     const found = standing(records, rules, Date.parse(clock.wall()));

@@ -1,0 +1,121 @@
+// Restores across promotions, on a real PostgreSQL and a real repository.
+import assert from "node:assert/strict";
+import { readdir, readFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { after, before, test } from "node:test";
+import { fetchBatch, LOG_FOLDER } from "../../src/backups/postgresql/fetch-wal.ts";
+import { type Rig, type Server, startRig } from "./archiver-rig.ts";
+import { type Archive, NOTES, note, notes, now, outlast, primary, refused, restored } from "./restore-rig.ts";
+
+let rig: Rig;
+before(async () => {
+  rig = await startRig(68);
+});
+after(() => rig?.[Symbol.asyncDispose]());
+
+test("after a failover with loss, a time restores the timeline that was primary then", async () => {
+  await using archive = await rig.archive();
+  const old = await primary(rig);
+  const times = { lost: "", down: "" };
+  let promoted: Server;
+  {
+    await using archiver = await archive.follow(old);
+    await archive.take(old);
+    promoted = await rig.standby(old);
+    await promoted.stop();
+    for (let segment = 0; segment < 4; segment += 1)
+      await old.sql("insert into rows values (1)", "select pg_switch_wal()");
+    await note(old, "lost");
+    times.lost = await now(old);
+    await archiver.ship();
+  }
+  times.down = await now(old);
+  await old.crash();
+  await promoted.start();
+  await promoted.sql("select pg_promote()");
+  await note(promoted, "new");
+  const time = await now(promoted);
+  await note(promoted, "later");
+  await using archiver = await archive.follow(promoted);
+  await archiver.ship();
+
+  assert.equal(await notes(archive, "--at", time), "first,new");
+  assert.equal(await notes(archive), "first,new,later");
+  const abandoned = await restored(archive, NOTES, "--at", times.lost);
+  assert.deepEqual(abandoned.answers, ["first,lost"]);
+  assert.ok(
+    (await readdir(join(abandoned.folder, "pg_wal"))).includes("00000003.history"),
+    "timeline 2 is not reused",
+  );
+  assert.equal(await notes(archive, "--timeline", "1"), "first,lost");
+  await refused(archive, "MOMENT_IN_GAP", "--at", times.down);
+  const listed = JSON.parse((await outlast(archive, "backup", "list", "-o", "json")).stdout);
+  assert.deepEqual(
+    listed.restorable.map((period: { timeline: string }) => period.timeline),
+    ["1", "2"],
+  );
+  assert.equal(listed.gaps.length, 1);
+});
+
+/** Archives a planned switchover, with a time before the last commit of timeline 1, one after it, and one before the first of timeline 2. */
+async function switchover(archive: Archive) {
+  const old = await primary(rig);
+  const promoted = await rig.standby(old);
+  const times = { before: "", between: "", promoted: "" };
+  {
+    await using archiver = await archive.follow(old);
+    await archive.take(old);
+    await note(old, "old");
+    times.before = await now(old);
+    await archiver.ship();
+  }
+  await note(old, "last");
+  times.between = await now(old);
+  await old.stop();
+  await promoted.sql("select pg_promote()");
+  times.promoted = await now(promoted);
+  await note(promoted, "new");
+  await using archiver = await archive.follow(promoted);
+  await archiver.ship();
+  return times;
+}
+
+test("a restore that ends before a fork descends from the timeline on which it ended", async () => {
+  await using archive = await rig.archive();
+  const times = await switchover(archive);
+  const { answers, folder } = await restored(archive, NOTES, "--at", times.promoted);
+  assert.deepEqual(answers, ["first,old,last"]);
+  const history = await readFile(join(folder, "pg_wal", "00000003.history"), "utf8");
+  assert.deepEqual(history.match(/^\d+/gm), ["1"]);
+});
+
+test("the one batch that an earlier release kept of a switchover restores both timelines", async () => {
+  await using archive = await rig.archive();
+  const times = await switchover(archive);
+  const { repository, signal, folder } = archive.task;
+  const logs = (await archive.records()).filter(({ kind }) => kind === "log");
+  const into = join(dirname(folder), "merged");
+  for (const log of logs) await fetchBatch(archive.task, log, log, into, folder);
+  const { snapshot } = await repository.keepFolder(join(into, LOG_FOLDER), { id: "earlier" }, signal);
+  const newest = logs.find(({ line }) => line === 2);
+  assert.ok(newest !== undefined);
+  const from = Math.min(...logs.map((log) => log.from));
+  const earlier = { ...newest, id: "earlier", snapshot, from, since: newest.at, branch: null, mark: null };
+  await repository.keepRecord(earlier, signal);
+  await repository.drop(
+    logs.map(({ id }) => id),
+    false,
+    signal,
+  );
+
+  assert.equal(await notes(archive, "--at", times.before), "first,old");
+  assert.equal(await notes(archive, "--at", times.promoted), "first,old,last");
+  assert.match(await refused(archive, "TARGET_AMBIGUOUS", "--at", times.between), /--timeline 2/);
+  assert.equal(await notes(archive, "--at", times.between, "--timeline", "2"), "first,old,last");
+  assert.equal(
+    (await outlast(archive, "backup", "status", "--recovery-point", "1h", "-o", "json")).stdout.includes(
+      newest.at,
+    ),
+    true,
+  );
+});
