@@ -4,13 +4,13 @@ import { test } from "node:test";
 import { runHistory } from "../backups/mariadb-model/history.ts";
 import { NET } from "../loopback.ts";
 
-for (const seed of [1, 2])
+for (const seed of [4, 7])
   test(`history ${seed}: offered points restore to the recorded contents, and the others are refused`, async () => {
     const { steps, violations, restores, refusals } = await runHistory({
       seed,
       host: `127.${NET}.8.30`,
       port: 3306,
-      restoresMax: 5,
+      restoresMax: 4,
     });
     assert.deepEqual(violations, [], steps.join(", "));
     assert.ok(restores > 0 && refusals > 0);

@@ -65,8 +65,9 @@ async function headOf({ log, query }: Source, position: number): Promise<string>
   const { file, offset } = placeOf(position);
   const name = fileName(log.base, file);
   const [row] = await query(`SELECT BINLOG_GTID_POS('${name}', ${offset}) AS gtid`);
-  if (row?.["gtid"] == null) throw new RangeError(`${name} has no GTID position at ${offset}`);
-  return `-- CHANGE MASTER TO MASTER_LOG_FILE='${name}', MASTER_LOG_POS=${offset};\n-- SET GLOBAL gtid_slave_pos='${String(row["gtid"])}';\n`;
+  const gtid = row?.["gtid"];
+  if (typeof gtid !== "string") throw new RangeError(`${name} has no GTID position at ${offset}`);
+  return `-- CHANGE MASTER TO MASTER_LOG_FILE='${name}', MASTER_LOG_POS=${offset};\n-- SET GLOBAL gtid_slave_pos='${gtid}';\n`;
 }
 
 async function* withRows(snapshot: Snapshot): AsyncGenerator<Buffer> {

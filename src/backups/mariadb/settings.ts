@@ -37,7 +37,10 @@ const PLUGINS = `SELECT DISTINCT PLUGIN_LIBRARY AS library FROM information_sche
 export async function readSettings(query: Query): Promise<Settings> {
   const rows = await query("SHOW GLOBAL VARIABLES");
   const all: Settings = Object.fromEntries(
-    rows.map((row) => [String(row["Variable_name"]), String(row["Value"] ?? "")]),
+    rows.map(({ Variable_name: name, Value: value }) => [
+      String(name),
+      typeof value === "string" ? value : "",
+    ]),
   );
   const plugins = (await query(PLUGINS)).map(({ library }) => String(library));
   const options: Readonly<Record<string, string | undefined>> = {

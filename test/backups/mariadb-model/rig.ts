@@ -67,7 +67,8 @@ export async function openRig(signal: AbortSignal) {
       ...restored,
       folder,
       async run(options: readonly string[] = ["--skip-networking"]) {
-        const server = await start(["sh", "-c", `exec ${restored.start} "$@"`, "sh", ...options], {
+        // Servers that share a tmpdir delete each other's temporary tables when they start.
+        const server = await start(["sh", "-c", `exec ${restored.start} --tmpdir=. "$@"`, "sh", ...options], {
           stdio: "ignore",
         });
         const socketFile = join(folder, "mariadbd.sock");
