@@ -219,6 +219,22 @@ test("half a copy is none", async () => {
   assert.deepEqual(await repository.records(null, signal), earlier);
 });
 
+test("a missing password is named, with where to put it", async () => {
+  const copy = {
+    ...surroundings(),
+    url: { ...url(), password: null },
+    workload: "shop",
+    id: "x",
+    name: null,
+  };
+  await assert.rejects(driver.take(copy), (cause: unknown) => {
+    assert.ok(cause instanceof OutlastError);
+    assert.match(cause.failure.what, /asks for a password/);
+    assert.match(cause.failure.next, /\.pgpass/);
+    return true;
+  });
+});
+
 test("a page that the disk has damaged makes no backup, and its file is told", async () => {
   await server.sql("create table old as select generate_series(1, 200) as id", "shop");
   await server.sql("vacuum (freeze) old", "shop"); // else the server may write the page once more, and it is whole again

@@ -1,6 +1,6 @@
 // The PostgreSQL that is backed up, reached as its own tools reach it. Its password goes through the environment, never over a command line.
 import type pg from "pg";
-import { OutlastError } from "../../domain/outcome.ts";
+import { type Failure, OutlastError } from "../../domain/outcome.ts";
 import type { TakeTask } from "../contract.ts";
 import { hostsInTurn } from "../../engines/first-host.ts";
 import { failureOf } from "../../engines/postgresql/target/answers.ts";
@@ -70,6 +70,17 @@ const ANSWER_MS = 30_000;
 
 type SourceTask = Pick<TakeTask, "url" | "env" | "home" | "signal">;
 
+/** The driver's own message for a missing password names neither the cause nor a remedy. */
+function explainPassword(failure: Failure): Failure {
+  const isMissing = failure.what.includes("client password must be");
+  if (!isMissing && failure.code !== "SQLSTATE_28P01") return failure;
+  return {
+    ...failure,
+    what: isMissing ? "the server asks for a password, and none was found" : failure.what,
+    next: "put the role's password in ~/.pgpass (or $PGPASSFILE) with mode 0600, as HOST:PORT:*:ROLE:PASSWORD",
+  };
+}
+
 async function dial(reach: Reach, where: string, signal: AbortSignal) {
   const plain = plainHosts();
   const dialled = await hostsInTurn(reach.hosts).first<Dialled & { readonly host: TargetHost }>(
@@ -77,7 +88,7 @@ async function dial(reach: Reach, where: string, signal: AbortSignal) {
       try {
         return { kind: "done", value: { ...(await dialHost(reach, host, plain, ending)), host } };
       } catch (cause) {
-        return { kind: "failed", failure: failureOf(cause, false, where, "PostgreSQL") };
+        return { kind: "failed", failure: explainPassword(failureOf(cause, false, where, "PostgreSQL")) };
       }
     },
     ({ client }) => destroy(client),
