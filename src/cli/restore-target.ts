@@ -19,6 +19,7 @@ export interface TargetOptions extends Selector {
   readonly xid?: number;
   readonly restorePoint?: string;
   readonly beforeMistake?: string;
+  readonly standby?: boolean;
 }
 
 export const usage = (what: string, where: string, next: string): OutlastError =>
@@ -56,7 +57,10 @@ export const targetOptions = (): Option[] => [
     "--before-mistake <database: query>",
     "restore to the last point in time at which this query returned true",
   ),
-  new Option("--backup <name>", "restore this base backup (id or name); with a target, start from it"),
+  new Option(
+    "--backup <name>",
+    "restore this base backup (id or name); with a target or --standby, start from it",
+  ),
   new Option(
     "--timeline <timeline>",
     "follow this timeline (default: the one that was primary at the target)",
@@ -118,7 +122,9 @@ export async function chooseTarget(options: TargetOptions, task: TargetTask): Pr
     const on = { backup, cluster: coverage.backup.cluster, timeline: fullTimelineName(coverage.branch) };
     return { ...pick(await task.reread(), { ...on, kind: "lsn", lsn: found.lsn }), to: found.at };
   }
-  if (backup !== undefined && timeline === undefined && options.beforeMistake === undefined)
+  // A standby needs the archived WAL after its base backup: the primary has usually removed it.
+  const replaysWal = options.standby === true || (timeline ?? options.beforeMistake) !== undefined;
+  if (backup !== undefined && !replaysWal)
     return pick(task.records, { cluster, kind: "named", name: backup });
   const latest = pick(task.records, { ...selector, kind: "latest" });
   const doubt = doubtAboutLatest(task.records, latest, selector);

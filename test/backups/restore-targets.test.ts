@@ -20,7 +20,7 @@ test("a transaction id, a restore point, an LSN and a time each select their own
   await using archive = await rig.archive();
   const server = await primary(rig);
   await using archiver = await archive.follow(server);
-  await archive.take(server);
+  const backup = await archive.take(server);
   const xid = await note(server, "xid");
   await note(server, "point");
   await server.sql("select pg_create_restore_point('release')", "select pg_create_restore_point('twice')");
@@ -57,6 +57,11 @@ test("a transaction id, a restore point, an LSN and a time each select their own
   assert.deepEqual(standby.answers, ["first,xid,point,lsn,time,last"]);
   const signals = (await readdir(standby.folder)).filter((name) => name.endsWith(".signal"));
   assert.deepEqual(signals, ["standby.signal"]);
+  assert.equal(
+    await notes(archive, "--standby", "--backup", backup.id),
+    "first,xid,point,lsn,time,last",
+    "a standby from a named backup replays the archive too",
+  );
 });
 
 test("a dropped database comes back with its last commit, and a new tablespace stays inside the target", async () => {

@@ -37,7 +37,6 @@ import { planLine, tellRestored } from "../restore-words.ts";
 
 interface Options extends RepositoryOptions, TargetOptions {
   readonly to: string;
-  readonly standby?: boolean;
   readonly replacement?: boolean;
   readonly recoveryOption?: Readonly<Record<string, string>>;
   readonly ask: readonly string[];
