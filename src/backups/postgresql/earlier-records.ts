@@ -83,10 +83,10 @@ async function branchIn(log: BackupRecord, { repository, signal, progress }: Tas
     await repository.stream(log.snapshot, `/${LOG_FOLDER}/${name}`, { argv }, { signal });
     return branchOfHistory(log.line, (await readText(file)) ?? "");
   } catch (cause) {
-    if (signal.aborted || !(cause instanceof OutlastError) || !/not found/.test(cause.failure.what))
+    if (signal.aborted || !(cause instanceof OutlastError) || cause.failure.code === "REPOSITORY_UNREACHABLE")
       throw cause;
     progress(
-      `warning: batch ${log.id} lacks ${name}, so timeline ${log.line} is restorable only from its own base backups`,
+      `warning: ${name} cannot be read from batch ${log.id} (${cause.failure.what}), so timeline ${log.line} is restorable only from its own base backups`,
     );
     return null;
   } finally {

@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { OutlastError } from "../domain/outcome.ts";
+import { readCatalogue } from "./read-catalogue.ts";
+import { RECORD } from "./record-example.ts";
+import type { Repository } from "./repository.ts";
+
+test("a damaged batch of an earlier release is a warning, and an unreachable repository an error", async () => {
+  const records = [RECORD, { ...RECORD, id: "batch", kind: "log", line: 2, branch: null } as const];
+  const warnings: string[] = [];
+  const readFailing = (code: string) => {
+    const failure = { code, definite: true, what: "bad pack", where: "here", next: "repair it" };
+    const repository: Pick<Repository, "records" | "stream"> = {
+      records: async () => records,
+      stream: () => Promise.reject(new OutlastError(failure)),
+    };
+    const { signal } = new AbortController();
+    return readCatalogue(
+      { repository: repository as Repository, signal, progress: (line) => warnings.push(line) },
+      null,
+    );
+  };
+  await assert.rejects(readFailing("REPOSITORY_UNREACHABLE"), /REPOSITORY_UNREACHABLE/);
+  assert.deepEqual(await readFailing("REPOSITORY_DAMAGED"), records);
+  assert.match(warnings.join(), /00000002\.history .*bad pack/);
+});
