@@ -2,6 +2,8 @@
 import { rm } from "node:fs/promises";
 import { OutlastError } from "../domain/outcome.ts";
 import { choose } from "./catalogue.ts";
+import { currentClusters } from "./clusters.ts";
+import { doubtAboutLatest } from "./latest-doubt.ts";
 import type { AnyDriver, Surroundings } from "./contract.ts";
 import { withPartialCatalogue } from "./partial-catalogue.ts";
 import { readCatalogue } from "./read-catalogue.ts";
@@ -34,12 +36,24 @@ export async function bringNewest(task: BringTask): Promise<string> {
 
 async function layOutNewest(task: BringTask): Promise<string> {
   const { repository, workload, engine, driverOf } = task;
-  const choice = choose(await readCatalogue(task, workload), { kind: "latest" });
+  const records = await readCatalogue(task, workload);
+  const choice = choose(records, { kind: "latest" });
   const refused = (code: string, what: string, next: string) =>
     new OutlastError({ code, definite: true, what, where: repository.place, next }, 1);
   if ("refused" in choice)
     throw refused("NO_BACKUP", `no backup of ${workload} is there`, "look for others: 'outlast backup list'");
   const { backup, to } = choice;
+  const clusters = currentClusters(records).map(({ cluster }) => cluster);
+  if (clusters.length > 1)
+    throw refused(
+      "TARGET_AMBIGUOUS",
+      `the clusters ${clusters.join(" and ")} both have backups under the name ${workload}`,
+      "delete those of the wrong one with 'outlast backup expire --cluster ID', then fail over again",
+    );
+  if (doubtAboutLatest(records, choice, {}) !== null)
+    task.progress(
+      "warning: another timeline was archived at the same time or later; see 'outlast backup list'",
+    );
   const driver = await driverOf(backup.engine);
   const layOut = driver.layOut?.bind(driver);
   if (backup.engine !== engine || layOut === undefined)

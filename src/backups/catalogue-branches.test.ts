@@ -162,6 +162,12 @@ test("two primaries at one time need --timeline, and two timelines of one number
       [left, right],
     );
   }
+  const doubt = (some: BackupRecord[]) => {
+    const latest = choose(some, { kind: "latest" });
+    return "backup" in latest && doubtAboutLatest(some, latest, {})?.refused;
+  };
+  assert.equal(doubt(records), undefined, "the second primary's archive begins after the first one's ends");
+  assert.equal(doubt([...records, record("log", right, [20, 25], [12, 15])]), "ambiguous");
   assert.partialDeepStrictEqual(choose(records, { kind: "lsn", lsn: 15 }), { branch: ROOT });
 });
 

@@ -6,6 +6,9 @@ import { currentClusters } from "./clusters.ts";
 import { branchesOf, fullTimelineName } from "./coverage.ts";
 import { microsOf } from "./instant.ts";
 
+/** An earlier split brain has been resolved in favour of the branch that went on. */
+const SPLIT_BRAIN_US = 3_600e6;
+
 /** Returns null if `latest` is what the user can be assumed to mean. */
 export function doubtAboutLatest(
   records: readonly BackupRecord[],
@@ -22,11 +25,27 @@ export function doubtAboutLatest(
   if (branch === undefined || selector.timeline !== undefined) return null;
   const own = records.filter(({ cluster, kind }) => cluster === backup.cluster && kind !== "proof");
   const branchOf = branchesOf(own);
+  const isOnLatest = (record: BackupRecord) => branchText(branchOf(record)) === branchText(branch);
+  const firstUs = own.filter(isOnLatest).reduce((first, { at }) => Math.min(first, microsOf(at)), Infinity);
+  const recentUs = Math.max(firstUs, microsOf(to ?? backup.at) - SPLIT_BRAIN_US);
+  // Another primary was still being archived after this branch's first record.
+  const rivals = periodsIn(
+    own,
+    (each) => microsOf(each.until) > recentUs && sharedUntil(each.branch, branch) < each.untilLsn,
+  );
+  if (rivals.length > 0)
+    return {
+      refused: "ambiguous",
+      candidates: periodsIn(
+        own,
+        (each) => microsOf(each.until) > recentUs || branchText(each.branch) === branchText(branch),
+      ),
+    };
   // A newer branch that no base backup leads to: what can be restored has been abandoned, unless all of it precedes the fork.
   const newer = own.find(
     (record) =>
       microsOf(record.at) > microsOf(to ?? backup.at) &&
-      branchText(branchOf(record)) !== branchText(branch) &&
+      !isOnLatest(record) &&
       sharedUntil(branchOf(record), branch) < (latest.lsn ?? backup.to) &&
       microsOf(record.since) > microsOf(backup.at),
   );
