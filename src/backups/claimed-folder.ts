@@ -51,20 +51,17 @@ export async function claimFolder(
   { cacheFolder, clock, progress }: ClaimOptions,
 ): Promise<Claimed> {
   const folder = resolve(path);
-  const notes = await makeFolder(join(cacheFolder, "restores"));
-  const file = join(notes, createHash("sha256").update(folder).digest("hex").slice(0, 16));
+  const file = noteFile(cacheFolder, folder);
+  await makeFolder(dirname(file));
   const lock = await takeLock(file);
   if (lock === null) throw refused("TARGET_BUSY", "another restore is at work there", folder, BUSY_NEXT);
   try {
-    const found = await stat(folder).catch(() => null); // it need not be there
-    if (found !== null && !found.isDirectory()) throw notEmpty("there is a file of that name", folder);
-    const left = found !== null && (await listFolder(folder)).length > 0 ? await ownIn(folder, file) : null;
+    const { exists, left } = await inspect(folder, file);
     if (left?.changed != null) {
       progress(`beginning anew over what an interrupted restore has left: ${left.changed} was changed since`);
       await empty(folder, file);
     }
-    if (left === null)
-      await makeFolderOf(await otherOwner(found === null ? dirname(folder) : folder), folder);
+    if (left === null) await makeFolderOf(await otherOwner(exists ? folder : dirname(folder)), folder);
     const beganMs = left?.beganMs ?? Date.parse(clock.wall());
     await writeFile(file, JSON.stringify({ folder, identity: await identityOf(folder), beganMs }));
   } catch (cause) {
@@ -73,6 +70,22 @@ export async function claimFolder(
   }
   return held(folder, file, lock, clock);
 }
+
+/** Throws if a restore would refuse the directory because of what is in it. Changes nothing. */
+export async function checkFolder(path: string, cacheFolder: string): Promise<void> {
+  const folder = resolve(path);
+  await inspect(folder, noteFile(cacheFolder, folder));
+}
+
+async function inspect(folder: string, file: string) {
+  const found = await stat(folder).catch(() => null); // it need not be there
+  if (found !== null && !found.isDirectory()) throw notEmpty("there is a file of that name", folder);
+  const left = found !== null && (await listFolder(folder)).length > 0 ? await ownIn(folder, file) : null;
+  return { exists: found !== null, left };
+}
+
+const noteFile = (cacheFolder: string, folder: string) =>
+  join(cacheFolder, "restores", createHash("sha256").update(folder).digest("hex").slice(0, 16));
 
 const stepsFile = (file: string) => `${file}.steps`;
 

@@ -83,7 +83,7 @@ export function standing(
   const amiss = [
     ...(ageMs === null ? ["there is no backup"] : []),
     ...(ageMs !== null && ageMs > recoveryPointMs
-      ? [`${span(ageMs)} would be lost, and ${span(recoveryPointMs)} are promised: is a runner at work?`]
+      ? [`${span(ageMs)} would be lost, and ${span(recoveryPointMs)} are promised: check that archiving runs`]
       : []),
     ...(late !== null && ageMs !== null && (provenAt === null || nowMs - Date.parse(provenAt) > late)
       ? [provenAt === null ? "no backup was ever restored" : `none was restored since ${provenAt}`]

@@ -16,9 +16,12 @@ function choices(
 ): string {
   const options = ({ cluster, timeline }: Restorable) =>
     byCluster || timeline === null ? `--cluster ${cluster}` : `--timeline ${timeline}`;
-  return periods
+  return [...Map.groupBy(periods, options)]
     .slice(-LISTED_MAX)
-    .map((period) => `${options(period)} (${period.since} to ${period.until})`)
+    .map(([option, own]) => {
+      const spans = own.slice(-LISTED_MAX).map(({ since, until }) => `${since} to ${until}`);
+      return `${option} (${spans.join(", ")})`;
+    })
     .join(", or ");
 }
 

@@ -64,6 +64,19 @@ test("a transaction id, a restore point, an LSN and a time each select their own
   );
 });
 
+test("a dry run refuses a directory that the restore would refuse, and creates none", async () => {
+  await using archive = await rig.archive();
+  await archive.take(await primary(rig));
+  const parent = dirname(archive.task.folder);
+  const dryRun = (to: string) => outlast(archive, "restore", "--to", to, "--dry-run");
+
+  const occupied = await dryRun(parent);
+  assert.match(occupied.stderr, /^outlast: TARGET_NOT_EMPTY /m);
+  assert.equal(occupied.code, 4);
+  assert.equal((await dryRun(join(parent, "planned"))).code, 0);
+  await assert.rejects(readdir(join(parent, "planned")), { code: "ENOENT" });
+});
+
 test("a dropped database comes back with its last commit, and a new tablespace stays inside the target", async () => {
   await using archive = await rig.archive();
   const server = await primary(rig);

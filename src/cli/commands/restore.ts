@@ -1,7 +1,7 @@
 // `outlast restore`: a database out of a repository, in a folder of its own, beside whatever runs; docs/restore.md.
 import { resolve } from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
-import { type Claimed, claimFolder } from "../../backups/claimed-folder.ts";
+import { checkFolder, type Claimed, claimFolder } from "../../backups/claimed-folder.ts";
 import type { Delivery } from "../../backups/contract.ts";
 import { withPartialCatalogue } from "../../backups/partial-catalogue.ts";
 import { readCatalogue } from "../../backups/read-catalogue.ts";
@@ -139,7 +139,10 @@ async function restore(options: Options): Promise<void> {
     );
   say(planLine(choice, estimate(records, choice)));
   await over?.agree(choice.to ?? backup.at, options.dryRun === true, signal);
-  if (options.dryRun === true) return;
+  if (options.dryRun === true) {
+    if (over === null && claiming === undefined) await checkFolder(options.to, cacheFolder());
+    return;
+  }
   const driver = await driverOfEngine(backup.engine);
   const claimed = await claim();
   const { folder } = claimed;
