@@ -181,7 +181,7 @@ function refuseUnverified(said: string, where: string): void {
   const [what] = /could not verify checksum in file .*/.exec(said) ?? [];
   if (what === undefined) return;
   const next =
-    "take the backup again; if the same file is named, the disk has damaged it: see docs/backup.md";
+    "take the backup again; if the same file is named, the disk has damaged it: see docs/restore.md";
   throw new OutlastError({ code: "BACKUP_PAGE_DAMAGED", definite: true, what, where, next });
 }
 
