@@ -43,9 +43,10 @@ test("after a failover with loss, a time restores the timeline that was primary 
   assert.equal(await notes(archive), "first,new,later");
   const abandoned = await restored(archive, NOTES, "--at", times.lost);
   assert.deepEqual(abandoned.answers, ["first,lost"]);
-  assert.ok(
-    (await readdir(join(abandoned.folder, "pg_wal"))).includes("00000003.history"),
-    "timeline 2 is not reused",
+  assert.deepEqual(
+    (await readdir(join(abandoned.folder, "pg_wal"))).filter((name) => name.endsWith(".history")).sort(),
+    ["00000002.history", "00000003.history"],
+    "timeline 2 is not reused, and a standby can fetch every history",
   );
   assert.equal(await notes(archive, "--timeline", "1"), "first,lost");
   await refused(archive, "MOMENT_IN_GAP", "--at", times.down);

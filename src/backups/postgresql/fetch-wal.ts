@@ -3,7 +3,8 @@ import { chmod, copyFile, link, open, rename, rm, truncate, writeFile } from "no
 import { join } from "node:path";
 import type { BackupRecord, Branch } from "../../domain/backup.ts";
 import { OutlastError } from "../../domain/outcome.ts";
-import { listFolder, makeFolderOf, removeTree } from "../../runtime/files.ts";
+import { CONFIG_MODE } from "../../engines/postgresql/delivery-note.ts";
+import { listFolder, makeFolderOf, removeTree, writeFileAtomic } from "../../runtime/files.ts";
 import { otherOwner } from "../../runtime/owner.ts";
 import { branchAt, historyOfBranch, lastTimeline, lsnText } from "../branch.ts";
 import type { RestoreTask, Surroundings, WalRange } from "../contract.ts";
@@ -180,6 +181,19 @@ export async function writeHistories(
   }
   for (let timeline = lastTimeline(branch).timeline + 1; timeline <= highestTimeline; timeline += 1)
     await writeFile(join(directory, historyName(timeline)), "", { mode: 0o644 });
+}
+
+/** A standby asks its primary for the history of every number between its own timeline and the primary's, and fails on a missing one. */
+export async function fillSkippedHistories(folder: string, highestTimeline: number): Promise<void> {
+  const directory = join(folder, "pg_wal");
+  const present = new Set(await listFolder(directory));
+  for (let timeline = 2; timeline <= highestTimeline; timeline += 1)
+    if (!present.has(historyName(timeline)))
+      await writeFileAtomic(
+        join(directory, historyName(timeline)),
+        "# not an ancestor of this server\n",
+        CONFIG_MODE,
+      );
 }
 
 export const walMissing = (id: string, why: string, nearest = "an earlier point"): OutlastError =>

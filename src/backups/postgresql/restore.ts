@@ -15,7 +15,15 @@ import { bootstrapSuperuser } from "./bootstrap-superuser.ts";
 import { combined } from "./combined.ts";
 import { deliver } from "./deliver.ts";
 import { refuseDuringFailover, refuseMislabelled } from "./earlier-records.ts";
-import { endingAt, fetchWal, joinBatches, LOG_FOLDER, LOGS, writeHistories } from "./fetch-wal.ts";
+import {
+  endingAt,
+  fetchWal,
+  fillSkippedHistories,
+  joinBatches,
+  LOG_FOLDER,
+  LOGS,
+  writeHistories,
+} from "./fetch-wal.ts";
 import type { Place } from "./isolated-server.ts";
 import { resolveTarget } from "./recovery-target.ts";
 import { canReplayOn, type Replay, rollForward } from "./roll-forward.ts";
@@ -102,6 +110,7 @@ async function recover(task: RestoreTask, delivers: boolean): Promise<Restored> 
   progress(choice.logs.length === 0 || replay === null ? "starting it" : "replaying the WAL");
   const rolled = await rollForward({ ...task, ...place }, replay);
   await removeTree(join(folder, LOGS));
+  if (task.delivery?.role !== "standby") await fillSkippedHistories(folder, choice.highestTimeline ?? 0);
   const delivered = delivers ? await deliver(task, place.programs) : { start: null };
   return { ...rolled, ...delivered, copiedMs, replayedMs: clock.nowMs() - beganMs - copiedMs };
 }
