@@ -13,8 +13,11 @@ import { createQuickRepository } from "../quick-repository.ts";
 import { DIGEST_QUERY, PORT, type Server, USER } from "./server.ts";
 
 const WORKLOAD = "model";
-/** A call that takes longer counts as hung. */
-const CALL_MS = 90_000;
+/**
+ * A call that takes longer counts as hung. On a new standby, PostgreSQL may wait 70 s for WAL summaries before it refuses an incremental
+ * backup, and Outlast then takes a full one.
+ */
+const CALL_MS = 180_000;
 
 export type Target = Wanted;
 export type Product = Awaited<ReturnType<typeof openProduct>>;
