@@ -161,6 +161,11 @@ test("a replacement has the original settings in its new place, without stale re
   const [place, beside] = [rig.path("live"), rig.path("live.restoring")];
   const { start, disabled } = await rig.restore("live", "live.restoring", {
     delivery: { role: "replacement", settings: {} },
+    // Queries can fill segments, for example with hint bits.
+    queries: ["pg_switch_wal()", "pg_create_restore_point('p'), pg_switch_wal()"].map((call) => ({
+      database: "postgres",
+      text: `select ${call}`,
+    })),
   });
   await symlink(`${place}/tablespaces/1`, `${place}/pg_tblspc/1`);
   const kept = await takePlace({ place, beside, writtenUntil: "", log: null }, "postgresql", "now");
@@ -179,6 +184,11 @@ test("a replacement has the original settings in its new place, without stale re
   await rig.sql("live", "create table later ()", "select pg_switch_wal()");
   await rig.until("the new timeline's history is archived", async () =>
     (await readdir(rig.path("archive"))).includes("00000002.history"),
+  );
+  await rig.until(
+    "the two segments completed during the restore are archived too",
+    async () =>
+      (await readdir(rig.path("archive"))).filter((name) => /^00000002[0-9A-F]{16}$/.test(name)).length >= 3,
   );
   await rig.stop("live");
 });

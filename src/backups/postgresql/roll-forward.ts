@@ -71,7 +71,9 @@ export async function rollForward(
           ...(canSettle() ? { recovery_init_sync_method: "syncfs" } : {}),
         };
   return await withOwnFolder(folder, async (own) => {
-    const server = await startIsolated(task, own, settings);
+    // With archive_mode on and no archive_command, nothing is archived, but the new timeline's segments are kept and marked for later.
+    const keepsWal = delivery?.role === "replacement" ? { archive_mode: "on" } : {};
+    const server = await startIsolated(task, own, { ...settings, ...keepsWal });
     if ("words" in server) throw notStarted(server.words, folder);
     await using running = server;
     const recovered =

@@ -87,7 +87,7 @@ async function ensureArchiver(world: World, cluster: Cluster): Promise<Archiver>
 }
 
 /** The server has every segment from the one with `lsn - 1` to the one with `untilLsn`. */
-async function hasWal(server: Server, lsn: number, untilLsn: number): Promise<boolean> {
+export async function hasWal(server: Server, lsn: number, untilLsn: number): Promise<boolean> {
   const names = await server.sql("select name from pg_ls_waldir() where name ~ '^[0-9A-F]{24}$'");
   const segments = new Set(names.map((name) => Number.parseInt(name.slice(16), 16)));
   for (let at = Math.floor((lsn - 1) / SEGMENT_BYTES); at * SEGMENT_BYTES <= untilLsn; at += 1)

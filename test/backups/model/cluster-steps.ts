@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { asOrdinaryUser } from "../../../src/linux/ordinary-user.ts";
 import { runOk } from "../../../src/runtime/process.ts";
-import { archive, baseBackup, resumeBackups, stopArchiver } from "./backup-steps.ts";
+import { archive, baseBackup, hasWal, resumeBackups, stopArchiver } from "./backup-steps.ts";
 import { restoreAndCompare, timeTarget } from "./checks.ts";
 import { dml, switchWal } from "./data-steps.ts";
 import { type Commit, mustRestore, type Term } from "./oracle.ts";
@@ -105,6 +105,10 @@ async function takeOver(
     throw new Error(`the new primary does not have the data of ${head.name}`);
   await useSource(cluster, server);
   cluster.term = await beginTerm(world, server, parent);
+  if (!(await hasWal(server, cluster.term.forkLsn + 1, (await server.lsn("pg_current_wal_flush_lsn()")) - 1)))
+    world.violations.add(
+      `the first WAL of timeline ${cluster.term.timeline} was removed before it could be archived`,
+    );
   cluster.primary = server;
   cluster.standby = null;
   cluster.head = head;

@@ -99,7 +99,8 @@ export async function startServer(
   };
   try {
     await waitFor(`${data} to start`, async () => {
-      if (child.process.exitCode !== null) throw new Error(await readFile(`${data}.log`, "utf8"));
+      if (child.process.exitCode !== null)
+        throw new Error((await readFile(`${data}.log`, "utf8")).slice(-1_500));
       return await connect("postgres").then(
         (client) => client.end().then(() => true),
         () => false,
