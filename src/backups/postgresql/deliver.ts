@@ -104,7 +104,15 @@ export async function deliver(
   };
   const before = await check();
   const sockets = "unix_socket_directories" in chosen ? null : await unusableSocketDirectories(target, task);
-  const added = sockets === null ? chosen : { unix_socket_directories: "/tmp", ...chosen };
+  const fallback: Settings = sockets === null ? {} : { unix_socket_directories: "/tmp" };
+  // `adopt` must remove the fallback too, or it would override the agent's socket directory.
+  if (sockets !== null)
+    await writeDeliveryNote(folder, {
+      backup: choice.backup.id,
+      originals,
+      overrides: { ...overrides, ...fallback },
+    });
+  const added = { ...fallback, ...chosen };
   const problems =
     Object.keys(added).length === 0
       ? before
