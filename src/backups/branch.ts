@@ -57,6 +57,17 @@ export const historyOfBranch = (branch: Branch): string =>
     .map(({ from }, at) => `${branch[at]?.timeline}\t${lsnText(from)}\tno recovery target specified\n`)
     .join("");
 
+/**
+ * The same with the branch as the reason of its last line, for a restore. PostgreSQL copies the lines into the history of every later
+ * timeline, which thus tells its ancestors from other timelines with the same number and fork point.
+ */
+export const labelledHistory = (branch: Branch): string =>
+  historyOfBranch(branch).replace(/[^\t]*\n$/, `outlast branch ${branchText(branch)}\n`);
+
+/** The branch that the latest restore in a history file followed; empty if there was none. */
+export const labelOfHistory = (history: string): Branch =>
+  branchFrom([...history.matchAll(/\toutlast branch (\S+)/g)].at(-1)?.[1] ?? "") ?? [];
+
 export function lastTimeline(branch: Branch): Timeline {
   const last = branch.at(-1);
   if (last === undefined) throw new RangeError("a branch has at least one timeline");

@@ -6,7 +6,7 @@ import { OutlastError } from "../../domain/outcome.ts";
 import { CONFIG_MODE } from "../../engines/postgresql/delivery-note.ts";
 import { listFolder, makeFolderOf, removeTree, writeFileAtomic } from "../../runtime/files.ts";
 import { otherOwner } from "../../runtime/owner.ts";
-import { branchAt, historyOfBranch, lastTimeline, lsnText } from "../branch.ts";
+import { branchAt, labelledHistory, lastTimeline, lsnText } from "../branch.ts";
 import type { RestoreTask, Surroundings, WalRange } from "../contract.ts";
 import { NO_STEPS } from "../steps.ts";
 import { historyName, segmentFiles, segmentName } from "./segments.ts";
@@ -175,7 +175,7 @@ export async function writeHistories(
 ): Promise<void> {
   for (let length = 2; length <= branch.length; length += 1) {
     const part = branch.slice(0, length);
-    await writeFile(join(directory, historyName(lastTimeline(part).timeline)), historyOfBranch(part), {
+    await writeFile(join(directory, historyName(lastTimeline(part).timeline)), labelledHistory(part), {
       mode: 0o644,
     });
   }

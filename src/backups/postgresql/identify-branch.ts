@@ -22,12 +22,18 @@ export async function identifyBranch(
   const { cluster, startedAt } = source.facts;
   const role = await askRow<{ isPrimary: boolean }>(source, 'select not pg_is_in_recovery() as "isPrimary"');
   const { timeline, position } = await identifySystem(source);
-  const server = { ...role, history: await timelineHistory(source, timeline), position, startedAt };
+  const { history, restoredFrom } = await timelineHistory(source, timeline);
+  const server = { ...role, history, position, startedAt };
   const known = knownOf(records, cluster, server.history);
+  // A restore may end before every mark of the branch it follows, so marks alone cannot tell its ancestors from their twins.
+  const ancestors = restoredFrom.slice(0, history.length - 1);
+  const candidates = known.filter(({ branch }) =>
+    ancestors.every(({ tag }, at) => tag === (branch[at]?.tag ?? tag)),
+  );
   const compared: Compared[] = [];
-  for (const probe of probesFor(server, known)) {
+  for (const probe of probesFor(server, candidates)) {
     const bytes = await readWal(source, lastTimeline(probe.branch).timeline, probe, signal);
     if (bytes !== null) compared.push({ ...probe, matches: markOf(bytes, probe.from) === probe.mark });
   }
-  return { branch: chooseBranch(server, known, compared), position, known };
+  return { branch: chooseBranch(server, candidates, compared), position, known };
 }

@@ -7,7 +7,7 @@ import { OutlastError } from "../../domain/outcome.ts";
 import { bytesOf } from "../../engines/postgresql/control-data.ts";
 import { failureOf } from "../../engines/postgresql/target/answers.ts";
 import { within } from "../../runtime/within.ts";
-import { branchOfHistory, lsnText } from "../branch.ts";
+import { branchOfHistory, labelOfHistory, lsnText } from "../branch.ts";
 import { inWords, type KnownRefusal, LOG_STANDS_STILL_MS } from "../refusals.ts";
 import { askRow, hasSqlState, type Session, type Source } from "./source.ts";
 
@@ -56,12 +56,15 @@ export async function identifySystem(source: Source): Promise<{ timeline: number
 }
 
 /** The ancestors of `timeline` as the server knows them, without tags. */
-export async function timelineHistory(source: Source, timeline: number): Promise<Branch> {
-  if (timeline === 1) return [{ timeline, from: 0, tag: "" }];
+export async function timelineHistory(
+  source: Source,
+  timeline: number,
+): Promise<{ history: Branch; restoredFrom: Branch }> {
+  if (timeline === 1) return { history: [{ timeline, from: 0, tag: "" }], restoredFrom: [] };
   using session = await connect(source);
   const { content } = await askRow<{ content: string | Buffer }>(session, `TIMELINE_HISTORY ${timeline}`);
   const history = branchOfHistory(timeline, content.toString());
-  if (history !== null) return history;
+  if (history !== null) return { history, restoredFrom: labelOfHistory(content.toString()) };
   throw walRefused(
     `the history file of timeline ${timeline} is malformed`,
     source.place,
