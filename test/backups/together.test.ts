@@ -119,5 +119,5 @@ test("one of them comes back alone, and nothing belongs to what no plan has", as
     "--to",
     join(root, "none"),
   );
-  assert.match(wrong.stderr, /USAGE with --together/);
+  assert.match(wrong.stderr, /USAGE --together restores all members/);
 });
