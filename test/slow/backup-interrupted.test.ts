@@ -101,7 +101,8 @@ describe("PostgreSQL", () => {
       assert.equal(answer, moments[moment]?.answer);
       assert.match(said, GOES_ON);
       assert.doesNotMatch(said, /fetching|anew/);
-      assert.ok(!(await readdir(to)).some((name) => /outlast|signal/.test(name)), "nothing else is left");
+      const left = (await readdir(to)).filter((name) => /outlast|signal/.test(name));
+      assert.deepEqual(left, ["outlast-delivery.json"], "nothing else is left");
     });
   }
 

@@ -100,7 +100,13 @@ export async function archive(world: World, cluster: Cluster): Promise<void> {
   const { term, head, source, primary } = cluster;
   const { batches } = world.archive;
   await catchUp(cluster);
-  const endLsn = archiveEnd(batches, term);
+  // WAL before the oldest retained base backup restores nothing, and retention may have deleted the batch that ends there.
+  const backupEnds = world.archive.backups
+    .filter((backup) => isAncestor(backup, term))
+    .map((backup) => backup.endLsn);
+  const archivedLsn = archiveEnd(batches, term);
+  const endLsn =
+    archivedLsn > 0 && backupEnds.length > 0 ? Math.max(archivedLsn, Math.min(...backupEnds)) : archivedLsn;
   const canContinue = endLsn > 0 && (await hasWal(source, endLsn, head.lsn));
   for (let starts = 0; starts <= ARCHIVER_STARTS_MAX; starts += 1) {
     const archiver = await ensureArchiver(world, cluster);
