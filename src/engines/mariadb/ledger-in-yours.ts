@@ -5,14 +5,17 @@ import { orThrow } from "../../domain/outcome.ts";
 import type { LedgerMaker } from "../contract.ts";
 import { inOrder } from "../in-order.ts";
 import { startConnections } from "./connections.ts";
-import { APPLICATION_DATABASE, layoutOf } from "./layout.ts";
+import { APPLICATION_ACCOUNT, APPLICATION_DATABASE, layoutOf } from "./layout.ts";
 import { LEDGER_STATEMENTS } from "./schema.ts";
 import { SOCKET } from "./yours.ts";
 
 const STATEMENTS = [
   `CREATE DATABASE ${APPLICATION_DATABASE}`,
+  // The front-end is already trying to connect, and a session keeps the global privileges that it had when it began.
+  `CREATE USER ${APPLICATION_ACCOUNT}@'%' ACCOUNT LOCK`,
   ...LEDGER_STATEMENTS,
-  // As docs/backup.md has it.
+  `ALTER USER ${APPLICATION_ACCOUNT}@'%' ACCOUNT UNLOCK`,
+  // As docs/backup-mariadb.md has it.
   "CREATE USER backup@'%'",
   "GRANT SELECT, SHOW VIEW, TRIGGER, EVENT, BINLOG MONITOR, REPLICATION SLAVE ON *.* TO backup@'%'",
 ];
