@@ -2,13 +2,13 @@
 import { join, resolve } from "node:path";
 import { runRestoreTests } from "../backups/pgbackrest/restore-tests.ts";
 import { placeText } from "../domain/backup.ts";
-import { OutlastError } from "../domain/outcome.ts";
 import { systemClock as clock } from "../runtime/clock.ts";
 import { makeFolder } from "../runtime/files.ts";
 import { takeLock } from "../runtime/lock.ts";
 import type { ServiceManager } from "../runtime/service-manager.ts";
 import { here, type Meant, proofOf, repositoryOf, type RestoreTestOptions, say } from "./backup-options.ts";
 import { cacheFolder } from "./folders.ts";
+import { usage } from "./restore-target.ts";
 
 interface Options extends RestoreTestOptions {
   readonly every?: number;
@@ -16,9 +16,6 @@ interface Options extends RestoreTestOptions {
   readonly keepDays?: number;
   readonly folder?: string;
 }
-
-const usage = (what: string, where: string, next: string): OutlastError =>
-  new OutlastError({ code: "USAGE", definite: true, what, where, next }, 2);
 
 export async function testStanza(
   address: string | undefined,

@@ -31,7 +31,7 @@ import { inertCopy } from "./inert-settings.ts";
 import { lastUsedPaths } from "./local-server.ts";
 import { checkedRecoveryOptions, invalidRecoveryOption } from "./recovery-options.ts";
 import { CONFIG_FILES, restoredConfig } from "./restored-config.ts";
-import { historyName } from "./segments.ts";
+import { historyFile } from "../../engines/postgresql/history.ts";
 import { enabledSubscriptionNames } from "./shared-catalogs.ts";
 import { handToAccount } from "./server-account.ts";
 
@@ -171,7 +171,7 @@ async function writeMarkers(folder: string, role: Delivery["role"], timeline: nu
   if (role === "standby") return await writeFileAtomic(join(folder, "standby.signal"), "", CONFIG_MODE);
   await rm(join(folder, "standby.signal"), { force: true });
   // The server was promoted with archiving off. Without this file, archive_command would never get the new timeline's history.
-  const history = historyName(timeline);
+  const history = historyFile(timeline);
   const status = join(folder, "pg_wal", "archive_status", history);
   if ((await sizeOf(join(folder, "pg_wal", history))) !== null && (await sizeOf(`${status}.done`)) === null)
     await writeFileAtomic(`${status}.ready`, "", CONFIG_MODE);

@@ -11,7 +11,8 @@ import type { Surroundings } from "../contract.ts";
 import { instantOf, microsOf } from "../instant.ts";
 import { type Batch, LOG_FOLDER } from "./fetch-wal.ts";
 import type { RecoveryTarget } from "./recovery-target.ts";
-import { historyName, segmentFiles } from "./segments.ts";
+import { historyFile } from "../../engines/postgresql/history.ts";
+import { segmentFiles } from "./segments.ts";
 
 type Task = Pick<Surroundings, "repository" | "signal" | "progress">;
 
@@ -77,7 +78,7 @@ export function refuseDuringFailover(
 
 async function branchIn(log: BackupRecord, { repository, signal, progress }: Task): Promise<Branch | null> {
   const directory = await mkdtemp(join(tmpdir(), "outlast-history-"));
-  const [name, file] = [historyName(log.line), join(directory, "history")];
+  const [name, file] = [historyFile(log.line), join(directory, "history")];
   try {
     const argv = ["sh", "-c", 'exec cat >"$1"', "sh", file];
     await repository.stream(log.snapshot, `/${LOG_FOLDER}/${name}`, { argv }, { signal });

@@ -9,7 +9,8 @@ import { otherOwner } from "../../runtime/owner.ts";
 import { branchAt, labelledHistory, lastTimeline, lsnText } from "../branch.ts";
 import type { RestoreTask, Surroundings, WalRange } from "../contract.ts";
 import { NO_STEPS } from "../steps.ts";
-import { historyName, segmentFiles, segmentName } from "./segments.ts";
+import { historyFile } from "../../engines/postgresql/history.ts";
+import { segmentFiles, segmentName } from "./segments.ts";
 import { unpackInto } from "./unpack.ts";
 import { segmentAt, type WalDirectory } from "./wal-records.ts";
 
@@ -175,12 +176,12 @@ export async function writeHistories(
 ): Promise<void> {
   for (let length = 2; length <= branch.length; length += 1) {
     const part = branch.slice(0, length);
-    await writeFile(join(directory, historyName(lastTimeline(part).timeline)), labelledHistory(part), {
+    await writeFile(join(directory, historyFile(lastTimeline(part).timeline)), labelledHistory(part), {
       mode: 0o644,
     });
   }
   for (let timeline = lastTimeline(branch).timeline + 1; timeline <= highestTimeline; timeline += 1)
-    await writeFile(join(directory, historyName(timeline)), "", { mode: 0o644 });
+    await writeFile(join(directory, historyFile(timeline)), "", { mode: 0o644 });
 }
 
 /** A standby asks its primary for the history of every number between its own timeline and the primary's, and fails on a missing one. */
@@ -188,9 +189,9 @@ export async function fillSkippedHistories(folder: string, highestTimeline: numb
   const directory = join(folder, "pg_wal");
   const present = new Set(await listFolder(directory));
   for (let timeline = 2; timeline <= highestTimeline; timeline += 1)
-    if (!present.has(historyName(timeline)))
+    if (!present.has(historyFile(timeline)))
       await writeFileAtomic(
-        join(directory, historyName(timeline)),
+        join(directory, historyFile(timeline)),
         "# not an ancestor of this server\n",
         CONFIG_MODE,
       );

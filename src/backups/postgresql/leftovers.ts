@@ -9,7 +9,8 @@ import type { FollowTask } from "../contract.ts";
 import { microsOf } from "../instant.ts";
 import { archiveOf } from "./batch.ts";
 import { knownOf } from "./choose-branch.ts";
-import { historyName, positionOfFile, segmentFiles } from "./segments.ts";
+import { historyFile } from "../../engines/postgresql/history.ts";
+import { positionOfFile, segmentFiles } from "./segments.ts";
 import { createSpool, findSpool, removeSpool, segmentFile, type Spool } from "./spool.ts";
 
 export async function shipLeftovers(task: FollowTask): Promise<void> {
@@ -35,7 +36,7 @@ async function shipEarlierRelease(task: FollowTask): Promise<void> {
   const record = (await repository.records(workload, signal)).find((each) => each.cluster === cluster);
   const byTimeline = Map.groupBy(segmentFiles(await listFolder(directory)), ({ line }) => line);
   for (const [timeline, files] of byTimeline) {
-    const history = (await readText(join(directory, historyName(timeline)))) ?? "";
+    const history = (await readText(join(directory, historyFile(timeline)))) ?? "";
     const branch = branchOfHistory(timeline, history);
     const segmentBytes = await sizeOf(join(directory, files[0]?.name ?? ""));
     if (record === undefined || branch?.[0]?.timeline !== 1 || !segmentBytes) continue;

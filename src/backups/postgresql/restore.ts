@@ -29,8 +29,6 @@ import { resolveTarget } from "./recovery-target.ts";
 import { canReplayOn, type Replay, rollForward } from "./roll-forward.ts";
 import { unpack } from "./unpack.ts";
 
-export { LOG_FOLDER };
-
 type Task = Omit<RestoreTask, "queries">;
 
 /** While a large backup is fetched, retention may replace the batches that were chosen. */

@@ -14,7 +14,7 @@ import { instantOf, microsOf } from "../instant.ts";
 import { NO_STEPS } from "../steps.ts";
 import { type Isolated, notStarted, type Place, startIsolated, withOwnFolder } from "./isolated-server.ts";
 import type { RecoveryTarget } from "./recovery-target.ts";
-import { historyName } from "./segments.ts";
+import { historyFile } from "../../engines/postgresql/history.ts";
 
 type RollTask = RestoreTask & Place;
 type Recovered = Pick<Restored, "lastWriteAt" | "recoveredTo">;
@@ -108,7 +108,7 @@ async function promotedAt({ client }: Isolated, folder: string): Promise<ReplayE
   const timeline = Number.parseInt(rows[0]?.file.slice(0, 8) ?? "", 16);
   const branch = branchOfHistory(
     timeline,
-    (await readText(join(folder, "pg_wal", historyName(timeline)))) ?? "",
+    (await readText(join(folder, "pg_wal", historyFile(timeline)))) ?? "",
   );
   return { timeline: branch?.at(-2)?.timeline ?? 0, lsn: branch?.at(-1)?.from ?? 0 };
 }

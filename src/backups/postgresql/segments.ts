@@ -34,6 +34,3 @@ export function segmentName(timeline: number, position: number, segmentBytes: nu
   const parts = [timeline, Math.floor(position / 2 ** 32), Math.floor((position % 2 ** 32) / segmentBytes)];
   return parts.map((part) => part.toString(16).toUpperCase().padStart(8, "0")).join("");
 }
-
-export const historyName = (timeline: number): string =>
-  `${timeline.toString(16).toUpperCase().padStart(8, "0")}.history`;

@@ -17,7 +17,8 @@ import {
   writeFileAtomic,
 } from "../../runtime/files.ts";
 import { historyOfBranch, lastTimeline } from "../branch.ts";
-import { historyName, positionOfFile, segmentFiles, segmentName, segmentStart } from "./segments.ts";
+import { historyFile } from "../../engines/postgresql/history.ts";
+import { positionOfFile, segmentFiles, segmentName, segmentStart } from "./segments.ts";
 
 /** The name of a batch's directory in its snapshot. */
 const BATCH_DIRECTORY = "log";
@@ -130,7 +131,7 @@ export async function stageBatch(spool: Spool): Promise<Staged | null> {
   await makeFolder(directory, 0o700);
   const { timeline } = lastTimeline(branch);
   if (branch.length > 1)
-    await writeFileAtomic(join(directory, historyName(timeline)), historyOfBranch(branch));
+    await writeFileAtomic(join(directory, historyFile(timeline)), historyOfBranch(branch));
   let end = from;
   for (const start of starts) {
     const bytes = (await sizeOf(segmentFile(spool, start))) ?? 0;
