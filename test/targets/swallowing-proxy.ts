@@ -27,7 +27,8 @@ export async function startSwallowingProxy(
       socket.on("close", () => {
         sockets.delete(socket);
         client.destroy();
-        other.destroy();
+        // The server must not hear of the close. Its first bytes may be an HTTP/2 ping and not the answer, and it would cancel the write.
+        if (swallowing !== "close") other.destroy();
       });
     }
     client.on("data", (chunk: Buffer) => {
