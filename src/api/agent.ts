@@ -97,6 +97,13 @@ export type WorkflowAnswer = z.infer<typeof workflowAnswer>;
 /** Of what Outlast writes into an engine: 2 has epochs on its own database (src/engines/postgresql/epochs.ts). */
 export const ENGINE_FORMAT = 2;
 
+const siteProblem = z.object({
+  code: z.string(),
+  severity: z.enum(["blocking", "warning"]),
+  cause: z.string(),
+  remedy: z.string(),
+});
+
 export const agentStatus = z.object({
   site: z.string(),
   /** For how long each fact has been as it is now, as far as this agent's life has seen (src/agent/fact-ages.ts). */
@@ -139,6 +146,20 @@ export const agentStatus = z.object({
       /** The epoch that this site's fence is open for; null: closed. */
       fenceOpenFor: z.int().nullable(),
       fenceLeavesOpen: z.array(z.string()),
+      /** How often this site's lease has lapsed while it was the primary, since the agent started. */
+      leaseLapses: z.int().optional(),
+      /** The result of the last readiness check. Absent: this agent's release has no such check. */
+      readiness: z
+        .object({
+          /** null: the first check has not finished yet. */
+          ageMs: z.number().nullable(),
+          problems: z.array(siteProblem).readonly(),
+        })
+        .optional(),
+      /** How long this standby delays the replay of WAL. Absent: it has no delay. */
+      applyDelayMs: z.number().optional(),
+      /** Settings that have been changed and take effect only after a restart. */
+      pendingRestart: z.array(z.string()).readonly().optional(),
       /** witness: it has no member, only one of the store's. */
       role: z.enum(["primary", "standby", "down", "witness"]),
       sealedEpoch: z.int(),

@@ -9,6 +9,7 @@ import { type Believed, believed, disagreements, isFresh, strangers } from "./be
 import { available, peerReady, promisedDomains, protectedNow, type Seen } from "./conditions.ts";
 import { exchangeSteps, mostBehind, notReadYet } from "./exchange.ts";
 import { nextSteps } from "./next-steps.ts";
+import { canTakeOver, problemsOf } from "./readiness.ts";
 import { reportOf, type SiteAnswer, statusOf } from "./site-answer.ts";
 import { isColdNow, ruleOf, standingsOf } from "./standings.ts";
 import { type Rule, type Standing, survivalOf, survivesWithout } from "./survival.ts";
@@ -236,6 +237,8 @@ function siteStatus(
     lagBytes: lag?.lagBytes ?? behind?.bytes ?? null,
     lagMs: lag?.lagMs ?? behind?.ageMs ?? null,
     remark: status === null ? null : (remarkOf(status) ?? notReadYet(plan, answers, site)),
+    canTakeOver: canTakeOver(status, standing?.data ?? "unknown"),
+    problems: problemsOf(status),
   };
 }
 

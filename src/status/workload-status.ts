@@ -1,6 +1,7 @@
 // The status of a workload as `outlast status -o json` prints it: docs/status.md. Times are ages in ms, because they were told by
 // several machines; those in RFC 3339 are the asker's wall clock minus the age. null: not known, which is never fine.
 import type { FailureDomain } from "../domain/plan.ts";
+import type { SiteProblem } from "../domain/site-problem.ts";
 
 /** Yes, no, or nobody can tell. */
 export type Certain = "yes" | "no" | "unknown";
@@ -88,6 +89,9 @@ export interface SiteStatus {
   readonly lagMs: number | null;
   /** What its agent is at, or can't do: a copy, an engine that does not start, something that was removed; null: nothing. */
   readonly remark: string | null;
+  /** "yes" only for a standby that has recently passed every readiness check. */
+  readonly canTakeOver: Certain;
+  readonly problems: readonly SiteProblem[];
 }
 
 export interface WorkloadStatus {

@@ -72,6 +72,7 @@ export function startAnswers(around: AnswersOptions): Answers {
     lags,
     workflows: workflows.news.seen(),
     loss: workflows.loss(),
+    problems: around.problems.all(),
     asksPerson: store.twoSites?.asksPerson() ?? null,
     frontend: frontend === null ? null : { pid: frontend.pid(), report: frontend.report() },
     nowMs: clock.nowMs(),

@@ -11,6 +11,7 @@ import type { Log } from "../../runtime/log.ts";
 import { engineFolder, otherOwner } from "../../runtime/owner.ts";
 import { type DataMember, startDataMember } from "../member/data-member.ts";
 import { type AgentMemory, openMemory } from "../member/memory.ts";
+import type { ProblemBoard } from "../readiness/problem-board.ts";
 import { startStoreAccess, type StoreAccess } from "../store/access.ts";
 import type { Decisions } from "./decisions.ts";
 import { doorsOf, locked, type RecoveryAgentOptions, type RecoveryPlan, specOf } from "./options.ts";
@@ -30,6 +31,7 @@ export interface Surroundings extends HeldSite {
   readonly site: string;
   readonly plan: RecoveryPlan;
   readonly decisions: Decisions;
+  readonly problems: ProblemBoard;
   readonly clock: Clock;
   readonly log: Log;
   /** The agent ends. */

@@ -13,21 +13,23 @@ import { reserveNonces } from "../lease/nonces.ts";
 import { watchLinks } from "../link-watch.ts";
 import { startOwnMember } from "../member/own-member.ts";
 import { DOWN } from "../member/report.ts";
+import { newProblemBoard, type ProblemBoard } from "../readiness/problem-board.ts";
 import { startAgentServer } from "../server.ts";
 import { startStoreHearing } from "../store/hearing.ts";
 import { startPastKeeping } from "../store/past-keeping.ts";
 import { readToken, startWorkflows } from "../workflow/workflows.ts";
-import { startAnswers } from "./answers.ts";
+import { type Answers, startAnswers } from "./answers.ts";
 import { startDecisions } from "./decisions.ts";
 import { holdSite, type Surroundings } from "./hold-site.ts";
 import { type RecoveryAgentOptions, type RecoveryPlan, recoveryPlan, replicationOf } from "./options.ts";
 import { performing } from "./perform.ts";
 
-export interface RecoveryAgent extends AsyncDisposable {
+export interface RecoveryAgent extends AsyncDisposable, Pick<Answers, "status" | "report"> {
   /** Resolves when it can't go on: the fence is gone. */
   readonly failed: Promise<OutlastError>;
   /** Resolves when another store counts from now on: to be ended, and started anew. */
   readonly again: Promise<void>;
+  readonly problems: ProblemBoard;
 }
 
 /** Throws OutlastError (PORT_IN_USE, DATA_FOLDER_LOCKED, ADDRESS_MISSING, UNKNOWN_SITE, what the fence throws). */
@@ -53,7 +55,8 @@ export async function startRecoveryAgent(options: RecoveryAgentOptions): Promise
   );
   const { fencedBecause } = memory.now();
   if (fencedBecause !== null) decisions.distrust(fencedBecause);
-  const around: Surroundings = { ...held, site, plan, decisions, clock, log, signal: stop.signal };
+  const problems = newProblemBoard(log);
+  const around: Surroundings = { ...held, site, plan, decisions, problems, clock, log, signal: stop.signal };
 
   const past = startPastKeeping({ ...around, author: authors.past });
   const own = startOwnMember({
@@ -125,7 +128,14 @@ export async function startRecoveryAgent(options: RecoveryAgentOptions): Promise
     }),
   );
   const moved = stack.move();
-  return { failed: failed.promise, again: again.promise, [Symbol.asyncDispose]: () => moved.disposeAsync() };
+  return {
+    status: answers.status,
+    report: answers.report,
+    problems,
+    failed: failed.promise,
+    again: again.promise,
+    [Symbol.asyncDispose]: () => moved.disposeAsync(),
+  };
 }
 
 function firstState(site: string, plan: RecoveryPlan, firstNonce: number): SiteState {

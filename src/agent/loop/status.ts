@@ -2,6 +2,7 @@
 import { type AgentStatus, ENGINE_FORMAT } from "../../api/agent.ts";
 import type { SiteReport } from "../../domain/health.ts";
 import type { Reading } from "../../domain/outcome.ts";
+import type { SiteProblem } from "../../domain/site-problem.ts";
 import type { Installation, Observation } from "../../engines/contract.ts";
 import { type JudgedLoss, lossWords } from "../../recovery/failover-loss.ts";
 import { leaseMs } from "../../domain/lease-timings.ts";
@@ -37,6 +38,7 @@ export interface RecoverySeen {
   readonly lags: LagHistory;
   readonly workflows: WorkflowsSeen;
   readonly loss: JudgedLoss | null;
+  readonly problems: readonly SiteProblem[];
   /** What a person has to say before anything is decided here; null: nothing. */
   readonly asksPerson: string | null;
   readonly frontend: { readonly pid: number | null; readonly report: SiteReport | null } | null;
@@ -111,6 +113,7 @@ export function recoveryStatus(seen: RecoverySeen): AgentStatus {
       leaseLifeMs: leaseMs(state.settings.timings),
       fenceOpenFor: fenceOpenFor(seen),
       fenceLeavesOpen: [...seen.fenceLeavesOpen],
+      readiness: { ageMs: null, problems: seen.problems },
       role: state.member.role,
       sealedEpoch: remembered.sealedEpoch,
       logEpoch: state.member.history.at(-1)?.branch ?? null,
