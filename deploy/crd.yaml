@@ -105,6 +105,16 @@ spec:
                         pattern: ^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)\.){3}(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)$
                       witness:
                         type: boolean
+                      promote:
+                        type: string
+                        enum:
+                          - never
+                      applyDelay:
+                        type: string
+                        pattern: ^(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?$
+                        allOf:
+                          - pattern: ^(?:.*[1-9])
+                          - pattern: ^(?:\d)
                     required:
                       - name
                       - region
@@ -331,6 +341,17 @@ spec:
                       enum:
                         - throttle
                         - block
+                    tolerance:
+                      type: string
+                      pattern: ^(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?$
+                      allOf:
+                        - pattern: ^(?:.*[1-9])
+                        - pattern: ^(?:\d)
+                    reseed:
+                      type: string
+                      enum:
+                        - automatic
+                        - manual
                     lease:
                       type: object
                       properties:
@@ -384,14 +405,14 @@ spec:
                     - rule: self.kind != "distributed" || has(self.consistency)
                       message: kind "distributed" needs consistency
                       reason: FieldValueRequired
-                    - rule: self.kind != "distributed" || !(has(self.mode) || has(self.acknowledgements) || has(self.candidates) || has(self.trigger) || has(self.whenReplicaLost) || has(self.whenBehind) || has(self.lease) || has(self.storeDisk) || has(self.size) || has(self.interval))
+                    - rule: self.kind != "distributed" || !(has(self.mode) || has(self.acknowledgements) || has(self.candidates) || has(self.trigger) || has(self.whenReplicaLost) || has(self.whenBehind) || has(self.tolerance) || has(self.reseed) || has(self.lease) || has(self.storeDisk) || has(self.size) || has(self.interval))
                       message: kind "distributed" takes consistency, conflicts, level and nothing else
                       reason: FieldValueForbidden
                     - rule: self.kind != "transaction-replication" || has(self.mode)
                       message: kind "transaction-replication" needs mode
                       reason: FieldValueRequired
                     - rule: self.kind != "transaction-replication" || !(has(self.consistency) || has(self.conflicts) || has(self.level) || has(self.size) || has(self.interval))
-                      message: kind "transaction-replication" takes mode, acknowledgements, candidates, trigger, whenReplicaLost, whenBehind, lease, storeDisk and nothing else
+                      message: kind "transaction-replication" takes mode, acknowledgements, candidates, trigger, whenReplicaLost, whenBehind, tolerance, reseed, lease, storeDisk and nothing else
                       reason: FieldValueForbidden
                     - rule: self.kind != "volume-replication" || has(self.mode)
                       message: kind "volume-replication" needs mode
@@ -399,10 +420,10 @@ spec:
                     - rule: self.kind != "volume-replication" || has(self.size)
                       message: kind "volume-replication" needs size
                       reason: FieldValueRequired
-                    - rule: self.kind != "volume-replication" || !(has(self.consistency) || has(self.conflicts) || has(self.level) || has(self.acknowledgements))
-                      message: kind "volume-replication" takes mode, size, interval, candidates, trigger, whenReplicaLost, whenBehind, lease, storeDisk and nothing else
+                    - rule: self.kind != "volume-replication" || !(has(self.consistency) || has(self.conflicts) || has(self.level) || has(self.acknowledgements) || has(self.reseed))
+                      message: kind "volume-replication" takes mode, size, interval, candidates, trigger, whenReplicaLost, whenBehind, tolerance, lease, storeDisk and nothing else
                       reason: FieldValueForbidden
-                    - rule: self.kind != "backup-restore" || !(has(self.consistency) || has(self.conflicts) || has(self.level) || has(self.mode) || has(self.acknowledgements) || has(self.trigger) || has(self.whenReplicaLost) || has(self.whenBehind) || has(self.size) || has(self.interval))
+                    - rule: self.kind != "backup-restore" || !(has(self.consistency) || has(self.conflicts) || has(self.level) || has(self.mode) || has(self.acknowledgements) || has(self.trigger) || has(self.whenReplicaLost) || has(self.whenBehind) || has(self.tolerance) || has(self.reseed) || has(self.size) || has(self.interval))
                       message: kind "backup-restore" takes candidates, lease, storeDisk and nothing else
                       reason: FieldValueForbidden
                 objectives:
@@ -705,6 +726,37 @@ spec:
                     - source
                     - repository
                     - passwordFile
+                health:
+                  type: object
+                  properties:
+                    port:
+                      type: integer
+                      minimum: 1
+                      maximum: 65535
+                  required:
+                    - port
+                hooks:
+                  type: object
+                  properties:
+                    onRoleChange:
+                      type: object
+                      properties:
+                        command:
+                          type: array
+                          minItems: 1
+                          items:
+                            type: string
+                        url:
+                          type: string
+                          pattern: ^https?:\/\/\S+$
+                        timeout:
+                          type: string
+                          pattern: ^(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?$
+                          allOf:
+                            - pattern: ^(?:.*[1-9])
+                            - pattern: ^(?:\d)
+                  required:
+                    - onRoleChange
               required:
                 - sites
                 - workload

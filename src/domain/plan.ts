@@ -22,6 +22,10 @@ export interface Site {
   readonly address: string | null;
   /** Holds a member of the store and nothing else: no data, no front-end. Absent: a data site. */
   readonly witness?: true;
+  /** The site replicates, but is never promoted and never synchronous (docs/standbys.md). */
+  readonly promote?: "never";
+  /** The site replays each commit this much later. Like `promote: "never"`, it is never promoted and never synchronous. */
+  readonly applyDelayMs?: number;
 }
 
 /** Where clients are: one gateway (kernel path, probes, resolver) per client region. */
@@ -158,6 +162,10 @@ export interface TransactionReplication {
   readonly lease?: LeaseTimings;
   /** The store's disk is written by nothing else: shorter leases are allowed. */
   readonly storeDisk?: "own";
+  /** How long a silent primary is tolerated before a failover begins. Absent: the lease's `silenceMs`. */
+  readonly toleranceMs?: number;
+  /** A standby that can no longer catch up waits for `outlast reinitialise`. Absent: it is reseeded automatically. */
+  readonly reseed?: "manual";
 }
 
 export interface VolumeSpec {
@@ -180,6 +188,11 @@ export interface DrillsAllowed {
   readonly failedClientTimeMs: number;
 }
 
+/** What an agent runs or calls when its site's role changes. */
+export type RoleChangeHook =
+  | { readonly kind: "command"; readonly command: readonly string[]; readonly timeoutMs: number }
+  | { readonly kind: "url"; readonly url: string; readonly timeoutMs: number };
+
 export interface Plan {
   readonly name: string;
   readonly sites: readonly Site[];
@@ -199,6 +212,9 @@ export interface Plan {
   readonly drills?: DrillsAllowed;
   /** Absent: nothing leaves the sites (docs/backup.md). */
   readonly backup?: BackupSpec;
+  /** TCP port of the health endpoints for load balancers, at every data site. Absent: they are not served. */
+  readonly healthPort?: number;
+  readonly roleChangeHook?: RoleChangeHook;
 }
 
 /** As the plan has it. */

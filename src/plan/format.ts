@@ -2,7 +2,7 @@
 // addresses filled in this way.
 import { Document, isCollection, isSeq } from "yaml";
 import { type BackupSpec, placeText } from "../domain/backup.ts";
-import type { BalancerPolicy, Plan, ReadersSpec, Strategy } from "../domain/plan.ts";
+import type { BalancerPolicy, Plan, ReadersSpec, RoleChangeHook, Strategy } from "../domain/plan.ts";
 import type { LeaseTimings } from "../domain/primaryship.ts";
 import type { Program } from "../domain/program.ts";
 import { formatBandwidth, formatDurationMs, formatRatio, formatSize } from "./units.ts";
@@ -20,12 +20,16 @@ function policyOf(policy: BalancerPolicy) {
   }
 }
 
-const leaseText = ({ ticketMs, fenceMs, marginMs, renewalMs, silenceMs }: LeaseTimings) => ({
+/** A plan with a tolerance may not name a silence as well. */
+const leaseText = (
+  { ticketMs, fenceMs, marginMs, renewalMs, silenceMs }: LeaseTimings,
+  toleranceMs?: number,
+) => ({
   ticket: formatDurationMs(ticketMs),
   fence: formatDurationMs(fenceMs),
   margin: formatDurationMs(marginMs),
   renewal: formatDurationMs(renewalMs),
-  silence: formatDurationMs(silenceMs),
+  ...(toleranceMs === undefined ? { silence: formatDurationMs(silenceMs) } : {}),
 });
 
 const readersOf = ({ port, maximumLagMs, otherwise }: ReadersSpec) => ({
@@ -40,8 +44,10 @@ function strategyOf(strategy: Strategy) {
     strategy;
   const own = {
     candidates,
-    ...(lease === undefined ? {} : { lease: leaseText(lease) }),
+    ...(lease === undefined ? {} : { lease: leaseText(lease, strategy.toleranceMs) }),
     ...(storeDisk === undefined ? {} : { storeDisk }),
+    ...(strategy.toleranceMs === undefined ? {} : { tolerance: formatDurationMs(strategy.toleranceMs) }),
+    ...(strategy.reseed === undefined ? {} : { reseed: strategy.reseed }),
   };
   if (strategy.copies === "backups") return { kind: "backup-restore", ...own };
   if (strategy.volume !== undefined)
@@ -74,6 +80,11 @@ function programOf({ probe, probeTimeoutMs, ...program }: Program) {
   return { ...program, probe: { ...written, timeout: formatDurationMs(probeTimeoutMs) } };
 }
 
+const hookOf = (hook: RoleChangeHook) => ({
+  ...(hook.kind === "command" ? { command: hook.command } : { url: hook.url }),
+  timeout: formatDurationMs(hook.timeoutMs),
+});
+
 /** The plan in its written shape, without what is absent. */
 function documentOf(plan: Plan) {
   const { balancer, workload } = plan;
@@ -82,11 +93,13 @@ function documentOf(plan: Plan) {
     kind: "RecoveryPlan",
     metadata: { name: plan.name },
     spec: {
-      sites: plan.sites.map(({ name, region, zones, address, witness }) => ({
+      sites: plan.sites.map(({ name, region, zones, address, witness, promote, applyDelayMs }) => ({
         name,
         region,
         ...(witness === true ? { witness } : {}),
         ...(address === null ? {} : { address }),
+        ...(promote === undefined ? {} : { promote }),
+        ...(applyDelayMs === undefined ? {} : { applyDelay: formatDurationMs(applyDelayMs) }),
         ...(zones.length === 0 ? {} : { zones }),
       })),
       regions: plan.regions.map(({ name, gateway, prefixes }) => ({
@@ -148,6 +161,8 @@ function documentOf(plan: Plan) {
             },
           }),
       ...(plan.backup === undefined ? {} : { backup: backupOf(plan.backup) }),
+      ...(plan.healthPort === undefined ? {} : { health: { port: plan.healthPort } }),
+      ...(plan.roleChangeHook === undefined ? {} : { hooks: { onRoleChange: hookOf(plan.roleChangeHook) } }),
     },
   };
 }

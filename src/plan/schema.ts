@@ -77,6 +77,8 @@ const site = z.strictObject({
   witness: z
     .boolean({ error: (issue) => `expected true for a site that only votes, got ${got(issue.input)}` })
     .default(false),
+  promote: oneOf(["never"]).optional(),
+  applyDelay: positiveDuration("1h").optional(),
 });
 
 const region = z.strictObject({
@@ -130,6 +132,8 @@ const lease = z
   .optional();
 const storeDisk = oneOf(["own", "shared"]).default("shared");
 
+const tolerance = positiveDuration("5s").optional();
+
 const KINDS = ["distributed", "transaction-replication", "volume-replication", "backup-restore"] as const;
 const strategy = z.discriminatedUnion(
   "kind",
@@ -148,6 +152,8 @@ const strategy = z.discriminatedUnion(
       trigger: oneOf(["automatic", "human"]).default("automatic"),
       whenReplicaLost: oneOf(["block", "continue"]).optional(),
       whenBehind: oneOf(["throttle", "block"]).optional(),
+      tolerance,
+      reseed: oneOf(["automatic", "manual"]).optional(),
       lease,
       storeDisk,
     }),
@@ -160,6 +166,7 @@ const strategy = z.discriminatedUnion(
       trigger: oneOf(["automatic", "human"]).default("automatic"),
       whenReplicaLost: oneOf(["block", "continue"]).optional(),
       whenBehind: oneOf(["throttle", "block"]).optional(),
+      tolerance,
       lease,
       storeDisk,
     }),
@@ -244,6 +251,20 @@ const drills = z.strictObject({
   failedClientTime: positiveDuration("30s"),
 });
 
+const ARGV = 'a list of arguments such as ["/usr/local/bin/notify", "--quiet"]';
+const hook = z.strictObject({
+  command: z
+    .array(z.string({ error: (issue) => `expected an argument as a string, got ${got(issue.input)}` }), {
+      error: (issue) => `expected ${ARGV} (no shell is involved), got ${got(issue.input)}`,
+    })
+    .min(1, { error: `expected ${ARGV}, got an empty list` })
+    .optional(),
+  url: text('an http or https URL such as "https://hooks.example.com/outlast"', /^https?:\/\/\S+$/, (value) =>
+    URL.canParse(value),
+  ).optional(),
+  timeout: positiveDuration("10s").default("10s"),
+});
+
 /** What a cluster adds to an object that it keeps: a plan that was read from one is read again as it is. */
 const ADDED_BY_KUBERNETES = [
   "creationTimestamp",
@@ -290,6 +311,8 @@ export const planDocument = z.strictObject({
     certificates: oneOf(["required"]).optional(),
     drills: drills.optional(),
     backup: backup.optional(),
+    health: z.strictObject({ port }).optional(),
+    hooks: z.strictObject({ onRoleChange: hook }).optional(),
   }),
 });
 

@@ -66,6 +66,10 @@ function toStrategy({ strategy, sites }: PlanDocument["spec"]): Strategy {
     candidates: strategy.candidates ?? holders,
     ...(strategy.lease === undefined ? {} : { lease: toLease(strategy.lease) }),
     ...(strategy.storeDisk === "own" ? { storeDisk: strategy.storeDisk } : {}),
+    ...("tolerance" in strategy && strategy.tolerance !== undefined
+      ? { toleranceMs: ms(strategy.tolerance) }
+      : {}),
+    ...("reseed" in strategy && strategy.reseed === "manual" ? { reseed: strategy.reseed } : {}),
   };
   if (strategy.kind === "backup-restore")
     return {
@@ -152,6 +156,15 @@ function toBackup(written: WrittenBackup): BackupSpec {
   };
 }
 
+/** A hook with neither a command nor a URL, or with both, is refused by operation-rules.ts. */
+function toRoleChangeHook({ hooks }: PlanDocument["spec"]): Pick<Plan, "roleChangeHook"> {
+  if (hooks === undefined) return {};
+  const { command, url, timeout } = hooks.onRoleChange;
+  const timeoutMs = ms(timeout);
+  if (command !== undefined) return { roleChangeHook: { kind: "command", command, timeoutMs } };
+  return url === undefined ? {} : { roleChangeHook: { kind: "url", url, timeoutMs } };
+}
+
 export function toPlan({ metadata, spec }: PlanDocument): Plan {
   const { balancer, workload } = spec;
   const readHostname = balancer.readers?.hostname ?? balancer.readHostname;
@@ -160,12 +173,14 @@ export function toPlan({ metadata, spec }: PlanDocument): Plan {
     spec.regions ?? [...new Set(holders.map((site) => site.region))].map((name) => ({ name, prefixes: [] }));
   return {
     name: metadata.name,
-    sites: spec.sites.map(({ name, region, zones, address, witness }) => ({
+    sites: spec.sites.map(({ name, region, zones, address, witness, promote, applyDelay }) => ({
       name,
       region,
       zones,
       address: address ?? null,
       ...(witness ? { witness } : {}),
+      ...(promote === undefined ? {} : { promote }),
+      ...(applyDelay === undefined ? {} : { applyDelayMs: ms(applyDelay) }),
     })),
     regions: named.map(({ name, gateway, prefixes }) => ({ name, gateway: gateway ?? null, prefixes })),
     links: spec.links.map((link) => ({
@@ -222,5 +237,7 @@ export function toPlan({ metadata, spec }: PlanDocument): Plan {
           },
         }),
     ...(spec.backup === undefined ? {} : { backup: toBackup(spec.backup) }),
+    ...(spec.health === undefined ? {} : { healthPort: spec.health.port }),
+    ...toRoleChangeHook(spec),
   };
 }
