@@ -2,7 +2,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import type { LeaseTimings } from "./primaryship.ts";
-import { changeTimings, LEASE_TIMINGS, leaseMs, SHORTEST, timingProblems } from "./lease-timings.ts";
+import {
+  changeTimings,
+  holdMs,
+  LEASE_TIMINGS,
+  leaseMs,
+  leaseOf,
+  SHORTEST,
+  silentAfterMs,
+  timingProblems,
+} from "./lease-timings.ts";
 
 test("the defaults can be used on a shared disk, the shortest only with the store on a disk of its own", () => {
   assert.deepEqual(timingProblems(LEASE_TIMINGS, false), []);
@@ -20,7 +29,29 @@ test("what can't be safe or can't last is named", () => {
   assert.match(named({ renewalMs: 90 }), /every 90 ms/);
   assert.match(named({ renewalMs: 550 }), /one lost renewal would close the fence/);
   assert.match(named({ silenceMs: 400 }), /less than three renewals/);
-  assert.match(named({ stuckMs: 650 }), /given up after 650/);
+});
+
+test("a tolerance lengthens the silence and the hold, and never the lease", () => {
+  assert.deepEqual(leaseOf({}), LEASE_TIMINGS);
+  assert.deepEqual(leaseOf({ toleranceMs: 500 }), LEASE_TIMINGS);
+  for (const toleranceMs of [501, 1_000, 5_000, 60_000]) {
+    const timings = leaseOf({ toleranceMs });
+    assert.deepEqual(timings, { ...LEASE_TIMINGS, silenceMs: toleranceMs + LEASE_TIMINGS.renewalMs });
+    assert.deepEqual(timingProblems(timings, false), []);
+    assert.ok(holdMs(timings) > timings.silenceMs);
+  }
+});
+
+test("a long silence is accepted, and a failover's leader has time for three renewals", () => {
+  const lease = { ...LEASE_TIMINGS, ticketMs: 4_000, fenceMs: 6_000, renewalMs: 1_500, silenceMs: 5_000 };
+  assert.deepEqual(timingProblems(leaseOf({ lease }), false), []);
+  assert.equal(leaseOf({ lease }).stuckMs, 4_560);
+});
+
+test("false alarms double a short silence, and add at most 30 s to a long one", () => {
+  const waits = (silenceMs: number) => [0, 1, 2, 4, 9].map((alarms) => silentAfterMs({ silenceMs }, alarms));
+  assert.deepEqual(waits(700), [700, 1_400, 2_800, 11_200, 11_200]);
+  assert.deepEqual(waits(60_000), [60_000, 62_000, 66_000, 90_000, 90_000]);
 });
 
 const duration = fc.integer({ min: 200, max: 3_000 });

@@ -24,9 +24,31 @@ export const SHORTEST: LeaseTimings = {
   silenceMs: 360,
 };
 
-/** Of a plan. */
-export const leaseOf = ({ lease = LEASE_TIMINGS }: Pick<TransactionReplication, "lease">): LeaseTimings =>
-  lease;
+/** The shortest silence that says something about a site rather than about one slow write to the store. */
+const threeRenewalsMs = ({ renewalMs, retryMs }: LeaseTimings): number => renewalMs * 3 + retryMs;
+
+/**
+ * The timings that a plan results in. A stall can begin just before a renewal is due, so silence = tolerance + renewal; the default
+ * silence is a tolerance of 0.5 s. A tolerance never changes ticket, fence or margin, which bound the time in which bytes pass.
+ */
+export function leaseOf({
+  lease = LEASE_TIMINGS,
+  toleranceMs,
+}: Pick<TransactionReplication, "lease" | "toleranceMs">): LeaseTimings {
+  const leastMs = threeRenewalsMs(lease);
+  return {
+    ...lease,
+    silenceMs: toleranceMs === undefined ? lease.silenceMs : Math.max(toleranceMs + lease.renewalMs, leastMs),
+    stuckMs: Math.max(lease.stuckMs, leastMs),
+  };
+}
+
+/** Covers a renewal that arrives at the very end of the silence, and the confirm that follows it. */
+const LAST_RENEWAL_MS = 350;
+
+/** For how long after the last confirm the fence drops the packets of its epoch, before it resets their connections. */
+export const holdMs = ({ fenceMs, silenceMs }: Pick<LeaseTimings, "fenceMs" | "silenceMs">): number =>
+  Math.max(fenceMs, silenceMs + LAST_RENEWAL_MS);
 
 /** As nobody has renewed it yet. */
 export const newLease = (
@@ -54,10 +76,12 @@ export const stuckAfterMs = ({ stuckMs }: Pick<LeaseTimings, "stuckMs">, givenUp
   stuckMs * Math.min(SLOWER_MAX, 2 ** givenUp);
 
 const LATER_MAX = 16;
+/** Only this much of a silence is doubled, so false alarms add at most 30 s to any tolerance. */
+const DOUBLED_MAX_MS = 2_000;
 
-/** How long a primary may say nothing: twice as long each time that the one before was alive after all, as everything is slow then. */
+/** How long a primary may be silent. Each failover from a primary that was only slow lengthens the next wait. */
 export const silentAfterMs = ({ silenceMs }: Pick<LeaseTimings, "silenceMs">, falseAlarms = 0): number =>
-  silenceMs * Math.min(LATER_MAX, 2 ** falseAlarms);
+  silenceMs + Math.min(silenceMs, DOUBLED_MAX_MS) * (Math.min(LATER_MAX, 2 ** falseAlarms) - 1);
 
 /** Of an opened fence after the renewal that it rests on was sent; the kernel keeps it (docs/recovery-design.md). */
 export const leaseMs = ({ ticketMs, fenceMs }: Pick<LeaseTimings, "ticketMs" | "fenceMs">): number =>
@@ -72,7 +96,7 @@ export const marginNeededMs = (timings: Pick<LeaseTimings, "ticketMs" | "fenceMs
 
 /** Each sentence says what is wrong with them; none: they can be used. */
 export function timingProblems(timings: LeaseTimings, storeOnOwnDisk: boolean): string[] {
-  const { ticketMs, fenceMs, marginMs, renewalMs, retryMs, silenceMs, stuckMs } = timings;
+  const { ticketMs, fenceMs, marginMs, renewalMs, retryMs, silenceMs } = timings;
   const least = storeOnOwnDisk ? SHORTEST : { ticketMs: 300, fenceMs: 400, renewalMs: 100 };
   const aside = storeOnOwnDisk ? "" : " while the store shares a disk";
   const rules: readonly (readonly [boolean, string])[] = [
@@ -87,12 +111,8 @@ export function timingProblems(timings: LeaseTimings, storeOnOwnDisk: boolean): 
     [renewalMs + 2 * retryMs > fenceMs, "one lost renewal would close the fence"],
     [renewalMs * 2 > ticketMs + fenceMs, "the lease is shorter than two renewals"],
     [
-      silenceMs < renewalMs * 3 + retryMs,
+      silenceMs < threeRenewalsMs(timings),
       `a silence of ${silenceMs} ms is less than three renewals: a slow store would look like a lost site`,
-    ],
-    [
-      stuckMs < silenceMs,
-      `a takeover that says nothing is given up after ${stuckMs} ms, sooner than a primary that says nothing (silence ${silenceMs} ms)`,
     ],
   ];
   return rules.filter(([wrong]) => wrong).map(([, sentence]) => sentence);

@@ -75,8 +75,8 @@ export function standsStill(state: SiteState, sealingForMs: number, nowMs: numbe
   if (holder.kind !== "none" || sighting === null || view.lease?.value.releasedTo !== null) return false;
   // A synchronous primary's silence is acted on by the decisions at once: people are told when that comes to nothing.
   const { timings } = settings;
-  const patienceMs =
-    opened.acknowledgements === 0 ? silentAfterMs(timings, record.falseAlarms) : timings.stuckMs;
+  const silentMs = silentAfterMs(timings, record.falseAlarms);
+  const patienceMs = opened.acknowledgements === 0 ? silentMs : Math.max(silentMs, timings.stuckMs);
   return nowMs - sighting.quietFromMs >= patienceMs;
 }
 
