@@ -102,6 +102,8 @@ const siteProblem = z.object({
   severity: z.enum(["blocking", "warning"]),
   cause: z.string(),
   remedy: z.string(),
+  /** The other site that this one can't reach, and its part. */
+  peer: z.object({ site: z.string(), part: z.enum(["store", "engine"]) }).optional(),
 });
 
 export const agentStatus = z.object({
@@ -154,6 +156,8 @@ export const agentStatus = z.object({
           /** null: the first check has not finished yet. */
           ageMs: z.number().nullable(),
           problems: z.array(siteProblem).readonly(),
+          /** Store revision of the replication password with which every peer was last logged in to; null: none. */
+          passwordRevision: z.int().nullable().optional(),
         })
         .optional(),
       /** How long this standby delays the replay of WAL. Absent: it has no delay. */
