@@ -120,7 +120,8 @@ export async function openLab(
   const planned = labConfig(plan, {
     name: options.name,
     seed: options.seed,
-    formatPlan: (told) => formatPlan(options.toldPlan?.(told) ?? told),
+    // The failovers of a lab must not call the hooks of production.
+    formatPlan: ({ roleChangeHook: _production, ...told }) => formatPlan(options.toldPlan?.(told) ?? told),
     links,
     disks: options.disks ?? "memory",
     outlast: outlastCommand,

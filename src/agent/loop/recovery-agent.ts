@@ -5,7 +5,8 @@
 //   member ─report─►├─ decide (decisions.ts) ──┼──► store: take, seal, name, open              perform.ts
 //   clock ──tick───►┘                          └──► member: seal, promote, names, follow       member/actions.ts
 import { join } from "node:path";
-import type { OutlastError } from "../../domain/outcome.ts";
+import type { OutlastError, Reading } from "../../domain/outcome.ts";
+import type { Observation } from "../../engines/contract.ts";
 import { newSite, type SiteState } from "../../recovery/site-state.ts";
 import { type Frontend, startFrontend } from "../frontend.ts";
 import { startLease } from "../lease/lease.ts";
@@ -30,6 +31,8 @@ export interface RecoveryAgent extends AsyncDisposable, Pick<Answers, "status" |
   /** Resolves when another store counts from now on: to be ended, and started anew. */
   readonly again: Promise<void>;
   readonly problems: ProblemBoard;
+  /** The last observation of this site's database. */
+  observed(): Reading<Observation>;
 }
 
 /** Throws OutlastError (PORT_IN_USE, DATA_FOLDER_LOCKED, ADDRESS_MISSING, UNKNOWN_SITE, what the fence throws). */
@@ -131,6 +134,7 @@ export async function startRecoveryAgent(options: RecoveryAgentOptions): Promise
   return {
     status: answers.status,
     report: answers.report,
+    observed: looking.observed,
     problems,
     failed: failed.promise,
     again: again.promise,
