@@ -255,6 +255,10 @@ export const isEventual = ({ strategy }: Pick<Plan, "strategy">): boolean =>
 export const dataSites = ({ sites }: Pick<Plan, "sites">): readonly Site[] =>
   sites.filter(({ witness }) => witness !== true);
 
+/** Whether the plan lets a data site become the primary, and so a synchronous standby. */
+export const isPromotable = ({ promote, applyDelayMs }: Pick<Site, "promote" | "applyDelayMs">): boolean =>
+  promote === undefined && applyDelayMs === undefined;
+
 /** Between two sites, jitter of both directions included. */
 export const longestRoundTripMs = ({ links }: Pick<Plan, "links">): number =>
   Math.max(0, ...links.map((link) => link.roundTripMs + 2 * link.jitterMs));

@@ -82,6 +82,15 @@ export function openingsOf(plan: Plan, place: Place, engine: EnginePorts): reado
       why: isReachedItself ? `${kind}, the primary's site` : "front-end, and whether this site can commit",
     },
     ...beside(plan, "clients", "also through gateways"),
+    ...(plan.healthPort === undefined
+      ? []
+      : [
+          {
+            port: `${plan.healthPort}/tcp`,
+            from: "load balancers",
+            why: "health endpoints such as /primary",
+          },
+        ]),
     ...store,
     ...everywhere,
   ];

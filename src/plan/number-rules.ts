@@ -5,8 +5,10 @@ import { leaseOf } from "../domain/lease-timings.ts";
 import { consistencyRules, eventualRules } from "./eventual-rules.ts";
 import type { Remark } from "./name-rules.ts";
 import { groupRules } from "./group-rules.ts";
+import { operationRules } from "./operation-rules.ts";
 import { portRules } from "./port-rules.ts";
 import type { PlanDocument } from "./schema.ts";
+import { standbyRules } from "./standby-rules.ts";
 import { strategyRules } from "./strategy-rules.ts";
 import { formatDurationMs as show } from "./units.ts";
 import { witnessRules } from "./witness-rules.ts";
@@ -83,6 +85,8 @@ function electionOf(plan: Plan): { leastMs: number; because: string } {
   return { leastMs, because: `ten round trips of ${show(longestRoundTripMs(plan))} = ${show(leastMs)}` };
 }
 
+const SHORT_SILENCE_MS = 2_000;
+
 /** When another site can serve after a loss, at the earliest. */
 function takenOver(plan: Plan): { readonly leastMs: number; readonly words: string } {
   const { strategy } = plan;
@@ -95,9 +99,17 @@ function takenOver(plan: Plan): { readonly leastMs: number; readonly words: stri
     };
   }
   if (strategy.kind !== "transaction-replication") return { leastMs: 0, words: "" };
-  const { ticketMs, fenceMs, marginMs, renewalMs } = leaseOf(strategy);
+  const { ticketMs, fenceMs, marginMs, renewalMs, silenceMs } = leaseOf(strategy);
   // The last renewal came at most one interval before the loss.
   const leastMs = ticketMs + fenceMs + marginMs - renewalMs;
+  const silentMs = silenceMs - renewalMs;
+  // operation-rules.ts judges a tolerance. Plans with a short silence have always been accepted, and still are.
+  const isLong = strategy.toleranceMs === undefined && silenceMs > SHORT_SILENCE_MS;
+  if (isLong && strategy.trigger === "automatic" && silentMs > leastMs)
+    return {
+      leastMs: silentMs,
+      words: `a failover begins after ${show(silentMs)} at the earliest (lease.silence ${show(silenceMs)} − renewal ${show(renewalMs)})`,
+    };
   return {
     leastMs,
     words: `the lost primary's lease runs out after ${show(leastMs)} at the earliest (ticket ${show(ticketMs)} + fence ${show(fenceMs)} + margin ${show(marginMs)} − renewal ${show(renewalMs)}), and nobody takes over before`,
@@ -226,6 +238,8 @@ export function numberRules(plan: Plan, { spec }: PlanDocument): Remark[] {
     ...both,
     ...ttl,
     ...witnessRules(plan, spec),
+    ...standbyRules(plan),
+    ...operationRules(plan, spec),
     ...replicaRules(plan),
     ...raftRules(plan),
     ...strategyRules(plan, spec),

@@ -1,6 +1,6 @@
 // Rules about what clients are led to beside the writers' port: each port leads to one thing, and none is Outlast's own on a site.
 import { isYours, type Plan, PORTS, VOLUME_PORT, volumeOf } from "../domain/plan.ts";
-import { engineFacts, factsOf } from "../engines/table.ts";
+import { engineFacts, enginePorts, factsOf } from "../engines/table.ts";
 import type { Remark } from "./name-rules.ts";
 import type { PlanDocument } from "./schema.ts";
 import { formatDurationMs as show } from "./units.ts";
@@ -52,7 +52,19 @@ export function portRules(plan: Plan, { balancer: written }: PlanDocument["spec"
     const why = wrong(service.port, "another service");
     if (why !== null) remarks.push(error([...BASE, "services", index, "port"], why));
   }
+  if (plan.healthPort !== undefined) {
+    const why = wrong(plan.healthPort, "health endpoints") ?? healthPortTaken(plan, plan.healthPort);
+    if (why !== null) remarks.push(error(["spec", "health", "port"], why));
+  }
   return remarks;
+}
+
+/** The engine has its ports for clients and readers whether or not the balancer leads there. */
+function healthPortTaken(plan: Plan, port: number): string | null {
+  const { clients, readers } = enginePorts(plan);
+  return [clients, ...readers].includes(port)
+    ? `${port} is a port of ${plan.workload.engine} on every site: choose another port`
+    : null;
 }
 
 /** Why nobody can be led to a standby; null: they can. */

@@ -67,7 +67,10 @@ export function readIssues(
       const known = knownKeys(schema, path);
       return issue.keys.map((key) => ({
         path: [...path, key],
-        message: `unknown key${didYouMean(key, known)}`,
+        // The key belongs to another variant of a union, such as another strategy.
+        message: known.includes(key)
+          ? "this key does not apply to this kind: leave it out"
+          : `unknown key${didYouMean(key, known)}`,
         atKey: true,
       }));
     }

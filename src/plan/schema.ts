@@ -252,6 +252,8 @@ const drills = z.strictObject({
 });
 
 const ARGV = 'a list of arguments such as ["/usr/local/bin/notify", "--quiet"]';
+/** The value is not quoted, because such URLs often hold a token. */
+const HOOK_URL = 'expected an http or https URL such as "https://hooks.example.com/outlast"';
 const hook = z.strictObject({
   command: z
     .array(z.string({ error: (issue) => `expected an argument as a string, got ${got(issue.input)}` }), {
@@ -259,9 +261,11 @@ const hook = z.strictObject({
     })
     .min(1, { error: `expected ${ARGV}, got an empty list` })
     .optional(),
-  url: text('an http or https URL such as "https://hooks.example.com/outlast"', /^https?:\/\/\S+$/, (value) =>
-    URL.canParse(value),
-  ).optional(),
+  url: z
+    .string({ error: HOOK_URL })
+    .regex(/^https?:\/\/\S+$/, { error: HOOK_URL, abort: true })
+    .refine((value) => URL.canParse(value), { error: HOOK_URL })
+    .optional(),
   timeout: positiveDuration("10s").default("10s"),
 });
 

@@ -4,6 +4,7 @@ import { schemesOf } from "../backups/table.ts";
 import {
   dataSites,
   isEventual,
+  isPromotable,
   isYours,
   oneSiteVotes,
   strategyName,
@@ -117,29 +118,35 @@ function yoursRules(plan: Plan): Remark[] {
 
 const counted = (count: number): string => (count === 1 ? "1 site" : `${count} sites`);
 
+const promotableNames = (plan: Plan): string[] =>
+  dataSites(plan)
+    .filter(isPromotable)
+    .map(({ name }) => name);
+
 /** What the worst loss of such a failure domain leaves, of each kind. */
 function left(domain: FailureDomain, plan: Plan) {
   const groups = new Map<string, { voters: number; data: number }>();
-  for (const { name, region, witness } of plan.sites) {
+  for (const site of plan.sites) {
+    const { name, region } = site;
     const key = domain === "region" ? region : name;
     const group = groups.get(key) ?? { voters: 0, data: 0 };
     group.voters += 1;
-    if (witness !== true) group.data += 1;
+    if (site.witness !== true && isPromotable(site)) group.data += 1;
     groups.set(key, group);
   }
   const all = [...groups.values()];
   return {
     voters: plan.sites.length - Math.max(...all.map(({ voters }) => voters)),
-    data: dataSites(plan).length - Math.max(...all.map(({ data }) => data)),
+    data: promotableNames(plan).length - Math.max(...all.map(({ data }) => data)),
   };
 }
 
 /**
- * An agent may promote any site with data, so all of them are candidates; the list says in which order. Names that are wrong have
+ * An agent may promote any promotable site, so all of them are candidates; the list says in which order. Names that are wrong have
  * an error of their own.
  */
 function candidateRules(plan: Plan, { candidates }: TransactionReplication): Remark[] {
-  const holders = dataSites(plan).map(({ name }) => name);
+  const holders = promotableNames(plan);
   const missing = holders.filter((name) => !candidates.includes(name));
   if (missing.length === 0 || candidates.some((name) => !holders.includes(name))) return [];
   return [
@@ -193,8 +200,14 @@ const leaseRules = (strategy: TransactionReplication): Remark[] =>
 
 function replicationRules(plan: Plan, strategy: TransactionReplication): Remark[] {
   const { acknowledgements: count, trigger, whenReplicaLost } = strategy;
-  const others = dataSites(plan).length - 1;
-  const withData = others + 1 < plan.sites.length ? " with data" : "";
+  const others = promotableNames(plan).length - 1;
+  const excluded = others + 1 < dataSites(plan).length;
+  if (excluded && others < 1) return []; // standby-rules.ts
+  const withData = excluded
+    ? " without promote: never or applyDelay"
+    : others + 1 < plan.sites.length
+      ? " with data"
+      : "";
   if (count > others)
     return [
       error(
@@ -217,7 +230,7 @@ function replicationRules(plan: Plan, strategy: TransactionReplication): Remark[
       remarks.push(
         error(
           at("survive"),
-          `after the loss of one ${objective.survive} no site with data is left to be primary`,
+          `after the loss of one ${objective.survive} no site${excluded ? withData : " with data"} is left to be primary`,
         ),
       );
     if (rest.data - 1 < count && whenReplicaLost !== "continue") {

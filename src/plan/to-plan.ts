@@ -61,9 +61,11 @@ function toStrategy({ strategy, sites }: PlanDocument["spec"]): Strategy {
           ...(level === undefined ? {} : { level }),
         };
   }
-  const holders = sites.filter(({ witness }) => !witness).map(({ name }) => name);
+  const promotable = sites.filter(
+    ({ witness, promote, applyDelay }) => !witness && promote === undefined && applyDelay === undefined,
+  );
   const own = {
-    candidates: strategy.candidates ?? holders,
+    candidates: strategy.candidates ?? promotable.map(({ name }) => name),
     ...(strategy.lease === undefined ? {} : { lease: toLease(strategy.lease) }),
     ...(strategy.storeDisk === "own" ? { storeDisk: strategy.storeDisk } : {}),
     ...("tolerance" in strategy && strategy.tolerance !== undefined

@@ -125,3 +125,29 @@ test("a backup of an earlier epoch takes over only on a person's word for it, an
     primary: "frankfurt",
   });
 });
+
+const delayed = (site: string, upTo: number): Seal => ({ ...seal(site, on4(upTo)), unpromotable: true });
+
+test("an unpromotable voter's seal counts if a promotable log reaches as far", () => {
+  assert.deepEqual(choose([delayed("frankfurt", 100), seal("london", on4(100))]), {
+    kind: "chosen",
+    primary: "london",
+    loss: "none",
+  });
+});
+
+test("if an unpromotable voter may hold the only copy of a commit, nobody is chosen until the loss is accepted", () => {
+  const seals = [delayed("frankfurt", 101), seal("london", on4(100))];
+  assert.equal(choose(seals).kind, "wait");
+  assert.deepEqual(choose(seals, { acceptedLoss: { by: "ada", reason: "why" } }), {
+    kind: "chosen",
+    primary: "london",
+    loss: "unknown",
+  });
+});
+
+test("an unpromotable site that is no voter is passed over, however much it has", () => {
+  const seals = [delayed("rome", 999), seal("frankfurt", on4(100)), seal("london", on4(99))];
+  assert.deepEqual(choose(seals), { kind: "chosen", primary: "frankfurt", loss: "none" });
+  assert.equal(choose([delayed("london", 100)], { handedOverAt: 100 }).kind, "wait");
+});

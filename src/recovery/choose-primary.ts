@@ -1,7 +1,8 @@
 // Who may be promoted after the seals, and what would be lost. Sealed sites outside the opened set never make the seals
 // enough; the highest log on the recorded branch is chosen, ties by the order of preference. After a hand-over it is known where
-// the log ended: one log that reaches it is enough.
+// the log ended: one log that reaches it is enough. An unpromotable site is never chosen (promotable.ts).
 import type { EpochRecord, OpenedSet, Seal } from "../domain/primaryship.ts";
+import { usableLogs } from "./promotable.ts";
 import type { Rules } from "./rules.ts";
 
 export type Choice =
@@ -21,14 +22,15 @@ export function choosePrimary(
   preferred: readonly string[],
 ): Choice {
   const { acceptedLoss, handedOverAt = null } = record;
-  const ends = seals.flatMap(({ site, history }) => {
-    const upTo = rules.countsUpTo(history, opened.epoch);
-    return upTo === null ? [] : [{ site, upTo }];
+  const onBranch = seals.flatMap((seal) => {
+    const upTo = rules.countsUpTo(seal.history, opened.epoch);
+    return upTo === null ? [] : [{ ...seal, upTo }];
   });
+  const ends = onBranch.filter(({ unpromotable }) => unpromotable !== true);
   const handedOver = ends.filter(
     ({ upTo }) => handedOverAt !== null && rules.reachesHandOver(upTo, handedOverAt),
   );
-  const complete = handedOver.length > 0 || rules.enough(opened, seals);
+  const complete = handedOver.length > 0 || rules.enough(opened, usableLogs(rules, onBranch));
   if (!complete && acceptedLoss === null)
     return {
       kind: "wait",

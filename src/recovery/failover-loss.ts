@@ -3,6 +3,8 @@
 import type { OpenedSet } from "../domain/primaryship.ts";
 import { estimateLoss, judgeLoss, type LossEstimate } from "./loss-budget.ts";
 import { coveredUntilMs, type PrimaryLog } from "./primary-log.ts";
+import { usableLogs } from "./promotable.ts";
+import { RULES } from "./rules.ts";
 
 /** What a site's agent says of its member. */
 export interface LogSeen {
@@ -11,6 +13,7 @@ export interface LogSeen {
   /** The last epoch that its log contains. */
   readonly branch: number | null;
   readonly position: number | null;
+  readonly unpromotable?: boolean;
 }
 
 export interface FailoverFacts {
@@ -48,7 +51,7 @@ export function hasEverything(opened: OpenedSet, answering: readonly string[]): 
 export function judgeFailover(facts: FailoverFacts, allowedMs: number, nowMs: number): JudgedLoss {
   const { opened, leaseRevision, seenAtMs, logs } = facts;
   const told = facts.told?.epoch === opened.epoch && facts.told.site === opened.primary ? facts.told : null;
-  const counted = logs.filter(
+  const onBranch = logs.filter(
     ({ site, role, branch }) =>
       role !== "down" &&
       branch !== null &&
@@ -56,9 +59,18 @@ export function judgeFailover(facts: FailoverFacts, allowedMs: number, nowMs: nu
       // It is taken over from, not waited for: that it still runs saves nothing of what only it has.
       !(opened.acknowledgements === 0 && role === "primary" && site === opened.primary),
   );
+  const counted = usableLogs(
+    RULES,
+    onBranch.map((log) => ({ ...log, upTo: log.position ?? 0 })),
+  );
   let highest: JudgedLoss["highest"] = null;
-  for (const { site, branch, position } of counted)
-    if (branch === opened.epoch && position !== null && (highest === null || position > highest.position))
+  for (const { site, branch, position, unpromotable } of counted)
+    if (
+      unpromotable !== true &&
+      branch === opened.epoch &&
+      position !== null &&
+      (highest === null || position > highest.position)
+    )
       highest = { site, position };
   const last = told?.samples.at(-1);
   const complete = hasEverything(

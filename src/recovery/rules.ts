@@ -43,6 +43,8 @@ export interface Rules {
   readonly enough: (opened: OpenedSet, sealed: readonly Seal[]) => boolean;
   /** Whether a log that reaches so far holds all that was acknowledged before a hand-over. */
   readonly reachesHandOver: (reaches: number, handedOverAt: number) => boolean;
+  /** Whether a promotable log that reaches so far holds everything in an unpromotable one. */
+  readonly standsInFor: (promotableUpTo: number, unpromotableUpTo: number) => boolean;
   readonly higher: (a: number, b: number) => boolean;
   /** A site follows only sources of an epoch at least as new as its own seal. */
   readonly mayFollow: (sealedEpoch: number, sourceEpoch: number) => boolean;
@@ -93,6 +95,7 @@ export const RULES: Rules = {
     return acknowledgements > 0 && voters + acknowledgements > standbys.length;
   },
   reachesHandOver: (reaches, handedOverAt) => reaches >= handedOverAt,
+  standsInFor: (promotableUpTo, unpromotableUpTo) => promotableUpTo >= unpromotableUpTo,
   higher: (a, b) => a > b,
   mayFollow: (sealedEpoch, sourceEpoch) => sourceEpoch >= sealedEpoch,
   isProtected: (names, flushedBy, acknowledgements) =>

@@ -8,6 +8,7 @@ import {
   progressOf,
   STALLED_MS,
   waitsAnew,
+  wantedVoters,
 } from "./quorum-keeper.ts";
 
 const standby = (name: string, flushed: number, synchronous = true) => ({
@@ -38,6 +39,7 @@ const state = (change: Partial<KeeperState>): KeeperState => ({
   acknowledgements: 1,
   whenReplicaLost: "block",
   sites,
+  slowToReplay: [],
   keepsUp: 1_000_000,
   namesSeenAt: 900,
   unsettled: false,
@@ -173,4 +175,26 @@ test("names are in force when every sender goes by them", () => {
   assert.equal(namesAreSeen(view([standby("b", 1), standby("c", 1, false)], ["b"])), true);
   assert.equal(namesAreSeen(view([standby("b", 1), standby("c", 1, true)], ["b"])), false);
   assert.equal(namesAreSeen(view([standby("b", 1, false)], ["b"])), false);
+});
+
+const allWell = { opened: both.opened, view: view([standby("b", 1_000), standby("c", 1_000)], ["b", "c"]) };
+
+test("a delayed standby leaves the set unless commits would block, and is never taken in", () => {
+  const wanted = (change: Partial<KeeperState>) => wantedVoters(state({ ...allWell, ...change })).voters;
+  assert.deepEqual(wanted({ sites: ["a", "b"] }), ["b"]);
+  assert.deepEqual(wanted({ sites: ["a"] }), ["b", "c"]);
+  assert.deepEqual(wanted({ sites: ["a"], whenReplicaLost: "continue" }), []);
+  const stalled = {
+    opened: state({}).opened,
+    progress: { b: { flushed: 1, sinceMs: 0 } },
+    nowMs: STALLED_MS,
+  };
+  assert.deepEqual(wanted({ ...stalled, sites: ["a", "b"] }), ["b"]);
+});
+
+test("a standby that is slow to replay counts only if it is needed", () => {
+  const wanted = (slowToReplay: readonly string[]) =>
+    wantedVoters(state({ ...allWell, slowToReplay, whenReplicaLost: "continue" })).voters;
+  assert.deepEqual(wanted(["c"]), ["b"]);
+  assert.deepEqual(wanted(["b", "c"]), ["b", "c"]);
 });

@@ -40,7 +40,10 @@ export interface KeeperState {
   /** k of the plan. */
   readonly acknowledgements: number;
   readonly whenReplicaLost: WhenReplicaLost;
+  /** The sites that may be synchronous standbys: none is delayed or never promoted. */
   readonly sites: readonly string[];
+  /** Standbys whose replay is far behind the WAL that they have received. A failover would have to wait for such a voter. */
+  readonly slowToReplay: readonly string[];
   /** Further behind than this a standby is not taken in: commits would wait for it to catch up. */
   readonly keepsUp: number;
   /** The primary's position when its present names were seen by all of its senders; null: they were not yet. */
@@ -52,7 +55,8 @@ export interface KeeperState {
 
 /**
  * Whom it should wait for: those who keep up. Fewer than k: it waits for those it waited for, for it is better to wait than to
- * lose; or the plan says that it goes on with those there are, be it with none.
+ * lose; or the plan says that it goes on with those there are, be it with none. A standby that is slow to replay counts only if it
+ * is needed.
  */
 export function wantedVoters({
   opened,
@@ -61,6 +65,7 @@ export function wantedVoters({
   acknowledgements,
   whenReplicaLost,
   sites,
+  slowToReplay,
   keepsUp,
   nowMs,
 }: KeeperState): Voters {
@@ -73,6 +78,8 @@ export function wantedVoters({
     // One that was cut off goes on "streaming" for seconds: it would be taken in and waited for again.
     return moves && standby !== undefined && view.flushed - standby.flushed <= keepsUp;
   });
+  const quick = kept.filter((site) => !slowToReplay.includes(site));
+  if (quick.length >= acknowledgements) return { voters: quick, acknowledgements };
   if (kept.length >= acknowledgements) return { voters: kept, acknowledgements };
   if (whenReplicaLost === "continue") return { voters: kept, acknowledgements: kept.length };
   return { voters: [...new Set([...opened.standbys, ...kept])], acknowledgements };

@@ -1,11 +1,18 @@
 // Carries out quorum-keeper.ts at the site that serves: one step, then it looks again.
 import type { OpenedSet } from "../../domain/primaryship.ts";
+import { promotableSites } from "../../recovery/promotable.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import type { Log } from "../../runtime/log.ts";
 import { newId } from "../../runtime/random.ts";
 import type { DataMember } from "../member/data-member.ts";
 import type { Decisions } from "../loop/decisions.ts";
 import type { Looking } from "../member/looking.ts";
+import {
+  noteReplay,
+  REPLAY_BACKLOG_MAX_MS,
+  type ReplayBacklog,
+  replayBacklogMs,
+} from "../member/replay-backlog.ts";
 import type { RecoveryPlan } from "../loop/options.ts";
 import { keepQuorum, namesAreSeen, type ProgressOf, progressOf, waitsAnew } from "./quorum-keeper.ts";
 import type { StoreMembers } from "../store/members.ts";
@@ -33,6 +40,7 @@ const CHECKPOINT_MAX_MS = 60_000;
 export async function startQuorumKeeping(options: QuorumKeepingOptions): Promise<void> {
   const { plan, member, looking, stores, decisions, author, clock, log, signal } = options;
   let progress: ProgressOf = {};
+  let backlogs = new Map<string, ReplayBacklog>();
   /** The names that the engine waits for, as text, and the primary's position when all of its senders were first seen to go by them. */
   let seen: { readonly names: string; readonly at: number } | null = null;
   /** The names by which all senders went at the look before; null: not all of them went by the same. */
@@ -57,6 +65,7 @@ export async function startQuorumKeeping(options: QuorumKeepingOptions): Promise
       record?.phase === "opened" && record.primary === site && own.promotedEpoch === record.epoch;
     if (!serves || opened == null || opened.value.epoch !== record.epoch) {
       progress = {};
+      backlogs.clear();
       seen = null;
       shown = null;
       known = null;
@@ -76,6 +85,9 @@ export async function startQuorumKeeping(options: QuorumKeepingOptions): Promise
     if (view === undefined) return;
     const nowMs = clock.nowMs();
     progress = progressOf(progress, view, plan.candidates, nowMs);
+    backlogs = new Map(
+      view.standbys.map((each) => [each.name, noteReplay(backlogs.get(each.name), each, nowMs)]),
+    );
     const names = JSON.stringify(view.acknowledgement);
     const shownBefore = shown;
     shown = namesAreSeen(view) ? names : null;
@@ -93,7 +105,10 @@ export async function startQuorumKeeping(options: QuorumKeepingOptions): Promise
       progress,
       acknowledgements: plan.acknowledgements,
       whenReplicaLost: plan.whenReplicaLost,
-      sites: plan.candidates,
+      sites: promotableSites(plan.candidates, store),
+      slowToReplay: plan.candidates.filter(
+        (name) => replayBacklogMs(backlogs.get(name), nowMs) > REPLAY_BACKLOG_MAX_MS,
+      ),
       keepsUp: options.keepsUp,
       namesSeenAt: seen?.at ?? null,
       unsettled: (store?.revision ?? 0) < settledAt,

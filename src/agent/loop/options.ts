@@ -74,7 +74,7 @@ export interface RecoveryPlan {
   readonly voters: readonly Member[];
   /** Of the voters one alone has a vote, and a person moves it when it is lost (docs/recovery-design.md, Two sites and a person). */
   readonly oneVotes: boolean;
-  /** All sites with data, those preferred as primary first. */
+  /** The sites that the plan lets become primary or synchronous standby, the preferred primary first. */
   readonly candidates: readonly string[];
   readonly acknowledgements: number;
   readonly trigger: "automatic" | "human";
@@ -150,8 +150,9 @@ export function doorsOf({
 }: Pick<RecoveryAgentOptions, "engine" | "plan">): Pick<FencePlace, "ports" | "readersAtPrimary"> {
   const { ports } = replicationOf(engine);
   const { readers } = plan.balancer;
+  // A load balancer's `/read-only` backend includes the primary.
   return readers === undefined
-    ? { ports }
+    ? { ports, ...(plan.healthPort === undefined ? {} : { readersAtPrimary: true }) }
     : { ports: { ...ports, readOnly: readers.port }, readersAtPrimary: readers.otherwise === "primary" };
 }
 

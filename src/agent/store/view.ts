@@ -53,6 +53,7 @@ const seal = z.object({
   site: z.string(),
   epoch: whole,
   history: z.array(z.object({ branch: whole, upTo: z.number().nonnegative() })),
+  unpromotable: z.literal(true).optional(),
 });
 
 const generation = z.object({ generation: whole });

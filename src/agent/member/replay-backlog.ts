@@ -1,0 +1,29 @@
+// Measures how long a standby takes to replay the WAL that it has received. A promotion has to wait for about as long. Pure.
+//
+// Replay is timed in rounds: a round notes the received position, and ends when replay has reached it.
+
+export interface ReplayBacklog {
+  readonly target: number;
+  readonly sinceMs: number;
+  /** How long the previous round took. */
+  readonly lastRoundMs: number;
+}
+
+/** A standby that needs longer than this to replay what it has received is not a preferred synchronous standby. */
+export const REPLAY_BACKLOG_MAX_MS = 5_000;
+
+export function noteReplay(
+  before: ReplayBacklog | undefined,
+  { flushed, replayed }: { readonly flushed: number; readonly replayed: number },
+  nowMs: number,
+): ReplayBacklog {
+  // A received position that went back is on another timeline, or from after a restart.
+  if (before === undefined || replayed >= flushed || flushed < before.target)
+    return { target: flushed, sinceMs: nowMs, lastRoundMs: 0 };
+  return replayed < before.target
+    ? before
+    : { target: flushed, sinceMs: nowMs, lastRoundMs: nowMs - before.sinceMs };
+}
+
+export const replayBacklogMs = (backlog: ReplayBacklog | undefined, nowMs: number): number =>
+  backlog === undefined ? 0 : Math.max(backlog.lastRoundMs, nowMs - backlog.sinceMs);

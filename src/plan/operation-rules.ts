@@ -1,0 +1,90 @@
+// Rules for the keys that govern day-to-day operation: tolerance, reseed, health and hooks. port-rules.ts checks the health port.
+import { leaseOf } from "../domain/lease-timings.ts";
+import { type Plan, strategyName } from "../domain/plan.ts";
+import { factsOf } from "../engines/table.ts";
+import type { Remark } from "./name-rules.ts";
+import type { PlanDocument } from "./schema.ts";
+import { streamsWal } from "./standby-rules.ts";
+import { parseDurationMs, formatDurationMs as show } from "./units.ts";
+
+type Spec = PlanDocument["spec"];
+
+const TOLERANCE_MIN_MS = 500;
+const TOLERANCE_MAX_MS = 60_000;
+const HOOK_TIMEOUT_MIN_MS = 100;
+const HOOK_TIMEOUT_MAX_MS = 300_000;
+
+const error = (path: Remark["path"], message: string): Remark => ({ level: "error", path, message });
+
+function toleranceRules(plan: Plan, spec: Spec): Remark[] {
+  const { strategy } = plan;
+  if (strategy.kind !== "transaction-replication" || strategy.toleranceMs === undefined) return [];
+  const { toleranceMs } = strategy;
+  const refuse = (message: string) => [error(["spec", "strategy", "tolerance"], message)];
+  if (toleranceMs < TOLERANCE_MIN_MS || toleranceMs > TOLERANCE_MAX_MS || !Number.isInteger(toleranceMs))
+    return refuse(`expected whole milliseconds from 500ms to 60s, got ${show(toleranceMs)}`);
+  if ("lease" in spec.strategy && spec.strategy.lease?.silence !== undefined)
+    return refuse("tolerance and lease.silence both set the wait before a failover: leave lease.silence out");
+  const facts = factsOf(plan);
+  // If a person decides, the RTO counts from that decision.
+  if (strategy.trigger === "human" || facts.strategy !== "transaction-replication") return [];
+  const { silenceMs } = leaseOf(strategy);
+  const neededMs = silenceMs + facts.promotedMs;
+  const strictestMs = Math.min(...plan.objectives.map(({ recoveryTimeMs }) => recoveryTimeMs));
+  if (neededMs <= strictestMs) return [];
+  return refuse(
+    `${show(toleranceMs)} contradicts the RTO objective of ${show(strictestMs)}: a failover begins after a silence of ${show(silenceMs)} and takes about ${show(facts.promotedMs)}. Lower the tolerance, or raise recoveryTime to ${show(neededMs)} or more`,
+  );
+}
+
+function reseedRules(plan: Plan, { strategy }: Spec): Remark[] {
+  if (!("reseed" in strategy) || strategy.reseed !== "automatic" || streamsWal(plan)) return [];
+  return [
+    error(
+      ["spec", "strategy", "reseed"],
+      `only standbys of postgresql are reseeded automatically, not those of ${plan.workload.engine}: write manual, or leave the key out`,
+    ),
+  ];
+}
+
+/** Health endpoints and hooks report which site is the primary. */
+function roleRules({ strategy }: Plan, spec: Spec): Remark[] {
+  if (strategy.kind === "transaction-replication") return [];
+  return (["health", "hooks"] as const)
+    .filter((key) => spec[key] !== undefined)
+    .map((key) =>
+      error(
+        ["spec", key],
+        `the strategy ${strategyName(strategy)} has no primary and standby roles: leave ${key} out`,
+      ),
+    );
+}
+
+function hookRules({ hooks }: Spec): Remark[] {
+  if (hooks === undefined) return [];
+  const path = ["spec", "hooks", "onRoleChange"];
+  const { command, url, timeout } = hooks.onRoleChange;
+  const remarks: Remark[] = [];
+  if ((command === undefined) === (url === undefined))
+    remarks.push(
+      error(path, `expected exactly one of command and url, got ${url === undefined ? "neither" : "both"}`),
+    );
+  if (command?.[0] === "")
+    remarks.push(error([...path, "command", 0], "expected a program, got an empty string"));
+  for (const [index, argument] of (command ?? []).entries())
+    if (argument.includes("\0"))
+      remarks.push(error([...path, "command", index], "an argument cannot contain a NUL character"));
+  const timeoutMs = parseDurationMs(timeout) ?? 0;
+  if (timeoutMs < HOOK_TIMEOUT_MIN_MS || timeoutMs > HOOK_TIMEOUT_MAX_MS || !Number.isInteger(timeoutMs))
+    remarks.push(
+      error([...path, "timeout"], `expected whole milliseconds from 100ms to 5m, got "${timeout}"`),
+    );
+  return remarks;
+}
+
+export const operationRules = (plan: Plan, spec: Spec): Remark[] => [
+  ...toleranceRules(plan, spec),
+  ...reseedRules(plan, spec),
+  ...roleRules(plan, spec),
+  ...hookRules(spec),
+];
