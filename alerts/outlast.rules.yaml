@@ -214,7 +214,28 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: No other site can take the primary's place
-          next: "'outlast status' says why: paused, no standby in step, or no store majority without the primary's site."
+          next: "'outlast status' says why: paused, a readiness check that fails, no standby in step, or no store majority without the primary's site."
+      - alert: OutlastReadinessNotVerified
+        expr: outlast_condition{type="PeerReady",status="Unknown"} == 1
+        for: 30s
+        labels: { severity: warning }
+        annotations:
+          summary: Failover readiness has not been verified recently
+          next: Run 'outlast status'; it names the site whose agent does not answer or whose checks do not finish.
+      - alert: OutlastSiteProblem
+        expr: outlast_site_problem{severity="blocking"} == 1
+        for: 15s
+        labels: { severity: critical }
+        annotations:
+          summary: "Site {{ $labels.place }} cannot serve, take over or rejoin: {{ $labels.code }}"
+          next: Run 'outlast status'; it prints the cause and the remedy.
+      - alert: OutlastSiteWarning
+        expr: outlast_site_problem{severity="warning"} == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Site {{ $labels.place }} needs attention: {{ $labels.code }}"
+          next: Run 'outlast status'; it prints the cause and the remedy.
   - name: outlast-backups
     rules:
       - alert: OutlastBackupLate

@@ -63,6 +63,7 @@ function recoverySamples(site: string, recovery: NonNullable<AgentStatus["recove
     { name: "outlast_fence_open", value: recovery.fenceOpenFor !== null },
     { name: "outlast_lease_age_seconds", value: seconds(recovery.leaseAgeMs) },
     { name: "outlast_lease_lifetime_seconds", value: seconds(recovery.leaseLifeMs) },
+    { name: "outlast_lease_lapses_total", value: recovery.leaseLapses ?? null },
     { name: "outlast_store_member_in_contact", value: store.inContact ?? false },
     { name: "outlast_store_read_age_seconds", value: seconds(store.readAgeMs) },
     { name: "outlast_synchronous_standbys", value: serves ? (record?.standbys.length ?? null) : null },

@@ -25,6 +25,9 @@ export const METRICS = {
   outlast_fence_open: agent("Clients pass here"),
   outlast_lease_age_seconds: agent("Since the lease was last seen to change"),
   outlast_lease_lifetime_seconds: agent("So long a lease lasts after its renewal was sent"),
+  outlast_lease_lapses_total: agent(
+    "Times that this primary's lease lapsed, and its fence held clients back",
+  ),
   outlast_store_member_in_contact: agent("The store's member of this site is in contact with a majority"),
   outlast_store_read_age_seconds: agent("Since the store last answered this agent"),
   outlast_synchronous_standbys: agent("Standbys that count, as recorded"),
@@ -62,6 +65,8 @@ export const METRICS = {
   outlast_lag_bound_seconds: workload("A standby further behind is not what the plan counts on"),
   outlast_last_sync_timestamp_seconds: workload("When a standby last had everything"),
   outlast_site_answers: workload("The site's agent answers", "place"),
+  outlast_can_take_over: workload("1 for a standby that has recently passed every readiness check", "place"),
+  outlast_site_problem: workload("1 for each problem that a site has now", "place", "code", "severity"),
   outlast_disagreements: workload("Agents that say something else than the newest epoch"),
   outlast_step_running: workload("1 for the workflow and step that run", "workflow", "step"),
   outlast_last_proof: workload("1 for what was last shown to work", "proof"),

@@ -7,4 +7,23 @@ export interface SiteProblem {
   readonly severity: "blocking" | "warning";
   readonly cause: string;
   readonly remedy: string;
+  /** The other site that this one can't reach, and its part. */
+  readonly peer?: { readonly site: string; readonly part: "store" | "engine" } | undefined;
 }
+
+export const blocking = (code: string, cause: string, remedy: string): SiteProblem => ({
+  code,
+  severity: "blocking",
+  cause,
+  remedy,
+});
+
+export const warning = (code: string, cause: string, remedy: string): SiteProblem => ({
+  code,
+  severity: "warning",
+  cause,
+  remedy,
+});
+
+/** A readiness check that is older than this no longer counts as verification. */
+export const READINESS_VALID_MS = 10_000;

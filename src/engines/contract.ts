@@ -14,6 +14,7 @@ import type { EngineProcess } from "./process-contract.ts";
 // Other folders may import this file alone.
 export type * from "./process-contract.ts";
 export type * from "./member-contract.ts";
+export type * from "./check-contract.ts";
 export type * from "./exchange-contract.ts";
 export type * from "./level-contract.ts";
 export type * from "./target-contract.ts";

@@ -2,12 +2,15 @@
 import type { Awaited } from "../domain/consistency-level.ts";
 import type { Plan } from "../domain/plan.ts";
 import type { Failure, Outcome, Reading } from "../domain/outcome.ts";
+import type { EngineChecks } from "./check-contract.ts";
 import type { Backlog, Exchange } from "./exchange-contract.ts";
 import type { Installation, MemberPlace, MemberSpec } from "./process-contract.ts";
 
 export interface Observation {
   readonly role: "leader" | "follower" | "learner";
   readonly term: number;
+  /** Of the binary that runs, which a package upgrade and a restart change. Absent: the engine does not report it. */
+  readonly version?: string;
   /** Applied position: raft index, or bytes of the log. */
   readonly position: number;
   /** Member name; null: no leader known. */
@@ -206,6 +209,10 @@ export interface EngineMembers {
     readonly ports: ReplicationPorts;
     /** What a `passwordFile` holds. */
     readonly passwordText?: (password: string) => string;
+    /** The primary sets its role's password to that of the `passwordFile`, so the password can be rotated. */
+    readonly followsPassword?: true;
+    /** Present where the engine can be probed over new connections. */
+    readonly checks?: (member: MemberSpec) => EngineChecks;
     /** A standby no further behind than this keeps up: positions, which count what the engine's log counts. */
     readonly keepsUp: number;
     /** Nothing can follow its primary: another site gets the data from a backup alone. */
@@ -265,8 +272,9 @@ type Place = Pick<MemberPlace, "name" | "address">;
  *   TURNED_AWAY      follow: it has turned to another primary, of which it has nothing yet; asked again while it is stopped, it forgets it
  *   HAS_MORE         follow: the source does not have all of its log; rewind
  *   HISTORIES_ALIKE  rewind: nothing tells the two histories apart; reseed
+ *   WAL_REMOVED      follow, rewind: the source no longer has the WAL that this member needs; fetch it from the archive, or reseed
  */
-export type Curable = "TURNED_AWAY" | "HAS_MORE" | "HISTORIES_ALIKE";
+export type Curable = "TURNED_AWAY" | "HAS_MORE" | "HISTORIES_ALIKE" | "WAL_REMOVED";
 
 /** Told while data comes in from the source: so many bytes of so many; null: nobody knows yet. */
 export type Arriving = (bytes: number, ofBytes: number | null) => void;

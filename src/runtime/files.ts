@@ -138,6 +138,12 @@ export async function changedAtMs(path: string): Promise<number | null> {
   return found?.isFile() === true ? found.ctimeMs : null;
 }
 
+/** A text that changes whenever the file is replaced or its mode changes; null: it is missing, or nobody may execute it. */
+export async function executableStamp(path: string): Promise<string | null> {
+  const found = await statOf(path);
+  return found === null || (found.mode & 0o111) === 0 ? null : `${found.ino} ${found.ctimeMs}`;
+}
+
 export const removeTree = (path: string): Promise<void> => rm(path, { recursive: true, force: true });
 
 /** Leaves the folder itself, whose it is and who may enter it. */

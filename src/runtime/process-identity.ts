@@ -58,6 +58,21 @@ export function isAwake(pid: number): boolean {
   return stat !== null && !hasEnded(stat) && !stat.slice(stat.lastIndexOf(")") + 2).startsWith("S ");
 }
 
+export interface ProcessActivity {
+  /** By a signal or a debugger. */
+  readonly isStopped: boolean;
+  /** Minor page faults. A process that forks has some each time, because its memory is then copied on write. */
+  readonly pageFaults: string;
+}
+
+/** null: there is no such process. */
+export function processActivity(pid: number): ProcessActivity | null {
+  const stat = readProc(`/proc/${pid}/stat`);
+  if (stat === null) return null;
+  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  return { isStopped: /^[Tt]$/.test(fields[0] ?? ""), pageFaults: fields[7] ?? "" };
+}
+
 function isInUse(pid: number): boolean {
   try {
     return process.kill(pid, 0);

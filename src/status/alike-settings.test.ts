@@ -60,12 +60,6 @@ test("a primary with less, or more, than is asked for is to be moved as soon as 
   assert.match(lower ?? "", /max_connections 100 instead of 200/);
 });
 
-test("settings with which a site would not start again are told while it still runs", () => {
-  const broken = "/srv/postgresql.conf line 3: syntax error";
-  const [step] = settingsSteps([status("paris", "100/100"), status("london", "100/100", { broken })]);
-  assert.match(step ?? "", /^repair the settings at london: .* line 3: syntax error\)$/);
-});
-
 test("a standby that replays nothing is named, unless it is about to be started anew", () => {
   const paused = ["REPLAY_PAUSED"];
   const [step] = settingsSteps([status("paris", "100/100"), status("london", "100/100", {}, paused)]);

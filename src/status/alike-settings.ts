@@ -24,13 +24,8 @@ export function settingsSteps(all: readonly AgentStatus[]): string[] {
     const sparesNone = recovery?.spareStandbys === 0;
     return [{ site, serves: recovery?.role === "primary", sparesNone, settings }];
   });
-  return [...sites.flatMap(brokenStep), ...pausedSteps(all), ...roomSteps(sites), ...differences(sites)];
+  return [...pausedSteps(all), ...roomSteps(sites), ...differences(sites)];
 }
-
-const brokenStep = ({ site, settings: { broken } }: Site): string[] =>
-  broken === null
-    ? []
-    : [`repair the settings at ${site}: PostgreSQL runs there, and would not start again (${broken})`];
 
 /** One that has too little room is started anew by its agent, which needs nobody. Also where settings are not the user's. */
 function pausedSteps(all: readonly AgentStatus[]): string[] {

@@ -7,6 +7,7 @@ import { isColdNow } from "./standings.ts";
 import { STREAMS } from "../domain/facts.ts";
 import { dataSites, type Plan } from "../domain/plan.ts";
 import type { Believed } from "./believed.ts";
+import { canTakeOver, isBlocking, isUnverified, NOT_VERIFIED, problemsOf } from "./readiness.ts";
 import { reportOf, type SiteAnswer, statusOf } from "./site-answer.ts";
 import { type Rule, type Standing, survivesWithout, votesNeeded } from "./survival.ts";
 import type { Certain, Condition, Phase, Survival } from "./workload-status.ts";
@@ -172,11 +173,35 @@ export function peerReady(seen: Seen): Verdict {
           `without ${primary}, no site holds every acknowledged write and can commit`,
         );
   }
+  // A failover needs the other standbys too: to seal their WAL, and to acknowledge the new primary's commits.
+  const failing = standings.flatMap(({ site }) => {
+    const problem = site === primary ? undefined : problemsOf(answers, site).find(isBlocking);
+    return problem === undefined ? [] : [`${site} (${problem.code})`];
+  });
+  if (failing.length > 0) return say("no", "ReadinessCheckFails", `a check fails on ${words(failing)}`);
   if (without === "unknown") return say("unknown", "NotKnown", notTold(seen));
+  const unverified = standings
+    .map(({ site }) => site)
+    .filter((site) => isUnverified(statusOf(answers, site)));
+  if (unverified.length > 0)
+    return say(
+      "unknown",
+      NOT_VERIFIED,
+      `the readiness of ${words(unverified)} has not been verified recently`,
+    );
+  const verified = ready.filter((site) => canTakeOver(answers, site, "yes") === "yes");
+  const older = ready.filter((site) => !verified.includes(site));
   return say(
     "yes",
     automatic ? "StandbyReady" : "StandbyReadyForAPerson",
-    `${words(ready)} can take over${automatic ? "" : " when a person says so"}`,
+    [
+      ...(verified.length === 0
+        ? []
+        : [`${words(verified)} can take over${automatic ? "" : " when a person says so"}`]),
+      ...(older.length === 0
+        ? []
+        : [`${words(older)}: up to date, but the agent is too old to verify readiness`]),
+    ].join("; "),
     youngest(ready.map((site) => heldForMs(seen, primary, STREAMS + site))),
   );
 }

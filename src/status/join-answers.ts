@@ -9,7 +9,7 @@ import { type Believed, believed, disagreements, isFresh, strangers } from "./be
 import { available, peerReady, promisedDomains, protectedNow, type Seen } from "./conditions.ts";
 import { exchangeSteps, mostBehind, notReadYet } from "./exchange.ts";
 import { nextSteps } from "./next-steps.ts";
-import { canTakeOver, problemsOf } from "./readiness.ts";
+import { canTakeOver, isBlocking, problemsOf } from "./readiness.ts";
 import { reportOf, type SiteAnswer, statusOf } from "./site-answer.ts";
 import { isColdNow, ruleOf, standingsOf } from "./standings.ts";
 import { type Rule, type Standing, survivalOf, survivesWithout } from "./survival.ts";
@@ -145,6 +145,7 @@ function kept(seen: Seen, conditions: readonly Condition[]): boolean | null {
     ({ domain, promised: count }) => count > 0 || promisedDomains(seen).includes(domain),
   );
   if (conditions.some(({ status }) => status === "False")) return false;
+  if (seen.answers.some(({ site }) => problemsOf(seen.answers, site).some(isBlocking))) return false;
   if (promised.some(({ promised: count, atMost }) => atMost < count)) return false;
   const sure =
     conditions.every(({ status }) => status === "True") &&
@@ -237,8 +238,11 @@ function siteStatus(
     lagBytes: lag?.lagBytes ?? behind?.bytes ?? null,
     lagMs: lag?.lagMs ?? behind?.ageMs ?? null,
     remark: status === null ? null : (remarkOf(status) ?? notReadYet(plan, answers, site)),
-    canTakeOver: canTakeOver(status, standing?.data ?? "unknown"),
-    problems: problemsOf(status),
+    canTakeOver: canTakeOver(answers, site, standing?.data ?? "unknown"),
+    problems: problemsOf(answers, site),
+    version: status === null || status.recovery?.role === "witness" ? null : status.engine.version,
+    applyDelayMs: status?.recovery?.applyDelayMs ?? null,
+    pendingRestart: status?.recovery?.pendingRestart ?? [],
   };
 }
 

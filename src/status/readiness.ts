@@ -1,19 +1,53 @@
-// Failover readiness of each site, from the checks that its agent reports. Pure.
+// The problems and the failover readiness of each site, from the checks that its agent reports. Pure.
 import type { AgentStatus } from "../api/agent.ts";
-import type { SiteProblem } from "../domain/site-problem.ts";
-import type { Certain } from "./workload-status.ts";
+import { READINESS_VALID_MS, type SiteProblem } from "../domain/site-problem.ts";
+import { stateProblems } from "./remedies.ts";
+import { type SiteAnswer, statusOf } from "./site-answer.ts";
+import type { Certain, SiteStatus, WorkloadStatus } from "./workload-status.ts";
 
-/** A readiness check that is older than this no longer counts as verification. */
-export const READINESS_VALID_MS = 10_000;
+/** An unreachable peer is a problem of the network only if that peer is running. If it is not, its own line says so. */
+function withPeerState(problem: SiteProblem, answers: readonly SiteAnswer[]): SiteProblem[] {
+  if (problem.peer === undefined) return [problem];
+  const peer = statusOf(answers, problem.peer.site);
+  const runs =
+    problem.peer.part === "store"
+      ? peer?.recovery?.store.inContact === true
+      : peer?.member.observed.kind === "known";
+  return runs ? [{ ...problem, severity: "blocking" }] : [];
+}
 
-export const problemsOf = (status: AgentStatus | null): readonly SiteProblem[] =>
-  status?.recovery?.readiness?.problems ?? [];
+/** Blocking problems first. */
+export function problemsOf(answers: readonly SiteAnswer[], site: string): readonly SiteProblem[] {
+  const reported = (statusOf(answers, site)?.recovery?.readiness?.problems ?? []).flatMap((problem) =>
+    withPeerState(problem, answers),
+  );
+  const all = [...reported, ...stateProblems(answers, site, reported.some(isBlocking))];
+  return [...all.filter(isBlocking), ...all.filter((problem) => !isBlocking(problem))];
+}
+
+export const isBlocking = ({ severity }: SiteProblem): boolean => severity === "blocking";
+
+/** The agent checks readiness, but has no recent result. Agents of earlier releases and witnesses check nothing. */
+export function isUnverified(status: AgentStatus | null): boolean {
+  const readiness = status?.recovery?.readiness;
+  return readiness !== undefined && (readiness.ageMs ?? Number.POSITIVE_INFINITY) > READINESS_VALID_MS;
+}
 
 /** `data`: whether the site has the writes that the plan requires of a standby. */
-export function canTakeOver(status: AgentStatus | null, data: Certain): Certain {
+export function canTakeOver(answers: readonly SiteAnswer[], site: string, data: Certain): Certain {
+  const status = statusOf(answers, site);
   if (status === null) return "unknown";
-  if (status.recovery?.role !== "standby" || data === "no") return "no";
-  if (problemsOf(status).some(({ severity }) => severity === "blocking")) return "no";
-  const ageMs = status.recovery.readiness?.ageMs ?? null;
-  return ageMs !== null && ageMs <= READINESS_VALID_MS ? data : "unknown";
+  const { recovery } = status;
+  if (recovery === undefined || recovery.role === "primary" || data === "no") return "no";
+  if (problemsOf(answers, site).some(isBlocking)) return "no";
+  return recovery.readiness === undefined || isUnverified(status) ? "unknown" : data;
 }
+
+export const NOT_VERIFIED = "NotVerified";
+
+const awaitsRecheck = ({ problems }: SiteStatus): boolean =>
+  problems.some(({ peer, code }) => peer !== undefined || code === "PEER_LOGIN_FAILS");
+
+/** A site has just started or returned, and checks that take a second or two will decide the status. */
+export const isBeingVerified = ({ conditions, sites }: WorkloadStatus): boolean =>
+  conditions.some(({ reason }) => reason === NOT_VERIFIED) || sites.some(awaitsRecheck);

@@ -1,4 +1,5 @@
 // A workload's status for people: what matters first, then the conditions, then each site.
+import type { SiteProblem } from "../domain/site-problem.ts";
 import { isKept } from "./join-answers.ts";
 import type { Condition, Lag, SiteStatus, Survival, WorkloadStatus } from "./workload-status.ts";
 
@@ -30,7 +31,20 @@ function behindWords(bytes: number | null, ms: number | null): string[] {
   return ms === null ? [] : [`its copy is ${duration(ms)} old`];
 }
 
-function siteLine(status: SiteStatus): string {
+function problemLines(sites: readonly SiteStatus[], severity: SiteProblem["severity"]): string[] {
+  const label = severity === "blocking" ? "PROBLEM" : "warning";
+  return sites.flatMap(({ site, problems }) =>
+    problems
+      .filter((problem) => problem.severity === severity)
+      .flatMap(({ code, cause, remedy }) => [
+        `  ${label} on ${site}: ${cause} (${code})`,
+        `    remedy: ${remedy}`,
+      ]),
+  );
+}
+
+/** `showsVersion`: the sites run different versions, as during an upgrade. */
+function siteLine(status: SiteStatus, showsVersion: boolean): string {
   const { site, answers, role, because, epoch, lagBytes, lagMs, data, vote, remark } = status;
   if (!answers) return `  ${site}: unknown, its agent does not answer (${because})`;
   const behind = role === "primary" ? [] : behindWords(lagBytes, lagMs);
@@ -38,7 +52,17 @@ function siteLine(status: SiteStatus): string {
     ...(data === "no" && role !== "witness" ? ["its data does not count"] : []),
     ...(vote === "no" ? ["no vote"] : []),
   ];
-  const parts = [role, ...(epoch === null ? [] : [`epoch ${epoch}`]), ...behind, ...missing, because];
+  const { applyDelayMs, pendingRestart, version } = status;
+  const parts = [
+    role,
+    ...(epoch === null ? [] : [`epoch ${epoch}`]),
+    ...behind,
+    ...(applyDelayMs === null ? [] : [`replay delayed by ${duration(applyDelayMs)}`]),
+    ...missing,
+    ...(showsVersion && version !== null ? [`version ${version}`] : []),
+    ...(pendingRestart.length === 0 ? [] : [`restart pending for ${pendingRestart.join(" and ")}`]),
+    because,
+  ];
   const more = remark === null || because.includes(remark) ? "" : `; ${remark}`;
   return `  ${site}: ${parts.join(", ")}${more}`;
 }
@@ -71,13 +95,16 @@ export function statusLines(status: WorkloadStatus): string[] {
     asPromised === null ? "whether as promised is unknown" : asPromised ? "as promised" : "NOT as promised",
     ...(status.paused === true ? ["paused"] : []),
   ].join(", ");
+  const versions = new Set(sites.flatMap(({ version }) => version ?? []));
   return [
     head,
+    ...problemLines(sites, "blocking"),
     ...survives.map((each) => `  ${survivalWords(each)}`),
     ...conditions.map(conditionLine),
     ...(lag === null ? [] : [`  ${lagWords(lag)}`]),
     ...(status.cancelledCommits === null ? [] : [`  ${cancelledWords(status.cancelledCommits)}`]),
     ...status.disagreements.map((words) => `  disagreement: ${words}`),
+    ...problemLines(sites, "warning"),
     ...status.next.map((words) => `  next: ${words}`),
     ...(status.failoverLoss === null ? [] : [`  a failover now: ${status.failoverLoss}`]),
     ...(running === null
@@ -86,6 +113,6 @@ export function statusLines(status: WorkloadStatus): string[] {
           `  running: ${running.workflow}, step ${running.step ?? "none"}${running.by === null ? "" : `, asked for by ${running.by}`}`,
         ]),
     ...(status.lastProof === null ? [] : [`  last proof: ${status.lastProof}`]),
-    ...sites.map(siteLine),
+    ...sites.map((site) => siteLine(site, versions.size > 1)),
   ];
 }

@@ -14,7 +14,7 @@ const samples = (answers: Parameters<typeof joinAnswers>[1]) =>
 test("every metric of the workload is told, each once", () => {
   const told = new Set(samples(SITES.map((name) => site(name))).map(({ name }) => name));
   const listed = Object.entries(METRICS).flatMap(([name, { by }]) => (by === "workload" ? [name] : []));
-  assert.deepEqual([...told, "outlast_step_running"].toSorted(), listed.toSorted());
+  assert.deepEqual([...told, "outlast_step_running", "outlast_site_problem"].toSorted(), listed.toSorted());
 });
 
 test("what nobody knows is left out, and what is unknown is told as that", () => {

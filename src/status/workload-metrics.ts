@@ -2,7 +2,7 @@
 import type { Sample } from "../api/metrics-text.ts";
 import type { Plan } from "../domain/plan.ts";
 import { allowedMs } from "./exchange.ts";
-import { CONDITIONS, type Phase, type WorkloadStatus } from "./workload-status.ts";
+import { CONDITIONS, type Phase, type SiteStatus, type WorkloadStatus } from "./workload-status.ts";
 
 const PHASES = {
   beginning: true,
@@ -26,6 +26,16 @@ export function lagBoundMs({ strategy, objectives }: Plan): number | null {
 
 const seconds = (ms: number | null): number | null => (ms === null ? null : ms / 1_000);
 const ANSWERS = { yes: true, no: false, unknown: null } as const;
+
+function siteSamples({ site: place, canTakeOver, problems }: SiteStatus): Sample[] {
+  const distinct = new Map(problems.map(({ code, severity }) => [`${code} ${severity}`, { code, severity }]));
+  return [
+    { name: "outlast_can_take_over", labels: { place }, value: canTakeOver === "yes" },
+    ...[...distinct.values()].map(
+      (labels): Sample => ({ name: "outlast_site_problem", labels: { place, ...labels }, value: true }),
+    ),
+  ];
+}
 
 export function workloadSamples(plan: Plan, status: WorkloadStatus): Sample[] {
   const { conditions, survives, lag, sites, running, lastProof } = status;
@@ -69,6 +79,7 @@ export function workloadSamples(plan: Plan, status: WorkloadStatus): Sample[] {
       labels: { place: site },
       value: answers,
     })),
+    ...sites.flatMap(siteSamples),
     { name: "outlast_disagreements", value: status.disagreements.length },
     ...(running === null
       ? []

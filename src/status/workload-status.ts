@@ -92,6 +92,12 @@ export interface SiteStatus {
   /** "yes" only for a standby that has recently passed every readiness check. */
   readonly canTakeOver: Certain;
   readonly problems: readonly SiteProblem[];
+  /** Of the engine as it runs; null: the site has none, or does not answer. */
+  readonly version: string | null;
+  /** null: the site replays WAL without a delay. */
+  readonly applyDelayMs: number | null;
+  /** Settings that take effect only after a restart. */
+  readonly pendingRestart: readonly string[];
 }
 
 export interface WorkloadStatus {

@@ -76,6 +76,12 @@ const replicated = (fault: Series, firesWithinS = 5): RuleCase => ({
 });
 const distributed = (fault: Series): RuleCase => ({ healthy: DISTRIBUTED, fault, firesWithinS: 5 });
 
+const problem = (code: string, severity: string, firesWithinS: number): RuleCase =>
+  replicated(
+    { [workload("outlast_site_problem", `,place="london",code="${code}",severity="${severity}"`)]: 1 },
+    firesWithinS,
+  );
+
 /** A file may be long: what counts is what it holds. */
 const ROOM: Series = Object.fromEntries(
   SITES.flatMap((site) => [
@@ -189,6 +195,15 @@ export const RULE_CASES: Readonly<Record<string, readonly RuleCase[]>> = {
   OutlastPeerNotReady: [
     replicated({ [workload("outlast_condition", ',type="PeerReady",status="False"')]: 1 }),
   ],
+  OutlastReadinessNotVerified: [
+    {
+      healthy: { [workload("outlast_condition", ',type="PeerReady",status="Unknown"')]: 0 },
+      fault: { [workload("outlast_condition", ',type="PeerReady",status="Unknown"')]: 1 },
+      firesWithinS: 32,
+    },
+  ],
+  OutlastSiteProblem: [problem("DISK_FULL", "blocking", 17)],
+  OutlastSiteWarning: [problem("DISK_LOW", "warning", 302)],
   OutlastBackupLate: [backups({ outlast_backup_age_seconds: 61 }, 62)],
   OutlastNoBackup: [backups({ outlast_backups: 0 }, 302)],
   OutlastBackupNotProven: [

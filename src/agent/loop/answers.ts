@@ -11,6 +11,7 @@ import type { Frontend } from "../frontend.ts";
 import type { Lease } from "../lease/lease.ts";
 import type { OwnMember } from "../member/own-member.ts";
 import { NO_LAGS, noteLag } from "../member/standby-lag.ts";
+import type { Readiness } from "../readiness/readiness.ts";
 import type { StoreHearing } from "../store/hearing.ts";
 import type { Workflows } from "../workflow/workflows.ts";
 import type { Surroundings } from "./hold-site.ts";
@@ -20,6 +21,7 @@ import { recoveryReport, type RecoverySeen, recoveryStatus } from "./status.ts";
 export interface AnswersOptions extends Surroundings {
   readonly options: Pick<RecoveryAgentOptions, "plan" | "installed" | "storeInstalled">;
   readonly own: OwnMember;
+  readonly readiness: Readiness;
   readonly lease: Lease;
   readonly store: StoreHearing;
   readonly workflows: Workflows;
@@ -73,6 +75,9 @@ export function startAnswers(around: AnswersOptions): Answers {
     workflows: workflows.news.seen(),
     loss: workflows.loss(),
     problems: around.problems.all(),
+    verifiedAtMs: around.readiness.verifiedAtMs(),
+    passwordRevision: around.readiness.passwordRevision(),
+    outage: around.readiness.outage(),
     asksPerson: store.twoSites?.asksPerson() ?? null,
     frontend: frontend === null ? null : { pid: frontend.pid(), report: frontend.report() },
     nowMs: clock.nowMs(),

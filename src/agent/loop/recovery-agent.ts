@@ -15,6 +15,7 @@ import { watchLinks } from "../link-watch.ts";
 import { startOwnMember } from "../member/own-member.ts";
 import { DOWN } from "../member/report.ts";
 import { newProblemBoard, type ProblemBoard } from "../readiness/problem-board.ts";
+import { startReadiness } from "../readiness/readiness.ts";
 import { startAgentServer } from "../server.ts";
 import { startStoreHearing } from "../store/hearing.ts";
 import { startPastKeeping } from "../store/past-keeping.ts";
@@ -99,7 +100,18 @@ export async function startRecoveryAgent(options: RecoveryAgentOptions): Promise
     whyNoMove: own.whyNoMove,
   });
   const frontend = frontendOf(options, spec.address);
-  const answers = startAnswers({ ...around, options, own, lease, store, workflows, frontend, hasData });
+  const readiness = startReadiness({ ...around, options, looking });
+  const answers = startAnswers({
+    ...around,
+    options,
+    own,
+    readiness,
+    lease,
+    store,
+    workflows,
+    frontend,
+    hasData,
+  });
 
   const peers = plan.voters.filter(({ name }) => name !== site);
   const loops = [
@@ -109,6 +121,7 @@ export async function startRecoveryAgent(options: RecoveryAgentOptions): Promise
     lease.run(),
     store.run(),
     watchLinks({ plan: options.plan, site, peers, clock, log }, stop.signal),
+    readiness.run(),
     answers.run(),
     decisions.run(stop.signal),
   ];

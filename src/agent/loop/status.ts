@@ -39,6 +39,11 @@ export interface RecoverySeen {
   readonly workflows: WorkflowsSeen;
   readonly loss: JudgedLoss | null;
   readonly problems: readonly SiteProblem[];
+  /** Since when every readiness check has a result. */
+  readonly verifiedAtMs: number | null;
+  readonly passwordRevision: number | null;
+  /** Why the engine can't serve new clients although it answers the agent. */
+  readonly outage: string | null;
   /** What a person has to say before anything is decided here; null: nothing. */
   readonly asksPerson: string | null;
   readonly frontend: { readonly pid: number | null; readonly report: SiteReport | null } | null;
@@ -91,10 +96,14 @@ export const fenceOpenFor = ({
 
 export function recoveryStatus(seen: RecoverySeen): AgentStatus {
   const { site, installed, state, observed, pid, hasData, remembered, frontend, nowMs } = seen;
-  const { kind, replication } = { kind: observed.kind, ...(observed.kind === "known" ? observed.value : {}) };
+  const {
+    kind,
+    replication,
+    version = installed.version,
+  } = { kind: observed.kind, ...(observed.kind === "known" ? observed.value : {}) };
   return {
     site,
-    engine: { kind: installed.engine, version: installed.version, source: installed.source },
+    engine: { kind: installed.engine, version, source: installed.source },
     formats: { engine: ENGINE_FORMAT },
     member: {
       state: pid === null ? "stopped" : "running",
@@ -113,7 +122,11 @@ export function recoveryStatus(seen: RecoverySeen): AgentStatus {
       leaseLifeMs: leaseMs(state.settings.timings),
       fenceOpenFor: fenceOpenFor(seen),
       fenceLeavesOpen: [...seen.fenceLeavesOpen],
-      readiness: { ageMs: null, problems: seen.problems },
+      readiness: {
+        ageMs: age(nowMs, seen.verifiedAtMs),
+        problems: seen.problems,
+        passwordRevision: seen.passwordRevision,
+      },
       role: state.member.role,
       sealedEpoch: remembered.sealedEpoch,
       logEpoch: state.member.history.at(-1)?.branch ?? null,
@@ -192,7 +205,9 @@ export function recoveryReport(seen: RecoverySeen): SiteReport {
     because,
     // Where balancers ask the agent, an epoch is that of the site which serves it: so they tell the new primary from the last.
     epoch: frontend !== null || ableToCommit ? newest : null,
-    ...(frontend === null ? { ableToRead: ableToCommit || (seen.takesReaders ?? streams) } : {}),
+    ...(frontend === null
+      ? { ableToRead: ableToCommit || (seen.outage === null && (seen.takesReaders ?? streams)) }
+      : {}),
   });
   if (state.distrust !== null) return say(false, `the store is not believed: ${state.distrust}`);
   const open = fenceOpenFor(seen);
@@ -201,6 +216,7 @@ export function recoveryReport(seen: RecoverySeen): SiteReport {
     const primary = state.view?.epoch?.value.primary ?? null;
     return say(false, primary === site ? "the fence is closed" : `the primary is ${primary ?? "nobody yet"}`);
   }
+  if (seen.outage !== null) return say(false, seen.outage);
   if (observed.kind === "unknown") return say(false, `member: ${observed.reason}`);
   if (observed.value.alarms.length > 0)
     return say(false, `member: alarm ${observed.value.alarms.join(", ")}`);

@@ -13,9 +13,11 @@ export function newProblemBoard(log: Pick<Log, "info" | "warning">): ProblemBoar
   const lacks = (problems: readonly SiteProblem[]) => (problem: SiteProblem) =>
     !problems.some(({ code, severity }) => code === problem.code && severity === problem.severity);
   return {
-    report(source, problems) {
-      const before = bySource.get(source) ?? [];
-      bySource.set(source, problems);
+    report(source, reported) {
+      // A peer that can't be reached is usually just down, which other log lines report.
+      const own = ({ peer }: SiteProblem) => peer === undefined;
+      const [before, problems] = [(bySource.get(source) ?? []).filter(own), reported.filter(own)];
+      bySource.set(source, reported);
       for (const { code, cause, remedy } of problems.filter(lacks(before)))
         log.warning(`problem ${code}: ${cause}; ${remedy}`);
       for (const { code } of before.filter(lacks(problems))) log.info(`problem ${code} is over`);

@@ -1,6 +1,6 @@
-// With which password members of a user's own database come in at each other: made once, kept in the store, and written down at each site,
-// because a standby needs it also while the store is silent.
-import { chown } from "node:fs/promises";
+// The password with which the sites of a user database log in to each other. It is generated once and kept in the store. Each site also
+// has it in a file, because a standby needs it while the store is unavailable.
+import { chmod, chown } from "node:fs/promises";
 import { OWNER_ONLY, readText, writeFileAtomic } from "../../runtime/files.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import { engineFolder, otherOwner } from "../../runtime/owner.ts";
@@ -25,7 +25,7 @@ export interface EnginePasswordOptions {
   readonly signal: AbortSignal;
 }
 
-/** Comes to an end when it is written down. */
+/** Returns when the file exists. */
 export async function learnEnginePassword(options: EnginePasswordOptions): Promise<void> {
   const { file, text, stores, author, clock, signal } = options;
   while (!signal.aborted && (await readText(file)) === null) {
@@ -41,6 +41,46 @@ export async function learnEnginePassword(options: EnginePasswordOptions): Promi
     if (password === null) await rest(clock, LOOK_MS, signal);
     else await writeFileAtomic(file, text(password), OWNER_ONLY);
   }
-  const owner = await otherOwner(engineFolder(options.dataFolder));
-  if (owner !== null && !signal.aborted) await chown(file, owner.uid, owner.gid);
+  if (!signal.aborted) await giveToEngine(options);
+}
+
+async function giveToEngine({
+  file,
+  dataFolder,
+}: Pick<EnginePasswordOptions, "file" | "dataFolder">): Promise<void> {
+  const owner = await otherOwner(engineFolder(dataFolder));
+  if (owner !== null) await chown(file, owner.uid, owner.gid);
+}
+
+/**
+ * Rewrites the file if it differs from the store, after a rotation or because it was removed or opened to other users (libpq ignores it
+ * then). Returns the password's revision in the store; null: the store has not answered, or has no password.
+ */
+export async function syncEnginePassword(
+  options: Pick<EnginePasswordOptions, "file" | "dataFolder" | "text" | "stores">,
+  signal: AbortSignal,
+): Promise<number | null> {
+  const { file, text, stores } = options;
+  const asked = await stores.readKeys({ keys: [KEY] }, signal);
+  const entry = asked.kind === "done" ? asked.value.entries.find(({ key }) => key === KEY) : undefined;
+  if (entry === undefined) return null;
+  if ((await readText(file)) !== text(entry.value))
+    await writeFileAtomic(file, text(entry.value), OWNER_ONLY);
+  await chmod(file, OWNER_ONLY);
+  await giveToEngine(options);
+  return entry.revision;
+}
+
+/** Returns the new password's revision; null: the store has not confirmed it. */
+export async function rotateEnginePassword(
+  { stores, author }: Pick<EnginePasswordOptions, "stores" | "author">,
+  signal: AbortSignal,
+): Promise<number | null> {
+  const swapped = await stores.swap(
+    author,
+    newId(),
+    { compare: [], write: [{ key: KEY, value: newToken() }] },
+    signal,
+  );
+  return swapped.kind === "swapped" ? swapped.revision : null;
 }

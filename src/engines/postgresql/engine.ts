@@ -3,6 +3,7 @@ import { type Clock, systemClock } from "../../runtime/clock.ts";
 import { readText } from "../../runtime/files.ts";
 import type { Engine } from "../contract.ts";
 import { layoutOf } from "./layout.ts";
+import { postgresqlChecks } from "./checks/checks.ts";
 import { postgresqlEngineClient } from "./client.ts";
 import { hasPostgresqlData } from "./copies.ts";
 import { postgresqlLaunch } from "./launch.ts";
@@ -31,6 +32,8 @@ export function postgresqlEngine(options: ProvisionOptions & { readonly clock?: 
     replication: {
       ports: POSTGRESQL_PORTS,
       passwordText: passwordFileText,
+      followsPassword: true,
+      checks: postgresqlChecks,
       keepsUp: 8 * 1024 * 1024, // bytes
       attach: (place) => attachReplicated(place, clock),
     },

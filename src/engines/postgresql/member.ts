@@ -50,6 +50,7 @@ const UNDECIDED_MAX = 20;
 
 const OBSERVE = `SELECT json_build_object(
   'system', (SELECT system_identifier::text FROM pg_control_system()),
+  'version', substring(current_setting('server_version') FROM '^[0-9.]+'),
   'inRecovery', pg_is_in_recovery(),
   'timeline', timeline,
   'told', ${TOLD},
@@ -90,6 +91,7 @@ const OBSERVE = `SELECT json_build_object(
 
 const answer = z.object({
   system: z.string(),
+  version: z.string().optional(),
   inRecovery: z.boolean(),
   timeline: z.number(),
   /** Where epochs are written down (epochs.ts); null: nowhere that is seen from every database. */
@@ -196,6 +198,7 @@ export function observation(
   return {
     role: inRecovery ? "follower" : "leader",
     term: epochs.at(-1)?.epoch ?? 0,
+    ...(seen.version === undefined ? {} : { version: seen.version }),
     position: replayed,
     leader,
     quorum: inRecovery ? source !== null : acknowledgement !== null && counted >= acknowledgement.count,

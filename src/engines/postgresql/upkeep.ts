@@ -8,13 +8,13 @@ import { STAYS_EMPTY_MS, startLasting } from "../lasting.ts";
 import { notPrimary, refusal } from "../running-member.ts";
 import { whereOf } from "../stopped-member.ts";
 import { isNotThere, openDatabase, startAgentConnections } from "./agent-connections.ts";
+import { keepAgentRole } from "./agent-role.ts";
 import { lsnOf } from "./control-data.ts";
 import { type Epochs, epochsText, withEpoch } from "./epochs.ts";
 import type { Glance } from "./glance.ts";
-import { AGENT_ROLE, APPLICATION_DATABASE, APPLICATION_ROLE, OWN_DATABASE } from "./layout.ts";
+import { APPLICATION_DATABASE, APPLICATION_ROLE, OWN_DATABASE } from "./layout.ts";
 import { keepSettings } from "./kept-settings.ts";
 import { literal } from "./literal.ts";
-import { agentPassword } from "./password.ts";
 import type { Running } from "./running.ts";
 import { LEDGER_STATEMENTS, MAKE_APPLICATION_ROLE, MAKE_OWN_DATABASE, TERM_FUNCTION } from "./schema.ts";
 import { makeStandbySlots } from "./standby-slots.ts";
@@ -50,7 +50,8 @@ export async function recordEpoch(
         : await tellEpochs(running, member, known, before.value, signal);
     if (written.kind !== "done") return written;
   }
-  const opened = await givePassword(running, member, signal);
+  // Before any standby has to log in.
+  const opened = await keepAgentRole(running, member, signal);
   if (opened.kind !== "done") return opened;
   const recorded = await running.glance(signal);
   if (recorded.kind !== "done") return recorded;
@@ -59,30 +60,6 @@ export async function recordEpoch(
     timeline,
     position: recorded.value.flushed,
   });
-}
-
-/** Before any standby has to come in with it. */
-async function givePassword(running: Running, member: MemberSpec, signal: AbortSignal): Promise<Outcome> {
-  if (member.passwordFile === undefined) return done(undefined);
-  const password = await agentPassword(member.passwordFile);
-  if (password === null)
-    return refusal(
-      "PASSWORD_NOT_KNOWN",
-      "the store has not said yet with which password other sites come in",
-      whereOf(member),
-      "wait until the store answers",
-    );
-  const asked = await running.sql(
-    `SELECT FROM pg_authid WHERE rolname = '${AGENT_ROLE}' AND rolpassword IS NULL`,
-    signal,
-  );
-  if (asked.kind !== "done" || asked.value.length === 0)
-    return asked.kind === "done" ? done(undefined) : asked;
-  const given = await running.sql(
-    `SET LOCAL synchronous_commit = local; ALTER ROLE ${AGENT_ROLE} PASSWORD '${password}'`,
-    signal,
-  );
-  return given.kind === "done" ? done(undefined) : given;
 }
 
 /** As the first release writes it down: its agents read nothing else. */
@@ -165,6 +142,8 @@ export function startUpkeep(running: Running, member: MemberSpec, clock: Clock):
       if (seen.kind !== "done") return seen;
       const { inRecovery, epochsIn, timeline, flushed } = seen.value;
       if (inRecovery) return notPrimary(member);
+      const role = await keepAgentRole(running, member, signal);
+      if (role.kind !== "done") return role;
       const moved =
         epochsIn === "table" && !alone && seen.value.epochs.length > 0
           ? await move(seen.value, signal)
@@ -172,7 +151,7 @@ export function startUpkeep(running: Running, member: MemberSpec, clock: Clock):
       if (moved.kind !== "done") return moved;
       const refilled = await refill(signal);
       if (refilled.kind !== "done") return refilled;
-      const what = [moved.value, refilled.value].filter((each) => each !== null).join("; ");
+      const what = [role.value, moved.value, refilled.value].filter((each) => each !== null).join("; ");
       return done({ what: what || NOTHING_MISSING, timeline, position: flushed, changed: what !== "" });
     },
   };

@@ -7,6 +7,7 @@ import type {
   Acknowledgement,
   Drain,
   Engine,
+  EngineChecks,
   Member,
   MemberPlace,
   MemberSpec,
@@ -51,6 +52,7 @@ export function volumeEngine(engine: Engine, options: VolumeEngineOptions): Engi
   const { replication } = engine;
   const { kind = flushedKind } = options;
   if (replication === undefined) throw new RangeError(`${engine.kind} has no primary`);
+  const { checks } = replication;
   return {
     kind: engine.kind,
     client: engine.client,
@@ -75,6 +77,7 @@ export function volumeEngine(engine: Engine, options: VolumeEngineOptions): Engi
     replication: {
       ports: replication.ports,
       passwordText: (password) => password,
+      ...(checks === undefined ? {} : { checks: (member) => primaryChecks(checks(onDisk(member))) }),
       keepsUp: kind.keepsUp,
       attach(place) {
         const member = onDisk(place.member);
@@ -88,6 +91,9 @@ export function volumeEngine(engine: Engine, options: VolumeEngineOptions): Engi
     },
   };
 }
+
+/** The engine runs only on the primary, and every site has the same disk. */
+const primaryChecks = ({ standbys: _, ...checks }: EngineChecks): EngineChecks => checks;
 
 type Found = ReplicatedMember["perform"];
 

@@ -1,0 +1,30 @@
+// Checks the site's certificate as it is on disk. The agent keeps a copy in memory, but the store reads the files for each new connection.
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { blocking, type SiteProblem } from "../../domain/site-problem.ts";
+import { readText } from "../../runtime/files.ts";
+import type { Identity } from "../../runtime/identity.ts";
+
+/** null: it can be used. */
+async function whyInvalid(files: Identity["files"], now: Date): Promise<string | null> {
+  const paths = [files.authority, files.certificate, files.key];
+  const texts = await Promise.all(paths.map(readText));
+  const [authority, certificate, key] = texts;
+  if (authority == null || certificate == null || key == null)
+    return `${paths[texts.indexOf(null)]} is missing`;
+  const own = new X509Certificate(certificate);
+  if (new Date(own.validTo) < now)
+    return `${files.certificate} expired at ${new Date(own.validTo).toISOString()}`;
+  if (!own.checkPrivateKey(createPrivateKey(key))) return `${files.key} does not match ${files.certificate}`;
+  return null;
+}
+
+/** `identity` null: the plan uses no certificates. */
+export async function certificateProblems(identity: Identity | null, now: Date): Promise<SiteProblem[]> {
+  if (identity === null) return [];
+  const why = await whyInvalid(identity.files, now).catch(
+    (cause: unknown) => `${identity.files.certificate} or its key is not readable: ${String(cause)}`,
+  );
+  if (why === null) return [];
+  const remedy = "run 'outlast certificates renew', and copy this site's files to it again";
+  return [blocking("CERTIFICATE_INVALID", `the site's certificate cannot be used: ${why}`, remedy)];
+}

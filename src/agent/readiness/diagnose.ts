@@ -1,0 +1,88 @@
+// Decides from a series of probes whether the engine is broken or only overloaded. Pure.
+//
+// Only two conditions lead to an action, because only they can't be caused by load:
+//   hung          new connections fail, and the listener has not started a process meanwhile or is stuck in a shutdown
+//   cannot store  a write fails with an error of the disk
+import { blocking, type SiteProblem } from "../../domain/site-problem.ts";
+import type { Examination } from "../../engines/contract.ts";
+
+export interface Probe {
+  readonly examination: Examination;
+  readonly startedAtMs: number;
+  readonly endedAtMs: number;
+  /** The listener has started a process during the probe. */
+  readonly listenerWorked: boolean;
+  /** The agent's own open connection got an answer. A server that is starting has none. */
+  readonly sessionsWork: boolean;
+}
+
+export interface Outage {
+  readonly kind: "hung" | "cannot-store";
+  readonly cause: string;
+  readonly sinceMs: number;
+  readonly lastedMs: number;
+  readonly probes: number;
+}
+
+function symptomOf({
+  examination,
+  listenerWorked,
+  sessionsWork,
+}: Probe): Pick<Outage, "kind" | "cause"> | null {
+  if (examination.kind === "silent" && !listenerWorked)
+    return { kind: "hung", cause: "the server does not answer new connections" };
+  if (examination.kind === "closed" && sessionsWork)
+    return { kind: "hung", cause: `the server refuses new connections: ${examination.cause}` };
+  if (examination.kind === "examined" && examination.cannotStore !== null)
+    return { kind: "cannot-store", cause: `the server cannot store a write: ${examination.cannotStore}` };
+  return null;
+}
+
+/** The outage that this probe begins or continues; null: there is none. */
+export function nextOutage(before: Outage | null, probe: Probe): Outage | null {
+  const symptom = symptomOf(probe);
+  if (symptom === null) return null;
+  const same = before?.kind === symptom.kind ? before : null;
+  const sinceMs = same?.sinceMs ?? probe.startedAtMs;
+  return { ...symptom, sinceMs, lastedMs: probe.endedAtMs - sinceMs, probes: (same?.probes ?? 0) + 1 };
+}
+
+/** One probe proves nothing: the agent itself may have been stopped during it. */
+export const isConfirmed = (outage: Outage | null): outage is Outage => outage !== null && outage.probes >= 2;
+
+const ACT_AFTER_MS = 5_000;
+
+/** `silenceMs`: how long the plan tolerates a silent primary. */
+export const isDue = (outage: Outage | null, silenceMs: number): outage is Outage =>
+  isConfirmed(outage) && outage.lastedMs >= Math.max(ACT_AFTER_MS, silenceMs);
+
+/** null: the probe has verified nothing, and found nothing wrong either. */
+export function probeProblems(
+  { examination }: Probe,
+  outage: Outage | null,
+  pid: number,
+): readonly SiteProblem[] | null {
+  const found = examination.kind === "examined" ? examination.problems : [];
+  if (outage?.kind === "hung")
+    return [
+      blocking(
+        "SERVER_HUNG",
+        outage.cause,
+        `end process ${pid} with 'kill -KILL ${pid}'; the agent starts the server again`,
+      ),
+    ];
+  if (outage !== null)
+    return [
+      blocking("CANNOT_STORE", outage.cause, "free or repair the disk, or run 'outlast switchover'"),
+      ...found,
+    ];
+  if (examination.kind === "examined") return found;
+  if (examination.kind === "closed") return null;
+  return [
+    blocking(
+      "SERVER_TOO_SLOW",
+      "a new connection does not get its first answers within 3 s",
+      "reduce the load, or end the session that locks a system catalog (see pg_locks)",
+    ),
+  ];
+}

@@ -1,0 +1,106 @@
+// Probes the site's engine as a client does, and restarts it or hands the primary role over if it can no longer serve (diagnose.ts).
+import { blocking, type SiteProblem } from "../../domain/site-problem.ts";
+import type { EngineChecks, WalHolder } from "../../engines/contract.ts";
+import { processActivity } from "../../runtime/process-identity.ts";
+import type { Surroundings } from "../loop/hold-site.ts";
+import { peerStatus } from "../loop/peers.ts";
+import type { Looking } from "../member/looking.ts";
+import { servedEpoch } from "../member/proof-of-life.ts";
+import { isConfirmed, isDue, nextOutage, type Outage, probeProblems } from "./diagnose.ts";
+import { bestSuccessor } from "./successor.ts";
+
+export interface EngineCheckOptions extends Surroundings {
+  readonly checks: EngineChecks;
+  readonly looking: Pick<Looking, "observed">;
+}
+
+export interface EngineCheck {
+  /** null: nothing could be verified this time. */
+  readonly run: (signal: AbortSignal) => Promise<readonly SiteProblem[] | null>;
+  /** Why the engine can't serve clients although it answers the agent; null: nothing is known against it. */
+  readonly outage: () => string | null;
+  readonly walHolders: () => readonly WalHolder[];
+}
+
+/** For a server that only waits for its sessions to end. A hung one is killed after this time. */
+const SHUTDOWN_GRACE_MS = 1_000;
+
+const stoppedProblems = (
+  processes: readonly { readonly pid: number; readonly name: string }[],
+): SiteProblem[] =>
+  processes
+    .filter(({ pid }) => processActivity(pid)?.isStopped === true)
+    .map(({ pid, name }) =>
+      blocking(
+        "PROCESS_STOPPED",
+        `the server's ${name} process is stopped by a signal`,
+        `run 'kill -CONT ${pid}'`,
+      ),
+    );
+
+export function newEngineCheck(options: EngineCheckOptions): EngineCheck {
+  const { site, plan, checks, member, looking, decisions, clock, log } = options;
+  let outage: Outage | null = null;
+  let outageOf: string | null = null;
+  let walHolders: readonly WalHolder[] = [];
+
+  async function handOver(cause: string): Promise<void> {
+    const peers = plan.members.filter(({ name }) => name !== site && plan.candidates.includes(name));
+    const statuses = await Promise.all(peers.map((peer) => peerStatus(peer, options.signal)));
+    const observed = looking.observed();
+    const streaming = observed.kind === "known" ? (observed.value.replication?.standbys ?? []) : [];
+    const to = bestSuccessor(
+      statuses.filter((status) => typeof status !== "string"),
+      streaming,
+    );
+    if (to === null) return;
+    log.error(`${cause}; handing the primary role over to ${to}`);
+    decisions.tell({ kind: "release", to });
+  }
+
+  /** Where an operator decides on failovers, a primary is left alone: its open sessions may still work. */
+  async function act({ kind, cause }: Outage): Promise<void> {
+    const state = decisions.state();
+    const serves = servedEpoch(state) !== null;
+    if (state.view?.control?.value.paused === true || (serves && plan.trigger === "human")) return;
+    if (kind === "cannot-store") return checks.standbys === undefined ? undefined : await handOver(cause);
+    log.error(`${cause}; restarting it`);
+    await member.startAnew(SHUTDOWN_GRACE_MS);
+  }
+
+  async function run(signal: AbortSignal): Promise<readonly SiteProblem[] | null> {
+    const process = member.process();
+    if (process !== outageOf) [outage, outageOf] = [null, process];
+    const state = decisions.state();
+    const serves = servedEpoch(state) !== null && state.view?.epoch?.value.phase === "opened";
+    // That an engine is down is part of the status anyway.
+    if (process === null || (checks.standbys === undefined && !serves)) {
+      outage = null;
+      return [];
+    }
+    const pid = await checks.listenerPid();
+    if (pid === null) return null;
+    const [startedAtMs, before] = [clock.nowMs(), processActivity(pid)];
+    const examination = await checks.examine(serves, signal);
+    if (member.process() !== process || options.signal.aborted) return null;
+    const probe = {
+      examination,
+      startedAtMs,
+      endedAtMs: clock.nowMs(),
+      listenerWorked: processActivity(pid)?.pageFaults !== before?.pageFaults,
+      sessionsWork: looking.observed().kind === "known",
+    };
+    outage = nextOutage(outage, probe);
+    if (isDue(outage, plan.timings.silenceMs)) await act(outage);
+    const problems = probeProblems(probe, outage, pid);
+    if (examination.kind !== "examined") return problems;
+    walHolders = examination.walHolders;
+    return [...(problems ?? []), ...stoppedProblems(examination.processes)];
+  }
+
+  return {
+    run,
+    outage: () => (isConfirmed(outage) && outageOf === member.process() ? outage.cause : null),
+    walHolders: () => walHolders,
+  };
+}

@@ -1,0 +1,48 @@
+// Verifies that the binaries which a promotion, a rewind or a restart will need are still installed and still run.
+import { blocking, type SiteProblem } from "../../domain/site-problem.ts";
+import type { Clock } from "../../runtime/clock.ts";
+import { executableStamp } from "../../runtime/files.ts";
+import { run } from "../../runtime/process.ts";
+
+/** A removed library changes nothing about the binary's file, so each binary is also run this often. */
+const RUN_EVERY_MS = 300_000;
+
+export interface Program {
+  readonly path: string;
+  /** Exits 0 if the binary works; null: it is not run, only looked for. */
+  readonly trialRun: readonly string[] | null;
+}
+
+const unusable = (path: string, why: string): SiteProblem =>
+  blocking("PROGRAM_UNUSABLE", `${path} ${why}`, "install the package that provides it again");
+
+/** Returns the check. Its result is null if time runs out; the next run goes on with the remaining binaries. */
+export function newProgramCheck(
+  programs: readonly Program[],
+  clock: Clock,
+): (signal: AbortSignal) => Promise<SiteProblem[] | null> {
+  const passed = new Map<string, { readonly stamp: string; readonly atMs: number }>();
+
+  async function problemOf({ path, trialRun }: Program, signal: AbortSignal): Promise<SiteProblem | null> {
+    const stamp = await executableStamp(path);
+    if (stamp === null) return unusable(path, "is missing or not executable");
+    const last = passed.get(path);
+    if (trialRun === null || (last?.stamp === stamp && clock.nowMs() - last.atMs < RUN_EVERY_MS)) return null;
+    const { code, stderr } = await run(trialRun, { signal });
+    if (code !== 0)
+      return unusable(path, `does not run: ${stderr.trim().split("\n")[0] || `exit code ${code}`}`);
+    passed.set(path, { stamp, atMs: clock.nowMs() });
+    return null;
+  }
+
+  return async (signal) => {
+    const problems: (SiteProblem | null)[] = [];
+    try {
+      for (const program of programs) problems.push(await problemOf(program, signal));
+    } catch (cause) {
+      if (signal.aborted) return null;
+      throw cause;
+    }
+    return problems.filter((problem) => problem !== null);
+  };
+}

@@ -1,0 +1,87 @@
+// Continuously verifies everything that this site needs to serve, to be promoted and to rejoin (docs/readiness.md).
+import { ownIdentity } from "../../runtime/identity.ts";
+import type { Surroundings } from "../loop/hold-site.ts";
+import { type RecoveryAgentOptions, replicationOf } from "../loop/options.ts";
+import type { Looking } from "../member/looking.ts";
+import { syncEnginePassword } from "../store/engine-password.ts";
+import { certificateProblems } from "./certificate.ts";
+import { diskProblems } from "./disks.ts";
+import { newEngineCheck } from "./engine-check.ts";
+import { newPeerCheck } from "./peers.ts";
+import { newProgramCheck } from "./programs.ts";
+import { type Check, recurringCheck } from "./recurring-check.ts";
+
+export interface ReadinessOptions extends Surroundings {
+  readonly options: Pick<RecoveryAgentOptions, "engine" | "installed" | "storeInstalled" | "dataFolder">;
+  readonly looking: Looking;
+}
+
+export interface Readiness {
+  /** Since when every check has a result; null: one has none. */
+  verifiedAtMs(): number | null;
+  /** Why the engine can't serve clients although it answers the agent; null: nothing is known against it. */
+  outage(): string | null;
+  /** Store revision of the replication password that this site uses; null: it has none. */
+  passwordRevision(): number | null;
+  run(): Promise<unknown>;
+}
+
+const EVERY_MS = 3_000;
+
+export function startReadiness(around: ReadinessOptions): Readiness {
+  const { site, plan, spec, member, options, clock } = around;
+  const replication = replicationOf(options.engine);
+  const checks = replication.checks?.(spec);
+  const engine = checks === undefined ? null : newEngineCheck({ ...around, checks });
+  const standbys = checks?.standbys;
+  const programs = [
+    ...Object.values(options.installed.programs).map((path) => ({
+      path,
+      trialRun: checks?.trialRun(path) ?? null,
+    })),
+    ...Object.values(options.storeInstalled.programs).map((path) => ({ path, trialRun: null })),
+  ];
+  const directories = async () => [
+    options.dataFolder,
+    // A reseed replaces the directories while the engine is stopped.
+    ...(member.pid() === null ? [] : ((await standbys?.directories()) ?? [])),
+  ];
+  const peers = plan.voters
+    .filter(({ name }) => name !== site)
+    .map((peer) =>
+      standbys === undefined || plan.isCold || !plan.members.some(({ name }) => name === peer.name)
+        ? peer
+        : { ...peer, engine: { port: replication.ports.replication, logIn: standbys.logIn } },
+    );
+  let passwordRevision: number | null = null;
+  async function syncPassword(signal: AbortSignal): Promise<[]> {
+    const [file, text] = [spec.passwordFile, replication.passwordText];
+    if (replication.followsPassword !== true || file === undefined || text === undefined) return [];
+    const password = { file, text, dataFolder: spec.dataFolder, stores: around.stores };
+    passwordRevision = (await syncEnginePassword(password, signal)) ?? passwordRevision;
+    return [];
+  }
+
+  const all: readonly Omit<Check, "everyMs">[] = [
+    { name: "programs", run: newProgramCheck(programs, clock) },
+    { name: "disks", run: async () => await diskProblems(await directories(), engine?.walHolders() ?? []) },
+    { name: "certificate", run: () => certificateProblems(ownIdentity(), new Date(clock.wall())) },
+    { name: "the password file", run: syncPassword },
+    ...peers.map((peer) => ({
+      name: `site ${peer.name}`,
+      run: newPeerCheck(peer),
+      subject: () => String(passwordRevision),
+    })),
+    ...(engine === null ? [] : [{ name: "the database", run: engine.run, subject: () => String(member.process()) }]),
+  ];
+  const running = all.map((check) => recurringCheck({ ...check, everyMs: EVERY_MS }, around));
+  return {
+    verifiedAtMs() {
+      const times = running.map((check) => check.verifiedAtMs());
+      return times.includes(null) ? null : Math.min(...times.map(Number));
+    },
+    passwordRevision: () => passwordRevision,
+    outage: () => engine?.outage() ?? null,
+    run: () => Promise.all(running.map((check) => check.run())),
+  };
+}

@@ -1,0 +1,76 @@
+// Runs one readiness check again and again, and remembers when it last had a result.
+import { blocking, type SiteProblem } from "../../domain/site-problem.ts";
+import type { Clock } from "../../runtime/clock.ts";
+import { rest } from "../../runtime/rest.ts";
+import { within } from "../../runtime/within.ts";
+import type { ProblemBoard } from "./problem-board.ts";
+
+export interface Check {
+  readonly name: string;
+  readonly everyMs: number;
+  /** null: nothing could be verified this time. */
+  readonly run: (signal: AbortSignal) => Promise<readonly SiteProblem[] | null>;
+  /** What a result is valid for. If it changes, the check runs again at once. */
+  readonly subject?: () => string;
+}
+
+export interface RecurringCheck {
+  /** null: it has no result for the current subject. */
+  verifiedAtMs(): number | null;
+  run(): Promise<void>;
+}
+
+/** everyMs + 2 * LIMIT_MS + TICK_MS < 10 s: a problem that shows as a timeout is in the status by then. */
+const LIMIT_MS = 3_000;
+const TICK_MS = 300;
+/** A problem that has lasted is checked for less often, because the check may be a failing login that PostgreSQL logs. */
+const QUICK_RETRIES = 10;
+const LASTING_MS = 1_000;
+
+export function recurringCheck(
+  check: Check,
+  around: { readonly problems: ProblemBoard; readonly clock: Clock; readonly signal: AbortSignal },
+): RecurringCheck {
+  const { problems, clock, signal } = around;
+  const subjectNow = check.subject ?? (() => "");
+  let verified: { readonly subject: string; readonly atMs: number } | null = null;
+  let failures = 0;
+
+  const failed = (cause: unknown): SiteProblem[] => [
+    blocking(
+      "CHECK_FAILED",
+      `the readiness check of ${check.name} failed: ${cause instanceof Error ? cause.message : String(cause)}`,
+      "remove that cause; if the site is overloaded, reduce its load",
+    ),
+  ];
+
+  /** Returns how long to wait before the next run. */
+  async function once(subject: string): Promise<number> {
+    const found = await within(LIMIT_MS, signal, check.run).catch(failed);
+    if (signal.aborted) return 0;
+    const fails = found?.some(({ severity, peer }) => severity === "blocking" || peer !== undefined) ?? true;
+    failures = fails ? failures + 1 : 0;
+    // One failure may be a restart or a stall. It is reported when the next run confirms it.
+    if (found !== null && failures !== 1) {
+      problems.report(check.name, found);
+      verified = { subject, atMs: clock.nowMs() };
+    }
+    if (!fails) return check.everyMs;
+    return failures <= QUICK_RETRIES ? 0 : LASTING_MS;
+  }
+
+  return {
+    verifiedAtMs: () => (verified?.subject === subjectNow() ? verified.atMs : null),
+    async run() {
+      let last = { subject: "", dueAtMs: 0 };
+      while (!signal.aborted) {
+        const subject = subjectNow();
+        if (subject !== last.subject || clock.nowMs() >= last.dueAtMs) {
+          const waitMs = await once(subject);
+          last = { subject, dueAtMs: clock.nowMs() + waitMs };
+        }
+        await rest(clock, TICK_MS, signal);
+      }
+    },
+  };
+}

@@ -1,0 +1,47 @@
+// How an agent checks that its engine can serve clients, take over and rejoin. All checks use new connections, as clients and peers do.
+import type { SiteProblem } from "../domain/site-problem.ts";
+
+/** Something that keeps WAL on this site's disk. */
+export interface WalHolder {
+  /** For example "replication slot audit". */
+  readonly name: string;
+  readonly bytes: number;
+  readonly remedy: string;
+}
+
+export type Examination =
+  /** The new connection got no answer in time. */
+  | { readonly kind: "silent" }
+  /** Nothing listens, or the server says that it is starting or stopping. */
+  | { readonly kind: "closed"; readonly cause: string }
+  /** The server answered, but too slowly for a result. */
+  | { readonly kind: "slow" }
+  | {
+      readonly kind: "examined";
+      readonly problems: readonly SiteProblem[];
+      /** Why a write could not be stored; null: it was stored, or none was tried. */
+      readonly cannotStore: string | null;
+      /** The server's own processes, without client sessions. */
+      readonly processes: readonly { readonly pid: number; readonly name: string }[];
+      readonly walHolders: readonly WalHolder[];
+    };
+
+export type PeerLogin =
+  | { readonly kind: "unreachable"; readonly cause: string }
+  | { readonly kind: "answered"; readonly problems: readonly SiteProblem[] };
+
+export interface EngineChecks {
+  /** Opens a new connection to this site's engine. With `write` it also commits a write that needs disk space. */
+  examine(write: boolean, signal: AbortSignal): Promise<Examination>;
+  /** The process that accepts connections; null: none runs. */
+  listenerPid(): Promise<number | null>;
+  /** Present where standbys run an engine of their own, on their own disks. */
+  readonly standbys?: {
+    /** Logs in at another site with the credentials that replication and rewinding use. */
+    logIn(peer: { readonly name: string; readonly address: string }, signal: AbortSignal): Promise<PeerLogin>;
+    /** The directories that the engine writes to. */
+    directories(): Promise<readonly string[]>;
+  };
+  /** A command line that starts one of the engine's programs as the engine's user, and exits 0 if it works. */
+  trialRun(program: string): readonly string[];
+}

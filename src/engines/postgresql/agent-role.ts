@@ -1,0 +1,73 @@
+// Keeps the agents' role usable on the primary. Rotation jobs change its password, and policies expire it or forbid its login; sessions
+// that are open continue, so without this the damage would show only in the next failover.
+import { createHash, createHmac, pbkdf2 } from "node:crypto";
+import { promisify } from "node:util";
+import { done, type Outcome } from "../../domain/outcome.ts";
+import { newToken } from "../../runtime/random.ts";
+import type { MemberSpec } from "../contract.ts";
+import { refusal } from "../running-member.ts";
+import { whereOf } from "../stopped-member.ts";
+import { AGENT_ROLE } from "./layout.ts";
+import { agentPassword } from "./password.ts";
+import type { Running } from "./running.ts";
+
+const ITERATIONS = 4096;
+/** A verifier with more was not written by Outlast, and is not worth checking. */
+const ITERATIONS_MAX = 100_000;
+
+/** As PostgreSQL stores a password (RFC 5802). The password itself is never sent, so no log or statistics view can show it. */
+export async function scramVerifier(password: string, salt: Buffer, iterations: number): Promise<string> {
+  const salted = await promisify(pbkdf2)(password, salt, iterations, 32, "sha256");
+  const key = (name: string) => createHmac("sha256", salted).update(name).digest();
+  const stored = createHash("sha256").update(key("Client Key")).digest("base64");
+  return `SCRAM-SHA-256$${iterations}:${salt.toString("base64")}$${stored}:${key("Server Key").toString("base64")}`;
+}
+
+async function verifies(verifier: string, password: string): Promise<boolean> {
+  const [, count, salt] = /^SCRAM-SHA-256\$([1-9]\d*):([^$]+)\$/.exec(verifier) ?? [];
+  if (salt === undefined || Number(count) > ITERATIONS_MAX) return false;
+  return verifier === (await scramVerifier(password, Buffer.from(salt, "base64"), Number(count)));
+}
+
+const ROLE = `SELECT rolpassword AS verifier, ARRAY[
+  CASE WHEN NOT rolcanlogin THEN 'LOGIN' END,
+  CASE WHEN NOT rolreplication THEN 'REPLICATION' END,
+  CASE WHEN rolconnlimit <> -1 THEN 'CONNECTION LIMIT -1' END,
+  CASE WHEN rolvaliduntil < 'infinity' THEN 'VALID UNTIL ''infinity''' END] AS repairs
+FROM pg_authid WHERE rolname = '${AGENT_ROLE}'`;
+
+/** Returns what it has restored; null: nothing was wrong, or the role got its first password. Waits for no standby. */
+export async function keepAgentRole(
+  running: Running,
+  member: MemberSpec,
+  signal: AbortSignal,
+): Promise<Outcome<string | null>> {
+  const password = member.passwordFile === undefined ? undefined : await agentPassword(member.passwordFile);
+  if (password === null)
+    return refusal(
+      "PASSWORD_NOT_KNOWN",
+      "the replication password has not been read from the store yet",
+      whereOf(member),
+      "wait until the store answers",
+    );
+  const asked = await running.sql(ROLE, signal);
+  if (asked.kind !== "done") return asked;
+  const { verifier = null, repairs = [] } = (asked.value[0] ?? {}) as {
+    verifier?: string | null;
+    repairs?: (string | null)[];
+  };
+  const clauses = repairs.filter((clause) => clause !== null);
+  const restored = [...clauses];
+  if (password !== undefined && !(await verifies(verifier ?? "", password))) {
+    const salt = Buffer.from(newToken()).subarray(0, 16);
+    clauses.push(`PASSWORD '${await scramVerifier(password, salt, ITERATIONS)}'`);
+    if (verifier !== null) restored.push("the password from the store");
+  }
+  if (clauses.length === 0) return done(null);
+  const altered = await running.sql(
+    `SET LOCAL synchronous_commit = local; ALTER ROLE ${AGENT_ROLE} ${clauses.join(" ")}`,
+    signal,
+  );
+  if (altered.kind !== "done") return altered;
+  return done(restored.length === 0 ? null : `the role ${AGENT_ROLE} was given ${restored.join(", ")}`);
+}

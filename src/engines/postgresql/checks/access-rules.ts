@@ -1,0 +1,96 @@
+// Compares the pg_hba.conf rules of two sites: a client that the primary admits has to be admitted by the next primary too. Pure.
+import { BlockList, isIP } from "node:net";
+import { z } from "zod";
+import { AGENT_ROLE } from "../layout.ts";
+
+/** The rules for clients on other machines, in order. */
+export const ACCESS_RULES = `(SELECT coalesce(json_agg(json_build_object('type', type, 'databases', database, 'users', user_name,
+    'address', address, 'netmask', netmask, 'method', auth_method) ORDER BY nth), '[]')
+  FROM pg_hba_file_rules() WITH ORDINALITY AS rule, LATERAL (SELECT rule.ordinality AS nth) AS numbered
+  WHERE error IS NULL AND type <> 'local' AND user_name <> '{${AGENT_ROLE}}' AND database <> '{replication}')`;
+
+export const accessRules = z.array(
+  z.object({
+    type: z.string(),
+    databases: z.array(z.string()),
+    users: z.array(z.string()),
+    address: z.string(),
+    netmask: z.string().nullable(),
+    method: z.string(),
+  }),
+);
+export type AccessRule = z.infer<typeof accessRules>[number];
+
+/** One database and one user of a rule. */
+interface Access extends Omit<AccessRule, "databases" | "users"> {
+  readonly database: string;
+  readonly user: string;
+}
+
+const accessesOf = (rules: readonly AccessRule[]): Access[] =>
+  rules.flatMap(({ databases, users, ...rule }) =>
+    databases
+      .filter((database) => database !== "replication")
+      .flatMap((database) => users.map((user) => ({ ...rule, database, user }))),
+  );
+
+function prefixLength(netmask: string): number {
+  const radix = netmask.includes(":") ? 16 : 10;
+  const bits = netmask.split(/[.:]/).map((part) => Number.parseInt(part || "0", radix).toString(2));
+  return bits.join("").replaceAll("0", "").length;
+}
+
+function networkCovers(outer: Access, inner: Access): boolean {
+  if (outer.address === "all") return true;
+  if (outer.netmask === null) return outer.address === inner.address;
+  const prefix = prefixLength(outer.netmask);
+  const family = isIP(outer.address) === 6 ? "ipv6" : "ipv4";
+  // Clients reach a site over IPv4, so 0.0.0.0/0 is as good as "all" and as any host name.
+  if (inner.netmask === null) return prefix === 0 && family === "ipv4";
+  if (isIP(inner.address) !== isIP(outer.address) || prefixLength(inner.netmask) < prefix) return false;
+  const network = new BlockList();
+  network.addSubnet(outer.address, prefix, family);
+  return network.check(inner.address, family);
+}
+
+const FIELDS: readonly ((outer: Access, inner: Access) => boolean)[] = [
+  (outer, inner) => outer.type === "host" || outer.type === inner.type,
+  (outer, inner) => outer.database === "all" || outer.database === inner.database,
+  (outer, inner) => outer.user === "all" || outer.user === inner.user,
+  networkCovers,
+];
+const covers = (outer: Access, inner: Access): boolean => FIELDS.every((field) => field(outer, inner));
+const overlaps = (a: Access, b: Access): boolean => FIELDS.every((field) => field(a, b) || field(b, a));
+
+/** Whether a client that passes the method `theirs` also passes `own`. The method md5 accepts SCRAM passwords. */
+const accepts = (own: string, theirs: string): boolean =>
+  own === theirs ||
+  own === "trust" ||
+  [own, theirs].every((each) => /^(md5|scram-sha-256|password)$/.test(each));
+
+const isRemoteIpv4 = ({ address }: Access): boolean => !/^127\.|^localhost$|^samehost$|:/.test(address);
+
+const text = ({ type, database, user, address, netmask, method }: Access): string =>
+  [type, database, user, netmask === null ? address : `${address}/${prefixLength(netmask)}`, method].join(
+    " ",
+  );
+
+/**
+ * The rules of `theirs` whose clients `own` would refuse, as pg_hba.conf lines. Groups and regular expressions are compared by their text,
+ * so a rule that admits the same clients in other words is reported too.
+ */
+export function refusedHere(own: readonly AccessRule[], theirs: readonly AccessRule[]): string[] {
+  const [here, there] = [accessesOf(own), accessesOf(theirs)];
+  const refused = there.filter((wanted, at) => {
+    const earlier = there.slice(0, at);
+    if (wanted.method === "reject" || !isRemoteIpv4(wanted)) return false;
+    if (earlier.some((each) => covers(each, wanted))) return false;
+    // A client that an earlier rule of theirs matches never gets to this one.
+    const relevant = here.filter(
+      (each) => isRemoteIpv4(each) && overlaps(each, wanted) && !earlier.some((other) => covers(other, each)),
+    );
+    const last = relevant.findIndex((each) => covers(each, wanted));
+    return last < 0 || relevant.slice(0, last + 1).some(({ method }) => !accepts(method, wanted.method));
+  });
+  return refused.map(text);
+}

@@ -1,0 +1,170 @@
+// Checks a PostgreSQL site over new connections: to its own server as a client does, and to its peers as replication does.
+import { realpath } from "node:fs/promises";
+import { join } from "node:path";
+import type { Failure } from "../../../domain/outcome.ts";
+import { blocking, type SiteProblem, warning } from "../../../domain/site-problem.ts";
+import { asOrdinaryUser } from "../../../linux/ordinary-user.ts";
+import { listFolder } from "../../../runtime/files.ts";
+import { engineFolder } from "../../../runtime/owner.ts";
+import type { EngineChecks, Examination, MemberSpec, PeerLogin } from "../../contract.ts";
+import { peerOf, startAgentConnections } from "../agent-connections.ts";
+import { postmasterPid } from "../control-data.ts";
+import { AGENT_ROLE, layoutOf, OWN_DATABASE } from "../layout.ts";
+import { placesOf } from "../yours.ts";
+import { ACCESS_RULES, type AccessRule, accessRules, refusedHere } from "./access-rules.ts";
+import {
+  connectionsExhausted,
+  SERVER_FACTS,
+  serverFacts,
+  serverProblems,
+  walHoldersOf,
+} from "./server-facts.ts";
+import { errorOf, isStorageError, writeProbe } from "./write-probe.ts";
+
+const TOO_MANY_CONNECTIONS = "53300";
+const NOT_ACCEPTING = "57P03";
+const INSUFFICIENT_PRIVILEGE = "42501";
+/** Class 28: invalid authorization. */
+const isLoginRefused = (code = ""): boolean => code.startsWith("28");
+
+/** Sessions of a role that has been dropped keep its old OID, and with it no privileges. The agent then connects again. */
+const END_ORPHANED_SESSIONS = `SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+WHERE backend_type = 'client backend' AND datname = '${OWN_DATABASE}' AND usesysid IS NOT NULL AND usename IS NULL`;
+
+const PEER_FACTS = `SELECT pg_is_in_recovery() AS standby, ${ACCESS_RULES}::text AS rules`;
+
+const RESTORE_ROLE = `as a superuser on the primary, run ALTER ROLE ${AGENT_ROLE} SUPERUSER REPLICATION LOGIN (CREATE ROLE, if it was dropped)`;
+
+const examined = (problem: SiteProblem): Examination => ({
+  kind: "examined",
+  problems: [problem],
+  cannotStore: null,
+  processes: [],
+  walHolders: [],
+});
+
+function notExamined(
+  failure: Failure,
+  code: string | undefined,
+  aborted: boolean,
+  isPrimary: boolean,
+): Examination {
+  if (aborted) return { kind: failure.code === "NO_CONNECTION" ? "silent" : "slow" };
+  if (code === NOT_ACCEPTING || code === "ECONNREFUSED") return { kind: "closed", cause: failure.what };
+  // A primary goes on serving the sessions that it has. A standby that admits nobody can't be followed after its promotion.
+  if (code === TOO_MANY_CONNECTIONS)
+    return examined(connectionsExhausted(isPrimary ? "warning" : "blocking"));
+  if (isLoginRefused(code) || code === INSUFFICIENT_PRIVILEGE)
+    return examined(
+      blocking("AGENT_ROLE_UNUSABLE", `the role ${AGENT_ROLE} cannot be used: ${failure.what}`, RESTORE_ROLE),
+    );
+  return examined(
+    blocking(
+      "NEW_CONNECTION_FAILS",
+      `a new connection fails: ${failure.what}`,
+      "look for the cause in PostgreSQL's log (member.log in the agent's directory)",
+    ),
+  );
+}
+
+/** The data directory, the WAL directory and the tablespaces, as far as they exist. */
+export async function serverDirectories(data: string): Promise<string[]> {
+  const tablespaces = (await listFolder(join(data, "pg_tblspc"))).map((oid) => join(data, "pg_tblspc", oid));
+  const paths = [data, join(data, "base"), join(data, "pg_wal"), ...tablespaces];
+  // A path that can't be resolved is kept: the disk check reports why.
+  const resolved = await Promise.all(paths.map((path) => realpath(path).catch(() => path)));
+  return (await listFolder(data)).length === 0 ? [] : resolved;
+}
+
+export function postgresqlChecks(member: MemberSpec): EngineChecks {
+  const peers = member.members.map(({ name }) => name).filter((name) => name !== member.name);
+  const layout = layoutOf(member.dataFolder);
+  const accessFile = async () =>
+    member.yours === true ? (await placesOf(member.dataFolder)).access : layout.access;
+  /** As this site last had them while it was a standby; null: it is the primary, or has not been examined. */
+  let standbyRules: readonly AccessRule[] | null = null;
+
+  async function examine(write: boolean, signal: AbortSignal): Promise<Examination> {
+    await using connection = startAgentConnections(member, 1);
+    const asked = await connection.query({ text: SERVER_FACTS, readOnly: true }, signal);
+    if (asked.kind !== "done") return notExamined(asked.failure, errorOf(asked).code, signal.aborted, write);
+    const facts = serverFacts.parse(JSON.parse(String(asked.value[0]?.["facts"])));
+    standbyRules = facts.inRecovery ? facts.accessRules : null;
+    const problems = serverProblems(facts, {
+      peers,
+      accessFile: await accessFile(),
+      ownCertificateFile: join(engineFolder(member.dataFolder), "tls.crt"),
+    });
+    const ended = await connection.query({ text: END_ORPHANED_SESSIONS }, signal);
+    const writes = ended.kind === "done" && write && !facts.inRecovery && facts.inOwnDatabase;
+    const written = writes ? await writeProbe(connection, signal) : ended;
+    if (written.kind !== "done" && signal.aborted) return { kind: "slow" };
+    const failed = written.kind === "done" ? null : written.failure.what;
+    const cannotStore = isStorageError(errorOf(written)) ? failed : null;
+    if (failed !== null && cannotStore === null)
+      problems.push(
+        blocking(
+          "WRITE_PROBE_FAILS",
+          `a test write fails: ${failed}`,
+          `if the error is about the table write_probe in the database ${OWN_DATABASE}, drop that table; Outlast creates it again`,
+        ),
+      );
+    return {
+      kind: "examined",
+      problems,
+      cannotStore,
+      processes: facts.processes,
+      walHolders: walHoldersOf(facts),
+    };
+  }
+
+  async function accessProblems(primary: string, theirs: readonly AccessRule[]): Promise<SiteProblem[]> {
+    if (standbyRules === null) return [];
+    const [missing] = refusedHere(standbyRules, theirs);
+    const [extra] = refusedHere(theirs, standbyRules);
+    if (missing !== undefined)
+      return [
+        blocking(
+          "ACCESS_RULES_DIFFER",
+          `after a failover this site would refuse clients that ${primary} admits by the pg_hba.conf rule "${missing}"`,
+          `give ${await accessFile()} the same rules as on ${primary}`,
+        ),
+      ];
+    if (extra === undefined) return [];
+    return [
+      warning(
+        "ACCESS_RULES_DIFFER",
+        `the primary ${primary} refuses clients that this site admits by the pg_hba.conf rule "${extra}"`,
+        "give all sites the same rules",
+      ),
+    ];
+  }
+
+  async function logIn(peer: Pick<MemberSpec, "name" | "address">, signal: AbortSignal): Promise<PeerLogin> {
+    await using connection = startAgentConnections(peerOf(peer, member), 1);
+    const asked = await connection.query({ text: PEER_FACTS, readOnly: true }, signal);
+    if (asked.kind === "done") {
+      const { standby, rules } = asked.value[0] ?? {};
+      const theirs = accessRules.parse(JSON.parse(String(rules)));
+      return { kind: "answered", problems: standby === true ? [] : await accessProblems(peer.name, theirs) };
+    }
+    const { code } = errorOf(asked);
+    // The peer reports these two itself.
+    if (code === TOO_MANY_CONNECTIONS || code === INSUFFICIENT_PRIVILEGE)
+      return { kind: "answered", problems: [] };
+    if (!isLoginRefused(code)) return { kind: "unreachable", cause: asked.failure.what };
+    const problem = blocking(
+      "PEER_LOGIN_FAILS",
+      `the role ${AGENT_ROLE} cannot log in at ${peer.name}: ${asked.failure.what}`,
+      `the primary's agent restores the password within seconds; if this lasts, ${RESTORE_ROLE}`,
+    );
+    return { kind: "answered", problems: [problem] };
+  }
+
+  return {
+    examine,
+    listenerPid: () => postmasterPid(member),
+    standbys: { logIn, directories: () => serverDirectories(layout.data) },
+    trialRun: (program) => asOrdinaryUser([program, "--version"], engineFolder(member.dataFolder)),
+  };
+}

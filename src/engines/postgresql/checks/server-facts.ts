@@ -1,0 +1,177 @@
+// What one query tells about a server's ability to serve and to be promoted, and the problems that follow from it. Pure.
+import { X509Certificate } from "node:crypto";
+import { z } from "zod";
+import { blocking, type SiteProblem, warning } from "../../../domain/site-problem.ts";
+import type { WalHolder } from "../../contract.ts";
+import { OWN_DATABASE } from "../layout.ts";
+import { literal } from "../literal.ts";
+import { SLOT } from "../slot.ts";
+import { ACCESS_RULES, accessRules } from "./access-rules.ts";
+
+const SEGMENT_BYTES = "(SELECT setting::bigint FROM pg_settings WHERE name = 'wal_segment_size')";
+const WAL_END =
+  "CASE WHEN pg_is_in_recovery() THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) ELSE pg_current_wal_lsn() END";
+
+/** pg_file_settings has the value that the server will use after a promotion; a standby's own session is read-only anyway. */
+export const SERVER_FACTS = `SELECT json_build_object(
+  'inRecovery', pg_is_in_recovery(),
+  'inOwnDatabase', current_database() = '${OWN_DATABASE}',
+  'readOnly', coalesce((SELECT setting ~* '^(on|t|y|1)' FROM pg_file_settings
+    WHERE name = 'default_transaction_read_only' ORDER BY seqno DESC LIMIT 1), false),
+  'freeConnections', current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
+    - (SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()),
+  'walSendersMax', current_setting('max_wal_senders')::int,
+  'walSenders', (SELECT coalesce(json_agg(application_name), '[]') FROM pg_stat_replication),
+  'processes', (SELECT coalesce(json_agg(json_build_object('pid', pid, 'name', backend_type)), '[]') FROM pg_stat_activity
+    WHERE backend_type IN ('checkpointer', 'background writer', 'walwriter', 'startup', 'walreceiver', 'walsender', 'archiver', 'io worker')),
+  'accessError', (SELECT concat('line ', line_number, ': ', error) FROM pg_hba_file_rules WHERE error IS NOT NULL LIMIT 1),
+  'accessRules', ${ACCESS_RULES},
+  'slots', (SELECT coalesce(json_agg(json_build_object('name', slot_name, 'active', active,
+      'bytes', (${WAL_END} - restart_lsn)::bigint)), '[]') FROM pg_replication_slots WHERE restart_lsn IS NOT NULL),
+  'unarchivedBytes', CASE WHEN (SELECT last_failed_time > coalesce(last_archived_time, '-infinity') FROM pg_stat_archiver)
+    THEN (SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready') * ${SEGMENT_BYTES} END,
+  'walKeepBytes', pg_size_bytes(current_setting('wal_keep_size')),
+  'walMaxBytes', pg_size_bytes(current_setting('max_wal_size')),
+  'missingFiles', (SELECT coalesce(json_agg(setting), '[]') FROM pg_settings
+    WHERE name IN ('ssl_cert_file', 'ssl_key_file', 'ssl_ca_file') AND current_setting('ssl')::bool AND setting <> ''
+    AND (pg_stat_file(setting, true)).size IS NULL),
+  'certificateFile', CASE WHEN current_setting('ssl')::bool THEN current_setting('ssl_cert_file') END,
+  'certificate', CASE WHEN current_setting('ssl')::bool
+    THEN encode(pg_read_binary_file(current_setting('ssl_cert_file'), 0, 65536, true), 'base64') END,
+  'now', extract(epoch FROM clock_timestamp()) * 1000
+)::text AS facts`;
+
+export const serverFacts = z.object({
+  inRecovery: z.boolean(),
+  inOwnDatabase: z.boolean(),
+  readOnly: z.boolean(),
+  freeConnections: z.number(),
+  walSendersMax: z.number(),
+  walSenders: z.array(z.string()),
+  processes: z.array(z.object({ pid: z.number(), name: z.string() })),
+  accessError: z.string().nullable(),
+  accessRules,
+  slots: z.array(z.object({ name: z.string(), active: z.boolean(), bytes: z.number().nullable() })),
+  /** null: archiving does not fail. */
+  unarchivedBytes: z.number().nullable(),
+  walKeepBytes: z.number(),
+  walMaxBytes: z.number(),
+  missingFiles: z.array(z.string()),
+  certificateFile: z.string().nullable(),
+  /** In base64. */
+  certificate: z.string().nullable(),
+  now: z.number(),
+});
+export type ServerFacts = z.infer<typeof serverFacts>;
+
+const megabytes = (bytes: number): string => `${Math.round(bytes / 1024 ** 2)} MB`;
+
+/** The largest first. */
+export function walHoldersOf({ slots, unarchivedBytes, walKeepBytes }: ServerFacts): WalHolder[] {
+  const holders = slots.map(({ name, active, bytes }) => ({
+    name: `${active ? "" : "inactive "}replication slot ${name}`,
+    bytes: bytes ?? 0,
+    remedy: name.startsWith(SLOT)
+      ? "bring the missing standby back (Outlast drops this slot by itself at 1 GB)"
+      : `start the slot's consumer, or run SELECT pg_drop_replication_slot(${literal(name)})`,
+  }));
+  if (unarchivedBytes !== null)
+    holders.push({
+      name: "the failing archive_command",
+      bytes: unarchivedBytes,
+      remedy: "repair archive_command (the server log has its error)",
+    });
+  holders.push({ name: "wal_keep_size", bytes: walKeepBytes, remedy: "lower wal_keep_size" });
+  return holders.filter(({ bytes }) => bytes > 0).toSorted((a, b) => b.bytes - a.bytes);
+}
+
+/** WAL that is retained without a bound: more than a checkpoint would leave, or by an archiver that fails. */
+function walProblems(facts: ServerFacts): SiteProblem[] {
+  const growing = walHoldersOf({
+    ...facts,
+    slots: facts.slots.filter(({ bytes }) => (bytes ?? 0) > facts.walMaxBytes),
+    walKeepBytes: 0,
+  });
+  return growing.map(({ name, bytes, remedy }) =>
+    warning("WAL_RETAINED", `${name} retains ${megabytes(bytes)} of WAL`, remedy),
+  );
+}
+
+function expiryOf(base64: string): Date | null {
+  try {
+    return new Date(new X509Certificate(Buffer.from(base64, "base64")).validTo);
+  } catch {
+    return null; // The caller reports it as unreadable.
+  }
+}
+
+function certificateProblems({ certificate, certificateFile: file, now }: ServerFacts): SiteProblem[] {
+  if (certificate === null) return [];
+  const expiry = expiryOf(certificate);
+  if (expiry !== null && expiry.getTime() > now) return [];
+  const what = expiry === null ? "is not readable" : `expired at ${expiry.toISOString()}`;
+  return [
+    blocking(
+      "SERVER_CERTIFICATE_INVALID",
+      `PostgreSQL's TLS certificate ${file} ${what}`,
+      "replace the file, then run 'outlast reload'",
+    ),
+  ];
+}
+
+export interface ServerSurroundings {
+  /** The other sites with data: each needs a WAL sender when this site is the primary. */
+  readonly peers: readonly string[];
+  /** The pg_hba.conf that the administrator edits. */
+  readonly accessFile: string;
+  /** The agent's copy of the site's certificate, which the agent checks itself. */
+  readonly ownCertificateFile: string;
+}
+
+export function serverProblems(facts: ServerFacts, around: ServerSurroundings): SiteProblem[] {
+  const { peers, accessFile } = around;
+  const problems: SiteProblem[] = [];
+  if (facts.readOnly)
+    problems.push(
+      blocking(
+        "READ_ONLY_BY_SETTING",
+        "default_transaction_read_only is on, so clients cannot write to this site as a primary",
+        "remove the setting (ALTER SYSTEM RESET default_transaction_read_only), then run 'outlast reload'",
+      ),
+    );
+  if (facts.accessError !== null)
+    problems.push(
+      blocking(
+        "ACCESS_RULES_INVALID",
+        `PostgreSQL rejects pg_hba.conf and would not start again (${facts.accessError})`,
+        `correct ${accessFile}`,
+      ),
+    );
+  for (const file of facts.missingFiles)
+    problems.push(
+      blocking(
+        "SERVER_FILE_MISSING",
+        `the TLS file ${file} is missing, so PostgreSQL would not start again`,
+        "put the file back",
+      ),
+    );
+  const others = facts.walSenders.filter((name) => !peers.includes(name)).length;
+  if (facts.walSendersMax - others < peers.length)
+    problems.push(
+      blocking(
+        "WAL_SENDERS_EXHAUSTED",
+        `max_wal_senders is ${facts.walSendersMax} and other consumers use ${others}, but the other sites need ${peers.length}`,
+        "stop a consumer (see pg_stat_replication), or raise max_wal_senders",
+      ),
+    );
+  if (facts.freeConnections <= 0) problems.push(connectionsExhausted("warning"));
+  if (facts.certificateFile !== around.ownCertificateFile) problems.push(...certificateProblems(facts));
+  return [...problems, ...walProblems(facts)];
+}
+
+export const connectionsExhausted = (severity: SiteProblem["severity"]): SiteProblem => ({
+  code: "CONNECTIONS_EXHAUSTED",
+  severity,
+  cause: "all connections are in use, and PostgreSQL refuses new clients",
+  remedy: "end idle sessions (see pg_stat_activity), or raise max_connections",
+});

@@ -1,0 +1,41 @@
+// A write that needs disk space. WAL alone does not: PostgreSQL reuses its segments, so commits succeed on a disk that is full.
+import type { Outcome } from "../../../domain/outcome.ts";
+import type { Connections } from "../connections.ts";
+
+const TABLE = "public.write_probe";
+/** The table is emptied at this size, which also needs a new file. */
+const PAGES_MAX = 64;
+const UNDEFINED_TABLE = "42P01";
+
+/** Waits for no standby. With fillfactor 10, each of these rows extends the table by a page. */
+const INSERT = `SET LOCAL synchronous_commit = local; INSERT INTO ${TABLE} VALUES ('')`;
+const CREATE = `SET LOCAL synchronous_commit = local;
+CREATE TABLE ${TABLE} (filler char(500)) USING heap
+WITH (fillfactor = 10, autovacuum_enabled = off) TABLESPACE pg_default`;
+/** It does not wait for a dump that is reading the table. */
+const EMPTY = `SET LOCAL synchronous_commit = local; DO $$ BEGIN
+  IF pg_relation_size('${TABLE}') >= ${PAGES_MAX} * current_setting('block_size')::int THEN
+    LOCK ${TABLE} NOWAIT; TRUNCATE ${TABLE};
+  END IF;
+EXCEPTION WHEN lock_not_available THEN NULL; END $$`;
+
+export interface ServerError {
+  /** SQLSTATE, or the system's code of a failed connection. */
+  readonly code?: string;
+  /** The source file of PostgreSQL that raised it. */
+  readonly file?: string;
+}
+
+export const errorOf = (outcome: Outcome<unknown>): ServerError =>
+  outcome.kind === "done" ? {} : ((outcome.failure.cause ?? {}) as ServerError);
+
+/** disk_full and io_error. A read-only file system or a wrong owner has other codes, but comes from the storage manager too. */
+export const isStorageError = ({ code, file }: ServerError): boolean =>
+  code === "53100" || code === "58030" || file === "md.c";
+
+/** `connection`: to Outlast's own database on a primary. */
+export async function writeProbe(connection: Connections, signal: AbortSignal): Promise<Outcome<unknown>> {
+  const inserted = await connection.query({ text: INSERT }, signal);
+  if (errorOf(inserted).code === UNDEFINED_TABLE) return await connection.query({ text: CREATE }, signal);
+  return inserted.kind === "done" ? await connection.query({ text: EMPTY }, signal) : inserted;
+}

@@ -1,0 +1,75 @@
+// Turns the state that an agent reports, or its silence, into problems with a remedy. Pure.
+import type { AgentStatus } from "../api/agent.ts";
+import { PORTS } from "../domain/plan.ts";
+import { blocking, type SiteProblem, warning } from "../domain/site-problem.ts";
+import type { SiteAnswer } from "./site-answer.ts";
+
+const silentAgent = (reason: string): SiteProblem =>
+  warning(
+    "AGENT_SILENT",
+    `the agent does not answer (${reason})`,
+    /certificate/i.test(reason)
+      ? "run 'outlast certificates renew', copy the site's files to it, and restart its agent"
+      : `start or continue 'outlast agent' on that server (its log says why it stopped), and open port ${PORTS.agent}`,
+  );
+
+/** Settings with which a standby could not be promoted, or a server not started again. */
+function settingProblems({ member: { observed } }: AgentStatus): SiteProblem[] {
+  if (observed.kind === "unknown") return [];
+  const { alarms, settings } = observed.value;
+  const overridden = alarms.flatMap((alarm) => /^SETTING_OVERRIDDEN (\w+)$/.exec(alarm)?.[1] ?? []);
+  const problems = overridden.map((name) =>
+    blocking(
+      "SETTING_OVERRIDDEN",
+      `ALTER SYSTEM has set ${name}, which Outlast changes during a failover`,
+      `run ALTER SYSTEM RESET ${name} and SELECT pg_reload_conf() there`,
+    ),
+  );
+  if (settings?.broken != null)
+    problems.push(
+      blocking(
+        "CONFIGURATION_INVALID",
+        `PostgreSQL rejects its configuration and would not start again (${settings.broken})`,
+        "correct that line",
+      ),
+    );
+  return problems;
+}
+
+/** These are warnings because the conditions already count the site as missing. */
+function absenceProblems({ member, recovery }: AgentStatus): SiteProblem[] {
+  if (recovery === undefined) return [];
+  const problems: SiteProblem[] = [];
+  if (recovery.store.inContact !== true)
+    problems.push(
+      warning(
+        "STORE_MEMBER_DOWN",
+        recovery.store.inContact === false
+          ? "the store's member has no contact with a majority"
+          : "the store's member (etcd) does not answer",
+        `check that etcd runs there and is not stopped, and that ports ${PORTS.storeClient} and ${PORTS.storePeer} are open between the sites`,
+      ),
+    );
+  if (member.data === "empty" || recovery.role === "witness" || recovery.doing !== null) return problems;
+  if (member.observed.kind === "unknown")
+    problems.push(
+      warning(
+        "DATABASE_DOWN",
+        `the database does not answer (${member.observed.reason})`,
+        "correct what member.log in the agent's directory reports; the agent keeps starting the database",
+      ),
+    );
+  return problems;
+}
+
+/** `explained`: the agent has reported a blocking problem, which says more than that the database is down. */
+export function stateProblems(
+  answers: readonly SiteAnswer[],
+  site: string,
+  explained: boolean,
+): SiteProblem[] {
+  const status = answers.find((answer) => answer.site === site)?.status;
+  if (status === undefined) return [];
+  if (status.kind === "unknown") return [silentAgent(status.reason)];
+  return [...settingProblems(status.value), ...(explained ? [] : absenceProblems(status.value))];
+}
