@@ -1,0 +1,328 @@
+// Things that administrators and machines do to running sites, for status-truth-rig.ts.
+import { appendFile, chmod, readFile, rename, rm, statfs, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { runOk } from "../../src/runtime/process.ts";
+import { memberOf } from "./administrator.ts";
+import { addressOf, type SiteName } from "./place.ts";
+
+export const DISK = "size=1500m,nr_inodes=100000";
+
+export interface Scene {
+  readonly folder: string;
+  readonly primary: SiteName;
+  readonly standby: SiteName;
+  readonly otherStandby: SiteName;
+  readonly programs: Readonly<Record<string, string>>;
+  /** As the superuser, over the socket. */
+  readonly sql: (
+    site: SiteName,
+    database: string,
+    ...statements: string[]
+  ) => Promise<Record<string, unknown>[]>;
+  /** In the site's own mount and process namespaces. Throws unless it exits 0. */
+  readonly shell: (site: SiteName, command: string) => Promise<void>;
+  readonly outlast: (...words: string[]) => Promise<void>;
+  /** Makes certificates that ended yesterday. Returns the directory that holds them. */
+  readonly expiredCertificates: () => Promise<string>;
+  /** Opens sessions until the server refuses one. Returns what closes them. */
+  readonly exhaustConnections: (site: SiteName) => Promise<() => Promise<void>>;
+}
+
+/** Gets the status as it was printed, so that a command in it can be typed as it stands. */
+type Remedy = (printed: string) => Promise<unknown>;
+
+export interface Mishap {
+  /** What a red status has to say. Absent: Outlast has to repair the damage by itself, so that the status is green. */
+  readonly named?: RegExp;
+  /** Outlast restarts a process, which may or may not be over when the status is read. */
+  readonly heals?: true;
+  /** The primary has to move, or must not. Absent: either is right. */
+  readonly primary?: "moves" | "stays";
+  readonly apply: (scene: Scene) => Promise<Remedy | null>;
+}
+
+type Who = "primary" | "standby";
+const yours = (scene: Scene, who: Who, name: string) =>
+  join(memberOf(scene.folder, scene[who]), "yours", name);
+const dataOf = (scene: Scene, who: Who) => join(memberOf(scene.folder, scene[who]), "data");
+const certificateOf = (root: string, site: SiteName, name: string) => join(root, "sites", site, name);
+
+function quoted(printed: string, pattern: RegExp): string {
+  const found = pattern.exec(printed)?.[1];
+  if (found === undefined) throw new Error(`the status has no ${String(pattern)}:\n${printed}`);
+  return found;
+}
+
+const repaired = (database: string, ...statements: string[]): Mishap => ({
+  primary: "stays",
+  apply: async ({ sql, primary }) => {
+    await sql(primary, database, ...statements);
+    return null;
+  },
+});
+
+const edited = (name: string, edit: (text: string) => string, named: RegExp): Mishap => ({
+  named,
+  primary: "stays",
+  apply: async (scene) => {
+    const file = yours(scene, "standby", name);
+    const before = await readFile(file, "utf8");
+    await writeFile(file, edit(before));
+    return () => writeFile(file, before);
+  },
+});
+
+const altered = (who: Who, name: string, value: string): Mishap => ({
+  named: new RegExp(name),
+  primary: "stays",
+  apply: async (scene) => {
+    const typed = (statement: string) =>
+      scene.sql(scene[who], "postgres", statement, "SELECT pg_reload_conf()");
+    await typed(`ALTER SYSTEM SET ${name} = '${value}'`);
+    return (printed) => typed(quoted(printed, /(ALTER SYSTEM RESET \w+)/));
+  },
+});
+
+const removed = (who: Who, program: string): Mishap => ({
+  named: new RegExp(`${program}\\b.*(missing|not)`),
+  apply: async (scene) => {
+    const path = scene.programs[program];
+    await scene.shell(scene[who], `mount --bind /dev/null '${path}'`);
+    return () => scene.shell(scene[who], `umount '${path}'`);
+  },
+});
+
+const shrunk = (who: Who, what: "size" | "nr_inodes", named: RegExp): Mishap => ({
+  named,
+  ...(who === "primary" && what === "size" ? { primary: "moves" } : {}),
+  apply: async (scene) => {
+    const disk = join(scene.folder, scene[who]);
+    const remount = (options: string) => runOk(["mount", "-o", `remount,${options}`, disk]);
+    const { blocks, bfree, bsize, files, ffree } = await statfs(disk);
+    // The kernel refuses less than what is in use, which changes meanwhile; a file then takes up the rest.
+    await remount(
+      what === "size" ? `size=${(blocks - bfree) * bsize + 2 ** 25}` : `nr_inodes=${files - ffree + 20}`,
+    );
+    const fill = what === "size" ? "cat /dev/zero >filler" : "mkdir filler; touch $(seq -f filler/%g 100)";
+    await runOk(["sh", "-c", `cd "$1" && ! { ${fill}; }`, "sh", disk]);
+    return async () => {
+      await rm(join(disk, "filler"), { recursive: true });
+      await remount(DISK);
+    };
+  },
+});
+
+const readOnly = (who: Who): Mishap => ({
+  named: /read-only file system/i,
+  ...(who === "primary" ? { primary: "moves" } : {}),
+  apply: async (scene) => {
+    const base = join(dataOf(scene, who), "base");
+    await scene.shell(scene[who], `mount --bind -o ro '${base}' '${base}'`);
+    return () => scene.shell(scene[who], `umount '${base}'`);
+  },
+});
+
+const stopped = (who: Who, type: string): Mishap => ({
+  named: new RegExp(`${type} process is stopped`),
+  apply: async (scene) => {
+    const [row] = await scene.sql(
+      scene[who],
+      "postgres",
+      `SELECT pid FROM pg_stat_activity WHERE backend_type = '${type}'`,
+    );
+    await scene.shell(scene[who], `kill -STOP ${String(row?.["pid"])}`);
+    return (printed) => scene.shell(scene[who], quoted(printed, /'(kill -CONT \d+)'/));
+  },
+});
+
+const signalled = (who: Who, signal: string): Mishap => ({
+  heals: true,
+  ...(who === "standby" ? { primary: "stays" } : {}),
+  apply: async (scene) => {
+    await scene.shell(scene[who], `kill -${signal} $(head -1 '${dataOf(scene, who)}/postmaster.pid')`);
+    return null;
+  },
+});
+
+/** `pidFile`: relative to the rig's directory. The pid is the first word of its last line. */
+const frozen = (pidFile: (site: SiteName) => string, named: RegExp): Mishap => ({
+  named,
+  apply: async ({ shell, standby, folder }) => {
+    const pid = `$(tail -1 '${join(folder, pidFile(standby))}' | cut -d' ' -f1)`;
+    await shell(standby, `kill -STOP ${pid}`);
+    return () => shell(standby, `kill -CONT ${pid}`);
+  },
+});
+
+const flushed = (who: Who): Mishap => ({
+  heals: true,
+  apply: async (scene) => {
+    await scene.shell(scene[who], "nft flush ruleset");
+    return null;
+  },
+});
+
+const firewalled = (port: number): Mishap => ({
+  named: new RegExp(`cannot reach .*:${port}`),
+  primary: "stays",
+  apply: async ({ shell, standby, otherStandby }) => {
+    const rule = `ip saddr ${addressOf(otherStandby)} tcp dport ${port} drop`;
+    const chain = "chain input { type filter hook prerouting priority -300; " + rule + "; }";
+    await shell(standby, `echo 'table ip site { ${chain}; }' | nft -f -`);
+    return () => shell(standby, "nft delete table ip site");
+  },
+});
+
+const restoreRole = (verb: string, { sql, primary }: Scene): Remedy => {
+  return (printed) =>
+    sql(primary, "postgres", `${verb} ${quoted(printed, /ALTER (ROLE outlast [A-Z ]+) \(/)}`);
+};
+
+export const MISHAPS: Readonly<Record<string, Mishap>> = {
+  "a rotation job changes the agent's password": repaired(
+    "postgres",
+    "ALTER ROLE outlast PASSWORD 'rotated'",
+  ),
+  "the password is stored as MD5": repaired(
+    "postgres",
+    "SET password_encryption = md5",
+    "ALTER ROLE outlast PASSWORD 'x'",
+  ),
+  "the password expires": repaired("postgres", "ALTER ROLE outlast VALID UNTIL 'yesterday'"),
+  "the role may not log in": repaired("postgres", "ALTER ROLE outlast NOLOGIN"),
+  "the role loses REPLICATION and its connections": repaired(
+    "postgres",
+    "ALTER ROLE outlast NOREPLICATION CONNECTION LIMIT 0",
+  ),
+  "all replication slots are dropped": repaired(
+    "postgres",
+    "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active",
+  ),
+  "the probe's table is dropped": repaired("outlast", "DROP TABLE write_probe"),
+  "the role loses SUPERUSER": {
+    named: /role outlast cannot be used/,
+    primary: "stays",
+    apply: async (scene) => {
+      await scene.sql(scene.primary, "postgres", "ALTER ROLE outlast NOSUPERUSER");
+      return restoreRole("ALTER", scene);
+    },
+  },
+  "the role is dropped": {
+    named: /role outlast cannot/,
+    primary: "stays",
+    apply: async (scene) => {
+      await scene.sql(scene.primary, "outlast", "REASSIGN OWNED BY outlast TO postgres", "DROP ROLE outlast");
+      return restoreRole("CREATE", scene);
+    },
+  },
+  "a standby's password file is deleted": {
+    primary: "stays",
+    apply: async ({ folder, standby }) => {
+      await rm(join(folder, standby, "engine.password"));
+      return null;
+    },
+  },
+  "a standby's password file is opened to all": {
+    primary: "stays",
+    apply: async ({ folder, standby }) => {
+      await chmod(join(folder, standby, "engine.password"), 0o644);
+      return null;
+    },
+  },
+  "a standby's access rules lose the application": edited(
+    "pg_hba.conf",
+    (text) => text.replace(/^host all all all .*$/m, ""),
+    /would refuse clients/,
+  ),
+  "a standby's access rules reject the application": edited(
+    "pg_hba.conf",
+    (text) => `host shop app 10.77.0.0/16 reject\n${text}`,
+    /would refuse clients/,
+  ),
+  "a standby's access rules have a typing error": edited(
+    "pg_hba.conf",
+    (text) => `${text}hots all all all md5\n`,
+    /rejects pg_hba.conf/,
+  ),
+  "a standby's settings have a typing error": edited(
+    "postgresql.conf",
+    (text) => `${text}work_mme = 4MB\n`,
+    /postgresql.conf line \d+/,
+  ),
+  "a standby gets its own synchronous_standby_names": altered(
+    "standby",
+    "synchronous_standby_names",
+    "other",
+  ),
+  "a standby is set to read-only transactions": altered("standby", "default_transaction_read_only", "on"),
+  "the primary is set to read-only transactions": altered("primary", "default_transaction_read_only", "on"),
+  "pg_rewind is removed from the primary": removed("primary", "pg_rewind"),
+  "postgres is removed from a standby": removed("standby", "postgres"),
+  "a standby's disk is full": shrunk("standby", "size", /disk of .* has 0 MB|No space left/),
+  "the primary's disk is full": shrunk("primary", "size", /disk of .* has \d+ MB|No space left/),
+  "a standby has no inodes left": shrunk("standby", "nr_inodes", /inodes free/),
+  "the primary has no inodes left": shrunk("primary", "nr_inodes", /inodes free/),
+  "a standby's disk turns read-only": readOnly("standby"),
+  "the primary's disk turns read-only": readOnly("primary"),
+  "the primary's postmaster hangs": signalled("primary", "STOP"),
+  "a standby's postmaster hangs": signalled("standby", "STOP"),
+  "the primary gets a smart shutdown that never ends": signalled("primary", "TERM"),
+  "a standby's checkpointer is stopped": stopped("standby", "checkpointer"),
+  "a standby's startup process is stopped": stopped("standby", "startup"),
+  "a standby's WAL receiver is stopped": stopped("standby", "walreceiver"),
+  "a standby's etcd is stopped": frozen((site) => `${site}/store/member.process`, /etcd\) does not answer/),
+  "a standby's agent is stopped": frozen((site) => `${site}.pid`, /agent does not answer/),
+  "the firewall is flushed on a standby": flushed("standby"),
+  "the firewall is flushed on the primary": flushed("primary"),
+  "a firewall blocks replication between the standbys": firewalled(5433),
+  "a firewall blocks the store between the standbys": firewalled(2480),
+  "a standby's certificate has expired": {
+    named: /tls.crt expired/,
+    apply: async ({ folder, standby, expiredCertificates }) => {
+      const file = certificateOf(join(folder, "certificates"), standby, "tls.crt");
+      const before = await readFile(file);
+      await writeFile(file, await readFile(certificateOf(await expiredCertificates(), standby, "tls.crt")));
+      return () => writeFile(file, before);
+    },
+  },
+  "a standby's key is deleted": {
+    named: /tls.key is missing/,
+    apply: async ({ folder, standby }) => {
+      const file = certificateOf(join(folder, "certificates"), standby, "tls.key");
+      await rename(file, `${file}.away`);
+      return () => rename(`${file}.away`, file);
+    },
+  },
+  "a standby's replay is paused": {
+    named: /pg_wal_replay_resume/,
+    apply: async ({ sql, standby }) => {
+      await sql(standby, "postgres", "SELECT pg_wal_replay_pause()");
+      return (printed) => sql(standby, "postgres", quoted(printed, /(SELECT pg_wal_replay_resume\(\))/));
+    },
+  },
+  "failovers are paused and forgotten": {
+    named: /outlast resume/,
+    primary: "stays",
+    apply: async ({ outlast }) => {
+      await outlast("pause");
+      return () => outlast("resume");
+    },
+  },
+  "a setting is added on all sites": {
+    primary: "stays",
+    apply: async ({ folder, primary, standby, otherStandby }) => {
+      for (const site of [primary, standby, otherStandby])
+        await appendFile(join(memberOf(folder, site), "yours", "postgresql.conf"), "work_mem = 5MB\n");
+      return null;
+    },
+  },
+  "clients use up the primary's connections": {
+    primary: "stays",
+    apply: async ({ exhaustConnections, primary }) => await exhaustConnections(primary),
+  },
+  "sessions use up a standby's connections": {
+    named: /all connections are in use/,
+    primary: "stays",
+    apply: async ({ exhaustConnections, standby }) => await exhaustConnections(standby),
+  },
+};

@@ -1,0 +1,199 @@
+// Inside namespaces that run-recovery-rig.ts makes: three sites with certificates and a disk each. For every mishap that is named: the status
+// is green, the mishap is applied, the status is read 10 s later, its remedy is applied if it is red, and the primary's site is killed.
+// One JSON line for each.
+import { cp, mkdir } from "node:fs/promises";
+import { join } from "node:path";
+import pg from "pg";
+import { makePerson } from "../../src/certificates/make-person.ts";
+import { makeCertificates } from "../../src/certificates/make.ts";
+import { personNamed } from "../../src/certificates/persons.ts";
+import { cacheFolder } from "../../src/cli/folders.ts";
+import { engineOf } from "../../src/cli/wiring.ts";
+import { orThrow } from "../../src/domain/outcome.ts";
+import type { Plan } from "../../src/domain/plan.ts";
+import { loadPlan } from "../../src/plan/load.ts";
+import { systemClock as clock } from "../../src/runtime/clock.ts";
+import { readText } from "../../src/runtime/files.ts";
+import { outlastCommand, run, runOk } from "../../src/runtime/process.ts";
+import {
+  type Acknowledged,
+  administer,
+  DATABASES,
+  makeDatabases,
+  memberOf,
+  startApplication,
+  withYourDatabases,
+} from "./administrator.ts";
+import { type Agents, until } from "./agents.ts";
+import { note, runDrill } from "./drill.ts";
+import { DISK, MISHAPS, type Scene } from "./mishaps.ts";
+import { addressOf, type SiteName, SITES } from "./place.ts";
+
+const [, folder = "", ...names] = process.argv.slice(2);
+const certificates = join(folder, "certificates");
+const READ_AFTER_MS = 10_000;
+const RTO_MS = 15_000;
+const GREEN_WITHIN_MS = 90_000;
+
+export interface Outcome {
+  readonly name: string;
+  readonly code: number | null;
+  readonly printed: string;
+  readonly moved: boolean;
+  /** From the kill to the first acknowledged write at another site. */
+  readonly downtimeMs: number;
+  readonly rtoMs: number;
+  readonly lost: number;
+}
+
+function change(example: Plan): Plan {
+  if (example.strategy.kind !== "transaction-replication") throw new RangeError(example.strategy.kind);
+  return {
+    ...withYourDatabases(example),
+    strategy: { ...example.strategy, toleranceMs: 3_000 },
+    objectives: example.objectives.map((each) => ({ ...each, recoveryTimeMs: RTO_MS })),
+    certificates: "required",
+  };
+}
+
+async function issue(into: string, days: number, daysAgo: number) {
+  const example = await loadPlan("examples/postgresql-synchronous.yaml");
+  const sites = example.sites.map((site) => ({ ...site, address: addressOf(site.name as SiteName) }));
+  const now = new Date(Date.parse(clock.wall()) - daysAgo * 86_400_000);
+  const places = { plan: { ...example, sites }, folder: into, authorityFolder: join(folder, "authority") };
+  const making = { ...places, days, dueWithinDays: 1_000, noAuthority: null, now };
+  await makeCertificates(making);
+  return making;
+}
+
+const outlast = (...words: string[]) =>
+  run(
+    outlastCommand(
+      ...words,
+      "-f",
+      join(folder, "plan.yaml"),
+      "--certificates",
+      join(certificates, "persons/ada"),
+    ),
+  );
+const readStatus = () => outlast("status", "--timeout", "3000");
+const primaryIn = (printed: string) => /, primary (\w+),/.exec(printed)?.[1] as SiteName;
+
+/** Returns the primary. */
+async function green(why: string): Promise<SiteName> {
+  let last = "";
+  const look = async () => {
+    const { code, stdout, stderr } = await readStatus();
+    last = stdout + stderr;
+    return code === 0 ? primaryIn(stdout) : null;
+  };
+  return await until(`the status is green ${why}`, GREEN_WITHIN_MS, look, 500).catch((cause: unknown) => {
+    throw new Error(`${String(cause)}\n${last}`);
+  });
+}
+
+let commands = 0;
+async function shell(agents: Agents, site: SiteName, command: string): Promise<void> {
+  const result = join(folder, `command-${(commands += 1)}`);
+  agents.places.get(site)?.tell(`{ ${command}; } >${result}.out 2>&1; echo $? >${result}`);
+  const code = await until(command, 20_000, async () => (await readText(result))?.trim() || null);
+  if (code !== "0") throw new Error(`${command}: exit ${code}: ${await readText(`${result}.out`)}`);
+}
+
+async function exhaustConnections(site: SiteName): Promise<() => Promise<void>> {
+  const sessions: pg.Client[] = [];
+  for (;;) {
+    const client = new pg.Client({ host: join(memberOf(folder, site), "socket"), user: "postgres" });
+    client.on("error", () => undefined); // The site is killed later.
+    try {
+      await client.connect();
+    } catch (cause) {
+      if ((cause as { code?: string }).code !== "53300") throw cause;
+      return async () => void (await Promise.all(sessions.map((session) => session.end())));
+    }
+    sessions.push(client);
+  }
+}
+
+async function lostAt(site: SiteName, acknowledged: readonly Acknowledged[]): Promise<number> {
+  const upTo = [...acknowledged];
+  const there = new Set<unknown>();
+  for (const database of DATABASES)
+    for (const { id } of (await administer(folder, site, database, "SELECT id FROM notes")).rows)
+      there.add(id);
+  return upTo.filter(({ id }) => !there.has(id)).length;
+}
+
+async function drill(agents: Agents, tell: (line: unknown) => void): Promise<unknown> {
+  const engine = await engineOf("postgresql", { cacheFolder: cacheFolder(), progress: note });
+  const { programs } = orThrow(await engine.provision(null, AbortSignal.timeout(60_000)));
+  await makeDatabases(folder, await green("at the start"));
+  const acknowledged: Acknowledged[] = [];
+  await startApplication((one) => acknowledged.push(one));
+
+  for (const [at, name] of names.entries()) {
+    const mishap = MISHAPS[name];
+    if (mishap === undefined) throw new RangeError(name);
+    const primary = await green(`before "${name}"`);
+    const others = SITES.filter((site) => site !== primary);
+    const [standby, otherStandby] = (at % 2 === 0 ? others : others.toReversed()) as [SiteName, SiteName];
+    const scene: Scene = {
+      folder,
+      primary,
+      standby,
+      otherStandby,
+      programs,
+      sql: async (site, database, ...statements) =>
+        (await administer(folder, site, database, ...statements)).rows,
+      shell: (site, command) => shell(agents, site, command),
+      outlast: async (...words) => {
+        const { code, stderr } = await outlast(...words);
+        if (code !== 0) throw new Error(stderr);
+      },
+      expiredCertificates: async () => {
+        const expired = join(folder, "expired");
+        await cp(certificates, expired, { recursive: true });
+        await issue(expired, 1, 2);
+        return expired;
+      },
+      exhaustConnections,
+    };
+    const remedy = await mishap.apply(scene);
+    await clock.sleep(READ_AFTER_MS);
+    const { code, stdout: printed } = await readStatus();
+    note(`${name}: exit ${code}\n${printed}`);
+    if (code !== 0) await remedy?.(printed);
+    const serving = code === 0 ? primaryIn(printed) : await green(`after the remedy for "${name}"`);
+
+    const killedAtMs = clock.nowMs();
+    await agents.lose(serving);
+    const write = await until(`a write after "${name}"`, GREEN_WITHIN_MS, () => {
+      const last = acknowledged.at(-1);
+      return last !== undefined && last.atMs > killedAtMs && last.site !== serving ? last : null;
+    });
+    const lost = await lostAt(write.site as SiteName, acknowledged);
+    const downtimeMs = Math.round(write.atMs - killedAtMs);
+    tell({
+      name,
+      code,
+      printed,
+      moved: serving !== primary,
+      downtimeMs,
+      rtoMs: RTO_MS,
+      lost,
+    } satisfies Outcome);
+    if (code === 0) await remedy?.(printed);
+    await agents.comeBack(serving);
+  }
+  await green("at the end");
+  return { acknowledged: acknowledged.length };
+}
+
+for (const site of SITES) {
+  await mkdir(join(folder, site));
+  await runOk(["mount", "-t", "tmpfs", "-o", DISK, "tmpfs", join(folder, site)]);
+}
+await makePerson(await issue(certificates, 100, 3), personNamed("ada", ["operate"]));
+const agentCommand = (...words: string[]) =>
+  outlastCommand("agent", ...words, "--certificates", certificates);
+await runDrill(folder, { frontend: false, listRole: [], change, serviced: true, agentCommand }, drill);

@@ -1,0 +1,35 @@
+// If the status is green, a failover works and loses nothing. If it is red, it names the cause and a remedy that makes it green again.
+import assert from "node:assert/strict";
+import { before, describe, test } from "node:test";
+import { MISHAPS } from "../recovery-agent/mishaps.ts";
+import { runRig } from "../recovery-agent/run-recovery-rig.ts";
+import type { Outcome } from "../recovery-agent/status-truth-rig.ts";
+import { notToday } from "../todays-part.ts";
+
+/** Each mishap takes 20 s, so each day has a part of them. */
+const PARTS = 8;
+
+for (let part = 0; part < PARTS; part += 1) {
+  const mishaps = Object.entries(MISHAPS).filter((_, at) => at % PARTS === part);
+  describe(`the status never lies, part ${part + 1}`, { skip: notToday(part, PARTS) }, () => {
+    let outcomes: readonly Outcome[] = [];
+    before(async () => {
+      const names = mishaps.map(([name]) => name);
+      outcomes = await runRig<Outcome>("status-truth-rig.ts", names, 600_000);
+    });
+
+    for (const [name, { named, heals, primary }] of mishaps)
+      test(name, () => {
+        const outcome = outcomes.find((each) => each.name === name);
+        assert.ok(outcome !== undefined);
+        const { code, printed, moved, downtimeMs, rtoMs, lost } = outcome;
+        if (named !== undefined) {
+          assert.notEqual(code, 0, printed);
+          assert.match(printed, named);
+        } else if (heals !== true) assert.equal(code, 0, printed);
+        if (primary !== undefined) assert.equal(moved, primary === "moves", printed);
+        assert.equal(lost, 0);
+        assert.ok(downtimeMs <= rtoMs, `no write for ${downtimeMs} ms`);
+      });
+  });
+}
