@@ -16,6 +16,7 @@ import {
   replaced,
   type World,
   type WorldSite,
+  type Write,
 } from "./world.ts";
 
 /** The functions of one site or of the store alone. The search remembers what they answered (packed.ts). */
@@ -116,7 +117,13 @@ export function apply(model: Model, local: Local, world: World, move: Move): App
       return copy(model, local, world, move);
     case "write": {
       const { promotedEpoch } = at(world.sites, move.site).member;
-      const write = { epoch: promotedEpoch ?? 0, acknowledged: false };
+      const write = {
+        epoch: promotedEpoch ?? 0,
+        site: move.site,
+        answered: false,
+        acknowledged: false,
+        overtaken: false,
+      };
       const written = { ...world, left, writes: [...world.writes, write] };
       return alone(model, local, written, move.site, "write", written.writes.length);
     }
@@ -275,28 +282,40 @@ function tick(
   return together(model, local, { ...world, sites }, all);
 }
 
-/** Acknowledged as soon as it can be: later would ask less of the recovery. */
+/** Answered and acknowledged as soon as it can be: later would ask less of the recovery. */
 function acknowledge(model: Model, world: World): World {
   let { writes } = world;
   for (let index = 0; index < writes.length; index += 1) {
     const write = at(writes, index);
-    if (write.acknowledged || !canAcknowledge(model, world, index + 1, write.epoch)) continue;
-    writes = replaced(writes, index, { ...write, acknowledged: true });
+    if (write.acknowledged) continue;
+    const site = at(world.sites, write.site);
+    const answered = write.answered || canAnswer(model, world, index + 1, write);
+    const acknowledged = answered && answerLeaves(model, site, write.epoch);
+    const overtaken = write.overtaken || world.sites.some((each) => servesAfter(each, write.epoch));
+    if (answered !== write.answered || acknowledged || overtaken !== write.overtaken)
+      writes = replaced(writes, index, { ...write, answered, acknowledged, overtaken });
   }
   return writes === world.writes ? world : { ...world, writes };
 }
 
-function canAcknowledge(model: Model, world: World, write: number, epoch: number): boolean {
-  for (const site of world.sites) {
-    const { member } = site;
-    if (member.role !== "primary" || epoch !== member.promotedEpoch) continue;
-    if (!member.log.includes(write) || !isOpen(site, epoch)) continue;
-    if (!model.surroundings.waitsForStandbys) return true;
-    // Each backend waits by the names that it has seen last.
-    for (const { names, acknowledgements } of [member.named, ...member.older]) {
-      const holders = names.filter((name) => at(world.sites, siteIndex(name)).member.log.includes(write));
-      if (holders.length >= acknowledgements) return true;
-    }
-  }
-  return false;
+const servesAfter = (site: WorldSite, epoch: number): boolean =>
+  site.fence.some((each) => each.epoch > epoch && isOpen(site, each.epoch));
+
+function answerLeaves({ surroundings }: Model, site: WorldSite, epoch: number): boolean {
+  if (isOpen(site, epoch)) return true;
+  if (!surroundings.resumesOwnEpochOnly && servesAfter(site, epoch)) return true;
+  // What a queue holds is past the rules, and leaves when the queue is taken down.
+  return !surroundings.lapseDrops && site.barred >= epoch;
+}
+
+function canAnswer(model: Model, world: World, number: number, { site, epoch }: Write): boolean {
+  const { member } = at(world.sites, site);
+  if (member.role !== "primary" || epoch !== member.promotedEpoch || !member.log.includes(number))
+    return false;
+  if (!model.surroundings.waitsForStandbys) return true;
+  // Each backend waits by the names that it has seen last.
+  return [member.named, ...member.older].some(({ names, acknowledgements }) => {
+    const holders = names.filter((name) => at(world.sites, siteIndex(name)).member.log.includes(number));
+    return holders.length >= acknowledgements;
+  });
 }

@@ -19,10 +19,8 @@ export function carryOut(model: Model, site: WorldSite, action: SiteAction): Wor
       const lives = site.tickets.some(({ nonce, until }) => nonce === action.nonce && until >= clock);
       if ((model.surroundings.ticketIsChecked && !lives) || action.epoch <= site.barred) return site;
       const others = site.fence.filter(({ epoch }) => epoch !== action.epoch);
-      return {
-        ...site,
-        fence: [...others, { epoch: action.epoch, until: clock + action.lifeMs / TICK_MS }],
-      };
+      const until = clock + action.lifeMs / TICK_MS + model.surroundings.passesLongerBy;
+      return { ...site, fence: [...others, { epoch: action.epoch, until }] };
     }
     case "close":
       return {

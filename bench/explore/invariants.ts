@@ -28,7 +28,10 @@ export function violation(world: World): string | null {
       if (wrong !== null) return wrong;
     }
   }
-  return null;
+  const late = world.writes.findIndex(({ acknowledged, overtaken }) => acknowledged && overtaken);
+  return late < 0
+    ? null
+    : `a late acknowledgement: write ${late + 1} is acknowledged after a newer epoch has served`;
 }
 
 function servedWrongly(world: World, site: WorldSite, index: number, epoch: number): string | null {

@@ -17,6 +17,12 @@ export interface Surroundings {
   readonly waitsForStandbys: boolean;
   /** "close" removes ticket and fence before it is reported. */
   readonly closeRemoves: boolean;
+  /** During a lapse packets are dropped, so an answer leaves only if TCP retransmits it through an open fence. */
+  readonly lapseDrops: boolean;
+  /** A held connection continues only when the fence opens for the epoch in which it began. */
+  readonly resumesOwnEpochOnly: boolean;
+  /** Ticks by which the tolerance lengthens the time in which bytes pass. */
+  readonly passesLongerBy: number;
 }
 
 export const SURROUNDINGS: Surroundings = {
@@ -25,6 +31,9 @@ export const SURROUNDINGS: Surroundings = {
   sealStopsReceiver: true,
   waitsForStandbys: true,
   closeRemoves: true,
+  lapseDrops: true,
+  resumesOwnEpochOnly: true,
+  passesLongerBy: 0,
 };
 
 /** How often something may happen; each is spent when it does. */
@@ -101,6 +110,9 @@ export const TIMINGS: LeaseTimings = {
   stuckMs: 2 * TICK_MS,
   proofOfLifeMs: 1e9,
 };
+
+/** A tolerance that outlasts the lease: the primary commits during a lapse, before any standby is sealed. */
+export const TOLERANT = { silenceMs: 6 * TICK_MS };
 
 export const modelOf = (bounds: Bounds, planted: Planted = {}): Model => ({
   bounds,

@@ -4,7 +4,7 @@
 import { advance, currentStep } from "../../src/recovery/advance.ts";
 import { nextQuorumStep, type QuorumState, type Voters } from "../../src/recovery/quorum.ts";
 import { RULES } from "../../src/recovery/rules.ts";
-import { type Bounds, NO_FAULTS, type Planted, TICK_MS } from "./model.ts";
+import { type Bounds, NO_FAULTS, type Planted, TICK_MS, TOLERANT } from "./model.ts";
 import { WORKFLOW_RULES, type WorkflowRules } from "./workflow-walk.ts";
 
 export interface Mutation {
@@ -31,6 +31,7 @@ const OUTLIVES_TWO_TAKEOVERS = { ticketMs: TICK_MS, fenceMs: 30 * TICK_MS };
 
 const TWO_EPOCHS = /two epochs served at once/;
 const LOST = /acknowledged write is lost/;
+const LATE = /late acknowledgement/;
 const WENT_BACK = /went back|has two primaries/;
 
 export const MUTATIONS: readonly Mutation[] = [
@@ -47,6 +48,30 @@ export const MUTATIONS: readonly Mutation[] = [
     by: "walks",
     bounds: null,
     planted: { surroundings: { ticketIsChecked: false } },
+    finds: TWO_EPOCHS,
+    quick: true,
+  },
+  {
+    name: "the fence queues packets during a lapse instead of dropping them",
+    by: "search",
+    bounds: { ...NO_FAULTS, writes: 1, cuts: 1 },
+    planted: { timings: TOLERANT, surroundings: { lapseDrops: false } },
+    finds: LATE,
+    quick: true,
+  },
+  {
+    name: "a held connection continues when the fence opens for another epoch",
+    by: "search",
+    bounds: { ...NO_FAULTS, writes: 1, cuts: 1 },
+    planted: { timings: TOLERANT, surroundings: { resumesOwnEpochOnly: false } },
+    finds: LATE,
+    quick: true,
+  },
+  {
+    name: "the tolerance lengthens the time in which bytes pass",
+    by: "search",
+    bounds: { ...NO_FAULTS, cuts: 1 },
+    planted: { timings: TOLERANT, surroundings: { passesLongerBy: 6 } },
     finds: TWO_EPOCHS,
     quick: true,
   },

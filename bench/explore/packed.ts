@@ -159,7 +159,10 @@ export function packedWorlds(model: Model): Packed {
   const writes = new Map<number, readonly Write[]>();
   function keepWrites(all: readonly Write[]): number {
     let code = 1;
-    for (const { epoch, acknowledged } of all) code = code * 32 + epoch * 2 + (acknowledged ? 1 : 0);
+    for (const { epoch, site, answered, acknowledged, overtaken } of all) {
+      const stage = Number(answered) + Number(acknowledged);
+      code = ((code * 16 + epoch) * count + site) * 6 + stage * 2 + Number(overtaken);
+    }
     if (code > 0x7fffffff) throw new RangeError("too many writes to be packed");
     if (!writes.has(code)) writes.set(code, all);
     return code;

@@ -84,10 +84,19 @@ export interface WorldSite {
   readonly nextNonce: number;
 }
 
-/** A write was sent under an epoch: its answer belongs to the connection, which belongs to the epoch. */
+/**
+ * A write was sent under an epoch: its answer belongs to the connection, which belongs to the epoch. Connections are never reset here. A
+ * reset only takes acknowledgements away, so the model covers every tolerance.
+ */
 export interface Write {
   readonly epoch: number;
+  readonly site: number;
+  /** The engine has put its answer into the socket, where it stays even if the engine is demoted. */
+  readonly answered: boolean;
+  /** The answer has reached the client. */
   readonly acknowledged: boolean;
+  /** A newer epoch was served before that. */
+  readonly overtaken: boolean;
 }
 
 export interface World {

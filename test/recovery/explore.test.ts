@@ -2,7 +2,7 @@
 // fault, and seeded walks through many. The whole bounds are bench/explore.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Bounds, modelOf, NO_FAULTS } from "../../bench/explore/model.ts";
+import { type Bounds, modelOf, NO_FAULTS, type Planted, TOLERANT } from "../../bench/explore/model.ts";
 import { MUTATIONS } from "../../bench/explore/mutations.ts";
 import { plantedIsFound } from "../../bench/explore/planted.ts";
 import { type Found, search } from "../../bench/explore/search.ts";
@@ -10,9 +10,9 @@ import { STEPS_A_WALK, walk, walks } from "../../bench/explore/walk.ts";
 import { WORKFLOW_RULES, walksOfWorkflows } from "../../bench/explore/workflow-walk.ts";
 import { systemClock } from "../../src/runtime/clock.ts";
 
-function sound(bounds: Bounds): Found {
+function sound(bounds: Bounds, planted: Planted = {}): Found {
   const limits = { states: 1e9, ms: 240_000, bytes: 3 * 2 ** 30, settleEvery: 20 };
-  const found = search(modelOf(bounds), limits, systemClock.nowMs);
+  const found = search(modelOf(bounds, planted), limits, systemClock.nowMs);
   assert.equal(found.violation, null, found.trace.join("\n"));
   assert.ok(found.complete, `${found.states} states, stopped by ${found.stoppedBy}`);
   return found;
@@ -31,6 +31,10 @@ for (const [name, fault] of [
   test(`${name}, in every order: no two epochs at once, nothing lost, no deadlock`, () => {
     assert.ok(sound({ ...NO_FAULTS, writes: 1, ...fault }).states > 5_000);
   });
+
+test("with a tolerance that outlasts the lease, a cut in every order: no late acknowledgement either", () => {
+  assert.ok(sound({ ...NO_FAULTS, writes: 1, cuts: 1 }, { timings: TOLERANT }).states > 5_000);
+});
 
 test("the same seed walks the same way, and another one another", () => {
   const model = modelOf({ ...NO_FAULTS, takeovers: 4, cuts: 2, delays: 9, writes: 2 });
