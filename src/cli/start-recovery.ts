@@ -44,7 +44,7 @@ export async function startRecovery(
     startFence: async (place) =>
       fence(
         await startKernelFence({
-          spec: fenceSpec(place),
+          spec: { ...fenceSpec(place), dataDirectory: given.dataFolder },
           tools: tools.paths as unknown as NetworkTools,
           clock,
           signal,

@@ -79,6 +79,14 @@ export type EventBody =
   /** The store's leader was in the primary's site: one loss would have taken both. */
   | { readonly event: "store-leader-moved"; readonly to: string }
   | { readonly event: "fence-closed"; readonly epoch: number }
+  /** Written when a lapse ends. `renewed`: the fence reopened in the same epoch. */
+  | {
+      readonly event: "lease-lapsed";
+      readonly epoch: number;
+      readonly forMs: number;
+      readonly renewed: boolean;
+      readonly connections: "kept" | "reset";
+    }
   /** The round trip to another site, when it begins or ceases to be as the plan says (agent/link-findings.ts). */
   | {
       readonly event: "link-measured";

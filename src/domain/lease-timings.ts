@@ -43,7 +43,16 @@ export function leaseOf({
   };
 }
 
-/** Covers a renewal that arrives at the very end of the silence, and the confirm that follows it. */
+const STALL_GRACE_MS = 200;
+
+/**
+ * How much longer the silence may last if the primary's agent is known to be stalled rather than lost. The grace ends before the lease
+ * does, which a new primary has to wait for anyway.
+ */
+export const stallGraceMs = (timings: LeaseTimings): number =>
+  Math.max(0, Math.min(STALL_GRACE_MS, leaseMs(timings) - timings.silenceMs));
+
+/** Covers the grace, a renewal that arrives at its very end, and the confirm that follows. */
 const LAST_RENEWAL_MS = 350;
 
 /** For how long after the last confirm the fence drops the packets of its epoch, before it resets their connections. */

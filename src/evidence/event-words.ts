@@ -60,6 +60,10 @@ function wordsOf(event: TimelineEvent): EventWords {
       return good(`fence open for epoch ${event.epoch}`);
     case "fence-closed":
       return change(`fence of epoch ${event.epoch} closed`);
+    case "lease-lapsed":
+      return bad(
+        `lease of epoch ${event.epoch} lapsed for ${duration(event.forMs)}, connections ${event.connections}`,
+      );
     case "member-ready":
       return good(`member ${event.member} ready as ${event.role}, term ${event.term}`);
     case "term-changed":

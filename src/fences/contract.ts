@@ -10,7 +10,10 @@ import type { Outcome, Reading } from "../domain/outcome.ts";
 import type { LeaseTimings } from "../domain/primaryship.ts";
 
 /** P and F of the lease, in ms. */
-export type FenceTimings = Pick<LeaseTimings, "ticketMs" | "fenceMs">;
+export interface FenceTimings extends Pick<LeaseTimings, "ticketMs" | "fenceMs"> {
+  /** From F until this long after a confirm, packets of the epoch are dropped; later, connections are reset. Default: F. */
+  readonly holdMs?: number;
+}
 
 export interface Fence extends AsyncDisposable {
   readonly kind: "kernel";
@@ -23,7 +26,7 @@ export interface Fence extends AsyncDisposable {
   ticket(nonce: number): Promise<Outcome>;
   /** After the renewal succeeded. Failed with FENCE_CONFIRM_REFUSED: its ticket is gone; nothing was opened. */
   confirm(nonce: number, epoch: number): Promise<Outcome>;
-  /** Nothing of any epoch passes after this, until one begins and is confirmed; in one transaction. */
+  /** One transaction, after which nothing passes and nothing is held until an epoch begins and is confirmed. */
   close(signal?: AbortSignal): Promise<Outcome>;
   /**
    * Other P and F for what is opened from now on; what is open keeps its old end. Longer: tell the store first. Shorter:
@@ -38,11 +41,11 @@ export interface Fence extends AsyncDisposable {
 
   /** Cheap, for every renewal. Failed with FENCE_MISSING: stop the engine. */
   check(): Promise<Outcome>;
-  /** Compares everything with what was put there, every few seconds. Failed: FENCE_MISSING or FENCE_CHANGED. */
+  /** Compares everything with what was installed (FENCE_MISSING, FENCE_CHANGED), and proves that a change would succeed. */
   audit(signal?: AbortSignal): Promise<Outcome>;
   observe(signal?: AbortSignal): Promise<Reading<FenceEvidence>>;
 
-  /** Takes the fence away; the engine is then reachable by nobody. Disposing leaves it in force. */
+  /** Takes the fence away; the engine is then reachable by nobody. Disposing leaves it in force, closed. */
   remove(signal?: AbortSignal): Promise<Outcome>;
 }
 

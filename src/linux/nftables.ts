@@ -1,6 +1,7 @@
 // nftables through `nft`: one script is one transaction, all of it or none. Values that go into a script are checked here,
 // so that a name from a plan can never become a rule.
 import { OutlastError } from "../domain/outcome.ts";
+import { inTurn } from "../runtime/in-turn.ts";
 import { run, runOk, start } from "../runtime/process.ts";
 import type { NetworkTools } from "./network-tools.ts";
 
@@ -47,7 +48,7 @@ export async function listTable(
   const argv = [tools.nft, ...detail, "list", "table", how?.family ?? "ip", table];
   const finished = await run(argv, { timeoutMs: NFT_TIMEOUT_MS, ...waiting });
   if (finished.code === 0) return finished.stdout;
-  if (/No such file or directory/.test(finished.stderr)) return null;
+  if (/Error: No such file or directory/.test(finished.stderr)) return null;
   return (await runOk(argv, { timeoutMs: NFT_TIMEOUT_MS, ...waiting })).stdout; // throws with nft's words
 }
 
@@ -66,7 +67,7 @@ export async function resetCounter(
 
 /** A running `nft -i`: a transaction takes 1–2 ms there, where starting a program takes 10 ms, and 60 on a busy machine. */
 export interface NftSession extends AsyncDisposable {
-  /** All of the commands or none. Throws PROGRAM_FAILED; when the session itself is gone, a program is started instead. */
+  /** All of the commands or none. Throws PROGRAM_FAILED; a session that has exited or hangs is replaced. */
   transact(commands: readonly string[], signal?: AbortSignal): Promise<void>;
 }
 
@@ -76,6 +77,31 @@ const SENTINEL_ANSWER = /^ct expression/m;
 const SESSION_TIMEOUT_MS = 1_000;
 
 export async function startNftSession(tools: NetworkTools): Promise<NftSession> {
+  let shell: NftShell | null = await startNftShell(tools);
+  const turn = inTurn();
+  return {
+    transact: (commands, signal) =>
+      turn(async () => {
+        if (commands.length === 0) return;
+        shell ??= await startNftShell(tools);
+        if ((await shell.transact(commands)) === "done") return;
+        // Killed first: a stopped process that continues would carry out these commands after later ones.
+        await shell.stop(0);
+        shell = null;
+        // It may have been carried out or not; a whole script tells, and fails if it was.
+        await applyScript(tools, `${commands.join("\n")}\n`, signal);
+      }),
+    [Symbol.asyncDispose]: () => turn(async () => await shell?.stop(500)),
+  };
+}
+
+/** One `nft -i` process. */
+interface NftShell {
+  transact(commands: readonly string[]): Promise<"done" | "silent">;
+  stop(graceMs: number): Promise<void>;
+}
+
+async function startNftShell(tools: NetworkTools): Promise<NftShell> {
   const child = await start([tools.nft, "-i"], { stdio: ["pipe", "pipe", "pipe"] });
   const { stdin, stdout, stderr } = child.process;
   let gone = false;
@@ -113,15 +139,9 @@ export async function startNftSession(tools: NetworkTools): Promise<NftSession> 
     return "done";
   };
   return {
-    transact: async (commands, signal) => {
-      if (commands.length === 0) return;
+    transact: async (commands) => {
       const answer = gone ? "silent" : await ask(commands.join("; "));
-      if (answer === "silent") {
-        gone = true;
-        // It may have been carried out or not; a whole script tells, and fails if it was.
-        return applyScript(tools, `${commands.join("\n")}\n`, signal);
-      }
-      if (!complaint.includes("Error")) return;
+      if (answer === "silent" || !complaint.includes("Error")) return answer;
       throw new OutlastError({
         code: "PROGRAM_FAILED",
         definite: true,
@@ -130,7 +150,7 @@ export async function startNftSession(tools: NetworkTools): Promise<NftSession> 
         next: "run the same commands by hand to see more",
       });
     },
-    [Symbol.asyncDispose]: () => child.stop(500),
+    stop: (graceMs) => child.stop(graceMs),
   };
 }
 

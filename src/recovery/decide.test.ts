@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EpochRecord, LeaseRecord, OpenedSet } from "../domain/primaryship.ts";
 import { decide, mayOpen } from "./decide.ts";
-import { LEASE_TIMINGS } from "../domain/lease-timings.ts";
+import { LEASE_TIMINGS, leaseOf } from "../domain/lease-timings.ts";
 import { RULES } from "./rules.ts";
 import { type MemberReport, newSite, type SiteAction, type SiteEvent, type SiteState } from "./site-state.ts";
 import type { RecoveryView } from "./view.ts";
@@ -278,6 +278,34 @@ test("who sees a newer epoch closes its fence before anything else, and seals it
     actions[0]?.map((action) => action.do),
     ["close", "seal"],
   );
+});
+
+/** When the site first tries to begin a failover, if it reads the store every 50 ms. */
+function takesAtMs(start: SiteState, parts: Parts = {}, fromMs = 0): number {
+  return (
+    fromMs +
+    50 * told(start, reads(fromMs, 70_000, parts)).actions.findIndex((each) => swaps([each]).length > 0)
+  );
+}
+
+test("a silent primary is waited for as long as the plan tolerates, and its lease is no longer for that", () => {
+  const patient = site("london", standby, { timings: leaseOf({ toleranceMs: 60_000 }) });
+  assert.equal(takesAtMs(patient), 60_200);
+  assert.equal(swaps(told(patient, reads(0, 60_200)).actions)[0]?.write.epoch?.after?.waitMs, 1_050);
+});
+
+test("the tolerance is not waited for if the primary is known not to come back", () => {
+  const more = { timings: leaseOf({ toleranceMs: 60_000 }) };
+  assert.equal(takesAtMs(site("paris", standby, more)), 2_000, "its engine has restarted");
+  assert.equal(takesAtMs(site("frankfurt", standby, more), { lease: { releasedTo: "london" } }), 2_000);
+});
+
+test("a primary that is stalled rather than lost gets 200 ms more, once, and only for the lease that was probed", () => {
+  const after = (...revisions: number[]) => {
+    const stalled = revisions.map((leaseRevision) => [450, { kind: "stalled", leaseRevision }] as const);
+    return takesAtMs(told(site("london"), [...reads(0, 450), ...stalled]).state, {}, 500);
+  };
+  assert.deepEqual([after(), after(9), after(10), after(10, 10)], [700, 700, 900, 900]);
 });
 
 test("a released lease is taken by its target at once and without a wait", () => {

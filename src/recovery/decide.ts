@@ -7,6 +7,7 @@
 //
 // Until an epoch is opened its lease is that of who leads it (coordinator, then the named primary), so that one silence
 // tells of either's death. Every agent acts on the same record; whichever is left carries it on.
+import { stallGraceMs } from "../domain/lease-timings.ts";
 import { holderAnswered, holderTick, startHolding, stopped, type HolderDecision } from "./holder.ts";
 import { nextSwap, takeOver } from "./next-swap.ts";
 import { RULES, type Rules } from "./rules.ts";
@@ -31,7 +32,8 @@ const HANDLERS: { readonly [K in SiteEvent["kind"]]: Handler<K> } = {
     if (view.revision < floor)
       return distrusted(state, `the store is at revision ${view.revision}, known was ${floor}`);
     if (known !== null && view.revision < known.revision) return just(state); // overtaken by a newer read
-    return act(rules, observed(rules, read({ ...state, view }, nowMs), nowMs), view, nowMs, true);
+    const seen = observed(rules, read({ ...state, view }, nowMs), nowMs);
+    return act(rules, withoutIdleTolerance(seen), view, nowMs, true);
   },
   news: (rules, state, { view }, nowMs) => {
     const known = state.view;
@@ -81,6 +83,12 @@ const HANDLERS: { readonly [K in SiteEvent["kind"]]: Handler<K> } = {
   },
   "take-over": (rules, state, { acceptedLoss, leaseRevision }, nowMs) =>
     takeOver(rules, state, acceptedLoss, leaseRevision, nowMs),
+  stalled: (_rules, state, { leaseRevision }) => {
+    const { sighting, settings } = state;
+    if (sighting?.leaseRevision !== leaseRevision) return just(state);
+    const quietFromMs = Math.max(sighting.quietFromMs, sighting.atMs + stallGraceMs(settings.timings));
+    return just({ ...state, sighting: { ...sighting, quietFromMs } });
+  },
   tick: (rules, state, _event, nowMs) => {
     const renewed = held(state, holderTick(state.holder, surroundings(rules, state, nowMs)));
     const swapped = nextSwap(rules, renewed.state, nowMs, false);
@@ -150,7 +158,26 @@ function act(
  * After this agent could not read the store for a while, the lease's holder is given at least this long before its silence counts. It could
  * not renew either, and has been trying again and again: one more attempt and a slow write of the store fit into this time.
  */
-const AFTER_GAP_MS = 250;
+const afterGapMs = (silenceMs: number): number => Math.max(250, silenceMs / 8);
+
+/** The longest silence that a site waits for when it knows that the primary will not renew. */
+const KNOWN_SILENCE_MS = 2_000;
+
+/**
+ * The tolerance is for stalls. It is not waited for if the primary has released its lease, or at the primary's own site if its engine has
+ * restarted as a standby.
+ */
+function withoutIdleTolerance(state: SiteState): SiteState {
+  const { site, view, member, holder, sighting, settings } = state;
+  const record = view?.epoch?.value;
+  const restarted = member.role === "standby" && member.promotedEpoch === null && holder.kind === "none";
+  const spareMs = settings.timings.silenceMs - KNOWN_SILENCE_MS;
+  if (spareMs <= 0 || sighting === null || record?.phase !== "opened") return state;
+  const released = view?.lease?.value.releasedTo != null;
+  if (!released && !(restarted && record.primary === site)) return state;
+  const quietFromMs = Math.min(sighting.quietFromMs, sighting.atMs - spareMs);
+  return { ...state, sighting: { ...sighting, quietFromMs } };
+}
 
 /**
  * Notes that the store was read. A holder's silence counts only while the store answers, so after a gap between two reads the beginning of
@@ -162,7 +189,7 @@ function read(state: SiteState, nowMs: number): SiteState {
   const silent = sighting !== null && sighting.leaseRevision === view?.lease?.revision;
   const gap = readAtMs === null || nowMs - readAtMs > 2 * timings.renewalMs;
   if (!silent || !gap) return { ...state, readAtMs: nowMs };
-  const least = nowMs - timings.silenceMs + AFTER_GAP_MS;
+  const least = nowMs - timings.silenceMs + afterGapMs(timings.silenceMs);
   const quietFromMs = Math.max(sighting.quietFromMs, least);
   return { ...state, sighting: { ...sighting, quietFromMs }, readAtMs: nowMs };
 }

@@ -104,9 +104,20 @@ test("until the fence may be opened renewals succeed without a confirm; then the
 });
 
 test("an engine that has not committed for three seconds is no longer renewed for", () => {
-  const holding = { ...startHolding(4, 20, 1_000), committedAtMs: 1_000 };
-  assert.deepEqual(doing(holderTick(holding, around(4_000, 7)).actions), ["ticket", "renew"]);
-  assert.deepEqual(holderTick(holding, around(4_001, 7)).actions, []);
+  const dueAt = (nowMs: number) => ({ ...startHolding(4, 20, nowMs), committedAtMs: 1_000 });
+  assert.deepEqual(doing(holderTick(dueAt(4_000), around(4_000, 7)).actions), ["ticket", "renew"]);
+  assert.deepEqual(holderTick(dueAt(4_001), around(4_001, 7)).actions, []);
+});
+
+test("the time for which the agent itself was stalled does not count against its engine", () => {
+  let holder: Holder = { ...startHolding(4, 20, 1_000), committedAtMs: 1_000 };
+  const renewedAt: number[] = [];
+  for (let nowMs = 11_000; nowMs < 20_000; nowMs += 60) {
+    const decided = holderTick(holder, around(nowMs, nowMs));
+    holder = decided.holder;
+    if (decided.usedNonce) renewedAt.push(nowMs);
+  }
+  assert.deepEqual([renewedAt[0], renewedAt.at(-1)], [11_000, 14_000]);
 });
 
 test("a refusal that is older than the lease that is held ends nothing", () => {

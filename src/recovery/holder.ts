@@ -100,8 +100,10 @@ export function holderTick(holder: Holder, around: HolderSurroundings): HolderDe
   if (holder.kind !== "holding") return stay(holder);
   const { nowMs, timings, nonce, site, rules } = around;
   const confirm = confirmation(holder, around);
-  const alive = holder.committedAtMs === null || nowMs - holder.committedAtMs <= timings.proofOfLifeMs;
-  if (nowMs < holder.nextAtMs || !alive) return { ...confirm, usedNonce: false };
+  // Judged at the time when the renewal was due: an agent that was stalled since then could not ask its engine for a commit.
+  const { committedAtMs, nextAtMs } = holder;
+  const alive = committedAtMs === null || nextAtMs - committedAtMs <= timings.proofOfLifeMs;
+  if (nowMs < nextAtMs || !alive) return { ...confirm, usedNonce: false };
   const lease: LeaseRecord = {
     epoch: holder.epoch,
     holder: site,
@@ -123,6 +125,7 @@ export function holderTick(holder: Holder, around: HolderSurroundings): HolderDe
       ...current,
       attempts: [...kept, { nonce, sentAtMs: nowMs }],
       nextAtMs: nowMs + timings.retryMs,
+      committedAtMs: committedAtMs === null ? null : Math.min(nowMs, committedAtMs + nowMs - nextAtMs),
     },
     actions: [...confirm.actions, ...(rules.ticketed === "before sending" ? [ticket, renew] : [renew])],
     usedNonce: true,

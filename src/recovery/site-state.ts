@@ -85,6 +85,8 @@ export type SiteEvent =
       /** Only while this is the lease: what would be lost was judged by it. null: whatever it is. */
       readonly leaseRevision: number | null;
     }
+  /** The holder of this lease is silent, but its agent's port accepts connections: the agent is stalled, and its site is not lost. */
+  | { readonly kind: "stalled"; readonly leaseRevision: number }
   | { readonly kind: "tick" };
 
 export type SiteAction =

@@ -57,6 +57,24 @@ const works = async (role: Role, name: string, port: number, host?: string): Pro
   return connected === true && (await role.ask(ask(name))).answered === true;
 };
 
+async function lapsed(stage: Stage): Promise<void> {
+  await letGo(stage);
+  await clock.sleep(TIMINGS.fenceMs + SLACK_MS);
+}
+
+async function soon(holds: () => Promise<boolean>): Promise<boolean> {
+  for (const untilMs = clock.nowMs() + 20_000; clock.nowMs() < untilMs; await clock.sleep(50))
+    if (await holds()) return true;
+  return false;
+}
+
+/** The connection is reset, and a new one is refused. */
+async function resets(client: Role, name: string): Promise<DrillResult> {
+  const { error: old } = await client.ask(ask(name));
+  const { error: fresh } = await client.ask(door(`${name} again`, ports.readWrite));
+  return { held: old === "ECONNRESET" && fresh === "ECONNREFUSED", old, fresh };
+}
+
 export const DRILLS: Readonly<Record<string, Drill>> = {
   /** Under full load the last byte arrives at most P + F after the ticket, and not much earlier either. */
   "last byte": async (stage) => {
@@ -82,6 +100,115 @@ export const DRILLS: Readonly<Record<string, Drill>> = {
     // Some was withheld: the engine went on pouring.
     const held = inTime && open.length === 0 && packets.withheld > 0;
     return { held, kind, lastMs: Math.round(lastMs), open, packets };
+  },
+
+  /** While the lease has lapsed nothing passes in either direction and nobody is reset; after a renewal everybody continues. */
+  lapse: async (stage) => {
+    const { agent, client, engine, epoch } = stage;
+    await agent.ask({ act: "timings", number: TIMINGS.ticketMs, ms: TIMINGS.fenceMs, holdMs: 60_000 });
+    await opened(stage);
+    const before = await works(client, "asks", ports.readWrite);
+    await client.ask(door("waits", ports.readWrite));
+    await client.ask(ask("waits", "keep"));
+    await lapsed(stage);
+    const { noted } = await engine.ask({ late: true });
+    const report = (name: string) => client.ask({ act: "report", name });
+    const during = {
+      asks: await client.ask(ask("asks", "noted", 700)),
+      connects: await client.ask(door("connects", ports.readWrite)),
+      arrived: Number((await engine.ask({})).noted) - Number(noted),
+      waits: (await report("waits")).text,
+    };
+    const quiet =
+      during.asks.answered === false &&
+      during.connects.connected === false &&
+      during.arrived === 0 &&
+      during.waits === "ok\n";
+    if (!quiet || during.asks.error !== "") return { held: false, before, during };
+    await opened(stage, epoch);
+    const texts = async () => [(await report("asks")).text, (await report("waits")).text].join("|");
+    const continued = await soon(async () => (await texts()) === "ok\nok\n|ok\nlate\n");
+    const { answered: connected } = await client.ask(ask("connects", "id", 20_000));
+    return { held: before && continued && connected === true, before, during, continued, connected };
+  },
+
+  /** The kernel ends the hold by itself, while the agent is stopped. */
+  "tolerance over": async (stage) => {
+    const { agent, client } = stage;
+    await agent.ask({ act: "timings", number: TIMINGS.ticketMs, ms: TIMINGS.fenceMs, holdMs: 1_500 });
+    await opened(stage);
+    const before = await works(client, "over", ports.readWrite);
+    agent.signal("SIGSTOP");
+    await clock.sleep(1_500 + SLACK_MS);
+    const seen = await resets(client, "over");
+    agent.signal("SIGCONT");
+    return { ...seen, held: before && seen.held };
+  },
+
+  "closed in a lapse": async (stage) => {
+    await opened(stage);
+    const before = await works(stage.client, "closed", ports.readWrite);
+    await lapsed(stage);
+    await stage.agent.ask({ act: "close" });
+    const { error } = await stage.client.ask(ask("closed"));
+    return { held: before && error === "ECONNRESET", before, error };
+  },
+
+  /** A held connection does not continue under the next epoch, and neither does the answer that waits in its socket. */
+  "newer epoch in a lapse": async (stage) => {
+    const { client, engine, epoch } = stage;
+    await opened(stage);
+    await client.ask(door("newer", ports.readWrite));
+    await client.ask(ask("newer", "keep"));
+    await lapsed(stage);
+    await engine.ask({ late: true });
+    await opened(stage, epoch + 1);
+    const { error } = await client.ask(ask("newer"));
+    const { text } = await client.ask({ act: "report", name: "newer" });
+    return { held: error === "ECONNRESET" && text === "ok\n", error, text };
+  },
+
+  /** Another plan is refused whether the first agent runs or not; so is the same name, unless the data directory is the same or gone. */
+  "second plan": async (stage) => {
+    const { agent, client, inSite } = stage;
+    const second = async (spec: object) => (await agent.ask({ act: "second", spec })).code;
+    await inSite("sh", "-c", "mkdir -p /run/one /run/two && echo {} >/run/one/recovery.json");
+    await opened(stage);
+    const whileRunning = [await second({ owner: "other" }), await second({ dataDirectory: "/run/two" })];
+    const unharmed =
+      (await works(client, "first", ports.readWrite)) && (await agent.ask({ act: "audit" })).kind === "done";
+    await letGo(stage);
+    await agent.ask({ act: "exit" });
+    const { error: afterExit } = await client.ask(door("exited", ports.readWrite));
+    // The first replaces a table that records no directory, as earlier releases left it.
+    const restarts = [
+      await second({ dataDirectory: "/run/one" }),
+      await second({ dataDirectory: "/run/one/../one" }),
+    ];
+    const whileStopped = [await second({ owner: "other" }), await second({ dataDirectory: "/run/two" })];
+    await inSite("rm", "-r", "/run/one");
+    restarts.push(await second({ dataDirectory: "/run/two" }));
+    await agent.ask({ act: "install", plant: "" });
+    const refused = [...whileRunning, ...whileStopped].every((code) => code === "SERVER_IN_USE");
+    const held = refused && unharmed && afterExit === "ECONNREFUSED" && restarts.every((code) => code === "");
+    return { held, whileRunning, unharmed, afterExit, restarts, whileStopped };
+  },
+
+  /** The agent's nft process is stopped, then its successor is killed: each time the audit replaces it, and the fence opens. */
+  "nft process": async (stage) => {
+    const { agent, client, inSite } = stage;
+    const audits: unknown[] = [];
+    for (const signal of ["STOP", "KILL"]) {
+      await inSite(
+        "sh",
+        "-c",
+        `for p in $(ip netns pids site); do [ "$(tr '\\0' ' ' </proc/$p/cmdline | tail -c 4)" = " -i " ] && kill -${signal} $p && found=1; done; [ -n "$found" ]`,
+      );
+      for (const _ of [1, 2]) audits.push((await agent.ask({ act: "audit" })).kind);
+    }
+    await opened(stage);
+    const serves = await works(client, "replaced", ports.readWrite);
+    return { held: serves && audits.every((kind) => kind === "done"), audits, serves };
   },
 
   "late confirm": async (stage) => {

@@ -6,7 +6,7 @@ import type { FenceSpec } from "../../src/fences/kernel/spec.ts";
 export const SITE = { ip: "10.77.1.1", ip6: "fd77::1" };
 export const PEER = { ip: "10.77.2.1", ip6: "fd77::2" };
 export const ENGINE = { ip: "169.254.77.1", ip6: "fd00:77::1" };
-export const TIMINGS = { ticketMs: 400, fenceMs: 600 };
+export const TIMINGS = { ticketMs: 400, fenceMs: 600, holdMs: 6_000 };
 
 export const SPEC: FenceSpec = {
   owner: "rig",

@@ -20,8 +20,20 @@ export const PLANTS: Readonly<Record<string, Plant>> = {
     sabotage: (commands) =>
       commands
         .replaceAll('counter name "withheld" drop', "accept")
+        .replaceAll("goto holding", "accept")
         .replaceAll('counter name "refused" reject with tcp reset', "accept"),
   },
+  "answers pass while clients are held": {
+    drill: "last byte",
+    sabotage: without(/ct mark @lease (update @seen)/g, "ct mark @held $1"),
+  },
+  "requests pass while clients are held": { drill: "lapse", sabotage: without(/goto holding/g, "accept") },
+  "a lapse resets": { drill: "lapse", sabotage: without(/ct mark @held goto holding/g) },
+  "a hold that does not end": {
+    drill: "tolerance over",
+    sabotage: without(/(update @held \{ @th,96,32) timeout \d+ms/g, "$1 timeout 1h"),
+  },
+  "a close leaves the hold": { drill: "closed in a lapse", sabotage: without(/flush set inet \S+ held/g) },
   "a fence that does not end": {
     drill: "last byte",
     sabotage: without(/(update @lease \{ @th,96,32) timeout \d+ms/g, "$1 timeout 1h"),
@@ -62,7 +74,7 @@ export const PLANTS: Readonly<Record<string, Plant>> = {
   },
   "a takeover leaves the reads": {
     drill: "reads before promotion",
-    sabotage: without(/flush set inet \S+ readers/g),
+    sabotage: without(/flush set inet \S+ readers$/g),
   },
   "replication from anybody": {
     drill: "replication",

@@ -4,7 +4,7 @@ import { connect, createServer, type Socket } from "node:net";
 import { createInterface } from "node:readline";
 import type { Fence } from "../../src/fences/contract.ts";
 import { startKernelFence } from "../../src/fences/kernel/fence.ts";
-import type { Outcome } from "../../src/domain/outcome.ts";
+import type { Outcome, OutlastError } from "../../src/domain/outcome.ts";
 import { TOOLS_ON_PATH } from "../../src/linux/network-tools.ts";
 import { systemClock as clock } from "../../src/runtime/clock.ts";
 import { measureLateness } from "../lateness.ts";
@@ -16,9 +16,10 @@ const commands = async function* () {
   for await (const line of createInterface({ input: process.stdin })) yield JSON.parse(line);
 };
 
-/** Answers "id" with "ok"; "stream" with bytes without end; "keep" with "ok" and later, when told to, with "late". */
+/** Answers "id" with "ok"; "stream" with bytes without end; "keep" with "ok" and later, when told to, with "late". Counts "noted". */
 export async function engine(): Promise<void> {
   const kept = new Set<Socket>();
+  let noted = 0;
   const piece = Buffer.alloc(64 * 1024, "x");
   const serve = (socket: Socket) => {
     socket.on("error", () => socket.destroy());
@@ -32,6 +33,7 @@ export async function engine(): Promise<void> {
         pour();
         return;
       }
+      if (line === "noted") noted += 1;
       if (line === "keep") kept.add(socket);
       socket.write("ok\n");
     });
@@ -44,7 +46,7 @@ export async function engine(): Promise<void> {
   for await (const { late } of commands()) {
     if (late === true) for (const socket of kept) socket.write("late\n");
     kept.clear();
-    say({});
+    say({ noted });
   }
 }
 
@@ -76,12 +78,25 @@ export async function agent(): Promise<void> {
     }
   };
   say({ ready: true });
-  for await (const { act, epoch, number, ms, plant } of commands()) {
+  for await (const { act, epoch, number, ms, holdMs, plant, spec } of commands()) {
     if (act === "install") {
       const { sabotage } = PLANTS[plant] ?? {};
       const how = sabotage === undefined ? {} : { sabotage };
       installed = await startKernelFence({ spec: SPEC, tools: TOOLS_ON_PATH, clock, ...how });
       say({});
+      continue;
+    }
+    if (act === "second") {
+      const second = startKernelFence({ spec: { ...SPEC, ...spec }, tools: TOOLS_ON_PATH, clock });
+      say(
+        await second.then(
+          async (fence) => {
+            await fence[Symbol.asyncDispose]();
+            return { code: "" };
+          },
+          (error: OutlastError) => error.failure,
+        ),
+      );
       continue;
     }
     const fence: Fence = installed ?? none();
@@ -111,7 +126,7 @@ export async function agent(): Promise<void> {
         told(await fence.close());
         break;
       case "timings":
-        told(await fence.setTimings({ ticketMs: number, fenceMs: ms }));
+        told(await fence.setTimings({ ticketMs: number, fenceMs: ms, holdMs }));
         break;
       case "reads":
         told(await fence.allowReads(number, ms));
@@ -127,6 +142,10 @@ export async function agent(): Promise<void> {
         break;
       case "observe":
         say(await fence.observe());
+        break;
+      case "exit":
+        await fence[Symbol.asyncDispose]();
+        say({});
         break;
       case "remove":
         told(await fence.remove());

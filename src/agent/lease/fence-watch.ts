@@ -1,15 +1,17 @@
-// Is the fence still there, as it was put there? When it is not, the engine is stopped and the agent gives up: somebody has
-// changed the rules that everything rests on.
+// Checks that the fence is still as it was installed and that the agent can still change it. If rules are missing or changed, the engine is
+// stopped and the agent exits, because safety rests on them. Any other failure is reported as a problem of the site.
 import { OutlastError } from "../../domain/outcome.ts";
 import type { Fence } from "../../fences/contract.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import type { Log } from "../../runtime/log.ts";
 import { rest } from "../../runtime/rest.ts";
 import type { DataMember } from "../member/data-member.ts";
+import type { ProblemBoard } from "../readiness/problem-board.ts";
 
 export interface FenceWatchOptions {
-  readonly fence: Fence;
-  readonly member: DataMember;
+  readonly fence: Pick<Fence, "check" | "audit">;
+  readonly member: Pick<DataMember, "stop">;
+  readonly problems: Pick<ProblemBoard, "report">;
   readonly clock: Clock;
   readonly log: Log;
   readonly signal: AbortSignal;
@@ -17,13 +19,16 @@ export interface FenceWatchOptions {
 }
 
 const CHECK_MS = 300;
-/** Every 15 s: it starts a program, and that costs an agent at rest as much as ten renewals. */
-const CHECKS_AN_AUDIT = 50;
+/** About every 5 s. An audit starts two programs, which costs an idle agent as much as ten renewals. */
+const CHECKS_AN_AUDIT = 16;
+const GONE = new Set(["FENCE_MISSING", "FENCE_CHANGED"]);
+const STOP_GRACE_MS = 500;
 
 export async function startFenceWatch(options: FenceWatchOptions): Promise<void> {
-  const { fence, member, clock, log, signal, onMissing } = options;
+  const { fence, member, problems, clock, log, signal, onMissing } = options;
   for (let turn = 1; !signal.aborted; turn += 1) {
-    const seen = turn % CHECKS_AN_AUDIT === 0 ? await fence.audit(signal) : await fence.check();
+    const audits = turn % CHECKS_AN_AUDIT === 0;
+    const seen = audits ? await fence.audit(signal) : await fence.check();
     if (signal.aborted) return;
     if (seen.kind === "failed" && GONE.has(seen.failure.code)) {
       log.error(`${seen.failure.code}: ${seen.failure.what}; the engine is stopped`);
@@ -31,9 +36,21 @@ export async function startFenceWatch(options: FenceWatchOptions): Promise<void>
       onMissing(new OutlastError(seen.failure));
       return;
     }
+    problems.report(
+      audits ? "fence audit" : "fence check",
+      seen.kind === "done"
+        ? []
+        : [
+            {
+              code: "FENCE_UNUSABLE",
+              severity: "blocking",
+              cause: `the agent cannot operate the fence: ${seen.failure.what} (${seen.failure.where})`,
+              remedy: audits
+                ? "reinstall nftables and iproute2, so that root can run nft and ip"
+                : seen.failure.next,
+            },
+          ],
+    );
     await rest(clock, CHECK_MS, signal);
   }
 }
-
-const GONE = new Set(["FENCE_MISSING", "FENCE_CHANGED"]);
-const STOP_GRACE_MS = 500;

@@ -11,6 +11,7 @@ import { within } from "../../runtime/within.ts";
 import type { StoreEntry, Swap } from "../../store/contract.ts";
 import type { StoreMembers, Swapped } from "../store/members.ts";
 import { recoveryView, STATE, stateSwap } from "../store/view.ts";
+import type { Lapses } from "./lapses.ts";
 
 export interface HolderActionsOptions {
   readonly fence: Fence;
@@ -21,6 +22,7 @@ export interface HolderActionsOptions {
   readonly tells: (epoch: number, nowMs: number, opens: boolean) => Swap["write"];
   /** A renewal that is sent now is given no ticket: it keeps the lease, and opens nothing. */
   readonly withholds: () => boolean;
+  readonly lapses?: Pick<Lapses, "confirmed" | "ended">;
   readonly clock: Clock;
   readonly log: Log;
   readonly signal: AbortSignal;
@@ -93,10 +95,13 @@ export function startHolderActions(options: HolderActionsOptions): HolderActions
         if (refused !== action.nonce) void send(action);
         return;
       case "confirm": {
-        if (withheld === action.nonce) return;
+        // Writers that are stopped on purpose are reported by writers.ts.
+        if (withheld === action.nonce) return options.lapses?.ended(clock.nowMs());
+        const atMs = clock.nowMs(); // before the confirm, so the fence is never believed to be open for longer than it is
         if (!said(await fence.confirm(action.nonce, action.epoch))) return;
         const isNew = confirmed?.epoch !== action.epoch;
-        confirmed = { epoch: action.epoch, atMs: clock.nowMs() };
+        confirmed = { epoch: action.epoch, atMs };
+        options.lapses?.confirmed(action.epoch, atMs);
         if (!isNew) return;
         log.emit({ event: "fence-opened", epoch: action.epoch });
         options.onOpened?.();
@@ -108,6 +113,7 @@ export function startHolderActions(options: HolderActionsOptions): HolderActions
           await clock.sleep(CLOSE_AGAIN_MS, signal); // without it the kernel closes by itself, later
         }
         confirmed = null;
+        options.lapses?.ended(clock.nowMs());
         log.emit({ event: "fence-closed", epoch: action.epoch });
         tell({ kind: "closed", epoch: action.epoch, upTo: await afterClose() });
         return;

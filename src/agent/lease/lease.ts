@@ -2,12 +2,14 @@
 // standby that follows; and who counts for its commits.
 import { isYours, type Plan, READERS_LAG_MAX_MS, volumeOf } from "../../domain/plan.ts";
 import type { OutlastError } from "../../domain/outcome.ts";
-import { waitMs } from "../../domain/lease-timings.ts";
+import { holdMs, waitMs } from "../../domain/lease-timings.ts";
 import { FINE_SAMPLES_MAX, FINEST_SAMPLES_MAX, SAMPLES_MAX } from "../../recovery/primary-log.ts";
+import { rest } from "../../runtime/rest.ts";
 import type { Surroundings } from "../loop/hold-site.ts";
 import type { Looking } from "../member/looking.ts";
 import { startFenceWatch } from "./fence-watch.ts";
 import { type HolderActions, startHolderActions } from "./holder-actions.ts";
+import { trackLapses } from "./lapses.ts";
 import { type LogTelling, startLogTelling } from "./log-telling.ts";
 import { allowedLossMs } from "./loss-watch.ts";
 import type { Nonces } from "./nonces.ts";
@@ -36,15 +38,18 @@ export interface Lease extends Pick<HolderActions, "perform" | "confirmed"> {
   readonly note: LogTelling["note"];
   /** Why writers are slowed or stopped; null: they are free. */
   complaint(): string | null;
+  /** How often the lease has lapsed since the agent started. */
+  lapses(): number;
   run(): Promise<unknown>;
 }
 
 /** From the judgement of how far standbys are behind to the renewal that rests on it. */
 const TOLD_WITHIN_MS = 50;
+const LAPSE_CHECK_MS = 300;
 
 export function startLease(options: LeaseOptions): Lease {
   const { site, plan, wholePlan, fence, stores, authors, member, looking, nonces, decisions } = options;
-  const { clock, log, signal } = options;
+  const { problems, clock, log, signal } = options;
   const { timings, whenBehind } = plan;
   const allowedMs = allowedLossMs(wholePlan.objectives);
   const inSteps = plan.isCold || volumeOf(wholePlan)?.everyMs !== undefined;
@@ -62,6 +67,13 @@ export function startLease(options: LeaseOptions): Lease {
     log,
     signal,
   });
+  const lapses = trackLapses({ fenceMs: timings.fenceMs, holdMs: holdMs(timings) }, log);
+  async function watchLapses(): Promise<void> {
+    while (!signal.aborted) {
+      lapses.check(clock.nowMs());
+      await rest(clock, LAPSE_CHECK_MS, signal);
+    }
+  }
   const holding = startHolderActions({
     fence,
     stores,
@@ -69,6 +81,7 @@ export function startLease(options: LeaseOptions): Lease {
     answerMs: timings.ticketMs,
     tells: telling.writes,
     withholds: () => writers.now() === "stopped",
+    lapses,
     clock,
     log,
     signal,
@@ -92,13 +105,15 @@ export function startLease(options: LeaseOptions): Lease {
     takesReaders: () => (isYours(wholePlan) ? readers.takes() : null),
     note: telling.note,
     complaint: writers.because,
+    lapses: lapses.count,
     run: () =>
       Promise.all([
         writers.run(),
+        watchLapses(),
         // The ledger's are served by its front-end.
         isYours(wholePlan) ? readers.run() : null,
         startQuorumKeeping({ ...options, author: authors.quorum }),
-        startFenceWatch({ fence, member, clock, log, signal, onMissing: options.onFenceGone }),
+        startFenceWatch({ fence, member, problems, clock, log, signal, onMissing: options.onFenceGone }),
         nonces.keepAhead(decisions.state, clock, signal),
       ]),
   };

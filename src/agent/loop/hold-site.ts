@@ -1,6 +1,7 @@
 // What an agent has of its site before it decides anything, in the order in which it is safe: the data folder's one lock, the fence
 // closed, the store's member, the engine's member.
 import { join } from "node:path";
+import { holdMs } from "../../domain/lease-timings.ts";
 import { FENCED_ENGINE_ADDRESS } from "../../domain/plan.ts";
 import type { MemberSpec } from "../../engines/contract.ts";
 import type { Fence } from "../../fences/contract.ts";
@@ -60,7 +61,7 @@ export async function holdSite(
       engineAddress: FENCED_ENGINE_ADDRESS,
       peers: plan.members.filter(({ name }) => name !== site).map(({ address }) => address),
       ...doorsOf(options),
-      timings: plan.timings,
+      timings: { ...plan.timings, holdMs: holdMs(plan.timings) },
       engineUser: (await otherOwner(engineFolder(spec.dataFolder)))?.uid ?? null,
     }),
   );

@@ -7,6 +7,7 @@ import type { Beginning } from "../member/beginning.ts";
 import type { Looking } from "../member/looking.ts";
 import { keepStoreLeaderAway } from "./leader.ts";
 import { storeFolder } from "./place.ts";
+import { stallProbe } from "./stall-probe.ts";
 import { startTwoSites, type TwoSites } from "./two-sites.ts";
 import { startStoreViews, type StoreViews } from "./views.ts";
 
@@ -48,6 +49,7 @@ export function startStoreHearing(options: StoreHearingOptions): StoreHearing {
         storeReadAtMs: () => views.readAtMs(),
       })
     : null;
+  const probeStall = stallProbe(options);
   const views = startStoreViews({
     stores,
     everyMs: renewalMs * READ_EVERY_RENEWALS,
@@ -61,8 +63,12 @@ export function startStoreHearing(options: StoreHearingOptions): StoreHearing {
     onView: (view, floor) => {
       if (twoSites?.believes() === false) return;
       const strange = beginning.strange(view);
-      if (strange !== null) decisions.distrust(strange);
+      if (strange !== null) {
+        if (decisions.state().distrust === null) options.closeFence();
+        decisions.distrust(strange);
+      }
       decisions.tell({ kind: "view", view, floor }); // also of one that is not believed: people are shown it
+      probeStall();
     },
     onNews: (view) => {
       if (twoSites?.believes() !== false) decisions.tell({ kind: "news", view });

@@ -7,13 +7,14 @@ import { setSysctl } from "../../linux/sysctl.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import { inTurn } from "../../runtime/in-turn.ts";
 import type { Fence, FenceEvidence, FenceTimings } from "../contract.ts";
+import { claimNamespace } from "./claim.ts";
 import { failed, startDatagrams } from "./datagrams.ts";
 import { leavesOpen } from "./leaves-open.ts";
 import { epochMark, readsMark } from "./marks.ts";
 import { parseEvidence } from "./parse-evidence.ts";
 import { FENCE_SYSCTLS } from "./routing.ts";
 import { installRouting, removeRouting, routingFaults } from "./routing-in-force.ts";
-import { changeRules, fenceRules, fenceTable, letReadsPass, removeRules } from "./rules.ts";
+import { changeRules, fenceRules, fenceTable, letReadsPass, probeRules, removeRules } from "./rules.ts";
 import type { FenceSpec, FenceState } from "./spec.ts";
 
 export interface KernelFenceOptions {
@@ -31,16 +32,17 @@ export interface KernelFenceOptions {
  */
 const PRINTED_AFTER_MS = 1_000;
 
-/** Installs it, closed. Throws PROGRAM_FAILED, SYSCTL_FAILED or FENCE_ROUTING_TAKEN; then there is no way to the engine. */
+/** Installs it, closed. Throws SERVER_IN_USE before any change; after PROGRAM_FAILED, SYSCTL_FAILED or FENCE_ROUTING_TAKEN the engine is unreachable. */
 export async function startKernelFence(options: KernelFenceOptions): Promise<Fence> {
   const { spec, tools, clock, sabotage = (commands) => commands } = options;
   const table = fenceTable(spec);
   let state: FenceState = { epoch: null, reads: null, timings: spec.timings };
+  await using stack = new AsyncDisposableStack();
+  stack.use(await claimNamespace(tools, spec, options.signal));
   await applyScript(tools, sabotage(fenceRules(spec, state)), options.signal);
   for (const [name, value] of Object.entries(FENCE_SYSCTLS)) await setSysctl(name, value);
   await installRouting(tools, spec, options.signal);
 
-  const stack = new AsyncDisposableStack();
   const datagrams = stack.use(startDatagrams());
   const session: NftSession = stack.use(await startNftSession(tools));
   /** As nft prints it; compared by audits. Elements and counters, which live, are not part of it. */
@@ -89,6 +91,7 @@ export async function startKernelFence(options: KernelFenceOptions): Promise<Fen
       next: "stop the engine, find out who flushed the rules, then start the agent again",
     });
 
+  const owned = stack.move();
   return {
     kind: "kernel",
     leavesOpen: leavesOpen(spec),
@@ -145,7 +148,10 @@ export async function startKernelFence(options: KernelFenceOptions): Promise<Fen
             next: "stop the engine, find out who removed it ('ip monitor rule'), then start the agent again",
           });
         expected ??= now; // what could not be printed after a change
-        if (now === expected) return done(undefined);
+        if (now === expected) {
+          await transact(probeRules(spec), signal);
+          return done(undefined);
+        }
         return failed({
           code: "FENCE_CHANGED",
           what: "somebody else changed the rules of the fence",
@@ -173,7 +179,9 @@ export async function startKernelFence(options: KernelFenceOptions): Promise<Fen
       }),
     [Symbol.asyncDispose]: async () => {
       await queue(async () => undefined); // what was asked before
-      await stack.disposeAsync();
+      // No renewal will follow, so clients are not held. If this fails, the kernel's timers close the fence and end the hold.
+      if (state.epoch !== null || state.reads !== null) await change({ epoch: null, reads: null });
+      await owned.disposeAsync();
     },
   };
 }

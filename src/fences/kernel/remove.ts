@@ -16,14 +16,22 @@ export const otherFences = (printed: string, own: string): string[] =>
     .map((match) => match[1] ?? "")
     .filter((table) => table !== own);
 
+export async function listOtherFences(
+  tools: NetworkTools,
+  own: string,
+  signal?: AbortSignal,
+): Promise<string[]> {
+  const waiting = { timeoutMs: LIST_MS, ...(signal === undefined ? {} : { signal }) };
+  return otherFences((await runOk([tools.nft, "list", "tables"], waiting)).stdout, own);
+}
+
 /** The routing first: then there is no way to the engine's address that a missing rule could open. Throws PROGRAM_FAILED. */
 export async function removeKernelFence(
   tools: NetworkTools,
   spec: FenceSpec,
   signal: AbortSignal,
 ): Promise<void> {
-  const { stdout } = await runOk([tools.nft, "list", "tables"], { signal, timeoutMs: LIST_MS });
-  const alone = otherFences(stdout, fenceTable(spec)).length === 0;
+  const alone = (await listOtherFences(tools, fenceTable(spec), signal)).length === 0;
   if (alone) await removeRouting(tools, spec, signal);
   await applyScript(tools, removeRules(spec), signal);
   if (alone) for (const name of Object.keys(FENCE_SYSCTLS)) await setSysctl(name, "1"); // the kernel's own value

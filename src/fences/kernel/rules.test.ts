@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { epochMark, markMeaning, readsMark } from "./marks.ts";
 import { durationMs, parseEvidence } from "./parse-evidence.ts";
 import { fenceRouting, routingFaultsOf } from "./routing.ts";
-import { changeRules, fenceRules, letReadsPass } from "./rules.ts";
+import { changeRules, fenceRules, letReadsPass, recordedDataDirectory } from "./rules.ts";
 import type { FenceSpec } from "./spec.ts";
 
 const spec: FenceSpec = {
@@ -11,7 +11,8 @@ const spec: FenceSpec = {
   addresses: [{ family: "ip", site: "10.77.1.1", engine: "169.254.77.1", peers: ["10.77.2.1", "10.77.3.1"] }],
   ports: { engine: 5432, readWrite: 5432, replication: 5433, readOnly: 5434, ticket: 7461, confirm: 7462 },
   users: { agent: 990, engine: 991 },
-  timings: { ticketMs: 400, fenceMs: 600 },
+  timings: { ticketMs: 400, fenceMs: 600, holdMs: 5_550 },
+  dataDirectory: "/var/lib/outlast",
   routing: { mark: 0x6f75, priority: 100 },
 };
 const closed = { epoch: null, reads: null, timings: spec.timings };
@@ -26,14 +27,20 @@ table inet outlast_fence_ledger {
   set ticket { type mark; flags timeout,dynamic; size 4096; }
   set lease { type mark; flags timeout,dynamic; size 64; }
   set readers { type mark; flags timeout; size 64; }
+  set held { type mark; flags timeout,dynamic; size 64; }
+  set readers_held { type mark; flags timeout; size 64; }
   set seen { type mark; flags timeout,dynamic; size 4096; }
   counter to_engine_passed { }
   counter from_engine_passed { }
   counter refused { }
   counter withheld { }
+  counter dropped { }
+  chain data_directory {
+    return comment "/var/lib/outlast"
+  }
   chain refresh {
     udp dport 7461 @th,96,32 0x07000000 update @ticket { @th,64,32 timeout 400ms } accept
-    udp dport 7462 @th,96,32 0x07000000 meta mark set @th,64,32 meta mark @ticket update @lease { @th,96,32 timeout 600ms } accept
+    udp dport 7462 @th,96,32 0x07000000 meta mark set @th,64,32 meta mark @ticket update @lease { @th,96,32 timeout 600ms } update @held { @th,96,32 timeout 5550ms } accept
   }
   chain current {
     tcp dport 5432 ct mark set 0x00000007
@@ -61,10 +68,17 @@ table inet outlast_fence_ledger {
     type nat hook output priority -100; policy accept;
     ip daddr 10.77.1.1 tcp dport { 5432, 5434, 5433 } dnat ip to 169.254.77.1:5432
   }
+  chain holding {
+    tcp flags & rst == rst accept
+    tcp flags & (syn|psh) == psh counter name "dropped" reject with icmpx type no-route
+    counter name "dropped" drop
+  }
   chain to_engine {
     ct mark { 0x70000000, 0x71000000 } accept
     ct mark @lease counter name "to_engine_passed" accept
     ct mark @readers counter name "to_engine_passed" accept
+    ct mark @held goto holding
+    ct mark @readers_held goto holding
     counter name "refused" reject with tcp reset
   }
   chain from_engine {
@@ -101,12 +115,14 @@ test("an epoch that begins takes the tickets and the lease of the last one away,
   assert.deepEqual(changeRules(spec, { ...closed, epoch: 7 }, { ...closed, epoch: 8 }), [
     "flush chain inet outlast_fence_ledger refresh",
     "add rule inet outlast_fence_ledger refresh udp dport 7461 @th,96,32 0x08000000 update @ticket { @th,64,32 timeout 400ms } accept",
-    "add rule inet outlast_fence_ledger refresh udp dport 7462 @th,96,32 0x08000000 meta mark set @th,64,32 meta mark @ticket update @lease { @th,96,32 timeout 600ms } accept",
+    "add rule inet outlast_fence_ledger refresh udp dport 7462 @th,96,32 0x08000000 meta mark set @th,64,32 meta mark @ticket update @lease { @th,96,32 timeout 600ms } update @held { @th,96,32 timeout 5550ms } accept",
     "flush chain inet outlast_fence_ledger current",
     "add rule inet outlast_fence_ledger current tcp dport 5432 ct mark set 0x00000008",
     "flush set inet outlast_fence_ledger ticket",
     "flush set inet outlast_fence_ledger lease",
+    "flush set inet outlast_fence_ledger held",
     "flush set inet outlast_fence_ledger readers",
+    "flush set inet outlast_fence_ledger readers_held",
   ]);
 });
 
@@ -127,6 +143,7 @@ test("to close is to remove refresh rules, mark, tickets and lease together", ()
     "add rule inet outlast_fence_ledger current tcp dport 5434 ct mark set 0x40000002",
     "flush set inet outlast_fence_ledger ticket",
     "flush set inet outlast_fence_ledger lease",
+    "flush set inet outlast_fence_ledger held",
   ]);
 });
 
@@ -134,6 +151,8 @@ test("reads pass by a mark of their own", () => {
   assert.deepEqual(letReadsPass(spec, 2, 500), [
     "flush set inet outlast_fence_ledger readers",
     "add element inet outlast_fence_ledger readers { 0x40000002 timeout 500ms }",
+    "flush set inet outlast_fence_ledger readers_held",
+    "add element inet outlast_fence_ledger readers_held { 0x40000002 timeout 5450ms }",
   ]);
   assert.deepEqual(markMeaning(readsMark(2)), { kind: "reads", generation: 2 });
   assert.deepEqual(markMeaning(epochMark(7)), { kind: "epoch", epoch: 7 });
@@ -255,4 +274,12 @@ test("a primary takes readers at their own port only where it is asked to, as cl
   ]);
   assert.deepEqual(current(true, { reads: 7 }), current(false, { reads: 7 }));
   assert.deepEqual(current(true, {}), []);
+});
+
+test("any data directory is recorded in the table as text, and read back", () => {
+  const dataDirectory = `/srv/"; flush ruleset\n\\$x 100%/${"é".repeat(100)}`;
+  const rules = fenceRules({ ...spec, dataDirectory }, closed);
+  assert.equal(recordedDataDirectory(rules), dataDirectory);
+  assert.doesNotMatch(rules, /flush ruleset|comment "[^"\n]{129}/);
+  assert.equal(recordedDataDirectory(fenceRules({ ...spec, dataDirectory: "" }, closed)), null);
 });

@@ -2,13 +2,14 @@
 //
 //   client ─► site:readWrite ─► arriving: packet mark (routing), connection mark (epoch) at SYN ─► translate ─► engine
 //   engine ─► from_engine: only while the connection's mark is in @lease ─► client
-//   agent ─► datagrams ─► refresh: ticket, then confirm ─► @lease
+//   agent ─► datagrams ─► refresh: ticket, then confirm ─► @lease, and for longer @held
+//   a packet whose mark is only in @held is dropped, so TCP retransmits it; any other is answered with a reset
 import { nftMark, nftPort, ownedName } from "../../linux/nftables.ts";
 import { nftFamilyAddress } from "./address.ts";
 import { epochMark, LOCAL_MARK, readsMark, REPLICATION_MARK } from "./marks.ts";
 import type { FencedAddresses, FenceSpec, FenceState } from "./spec.ts";
 
-export const fenceTable = (spec: FenceSpec): string => ownedName(`fence_${spec.owner}`);
+export const fenceTable = (spec: Pick<FenceSpec, "owner">): string => ownedName(`fence_${spec.owner}`);
 
 /** A connection begins with a bare SYN and with nothing else: one that conntrack has forgotten can't begin again. */
 const BEGINS = "ct state new tcp flags & (fin|syn|rst|ack) == syn";
@@ -59,10 +60,13 @@ export function fenceRules(spec: FenceSpec, state: FenceState): string {
     "  set ticket { type mark; flags timeout,dynamic; size 4096; }\n",
     "  set lease { type mark; flags timeout,dynamic; size 64; }\n",
     "  set readers { type mark; flags timeout; size 64; }\n",
+    "  set held { type mark; flags timeout,dynamic; size 64; }\n",
+    "  set readers_held { type mark; flags timeout; size 64; }\n",
     "  set seen { type mark; flags timeout,dynamic; size 4096; }\n",
-    ...["to_engine_passed", "from_engine_passed", "refused", "withheld"].map(
+    ...["to_engine_passed", "from_engine_passed", "refused", "withheld", "dropped"].map(
       (name) => `  counter ${name} { }\n`,
     ),
+    block("data_directory", dataDirectoryRules(spec)),
     block("refresh", refreshRules(spec, state)),
     block("current", currentRules(spec, state)),
     block("begins", [
@@ -93,10 +97,19 @@ export function fenceRules(spec: FenceSpec, state: FenceState): string {
     ]),
     block("translate", ["type nat hook prerouting priority dstnat; policy accept;", ...translate]),
     block("translate_local", ["type nat hook output priority -100; policy accept;", ...translate]),
+    block("holding", [
+      // A reset carries no data, and lets the engine release the locks of a client that has given up.
+      "tcp flags & rst == rst accept",
+      // "No route" is a soft error for an established connection. On Linux it undoes the client's exponential backoff (RFC 6069).
+      'tcp flags & (syn|psh) == psh counter name "dropped" reject with icmpx type no-route',
+      'counter name "dropped" drop',
+    ]),
     block("to_engine", [
       exempt,
       'ct mark @lease counter name "to_engine_passed" accept',
       'ct mark @readers counter name "to_engine_passed" accept',
+      "ct mark @held goto holding",
+      "ct mark @readers_held goto holding",
       'counter name "refused" reject with tcp reset',
     ]),
     block("from_engine", [
@@ -132,6 +145,16 @@ export function fenceRules(spec: FenceSpec, state: FenceState): string {
   ].join("");
 }
 
+/** A comment of nftables holds 128 bytes and no quotation mark, so the path is percent-encoded and split. */
+const dataDirectoryRules = ({ dataDirectory = "" }: FenceSpec): string[] =>
+  (encodeURI(dataDirectory).match(/.{1,120}/g) ?? []).map((part) => `return comment "${part}"`);
+
+/** `printed`: the table as nft lists it. null: it records none. */
+export function recordedDataDirectory(printed: string): string | null {
+  const parts = [...printed.matchAll(/^\s*return comment "([^"]*)"$/gm)].map(([, part]) => part);
+  return parts.length === 0 ? null : decodeURI(parts.join(""));
+}
+
 interface AddressText {
   readonly family: "ip" | "ip6";
   readonly site: string;
@@ -159,7 +182,7 @@ function refreshRules({ ports }: FenceSpec, { epoch, timings }: FenceState): str
   const ours = `@th,96,32 ${inDatagram(epochMark(epoch))}`;
   return [
     `udp dport ${nftPort(ports.ticket)} ${ours} update @ticket { @th,64,32 timeout ${ms(timings.ticketMs)} } accept`,
-    `udp dport ${nftPort(ports.confirm)} ${ours} meta mark set @th,64,32 meta mark @ticket update @lease { @th,96,32 timeout ${ms(timings.fenceMs)} } accept`,
+    `udp dport ${nftPort(ports.confirm)} ${ours} meta mark set @th,64,32 meta mark @ticket update @lease { @th,96,32 timeout ${ms(timings.fenceMs)} } update @held { @th,96,32 timeout ${ms(timings.holdMs ?? timings.fenceMs)} } accept`,
   ];
 }
 
@@ -181,24 +204,28 @@ export function changeRules(spec: FenceSpec, before: FenceState, after: FenceSta
     `flush chain inet ${table} ${chain}`,
     ...rules.map((rule) => `add rule inet ${table} ${chain} ${rule}`),
   ];
+  const flush = (...sets: readonly string[]) => sets.map((set) => `flush set inet ${table} ${set}`);
   return [
     ...fill("refresh", refreshRules(spec, after)),
     ...fill("current", currentRules(spec, after)),
-    ...(before.epoch === after.epoch && after.epoch !== null
-      ? []
-      : [`flush set inet ${table} ticket`, `flush set inet ${table} lease`]),
-    ...(before.reads === after.reads && after.reads !== null ? [] : [`flush set inet ${table} readers`]),
+    ...(before.epoch === after.epoch && after.epoch !== null ? [] : flush("ticket", "lease", "held")),
+    ...(before.reads === after.reads && after.reads !== null ? [] : flush("readers", "readers_held")),
   ];
 }
 
-/** Replaces what is left of the generation's time. */
+/** Replaces what is left of the generation's time. After it, readers are held for as long as writers are after a lapse. */
 export function letReadsPass(spec: FenceSpec, generation: number, lifeMs: number): string[] {
   const table = fenceTable(spec);
-  return [
-    `flush set inet ${table} readers`,
-    `add element inet ${table} readers { ${nftMark(readsMark(generation))} timeout ${ms(lifeMs)} }`,
+  const { fenceMs, holdMs = fenceMs } = spec.timings;
+  const replace = (set: string, forMs: number) => [
+    `flush set inet ${table} ${set}`,
+    `add element inet ${table} ${set} { ${nftMark(readsMark(generation))} timeout ${ms(forMs)} }`,
   ];
+  return [...replace("readers", lifeMs), ...replace("readers_held", lifeMs + holdMs - fenceMs)];
 }
+
+/** A transaction that changes nothing, and fails if the table is gone. */
+export const probeRules = (spec: FenceSpec): string[] => [`add counter inet ${fenceTable(spec)} refused`];
 
 export const removeRules = (spec: FenceSpec): string =>
   `table inet ${fenceTable(spec)}\ndelete table inet ${fenceTable(spec)}\n`;

@@ -15,6 +15,8 @@ export interface FencedAddresses {
 export interface FenceSpec {
   /** The workload: in the name of every object. */
   readonly owner: string;
+  /** The agent's, absolute. Recorded in the table, so that two plans with one name can be told apart. */
+  readonly dataDirectory?: string;
   readonly addresses: readonly FencedAddresses[];
   readonly ports: {
     /** On the engine's own address. */

@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { EventBody } from "../../domain/event.ts";
+import { trackLapses } from "./lapses.ts";
+
+function tracked() {
+  const warnings: string[] = [];
+  const events: EventBody[] = [];
+  const log = {
+    warning: (line: string) => void warnings.push(line),
+    emit: (event: EventBody) => void events.push(event),
+  };
+  return { lapses: trackLapses({ fenceMs: 600, holdMs: 5_550 }, log), warnings, events };
+}
+
+test("confirms in time are no lapse, and neither is the time after a close", () => {
+  const { lapses, warnings, events } = tracked();
+  lapses.check(9_000);
+  for (const atMs of [10_000, 10_200, 10_800]) lapses.confirmed(1, atMs);
+  lapses.ended(11_000);
+  lapses.confirmed(2, 50_000);
+  assert.deepEqual([lapses.count(), warnings, events], [0, [], []]);
+});
+
+test("each lapse is counted once and logged with its duration and its effect on connections", () => {
+  const { lapses, warnings, events } = tracked();
+  lapses.confirmed(1, 0);
+  lapses.confirmed(1, 650); // nothing ran in between, as after SIGSTOP
+  lapses.check(1_300);
+  lapses.check(1_600);
+  assert.equal(lapses.count(), 2, "counted while it lasts");
+  lapses.confirmed(1, 7_000);
+  lapses.ended(8_000);
+  assert.deepEqual([lapses.count(), warnings.length], [3, 3]);
+  assert.deepEqual(events, [
+    { event: "lease-lapsed", epoch: 1, forMs: 50, renewed: true, connections: "kept" },
+    { event: "lease-lapsed", epoch: 1, forMs: 5_750, renewed: true, connections: "reset" },
+    { event: "lease-lapsed", epoch: 1, forMs: 400, renewed: false, connections: "reset" },
+  ]);
+});

@@ -1,0 +1,84 @@
+// Keeps a second agent from installing its fence in a network namespace that already has one. Fences share the engine's address, the
+// policy routing and the ports of tickets and confirms, so two of them would drop each other's renewals.
+//
+// A running agent holds an abstract Unix socket, which belongs to the namespace and disappears with the process. An agent that is not
+// running is recognised by its nftables table, which records the data directory.
+import { realpath } from "node:fs/promises";
+import { createServer } from "node:net";
+import { join } from "node:path";
+import { OutlastError } from "../../domain/outcome.ts";
+import { PORTS } from "../../domain/plan.ts";
+import type { NetworkTools } from "../../linux/network-tools.ts";
+import { listTable } from "../../linux/nftables.ts";
+import { acceptsConnections } from "../../runtime/accepts.ts";
+import { sizeOf } from "../../runtime/files.ts";
+import { listOtherFences } from "./remove.ts";
+import { fenceTable, recordedDataDirectory } from "./rules.ts";
+import type { FenceSpec } from "./spec.ts";
+
+const LOCK_NAME = "\0outlast-fence";
+const CONNECT_TIMEOUT_MS = 1_000;
+
+type Claimant = Pick<FenceSpec, "owner" | "dataDirectory">;
+
+function taken(what: string, table: string | null): OutlastError {
+  const leftover =
+    table === null ? "" : `; if that site is gone for good, run 'nft delete table inet ${table}' first`;
+  return new OutlastError({
+    code: "SERVER_IN_USE",
+    definite: true,
+    what: `${what}, and a server can run the agent of only one plan`,
+    where: table === null ? "this network namespace" : `nftables table inet ${table}`,
+    next: `run this agent on another server or in a network namespace of its own${leftover}`,
+  });
+}
+
+/** Changes nothing. Throws SERVER_IN_USE if the namespace has the fence of another plan or of another data directory. */
+async function refuseOtherFence(
+  tools: NetworkTools,
+  claimant: Claimant,
+  signal?: AbortSignal,
+): Promise<void> {
+  const table = fenceTable(claimant);
+  const [other] = await listOtherFences(tools, table, signal);
+  if (other !== undefined)
+    throw taken(`this server already has the fence of plan ${other.replace("outlast_fence_", "")}`, other);
+  const printed = await listTable(tools, table, signal, { family: "inet", elements: false });
+  if (printed === null) return;
+  const recorded = recordedDataDirectory(printed);
+  if (recorded !== null) {
+    if (await isOtherSite(recorded, claimant.dataDirectory))
+      throw taken(
+        `a plan named ${claimant.owner} already uses this server with the data in ${recorded}`,
+        table,
+      );
+    return;
+  }
+  // Agents of earlier releases record no directory and hold no lock, but they listen at the address that their fence translates.
+  const address = /ip daddr ([\d.]+) tcp dport \{[^}]*\} dnat /.exec(printed)?.[1];
+  if (address !== undefined && (await acceptsConnections(address, PORTS.agent, CONNECT_TIMEOUT_MS)))
+    throw taken(`an agent of a plan named ${claimant.owner} is already running at ${address}`, null);
+}
+
+/** A directory that was moved or emptied is no longer a site. */
+async function isOtherSite(recorded: string, own: string | undefined): Promise<boolean> {
+  if (own === undefined || (await sizeOf(join(recorded, "recovery.json"))) === null) return false;
+  return (await realpath(recorded)) !== (await realpath(own));
+}
+
+/** Holds the namespace until disposed, or until the process exits. Throws SERVER_IN_USE. */
+export async function claimNamespace(
+  tools: NetworkTools,
+  claimant: Claimant,
+  signal?: AbortSignal,
+): Promise<AsyncDisposable> {
+  await refuseOtherFence(tools, claimant, signal);
+  const lock = createServer((socket) => socket.destroy()).unref();
+  await new Promise<void>((resolve, reject) => {
+    lock.on("error", (error: NodeJS.ErrnoException) =>
+      reject(error.code === "EADDRINUSE" ? taken("another agent is running on this server", null) : error),
+    );
+    lock.listen(LOCK_NAME, resolve);
+  });
+  return lock;
+}
