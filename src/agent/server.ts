@@ -1,6 +1,6 @@
 // The agent's HTTP server, from the routes table of api/agent.ts.
 import { createHash, timingSafeEqual } from "node:crypto";
-import Fastify, { type FastifyReply, type FastifyRequest } from "fastify";
+import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import {
   AGENT_ROUTES,
   type AgentStatus,
@@ -13,9 +13,11 @@ import {
   type WorkflowAsked,
   workflowAsked,
 } from "../api/agent.ts";
+import { operationAsked, settingName } from "../api/operations.ts";
 import { METRICS_TYPE } from "../api/metrics-text.ts";
 import { addDrillRoute, type DrillsHere, startDrillPlace } from "./drill.ts";
 import { agentMetrics } from "./metrics.ts";
+import type { OperationAnswers } from "./operations/operations.ts";
 import type { SiteReport } from "../domain/health.ts";
 import { OutlastError } from "../domain/outcome.ts";
 import { PORTS } from "../domain/plan.ts";
@@ -44,6 +46,7 @@ export interface AgentAnswers {
 export interface WorkflowAnswers {
   /** What every call that changes something has to know. */
   readonly token: string;
+  readonly operations?: OperationAnswers;
   /** `person`: as the certificate of whoever asks says; null: it names nobody. */
   begin(asked: WorkflowAsked, person: string | null): Promise<WorkflowAnswer | { readonly refused: string }>;
   read(id: string): Promise<WorkflowAnswer | null>;
@@ -55,6 +58,7 @@ export interface WorkflowAnswers {
   past(): Promise<readonly PastEntry[] | null>;
 }
 
+const OPERATION_BYTES_MAX = 16 * 1_024;
 const TOKEN_ASKED = "the agent's token is asked for (authorization: Bearer …)";
 const MAJORITY_DECIDES =
   "only one of two sites can say that the other is lost: with more, bring a majority of the store's members back";
@@ -78,19 +82,50 @@ function whyUnheard(
   return { status: 401, body: { error: TOKEN_ASKED } };
 }
 
+const send = (reply: FastifyReply, code: number, body: unknown) =>
+  reply.code(code).header("cache-control", "no-store").send(body);
+
+function addOperationRoutes(app: FastifyInstance, operations: OperationAnswers, token: string): void {
+  app.post(AGENT_ROUTES.operate.path, { bodyLimit: OPERATION_BYTES_MAX }, async (request, reply) => {
+    const asked = operationAsked.safeParse(request.body);
+    const unheard = whyUnheard(request, rolesFor(asked.data?.request ?? { kind: "" }), token);
+    if (unheard !== null) return send(reply, unheard.status, unheard.body);
+    if (!asked.success) return send(reply, 400, { error: asked.error.message });
+    const visitor = visitorOf(request.raw);
+    const begun = await operations.begin(
+      { ...asked.data, by: askerWords(visitor, asked.data.by) },
+      visitor.kind === "person" ? visitor.name : null,
+    );
+    return "refused" in begun ? send(reply, 409, { error: begun.refused }) : send(reply, 202, begun);
+  });
+  app.get<{ Params: { id: string } }>(AGENT_ROUTES.operation.path, async (request, reply) => {
+    const found = await operations.read(request.params.id);
+    return found === null ? send(reply, 404, { error: "no such operation" }) : send(reply, 200, found);
+  });
+  app.get<{ Querystring: { names?: string | string[] } }>(
+    AGENT_ROUTES.settings.path,
+    async (request, reply) => {
+      const listed = String(request.query.names ?? "").split(",");
+      const names = settingName.array().safeParse(listed.filter((name) => name !== ""));
+      if (!names.success) return send(reply, 400, { error: names.error.message });
+      const found = await operations.settings(names.data, whyUnheard(request, ["configure"], token) === null);
+      return "refused" in found ? send(reply, 409, { error: found.refused }) : send(reply, 200, found);
+    },
+  );
+}
+
 /** Listens on the site's address; throws OutlastError (PORT_IN_USE, LISTEN_REFUSED). */
 export async function startAgentServer(address: string, answers: AgentAnswers): Promise<AsyncDisposable> {
   const app = Fastify({ forceCloseConnections: true, bodyLimit: 1_024, https: serverOptions() });
   if (ownIdentity() !== null) renewsWithIdentity(app.server);
-  const send = (reply: FastifyReply, code: number, body: unknown) =>
-    reply.code(code).header("cache-control", "no-store").send(body);
   const { drills } = answers;
   const drillPlace = drills === undefined ? null : startDrillPlace(drills);
   const status = (): AgentStatus => {
     const identity = ownIdentity();
     const drill = drillPlace?.now() ?? null;
+    const own = answers.status();
     return {
-      ...answers.status(),
+      ...(answers.workflows?.operations?.addTo(own) ?? own),
       ...(drill === null ? {} : { drill }),
       ...(identity === null ? {} : { certificate: { endsAt: identity.endsAt } }),
     };
@@ -125,6 +160,7 @@ export async function startAgentServer(address: string, answers: AgentAnswers): 
   );
   const { workflows } = answers;
   if (workflows !== undefined) {
+    if (workflows.operations !== undefined) addOperationRoutes(app, workflows.operations, workflows.token);
     app.post(AGENT_ROUTES.ask.path, async (request, reply) => {
       const asked = workflowAsked.safeParse(request.body);
       // Who may ask for nothing is not told what would have been understood.

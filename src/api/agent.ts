@@ -1,6 +1,7 @@
 // The agent's HTTP API: schemas and the table of routes, shared by the agent and everyone who asks it.
 import { z } from "zod";
 import { drillHere } from "./drill.ts";
+import { operationAnswer, settingsAnswer } from "./operations.ts";
 
 export const DATA_STATES = ["empty", "founding", "present"] as const;
 
@@ -91,6 +92,8 @@ export const workflowAnswer = z.object({
   endedBecause: z.string().nullable(),
   /** Who asked for it. */
   by: z.string().optional(),
+  /** Of a switchover: the primary when it began. */
+  from: z.string().optional(),
 });
 export type WorkflowAnswer = z.infer<typeof workflowAnswer>;
 
@@ -244,6 +247,10 @@ export const agentStatus = z.object({
   certificate: z.object({ endsAt: z.string() }).optional(),
   /** Somebody has reserved this site, or cuts it off. */
   drill: drillHere.optional(),
+  /** Routine operations. Absent: this agent takes no part in them (a witness, or an earlier release). */
+  operations: z
+    .object({ running: operationAnswer.nullable(), scheduled: operationAnswer.nullable() })
+    .optional(),
 });
 export type AgentStatus = z.infer<typeof agentStatus>;
 
@@ -344,6 +351,26 @@ export const AGENT_ROUTES = {
     path: "/v1/workflows/:id",
     summary: "How far a workflow is",
     responses: { 200: workflowAnswer, 404: refusal },
+  },
+  operate: {
+    method: "POST",
+    path: "/v1/operations",
+    summary:
+      "Begin a restart, reload or configuration change, or schedule or cancel a switchover. Authorised as a workflow is",
+    responses: { 202: operationAnswer, 400: refusal, 401: refusal, 403: refusal, 409: refusal },
+  },
+  operation: {
+    method: "GET",
+    path: "/v1/operations/:id",
+    summary: "The progress of an operation",
+    responses: { 200: operationAnswer, 404: refusal },
+  },
+  settings: {
+    method: "GET",
+    path: "/v1/settings",
+    summary:
+      "This site's values of the settings in ?names=a,b. Values that may be secret need the token or the role configure",
+    responses: { 200: settingsAnswer, 400: refusal, 409: refusal },
   },
   store: {
     method: "POST",

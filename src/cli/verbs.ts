@@ -117,8 +117,20 @@ export const VERBS: Readonly<Record<string, Verb>> = {
     load: () => import("./commands/relay.ts"),
   },
   switchover: {
-    summary: "move the primary to another site, without loss",
+    summary: "move the primary to another site without loss, now or at a given time",
     load: () => import("./commands/switchover.ts"),
+  },
+  restart: {
+    summary: "restart the database servers one at a time, the primary last",
+    load: () => import("./commands/restart.ts"),
+  },
+  reload: {
+    summary: "check and reload PostgreSQL's configuration files",
+    load: () => import("./commands/reload.ts"),
+  },
+  config: {
+    summary: "change or show PostgreSQL settings on all sites: set, unset, show",
+    load: () => import("./commands/config.ts"),
   },
   failback: {
     summary: "move the primary back to where the plan wants it",

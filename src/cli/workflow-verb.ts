@@ -9,6 +9,7 @@ import {
   type WorkflowAnswer,
   type WorkflowAsked,
 } from "../api/agent.ts";
+import type { OperationAsked } from "../api/operations.ts";
 import { addressOf } from "../domain/address.ts";
 import { type ExitCode, OutlastError } from "../domain/outcome.ts";
 import { dataSites, type Plan, PORTS } from "../domain/plan.ts";
@@ -55,12 +56,18 @@ export function agentsOf(
     .map(({ name, address }) => [name, placeUrl(addressOf(address, `site ${name}`), PORTS.agent)]);
 }
 
+interface AgentRequest {
+  readonly token: string | null;
+  /** Absent: a GET request. */
+  readonly asked?: WorkflowAsked | StoreAsked | OperationAsked;
+}
+
 /** null: it does not answer. */
 export async function ask(
   base: string,
   path: string,
   signal: AbortSignal,
-  body?: { readonly token: string | null; readonly asked: WorkflowAsked | StoreAsked },
+  body?: AgentRequest,
 ): Promise<Asked | null> {
   const limit = AbortSignal.any([signal, AbortSignal.timeout(CALL_MS)]);
   try {
@@ -110,23 +117,38 @@ export function refusedBy(site: string, { status, body }: Asked, otherwise: stri
     : failure(otherwise, error, `agent of ${site}`, "see 'outlast status'", 4);
 }
 
-/** Any agent may begin it, so the next one is asked where one does not answer or has another token. */
-async function begin(
+/** An earlier release lacks the route, or cannot choose the target of a switchover. */
+const isTooOld = ({ status, body }: Asked): boolean =>
+  status === 404 || (body as { error?: string } | null)?.error === "a switchover names its target";
+
+/** Any agent can accept a request, so the next one is asked if one does not answer, has another token or is too old. Returns the answer's body. */
+export async function askAnyAgent(
   agents: readonly (readonly [string, string])[],
-  token: string | null,
-  asked: WorkflowAsked,
+  path: string,
+  request: AgentRequest,
+  refusalCode: string,
   signal: AbortSignal,
-): Promise<WorkflowAnswer> {
+): Promise<unknown> {
+  const tooOld: string[] = [];
   const silent: string[] = [];
   const strangers: string[] = [];
   for (const [site, base] of agents) {
-    const answer = await ask(base, AGENT_ROUTES.ask.path, signal, { token, asked });
-    if (answer?.status === 202) return workflowAnswer.parse(answer.body);
+    const answer = await ask(base, path, signal, request);
+    if (answer?.status === 202) return answer.body;
     if (answer === null) silent.push(`${site} does not answer`);
     else if (answer.status === 401) strangers.push(site);
     else if (answer.status >= 500) silent.push(`${site} answers ${answer.status}`);
-    else throw refusedBy(site, answer, "WORKFLOW_REFUSED");
+    else if (isTooOld(answer)) tooOld.push(site);
+    else throw refusedBy(site, answer, refusalCode);
   }
+  if (tooOld.length > 0)
+    throw failure(
+      "AGENT_TOO_OLD",
+      `the agent of ${tooOld.join(", ")} is too old for this command`,
+      `agents of ${tooOld.join(", ")}`,
+      "upgrade Outlast on every site",
+      4,
+    );
   if (strangers.length > 0)
     throw failure(
       "TOKEN_UNKNOWN",
@@ -158,20 +180,29 @@ async function warnOfLosses(
  * Another site may have won, because its log was higher. `base`: the agent that says that the workflow is done; others may hear of the new epoch
  * later. Throws OutlastError (exit 1; where it does not answer any more, 5).
  */
-async function refuseAnotherPrimary(base: string, to: string, signal: AbortSignal): Promise<void> {
+async function refuseAnotherPrimary(
+  base: string,
+  { to, from }: { readonly to: string | undefined; readonly from: string | undefined },
+  signal: AbortSignal,
+): Promise<void> {
   const status = agentStatus.safeParse((await ask(base, AGENT_ROUTES.status.path, signal))?.body);
   const primary = status.data?.recovery?.primaryship?.primary;
-  if (primary === to) return;
+  if (primary != null && (to === undefined ? primary !== from : primary === to)) return;
   throw primary == null
     ? failure("PRIMARY_NOT_KNOWN", "it is done, and nobody says who serves", base, "see 'outlast status'", 5)
     : failure(
         "ANOTHER_SERVES",
-        `${primary} serves, not ${to}`,
-        `site ${to}`,
+        `${primary} serves, not ${to ?? "another site"}`,
+        `site ${to ?? primary}`,
         "its log was not whole in time: ask again once 'outlast status' says that it has caught up",
         1,
       );
 }
+
+export const requester = ({ by, reason }: WorkflowOptions) => ({
+  by: by ?? ownPerson() ?? userInfo().username,
+  ...(reason === undefined ? {} : { reason }),
+});
 
 /**
  * Prints each proof as it comes. Throws OutlastError: another site serves than was asked for (exit 1), refused (exit 4), nobody answers
@@ -187,22 +218,20 @@ export async function runWorkflow(
   refuseUnknownSites(plan, { "--via": options.via, "--to": asked.to, site: asked.site });
   await identify(plan, options, null, clock);
   const token = await readTokenFile(options.tokenFile);
-  const by = options.by ?? ownPerson() ?? userInfo().username;
-  const whole: WorkflowAsked = {
-    ...asked,
-    by,
-    ...(options.reason === undefined ? {} : { reason: options.reason }),
-  };
+  const request = { token, asked: { ...asked, ...requester(options) } };
   const agents = agentsOf(plan, options.via, preferred);
   if (asked.kind === "switchover" || asked.kind === "failback") await warnOfLosses(agents, signal);
-  const begun = await begin(agents, token, whole, signal);
+  const begun = workflowAnswer.parse(
+    await askAnyAgent(agents, AGENT_ROUTES.ask.path, request, "WORKFLOW_REFUSED", signal),
+  );
   let told = 0;
   let from = agents[0]?.[1] ?? "";
   for (let now: WorkflowAnswer = begun; ; ) {
     for (const { what, by: who } of now.proofs.slice(told)) process.stdout.write(`${who}: ${what}\n`);
     told = now.proofs.length;
     if (now.ended === "done") {
-      if (asked.to !== undefined) await refuseAnotherPrimary(from, asked.to, signal);
+      if (asked.to !== undefined || asked.kind === "switchover")
+        await refuseAnotherPrimary(from, { to: asked.to, from: begun.from }, signal);
       return;
     }
     if (now.ended !== null)
@@ -232,7 +261,8 @@ export async function runWorkflow(
   }
 }
 
-export const workflowCommand = (name: string, description: string): Command =>
+/** A command that talks to agents. */
+export const agentCommand = (name: string, description: string): Command =>
   new Command(name)
     .description(description)
     .addOption(planOption("the plan, with addresses"))
@@ -243,6 +273,9 @@ export const workflowCommand = (name: string, description: string): Command =>
       ).env(TOKEN_VARIABLE),
     )
     .addOption(certificatesOption())
-    .option("--via <site>", "ask this site's agent only")
+    .option("--via <site>", "ask this site's agent only");
+
+export const workflowCommand = (name: string, description: string): Command =>
+  agentCommand(name, description)
     .option("--by <name>", "who asks (the name of this user); beside the name of a person's certificate")
     .option("--reason <text>", "why, for the record");

@@ -1,13 +1,14 @@
 // Who may do what to a workload. A person's roles stand in the certificate, so the authority has signed them (docs/adr/0009). Pure.
 
-export const ROLES = ["look", "operate", "accept-loss"] as const;
+export const ROLES = ["look", "operate", "accept-loss", "configure"] as const;
 export type Role = (typeof ROLES)[number];
 
 /** What each lets a person do, in words for people. */
 export const ROLE_WORDS = {
   look: "look at status and history",
-  operate: "move the primary, fence, pause and reinitialise",
+  operate: "move the primary, fence, pause, restart, reload and reinitialise",
   "accept-loss": "accept a loss",
+  configure: "change database settings, including those that run programs",
 } as const satisfies Record<Role, string>;
 
 /** Whom the other end of a connection has shown to be. */
@@ -32,7 +33,7 @@ export const rolesFor = (asked: {
     ? ["accept-loss"]
     : asked.kind === "failover"
       ? ["operate", "accept-loss"]
-      : ["operate"];
+      : [asked.kind === "config" ? "configure" : "operate"];
 
 const codeOf = (role: Role): string => `NEEDS_${role.toUpperCase().replace("-", "_")}`;
 

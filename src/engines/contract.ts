@@ -8,13 +8,15 @@
 // has what is said in table.ts. One folder per driver; one conformance suite for all (test/engines).
 // A contract gains a part only together with a driver and a conformance test that use it.
 import type { EngineKind } from "../domain/plan.ts";
+import type { EngineConfiguration } from "./configuration-contract.ts";
 import type { EngineMembers } from "./member-contract.ts";
-import type { EngineProcess } from "./process-contract.ts";
+import type { EngineProcess, Installation, MemberSpec } from "./process-contract.ts";
 
 // Other folders may import this file alone.
 export type * from "./process-contract.ts";
 export type * from "./member-contract.ts";
 export type * from "./check-contract.ts";
+export type * from "./configuration-contract.ts";
 export type * from "./exchange-contract.ts";
 export type * from "./level-contract.ts";
 export type * from "./target-contract.ts";
@@ -23,6 +25,8 @@ export { NOTHING_MISSING } from "./member-contract.ts";
 /** An engine that Outlast runs. */
 export interface Engine extends EngineProcess, EngineMembers {
   readonly kind: EngineKind;
+  /** Absent, or null for this member: `outlast config` and `outlast reload` are refused. */
+  readonly configuration?: (installed: Installation, member: MemberSpec) => EngineConfiguration | null;
 }
 
 /** The ledger as an application over databases of the user's own, so that a lab can drill them. */

@@ -85,6 +85,8 @@ export interface SiteSettings {
   readonly room: Readonly<Record<string, { readonly has: number; readonly wants: number }>>;
   /** Why it would not start with its files as they are, with file and line; null: nothing is known of that. */
   readonly broken: string | null;
+  /** Changed in its files, and in effect only after a restart. Without the settings in `room`. */
+  readonly pendingRestart?: readonly string[];
 }
 
 /** A member's database, on its disk. */

@@ -45,6 +45,7 @@ const AT_REST_MS = 5_000;
 const UNDER_WAY_MS = 1_000;
 const FLOW_LOOK_MS = 200;
 const START_GRACE_MS = 5_000;
+const BACKOFF_MAX_MS = 10 * 60_000;
 
 export function startRoomKeeping(options: RoomKeepingOptions): RoomKeeping {
   const { site, members, member, decisions, clock, log, signal } = options;
@@ -52,6 +53,10 @@ export function startRoomKeeping(options: RoomKeepingOptions): RoomKeeping {
   let complaint: string | null = null;
   let flowSeen: string | null = null;
   let startedAnewMs = Number.NEGATIVE_INFINITY;
+  /** `outlast restart` is taking standbys down in its own order. */
+  let rollingRestart = false;
+  /** A standby cannot lower a limit before it has replayed the primary's change, which a delayed one does much later. */
+  let tried = { because: "", backoffMs: 0 };
 
   /** null: nobody serves, or somebody can't tell enough. */
   async function look(): Promise<RoomSeen | null> {
@@ -59,6 +64,7 @@ export function startRoomKeeping(options: RoomKeepingOptions): RoomKeeping {
     const record = view?.epoch?.value;
     const primary = record?.phase === "opened" ? record.primary : null;
     let streaming: readonly string[] = [];
+    rollingRestart = false;
     const sites = await Promise.all(
       members.map(async (each): Promise<SiteRoom> => {
         const own = each.name === site ? options.observed() : null;
@@ -70,6 +76,8 @@ export function startRoomKeeping(options: RoomKeepingOptions): RoomKeeping {
         }
         const status = await peerStatus(each, signal);
         if (typeof status === "string") return { site: each.name, room: null };
+        const { kind, step } = status.operations?.running ?? {};
+        if (kind === "restart" && (step?.kind === "check" || step?.kind === "restart")) rollingRestart = true;
         if (each.name === primary)
           streaming = streamingTo(
             (status.recovery?.standbys ?? []).map(({ site: name, state }) => ({ name, state })),
@@ -94,7 +102,7 @@ export function startRoomKeeping(options: RoomKeepingOptions): RoomKeeping {
     const follows = own.role === "standby" && own.following === record?.epoch && record?.phase === "opened";
     const flow = view?.flow?.value;
     const waited = flow === undefined || currentStep(flow)?.kind === "checkpoint";
-    return follows && waited && options.actions.doing() === null;
+    return follows && waited && !rollingRestart && options.actions.doing() === null;
   }
 
   /** Whether something is to be done yet. */
@@ -105,12 +113,21 @@ export function startRoomKeeping(options: RoomKeepingOptions): RoomKeeping {
     complaint = asked.kind === "done" ? null : asked.failure.what;
     if (seen === null || seen.primary === site || asked.kind !== "done") return false;
     const turn = roomTurn(site, seen);
-    if (turn.kind === "fits") return false;
+    if (turn.kind === "fits") {
+      if (seen.sites.some((each) => each.site === site && each.room !== null))
+        tried = { because: "", backoffMs: 0 };
+      return false;
+    }
+    const backoffMs = turn.because === tried.because ? tried.backoffMs : 0;
     const own = options.observed();
     const broken = own.kind === "known" ? own.value.settings?.broken : null;
     if (broken != null)
       complaint = `it is not started anew for ${turn.because}: it would not start (${broken})`;
-    else if (turn.kind === "start-anew" && isFree()) {
+    else if (turn.kind === "start-anew" && isFree() && clock.nowMs() - startedAnewMs >= backoffMs) {
+      tried = {
+        because: turn.because,
+        backoffMs: Math.min(Math.max(2 * backoffMs, AT_REST_MS), BACKOFF_MAX_MS),
+      };
       log.info(`the engine is started anew: ${turn.because}`);
       await member.startAnew(START_GRACE_MS);
       startedAnewMs = clock.nowMs();

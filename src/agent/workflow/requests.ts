@@ -7,6 +7,7 @@ import type { WorkflowAnswers } from "../server.ts";
 import { mayLeave } from "../../recovery/may-leave.ts";
 import { silentAtMs } from "../../recovery/next-swap.ts";
 import type { SiteState } from "../../recovery/site-state.ts";
+import { bestTarget, type TargetSite, whyNotTarget } from "../../recovery/switchover-target.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import type { Log } from "../../runtime/log.ts";
 import type { Allow } from "./allowing.ts";
@@ -26,6 +27,8 @@ export interface WorkflowRequestsOptions {
   readonly decisions: Decisions;
   readonly flows: FlowStore;
   readonly allow: Allow;
+  /** As their agents and the primary report them now, in the order of preference. */
+  readonly standbys: () => Promise<readonly TargetSite[]>;
   readonly clock: Clock;
   readonly log: Pick<Log, "emit">;
   readonly signal: AbortSignal;
@@ -41,6 +44,7 @@ export const workflowAnswerOf = (record: WorkflowRecord): WorkflowAnswer => ({
   ended: record.ended,
   endedBecause: record.endedBecause,
   by: record.requestedBy,
+  ...(record.request.kind === "switchover" ? { from: record.request.from } : {}),
 });
 
 /** Pure: the request, or why it makes no sense now. */
@@ -129,18 +133,35 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
     return workflowAnswerOf(wanted);
   }
 
+  /** Chooses the target of a switchover that names none, and refuses a target that must not become the primary. */
+  async function withTarget(asked: WorkflowAsked): Promise<WorkflowAsked | { readonly refused: string }> {
+    if ((asked.kind !== "switchover" && asked.kind !== "failback") || options.withoutStandbys) return asked;
+    const standbys = await options.standbys();
+    if (asked.kind === "switchover" && asked.to === undefined) {
+      const to = bestTarget(standbys);
+      return typeof to === "string" ? { ...asked, to } : to;
+    }
+    const target = standbys.find(({ name }) => name === asked.to);
+    if (target === undefined) return asked;
+    // A failback first waits for its target to catch up, which may end the target's problems.
+    const refused = whyNotTarget(asked.kind === "failback" ? { ...target, problems: [] } : target);
+    return refused === null ? asked : { refused };
+  }
+
   return {
     token,
-    async begin(asked, person) {
+    async begin(typed, person) {
+      const asked = await withTarget(typed);
+      if ("refused" in asked) return asked;
       const state = decisions.state();
       const { view } = state;
       if (view === null) return { refused: "the store has not answered yet" };
-      const meant = requestOf(asked, view, site, sites, candidates[0]);
-      if ("refused" in meant) return meant;
-      if (options.withoutStandbys && NEED_A_STANDBY.has(meant.kind))
+      if (options.withoutStandbys && NEED_A_STANDBY.has(asked.kind))
         return {
           refused: `this engine has no standbys, so it moves by its backups: stop whoever writes, then 'outlast backup now', 'outlast fence --site ${view.opened?.value.primary}' and 'outlast failover --to SITE'`,
         };
+      const meant = requestOf(asked, view, site, sites, candidates[0]);
+      if ("refused" in meant) return meant;
       const request: WorkflowRequest =
         isCold && meant.kind === "failover" ? { ...meant, restores: true } : meant;
       const well =

@@ -1,14 +1,20 @@
 // Workflows at this site: what people ask for, what is carried on, and what its steps need to know of the other sites.
 import { join } from "node:path";
-import type { Objective } from "../../domain/plan.ts";
+import type { Reading } from "../../domain/outcome.ts";
+import type { Objective, Plan } from "../../domain/plan.ts";
+import type { EngineConfiguration, Observation } from "../../engines/contract.ts";
 import { newWorkflow } from "../../recovery/advance.ts";
 import { type JudgedLoss, lossEvent, lossWords } from "../../recovery/failover-loss.ts";
 import { pastEntries } from "../../recovery/past.ts";
+import { whyNotTarget } from "../../recovery/switchover-target.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import { closeToOthers, OWNER_ONLY, readText, writeFileAtomic } from "../../runtime/files.ts";
 import type { Log } from "../../runtime/log.ts";
 import { newId } from "../../runtime/random.ts";
 import type { WorkflowAnswers } from "../server.ts";
+import { readCluster } from "../operations/cluster-state.ts";
+import { startOperations } from "../operations/operations.ts";
+import type { ProblemBoard } from "../readiness/problem-board.ts";
 import { startAllowing } from "./allowing.ts";
 import { carryWorkflowsOn } from "./carry-on.ts";
 import type { DataMember } from "../member/data-member.ts";
@@ -29,6 +35,13 @@ import { startWorkflowRequests } from "./requests.ts";
 export interface WorkflowsOptions {
   readonly site: string;
   readonly plan: RecoveryPlan;
+  readonly wholePlan: Plan;
+  /** The agent's own directory. */
+  readonly dataFolder: string;
+  /** null: Outlast does not manage this engine's configuration. */
+  readonly configuration: EngineConfiguration | null;
+  readonly observed: () => Reading<Observation>;
+  readonly problems: ProblemBoard;
   readonly objectives: readonly Objective[];
   readonly member: DataMember;
   readonly memory: AgentMemory;
@@ -120,27 +133,46 @@ export function startWorkflows(options: WorkflowsOptions): Workflows {
     options.closeFence();
   }
 
+  const standbys = async () => (await readCluster(options)).standbys;
+
+  /** The last check before the primary is drained. It also covers a failback, and a request that an earlier release has accepted. */
+  async function whyNoMove(): Promise<string | null> {
+    const to = decisions.state().view?.flow?.value.request.to;
+    const target = (await standbys()).find(({ name }) => name === to);
+    return (target === undefined ? null : whyNotTarget(target)) ?? (await options.whyNoMove());
+  }
+
+  const requests = startWorkflowRequests({
+    site,
+    sites,
+    candidates: plan.candidates,
+    isCold: plan.isCold,
+    withoutStandbys: options.withoutStandbys,
+    token: options.token,
+    decisions,
+    flows,
+    allow,
+    standbys,
+    clock,
+    log,
+    signal,
+  });
+  const operations = startOperations({ ...options, workflows: requests });
+
   return {
     news: startWorkflowNews(flows, decisions, signal),
     answers: {
-      ...startWorkflowRequests({
-        site,
-        sites,
-        candidates: plan.candidates,
-        isCold: plan.isCold,
-        withoutStandbys: options.withoutStandbys,
-        token: options.token,
-        decisions,
-        flows,
-        allow,
-        clock,
-        log,
-        signal,
-      }),
+      ...requests,
+      operations: operations.answers,
       async past() {
-        const [known, all] = await Promise.all([past.read(signal), flows.all(signal)]);
-        if (known === null || all === null) return null;
-        return pastEntries({ ...known, flows: all.map(({ value }) => value) });
+        const [known, all, routine] = await Promise.all([
+          past.read(signal),
+          flows.all(signal),
+          operations.past(),
+        ]);
+        if (known === null || all === null || routine === null) return null;
+        const moves = pastEntries({ ...known, flows: all.map(({ value }) => value) });
+        return [...moves, ...routine].toSorted((a, b) => (a.at ?? "").localeCompare(b.at ?? ""));
       },
     },
     loss: losses.seen,
@@ -155,8 +187,9 @@ export function startWorkflows(options: WorkflowsOptions): Workflows {
         setFenced,
         allow,
         tellEpochs,
+        whyNoMove,
       };
-      await Promise.all([carryWorkflowsOn(around), draining.run(), losses.run()]);
+      await Promise.all([carryWorkflowsOn(around), draining.run(), losses.run(), operations.run()]);
     },
   };
 }

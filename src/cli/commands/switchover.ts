@@ -1,11 +1,31 @@
-// `outlast switchover`: moves the primary to another site; docs/recovery.md.
-import type { Command } from "commander";
+// `outlast switchover`: moves the primary to another site, now or at a given time; docs/recovery.md, docs/operations.md.
+import { type Command, Option } from "commander";
+import { momentFrom } from "../backup-options.ts";
+import { requestOperation } from "../operation-verb.ts";
 import { runWorkflow, workflowCommand, type WorkflowOptions } from "../workflow-verb.ts";
 
+interface Options extends WorkflowOptions {
+  readonly to?: string;
+  readonly at?: string;
+  readonly cancel?: boolean;
+}
+
+async function switchover(options: Options): Promise<void> {
+  const { to, at, cancel = false } = options;
+  if (at === undefined && !cancel)
+    return await runWorkflow(options, { kind: "switchover", ...(to === undefined ? {} : { to }) });
+  const { operation } = await requestOperation(
+    options,
+    at === undefined ? { kind: "cancel-switchover" } : { kind: "scheduled-switchover", at, to },
+  );
+  process.stdout.write(`${cancel ? "cancelled" : "scheduled"}: ${operation.summary}\n`);
+}
+
 export function build(): Command {
-  return workflowCommand("switchover", "Move the primary to another site, on purpose and without loss")
-    .requiredOption("--to <site>", "where it shall serve")
-    .action((options: WorkflowOptions & { readonly to: string }) =>
-      runWorkflow(options, { kind: "switchover", to: options.to }),
-    );
+  return workflowCommand("switchover", "Move the primary to another site without data loss")
+    .option("--to <site>", "the new primary (default: the eligible standby with the least lag)")
+    .option("--at <time>", "schedule it; a time without a zone is in this machine's zone", momentFrom)
+    .addOption(new Option("--cancel", "cancel the scheduled switchover").conflicts(["to", "at"]))
+    .addHelpText("after", "\nExample:\n  outlast switchover --to paris --at '2027-01-31 02:00 Europe/Paris'")
+    .action(switchover);
 }

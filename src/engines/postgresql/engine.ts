@@ -5,6 +5,7 @@ import type { Engine } from "../contract.ts";
 import { layoutOf } from "./layout.ts";
 import { postgresqlChecks } from "./checks/checks.ts";
 import { postgresqlEngineClient } from "./client.ts";
+import { postgresqlConfiguration } from "./configuration.ts";
 import { hasPostgresqlData } from "./copies.ts";
 import { postgresqlLaunch } from "./launch.ts";
 import { attachPostgresql } from "./member.ts";
@@ -28,6 +29,7 @@ export function postgresqlEngine(options: ProvisionOptions & { readonly clock?: 
     sitesOwn: { keep: keepSitesOwn, putBack: putSitesOwnBack },
     writtenBy: async (folder) => (await readText(`${layoutOf(folder).data}/PG_VERSION`))?.trim() ?? null,
     attach: (member) => attachPostgresql(member, clock),
+    configuration: (installed, member) => postgresqlConfiguration(installed, member, clock),
     client: postgresqlEngineClient,
     replication: {
       ports: POSTGRESQL_PORTS,

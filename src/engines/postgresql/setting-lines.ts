@@ -45,3 +45,12 @@ export const commentedOut = (text: string, names: readonly string[]): string =>
 /** For a boolean setting, and for one such as archive_mode that accepts the spellings of a boolean. */
 export const isOn = (value: string | undefined): boolean =>
   value !== undefined && !/^(?:|off?|f(?:alse)?|no?|0)$/i.test(value);
+
+/** Replaces or adds the given settings at the end, and removes those that are null. All other lines stay as they are. */
+export function withSettings(text: string, changes: Readonly<Record<string, string | null>>): string {
+  const kept = text.split("\n").filter((line) => !Object.hasOwn(changes, settingIn(line)?.name ?? ""));
+  const set = Object.entries(changes).flatMap(([name, value]) =>
+    value === null ? [] : [[name, value] as const],
+  );
+  return kept.join("\n").replace(/(?<=[^\n])$/, "\n") + settingsText(Object.fromEntries(set));
+}

@@ -1,9 +1,10 @@
 // What the user's settings come to at this site, so that sites can be compared (status/alike.ts) and standbys have as much room as any of
 // them asks for (room.ts). PostgreSQL reads its files for it, also what has been changed since it last took them in.
 import { z } from "zod";
+import { done, type Outcome } from "../../domain/outcome.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import type { SiteSettings } from "../contract.ts";
-import type { Connections } from "./connections.ts";
+import type { Connections, Row } from "./connections.ts";
 import { startNowAndThen } from "./now-and-then.ts";
 import { AT_LEAST_AS_THE_PRIMARY } from "./yours.ts";
 
@@ -28,6 +29,8 @@ const TEXTS_TOLD = [
 ];
 /** They are Outlast's, or a machine's. */
 const NOT_TOLD = ["port", "ssl", "unix_socket_permissions", "log_file_mode", "data_directory_mode"];
+/** Given on the command line, but their source is "override". */
+const SET_AT_START = ["config_file", "data_directory", "hba_file"];
 const NOT_TOLD_OF = "Reporting and Logging / Where to Log";
 
 const list = (names: readonly string[]) => names.map((name) => `'${name}'`).join(", ");
@@ -36,6 +39,9 @@ const ROOM = list(AT_LEAST_AS_THE_PRIMARY.map(([, setting]) => setting));
 /**
  * A setting that waits for a start can't be applied now either, and says so in the same words as one whose value is wrong. So of those that
  * need a start only what is no number is told.
+ *
+ * Reading pg_file_settings updates this session's pending_restart flags, so `written` is counted first. PostgreSQL also flags a setting that
+ * the command line overrides, and keeps the flag of one that was added and removed again: a restart would change neither.
  */
 const QUESTION = `WITH written AS MATERIALIZED (SELECT f.*, s.context FROM pg_file_settings f LEFT JOIN pg_settings s USING (name))
 SELECT json_build_object(
@@ -45,6 +51,12 @@ SELECT json_build_object(
   'room', (SELECT json_object_agg(name, json_build_object('has', setting::bigint, 'most', max_val::bigint, 'least', min_val::bigint,
       'wants', coalesce((SELECT w.setting FROM written w WHERE w.name = s.name ORDER BY seqno DESC LIMIT 1), boot_val)))
     FROM pg_settings s WHERE name IN (${ROOM})),
+  'version', split_part(current_setting('server_version'), ' ', 1),
+  'pendingRestart', (SELECT coalesce(json_agg(name ORDER BY name), '[]') FROM pg_settings s
+    WHERE (SELECT count(*) FROM written) > 0 AND pending_restart AND name NOT IN (${ROOM}) AND source <> 'command line'
+    AND name NOT IN (${list(SET_AT_START)})
+    AND (EXISTS (SELECT FROM written w WHERE lower(w.name) = lower(s.name))
+      OR (source = 'configuration file' AND setting IS DISTINCT FROM boot_val))),
   'errors', (SELECT coalesce(json_agg(concat(sourcefile, ' line ', sourceline, ': ', concat_ws(': ', name, error)) ORDER BY seqno), '[]')
     FROM written WHERE error IS NOT NULL AND context IS DISTINCT FROM 'postmaster')
 )::text AS told`;
@@ -55,8 +67,14 @@ const answer = z
     set: z.record(z.string(), z.string()),
     room: z.record(z.string(), room),
     errors: z.array(z.string()),
+    version: z.string(),
+    pendingRestart: z.array(z.string()),
   })
-  .transform(siteSettings);
+  .transform((told) => ({
+    ...siteSettings(told),
+    version: told.version,
+    pendingRestart: told.pendingRestart,
+  }));
 
 /** Pure. What is no number, or out of range, is what it would not start with. */
 export function siteSettings(told: {
@@ -84,8 +102,17 @@ function numberOf(text: string): number | null {
   return Number.isNaN(value) ? null : Math.round(value);
 }
 
+const toldIn = ([row]: readonly Row[]): unknown =>
+  row === undefined ? null : JSON.parse(String(row["told"]));
+
 /** null: not asked yet. */
 export const watchSiteSettings = (connections: Connections, clock: Clock): (() => SiteSettings | null) =>
-  startNowAndThen(connections, clock, EVERY_MS, QUESTION, answer, ([row]) =>
-    row === undefined ? null : (JSON.parse(String(row["told"])) as unknown),
-  );
+  startNowAndThen(connections, clock, EVERY_MS, QUESTION, answer, toldIn);
+
+export async function readSiteSettings(
+  connections: Connections,
+  signal: AbortSignal,
+): Promise<Outcome<z.infer<typeof answer>>> {
+  const asked = await connections.query({ name: null, text: QUESTION, readOnly: true }, signal);
+  return asked.kind === "done" ? done(answer.parse(toldIn(asked.value))) : asked;
+}

@@ -1,0 +1,83 @@
+// What all data sites report at one moment, reduced to what a restart or a switchover is decided on.
+import type { AgentStatus } from "../../api/agent.ts";
+import type { Plan } from "../../domain/plan.ts";
+import type { Acknowledgers } from "../../recovery/restart-rules.ts";
+import type { RoomHere } from "../../recovery/room.ts";
+import type { TargetSite } from "../../recovery/switchover-target.ts";
+import type { Decisions } from "../loop/decisions.ts";
+import type { RecoveryPlan } from "../loop/options.ts";
+import { peerStatus } from "../loop/peers.ts";
+
+export interface ClusterState {
+  /** null: no epoch is open. */
+  readonly primary: string | null;
+  /** A string says why the site's status is unknown. */
+  readonly statuses: ReadonlyMap<string, AgentStatus | string>;
+  /** In the plan's order of preference. */
+  readonly standbys: readonly TargetSite[];
+  /** null: the primary does not say who streams from it. */
+  readonly acknowledgers: Acknowledgers | null;
+  /** The connection, worker and lock limits of every other site. */
+  readonly othersLimits: readonly (RoomHere | null)[];
+}
+
+export interface ClusterOptions {
+  readonly site: string;
+  readonly plan: RecoveryPlan;
+  readonly wholePlan: Pick<Plan, "sites">;
+  readonly decisions: Pick<Decisions, "state">;
+  readonly signal: AbortSignal;
+}
+
+export function openPrimary(decisions: Pick<Decisions, "state">): string | null {
+  const record = decisions.state().view?.epoch?.value;
+  return record?.phase === "opened" ? record.primary : null;
+}
+
+export async function readCluster(options: ClusterOptions): Promise<ClusterState> {
+  const { site, plan, wholePlan, decisions, signal } = options;
+  const statuses = new Map(
+    await Promise.all(plan.members.map(async (each) => [each.name, await peerStatus(each, signal)] as const)),
+  );
+  const statusOf = (name: string | null) => {
+    const status = statuses.get(name ?? "");
+    return typeof status === "object" ? status : undefined;
+  };
+  const primary = openPrimary(decisions);
+  const opened = decisions.state().view?.opened?.value;
+  const streams = statusOf(primary)?.recovery?.standbys.filter(({ state }) => state === "streaming");
+  const names = [...new Set([...plan.candidates, ...statuses.keys()])];
+  const standbys = names
+    .filter((name) => name !== primary)
+    .map((name): TargetSite => {
+      const planned = wholePlan.sites.find((each) => each.name === name);
+      const recovery = statusOf(name)?.recovery;
+      return {
+        name,
+        promote: planned?.promote,
+        applyDelayMs: planned?.applyDelayMs ?? recovery?.applyDelayMs,
+        problems: recovery === undefined ? null : (recovery.readiness?.problems ?? []),
+        fenced: recovery?.distrust != null,
+        lagBytes: streams?.find((each) => each.site === name)?.lagBytes ?? null,
+        counted: opened?.acknowledgements === 0 || opened?.standbys.includes(name) === true,
+      };
+    });
+  const counted = standbys.filter((each) => each.counted && each.lagBytes !== null).map(({ name }) => name);
+  // With `whenBehind`, an asynchronous primary holds its writers while no standby keeps up.
+  const required = Math.max(opened?.acknowledgements ?? 0, plan.whenBehind === null ? 0 : 1);
+  return {
+    primary,
+    statuses,
+    standbys,
+    acknowledgers:
+      streams === undefined || statusOf(primary)?.member.observed.kind !== "known"
+        ? null
+        : { counted, required },
+    othersLimits: names
+      .filter((name) => name !== site)
+      .map((name) => {
+        const observed = statusOf(name)?.member.observed;
+        return observed?.kind === "known" ? (observed.value.settings?.room ?? null) : null;
+      }),
+  };
+}

@@ -1,0 +1,245 @@
+// Routine operations on this site: polls the store, performs the steps that belong to this site, starts a scheduled switchover when it is due,
+// and ends an operation that another site's agent has abandoned. The command that requested an operation only follows it.
+import type { AgentStatus, PastEntry } from "../../api/agent.ts";
+import type { OperationAnswer, OperationAsked, SettingsAnswer } from "../../api/operations.ts";
+import { HIDDEN, mayBeSecret } from "../../domain/setting-changes.ts";
+import {
+  currentOperationStep,
+  type Operation,
+  type OperationStep,
+  scheduleDecision,
+  withFailure,
+  withResult,
+} from "../../recovery/operation.ts";
+import { pendingRestart } from "../../recovery/restart-rules.ts";
+import type { RoomHere } from "../../recovery/room.ts";
+import { inTurn } from "../../runtime/in-turn.ts";
+import { rest } from "../../runtime/rest.ts";
+import type { StoreMembers } from "../store/members.ts";
+import { openPrimary, readCluster } from "./cluster-state.ts";
+import {
+  NO_CONFIGURATION,
+  operationAnswerOf,
+  operationPastEntry,
+  type OperationRequestsOptions,
+  startOperationRequests,
+  STORE_SILENT,
+} from "./requests.ts";
+import { type SharedSettingsOptions, startSharedSettings } from "./shared-settings.ts";
+import { operationPerformers, type OperationStepsOptions, type StepOutcome } from "./steps.ts";
+import { type OperationsChange, startOperationStore, type StoredOperations } from "./store.ts";
+
+export type OperationsOptions = Omit<OperationStepsOptions, "applySettings" | "reportedPending"> &
+  Omit<OperationRequestsOptions, "store"> &
+  Omit<SharedSettingsOptions, "configuration"> & { readonly stores: StoreMembers };
+
+export interface OperationAnswers {
+  /** `person`: the name in the requester's certificate, if it has one. */
+  begin(
+    asked: OperationAsked,
+    person: string | null,
+  ): Promise<OperationAnswer | { readonly refused: string }>;
+  read(id: string): Promise<OperationAnswer | null>;
+  /** No names: all that `outlast config set` has set. `secrets`: the requester may see every value. */
+  settings(
+    names: readonly string[],
+    secrets: boolean,
+  ): Promise<SettingsAnswer | { readonly refused: string }>;
+  /** Adds operations and pending restarts. */
+  addTo(status: AgentStatus): AgentStatus;
+}
+
+export interface Operations {
+  readonly answers: OperationAnswers;
+  /** null: the store does not answer. */
+  past(): Promise<readonly PastEntry[] | null>;
+  run(): Promise<void>;
+}
+
+const AT_REST_MS = 1_000;
+const UNDER_WAY_MS = 200;
+/** Long enough for the agent of a step's site to restart. */
+const ABANDONED_MS = 20_000;
+/** Longer than any step takes. An operation that all agents have slept through is not resumed. */
+const EXPIRED_MS = 30 * 60_000;
+
+export function startOperations(options: OperationsOptions): Operations {
+  const { site, configuration, decisions, clock, log, signal } = options;
+  const store = startOperationStore(options.stores, `${site}/operations`, clock.wall);
+  const applySettings =
+    configuration === null
+      ? async () => null
+      : startSharedSettings({ ...options, configuration }, () => stored?.settings ?? {});
+  const performers = operationPerformers({ ...options, applySettings, reportedPending });
+  const request = startOperationRequests({ ...options, store });
+  const oneRead = inTurn();
+  let stored: StoredOperations | null = null;
+  let othersLimits: readonly (RoomHere | null)[] = [null];
+  /** This site's step of the record with that revision. Its outcome is kept until the store has taken it. */
+  let own: { readonly revision: number; outcome?: StepOutcome } | null = null;
+  let progress = { revision: 0, seenMs: 0, askedMs: 0 };
+
+  function ownSettings() {
+    const seen = options.observed();
+    return seen.kind === "known" ? seen.value.settings : undefined;
+  }
+
+  function reportedPending(): readonly string[] | null {
+    const settings = ownSettings();
+    return settings === undefined ? null : pendingRestart(settings, othersLimits);
+  }
+
+  /** One read at a time, so that `stored` never goes back. */
+  const refresh = () =>
+    oneRead(async () => {
+      const seen = await store.read(signal);
+      stored = seen ?? stored;
+      return seen;
+    });
+
+  async function write(seen: StoredOperations, change: OperationsChange): Promise<void> {
+    if (!(await store.write(seen, change, signal))) return; // the next poll finds out what the store has
+    for (const record of [change.running, change.scheduled])
+      if (record?.ended != null) log.info(`${record.summary}: ${record.endedBecause ?? record.ended}`);
+    await refresh();
+  }
+
+  async function perform(seen: StoredOperations, running: Operation, step: OperationStep): Promise<void> {
+    const revision = seen.revisions.running;
+    if (own?.revision !== revision) {
+      if (own !== null && own.outcome === undefined) return; // one step at a time
+      const ended = performers[step.kind](running)
+        .catch((cause: Error): StepOutcome => ({ refused: cause.message }))
+        .then((outcome) => void (own = { revision, outcome }));
+      own = { revision };
+      await Promise.race([ended, clock.sleep(UNDER_WAY_MS, signal)]);
+    }
+    const { outcome } = own;
+    if (outcome === undefined || signal.aborted) return;
+    if ("refused" in outcome)
+      return await write(seen, { running: withFailure(running, `${site}: ${outcome.refused}`) });
+    const changes =
+      step.kind === "commit" && running.request.kind === "config" ? running.request.changes : null;
+    const set = Object.entries(changes ?? {}).map(
+      ([name, value]) => [name, { value, change: running.id }] as const,
+    );
+    await write(seen, {
+      running: withResult(running, outcome),
+      ...(changes === null ? {} : { settings: { ...seen.settings, ...Object.fromEntries(set) } }),
+    });
+  }
+
+  async function watchOther(seen: StoredOperations, running: Operation, step: OperationStep): Promise<void> {
+    const nowMs = clock.nowMs();
+    if (progress.revision !== seen.revisions.running)
+      progress = { revision: seen.revisions.running, seenMs: nowMs, askedMs: nowMs };
+    if (nowMs - progress.askedMs < ABANDONED_MS / 8) return;
+    const status = (await readCluster(options)).statuses.get(step.site);
+    const works = typeof status === "object" && status.operations?.running?.id === running.id;
+    progress = { ...progress, askedMs: nowMs, seenMs: works ? nowMs : progress.seenMs };
+    if (nowMs - progress.seenMs > ABANDONED_MS)
+      await write(seen, { running: withFailure(running, `the agent of ${step.site} has stopped answering`) });
+  }
+
+  async function carryOn(seen: StoredOperations): Promise<void> {
+    const { running } = seen;
+    const step = running === null ? null : currentOperationStep(running);
+    if (running === null || step === null) return;
+    if (Date.parse(clock.wall()) - Date.parse(running.changedAt) > EXPIRED_MS)
+      return await write(seen, { running: withFailure(running, `no progress since ${running.changedAt}`) });
+    await (step.site === site ? perform(seen, running, step) : watchOther(seen, running, step));
+  }
+
+  async function keepSchedule(seen: StoredOperations): Promise<void> {
+    const { scheduled } = seen;
+    if (scheduled?.request.kind !== "scheduled-switchover") return;
+    const { view } = decisions.state();
+    // An agent that has been cut off may still know an earlier primary.
+    if (view === null || view.revision < seen.revisions.scheduled) return;
+    const decision = scheduleDecision(
+      { primary: scheduled.primary, at: scheduled.request.at },
+      {
+        primary: openPrimary(decisions),
+        paused: view.control?.value.paused === true,
+        wallMs: Date.parse(clock.wall()),
+      },
+    );
+    if (typeof decision === "object")
+      await write(seen, { scheduled: { ...scheduled, ended: "cancelled", endedBecause: decision.cancel } });
+    else if (decision === "run" && scheduled.primary === site && seen.revisions.running === 0)
+      await write(seen, { scheduled: null, running: scheduled });
+  }
+
+  async function followStore(): Promise<void> {
+    while (!signal.aborted) {
+      const seen = await refresh();
+      if (seen !== null) {
+        await keepSchedule(seen);
+        await carryOn(seen);
+      }
+      await rest(clock, seen?.running == null ? AT_REST_MS : UNDER_WAY_MS, signal);
+    }
+  }
+
+  async function keepSettings(): Promise<void> {
+    while (configuration !== null && !signal.aborted) {
+      await applySettings();
+      const aboveOwn = Object.values(ownSettings()?.room ?? {}).some(({ has, wants }) => has > wants);
+      othersLimits = aboveOwn ? (await readCluster(options)).othersLimits : [null];
+      await rest(clock, AT_REST_MS, signal);
+    }
+  }
+
+  async function settings(asked: readonly string[], secrets: boolean) {
+    if (configuration === null) return { refused: NO_CONFIGURATION };
+    const shared = (await store.read(signal))?.settings;
+    if (shared === undefined) return { refused: STORE_SILENT };
+    const names =
+      asked.length > 0 ? asked : Object.keys(shared).filter((name) => shared[name]?.value !== null);
+    const values = await configuration.values(names, signal);
+    if (values.kind !== "done") return { refused: values.failure.what };
+    const shown = (name: string, value: string | null = null) =>
+      value !== null && !secrets && mayBeSecret(name) ? HIDDEN : value;
+    const pending = reportedPending()?.map((name) => name.toLowerCase()) ?? [];
+    return {
+      site,
+      settings: names.toSorted().map((name) => ({
+        name,
+        value: shown(name, values.value[name]),
+        configured: shown(name, shared[name]?.value),
+        pendingRestart: pending.includes(name),
+      })),
+    };
+  }
+
+  return {
+    answers: {
+      async begin(asked, person) {
+        const begun = await request(asked, person);
+        await refresh();
+        return begun;
+      },
+      async read(id) {
+        const found = (await store.list(signal, id))?.find((each) => each.id === id);
+        return found === undefined ? null : operationAnswerOf(found);
+      },
+      settings,
+      addTo(status) {
+        const answerOf = (record?: Operation | null) => (record == null ? null : operationAnswerOf(record));
+        const pending = reportedPending();
+        const { recovery } = status;
+        return {
+          ...status,
+          ...(recovery === undefined || pending === null
+            ? {}
+            : { recovery: { ...recovery, pendingRestart: pending } }),
+          operations: { running: answerOf(stored?.running), scheduled: answerOf(stored?.scheduled) },
+        };
+      },
+    },
+    past: async () => (await store.list(signal))?.map(operationPastEntry) ?? null,
+    async run() {
+      await Promise.all([followStore(), keepSettings()]);
+    },
+  };
+}

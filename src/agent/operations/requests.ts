@@ -1,0 +1,181 @@
+// Accepts or refuses requests for routine operations, and describes operations for status and history.
+import type { PastEntry } from "../../api/agent.ts";
+import type { OperationAnswer, OperationAsked } from "../../api/operations.ts";
+import { isCold, type Plan, volumeOf } from "../../domain/plan.ts";
+import { describeChanges } from "../../domain/setting-changes.ts";
+import type { EngineConfiguration } from "../../engines/contract.ts";
+import {
+  currentOperationStep,
+  isPastChecks,
+  type Operation,
+  type OperationRequest,
+  operationSteps,
+} from "../../recovery/operation.ts";
+import { whyNotTarget } from "../../recovery/switchover-target.ts";
+import type { Clock } from "../../runtime/clock.ts";
+import type { Log } from "../../runtime/log.ts";
+import { newId } from "../../runtime/random.ts";
+import { type ClusterOptions, type ClusterState, readCluster } from "./cluster-state.ts";
+import type { OperationStore } from "./store.ts";
+
+export interface OperationRequestsOptions extends ClusterOptions {
+  readonly wholePlan: Plan;
+  readonly withoutStandbys: boolean;
+  readonly configuration: EngineConfiguration | null;
+  readonly store: OperationStore;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+export const NO_CONFIGURATION =
+  "'reload', 'config' and 'restart --pending' need PostgreSQL with 'databases: yours' in the plan";
+export const STORE_SILENT = "the store does not answer; see 'outlast status'";
+
+const reported = ({ steps, results }: Operation) =>
+  results.flatMap(({ what }, index) =>
+    what === null ? [] : [{ step: steps[index]?.kind ?? "", what, by: steps[index]?.site ?? "" }],
+  );
+
+export const operationAnswerOf = (operation: Operation): OperationAnswer => ({
+  id: operation.id,
+  kind: operation.request.kind,
+  summary: operation.summary,
+  by: operation.by,
+  ...(operation.request.kind === "scheduled-switchover" ? { at: operation.request.at } : {}),
+  step: currentOperationStep(operation),
+  proofs: reported(operation).map(({ what, by }) => ({ what, by })),
+  changed: isPastChecks(operation),
+  ended: operation.ended,
+  endedBecause: operation.endedBecause,
+});
+
+export const operationPastEntry = (operation: Operation): PastEntry => ({
+  at: operation.askedAt,
+  kind: operation.request.kind,
+  by: operation.by,
+  person: operation.person,
+  why: operation.reason,
+  from: null,
+  to: null,
+  epoch: null,
+  outcome: operation.ended ?? "running",
+  because: operation.endedBecause,
+  predictedLoss: null,
+  reallyLost: null,
+  steps: [{ step: "request", what: operation.summary, by: operation.by }, ...reported(operation)],
+});
+
+function summaryOf(request: OperationRequest, primary: string): string {
+  switch (request.kind) {
+    case "restart":
+      return `restart of ${request.site ?? "all sites"}${request.pendingOnly === true ? " where pending" : ""}`;
+    case "reload":
+      return `reload of ${request.site ?? "all sites"}`;
+    case "config":
+      return describeChanges(request.changes);
+    case "scheduled-switchover":
+      return `switchover from ${primary} to ${request.to ?? "the best standby"} at ${request.at}`;
+    default:
+      return request satisfies never;
+  }
+}
+
+function whyNotTakingPart(site: string, { statuses }: ClusterState): string | null {
+  const status = statuses.get(site);
+  if (typeof status !== "object")
+    return `the agent of ${site} does not answer (${status}): bring the site back first; nothing was changed`;
+  return status.operations === undefined
+    ? `the agent of ${site} is too old for this command: upgrade Outlast there first`
+    : null;
+}
+
+export function startOperationRequests(options: OperationRequestsOptions) {
+  const { plan, wholePlan, configuration, decisions, store, clock, log, signal } = options;
+  const sites = plan.members.map(({ name }) => name);
+
+  function whyUnsupported(request: OperationRequest): string | null {
+    const named =
+      request.kind === "scheduled-switchover" ? request.to : "site" in request ? request.site : undefined;
+    if (named !== undefined && !sites.includes(named)) return `${named} is not a site with data`;
+    if (options.withoutStandbys || isCold(wholePlan))
+      return "this command needs a plan with running standbys";
+    if (request.kind === "scheduled-switchover") return null;
+    if (volumeOf(wholePlan) !== null)
+      return "this command does not support a database on a replicated volume";
+    if (request.kind === "restart" && request.pendingOnly !== true) return null;
+    if (configuration === null) return NO_CONFIGURATION;
+    const names = request.kind === "config" ? Object.keys(request.changes) : [];
+    return names.map((name) => configuration.whyReserved(name)).find((why) => why !== null) ?? null;
+  }
+
+  function whyNotScheduled(request: OperationRequest, { primary, standbys }: ClusterState): string | null {
+    if (request.kind !== "scheduled-switchover") return null;
+    const now = clock.wall();
+    if (Date.parse(request.at) <= Date.parse(now)) return `${request.at} is in the past (it is ${now})`;
+    if (decisions.state().view?.control?.value.paused === true)
+      return "the workload is paused: run 'outlast resume' first";
+    if (request.to === primary) return `${primary} is the primary already`;
+    const target = standbys.find(({ name }) => name === request.to);
+    return target === undefined ? null : whyNotTarget(target);
+  }
+
+  async function cancel(by: string): Promise<OperationAnswer | { readonly refused: string }> {
+    const seen = await store.read(signal);
+    if (seen === null) return { refused: STORE_SILENT };
+    if (seen.scheduled === null)
+      return {
+        refused:
+          seen.running?.request.kind === "scheduled-switchover"
+            ? "the scheduled switchover has already begun"
+            : "no switchover is scheduled",
+      };
+    const scheduled = { ...seen.scheduled, ended: "cancelled", endedBecause: `cancelled by ${by}` } as const;
+    return (await store.write(seen, { scheduled }, signal))
+      ? operationAnswerOf(scheduled)
+      : { refused: "the cancellation was not confirmed; see 'outlast status'" };
+  }
+
+  return async function begin(
+    { request, by, reason }: OperationAsked,
+    person: string | null,
+  ): Promise<OperationAnswer | { readonly refused: string }> {
+    if (request.kind === "cancel-switchover") return await cancel(by);
+    const unsupported = whyUnsupported(request);
+    if (unsupported !== null) return { refused: unsupported };
+    const [cluster, seen] = await Promise.all([readCluster(options), store.read(signal)]);
+    if (seen === null) return { refused: STORE_SILENT };
+    const { primary } = cluster;
+    if (primary === null) return { refused: "no site is the primary now; see 'outlast status'" };
+    const steps = operationSteps(request, primary, sites);
+    const slot = request.kind === "scheduled-switchover" ? "scheduled" : "running";
+    const occupied = `another operation is ${slot}: ${seen[slot]?.summary ?? "of a later release"}`;
+    const refused =
+      steps.map(({ site }) => whyNotTakingPart(site, cluster)).find((why) => why !== null) ??
+      whyNotScheduled(request, cluster) ??
+      (seen.revisions[slot] === 0
+        ? null
+        : `${occupied}; ${slot === "running" ? "wait for it" : "remove it with 'outlast switchover --cancel'"}`);
+    if (refused !== null) return { refused };
+    const operation: Operation = {
+      id: newId().slice(0, 12),
+      request,
+      summary: summaryOf(request, primary),
+      primary,
+      by,
+      person,
+      reason: reason ?? null,
+      askedAt: clock.wall(),
+      changedAt: clock.wall(),
+      steps,
+      results: [],
+      ended: null,
+      endedBecause: null,
+    };
+    if (!(await store.write(seen, { [slot]: operation }, signal)))
+      return {
+        refused: "another operation has just begun, or the store did not answer; see 'outlast history'",
+      };
+    log.info(`${operation.summary}: requested by ${by}`);
+    return operationAnswerOf(operation);
+  };
+}

@@ -1,0 +1,85 @@
+// Applies the settings in the store to this site's server. Each change is applied once, also by a site that was down when it was made. A later
+// ALTER SYSTEM on this site is the user's decision: it is reported, not undone.
+import { join } from "node:path";
+import { z } from "zod";
+import type { SiteProblem } from "../../domain/site-problem.ts";
+import type { EngineConfiguration } from "../../engines/contract.ts";
+import { readText, writeFileAtomic } from "../../runtime/files.ts";
+import { inTurn } from "../../runtime/in-turn.ts";
+import type { Log } from "../../runtime/log.ts";
+import type { DataMember } from "../member/data-member.ts";
+import type { ProblemBoard } from "../readiness/problem-board.ts";
+import type { SharedSettings } from "./store.ts";
+
+export interface SharedSettingsOptions {
+  readonly site: string;
+  readonly dataFolder: string;
+  readonly configuration: EngineConfiguration;
+  readonly member: Pick<DataMember, "hasData">;
+  readonly problems: ProblemBoard;
+  readonly log: Log;
+  readonly signal: AbortSignal;
+}
+
+/** Applies the newest settings that the agent has read. Returns why the server does not have them yet; null: it has. */
+export type ApplySettings = () => Promise<string | null>;
+
+/** Setting name → id of the change that this site has applied. */
+const appliedChanges = z.record(z.string(), z.string());
+
+export function startSharedSettings(
+  options: SharedSettingsOptions,
+  newest: () => SharedSettings,
+): ApplySettings {
+  const { site, configuration, member, problems, log, signal } = options;
+  const file = join(options.dataFolder, "settings-applied.json");
+  const oneAtATime = inTurn();
+
+  async function apply(settings: SharedSettings): Promise<string | null> {
+    const applied = appliedChanges.parse(JSON.parse((await readText(file)) ?? "{}"));
+    const due = Object.entries(settings).filter(([name, { change }]) => applied[name] !== change);
+    if (due.length === 0) return null;
+    if (!(await member.hasData())) return "it has no data directory yet";
+    // A rewind or a reseed can replace the file while the server is down, so a change counts as applied only after a reload.
+    await configuration.write(Object.fromEntries(due.map(([name, { value }]) => [name, value])));
+    const reloaded = await configuration.reload(signal);
+    if (reloaded.kind !== "done") return reloaded.failure.what;
+    const changes = Object.fromEntries(due.map(([name, { change }]) => [name, change]));
+    await writeFileAtomic(file, JSON.stringify({ ...applied, ...changes }));
+    log.info(`applied the change of ${Object.keys(changes).join(", ")} from 'outlast config'`);
+    return null;
+  }
+
+  async function overridden(settings: SharedSettings): Promise<SiteProblem[]> {
+    const set = Object.entries(settings).filter(([, { value }]) => value !== null);
+    if (set.length === 0 || !(await member.hasData())) return [];
+    const written = await configuration.written();
+    const names = set.filter(([name, { value }]) => written[name] !== value).map(([name]) => name);
+    if (names.length === 0) return [];
+    const cause = `${names.join(", ")} was changed on ${site} after 'outlast config set', for example by ALTER SYSTEM`;
+    const remedy = "run 'outlast config set' or 'outlast config unset' for it again";
+    return [{ code: "SETTING_DIFFERS", severity: "warning", cause, remedy }];
+  }
+
+  const notApplied = (why: string): SiteProblem => ({
+    code: "SETTING_NOT_APPLIED",
+    severity: "warning",
+    cause: `${site} has not applied a change from 'outlast config' yet: ${why}`,
+    remedy: "remove the cause; the agent retries every second",
+  });
+
+  return () =>
+    oneAtATime(async () => {
+      const settings = newest();
+      if (Object.keys(settings).length === 0) return null;
+      try {
+        const why = await apply(settings);
+        problems.report("settings", why === null ? await overridden(settings) : [notApplied(why)]);
+        return why;
+      } catch (cause) {
+        // A full or failing disk is reported, and must not stop the agent.
+        problems.report("settings", [notApplied((cause as Error).message)]);
+        return (cause as Error).message;
+      }
+    });
+}

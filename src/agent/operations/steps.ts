@@ -1,0 +1,219 @@
+// Performs this site's steps of a routine operation. Every step is bounded, and can be repeated by an agent that was restarted during it.
+import type { Reading } from "../../domain/outcome.ts";
+import type { EngineConfiguration, Observation } from "../../engines/contract.ts";
+import {
+  type Operation,
+  type OperationStep,
+  resultOf,
+  type StepResult,
+  unequalFallbacks,
+} from "../../recovery/operation.ts";
+import { pendingRestart, whyCommitsWouldStop } from "../../recovery/restart-rules.ts";
+import { bestTarget } from "../../recovery/switchover-target.ts";
+import type { Clock } from "../../runtime/clock.ts";
+import type { Log } from "../../runtime/log.ts";
+import type { DataMember } from "../member/data-member.ts";
+import type { WorkflowAnswers } from "../server.ts";
+import { type ClusterOptions, openPrimary, readCluster } from "./cluster-state.ts";
+import type { ApplySettings } from "./shared-settings.ts";
+
+export interface OperationStepsOptions extends ClusterOptions {
+  readonly member: Pick<DataMember, "process" | "startAnew" | "hasData">;
+  /** null: this engine's configuration is not managed, and a restart goes without a check of it. */
+  readonly configuration: EngineConfiguration | null;
+  readonly applySettings: ApplySettings;
+  readonly observed: () => Reading<Observation>;
+  /** As `outlast status` shows it now. */
+  readonly reportedPending: () => readonly string[] | null;
+  readonly workflows: Pick<WorkflowAnswers, "begin" | "read">;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+export type StepOutcome = StepResult | { readonly refused: string };
+type Perform = (operation: Operation) => Promise<StepOutcome>;
+
+const POLL_MS = 250;
+/** For a condition that should hold already, but may be reported a moment late. */
+const SETTLE_MS = 8_000;
+/** For a standby that has just restarted to count again. */
+const REJOIN_MS = 60_000;
+const SHUTDOWN_MS = 120_000;
+/** A start replays WAL from the last restartpoint. */
+const START_MS = 600_000;
+const SILENT: StepResult = { what: null };
+
+export function operationPerformers(
+  options: OperationStepsOptions,
+): Readonly<Record<OperationStep["kind"], Perform>> {
+  const { site, member, configuration, decisions, workflows, clock, log, signal } = options;
+
+  /** Polls until there is no obstacle. Returns the last one if the time runs out. */
+  async function waitOut(limitMs: number, obstacle: () => Promise<string | null>): Promise<string | null> {
+    const untilMs = clock.nowMs() + limitMs;
+    for (;;) {
+      const why = await obstacle();
+      if (why === null || signal.aborted || clock.nowMs() >= untilMs) return why;
+      await clock.sleep(POLL_MS, signal);
+    }
+  }
+
+  /** What a restart would bring into effect. A string says why that is unknown. */
+  async function pending(): Promise<{ settings: string[]; version: string | null } | string> {
+    if (configuration === null) return { settings: [], version: null };
+    const current = await configuration.current(signal);
+    if (current.kind !== "done") return current.failure.what;
+    const { othersLimits } = await readCluster(options);
+    return { settings: pendingRestart(current.value, othersLimits), version: current.value.version };
+  }
+
+  /** Also waits until `outlast status` agrees, so that it is right as soon as the command returns. */
+  async function pendingNote(): Promise<string> {
+    let names = "";
+    await waitOut(SETTLE_MS, async () => {
+      const now = await pending();
+      if (typeof now === "string") return now;
+      names = now.settings.join(", ");
+      return names === options.reportedPending()?.join(", ") ? null : "not reported yet";
+    });
+    return names === "" ? "" : `; restart pending for ${names}`;
+  }
+
+  async function whyNotNow({ request, primary }: Operation): Promise<string | null> {
+    if (decisions.state().view?.flow !== undefined) return "a workflow is running (see 'outlast status')";
+    const { acknowledgers, standbys, primary: serving } = await readCluster(options);
+    if (acknowledgers === null) return `the primary (${serving ?? "none"}) does not answer`;
+    if (serving !== site)
+      return request.kind === "restart" && request.force === true
+        ? null
+        : whyCommitsWouldStop(site, acknowledgers);
+    if (primary !== site) return `${site} has become the primary meanwhile; run the command again`;
+    const target = bestTarget(standbys);
+    return typeof target === "string"
+      ? null
+      : `restarting the primary needs a switchover, but ${target.refused}`;
+  }
+
+  async function needsRestart(): Promise<boolean> {
+    const [now, installed] = [await pending(), await configuration?.installedVersion(signal)];
+    if (typeof now === "string" || installed?.kind !== "done") return true;
+    return now.settings.length > 0 || now.version !== installed.value;
+  }
+
+  const check: Perform = async (operation) => {
+    const { request } = operation;
+    if (!(await member.hasData())) return { refused: "it has no data yet; wait until it has been seeded" };
+    const checked = await configuration?.check(request.kind === "config" ? request.changes : {}, signal);
+    if (checked !== undefined && checked.kind !== "done") return { refused: checked.failure.what };
+    if (request.kind !== "restart") return { what: null, fallbacks: checked?.value };
+    if (request.pendingOnly === true && !(await needsRestart())) return { what: "no restart is pending" };
+    const refused = await waitOut(SETTLE_MS, () => whyNotNow(operation));
+    return refused === null ? { what: null, process: member.process() } : { refused };
+  };
+
+  /** null: the server answers, and it is the primary or the primary sees it stream. `sinceMs`: older observations do not count. */
+  async function whyNotBack(sinceMs: number): Promise<string | null> {
+    const seen = options.observed();
+    if (seen.kind === "unknown") return `the server does not answer: ${seen.reason}`;
+    if (seen.atMs <= sinceMs) return "the server does not answer yet";
+    const { primary, standbys } = await readCluster(options);
+    const streams = seen.value.quorum && standbys.find(({ name }) => name === site)?.lagBytes != null;
+    return primary === site || streams ? null : "the server runs, but does not stream from the primary";
+  }
+
+  const restart: Perform = async (operation) => {
+    const before = resultOf(operation, "check", site)?.process;
+    if (before === undefined) return SILENT;
+    // Another process runs already if the switchover, a raised connection limit or an earlier attempt has restarted the server.
+    const isOld = () => before !== null && member.process() === before;
+    const refused = await waitOut(REJOIN_MS, async () => (isOld() ? await whyNotNow(operation) : null));
+    if (refused !== null) return { refused };
+    if (isOld()) {
+      if (signal.aborted || openPrimary(decisions) === site) return { refused: `${site} is the primary` };
+      log.info(`restarting the server, as requested by ${operation.by}`);
+      await member.startAnew(SHUTDOWN_MS);
+    }
+    const stoppedMs = clock.nowMs();
+    const cannotStart = () => {
+      const seen = options.observed();
+      const late = clock.nowMs() - stoppedMs > SETTLE_MS;
+      return late && seen.kind === "unknown" && seen.reason.startsWith("it does not start");
+    };
+    let missing: string | null = null;
+    await waitOut(START_MS, async () => {
+      missing = await whyNotBack(stoppedMs);
+      return cannotStart() ? null : missing;
+    });
+    if (missing !== null) return { refused: `${String(missing)}; no further site was restarted` };
+    const now = await pending();
+    const version = typeof now === "string" || now.version === null ? "" : ` (version ${now.version})`;
+    return { what: `restarted${version}, and streaming` };
+  };
+
+  const switchover: Perform = async (operation) => {
+    const { request, by, person } = operation;
+    if (request.kind === "restart" && resultOf(operation, "check", site)?.process === undefined)
+      return SILENT;
+    const to = request.kind === "scheduled-switchover" ? request.to : undefined;
+    const asked = { kind: "switchover", by, reason: operation.reason ?? operation.summary } as const;
+    let id: string | null = null;
+    const refused = await waitOut(REJOIN_MS, async () => {
+      const running = decisions.state().view?.flow?.value;
+      if (running?.request.kind === "switchover" && running.request.from === site) id = running.id;
+      if (id !== null || (openPrimary(decisions) ?? site) !== site) return null;
+      const begun = await workflows.begin({ ...asked, ...(to === undefined ? {} : { to }) }, person);
+      if ("refused" in begun) return begun.refused;
+      id = begun.id;
+      return null;
+    });
+    if (refused !== null) return { refused: `no switchover: ${refused}` };
+    let failure: string | null = null;
+    const unfinished = await waitOut(START_MS, async () => {
+      const flow = id === null ? undefined : await workflows.read(id);
+      if (flow !== undefined && flow?.ended == null) return "it has not finished; see 'outlast status'";
+      failure = flow?.endedBecause ?? null;
+      return openPrimary(decisions) === null ? "no site is the primary; see 'outlast status'" : null;
+    });
+    const primary = openPrimary(decisions);
+    const wrong = primary === site || (to ?? primary) !== primary ? `${primary} is the primary` : null;
+    const why = unfinished ?? failure ?? wrong;
+    return why === null
+      ? { what: `switched over to ${primary}` }
+      : { refused: `the switchover failed: ${why}` };
+  };
+
+  /** After a switchover has lowered a connection limit, the standbys restart once more by themselves (member/room-keeping.ts). */
+  const verify: Perform = async (operation) => {
+    if (resultOf(operation, "check", site)?.process === undefined) return SILENT;
+    const moved = openPrimary(decisions) !== operation.primary;
+    const sinceMs = clock.nowMs();
+    const refused = await waitOut(moved ? REJOIN_MS : SETTLE_MS, async () => {
+      const now = await pending();
+      if (typeof now === "string") return now;
+      const names = [...new Set([...now.settings, ...(options.reportedPending() ?? [])])];
+      if (names.length === 0) return await whyNotBack(sinceMs);
+      return `it was restarted, but ${names.join(", ")} is still pending. A lower connection, worker or lock limit takes effect on the primary first, and on a standby after it has replayed that change: run 'outlast restart --pending'`;
+    });
+    return refused === null ? SILENT : { refused };
+  };
+
+  return {
+    check,
+    restart,
+    switchover,
+    verify,
+    async reload() {
+      const reloaded = await configuration?.reload(signal);
+      if (reloaded?.kind !== "done") return { refused: reloaded?.failure.what ?? "it cannot be reloaded" };
+      return { what: `reloaded${await pendingNote()}` };
+    },
+    async commit(operation) {
+      const refused = unequalFallbacks(operation);
+      return refused === null ? SILENT : { refused };
+    },
+    async confirm() {
+      const refused = await waitOut(REJOIN_MS, options.applySettings);
+      return refused === null ? { what: `applied${await pendingNote()}` } : { refused };
+    },
+  };
+}

@@ -1,0 +1,140 @@
+// Routine operations and shared settings in the store. All keys lie outside `state/`, so agents of earlier releases never read them.
+//
+//   operations/running     the one operation that runs
+//   operations/scheduled   the one scheduled switchover
+//   operations/settings    what `outlast config` has set and unset
+//   operations/ended/ID    the last ENDED_MAX operations, for `outlast history`
+import { z } from "zod";
+import { operationRequest } from "../../api/operations.ts";
+import { type Operation, STEP_KINDS } from "../../recovery/operation.ts";
+import { inTurn } from "../../runtime/in-turn.ts";
+import { newId } from "../../runtime/random.ts";
+import { within } from "../../runtime/within.ts";
+import type { StoreEntry } from "../../store/contract.ts";
+import type { StoreMembers } from "../store/members.ts";
+import { outlived } from "../store/past.ts";
+
+const PREFIX = "operations/";
+const ENDED = `${PREFIX}ended/`;
+const SLOTS = ["running", "scheduled", "settings"] as const;
+const ENDED_MAX = 128;
+const LIMIT_MS = 2_000;
+/** A swap is also refused if the agent does not know its author's cell yet; the refusal tells it. */
+const SWAP_TRIES = 2;
+
+const operation = z.object({
+  id: z.string(),
+  request: operationRequest,
+  summary: z.string(),
+  primary: z.string(),
+  by: z.string(),
+  person: z.string().nullable(),
+  reason: z.string().nullable(),
+  askedAt: z.string(),
+  changedAt: z.string(),
+  steps: z.array(z.object({ kind: z.enum(STEP_KINDS), site: z.string() })),
+  results: z.array(
+    z.object({
+      what: z.string().nullable(),
+      process: z.string().nullable().optional(),
+      fallbacks: z.record(z.string(), z.string().nullable()).optional(),
+    }),
+  ),
+  ended: z.enum(["done", "refused", "cancelled"]).nullable(),
+  endedBecause: z.string().nullable(),
+});
+
+/** `change`: the id of the operation that last set or unset the setting. */
+const sharedSettings = z.record(z.string(), z.object({ value: z.string().nullable(), change: z.string() }));
+export type SharedSettings = z.infer<typeof sharedSettings>;
+
+export interface StoredOperations {
+  /** null also if the record is of a later release; its revision is not 0 then. */
+  readonly running: Operation | null;
+  readonly scheduled: Operation | null;
+  readonly settings: SharedSettings;
+  /** 0: the key is absent. */
+  readonly revisions: Readonly<Record<(typeof SLOTS)[number], number>>;
+}
+
+/** null empties a slot. An operation that has ended leaves its slot for the history. */
+export interface OperationsChange {
+  readonly running?: Operation;
+  readonly scheduled?: Operation | null;
+  readonly settings?: SharedSettings;
+}
+
+export interface OperationStore {
+  /** null: the store did not answer. */
+  read(signal: AbortSignal): Promise<StoredOperations | null>;
+  /** Running, scheduled and ended ones; with `id`, at least that one if it exists. */
+  list(signal: AbortSignal, id?: string): Promise<readonly Operation[] | null>;
+  /** Atomic, and only if the changed slots are still as in `seen`. Returns whether it was certainly written. */
+  write(seen: StoredOperations, change: OperationsChange, signal: AbortSignal): Promise<boolean>;
+}
+
+const parsed = <T>(schema: z.ZodType<T>, entry: StoreEntry | undefined): T | null =>
+  entry === undefined ? null : (schema.safeParse(JSON.parse(entry.value)).data ?? null);
+
+export function startOperationStore(
+  stores: Pick<StoreMembers, "readKeys" | "swap">,
+  author: string,
+  wall: () => string,
+): OperationStore {
+  const oneSwap = inTurn();
+
+  async function entries(asked: { keys?: string[]; prefixes?: string[] }, signal: AbortSignal) {
+    const read = await within(LIMIT_MS, signal, (limit) => stores.readKeys(asked, limit));
+    return read.kind === "done" ? read.value.entries.filter(({ key }) => key.startsWith(PREFIX)) : null;
+  }
+
+  return {
+    async read(signal) {
+      const found = await entries({ keys: SLOTS.map((slot) => PREFIX + slot) }, signal);
+      if (found === null) return null;
+      const [running, scheduled, settings] = SLOTS.map((slot) =>
+        found.find(({ key }) => key === PREFIX + slot),
+      );
+      return {
+        running: parsed(operation, running),
+        scheduled: parsed(operation, scheduled),
+        settings: parsed(sharedSettings, settings) ?? {},
+        revisions: {
+          running: running?.revision ?? 0,
+          scheduled: scheduled?.revision ?? 0,
+          settings: settings?.revision ?? 0,
+        },
+      };
+    },
+    async list(signal, id) {
+      const keys = [`${PREFIX}running`, `${PREFIX}scheduled`];
+      const asked = id === undefined ? { keys, prefixes: [ENDED] } : { keys: [...keys, ENDED + id] };
+      return (await entries(asked, signal))?.flatMap((entry) => parsed(operation, entry) ?? []) ?? null;
+    },
+    async write(seen, change, signal) {
+      const slots = SLOTS.filter((slot) => change[slot] !== undefined);
+      const compare = slots.map((slot) => ({ key: PREFIX + slot, revision: seen.revisions[slot] }));
+      const write: { key: string; value: string | null }[] = [];
+      if (change.settings !== undefined)
+        write.push({ key: `${PREFIX}settings`, value: JSON.stringify(change.settings) });
+      for (const slot of ["running", "scheduled"] as const) {
+        const record = change[slot];
+        if (record === undefined) continue;
+        const text = JSON.stringify({ ...record, changedAt: wall() });
+        write.push({ key: PREFIX + slot, value: record?.ended === null ? text : null });
+        if (record?.ended == null) continue;
+        const old = outlived((await entries({ prefixes: [ENDED] }, signal)) ?? [], ENDED_MAX - 1);
+        write.push({ key: ENDED + record.id, value: text }, ...old.map(({ key }) => ({ key, value: null })));
+      }
+      return await oneSwap(async () => {
+        for (let tries = 0; tries < SWAP_TRIES; tries += 1) {
+          const swapped = await within(LIMIT_MS, signal, (limit) =>
+            stores.swap(author, newId(), { compare, write }, limit),
+          );
+          if (swapped.kind === "swapped") return true;
+        }
+        return false;
+      });
+    },
+  };
+}

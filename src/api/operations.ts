@@ -1,0 +1,69 @@
+// Requests and answers of routine operations: restart, reload, configuration changes and scheduled switchovers.
+import { z } from "zod";
+import { SETTING_NAME } from "../domain/setting-changes.ts";
+
+export const settingName = z.string().max(128).regex(SETTING_NAME);
+export const settingValue = z
+  .string()
+  .max(4_096)
+  .refine((value) => !/[\0\n\r]/.test(value), "a value cannot contain a line break or a NUL character");
+
+export const operationRequest = z.discriminatedUnion("kind", [
+  z.object({
+    kind: z.literal("restart"),
+    site: z.string().optional(),
+    pendingOnly: z.boolean().optional(),
+    force: z.boolean().optional(),
+  }),
+  z.object({ kind: z.literal("reload"), site: z.string().optional() }),
+  z.object({
+    kind: z.literal("config"),
+    /** null: unset. */
+    changes: z
+      .record(settingName, settingValue.nullable())
+      .refine((changes) => Object.keys(changes).length > 0, "name at least one setting"),
+  }),
+  z.object({ kind: z.literal("scheduled-switchover"), at: z.iso.datetime(), to: z.string().optional() }),
+]);
+
+export const operationAsked = z.object({
+  request: z.discriminatedUnion("kind", [
+    ...operationRequest.options,
+    z.object({ kind: z.literal("cancel-switchover") }),
+  ]),
+  by: z.string().min(1).max(256),
+  reason: z.string().min(1).max(1_024).optional(),
+});
+export type OperationAsked = z.infer<typeof operationAsked>;
+
+export const operationAnswer = z.object({
+  id: z.string(),
+  kind: z.string(),
+  /** For people: "rolling restart", "switchover from a to b at 2027-01-31T02:00:00Z". */
+  summary: z.string(),
+  by: z.string(),
+  /** Of a scheduled switchover. RFC 3339. */
+  at: z.string().optional(),
+  step: z.object({ kind: z.string(), site: z.string() }).nullable(),
+  proofs: z.array(z.object({ what: z.string(), by: z.string() })),
+  /** It got past its checks, so it may have changed something. */
+  changed: z.boolean(),
+  ended: z.enum(["done", "cancelled", "refused"]).nullable(),
+  endedBecause: z.string().nullable(),
+});
+export type OperationAnswer = z.infer<typeof operationAnswer>;
+
+export const settingsAnswer = z.object({
+  site: z.string(),
+  settings: z.array(
+    z.object({
+      name: z.string(),
+      /** In effect on this site. null: the server has no such setting. */
+      value: z.string().nullable(),
+      /** As given to `outlast config set`; null: it was not. */
+      configured: z.string().nullable(),
+      pendingRestart: z.boolean(),
+    }),
+  ),
+});
+export type SettingsAnswer = z.infer<typeof settingsAnswer>;

@@ -1,0 +1,127 @@
+// `outlast config`: sets, unsets and shows PostgreSQL settings on all sites; docs/operations.md.
+import { Command, Option } from "commander";
+import { AGENT_ROUTES } from "../../api/agent.ts";
+import { settingName, settingsAnswer, type SettingsAnswer, settingValue } from "../../api/operations.ts";
+import { HIDDEN, type SettingChanges } from "../../domain/setting-changes.ts";
+import { interruption } from "../../runtime/process.ts";
+import { loadOperatedPlan, runOperation } from "../operation-verb.ts";
+import {
+  agentCommand,
+  agentsOf,
+  ask,
+  failure,
+  readTokenFile,
+  workflowCommand,
+  type WorkflowOptions,
+} from "../workflow-verb.ts";
+
+type SiteSettings = SettingsAnswer | { readonly site: string; readonly error: string };
+
+const usage = (what: string) => failure("USAGE", what, "outlast config", "see 'outlast config --help'", 2);
+
+function nameFrom(text: string): string {
+  const name = text.trim().toLowerCase();
+  if (!settingName.safeParse(name).success) throw usage(`"${text}" is not the name of a setting`);
+  return name;
+}
+
+/** Everything after the first "=" is the value, exactly as typed. */
+function assignmentsFrom(words: readonly string[]): SettingChanges {
+  const changes = new Map<string, string>();
+  for (const word of words) {
+    const at = word.indexOf("=");
+    if (at < 0) throw usage(`expected NAME=VALUE, but got "${word}"`);
+    const name = nameFrom(word.slice(0, at));
+    const value = settingValue.safeParse(word.slice(at + 1));
+    if (!value.success) throw usage(`${name}: ${value.error.issues[0]?.message}`);
+    if (changes.has(name)) throw usage(`${name} is given twice`);
+    changes.set(name, value.data);
+  }
+  return Object.fromEntries(changes);
+}
+
+function settingLines(sites: readonly SettingsAnswer[]): string[] {
+  const rows = sites.flatMap(({ site, settings }) => settings.map((setting) => ({ site, ...setting })));
+  if (rows.length === 0) return sites.length === 0 ? [] : ["nothing is set with 'outlast config set'"];
+  const width = Math.max(...sites.map(({ site }) => site.length));
+  return [...Map.groupBy(rows, ({ name }) => name)].flatMap(([name, group]) => {
+    // Only an agent that knows the token shows a secret.
+    const configured = (group.find((row) => row.configured !== HIDDEN) ?? group[0])?.configured ?? null;
+    return [
+      configured === null ? name : `${name} = ${configured}`,
+      ...group.map(
+        ({ site, value, pendingRestart }) =>
+          `  ${site.padEnd(width)}  ${value ?? "(not defined)"}${pendingRestart ? "  (restart pending)" : ""}`,
+      ),
+    ];
+  });
+}
+
+async function show(words: readonly string[], options: WorkflowOptions & { readonly output: string }) {
+  const names = words.map(nameFrom);
+  const signal = interruption();
+  const plan = await loadOperatedPlan(options);
+  const token = options.tokenFile === undefined ? null : await readTokenFile(options.tokenFile);
+  const path = `${AGENT_ROUTES.settings.path}?names=${names.join(",")}`;
+  const sites = await Promise.all(
+    agentsOf(plan, options.via, undefined).map(async ([site, base]): Promise<SiteSettings> => {
+      const answer = await ask(base, path, signal, { token });
+      if (answer?.status === 200) return settingsAnswer.parse(answer.body);
+      if (answer === null) return { site, error: "its agent does not answer" };
+      const { error } = answer.body as { error: string };
+      return { site, error: answer.status === 404 ? "its agent is too old for this command" : error };
+    }),
+  );
+  const answered = sites.filter((site) => "settings" in site);
+  const lines = options.output === "json" ? [JSON.stringify({ sites }, null, 2)] : settingLines(answered);
+  for (const line of lines) process.stdout.write(`${line}\n`);
+  const errors = sites.flatMap((each) => ("error" in each ? [`${each.site}: ${each.error}`] : []));
+  if (errors.length > 0)
+    throw failure("SETTINGS_NOT_READ", errors.join("; "), `plan ${plan.name}`, "see 'outlast status'", 3);
+  const isDefined = (name: string) =>
+    answered.some(({ settings }) => settings.some((each) => each.name === name && each.value !== null));
+  const unknown = names.find((name) => !isDefined(name));
+  if (unknown !== undefined) throw usage(`no site has a setting "${unknown}"`);
+}
+
+export function build(): Command {
+  return new Command("config")
+    .description("Change or show PostgreSQL settings on all sites")
+    .addCommand(
+      workflowCommand("set", "Check settings on every site, then apply them to all sites")
+        .argument("<NAME=VALUE...>", "a value as in postgresql.conf, without the quotes around it")
+        .addHelpText(
+          "after",
+          "\nExample:\n  outlast config set work_mem=64MB 'search_path=\"$user\", public'",
+        )
+        .action((words: string[], options: WorkflowOptions) =>
+          runOperation(options, { kind: "config", changes: assignmentsFrom(words) }),
+        ),
+    )
+    .addCommand(
+      workflowCommand(
+        "unset",
+        "Return settings to the value in postgresql.conf, or to the default, on all sites",
+      )
+        .argument("<NAME...>")
+        .addHelpText("after", "\nExample:\n  outlast config unset work_mem")
+        .action((words: string[], options: WorkflowOptions) =>
+          runOperation(options, {
+            kind: "config",
+            changes: Object.fromEntries(words.map((word) => [nameFrom(word), null])),
+          }),
+        ),
+    )
+    .addCommand(
+      agentCommand(
+        "show",
+        "Show each site's value of the named settings, or of all that 'config set' has set",
+      )
+        .argument("[NAME...]")
+        .addOption(
+          new Option("-o, --output <format>", "how to print").choices(["text", "json"]).default("text"),
+        )
+        .addHelpText("after", "\nExample:\n  outlast config show shared_buffers")
+        .action(show),
+    );
+}

@@ -1,0 +1,29 @@
+// `outlast restart`: a rolling restart of the database servers; docs/operations.md.
+import type { Command } from "commander";
+import { runOperation } from "../operation-verb.ts";
+import { workflowCommand, type WorkflowOptions } from "../workflow-verb.ts";
+
+interface Options extends WorkflowOptions {
+  readonly site?: string;
+  readonly pending?: boolean;
+  readonly force?: boolean;
+}
+
+export function build(): Command {
+  return workflowCommand(
+    "restart",
+    "Restart the database servers one at a time: the standbys first, then the primary after a switchover",
+  )
+    .option("--site <site>", "restart only this site's server")
+    .option("--pending", "restart only servers with a pending setting or newly installed binaries")
+    .option("--force", "restart a standby even if commits have to wait for it")
+    .addHelpText("after", "\nExample:\n  outlast restart --pending")
+    .action((options: Options) =>
+      runOperation(options, {
+        kind: "restart",
+        site: options.site,
+        pendingOnly: options.pending,
+        force: options.force,
+      }),
+    );
+}

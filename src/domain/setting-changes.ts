@@ -1,0 +1,19 @@
+// Changes to server settings, and which values may be shown to whoever can read status and history. Pure.
+
+/** By lower-case name. null: the setting is unset. */
+export type SettingChanges = Readonly<Record<string, string | null>>;
+
+export const SETTING_NAME = /^[a-z_][a-z0-9_]*(?:\.[a-z_][a-z0-9_]*)*$/;
+
+/** Commands, connection strings and the settings of applications and extensions can contain passwords. */
+export const mayBeSecret = (name: string): boolean =>
+  /_command$|conninfo$|\./.test(name) && !/^(?:auto_explain|pg_stat_statements)\./.test(name);
+
+export const HIDDEN = "(hidden)";
+
+export const describeChanges = (changes: SettingChanges): string =>
+  Object.entries(changes)
+    .map(([name, value]) =>
+      value === null ? `unset ${name}` : `set ${name}=${mayBeSecret(name) ? HIDDEN : value}`,
+    )
+    .join(", ");

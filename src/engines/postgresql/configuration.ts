@@ -1,0 +1,222 @@
+// Checks, changes and reloads the configuration of a PostgreSQL server with user databases. Changes go into postgresql.auto.conf, as with
+// ALTER SYSTEM, but the file is written directly: values keep the syntax of postgresql.conf, and a server that is down can be repaired.
+import { join } from "node:path";
+import { done, type Outcome, OutlastError } from "../../domain/outcome.ts";
+import type { SettingChanges } from "../../domain/setting-changes.ts";
+import { asOrdinaryUser } from "../../linux/ordinary-user.ts";
+import type { Clock } from "../../runtime/clock.ts";
+import { readText, writeFileAtomic } from "../../runtime/files.ts";
+import { engineFolder } from "../../runtime/owner.ts";
+import { run } from "../../runtime/process.ts";
+import { within } from "../../runtime/within.ts";
+import type { EngineConfiguration, Installation, MemberSpec } from "../contract.ts";
+import { notSeen, refusal } from "../running-member.ts";
+import { whereOf } from "../stopped-member.ts";
+import { startAgentConnections } from "./agent-connections.ts";
+import type { Row } from "./connections.ts";
+import { AUTO_CONF } from "./delivery-note.ts";
+import { isEncrypted } from "./encryption.ts";
+import { postgresArguments, programOf } from "./launch.ts";
+import { layoutOf } from "./layout.ts";
+import { takeTheirAccess } from "./own-files.ts";
+import { settingsIn, withSettings } from "./setting-lines.ts";
+import { readSiteSettings } from "./site-settings.ts";
+import { trialStart } from "./trial-start.ts";
+import { placesOf } from "./yours.ts";
+
+/** Besides those on the server's command line. */
+const MANAGED_BY_OUTLAST =
+  /^(?:listen_addresses|port|cluster_name|primary_conninfo|primary_slot_name|synchronous_standby_names|restore_command|promote_trigger_file|recovery_target.*|recovery_min_apply_delay|outlast\..*)$/;
+const NOT_A_SERVER_SETTING =
+  /^(?:include(?:_dir|_if_exists)?|transaction_(?:read_only|isolation|deferrable)|role|session_authorization|seed)$/;
+
+const QUERY_MS = 10_000;
+const RELOAD_POLL_MS = 20;
+/** Read and write for the owner, read for a group that the data directory admits. */
+const AUTO_CONF_MODE = 0o640;
+
+const RUNNING_MEMORY = `SELECT (SELECT setting FROM pg_settings WHERE name = 'shared_memory_size') AS memory,
+  current_setting('huge_pages') AS huge`;
+const FILE_ERRORS =
+  "SELECT sourcefile, sourceline, name FROM pg_file_settings ORDER BY error IS NULL, seqno DESC";
+/** file_name is there from PostgreSQL 16 on, where these files can include others. */
+const firstErrorIn = (view: string) => `SELECT to_jsonb(rule) ->> 'file_name' AS file, line_number, error
+  FROM ${view} AS rule WHERE error IS NOT NULL LIMIT 1`;
+const VALUES = "SELECT name, current_setting(name, true) AS value FROM unnest($1::text[]) AS name";
+/** For a setting that a session cannot change, set_config() does not look at the value. */
+const FITS_ITS_TYPE = `SELECT CASE WHEN vartype = 'bool' THEN $2::text::bool IS NOT NULL
+  WHEN vartype = 'enum' THEN lower($2) = ANY (enumvals)
+  WHEN vartype <> 'string' AND unit IS NULL THEN $2::numeric BETWEEN min_val::numeric AND max_val::numeric
+  ELSE true END AS fits FROM pg_settings WHERE lower(name) = $1`;
+const CANNOT_CHANGE_NOW = "55P02";
+
+const sqlState = (outcome: Outcome<unknown>): string =>
+  outcome.kind === "done" ? "" : String((outcome.failure.cause as { code?: unknown } | undefined)?.code);
+
+/** null: the databases are not the user's, and Outlast sets the server's configuration. */
+export function postgresqlConfiguration(
+  installed: Installation,
+  member: MemberSpec,
+  clock: Clock,
+): EngineConfiguration | null {
+  if (member.yours !== true) return null;
+  const layout = layoutOf(member.dataFolder);
+  const autoConf = join(layout.data, AUTO_CONF);
+  const rejected = (what: string) => refusal("CONFIGURATION_REJECTED", what, whereOf(member), "correct it");
+
+  /** In a session of its own, which has the postmaster's current settings. */
+  async function query(
+    text: string,
+    values: unknown[],
+    signal: AbortSignal,
+  ): Promise<Outcome<readonly Row[]>> {
+    await using connections = startAgentConnections(member, 1);
+    const asked = { name: "configuration", text, values, readOnly: true };
+    return await within(QUERY_MS, signal, (limit) => connections.query(asked, limit));
+  }
+
+  /** PostgreSQL's message about an invalid value names the setting, but not the line. */
+  async function located(problem: string, changes: SettingChanges, signal: AbortSignal): Promise<string> {
+    const lines = await query(FILE_ERRORS, [], signal);
+    const line = (lines.kind === "done" ? lines.value : []).find(({ name }) => {
+      const setting = String(name).toLowerCase();
+      return !(setting in changes) && problem.toLowerCase().includes(`"${setting}"`);
+    });
+    return line === undefined
+      ? problem
+      : `${String(line["sourcefile"])} line ${String(line["sourceline"])}: ${problem}`;
+  }
+
+  async function accessProblem(signal: AbortSignal): Promise<Outcome> {
+    await takeTheirAccess(member);
+    const views = new Map([["pg_hba_file_rules", layout.access]]);
+    const ident = await query("SELECT current_setting('ident_file') AS file", [], signal);
+    if (ident.kind !== "done") return ident;
+    const identFile = String(ident.value[0]?.["file"]);
+    if ((await readText(identFile)) !== null) views.set("pg_ident_file_mappings", identFile); // it is optional
+    for (const [view, mainFile] of views) {
+      const errors = await query(firstErrorIn(view), [], signal);
+      if (errors.kind !== "done") return errors;
+      const [first] = errors.value;
+      if (first === undefined) continue;
+      const place = await usersLine(
+        (first["file"] as string | null) ?? mainFile,
+        Number(first["line_number"]),
+      );
+      return rejected(`${place}: ${String(first["error"])}`);
+    }
+    return done(undefined);
+  }
+
+  /** The server reads Outlast's pg_hba.conf, which ends with a copy of the user's. */
+  async function usersLine(file: string, line: number): Promise<string> {
+    if (file !== layout.access) return `${file} line ${line}`;
+    const { access } = await placesOf(member.dataFolder);
+    const lineCount = async (path: string) => ((await readText(path)) ?? "").trimEnd().split("\n").length;
+    return `${access} line ${line - (await lineCount(file)) + (await lineCount(access))}`;
+  }
+
+  /** The trial start only warns about an extension's setting, and then uses the default. */
+  async function extensionProblem(name: string, value: string, signal: AbortSignal): Promise<Outcome> {
+    let asked = await query("SELECT set_config($1, $2, true) IS NOT NULL AS fits", [name, value], signal);
+    if (sqlState(asked) === CANNOT_CHANGE_NOW) asked = await query(FITS_ITS_TYPE, [name, value], signal);
+    if (asked.kind !== "done") return rejected(`${name}: ${asked.failure.what}`);
+    return asked.value[0]?.["fits"] === false
+      ? rejected(`invalid value for parameter "${name}"`)
+      : done(undefined);
+  }
+
+  async function check(changes: SettingChanges, signal: AbortSignal): Promise<Outcome<SettingChanges>> {
+    const memory = await query(RUNNING_MEMORY, [], signal);
+    const row = memory.kind === "done" ? memory.value[0] : undefined;
+    const running =
+      row === undefined ? null : { memoryMb: Number(row["memory"]), hugePages: String(row["huge"]) };
+    const trial = { autoConf: withSettings((await readText(autoConf)) ?? "", changes), changes, running };
+    const tried = await trialStart(installed, member, trial, signal);
+    if (tried.kind !== "done") return rejected(await located(tried.failure.what, changes, signal));
+    const unknown = Object.keys(tried.value).find(
+      (name) => tried.value[name] === null && !name.includes("."),
+    );
+    if (unknown !== undefined) return rejected(`unrecognized configuration parameter "${unknown}"`);
+    if (running === null) return tried;
+    for (const [name, value] of Object.entries(changes)) {
+      if (value === null || !name.includes(".")) continue;
+      const fits = await extensionProblem(name, value, signal);
+      if (fits.kind !== "done") return fits;
+    }
+    const access = await accessProblem(signal);
+    return access.kind === "done" ? tried : access;
+  }
+
+  async function reload(signal: AbortSignal): Promise<Outcome> {
+    await takeTheirAccess(member);
+    const before = await query("SELECT pg_conf_load_time()::text AS loaded, pg_reload_conf()", [], signal);
+    if (before.kind !== "done") return before;
+    const untilMs = clock.nowMs() + QUERY_MS;
+    while (!signal.aborted && clock.nowMs() < untilMs) {
+      const loaded = [before.value[0]?.["loaded"]];
+      const after = await query("SELECT pg_conf_load_time() <> $1::timestamptz AS so", loaded, signal);
+      if (after.kind !== "done") return after;
+      if (after.value[0]?.["so"] === true) return done(undefined);
+      await clock.sleep(RELOAD_POLL_MS, signal);
+    }
+    return notSeen("the server has reloaded its configuration", whereOf(member));
+  }
+
+  return {
+    whyReserved(name) {
+      if (NOT_A_SERVER_SETTING.test(name)) return `${name} is not a server-wide setting`;
+      const onCommandLine = postgresArguments(installed, member, {}).some((word) =>
+        word.startsWith(`${name}=`),
+      );
+      return onCommandLine || MANAGED_BY_OUTLAST.test(name) || (name === "ssl" && isEncrypted())
+        ? `${name} is managed by Outlast, because failover depends on it (see docs/yours.md)`
+        : null;
+    },
+    check: (changes, signal) => asOutcome(check(changes, signal)),
+    async write(changes) {
+      const before = (await readText(autoConf)) ?? "";
+      const after = withSettings(before, changes);
+      if (after !== before) await writeFileAtomic(autoConf, after, AUTO_CONF_MODE);
+    },
+    written: async () => settingsIn((await readText(autoConf)) ?? ""),
+    reload,
+    async values(names, signal) {
+      const asked = await query(VALUES, [names], signal);
+      if (asked.kind !== "done") return asked;
+      return done(
+        Object.fromEntries(asked.value.map(({ name, value }) => [String(name), value as string | null])),
+      );
+    },
+    async current(signal) {
+      await using connections = startAgentConnections(member, 1);
+      return await within(QUERY_MS, signal, (limit) => readSiteSettings(connections, limit));
+    },
+    installedVersion: (signal) => asOutcome(installedVersion(installed, member, signal)),
+  };
+}
+
+async function installedVersion(
+  installed: Installation,
+  member: MemberSpec,
+  signal: AbortSignal,
+): Promise<Outcome<string>> {
+  const program = programOf(installed, "postgres");
+  const argv = asOrdinaryUser([program, "--version"], engineFolder(member.dataFolder));
+  const { stdout, stderr } = await run(argv, { signal, timeoutMs: QUERY_MS });
+  const version = /\(PostgreSQL\) (\S+)/.exec(stdout)?.[1];
+  return version === undefined
+    ? refusal(
+        "ENGINE_DOES_NOT_START",
+        `${program} does not run: ${stderr.trim()}`,
+        whereOf(member),
+        "reinstall it",
+      )
+    : done(version);
+}
+
+const asOutcome = <T>(running: Promise<Outcome<T>>): Promise<Outcome<T>> =>
+  running.catch((cause: unknown) => {
+    if (cause instanceof OutlastError) return { kind: "failed", failure: cause.failure };
+    throw cause;
+  });

@@ -1,0 +1,160 @@
+// Finds out whether PostgreSQL would start with a given postgresql.auto.conf, without touching the running server. The postgres binary reads
+// the real configuration files over a scratch data directory that holds only a copy of pg_control.
+//
+//   postgres -C shared_memory_size   parses and validates every setting, and loads shared_preload_libraries
+//   postgres --check                 allocates shared memory and semaphores
+import { readFile } from "node:fs/promises";
+import { totalmem } from "node:os";
+import { join, resolve } from "node:path";
+import { done, type Outcome } from "../../domain/outcome.ts";
+import type { SettingChanges } from "../../domain/setting-changes.ts";
+import { asOrdinaryUser } from "../../linux/ordinary-user.ts";
+import { makeFolderOf, removeTree, writeFileAtomic } from "../../runtime/files.ts";
+import { engineFolder, otherOwner } from "../../runtime/owner.ts";
+import { run } from "../../runtime/process.ts";
+import type { Installation, MemberSpec } from "../contract.ts";
+import { refusal } from "../running-member.ts";
+import { whereOf } from "../stopped-member.ts";
+import { AUTO_CONF } from "./delivery-note.ts";
+import { postgresArguments } from "./launch.ts";
+import { layoutOf } from "./layout.ts";
+import { isOn } from "./setting-lines.ts";
+
+export interface Trial {
+  readonly autoConf: string;
+  readonly changes: SettingChanges;
+  /** shared_memory_size and huge_pages of the running server; null: it does not answer. */
+  readonly running: { readonly memoryMb: number; readonly hugePages: string } | null;
+}
+
+const PROGRAM_MS = 30_000;
+const PLAIN_MESSAGES = { log_destination: "stderr", lc_messages: "C", log_line_prefix: "" };
+
+/** PostgreSQL starts with less, but then the agents and standbys cannot connect, or Outlast's slots do not fit. */
+const minimums = (sites: number): Readonly<Record<string, number>> => ({
+  max_connections: 25,
+  max_wal_senders: sites + 2,
+  max_replication_slots: 10,
+});
+
+/** Without references to the trial's copy of postgresql.auto.conf, which no longer exists when the user reads them. */
+const messagesIn = (stderr: string): string =>
+  stderr
+    .replaceAll(
+      /^.*configuration file ".*" contains errors$| in file ".*\/trial\/postgresql\.auto\.conf" line \d+$/gm,
+      "",
+    )
+    .split("\n")
+    .flatMap((line) => /\b(?:LOG|WARNING|ERROR|FATAL|DETAIL|HINT): +(.*)/.exec(line)?.[1] ?? [])
+    .join("; ") || stderr.trim();
+
+/** Returns the values that unset settings fall back to. Throws OutlastError if a program cannot be run. One trial at a time. */
+export async function trialStart(
+  installed: Installation,
+  member: MemberSpec,
+  { autoConf, changes, running }: Trial,
+  signal: AbortSignal,
+): Promise<Outcome<SettingChanges>> {
+  const { data } = layoutOf(member.dataFolder);
+  const owners = engineFolder(member.dataFolder);
+  const scratch = join(owners, "trial");
+  const asServer = (argv: readonly string[]) =>
+    run(asOrdinaryUser(argv, owners), { signal, timeoutMs: PROGRAM_MS, env: { LC_ALL: "C" } });
+  const postgres = (mode: readonly string[], more: Readonly<Record<string, string>> = {}) => {
+    const [program = "", ...rest] = postgresArguments(installed, member, {
+      data_directory: scratch,
+      ...more,
+    });
+    return asServer([program, ...mode, ...rest.map((word) => (word === data ? scratch : word))]);
+  };
+  const valueOf = async (name: string): Promise<string | null> => {
+    const { code, stdout } = await postgres(["-C", name]);
+    return code === 0 ? stdout.replace(/\n$/, "") : null;
+  };
+  const listOf = async (name: string): Promise<string[]> =>
+    [...((await valueOf(name)) ?? "").matchAll(/"([^"]*)"|[^,\s][^,]*/g)].map(
+      ([whole, quoted]) => quoted ?? whole.trim(),
+    );
+
+  async function memoryProblem(memoryMb: number): Promise<string | null> {
+    const hugePages = await valueOf("huge_pages");
+    if (memoryMb === running?.memoryMb && hugePages === running.hugePages) return null;
+    const machineMb = Math.floor(Math.min(totalmem(), process.constrainedMemory() || Infinity) / 2 ** 20);
+    if (memoryMb > machineMb)
+      return `the server would need ${memoryMb} MB of shared memory, and this machine has ${machineMb} MB`;
+    // The running server holds the huge pages that its next start will reuse.
+    const reused = running?.hugePages === "on" ? { huge_pages: "try" } : {};
+    const { code, stderr } = await postgres(["--check"], { ...PLAIN_MESSAGES, ...reused });
+    return code === 0 ? null : messagesIn(stderr);
+  }
+
+  /** A library that is loaded for each session does not stop the start, but would make every connection fail. */
+  async function sessionLibraryProblem(): Promise<string | null> {
+    const local = (await listOf("local_preload_libraries")).map((name) =>
+      name.includes("/") ? name : `$libdir/plugins/${name}`,
+    );
+    const libraries = [...(await listOf("session_preload_libraries")), ...local];
+    if (libraries.length === 0) return null;
+    const all = [...(await listOf("shared_preload_libraries")), ...libraries];
+    const preloaded = { shared_preload_libraries: all.map((name) => `"${name}"`).join(",") };
+    const { code, stderr } = await postgres(["-C", "shared_memory_size"], {
+      ...PLAIN_MESSAGES,
+      ...preloaded,
+    });
+    return code === 0 ? null : `every new session would fail: ${messagesIn(stderr)}`;
+  }
+
+  async function pathProblem(): Promise<string | null> {
+    const needed: (readonly [name: string, path: string | null, test: string])[] = [];
+    if (isOn((await valueOf("ssl")) ?? undefined))
+      for (const name of ["ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file"])
+        needed.push([name, await valueOf(name), '[ -r "$1" ]']);
+    for (const path of await listOf("unix_socket_directories"))
+      if (!path.startsWith("@")) needed.push(["unix_socket_directories", path, '[ -w "$1" ]']);
+    if (isOn((await valueOf("logging_collector")) ?? undefined)) {
+      const canCreate = '[ -w "$1" ] || { [ ! -e "$1" ] && [ -w "$(dirname "$1")" ]; }';
+      needed.push(["log_directory", await valueOf("log_directory"), canCreate]);
+    }
+    for (const [name, path, test] of needed)
+      if (path && (await asServer(["sh", "-c", test, "sh", resolve(data, path)])).code !== 0)
+        return `"${name}" names ${resolve(data, path)}, which is missing or not accessible to the server`;
+    return null;
+  }
+
+  async function minimumProblem(): Promise<string | null> {
+    for (const [name, least] of Object.entries(minimums(member.members.length)))
+      if (name in changes && Number(await valueOf(name)) < least)
+        return `Outlast needs "${name}" to be at least ${least}`;
+    return null;
+  }
+
+  await removeTree(scratch);
+  try {
+    for (const directory of ["", "global", "pg_notify", "pg_dynshmem"])
+      await makeFolderOf(await otherOwner(owners), join(scratch, directory));
+    for (const name of ["PG_VERSION", "global/pg_control"])
+      await writeFileAtomic(join(scratch, name), await readFile(join(data, name)));
+    await writeFileAtomic(join(scratch, AUTO_CONF), autoConf);
+    const sized = await postgres(["-C", "shared_memory_size"], PLAIN_MESSAGES);
+    const problem =
+      sized.code === 0
+        ? ((await minimumProblem()) ??
+          (await memoryProblem(Number(sized.stdout))) ??
+          (await sessionLibraryProblem()) ??
+          (await pathProblem()))
+        : messagesIn(sized.stderr) || `postgres exited with ${sized.code ?? sized.signal}`;
+    if (problem !== null)
+      return refusal(
+        "CONFIGURATION_REJECTED",
+        problem.replaceAll(scratch, data),
+        whereOf(member),
+        "correct it",
+      );
+    const fallbacks: Record<string, string | null> = {};
+    for (const [name, value] of Object.entries(changes))
+      if (value === null) fallbacks[name] = await valueOf(name);
+    return done(fallbacks);
+  } finally {
+    await removeTree(scratch);
+  }
+}

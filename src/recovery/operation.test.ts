@@ -1,0 +1,120 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  type Operation,
+  type OperationRequest,
+  operationSteps,
+  OVERDUE_MS,
+  scheduleDecision,
+  unequalFallbacks,
+  withFailure,
+  withResult,
+} from "./operation.ts";
+import { pendingRestart, whyCommitsWouldStop } from "./restart-rules.ts";
+import { bestTarget, type TargetSite, whyNotTarget } from "./switchover-target.ts";
+
+const stepsFor = (request: OperationRequest) => operationSteps(request, "a", ["a", "b", "c"]);
+const listed = (request: OperationRequest) =>
+  stepsFor(request)
+    .map(({ kind, site }) => `${kind} ${site}`)
+    .join(", ");
+
+test("a restart checks every site first, and takes the primary last", () => {
+  assert.equal(
+    listed({ kind: "restart" }),
+    "check b, check c, check a, restart b, restart c, switchover a, restart a, verify b, verify c, verify a",
+  );
+  assert.equal(listed({ kind: "restart", site: "c" }), "check c, restart c, verify c");
+  assert.equal(listed({ kind: "restart", site: "a" }), "check a, switchover a, restart a, verify a");
+});
+
+test("a failed change says whether it was stored", () => {
+  const request = { kind: "config", changes: { work_mem: null } } as const;
+  const begun: Operation = {
+    id: "1",
+    request,
+    summary: "",
+    primary: "a",
+    by: "ada",
+    person: null,
+    reason: null,
+    askedAt: "",
+    changedAt: "",
+    steps: stepsFor(request),
+    results: [],
+    ended: null,
+    endedBecause: null,
+  };
+  const checked = (...values: string[]) =>
+    values.reduce((sofar, value) => withResult(sofar, { what: null, fallbacks: { work_mem: value } }), begun);
+  assert.equal(unequalFallbacks(checked("4", "4", "4")), null);
+  assert.match(unequalFallbacks(checked("4", "8", "4")) ?? "", /work_mem different values \(b, a versus c\)/);
+  assert.equal(withFailure(checked("4", "8", "4"), "no").endedBecause, "no; nothing was changed");
+  const committed = withResult(checked("4", "4", "4"), { what: null });
+  assert.match(withFailure(committed, "no").endedBecause ?? "", /the change is stored/);
+});
+
+test("a scheduled switchover runs only on time, unpaused, and under the primary that it was scheduled for", () => {
+  const at = "2027-01-31T02:00:00Z";
+  const decide = (lateMs: number, primary: string | null = "a", paused = false) =>
+    JSON.stringify(
+      scheduleDecision({ primary: "a", at }, { primary, paused, wallMs: Date.parse(at) + lateMs }),
+    );
+  assert.deepEqual(
+    [decide(-1), decide(0), decide(OVERDUE_MS), decide(0, null)],
+    ['"wait"', '"run"', '"run"', '"wait"'],
+  );
+  assert.match(decide(OVERDUE_MS + 1), /could not begin within 5 minutes/);
+  assert.match(decide(-1, "b"), /primary has changed from a to b/);
+  assert.match(decide(0, "a", true), /paused/);
+});
+
+test("a limit above the site's own setting is pending only if no other site asks for it", () => {
+  const room = (has: number, wants: number) => ({ max_connections: { has, wants } });
+  assert.deepEqual(pendingRestart({ room: room(100, 120), pendingRestart: ["jit_provider"] }, [null]), [
+    "jit_provider",
+    "max_connections",
+  ]);
+  assert.deepEqual(pendingRestart({ room: room(120, 100) }, [room(120, 100)]), ["max_connections"]);
+  assert.deepEqual(pendingRestart({ room: room(120, 100) }, [room(120, 100), room(120, 120)]), []);
+  assert.deepEqual(pendingRestart({ room: room(120, 100) }, [null]), []);
+});
+
+test("a standby may restart if commits do not need it", () => {
+  assert.equal(whyCommitsWouldStop("b", { counted: ["b", "c"], required: 1 }), null);
+  assert.equal(whyCommitsWouldStop("b", { counted: ["b"], required: 0 }), null);
+  assert.equal(whyCommitsWouldStop("b", { counted: ["c"], required: 1 }), null);
+  assert.match(whyCommitsWouldStop("b", { counted: ["b"], required: 1 }) ?? "", /would stop commits/);
+  assert.match(whyCommitsWouldStop("b", { counted: ["b", "c"], required: 2 }) ?? "", /would stop commits/);
+});
+
+const standby = (name: string, more: Partial<TargetSite> = {}): TargetSite => ({
+  name,
+  problems: [],
+  fenced: false,
+  lagBytes: 0,
+  counted: true,
+  ...more,
+});
+const problem = (severity: "blocking" | "warning") => [
+  { code: "DISK", severity, cause: "the disk is full", remedy: "free space" },
+];
+
+test("the best target is the eligible standby with the least lag, else the plan's preference", () => {
+  assert.equal(bestTarget([standby("b", { lagBytes: 900 }), standby("c")]), "b");
+  assert.equal(bestTarget([standby("b", { problems: problem("warning") }), standby("c")]), "b");
+  assert.equal(bestTarget([standby("b", { lagBytes: 2 ** 24 }), standby("c")]), "c");
+  for (const [unfit, cause, evenIfNamed] of [
+    [{ promote: "never" }, /promote: never/, true],
+    [{ applyDelayMs: 60_000 }, /delayed standby/, true],
+    [{ problems: problem("blocking") }, /the disk is full; free space/, true],
+    [{ problems: null }, /does not answer/, false],
+    [{ fenced: true }, /fenced/, false],
+    [{ lagBytes: null }, /does not stream/, false],
+    [{ counted: false }, /not a synchronous standby/, false],
+  ] as const) {
+    assert.equal(bestTarget([standby("b", unfit), standby("c", { lagBytes: 2 ** 30 })]), "c");
+    assert.match(JSON.stringify(bestTarget([standby("b", unfit)])), cause);
+    assert.equal(whyNotTarget(standby("b", unfit)) !== null, evenIfNamed);
+  }
+});

@@ -1,0 +1,151 @@
+// A routine operation (restart, reload, configuration change, scheduled switchover) as a list of steps. Each step belongs to one site, whose
+// agent performs it and records the result. Pure.
+//
+//   restart      check at each site ─► restart each standby ─► switchover ─► restart the former primary ─► verify at each site
+//   reload       check at each site ─► reload at each site
+//   config       check at each site ─► commit to the store ─► confirm at each site
+//   switchover   waits for its time ─► switchover
+import type { SettingChanges } from "../domain/setting-changes.ts";
+
+export type OperationRequest =
+  | {
+      readonly kind: "restart";
+      /** Absent: all data sites. */
+      readonly site?: string | undefined;
+      readonly pendingOnly?: boolean | undefined;
+      /** Accepts that commits wait while a standby restarts. */
+      readonly force?: boolean | undefined;
+    }
+  | { readonly kind: "reload"; readonly site?: string | undefined }
+  | { readonly kind: "config"; readonly changes: SettingChanges }
+  | { readonly kind: "scheduled-switchover"; readonly at: string; readonly to?: string | undefined };
+
+export const STEP_KINDS = [
+  "check",
+  "restart",
+  "switchover",
+  "verify",
+  "reload",
+  "commit",
+  "confirm",
+] as const;
+
+export interface OperationStep {
+  readonly kind: (typeof STEP_KINDS)[number];
+  readonly site: string;
+}
+
+export interface StepResult {
+  /** null: there is nothing to report. */
+  readonly what: string | null;
+  /** Of the check before a restart: the server process to be replaced (null: none runs). Absent: this site needs no restart. */
+  readonly process?: string | null | undefined;
+  /** Of the check before an unset: the values that this site would fall back to. */
+  readonly fallbacks?: SettingChanges | undefined;
+}
+
+export interface Operation {
+  readonly id: string;
+  readonly request: OperationRequest;
+  readonly summary: string;
+  /** The primary at the time of the request. */
+  readonly primary: string;
+  readonly by: string;
+  readonly person: string | null;
+  readonly reason: string | null;
+  /** RFC 3339. */
+  readonly askedAt: string;
+  readonly changedAt: string;
+  readonly steps: readonly OperationStep[];
+  /** results[i] belongs to steps[i]; the current step is steps[results.length]. */
+  readonly results: readonly StepResult[];
+  readonly ended: "done" | "refused" | "cancelled" | null;
+  readonly endedBecause: string | null;
+}
+
+/** `sites`: all data sites. */
+export function operationSteps(
+  request: OperationRequest,
+  primary: string,
+  sites: readonly string[],
+): OperationStep[] {
+  const only = "site" in request ? request.site : undefined;
+  const standbys = sites.filter((site) => site !== primary && (only ?? site) === site);
+  const last = (only ?? primary) === primary ? [primary] : [];
+  const at = (kind: OperationStep["kind"], where = [...standbys, ...last]) =>
+    where.map((site) => ({ kind, site }));
+  switch (request.kind) {
+    case "restart":
+      return [
+        ...at("check"),
+        ...at("restart", standbys),
+        ...at("switchover", last),
+        ...at("restart", last),
+        ...at("verify"),
+      ];
+    case "reload":
+      return [...at("check"), ...at("reload")];
+    case "config":
+      return [...at("check"), ...at("commit", last), ...at("confirm")];
+    case "scheduled-switchover":
+      return at("switchover", last);
+    default:
+      return request satisfies never;
+  }
+}
+
+export const currentOperationStep = (operation: Operation): OperationStep | null =>
+  operation.ended === null ? (operation.steps[operation.results.length] ?? null) : null;
+
+export const resultOf = (operation: Operation, kind: OperationStep["kind"], site: string) =>
+  operation.results[operation.steps.findIndex((step) => step.kind === kind && step.site === site)];
+
+export function withResult(operation: Operation, result: StepResult): Operation {
+  const results = [...operation.results, result];
+  return { ...operation, results, ended: results.length >= operation.steps.length ? "done" : null };
+}
+
+export function isPastChecks({ steps, results }: Operation): boolean {
+  const kind = steps[results.length]?.kind;
+  return kind !== "check" && kind !== "commit";
+}
+
+/** Ends it at the current step, and says what that leaves behind. */
+export function withFailure(operation: Operation, cause: string): Operation {
+  const state = !isPastChecks(operation)
+    ? "; nothing was changed"
+    : operation.request.kind === "config"
+      ? "; the change is stored, and every site applies it as soon as it can"
+      : "";
+  return { ...operation, ended: "refused", endedBecause: cause + state };
+}
+
+/** Why an unset would leave sites with different values; null: they would agree. */
+export function unequalFallbacks({ steps, results }: Operation): string | null {
+  const sites = results.flatMap(({ fallbacks }, index) =>
+    fallbacks === undefined ? [] : [{ site: steps[index]?.site, fallbacks }],
+  );
+  const name = Object.keys(sites[0]?.fallbacks ?? {}).find(
+    (each) => new Set(sites.map(({ fallbacks }) => fallbacks[each])).size > 1,
+  );
+  if (name === undefined) return null;
+  const groups = Map.groupBy(sites, ({ fallbacks }) => fallbacks[name]).values();
+  const named = [...groups].map((group) => group.map(({ site }) => site).join(", "));
+  return `the sites' own postgresql.conf files give ${name} different values (${named.join(" versus ")}): make them agree first, or set the value that you want`;
+}
+
+/** A scheduled switchover that has not begun this long after its time would come as a surprise. */
+export const OVERDUE_MS = 5 * 60_000;
+
+export function scheduleDecision(
+  { primary: expected, at }: { readonly primary: string; readonly at: string },
+  now: { readonly primary: string | null; readonly paused: boolean; readonly wallMs: number },
+): "wait" | "run" | { readonly cancel: string } {
+  if (now.primary !== null && now.primary !== expected)
+    return { cancel: `the primary has changed from ${expected} to ${now.primary} since it was scheduled` };
+  const lateMs = now.wallMs - Date.parse(at);
+  if (lateMs > OVERDUE_MS)
+    return { cancel: `it could not begin within ${OVERDUE_MS / 60_000} minutes of ${at}` };
+  if (lateMs < 0 || now.primary === null) return "wait";
+  return now.paused ? { cancel: `the workload was paused at ${at}` } : "run";
+}

@@ -1,0 +1,42 @@
+// Which standbys a switchover may move the primary to, and which of them is best. Pure.
+import type { SiteProblem } from "../domain/site-problem.ts";
+
+export interface TargetSite {
+  readonly name: string;
+  readonly promote?: "never" | undefined;
+  /** From the plan, or as its agent reports it. */
+  readonly applyDelayMs?: number | undefined;
+  /** null: its agent does not answer. */
+  readonly problems: readonly SiteProblem[] | null;
+  readonly fenced: boolean;
+  /** null: it does not stream from the primary. */
+  readonly lagBytes: number | null;
+  /** Commits wait for it, or they wait for no standby at all. */
+  readonly counted: boolean;
+}
+
+/** Why the site must not become the primary, even if an operator names it; null: nothing is known against it. */
+export function whyNotTarget({ name, promote, applyDelayMs = 0, problems }: TargetSite): string | null {
+  if (applyDelayMs > 0) return `${name} is a delayed standby (it applies WAL ${applyDelayMs / 1_000} s late)`;
+  if (promote === "never") return `${name} has 'promote: never' in the plan`;
+  const blocking = problems?.find(({ severity }) => severity === "blocking");
+  return blocking === undefined ? null : `${name} cannot take over: ${blocking.cause}; ${blocking.remedy}`;
+}
+
+function whyNotChosen(site: TargetSite): string | null {
+  if (site.problems === null) return whyNotTarget(site) ?? `the agent of ${site.name} does not answer`;
+  if (site.fenced) return `${site.name} is fenced`;
+  if (site.lagBytes === null) return whyNotTarget(site) ?? `${site.name} does not stream from the primary`;
+  return whyNotTarget(site) ?? (site.counted ? null : `${site.name} is not a synchronous standby yet`);
+}
+
+/** Under load the lag of healthy standbys varies from moment to moment; up to this much it does not decide. */
+const NEGLIGIBLE_LAG_BYTES = 1024 * 1024;
+
+/** The eligible standby with the least lag. `standbys`: in the plan's order of preference, which breaks ties. */
+export function bestTarget(standbys: readonly TargetSite[]): string | { readonly refused: string } {
+  const lag = ({ lagBytes }: TargetSite) => Math.max(lagBytes ?? 0, NEGLIGIBLE_LAG_BYTES);
+  const [best] = standbys.filter((site) => whyNotChosen(site) === null).toSorted((a, b) => lag(a) - lag(b));
+  const reasons = standbys.map(whyNotChosen).join("; ") || "the plan has none";
+  return best?.name ?? { refused: `no standby can become the primary: ${reasons}` };
+}

@@ -1,0 +1,226 @@
+// Runs inside the namespaces of run-recovery-rig.ts: three agents with user databases, operated through the command line only. Prints one JSON
+// line for each case: what the command answered, and the state of every site afterwards.
+import { appendFile, readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { past } from "../../src/api/agent.ts";
+import { leaseOf } from "../../src/domain/lease-timings.ts";
+import { type Plan, PORTS } from "../../src/domain/plan.ts";
+import { systemClock as clock } from "../../src/runtime/clock.ts";
+import { outlastCommand, run } from "../../src/runtime/process.ts";
+import {
+  type Acknowledged,
+  administer,
+  DATABASES,
+  makeDatabases,
+  memberOf,
+  startApplication,
+  withYourDatabases,
+  YOURS,
+} from "./administrator.ts";
+import { type Agents, until } from "./agents.ts";
+import { runDrill } from "./drill.ts";
+import { addressOf, type SiteName, SITES } from "./place.ts";
+
+export interface SiteSeen {
+  readonly site: string;
+  readonly pid: number | null;
+  readonly pendingRestart: readonly string[] | null;
+  readonly problems: readonly string[];
+  readonly scheduled: string | null;
+  /** null: the server does not answer. */
+  readonly settings: Readonly<Record<string, string>> | null;
+}
+
+export interface Case {
+  readonly name: string;
+  readonly code: number | null;
+  readonly output: string;
+  readonly primary: string | null;
+  readonly sites: readonly SiteSeen[];
+}
+
+const [, folder = "", scenario = ""] = process.argv.slice(2);
+const WATCHED = ["work_mem", "search_path", "archive_command", "shared_buffers", "max_connections"];
+const SETTINGS = `SELECT ${WATCHED.map((name) => `current_setting('${name}') AS ${name}`).join(", ")}`;
+const WHOLE_MS = 120_000;
+const COMMAND_MS = 300_000;
+
+/** Timing is not the subject here, so a busy machine must not cause a failover. */
+function patient(example: Plan): Plan {
+  const plan = withYourDatabases(example);
+  if (plan.strategy.kind !== "transaction-replication") throw new RangeError(plan.strategy.kind);
+  const lease = {
+    ...leaseOf(plan.strategy),
+    ticketMs: 2_000,
+    fenceMs: 3_000,
+    renewalMs: 500,
+    silenceMs: 2_000,
+  };
+  const objectives = plan.objectives.map((each) => ({ ...each, recoveryTimeMs: 60_000 }));
+  return { ...plan, objectives, strategy: { ...plan.strategy, lease } };
+}
+
+function operator(agents: Agents, tell: (line: Case) => void) {
+  const outlast = (...words: string[]) =>
+    run(outlastCommand(...words), {
+      timeoutMs: COMMAND_MS,
+      env: { OUTLAST_PLAN: join(folder, "plan.yaml"), OUTLAST_TOKEN_FILE: join(folder, "token") },
+    });
+
+  async function note(name: string, output = "", code: number | null = null): Promise<void> {
+    const statuses = await Promise.all(SITES.map(agents.status));
+    const sites = await Promise.all(
+      SITES.map(async (site, index): Promise<SiteSeen> => {
+        const status = statuses[index];
+        const asked = await administer(folder, site, "postgres", SETTINGS).catch(() => null);
+        return {
+          site,
+          pid: status?.member.pid ?? null,
+          pendingRestart: status?.recovery?.pendingRestart ?? null,
+          problems: status?.recovery?.readiness?.problems.map((problem) => problem.code) ?? [],
+          scheduled: status?.operations?.scheduled?.summary ?? null,
+          settings: asked?.rows[0] ?? null,
+        };
+      }),
+    );
+    const primary = statuses.find((status) => status?.recovery?.role === "primary")?.site ?? null;
+    tell({ name, code, output, primary, sites });
+  }
+
+  async function command(name: string, ...words: string[]): Promise<void> {
+    const { code, stdout, stderr } = await outlast(...words);
+    await note(name, stdout + stderr, code);
+  }
+
+  /** Runs `act` while a line is appended to one of the user's files. */
+  async function withLine(site: SiteName, name: string, line: string, act: () => Promise<void>) {
+    const file = join(memberOf(folder, site), "yours", name);
+    const before = await readFile(file, "utf8");
+    await appendFile(file, `${line}\n`);
+    await act();
+    await writeFile(file, before);
+  }
+
+  async function roles() {
+    const { primary } = await agents.whole(WHOLE_MS);
+    for (const site of SITES)
+      await until(
+        `${site} reports its settings`,
+        WHOLE_MS,
+        async () => (await agents.status(site))?.recovery?.pendingRestart ?? null,
+      );
+    const [first, second] = SITES.filter((site) => site !== primary) as [SiteName, SiteName];
+    return { primary, first, second };
+  }
+  return { note, command, withLine, roles };
+}
+
+type Scenario = (agents: Agents, operate: ReturnType<typeof operator>) => Promise<void>;
+
+const config: Scenario = async (agents, { note, command, withLine, roles }) => {
+  const { first, second } = await roles();
+  await note("before");
+  const texts = [`search_path="$user", public, "it's"`, "archive_command=echo 'hunter2' \\ %p"];
+  await command("set", "config", "set", "WORK_MEM=9MB", "shared_buffers=48MB", ...texts);
+  await command("show", "config", "show");
+  const open = await fetch(`http://${addressOf(first)}:${PORTS.agent}/v1/settings`);
+  await note("show without a token", await open.text());
+  for (const bad of [
+    "work_mem=lots",
+    "no_such_setting=1",
+    "wal_level=minimal",
+    "include=/etc/hostname",
+    "shared_preload_libraries=no_such_library",
+    "session_preload_libraries=no_such_library",
+    "shared_buffers=4TB",
+    "max_connections=10",
+    "ssl=on",
+  ])
+    await command(bad, "config", "set", "statement_timeout=1h", bad);
+  await command("show after refusals", "config", "show");
+  await withLine(second, "postgresql.conf", "work_mem = 5MB", () =>
+    command("unset to different values", "config", "unset", "work_mem"),
+  );
+  await command("unset", "config", "unset", "work_mem", "shared_buffers");
+  await withLine(second, "postgresql.conf", "temp_buffers = plenty", () =>
+    command("reload bad value", "reload"),
+  );
+  await withLine(first, "pg_hba.conf", "host all all nonsense", () => command("reload bad rule", "reload"));
+  await withLine(first, "postgresql.conf", "work_mem = 6MB\nport = 1", () =>
+    command("reload one", "reload", "--site", first),
+  );
+  await administer(folder, first, "postgres", "ALTER SYSTEM SET search_path = 'other'");
+  await until("the override is reported", WHOLE_MS, async () => {
+    const problems = (await agents.status(first))?.recovery?.readiness?.problems;
+    return problems?.find(({ code }) => code === "SETTING_DIFFERS") ?? null;
+  });
+  await command("set again", "config", "set", "search_path=public");
+  await command("history", "history");
+  await agents.lose(second);
+  await command("site down", "config", "set", "work_mem=7MB");
+  await command("restart the last standby", "restart", "--site", first);
+};
+
+const restart: Scenario = async (agents, { note, command, withLine, roles }) => {
+  const { primary, second } = await roles();
+  await makeDatabases(folder, primary);
+  const acknowledged: Acknowledged[] = [];
+  const application = await startApplication((one) => acknowledged.push(one));
+  await until("the application writes", WHOLE_MS, () => acknowledged[10] ?? null);
+  await note("before");
+  await command("nothing pending", "restart", "--pending");
+  await withLine(second, "postgresql.conf", "shared_preload_libraries = 'no_such_library'", () =>
+    command("broken file", "restart"),
+  );
+  await command("one standby", "restart", "--site", second);
+  await command("raise", "config", "set", "max_connections=120", "shared_buffers=48MB");
+  await command("restart raised", "restart", "--pending");
+  await command("lower", "config", "set", "max_connections=60", "max_files_per_process=900");
+  await command("restart lowered", "restart");
+  await command("removed", "config", "unset", "max_files_per_process");
+  application.process.kill("SIGKILL");
+  await application.exited;
+  const serving = (await agents.whole(WHOLE_MS)).primary;
+  const rows = await Promise.all(
+    DATABASES.map((name) => administer(folder, serving, name, "SELECT id FROM notes")),
+  );
+  const ids = new Set(rows.flatMap((result) => result.rows.map((row) => String(row["id"]))));
+  await note("lost", String(acknowledged.filter(({ id }) => !ids.has(id)).length));
+};
+
+const switchover: Scenario = async (agents, { note, command, roles }) => {
+  const inSeconds = (seconds: number) => new Date(Date.parse(clock.wall()) + seconds * 1_000).toISOString();
+  const schedulesEnded = (count: number) =>
+    until(`${count} schedules have ended`, WHOLE_MS, async () => {
+      const asked = await fetch(`http://${addressOf(SITES[0])}:${PORTS.agent}/v1/history`).catch(() => null);
+      const items = asked?.ok === true ? past.parse(await asked.json()).items : [];
+      return (
+        items.filter(({ kind, outcome }) => kind === "scheduled-switchover" && outcome !== "running")[
+          count - 1
+        ] ?? null
+      );
+    });
+  await roles();
+  await note("before");
+  await command("past", "switchover", "--at", "10 minutes ago");
+  await command("schedule", "switchover", "--at", inSeconds(3_600));
+  await command("second schedule", "switchover", "--at", inSeconds(7_200));
+  await command("cancel", "switchover", "--cancel");
+  await command("cancel nothing", "switchover", "--cancel");
+  await command("schedule again", "switchover", "--at", inSeconds(3_600));
+  await command("best", "switchover");
+  await schedulesEnded(2);
+  const { second } = await roles();
+  await command("schedule soon", "switchover", "--at", inSeconds(20));
+  agents.killAgent(second);
+  await agents.reviveAgent(second);
+  await schedulesEnded(3);
+  await command("history", "history");
+};
+
+const SCENARIOS: Readonly<Record<string, Scenario>> = { config, restart, switchover };
+
+await runDrill(folder, { ...YOURS, change: patient }, async (agents, tell) => {
+  await SCENARIOS[scenario]?.(agents, operator(agents, tell));
+  return { name: "end" };
+});

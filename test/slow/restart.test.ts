@@ -1,0 +1,55 @@
+// `outlast restart` against three agents with PostgreSQL, while an application writes.
+import assert from "node:assert/strict";
+import { before, describe, test } from "node:test";
+import {
+  type CaseNamed,
+  everywhere,
+  pendingOf,
+  restarted,
+  runScenario,
+  valuesOf,
+} from "../recovery-agent/operations-cases.ts";
+
+describe("a rolling restart", () => {
+  let seen: CaseNamed;
+  before(async () => {
+    seen = await runScenario("restart");
+  });
+
+  test("--pending restarts nothing if nothing is pending", () => {
+    assert.deepEqual(restarted(seen("before"), seen("nothing pending", 0)), []);
+  });
+
+  test("a file with which one server would not start keeps all of them running", () => {
+    const refused = seen("broken file", 4);
+    assert.match(refused.output, /no_such_library/);
+    assert.deepEqual(restarted(seen("before"), refused), []);
+  });
+
+  test("--site restarts that standby alone", () => {
+    assert.equal(restarted(seen("before"), seen("one standby", 0)).length, 1);
+    assert.equal(seen("one standby").primary, seen("before").primary);
+  });
+
+  test("a raised max_connections reaches the standbys first, and the primary after a switchover", () => {
+    const after = seen("restart raised", 0);
+    assert.deepEqual(valuesOf(after, "max_connections"), everywhere("120"));
+    assert.deepEqual(valuesOf(after, "shared_buffers"), everywhere("48MB"));
+    assert.deepEqual(pendingOf(after), everywhere([]));
+    assert.notEqual(after.primary, seen("raise", 0).primary);
+    assert.match(after.output, /^(?:\w+: restarted .*\n){2}\w+: switched over to \w+\n\w+: restarted .*\n$/);
+  });
+
+  test("a lowered max_connections reaches every site", () => {
+    assert.deepEqual(pendingOf(seen("lower", 0)), everywhere(["max_connections"]));
+    assert.deepEqual(valuesOf(seen("restart lowered", 0), "max_connections"), everywhere("60"));
+  });
+
+  test("a setting that is removed from the files is pending", () => {
+    assert.deepEqual(pendingOf(seen("removed", 0)), everywhere(["max_files_per_process"]));
+  });
+
+  test("no acknowledged write is lost", () => {
+    assert.equal(seen("lost").output, "0");
+  });
+});
