@@ -52,7 +52,7 @@ const TOLD_MAX = 600;
 /** The end, and the first line: a program may tell why before it tells where in its code that was. */
 function brief(words: string): string {
   const all = words.trim();
-  if (all.length <= TOLD_MAX) return all || "it said nothing";
+  if (all.length <= TOLD_MAX) return all || "no error output";
   return `${all.split("\n", 1)[0]?.slice(0, TOLD_MAX)}\n${all.slice(-TOLD_MAX)}`;
 }
 

@@ -77,6 +77,7 @@ export function startAnswers(around: AnswersOptions): Answers {
     problems: around.problems.all(),
     verifiedAtMs: around.readiness.verifiedAtMs(),
     passwordRevision: around.readiness.passwordRevision(),
+    leaseLapses: lease.lapses(),
     outage: around.readiness.outage(),
     asksPerson: store.twoSites?.asksPerson() ?? null,
     frontend: frontend === null ? null : { pid: frontend.pid(), report: frontend.report() },

@@ -41,6 +41,7 @@ export interface RecoverySeen {
   readonly problems: readonly SiteProblem[];
   /** Since when every readiness check has a result. */
   readonly verifiedAtMs: number | null;
+  readonly leaseLapses: number;
   readonly passwordRevision: number | null;
   /** Why the engine can't serve new clients although it answers the agent. */
   readonly outage: string | null;
@@ -122,6 +123,7 @@ export function recoveryStatus(seen: RecoverySeen): AgentStatus {
       leaseLifeMs: leaseMs(state.settings.timings),
       fenceOpenFor: fenceOpenFor(seen),
       fenceLeavesOpen: [...seen.fenceLeavesOpen],
+      leaseLapses: seen.leaseLapses,
       readiness: {
         ageMs: age(nowMs, seen.verifiedAtMs),
         problems: seen.problems,
