@@ -30,6 +30,7 @@ const root = await mkdtemp(join(tmpdir(), "outlast-roles-"));
 const certificates = join(root, "certificates");
 const planFile = join(root, "plan.yaml");
 const tokenFile = join(root, "token");
+const wrongTokenFile = join(root, "wrong-token");
 const example = await loadPlan("examples/postgresql-synchronous.yaml");
 const plan: Plan = {
   ...example,
@@ -52,11 +53,13 @@ before(async () => {
     ada: ["operate"],
     grace: ["accept-loss"],
     linus: ["look"],
+    edgar: ["configure"],
     mallory: ["look", "operate", "accept-loss"],
   };
   for (const [name, may] of Object.entries(persons)) await makePerson(options, personNamed(name, may));
   await writeFile(planFile, formatPlan(plan));
   await writeFile(tokenFile, "the token\n");
+  await writeFile(wrongTokenFile, "another token\n");
   const place = { site: paris.name };
   await identify(plan, { certificates }, place, clock);
   const log = {
@@ -89,6 +92,12 @@ before(async () => {
         },
         read: async () => null,
         past: async () => [],
+        operations: {
+          begin: async () => ({ refused: "authorised, but this stub does nothing" }),
+          read: async () => null,
+          settings: () => assert.fail("not asked"),
+          addTo: (status) => status,
+        },
       },
     }),
   );
@@ -129,6 +138,14 @@ test("whoever may not is told which role it needs, whatever token is shown", asy
   assert.equal(await types("persons/linus", "history"), "done");
   assert.equal(await types(paris.folder, "pause", ...TOKEN), "4 NEEDS_PERSON");
   assert.deepEqual(begun, []);
+});
+
+test("changing a setting needs the role configure, and a restart needs operate", async () => {
+  const set = ["config", "set", "archive_command=true"];
+  assert.equal(await types("persons/ada", ...set, ...TOKEN), "4 NEEDS_CONFIGURE");
+  assert.equal(await types("persons/edgar", ...set), "4 OPERATION_REFUSED");
+  assert.equal(await types("persons/edgar", "restart"), "4 NEEDS_OPERATE");
+  assert.equal(await types("people", ...set, "--token-file", wrongTokenFile), "2 TOKEN_UNKNOWN");
 });
 
 test("the certificate that names nobody goes on with the token", async () => {

@@ -40,7 +40,7 @@ describe("settings on all sites", () => {
     ["session_preload_libraries=no_such_library", /every new session would fail/],
     ["shared_buffers=4TB", /shared memory/],
     ["max_connections=10", /at least 25/],
-    ["ssl=on", /server\.crt/],
+    ["ssl=on", /member\/data\/server\.crt/],
   ] as const)
     test(`${assignment} is refused with its cause, and nothing changes`, () => {
       const refused = seen(assignment, 4);

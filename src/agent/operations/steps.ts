@@ -103,7 +103,11 @@ export function operationPerformers(
   const check: Perform = async (operation) => {
     const { request } = operation;
     if (!(await member.hasData())) return { refused: "it has no data yet; wait until it has been seeded" };
-    const checked = await configuration?.check(request.kind === "config" ? request.changes : {}, signal);
+    const tryIt = () => configuration?.check(request.kind === "config" ? request.changes : {}, signal);
+    let checked = await tryIt();
+    // The check is inconclusive if the server stops in the middle of it, as a standby does for a raised connection limit.
+    if (checked !== undefined && checked.kind !== "done" && checked.failure.code !== "CONFIGURATION_REJECTED")
+      checked = await tryIt();
     if (checked !== undefined && checked.kind !== "done") return { refused: checked.failure.what };
     if (request.kind !== "restart") return { what: null, fallbacks: checked?.value };
     if (request.pendingOnly === true && !(await needsRestart())) return { what: "no restart is pending" };

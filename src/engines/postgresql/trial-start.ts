@@ -1,7 +1,7 @@
 // Finds out whether PostgreSQL would start with a given postgresql.auto.conf, without touching the running server. The postgres binary reads
 // the real configuration files over a scratch data directory that holds only a copy of pg_control.
 //
-//   postgres -C shared_memory_size   parses and validates every setting, and loads shared_preload_libraries
+//   postgres -C shared_memory_size   parses and validates every setting, and loads shared_preload_libraries and the TLS files
 //   postgres --check                 allocates shared memory and semaphores
 import { readFile } from "node:fs/promises";
 import { totalmem } from "node:os";
@@ -28,6 +28,14 @@ export interface Trial {
 }
 
 const PROGRAM_MS = 30_000;
+const TLS_FILES = [
+  "ssl_cert_file",
+  "ssl_key_file",
+  "ssl_ca_file",
+  "ssl_crl_file",
+  "ssl_crl_dir",
+  "ssl_dh_params_file",
+];
 const PLAIN_MESSAGES = { log_destination: "stderr", lc_messages: "C", log_line_prefix: "" };
 
 /** PostgreSQL starts with less, but then the agents and standbys cannot connect, or Outlast's slots do not fit. */
@@ -60,9 +68,12 @@ export async function trialStart(
   const scratch = join(owners, "trial");
   const asServer = (argv: readonly string[]) =>
     run(asOrdinaryUser(argv, owners), { signal, timeoutMs: PROGRAM_MS, env: { LC_ALL: "C" } });
+  /** Relative paths mean the real data directory. */
+  const tlsFiles: Record<string, string> = {};
   const postgres = (mode: readonly string[], more: Readonly<Record<string, string>> = {}) => {
     const [program = "", ...rest] = postgresArguments(installed, member, {
       data_directory: scratch,
+      ...tlsFiles,
       ...more,
     });
     return asServer([program, ...mode, ...rest.map((word) => (word === data ? scratch : word))]);
@@ -106,9 +117,6 @@ export async function trialStart(
 
   async function pathProblem(): Promise<string | null> {
     const needed: (readonly [name: string, path: string | null, test: string])[] = [];
-    if (isOn((await valueOf("ssl")) ?? undefined))
-      for (const name of ["ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file"])
-        needed.push([name, await valueOf(name), '[ -r "$1" ]']);
     for (const path of await listOf("unix_socket_directories"))
       if (!path.startsWith("@")) needed.push(["unix_socket_directories", path, '[ -w "$1" ]']);
     if (isOn((await valueOf("logging_collector")) ?? undefined)) {
@@ -135,6 +143,13 @@ export async function trialStart(
     for (const name of ["PG_VERSION", "global/pg_control"])
       await writeFileAtomic(join(scratch, name), await readFile(join(data, name)));
     await writeFileAtomic(join(scratch, AUTO_CONF), autoConf);
+    const fallbacks: Record<string, string | null> = {};
+    for (const [name, value] of Object.entries(changes))
+      if (value === null) fallbacks[name] = await valueOf(name);
+    for (const name of isOn((await valueOf("ssl")) ?? undefined) ? TLS_FILES : []) {
+      const path = await valueOf(name);
+      if (path) tlsFiles[name] = resolve(data, path);
+    }
     const sized = await postgres(["-C", "shared_memory_size"], PLAIN_MESSAGES);
     const problem =
       sized.code === 0
@@ -150,9 +165,6 @@ export async function trialStart(
         whereOf(member),
         "correct it",
       );
-    const fallbacks: Record<string, string | null> = {};
-    for (const [name, value] of Object.entries(changes))
-      if (value === null) fallbacks[name] = await valueOf(name);
     return done(fallbacks);
   } finally {
     await removeTree(scratch);
