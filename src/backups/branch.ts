@@ -1,14 +1,14 @@
 // Branches of a PostgreSQL cluster's history: their names, their stored form, and how much WAL two of them share. Pure.
 import type { Branch, Timeline } from "../domain/backup.ts";
+import { bytesOf, lsnOf } from "../engines/postgresql/control-data.ts";
+import { parseHistory } from "../engines/postgresql/history.ts";
 
-export const lsnText = (position: number): string =>
-  `${Math.floor(position / 2 ** 32).toString(16)}/${(position % 2 ** 32).toString(16)}`.toUpperCase();
+export const lsnText = lsnOf;
 
 /** Returns null if the text is not an LSN such as `16/B374D848`. */
 export function lsnFrom(text: string): number | null {
-  const [, high, low] = /^([0-9a-f]{1,8})\/([0-9a-f]{1,8})$/i.exec(text) ?? [];
-  if (high === undefined || low === undefined) return null;
-  const position = Number.parseInt(high, 16) * 2 ** 32 + Number.parseInt(low, 16);
+  if (!/^[0-9a-f]{1,8}\/[0-9a-f]{1,8}$/i.test(text)) return null;
+  const position = bytesOf(text);
   return Number.isSafeInteger(position) ? position : null;
 }
 
@@ -34,13 +34,13 @@ export function branchFrom(text: string): Branch | null {
 export function branchOfHistory(timeline: number, history: string): Branch | null {
   const branch: Timeline[] = [];
   let from = 0;
-  for (const line of history.split("\n")) {
-    if (/^\s*(?:#|$)/.test(line)) continue;
-    const [, parent, lsn = ""] = /^\s*(\d+)\s+(\S+)/.exec(line) ?? [];
-    const end = lsnFrom(lsn);
-    if (parent === undefined || end === null || Number(parent) <= (branch.at(-1)?.timeline ?? 0)) return null;
-    branch.push({ timeline: Number(parent), from, tag: "" });
-    from = end;
+  const ancestors = parseHistory(history);
+  if (ancestors.length !== history.split("\n").filter((line) => !/^\s*(?:#|$)/.test(line)).length)
+    return null;
+  for (const { timeline: parent, until } of ancestors) {
+    if (!Number.isSafeInteger(until) || parent <= (branch.at(-1)?.timeline ?? 0)) return null;
+    branch.push({ timeline: parent, from, tag: "" });
+    from = until;
   }
   if (timeline <= (branch.at(-1)?.timeline ?? 0)) return null;
   // A recovery that stops before a fork still names its target timeline as the parent, although it has none of that timeline's WAL.

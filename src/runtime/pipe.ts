@@ -35,16 +35,17 @@ export async function openPipe(): Promise<Pipe> {
   }
 }
 
+/** A Perl program that does what `widenPipe` does to the file descriptors in its arguments. It contains no single quote. */
+export const WIDEN_PIPES =
+  'exit if $^O ne "linux"; for (@ARGV) { open(my $pipe, "<&=", $_) or next; fcntl($pipe, 1031, 2 ** 20) }';
+
 /**
  * Raises the pipe's capacity from 64 kB to 1 MB, so that its two ends work at the same time instead of in turns. Node.js cannot call
  * fcntl(F_SETPIPE_SZ), which is 1031 on Linux. Without Perl, or above the user's limit for pipes, the pipe stays as it is and is only slower.
  */
 export async function widenPipe({ output }: Pipe): Promise<void> {
-  const perl = process.platform === "linux" ? await findProgram("perl") : null;
-  if (perl !== null)
-    await run([perl, "-e", 'open(my $pipe, "<&=", 3) or exit 1; fcntl($pipe, 1031, 2 ** 20)'], {
-      inherit: [output.fd],
-    });
+  const perl = await findProgram("perl");
+  if (perl !== null) await run([perl, "-e", WIDEN_PIPES, "3"], { inherit: [output.fd] });
 }
 
 /** How much it has written, every second, where the system tells. */

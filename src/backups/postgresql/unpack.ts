@@ -1,6 +1,7 @@
 // Unpacks one base backup from the repository into a directory.
 import type { BackupRecord } from "../../domain/backup.ts";
 import { asOrdinaryUser } from "../../linux/ordinary-user.ts";
+import { WIDEN_PIPES } from "../../runtime/pipe.ts";
 import { findProgram } from "../../runtime/process.ts";
 import type { RestoreTask } from "../contract.ts";
 import { unpackedTar } from "../packed.ts";
@@ -16,11 +17,8 @@ const EXTRACT = `tar --extract --no-same-owner --directory "$1"`;
 /** In bites that a file system takes well, where tar is GNU's; others do not look there. */
 const PREPARE = `umask 077 && mkdir -p "$1" && export TAR_OPTIONS="--read-full-records --blocking-factor=512"`;
 const UNPACK = `${PREPARE} && exec ${EXTRACT}`;
-/**
- * Through pipes of 64 kB three programs take turns instead of working at once: 1 MB saves a fifth of the time. 1031 is Linux's F_SETPIPE_SZ, which
- * neither a shell nor Node can ask for. Without Perl, or the right to it, they stay as they are.
- */
-const WIDEN = `perl -e 'if ($^O eq "linux") { fcntl($_, 1031, 2 ** 20) for *STDIN, *STDOUT }' 2>/dev/null`;
+/** The pipes before and after zstd. Widening them saves a fifth of the time. */
+const WIDEN = `perl -e '${WIDEN_PIPES}' 0 1 2>/dev/null`;
 /**
  * A shell tells only how the last program of a line has ended. Between two pipes, threads of its own only cost zstd time; before 1.5.3 it has
  * none, and does not know the word.
