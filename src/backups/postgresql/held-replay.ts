@@ -1,16 +1,24 @@
 // A copy whose replay goes on to one moment after another and waits there, however little was written between them.
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { systemClock as clock } from "../../runtime/clock.ts";
+import { OutlastError } from "../../domain/outcome.ts";
+import type { Clock } from "../../runtime/clock.ts";
 import { signalProcess } from "../../runtime/process.ts";
 import { isAwake } from "../../runtime/process-identity.ts";
 import type { Isolated } from "./isolated-server.ts";
+import { watchRecovery } from "./recovery-progress.ts";
 
 const LOOK_MS = 5;
+const WATCH_MS = 1_000;
+const ANSWER_MS = 300_000;
 /** PostgreSQL holds replay back by 24 days at most. What is older is replayed at once, and can't be told apart. */
 const DELAY_MAX_MS = 2 ** 31 - 1;
 /** For its moment, or at the log's end for more of it. */
 const HELD = new Set(["RecoveryApplyDelay", "RecoveryRetrieveRetryInterval", "RecoveryWalStream"]);
+
+const STATE = `select to_char(pg_last_xact_replay_timestamp() at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"') as at,
+  pg_last_wal_replay_lsn()::text as lsn, pid, wait_event as waits from pg_stat_activity where backend_type = 'startup'`;
+type State = Readonly<Record<"at" | "lsn" | "waits", string | null> & { pid: number | null }>;
 
 /** `own`: with the server's settings (isolated-server.ts). */
 export const holdBack = (own: string, ms = DELAY_MAX_MS): Promise<void> =>
@@ -19,49 +27,63 @@ export const holdBack = (own: string, ms = DELAY_MAX_MS): Promise<void> =>
     `recovery_min_apply_delay = ${Math.round(Math.max(0, Math.min(DELAY_MAX_MS, ms)))}\n`,
   );
 
-/** The process that replays: the same for as long as the server lives. */
-export async function replayerOf({ client }: Isolated): Promise<number> {
-  const { rows } = await client.query<{ pid: number }>(
-    "select pid from pg_stat_activity where backend_type = 'startup'",
-  );
-  return rows[0]?.pid ?? 0;
+/** Returns the commit time of the last transaction at or before `momentMs`, and stays there; null: there was none since the base backup. */
+export type ReplayTo = (momentMs: number) => Promise<string | null>;
+
+export interface HeldReplayTask extends Pick<Isolated, "client"> {
+  readonly folder: string;
+  readonly own: string;
+  readonly signal: AbortSignal;
+  readonly clock: Clock;
 }
 
-/** Comes to when the last write was made that is in it, and stays there; null: there was none since the copy began. */
-export async function replayTo(
-  momentMs: number,
-  { client }: Isolated,
-  replayer: number,
-  own: string,
-  signal: AbortSignal,
-): Promise<string | null> {
+/** Every wait throws RECOVERY_STALLED if replay stands still for too long. */
+export async function heldReplay({ client, folder, own, signal, clock }: HeldReplayTask): Promise<ReplayTo> {
   const look = async () => {
-    const { rows } = await client.query<{ at: string | null; waits: string | null }>(
-      `select to_char(pg_last_xact_replay_timestamp() at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"') as at,
-        (select wait_event from pg_stat_activity where backend_type = 'startup') as waits`,
-    );
-    return rows[0] ?? { at: null, waits: null };
+    const query = { text: STATE, query_timeout: ANSWER_MS };
+    const { rows } = await client.query<State>(query).catch((cause: unknown) => {
+      signal.throwIfAborted();
+      throw new OutlastError({
+        code: "RECOVERY_STALLED",
+        definite: false,
+        what: `the recovering server does not answer: ${(cause as Error).message}`,
+        where: folder,
+        next: "check the disk and the load of this host, then run the same restore again",
+        cause,
+      });
+    });
+    return rows[0] ?? { at: null, lsn: null, pid: null, waits: null };
   };
-  await holdBack(own, Date.parse(clock.wall()) - momentMs);
-  await takeNotice(replayer, signal);
-  while (!HELD.has((await look()).waits ?? "")) {
-    signal.throwIfAborted();
-    await clock.sleep(LOOK_MS, signal);
-  }
-  // Time goes on, and replay with it: from here on it waits for as long as a question takes.
-  await holdBack(own);
-  await takeNotice(replayer, signal);
-  return (await look()).at;
-}
+  const replayer = (await look()).pid ?? 0;
 
-/**
- * Until the process that replays has read its settings again. Nothing in PostgreSQL tells, so it is woken here: it is awake when the signal
- * has been sent, and sleeps again only when it has read them.
- */
-async function takeNotice(replayer: number, signal: AbortSignal): Promise<void> {
-  if (replayer <= 0 || !signalProcess(replayer, "SIGHUP")) return; // whoever asks next is told that it has ended
-  while (isAwake(replayer)) {
-    signal.throwIfAborted();
-    await clock.sleep(1, signal);
+  async function until(isDone: () => boolean | Promise<boolean>, everyMs: number): Promise<void> {
+    let watchedMs = clock.nowMs();
+    const watch = watchRecovery(folder, watchedMs);
+    while (!(await isDone())) {
+      signal.throwIfAborted();
+      if (clock.nowMs() - watchedMs >= WATCH_MS) {
+        watchedMs = clock.nowMs();
+        watch("", (await look()).lsn ?? "", watchedMs);
+      }
+      await clock.sleep(everyMs, signal);
+    }
   }
+
+  /**
+   * Waits until the startup process has read its settings again. Nothing in PostgreSQL reports that, so it is woken here: it is awake when
+   * the signal has been sent, and sleeps again only when it has read them. If it has exited, the next query fails.
+   */
+  async function reload(): Promise<void> {
+    if (replayer > 0 && signalProcess(replayer, "SIGHUP")) await until(() => !isAwake(replayer), 1);
+  }
+
+  return async (momentMs) => {
+    await holdBack(own, Date.parse(clock.wall()) - momentMs);
+    await reload();
+    await until(async () => HELD.has((await look()).waits ?? ""), LOOK_MS);
+    // Time goes on, and replay with it: from here on it waits for as long as a question takes.
+    await holdBack(own);
+    await reload();
+    return (await look()).at;
+  };
 }

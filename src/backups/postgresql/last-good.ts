@@ -3,13 +3,14 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Query } from "../../domain/backup.ts";
+import { systemClock as clock } from "../../runtime/clock.ts";
 import { clearFolder } from "../../runtime/files.ts";
 import { OutlastError } from "../../domain/outcome.ts";
 import type { Found, SearchTask } from "../contract.ts";
 import { later } from "../coverage.ts";
 import { isGood } from "../good-answer.ts";
 import { instantOf } from "../instant.ts";
-import { holdBack, replayerOf, replayTo } from "./held-replay.ts";
+import { heldReplay, holdBack } from "./held-replay.ts";
 import { type Isolated, notStarted, type Place, startIsolated, withOwnFolder } from "./isolated-server.ts";
 import { unpackCopy } from "./restore.ts";
 import { replaySettings, rollForward } from "./roll-forward.ts";
@@ -93,7 +94,7 @@ async function askAlong(
   });
   if ("words" in server) throw notStarted(server.words, place.folder);
   await using running = server;
-  const replayer = await replayerOf(running);
+  const replayTo = await heldReplay({ ...place, client: running.client, own, clock });
   /** The last one that was good, and the first one after it that was not. */
   let good: string | null = null;
   let bad: string | null = null;
@@ -102,7 +103,7 @@ async function askAlong(
   for (let step = 0; step <= STEPS; step += 1) {
     // PostgreSQL's moments are finer: the last one is in it.
     const momentMs = fromMs + ((untilMs + 1 - fromMs) * step) / STEPS;
-    const at = (await replayTo(momentMs, running, replayer, own, task.signal)) ?? task.choice.backup.at;
+    const at = (await replayTo(momentMs)) ?? task.choice.backup.at;
     if (at === last) continue; // nothing was written meanwhile
     last = at;
     const answer = await answerOf(running, task.query);

@@ -1,0 +1,28 @@
+import assert from "node:assert/strict";
+import { mkdtemp } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { OutlastError } from "../../domain/outcome.ts";
+import { systemClock } from "../../runtime/clock.ts";
+import { removeTree } from "../../runtime/files.ts";
+import { heldReplay, type HeldReplayTask } from "./held-replay.ts";
+
+test("a held replay is awaited while it advances, and fails when it stands still", async (t) => {
+  const own = await mkdtemp(join(tmpdir(), "outlast-held-"));
+  t.after(() => removeTree(own));
+  /** Each wait takes a minute, and the server reaches its target after two hours. */
+  async function replay(lsnAt: (minute: number) => number) {
+    let minute = 0;
+    const clock = { ...systemClock, nowMs: () => minute * 60_000, sleep: async () => void (minute += 1) };
+    const waits = () => (minute < 120 ? "DataFileRead" : "RecoveryApplyDelay");
+    const query = async () => ({ rows: [{ at: "done", lsn: `0/${lsnAt(minute)}`, waits: waits() }] });
+    const client = { query } as unknown as HeldReplayTask["client"];
+    return await (await heldReplay({ client, folder: own, own, signal: t.signal, clock }))(0);
+  }
+  assert.equal(await replay((minute) => minute), "done");
+  await assert.rejects(
+    replay((minute) => Math.min(minute, 30)),
+    (cause) => (cause as OutlastError).failure.code === "RECOVERY_STALLED",
+  );
+});
