@@ -13,7 +13,7 @@ import { makeFolderOf } from "../runtime/files.ts";
 import { otherOwner } from "../runtime/owner.ts";
 import { backupsMeant, here, repositoryOf, type RepositoryOptions, say } from "./backup-options.ts";
 import { cacheFolder } from "./folders.ts";
-import { refusal, tellRestored } from "./restore-words.ts";
+import { planJson, refusal, tellRestored } from "./restore-words.ts";
 
 export interface TogetherOptions extends RepositoryOptions {
   readonly to: string;
@@ -55,8 +55,17 @@ export async function restoreTogether(
       apartMs === 0 ? "" : `, ${Math.abs(apartMs / 1_000).toFixed(1)} s ${apartMs > 0 ? "later" : "earlier"}`;
     say(`  ${name}: ${choice.backup.id}${apart}, ready in about ${Math.ceil(expected.ms / 1_000)} s`);
   }
-  if (options.dryRun === true) return;
   const folder = resolve(options.to);
+  if (options.dryRun === true) {
+    const items = found.members.map(({ name, choice }) => ({
+      name,
+      ...planJson(choice, estimate(all, choice)),
+      folder: join(folder, name),
+    }));
+    if (options.output === "json")
+      process.stdout.write(`${JSON.stringify({ dryRun: true, moment: found.moment, items }, null, 2)}\n`);
+    return;
+  }
   await makeFolderOf(await otherOwner(dirname(folder)), folder);
   const told: unknown[] = [];
   // One of them alone is of another moment than what the next attempt brings: until all are there, each stays this restore's own.

@@ -1,13 +1,14 @@
 // What people read of a restore: why it can't be, and what came of it.
 import { lastTimeline, lsnText } from "../backups/branch.ts";
-import type { Choice, Refused, Restorable } from "../backups/catalogue.ts";
+import { type Choice, type Refused, type Restorable, reaches, restorable } from "../backups/catalogue.ts";
 import type { Estimate } from "../backups/estimate.ts";
 import type { Restored } from "../backups/contract.ts";
-import type { Query } from "../domain/backup.ts";
-import { OutlastError } from "../domain/outcome.ts";
+import type { BackupRecord, Query } from "../domain/backup.ts";
+import { type Failure, OutlastError } from "../domain/outcome.ts";
 import { say } from "./backup-options.ts";
 
 const LISTED_MAX = 10;
+const NEWEST_BACKUPS = 3;
 
 /** The options that select each period. */
 function choices(
@@ -32,6 +33,32 @@ export function planLine({ backup, logs, to, lsn, branch }: Choice, expected: Es
   const point = to ?? (lsn === undefined ? backup.at : `LSN ${lsnText(lsn)}`);
   const timeline = branch === undefined ? "" : ` on timeline ${lastTimeline(branch).timeline}`;
   return `${backup.id} of ${backup.workload}, ${(backup.bytes / 1e6).toFixed(0)} MB${batches}: as it was at ${point}${timeline}, ready in about ${Math.ceil(expected.ms / 1_000)} s (${expected.by})`;
+}
+
+/** The same for `--dry-run -o json`. `moment` is null for an LSN target, whose time only the WAL shows. */
+export const planJson = ({ backup, logs, to, lsn, branch }: Choice, expected: Estimate): object => ({
+  backup: backup.id,
+  moment: to ?? (lsn === undefined ? backup.at : null),
+  timeline: branch === undefined ? null : lastTimeline(branch).timeline,
+  batches: logs.length,
+  bytes: backup.bytes,
+  estimatedMs: Math.ceil(expected.ms),
+});
+
+/** Adds the options that restore from the readable `records`. */
+export function unreadableCatalogue(problem: Failure, records: readonly BackupRecord[]): OutlastError {
+  const periods = restorable(records).filter(({ timeline }) => timeline !== null);
+  const options = [
+    ...(periods.length === 0 ? [] : [choices(periods, false)]),
+    ...reaches(records)
+      .slice(0, NEWEST_BACKUPS)
+      .map(
+        ({ backup, until, untilLsn }) =>
+          `--backup ${backup.id} (${backup.at}${untilLsn > backup.to ? `; with --at, up to ${until}` : ""})`,
+      ),
+  ];
+  const way = `To restore from the readable records, which may lack later points, add ${options.join(", or ")}`;
+  return new OutlastError(options.length === 0 ? problem : { ...problem, next: `${problem.next}. ${way}` });
 }
 
 export function refusal(refused: Refused, place: string): OutlastError {

@@ -215,6 +215,15 @@ test("a standby follows its primary with the limits of the primary", async () =>
   await rig.stop("standby");
 });
 
+test("a standby that keeps the backup's primary_conninfo is delivered with a warning, without the password", async () => {
+  const conninfo = "host=old password=''x host=secret'' port=5";
+  await rig.sql("publisher", `alter system set primary_conninfo = '${conninfo}'`);
+  await rig.backUp("following", PUBLISHER);
+  await rig.sql("publisher", "alter system reset primary_conninfo");
+  await rig.restore("following", "follower", { delivery: { role: "standby", settings: {} } });
+  assert.match(told(), /keeps the backup's primary_conninfo \(host=old port=5\)/);
+});
+
 test("configuration outside the data directory comes back with its includes, or is generated", async () => {
   await rig.create(
     "debian",

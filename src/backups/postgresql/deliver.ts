@@ -135,6 +135,10 @@ export async function deliver(
       !final["primary_conninfo"] &&
       !final["restore_command"] &&
       "warning: the standby has no source of WAL: set primary_conninfo before the start",
+    role === "standby" &&
+      Boolean(final["primary_conninfo"]) &&
+      !("primary_conninfo" in chosen) &&
+      `warning: the standby keeps the backup's primary_conninfo (${upstreamOf(final["primary_conninfo"] ?? "")}): check that this is the current primary and that no other standby has the same application_name, or give --recovery-option primary_conninfo=…`,
     role === "copy" &&
       !("port" in address) &&
       "the copy has the original's port: clients of the original may reach it",
@@ -154,6 +158,14 @@ async function storedConfigFor(
   const paths = await lastUsedPaths(replaces, debian?.settings);
   return paths === null ? stored : { format: "outlast-config=1", paths, files: {}, directories: {} };
 }
+
+/** Pure. The server that a connection string names, without its password. */
+const upstreamOf = (conninfo: string): string =>
+  /^postgres(?:ql)?:\/\/(?:.*@)?([^/?]*)/.exec(conninfo)?.[1] ??
+  [...conninfo.matchAll(/(\w+)\s*=\s*('(?:[^'\\]|\\.)*'|(?:[^\s\\]|\\.)*)/g)]
+    .filter(([, name = ""]) => ["host", "hostaddr", "port", "application_name"].includes(name))
+    .map(([pair]) => pair)
+    .join(" ");
 
 /** Pure. The original settings assume other servers that have not gone back in time. */
 function replacementWarnings(settings: Settings, subscriptions: readonly string[]): string[] {

@@ -8,8 +8,9 @@ import { readCatalogue } from "../../backups/read-catalogue.ts";
 import { estimate } from "../../backups/estimate.ts";
 import { checkedRecoveryOptions } from "../../backups/postgresql/recovery-options.ts";
 import { restoreProven } from "../../backups/prove.ts";
+import type { Repository } from "../../backups/repository.ts";
 import { driverOfEngine } from "../../backups/table.ts";
-import { OutlastError } from "../../domain/outcome.ts";
+import { type Failure, OutlastError } from "../../domain/outcome.ts";
 import { shellQuoted } from "../../domain/shell-word.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
 import { interruption } from "../../runtime/process.ts";
@@ -33,7 +34,7 @@ import {
   targetOptions,
   usage,
 } from "../restore-target.ts";
-import { planLine, tellRestored } from "../restore-words.ts";
+import { planJson, planLine, tellRestored, unreadableCatalogue } from "../restore-words.ts";
 
 interface Options extends RepositoryOptions, TargetOptions {
   readonly to: string;
@@ -86,6 +87,17 @@ function refuseWithTogether(options: Options, target: string | null): void {
     );
 }
 
+/** If part of the catalogue is unreadable, `records()` fails with what can still be restored. */
+const withCompleteCatalogue = (repository: Repository): Repository => ({
+  ...repository,
+  async records(workload, signal) {
+    const problems: Failure[] = [];
+    const records = await repository.records(workload, signal, (problem) => problems.push(problem));
+    if (problems[0] !== undefined) throw unreadableCatalogue(problems[0], records);
+    return records;
+  },
+});
+
 async function restore(options: Options): Promise<void> {
   const signal = interruption();
   const target = targetFlag(options);
@@ -101,7 +113,9 @@ async function restore(options: Options): Promise<void> {
   const opened = await repositoryOf(spec, signal, options.withDeleted);
   // A named backup or timeline does not depend on what an unreadable record might say.
   const isExplicit = (options.backup ?? options.timeline) !== undefined;
-  const repository = isExplicit ? withPartialCatalogue(opened, (line) => say(`warning: ${line}`)) : opened;
+  const repository = isExplicit
+    ? withPartialCatalogue(opened, (line) => say(`warning: ${line}`))
+    : withCompleteCatalogue(opened);
   const surroundings = { repository, signal, progress: say, ...here() };
   const reread = () => readCatalogue(surroundings, workload);
   const records = await reread();
@@ -137,10 +151,13 @@ async function restore(options: Options): Promise<void> {
       "--standby, --recovery-option",
       "leave them out",
     );
-  say(planLine(choice, estimate(records, choice)));
+  const expected = estimate(records, choice);
+  say(planLine(choice, expected));
   await over?.agree(choice.to ?? backup.at, options.dryRun === true, signal);
   if (options.dryRun === true) {
     if (over === null && claiming === undefined) await checkFolder(options.to, cacheFolder());
+    const plan = { dryRun: true, ...planJson(choice, expected), folder: resolve(options.to) };
+    if (options.output === "json") process.stdout.write(`${JSON.stringify(plan, null, 2)}\n`);
     return;
   }
   const driver = await driverOfEngine(backup.engine);
