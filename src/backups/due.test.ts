@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { BackupRecord } from "../domain/backup.ts";
+import { newBackupId } from "./backup-id.ts";
+import { VERIFY_FAILED } from "./doubts.ts";
 import { due, refuseShortPoint, type Rules } from "./due.ts";
 import { RECORD } from "./record-example.ts";
 
@@ -102,4 +104,28 @@ test("without a log nobody can promise less than the time between two copies", (
     () => refuseShortPoint("etcd", { ...rules, schedule: atWork, recoveryPointMs: 86_400_000 }),
     /230400s can be lost/,
   );
+});
+
+const storedAt = (time: string, record: BackupRecord) => ({
+  ...record,
+  id: newBackupId(`2026-03-29T${time}.000Z`),
+});
+
+test("a batch is spared for an hour after the one that replaces it was stored, however old its data is", () => {
+  const stalled = "2026-03-29T01:00:00Z";
+  const taken = whole(stalled, 100);
+  const old = Array.from({ length: 101 }, (_, n) => storedAt("09:00:00", log(stalled, 90, 101 + n)));
+  const newer = storedAt("11:30:00", log(stalled, 90, 300));
+  const dropped = (time: string) =>
+    due([taken, ...old, newer], "7", rules, at(time)).drop.map(({ to }) => to);
+  assert.deepEqual(dropped("09:59:00"), []);
+  assert.deepEqual([dropped("12:00:00").length, dropped("12:00:00").includes(201)], [100, false]);
+  assert.ok(dropped("12:30:00").includes(201));
+});
+
+test("one base backup is due after the repository was found damaged", () => {
+  const taken = storedAt("10:00:00", whole("2026-03-29T10:00:00Z", 100));
+  const damage = storedAt("10:10:00", { ...taken, kind: "proof", failed: VERIFY_FAILED });
+  assert.match(due([taken, damage], "7", rules, at("10:11:00")).copy ?? "", /damaged/);
+  assert.equal(due([taken, damage, storedAt("10:10:00", taken)], "7", rules, at("10:11:00")).copy, null);
 });

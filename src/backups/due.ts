@@ -2,8 +2,10 @@
 import type { BackupRecord, BackupSpec } from "../domain/backup.ts";
 import { OutlastError } from "../domain/outcome.ts";
 import { nextDueMs } from "../runtime/schedule.ts";
+import { storedMs } from "./backup-id.ts";
 import { branchText } from "./branch.ts";
 import { LOG_SPARED_MS, latestReach, reaches } from "./catalogue.ts";
+import { VERIFY_FAILED } from "./doubts.ts";
 import { microsOf } from "./instant.ts";
 import { expired } from "./retention.ts";
 import { leastPointMs } from "./table.ts";
@@ -31,13 +33,23 @@ export const neededFrom = (records: readonly BackupRecord[], cluster: string): n
 /** Of a log that others stand in for nothing is left but its name, and to forget one costs as much as to forget a hundred. */
 const LOGS_AT_ONCE = 100;
 
-function worthIt(gone: readonly BackupRecord[], nowMs: number): readonly BackupRecord[] {
-  const free = gone.filter(({ kind, at }) => kind !== "log" || nowMs - Date.parse(at) >= LOG_SPARED_MS);
+/** A batch goes only if it is redundant without the recent ones too: a running restore may have chosen it before they were stored. */
+function droppable(
+  all: readonly BackupRecord[],
+  cluster: string,
+  { keep }: Rules,
+  nowMs: number,
+): readonly BackupRecord[] {
+  const settled = all.filter((record) => record.kind !== "log" || nowMs - storedMs(record) >= LOG_SPARED_MS);
+  const unused = new Set(expired(settled, cluster, keep, nowMs));
+  const free = expired(all, cluster, keep, nowMs).filter(
+    (record) => record.kind !== "log" || unused.has(record),
+  );
   return free.length >= LOGS_AT_ONCE || free.some(({ kind }) => kind !== "log") ? free : [];
 }
 
 export function due(all: readonly BackupRecord[], cluster: string, rules: Rules, nowMs: number): Due {
-  const drop = worthIt(expired(all, cluster, rules.keep, nowMs), nowMs);
+  const drop = droppable(all, cluster, rules, nowMs);
   const records = ofCluster(all, cluster);
   const copies = reaches(records);
   const newest = latestReach(records);
@@ -55,7 +67,12 @@ export function due(all: readonly BackupRecord[], cluster: string, rules: Rules,
       microsOf(at) > microsOf(until) &&
       (to > backup.to || (branch != null && branchText(branch) !== branchText(newest.branch))),
   );
+  const isDamaged = all
+    .filter(({ failed }) => failed === VERIFY_FAILED)
+    .map(storedMs)
+    .some((foundMs) => foundMs <= nowMs && copies.every((copy) => storedMs(copy.backup) < foundMs));
   const because = [
+    { holds: isDamaged, copy: "the repository was found damaged after the last one" },
     { holds: nextDueMs(rules.schedule, scheduledMs) <= nowMs, copy: "it is time for the next" },
     { holds: takenMs > nowMs + CLOCK_MS, copy: "the last one is of a time to come: a clock was changed" },
     { holds: leadsNowhere, copy: "a part of the log since the last one is missing" },
@@ -66,7 +83,7 @@ export function due(all: readonly BackupRecord[], cluster: string, rules: Rules,
   );
   return {
     copy: because?.copy ?? null,
-    inNoHurry: !leadsNowhere && nextDueMs(rules.schedule, nowMs) - nowMs >= SELDOM_MS,
+    inNoHurry: !leadsNowhere && !isDamaged && nextDueMs(rules.schedule, nowMs) - nowMs >= SELDOM_MS,
     prove: rules.proof !== null && nowMs - provenMs >= rules.proof.everyMs,
     drop,
   };

@@ -17,7 +17,7 @@ import { DATA_OF, labelsOf } from "./labels.ts";
 import { NICE } from "./nice.ts";
 import type { Packing, PackingTask } from "./packing-thread.ts";
 import { type CallOptions, LONG_MS, needPassword, resticCalls, type ResticOptions } from "./restic-calls.ts";
-import { checkRepository } from "./restic-check.ts";
+import { checkRepository, findLoss } from "./restic-check.ts";
 import { repositoryFailure } from "./restic-failures.ts";
 import { listForDeletion, listSnapshots } from "./restic-listing.ts";
 import { isQuick } from "./restic-program.ts";
@@ -77,6 +77,10 @@ export interface Repository {
   drop(ids: readonly string[], room: boolean, signal: AbortSignal): Promise<void>;
   /** Reads the whole structure, and that much of the data: "10%", "100%". Takes no lock, so archiving goes on. */
   check(part: string, signal: AbortSignal): Promise<void>;
+  /** Looks for missing files without reading data or taking a lock. "unfinished": none was found within `limitMs`. */
+  findLoss(limitMs: number, signal: AbortSignal): Promise<Failure | "unfinished" | null>;
+  /** Makes the index match the files that exist, so that later backups store lost data again instead of referring to it. */
+  repairIndex(signal: AbortSignal): Promise<void>;
 }
 
 export interface Kept {
@@ -128,6 +132,9 @@ export function openRepository(
     ...what,
   ];
 
+  /** After a repair, the directories that have been read in full since. Their earlier snapshots may refer to lost data. */
+  let reread: Set<string> | null = null;
+
   /**
    * restic looks for a parent snapshot to skip unchanged files, and gives up if any snapshot is unreadable. Archiving must go on, so all
    * files are then read again.
@@ -145,6 +152,11 @@ export function openRepository(
         timeoutMs: LONG_MS,
         ...more,
       });
+    if (reread?.has(folder) === false) {
+      const stored = await attempt(flag, "--force");
+      reread.add(folder);
+      return stored;
+    }
     return await attempt(flag).catch((cause: unknown) => {
       if (cause instanceof OutlastError && cause.failure.code === "BACKUP_RECORD_UNREADABLE")
         return attempt(flag, "--force");
@@ -250,6 +262,12 @@ export function openRepository(
         await call(["prune", `--max-repack-size=${REPACKED_AT_ONCE}`], signal, { timeoutMs: LONG_MS });
     },
     check: (part, signal) => checkRepository(calls, part, signal),
+    findLoss: (limitMs, signal) => findLoss(calls, limitMs, signal),
+    async repairIndex(signal) {
+      // Its name since 0.16 is "repair index", which Debian 12's restic does not know.
+      await call(["rebuild-index"], signal, { timeoutMs: LONG_MS });
+      reread = new Set();
+    },
   };
 }
 

@@ -104,7 +104,10 @@ export function resticCalls(
     const unlocked = [...args, "--no-lock"];
     for (let restart = 0; restart < RESTARTS; restart += 1) {
       const stale = new AbortController();
-      const heard = (output: string) => void (RETRIES_DELETED_FILE.test(output) && stale.abort());
+      const heard = (output: string) => {
+        more.heard?.(output);
+        if (RETRIES_DELETED_FILE.test(output)) stale.abort();
+      };
       try {
         return await callOnce(unlocked, AbortSignal.any([signal, stale.signal]), { ...more, heard });
       } catch (cause) {

@@ -1,39 +1,97 @@
 // Verifies a repository without locking it, because the exclusive lock of `restic check` would stop WAL archiving for hours.
 // Concurrent backups are harmless: restic writes packs, then the index, then the snapshot, and checks in the opposite order. Concurrent
 // retention can make a check fail, so a failure counts only if retention cannot have caused it; otherwise the check is repeated.
-import { OutlastError } from "../domain/outcome.ts";
+import { type Failure, OutlastError } from "../domain/outcome.ts";
 import { LONG_MS, type ResticCalls } from "./restic-calls.ts";
 import { listFiles, listSnapshots } from "./restic-listing.ts";
-import { recordsWithoutData, shortId } from "./snapshot-references.ts";
+import { recordsWithoutData, shortId, type Snapshot } from "./snapshot-references.ts";
 
 const ATTEMPTS = 4;
 const CHECK_FAILED = 1;
+const HEARD_MAX = 2 ** 20;
+/** What `restic check` prints for a pack file that is missing or truncated, and for data that no index has. */
+const LOST =
+  /^pack [0-9a-f]{64}: (?:does not exist|unexpected file size).*|\S.* not found in (?:index|repository)$/m;
 
 export async function checkRepository(calls: ResticCalls, part: string, signal: AbortSignal): Promise<void> {
-  await checkRecords(calls, signal);
+  const { snapshots, unreadable } = await listSnapshots(calls, null, signal);
+  if (unreadable !== null) throw new OutlastError(unreadable);
+  const deleted = await deletedData(calls, snapshots, signal);
+  if (deleted !== null) throw new OutlastError(deleted);
   // The structure comes first: when it reads data, restic retries a missing file for a long time.
   await checkUndisturbed(calls, [], signal);
   await checkUndisturbed(calls, [`--read-data-subset=${part}`], signal);
 }
 
-/** A listing is not atomic and can show a new record without its data, so a finding has to appear twice. */
-async function checkRecords(calls: ResticCalls, signal: AbortSignal): Promise<void> {
-  const find = async () => {
-    const { snapshots, unreadable } = await listSnapshots(calls, null, signal);
-    if (unreadable !== null) throw new OutlastError(unreadable);
-    return recordsWithoutData(snapshots);
-  };
-  const suspects = new Set((await find()).map(({ id }) => id));
-  const broken = suspects.size === 0 ? undefined : (await find()).find(({ id }) => suspects.has(id));
-  if (broken === undefined) return;
-  throw new OutlastError({
-    code: "BACKUP_DATA_MISSING",
-    definite: true,
-    what: `the data of ${broken.id}, as it was at ${broken.at}, was deleted`,
-    where: calls.where,
-    next: "take a new backup with 'outlast backup now', then find out who deletes files in the repository",
-  });
+/**
+ * Looks for missing data without reading any. restic compares its index with the list of pack files first, so `limitMs` cuts short the
+ * walk through the snapshots before anything else. "unfinished": nothing was found in that time.
+ */
+export async function findLoss(
+  calls: ResticCalls,
+  limitMs: number,
+  signal: AbortSignal,
+): Promise<Failure | "unfinished" | null> {
+  const [deleted, lost] = await Promise.all([
+    listSnapshots(calls, null, signal).then(({ snapshots, unreadable }) =>
+      unreadable === null ? deletedData(calls, snapshots, signal) : null,
+    ),
+    lostPacks(calls, limitMs, signal),
+  ]);
+  return lost === null || lost === "unfinished" ? (deleted ?? lost) : lost;
 }
+
+/** Concurrent retention can look like a loss, so a finding has to appear again in a check that retention did not disturb. */
+async function lostPacks(calls: ResticCalls, limitMs: number, signal: AbortSignal) {
+  async function check() {
+    const stop = new AbortController();
+    const limit = AbortSignal.any([stop.signal, AbortSignal.timeout(limitMs)]);
+    let output = "";
+    const heard = (text: string) => {
+      output = (output + text).slice(-HEARD_MAX);
+      if (LOST.test(output)) stop.abort(); // restic would retry the missing file for a long time
+    };
+    const options = { timeoutMs: LONG_MS, acceptedCode: CHECK_FAILED, heard };
+    await calls
+      .read(["check", "--with-cache"], AbortSignal.any([signal, limit]), options)
+      .catch((cause: unknown) => {
+        if (signal.aborted || !limit.aborted) throw cause;
+      });
+    return { finding: LOST.exec(output)?.[0], output, isUnfinished: limit.aborted };
+  }
+  let indexes: readonly string[] | null = null;
+  for (let attempt = 0; attempt <= ATTEMPTS; attempt += 1) {
+    const { finding, output, isUnfinished } = await check();
+    if (finding === undefined) return isUnfinished ? "unfinished" : null;
+    if (indexes !== null && !(await wasDisturbed(calls, indexes, output, signal)))
+      return dataMissing(`data is missing from the repository (${finding})`, calls.where);
+    indexes = await listFiles(calls, "index", signal);
+  }
+  return "unfinished";
+}
+
+/** A listing is not atomic and can show a new record without its data, so a finding has to appear twice. */
+async function deletedData(
+  calls: ResticCalls,
+  listed: readonly Snapshot[],
+  signal: AbortSignal,
+): Promise<Failure | null> {
+  const suspects = new Set(recordsWithoutData(listed).map(({ id }) => id));
+  if (suspects.size === 0) return null;
+  const { snapshots } = await listSnapshots(calls, null, signal);
+  const broken = recordsWithoutData(snapshots).find(({ id }) => suspects.has(id));
+  return broken === undefined
+    ? null
+    : dataMissing(`the data of ${broken.id}, as it was at ${broken.at}, was deleted`, calls.where);
+}
+
+const dataMissing = (what: string, where: string): Failure => ({
+  code: "BACKUP_DATA_MISSING",
+  definite: true,
+  what,
+  where,
+  next: "take a new backup with 'outlast backup now', then find out who deletes files in the repository",
+});
 
 async function checkUndisturbed(
   calls: ResticCalls,

@@ -15,6 +15,7 @@ import { otherClusterWarning } from "./other-cluster.ts";
 import { withPartialCatalogue } from "./partial-catalogue.ts";
 import { prove } from "./prove.ts";
 import { beginTurn, type Turn } from "./turn.ts";
+import { containLoss } from "./verify.ts";
 
 export interface RunnerTask extends Surroundings {
   readonly driver: AnyDriver;
@@ -34,6 +35,8 @@ const WORK_AGAIN_MS = 300_000;
 const REPOSITORY_AGAIN_MS = 60_000;
 /** The catalogue is read again at least this often, and always before a decision is acted on. */
 const CATALOGUE_MS = 300_000;
+/** Between two searches for missing files in the repository. */
+const LOSS_MS = 900_000;
 
 /** Runs until the signal. A failure is reported and retried: the age of the last backup says how things stand. */
 export async function runBackups(given: RunnerTask): Promise<void> {
@@ -120,6 +123,7 @@ async function keepUp(
   let records = await repository.records(workload, signal);
   let readMs = clock.nowMs();
   let retentionNotBeforeMs = 0;
+  let searchedMs = clock.nowMs();
   tellOnce(turn.doing);
   const warning = otherClusterWarning(records, cluster);
   if (warning !== null) progress(warning);
@@ -127,7 +131,8 @@ async function keepUp(
   function decide() {
     const next = due(records, cluster, rules, Date.parse(clock.wall()));
     const expires = next.drop.length > 0 && clock.nowMs() >= retentionNotBeforeMs;
-    return { ...next, expires, isDue: next.copy !== null || next.prove || expires };
+    const searches = clock.nowMs() - searchedMs >= LOSS_MS;
+    return { ...next, expires, searches, isDue: next.copy !== null || next.prove || expires || searches };
   }
 
   /** Others write to the catalogue too: `backup now`, the running work, and an archiver that completes earlier timelines. */
@@ -141,6 +146,12 @@ async function keepUp(
     if (next.copy !== null) {
       progress(`taking a copy: ${next.copy}`);
       work.begin(takeCopy(task, next.inNoHurry), signal);
+    } else if (next.searches) {
+      searchedMs = clock.nowMs();
+      const reread = async (isLost: boolean) => {
+        if (isLost) records = await repository.records(workload, signal);
+      };
+      work.begin(containLoss(task).then(reread), signal);
     } else if (next.prove)
       work.begin(
         proveNewest(
@@ -179,6 +190,7 @@ async function keepUp(
 
 async function takeCopy(task: RunnerTask, inNoHurry: boolean): Promise<BackupRecord> {
   const { driver, clock, progress } = task;
+  await containLoss(task);
   const id = newBackupId(clock.wall());
   const record = await driver.take({ ...task, id, name: null, inNoHurry });
   progress(`${id} is kept: ${(record.bytes / 1e6).toFixed(0)} MB in ${(record.tookMs / 1_000).toFixed(1)} s`);

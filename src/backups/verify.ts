@@ -1,11 +1,37 @@
-// Verifies a repository and records damage in it, so that status fails until a complete verification passes. restic deduplicates against
-// its index, so a backup taken after a pack file was lost succeeds and may still be unrestorable.
+// Verifies a repository and records damage in it, so that status fails until a complete verification passes.
 import { OutlastError } from "../domain/outcome.ts";
 import { systemClock as clock } from "../runtime/clock.ts";
 import { newBackupId } from "./backup-id.ts";
+import type { Surroundings } from "./contract.ts";
 import { coverages } from "./coverage.ts";
 import { VERIFY_FAILED } from "./doubts.ts";
 import type { Repository } from "./repository.ts";
+
+const DAMAGE = ["REPOSITORY_DAMAGED", "BACKUP_DATA_MISSING"];
+const SEARCH_MS = 120_000;
+
+/**
+ * restic deduplicates against its index, so a backup taken after a pack file was lost would succeed and be unrestorable. This runs before
+ * every base backup: it records a loss and removes the lost files from the index. Returns whether there was one.
+ */
+export async function containLoss({
+  repository,
+  signal,
+  progress,
+}: Pick<Surroundings, "repository" | "signal" | "progress">): Promise<boolean> {
+  const loss = await repository.findLoss(SEARCH_MS, signal);
+  if (loss === "unfinished") progress(UNFINISHED_SEARCH);
+  if (loss === null || loss === "unfinished") return false;
+  progress(
+    `warning: ${loss.code} ${loss.what}; earlier backups may be unrestorable, and new ones store that data again`,
+  );
+  await recordDamage(repository, signal);
+  await repository.repairIndex(signal);
+  return true;
+}
+
+export const UNFINISHED_SEARCH =
+  "warning: the search for missing files in the repository reached its time limit: run 'outlast backup verify --read 1%' regularly";
 
 /** `part`: how much of the data is read, such as "10%". */
 export async function verifyAndRecord(
@@ -17,7 +43,7 @@ export async function verifyAndRecord(
   try {
     await repository.check(part, signal);
   } catch (cause) {
-    if (cause instanceof OutlastError && cause.failure.code === "REPOSITORY_DAMAGED")
+    if (cause instanceof OutlastError && DAMAGE.includes(cause.failure.code))
       await recordDamage(repository, signal).catch((failure: unknown) => {
         if (!(failure instanceof OutlastError)) throw failure;
         progress(`the damage could not be recorded, so status will not show it: ${failure.failure.what}`);

@@ -74,8 +74,13 @@ test("a damaged segment fails verify, and only the restores that need it", async
     assert.match((await restore(at(4))).stderr, /PGBACKREST_WAL_DAMAGED/);
     assert.equal(await rows(at(2)), "1,2");
     await fails("verify", /checksum invalid: 1/);
+    await fails("status", /repository was found damaged/);
   } finally {
     await writeFile(file, whole);
+  }
+  for (const command of [["verify"], ["status", "--recovery-point", "1h"]]) {
+    const { code, stdout, stderr } = await rig.outlast(["backup", ...command, ...STANZA]);
+    assert.equal(code, 0, stdout + stderr);
   }
 });
 

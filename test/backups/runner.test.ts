@@ -39,7 +39,13 @@ const locked = () =>
 const kept: string[] = [];
 beforeEach(() => void kept.splice(0));
 
-function run({ task }: Archive, { url }: Server, calls: Partial<Repository> = {}, rules = RULES) {
+function run(
+  { task }: Archive,
+  { url }: Server,
+  calls: Partial<Repository> = {},
+  rules = RULES,
+  time = clock,
+) {
   const stop = new AbortController();
   const signal = AbortSignal.any([task.signal, stop.signal]);
   const changed = { ...task.repository, ...calls };
@@ -50,7 +56,7 @@ function run({ task }: Archive, { url }: Server, calls: Partial<Repository> = {}
       kept.push(record.kind);
     },
   };
-  const running = runBackups({ ...task, repository, driver, url, rules, clock, signal });
+  const running = runBackups({ ...task, repository, driver, url, rules, clock: time, signal });
   return {
     async [Symbol.asyncDispose]() {
       stop.abort();
@@ -165,4 +171,19 @@ test("one base backup of an idle standby satisfies the schedule, and still does 
   await moreBatches(4);
   assert.equal(rig.said.filter((line) => line.startsWith("taking a copy")).length, 1);
   assert.equal(latestReach(await archive.records())?.branch.length, 2);
+});
+
+test("the scheduler finds a loss in the repository, records it and takes a new base backup", async () => {
+  await using archive = await rig.archive();
+  const loss = { ...locked().failure, code: "BACKUP_DATA_MISSING" };
+  let aheadMs = 0;
+  const findLoss = async () => (aheadMs > 0 ? loss : null);
+  const time = { ...clock, nowMs: () => clock.nowMs() + aheadMs };
+  await using _runner = run(archive, await rig.primary(), { findLoss }, RULES, time);
+  await eventually("there is a base backup", () => countOf("whole") === 1);
+  await moreBatches(3); // ids have a resolution of one second
+  aheadMs = 900_000;
+  await eventually("there is a second one", () => countOf("whole") === 2);
+  await moreBatches(3);
+  assert.deepEqual([countOf("proof"), countOf("whole")], [1, 2]);
 });

@@ -11,7 +11,7 @@ import { fetchWalRange } from "./fetch-wal-range.ts";
 import { type Inventory, readInventory, type StanzaBackup, type StanzaCluster } from "./inventory.ts";
 import { backupId, clusterRecords } from "./records.ts";
 import { segmentBytesOf, segmentTimes } from "./segment-times.ts";
-import { keepTestRecord, readTestRecords } from "./test-records.ts";
+import { dropTestRecords, keepTestRecord, readTestRecords } from "./test-records.ts";
 
 const DAMAGED_SEGMENTS_MAX = 20;
 
@@ -145,6 +145,9 @@ export function openPgbackrest(pgbackrest: Pgbackrest, stateFolder: string): Rep
           "find the cause, take a new full backup with pgBackRest, and expire the backups that are affected",
         );
     },
+    findLoss: async () => null, // `records` looks for missing files, and `defects` reports them
+    drop: (ids, room) => (room ? refuse() : dropTestRecords(tests, ids)),
+    repairIndex: refuse,
     found: refuse,
     keepStream: refuse,
     keepPacked: refuse,
@@ -153,7 +156,6 @@ export function openPgbackrest(pgbackrest: Pgbackrest, stateFolder: string): Rep
     keepFiles: refuse,
     restoreFolder: refuse,
     stream: refuse,
-    drop: refuse,
   };
 }
 

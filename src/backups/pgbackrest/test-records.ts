@@ -1,10 +1,11 @@
-// Keeps the records of restore tests in a local directory, because Outlast never writes to a pgBackRest repository.
+// Keeps the records of restore tests and failed verifications in a local directory, because Outlast never writes to a pgBackRest repository.
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { BackupRecord } from "../../domain/backup.ts";
 import { OutlastError } from "../../domain/outcome.ts";
 import { listFolder, makeFolder, readText, writeFileAtomic } from "../../runtime/files.ts";
 import { fileFailure } from "../../runtime/install.ts";
+import { VERIFY_FAILED } from "../doubts.ts";
 import { labelsOf, recordOf } from "../labels.ts";
 
 const SUFFIX = ".labels";
@@ -36,9 +37,23 @@ export async function keepTestRecord(directory: string, record: BackupRecord): P
   try {
     await makeFolder(directory);
     await writeFileAtomic(join(directory, `${record.id}${SUFFIX}`), labelsOf(record).join("\n"));
-    for (const file of (await filesIn(directory)).slice(0, -KEPT)) await rm(file, { force: true });
+    for (const file of (await filesIn(directory)).slice(0, -KEPT))
+      if (!(await readText(file))?.includes(`failed=${VERIFY_FAILED}`)) await rm(file, { force: true });
   } catch (cause) {
-    const next = "set OUTLAST_STATE to a directory that this user may write to";
-    throw new OutlastError({ ...fileFailure(cause, directory), next });
+    throw notWritable(cause, directory);
   }
 }
+
+export async function dropTestRecords(directory: string, ids: readonly string[]): Promise<void> {
+  try {
+    for (const id of ids) await rm(join(directory, `${id}${SUFFIX}`), { force: true });
+  } catch (cause) {
+    throw notWritable(cause, directory);
+  }
+}
+
+const notWritable = (cause: unknown, directory: string): OutlastError =>
+  new OutlastError({
+    ...fileFailure(cause, directory),
+    next: "set OUTLAST_STATE to a directory that this user may write to",
+  });

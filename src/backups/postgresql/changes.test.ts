@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { VERIFY_FAILED } from "../doubts.ts";
 import { RECORD } from "../record-example.ts";
 import { bytesTogether, completeBefore } from "./changes.ts";
 
@@ -22,6 +23,7 @@ test("a complete copy is due when the last one does not serve, or restoring woul
   const refused = {
     "it has no list of its files": [{ ...complete, manifest: null }],
     "a newer complete one has none": [complete, later({ ...RECORD, id: "staged" }, 0.5)],
+    "the repository is damaged": [complete, { ...complete, kind: "proof" as const, failed: VERIFY_FAILED }],
     "of another database": [{ ...complete, cluster: "8" }],
     "of another series": [{ ...complete, version: "18.1" }],
     "of a time to come": [later(complete, 2)],

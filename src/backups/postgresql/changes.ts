@@ -2,6 +2,7 @@
 // and on no other one, so a restore needs two at most, and losing one harms no other. Pure.
 import { z } from "zod";
 import type { BackupRecord } from "../../domain/backup.ts";
+import { VERIFY_FAILED } from "../doubts.ts";
 
 /** When this part of a complete copy has changed, reading both takes so much longer that a new one is due. */
 const CHANGED_MOST = 0.25;
@@ -21,6 +22,8 @@ export function completeBefore(
   records: readonly BackupRecord[],
   { cluster, version, nowMs }: Present,
 ): BackupRecord | null {
+  // It is not known which backups the damage affects.
+  if (records.some(({ failed }) => failed === VERIFY_FAILED)) return null;
   const own = records
     .filter((record) => record.kind === "whole" && record.cluster === cluster)
     .toSorted((a, b) => Date.parse(b.at) - Date.parse(a.at));

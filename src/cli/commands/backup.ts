@@ -7,7 +7,7 @@ import { doubtsOf } from "../../backups/doubts.ts";
 import { type GroupStanding, groupStanding, groupWords } from "../../backups/group-standing.ts";
 import { backupSamples, standing } from "../../backups/standing.ts";
 import { driverOfScheme, usualPointMs } from "../../backups/table.ts";
-import { verifyAndRecord } from "../../backups/verify.ts";
+import { containLoss, UNFINISHED_SEARCH, verifyAndRecord } from "../../backups/verify.ts";
 import { refuseShortPoint, type Rules } from "../../backups/due.ts";
 import { withPartialCatalogue } from "../../backups/partial-catalogue.ts";
 import { runBackups } from "../../backups/runner.ts";
@@ -105,8 +105,7 @@ async function now(address: string | undefined, options: NowOptions): Promise<vo
   const name = options.name === undefined ? null : nameFrom(options.name, "--name");
   const { repository: spec, url, workload, driver } = await sourceOf(address, await backupsMeant(options));
   const repository = withPartialCatalogue(await repositoryOf(spec, signal), say);
-  // An unusable repository is reported before anything is copied. PostgreSQL's driver starts with the same call, which takes half a second.
-  if (!url.scheme.startsWith("postgres")) await repository.records(workload, signal);
+  await containLoss({ repository, signal, progress: say });
   const record = await driver.take({
     repository,
     url,
@@ -260,6 +259,8 @@ async function expire(
   say(`deleted all backups of cluster ${options.cluster}`);
 }
 
+const STATUS_SEARCH_MS = 20_000;
+
 /** Exit code 1 when something is not as promised, so that any monitoring can ask. */
 async function status(options: RunOptions & ListOptions & { readonly listen?: string }): Promise<void> {
   const signal = interruption();
@@ -285,7 +286,10 @@ async function status(options: RunOptions & ListOptions & { readonly listen?: st
       async () => backupSamples(await look()),
       signal,
     );
-  const now = await look();
+  const [listed, loss] = await Promise.all([look(), repository.findLoss(STATUS_SEARCH_MS, signal)]);
+  if (loss === "unfinished") say(UNFINISHED_SEARCH);
+  const lost = loss === null || loss === "unfinished" ? [] : [`${loss.what}: ${loss.next}`];
+  const now = { ...listed, amiss: [...listed.amiss, ...lost] };
   if (options.output === "json") process.stdout.write(`${JSON.stringify(now, null, 2)}\n`);
   else {
     for (const line of groupWords(now, workload ?? "")) process.stdout.write(`${line}\n`);
@@ -298,8 +302,7 @@ async function verify(options: RepositoryOptions & { readonly read: string }): P
   const signal = interruption();
   const { repository: spec } = await backupsMeant(options);
   const repository = await repositoryOf(spec, signal, options.withDeleted);
-  const isReadOnly = repository.postgresql !== undefined || options.withDeleted !== undefined;
-  if (isReadOnly) await repository.check(options.read, signal);
+  if (options.withDeleted !== undefined) await repository.check(options.read, signal);
   else await verifyAndRecord(repository, options.read, signal, say);
   const [first, ...others] = doubtsOf(await repository.records(null, signal));
   if (first !== undefined) {
