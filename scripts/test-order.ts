@@ -22,6 +22,7 @@ const SIDE_BY_SIDE = [
   "test/judges/",
   "test/evidence/",
   "test/alerts/",
+  "test/integrations/",
   "test/released/",
   "test/certificates/",
   "test/operator/",
@@ -36,6 +37,7 @@ const SIDE_BY_SIDE = [
   "test/slow/mysql-",
   "test/slow/tarball.test",
   "test/slow/report-browser",
+  "test/slow/status-page-browser",
 ];
 /**
  * Sites in namespaces of their own. They mostly wait, and what they assert holds at any pace, so two at once take little more than one alone;
@@ -59,6 +61,7 @@ const IN_PAIRS = [
     "adopt",
     "two-sites",
     "witness",
+    "haproxy",
     "room",
     "cold-site",
     "everything-lost",

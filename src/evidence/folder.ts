@@ -18,6 +18,7 @@ import { type LineWriter, openLineWriter } from "../runtime/line-files.ts";
 import { ownIdentity } from "../runtime/process-identity.ts";
 import { blankStatus } from "./blank-status.ts";
 import { digestOf, predictionDigest } from "./digest.ts";
+import { redactPlan } from "./redact-plan.ts";
 import { mergeLogs, type Timeline } from "./timeline.ts";
 
 /** Names of the files in a drill's folder. */
@@ -120,7 +121,8 @@ export const drillId = (start: string, { scenario, seed }: Pick<DrillSpec, "scen
   `${start.replace(/[-:]/g, "").replace(/\..*/, "")}-${scenario}-${seed}`;
 
 export async function createEvidence(root: string, drill: NewEvidence): Promise<Evidence> {
-  const { id, spec, planText } = drill;
+  const { id, spec } = drill;
+  const planText = redactPlan(drill.planText);
   if (!DRILL_ID.test(id)) throw new RangeError(`not a drill id: ${id}`);
   const folder = join(root, id);
   const metadata = {

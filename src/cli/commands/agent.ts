@@ -3,6 +3,8 @@ import { join, resolve } from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { z } from "zod";
 import { startAgent } from "../../agent/agent.ts";
+import { startHealthEndpoints } from "../../agent/health/health-endpoints.ts";
+import { startRoleChangeHook } from "../../agent/hooks/role-change-hook.ts";
 import type { RecoveryAgent } from "../../agent/loop/recovery-agent.ts";
 import { OutlastError } from "../../domain/outcome.ts";
 import type { Installation } from "../../engines/contract.ts";
@@ -73,6 +75,14 @@ async function life(
   manager: ServiceManager,
 ): Promise<"over" | "again"> {
   await using agent = await started(options, plan, log, signal);
+  const recovery = "failed" in agent ? (agent as RecoveryAgent) : null;
+  await using integrations = new AsyncDisposableStack();
+  if (recovery !== null) {
+    const { healthPort: port, roleChangeHook: hook } = plan;
+    const common = { plan, site: options.site, agent: recovery, clock, log, signal };
+    if (port !== undefined) integrations.use(await startHealthEndpoints({ ...common, port }));
+    if (hook !== undefined) integrations.use(startRoleChangeHook({ ...common, hook }));
+  }
   log.emit({ event: "started", pid: process.pid, version: version() });
   await manager.ready();
   const interrupted = new Promise<null>((resolve) => {
@@ -80,8 +90,8 @@ async function life(
     signal.addEventListener("abort", () => resolve(null), { once: true });
   });
   const ends: Promise<OutlastError | "again" | null>[] = [interrupted];
-  if ("failed" in agent) {
-    const { failed, again } = agent as RecoveryAgent;
+  if (recovery !== null) {
+    const { failed, again } = recovery;
     ends.push(
       failed,
       again.then(() => "again"),

@@ -1,0 +1,126 @@
+// Decides the answer of each health endpoint. Paths, query parameters and status codes follow Patroni's REST API, so that existing load
+// balancer configurations keep working (docs/load-balancers.md). Pure.
+import type { AgentStatus } from "../../api/agent.ts";
+import type { SiteReport } from "../../domain/health.ts";
+import { isStandby } from "../is-standby.ts";
+
+export interface SiteHealth {
+  readonly status: AgentStatus;
+  readonly report: SiteReport;
+  /** The primary accepts connections on the readers' port too. */
+  readonly primaryTakesReaders: boolean;
+  /** WAL that the primary has and this standby has not replayed; null: unknown, or not requested. */
+  readonly lagBytes: number | null;
+}
+
+export interface HealthAnswer {
+  readonly code: 200 | 503;
+  /** The port is unauthenticated, so the body has only fixed phrases and never a message from the database. */
+  readonly body: {
+    readonly site: string;
+    readonly role: "primary" | "replica" | "unknown";
+    readonly epoch: number | null;
+    readonly lagBytes?: number;
+    readonly reason?: string;
+  };
+}
+
+/** Returns the reason for a 503, or null for a 200. */
+type Check = (health: SiteHealth, query: URLSearchParams) => string | null;
+
+const UNIT_BYTES = { B: 1, kB: 2 ** 10, MB: 2 ** 20, GB: 2 ** 30, TB: 2 ** 40 } as const;
+
+/** Parses "1048576", "1024kB" or "1.5 GB", with PostgreSQL's memory units. null: not a size. */
+export function parseLagBytes(text: string): number | null {
+  const match = /^(\d+(?:\.\d+)?) *(B|kB|MB|GB|TB)?$/.exec(text.trim());
+  if (match === null) return null;
+  return Math.round(Number(match[1]) * UNIT_BYTES[(match[2] ?? "B") as keyof typeof UNIT_BYTES]);
+}
+
+const isFenceOpen = ({ status }: SiteHealth): boolean => (status.recovery?.fenceOpenFor ?? null) !== null;
+
+const primary: Check = (health) => {
+  if (health.status.recovery?.role !== "primary") return "this site is not the primary";
+  if (!isFenceOpen(health)) return "the fence is closed";
+  return health.report.ableToCommit ? null : "the primary cannot commit";
+};
+
+const primaryForReaders: Check = (health, query) =>
+  primary(health, query) ?? (health.primaryTakesReaders ? null : "the plan keeps readers off the primary");
+
+const withinLag: Check = ({ lagBytes }, query) => {
+  const limit = query.get("lag");
+  if (limit === null) return null;
+  const limitBytes = parseLagBytes(limit);
+  if (limitBytes === null) return "lag must be a size such as 1048576, 1024kB, 10MB or 1GB";
+  if (lagBytes === null) return "the replication lag is unknown";
+  return lagBytes <= limitBytes ? null : "the replication lag exceeds the limit";
+};
+
+const replica: Check = (health, query) => {
+  if (!isStandby(health.status)) return "this site is not a running standby";
+  if (health.report.ableToRead !== true) return "this standby does not accept readers";
+  // A standby accepts readers only while it streams.
+  if ((query.get("replication_state") ?? "streaming") !== "streaming") return "this standby is streaming";
+  return withinLag(health, query);
+};
+
+function isSynchronous({ status }: SiteHealth): boolean {
+  const term = status.recovery?.primaryship ?? null;
+  return term !== null && term.acknowledgements > 0 && term.standbys.includes(status.site);
+}
+
+const synchronous: Check = (health, query) =>
+  replica(health, query) ?? (isSynchronous(health) ? null : "this standby is asynchronous");
+
+const asynchronous: Check = (health, query) =>
+  replica(health, query) ?? (isSynchronous(health) ? "this standby is synchronous" : null);
+
+const byRole =
+  (onPrimary: Check, otherwise: Check): Check =>
+  (health, query) =>
+    (health.status.recovery?.role === "primary" ? onPrimary : otherwise)(health, query);
+
+const running: Check = (health, query) => {
+  if (health.status.member.observed.kind !== "known") return "the database does not answer";
+  return isFenceOpen(health) ? primary(health, query) : null;
+};
+
+/** In Patroni a filter on a tag that a member lacks fails the check. Sites have no tags. */
+const untagged =
+  (check: Check): Check =>
+  (health, query) =>
+    [...query.keys()].some((key) => key.startsWith("tag_")) ? "sites have no tags" : check(health, query);
+
+const ENDPOINTS: readonly (readonly [paths: readonly string[], check: Check])[] = [
+  [["/", "/primary", "/master", "/leader", "/read-write"], primary],
+  [["/replica"], untagged(replica)],
+  [["/read-only"], untagged(byRole(primaryForReaders, replica))],
+  [["/sync", "/synchronous", "/quorum"], untagged(synchronous)],
+  [["/async", "/asynchronous"], untagged(asynchronous)],
+  [
+    ["/read-only-sync", "/read-only-synchronous", "/read-only-quorum"],
+    untagged(byRole(primaryForReaders, synchronous)),
+  ],
+  [["/standby-leader", "/standby_leader"], () => "Outlast has no standby clusters"],
+  [["/health"], untagged(running)],
+  [["/readiness"], byRole(primary, replica)],
+  [["/liveness"], () => null],
+];
+
+export function healthAnswer(path: string, query: URLSearchParams, health: SiteHealth): HealthAnswer {
+  const endpoint = path.replace(/(?<=.)\/$/, "");
+  const check = ENDPOINTS.find(([paths]) => paths.includes(endpoint))?.[1];
+  const reason = check === undefined ? "no such endpoint" : check(health, query);
+  const { site, recovery } = health.status;
+  return {
+    code: reason === null ? 200 : 503,
+    body: {
+      site,
+      role: recovery?.role === "primary" ? "primary" : isStandby(health.status) ? "replica" : "unknown",
+      epoch: recovery?.primaryship?.epoch ?? null,
+      ...(health.lagBytes === null ? {} : { lagBytes: health.lagBytes }),
+      ...(reason === null ? {} : { reason }),
+    },
+  };
+}

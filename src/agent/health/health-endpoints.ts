@@ -1,0 +1,49 @@
+// Connects the health endpoints to a running agent.
+import { addressOf } from "../../domain/address.ts";
+import type { Plan } from "../../domain/plan.ts";
+import type { Clock } from "../../runtime/clock.ts";
+import type { Log } from "../../runtime/log.ts";
+import { peerStatus } from "../loop/peers.ts";
+import type { RecoveryAgent } from "../loop/recovery-agent.ts";
+import { healthAnswer } from "./endpoints.ts";
+import { startHealthPort } from "./health-port.ts";
+import { replayLagMeter } from "./replay-lag.ts";
+
+export interface HealthEndpointsOptions {
+  readonly plan: Plan;
+  readonly site: string;
+  readonly port: number;
+  readonly agent: Pick<RecoveryAgent, "status" | "report" | "observed" | "problems">;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly signal: AbortSignal;
+}
+
+export function startHealthEndpoints(options: HealthEndpointsOptions): Promise<AsyncDisposable> {
+  const { plan, site, port, agent, clock, log, signal } = options;
+  const addressOfSite = (name: string) =>
+    addressOf(plan.sites.find((each) => each.name === name)?.address ?? null, `site ${name}`);
+  const measureLag = replayLagMeter({
+    status: agent.status,
+    observed: agent.observed,
+    async askSite(name) {
+      const status = await peerStatus({ name, address: addressOfSite(name) }, signal);
+      return typeof status === "string" ? null : status;
+    },
+    clock,
+  });
+  const primaryTakesReaders = plan.balancer.readers?.otherwise !== "nobody";
+  return startHealthPort({
+    address: addressOfSite(site),
+    port,
+    async answer(path, query) {
+      const lagBytes = query.has("lag") ? await measureLag() : null;
+      // The state is read after the wait, so that an answer is never older than the request.
+      const health = { status: agent.status(), report: agent.report(), primaryTakesReaders, lagBytes };
+      return healthAnswer(path, query, health);
+    },
+    problems: agent.problems,
+    clock,
+    log,
+  });
+}

@@ -1,0 +1,62 @@
+// Watches an agent's role and calls the plan's hook when it changes. It only reads the agent's status, so no failover waits for it.
+import type { Plan, RoleChangeHook } from "../../domain/plan.ts";
+import type { Clock } from "../../runtime/clock.ts";
+import type { Log } from "../../runtime/log.ts";
+import { rest } from "../../runtime/rest.ts";
+import type { RecoveryAgent } from "../loop/recovery-agent.ts";
+import { commandHook } from "./command-hook.ts";
+import { startHookQueue } from "./hook-queue.ts";
+import { AT_START, trackRole } from "./role-tracking.ts";
+import { webhook } from "./webhook.ts";
+
+export interface RoleChangeHookOptions {
+  readonly plan: Plan;
+  readonly hook: RoleChangeHook;
+  readonly agent: Pick<RecoveryAgent, "status" | "problems">;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+const POLL_MS = 200;
+const GRACE_MIN_MS = 2_000;
+
+export function startRoleChangeHook({
+  plan,
+  hook,
+  agent,
+  clock,
+  log,
+}: RoleChangeHookOptions): AsyncDisposable {
+  const stop = new AbortController();
+  const run = hook.kind === "command" ? commandHook(hook, log) : webhook(hook, clock);
+  const queue = startHookQueue(run, agent.problems, log);
+  const toleranceMs =
+    plan.strategy.kind === "transaction-replication" ? plan.strategy.toleranceMs : undefined;
+  const graceMs = Math.max(GRACE_MIN_MS, toleranceMs ?? 0);
+  const watching = (async () => {
+    let tracked = AT_START;
+    while (!stop.signal.aborted) {
+      const status = agent.status();
+      const oldRole = tracked.role;
+      tracked = trackRole(tracked, status, clock.nowMs(), graceMs);
+      if (tracked.role !== oldRole && tracked.role !== "unknown")
+        queue.add({
+          event: "on_role_change",
+          workload: plan.name,
+          site: status.site,
+          oldRole,
+          newRole: tracked.role,
+          epoch: status.recovery?.primaryship?.epoch ?? null,
+          at: clock.wall(),
+        });
+      await rest(clock, POLL_MS, stop.signal);
+    }
+  })();
+  return {
+    async [Symbol.asyncDispose]() {
+      stop.abort();
+      await watching;
+      await queue[Symbol.asyncDispose]();
+    },
+  };
+}

@@ -1,0 +1,57 @@
+// Delivers a role change as an HTTP POST with a JSON body, with a bounded number of attempts.
+import * as http from "node:http";
+import * as https from "node:https";
+import type { RoleChangeHook } from "../../domain/plan.ts";
+import type { Clock } from "../../runtime/clock.ts";
+import { within } from "../../runtime/within.ts";
+import type { HookRunner } from "./role-change.ts";
+
+type Webhook = Extract<RoleChangeHook, { kind: "url" }>;
+
+const RETRY_DELAYS_MS = [1_000, 2_000];
+
+interface Failed {
+  readonly reason: string;
+  readonly isTransient: boolean;
+}
+
+/** Resolves to the status code. The connection is not reused and never presents the site's certificate. */
+function post(url: URL, body: string, signal: AbortSignal): Promise<number> {
+  const headers = { "content-type": "application/json", "content-length": Buffer.byteLength(body) };
+  const { request } = url.protocol === "https:" ? https : http;
+  return new Promise((resolve, reject) => {
+    request(url, { method: "POST", headers, agent: false, signal }, (response) => {
+      resolve(response.statusCode ?? 0);
+      response.destroy();
+    })
+      .on("error", reject)
+      .end(body);
+  });
+}
+
+/** The failure names only the origin: the user information, path and query of a webhook URL often contain a token. */
+export function webhook(hook: Webhook, clock: Clock): HookRunner {
+  const url = new URL(hook.url);
+  async function attempt(body: string, limit: AbortSignal): Promise<Failed | null> {
+    try {
+      const code = await post(url, body, limit);
+      if (code >= 200 && code < 300) return null;
+      return { reason: `HTTP ${code}`, isTransient: code >= 500 || code === 408 || code === 429 };
+    } catch (cause) {
+      const { code, name } = cause as NodeJS.ErrnoException;
+      const reason = limit.aborted ? `no response within ${hook.timeoutMs} ms` : (code ?? name);
+      return { reason, isTransient: true };
+    }
+  }
+  return async (change, signal) => {
+    const body = JSON.stringify(change);
+    for (let attempts = 1; ; attempts += 1) {
+      const failed = await within(hook.timeoutMs, signal, (limit) => attempt(body, limit));
+      if (failed === null) return null;
+      const delayMs = RETRY_DELAYS_MS[attempts - 1];
+      if (!failed.isTransient || delayMs === undefined || signal.aborted)
+        return `POST to ${url.origin}: ${failed.reason} (attempt ${attempts})`;
+      await clock.sleep(delayMs, signal);
+    }
+  };
+}

@@ -1,0 +1,19 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { redactPlan } from "./redact-plan.ts";
+
+const planWith = (hook: string) =>
+  `# ours\nspec:\n  hooks:\n    onRoleChange:${hook}\n  health: { port: 8008 }\n`;
+const SECRET = "https://user:secret@hooks.example.test/secret?key=secret";
+const REDACTED = '"https://hooks.example.test/redacted"';
+
+test("evidence keeps only the origin of a webhook", () => {
+  assert.equal(redactPlan(planWith(` { url: "${SECRET}" }`)), planWith(` { url: ${REDACTED} }`));
+  for (const scalar of [SECRET, `>-\n        ${SECRET}`])
+    assert.equal(redactPlan(planWith(`\n      url: ${scalar}`)), planWith(`\n      url: ${REDACTED}`));
+});
+
+test("other texts are kept as they are", () => {
+  for (const text of [planWith(" { command: [/bin/true] }"), "", "spec: 3", "not: [yaml"])
+    assert.equal(redactPlan(text), text);
+});

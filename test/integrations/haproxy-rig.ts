@@ -1,0 +1,170 @@
+// Runs inside the namespaces of run-recovery-rig.ts: three agents behind HAProxy with examples/haproxy.cfg, through a failover and a
+// switchover, with a role change hook that records its arguments and hangs on every promotion. Prints one JSON line.
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import pg from "pg";
+import type { HealthAnswer } from "../../src/agent/health/endpoints.ts";
+import type { Plan } from "../../src/domain/plan.ts";
+import { systemClock as clock } from "../../src/runtime/clock.ts";
+import { start } from "../../src/runtime/process.ts";
+import {
+  administer,
+  makeDatabases,
+  PASSWORD,
+  withYourDatabases,
+  YOURS,
+} from "../recovery-agent/administrator.ts";
+import { type Agents, type Serving, until } from "../recovery-agent/agents.ts";
+import { note, runDrill } from "../recovery-agent/drill.ts";
+import { addressOf, CLIENT_ADDRESS, cut, heal, type SiteName, SITES } from "../recovery-agent/place.ts";
+
+export interface Stage extends Serving {
+  /** The sites that answered six consecutive connections to each of HAProxy's ports; "refused" for a connection that failed. */
+  readonly routes: Readonly<Record<keyof typeof PORTS, readonly string[]>>;
+}
+
+export interface HaproxyResult {
+  readonly stages: Readonly<Record<"start" | "failover" | "switchover", Stage>>;
+  readonly lostRows: number;
+  readonly pausedReplay: readonly number[];
+  /** The hook's lines of each site: action, new role, workload, old role, epoch. */
+  readonly hookCalls: Readonly<Record<string, readonly string[]>>;
+  readonly hookWarning: string;
+}
+
+const [, folder = "", haproxy = ""] = process.argv.slice(2);
+const PORTS = { primary: 5000, replicas: 5001, readOnly: 5002 } as const;
+const HEALTH_PORT = 8008;
+const HOOK =
+  'echo "$* $OUTLAST_OLD_ROLE $OUTLAST_EPOCH" >>"$0/$OUTLAST_SITE.hooks"; [ "$2" != primary ] || sleep 600';
+const WAIT_MS = 90_000;
+
+function change(example: Plan): Plan {
+  const plan = withYourDatabases(example);
+  if (plan.strategy.kind !== "transaction-replication") throw new RangeError(plan.strategy.kind);
+  return {
+    ...plan,
+    strategy: { ...plan.strategy, toleranceMs: 3_000 },
+    objectives: plan.objectives.map((each) => ({ ...each, recoveryTimeMs: 30_000 })),
+    healthPort: HEALTH_PORT,
+    roleChangeHook: { kind: "command", command: ["/bin/sh", "-c", HOOK, folder], timeoutMs: 5_000 },
+  };
+}
+
+const written: string[] = [];
+
+/** Connects through HAProxy, writes a row if it is the primary's port, and returns the site that answered. */
+async function siteBehind(port: number): Promise<string> {
+  const timeouts = { connectionTimeoutMillis: 2_000, query_timeout: 2_000 };
+  const login = { user: "app", password: PASSWORD, database: "shop" };
+  const client = new pg.Client({ host: CLIENT_ADDRESS, port, ...login, ...timeouts });
+  client.on("error", () => undefined); // the query fails too
+  try {
+    await client.connect();
+    if (port === PORTS.primary) {
+      const id = String(clock.nowNs());
+      await client.query("INSERT INTO notes VALUES ($1)", [id]);
+      written.push(id);
+    }
+    const { rows } = await client.query("SHOW data_directory");
+    return SITES.find((site) => String(rows[0]?.["data_directory"]).includes(`/${site}/`)) ?? "unknown";
+  } catch {
+    return "refused";
+  } finally {
+    client.connection.stream.destroy();
+  }
+}
+
+async function sitesBehind(port: number): Promise<string[]> {
+  const sites = new Set<string>();
+  for (let count = 0; count < 6 && !sites.has("refused"); count += 1) sites.add(await siteBehind(port));
+  return [...sites].sort();
+}
+
+/** Waits until HAProxy has as many working servers behind each port as there should be. */
+async function stage(serving: Serving): Promise<Stage> {
+  const routes = await until(
+    `HAProxy follows epoch ${serving.epoch}`,
+    WAIT_MS,
+    async () => {
+      const [primary, replicas, readOnly] = await Promise.all([
+        sitesBehind(PORTS.primary),
+        sitesBehind(PORTS.replicas),
+        sitesBehind(PORTS.readOnly),
+      ]);
+      note(JSON.stringify({ primary, replicas, readOnly }));
+      const counts = [primary, replicas, readOnly].map((sites) =>
+        sites.includes("refused") ? 0 : sites.length,
+      );
+      return counts.join() === "1,2,3" ? { primary, replicas, readOnly } : null;
+    },
+    1_000,
+  );
+  return { ...serving, routes };
+}
+
+/** Status codes of `/replica?lag=100kB` once the standby reports a lag above that limit, and once it has caught up again. */
+async function pausedReplay(primary: SiteName, standby: SiteName): Promise<number[]> {
+  const codeWhen = (what: string, isReached: (body: HealthAnswer["body"]) => boolean) =>
+    until(
+      what,
+      WAIT_MS,
+      async () => {
+        const response = await fetch(`http://${addressOf(standby)}:${HEALTH_PORT}/replica?lag=100kB`);
+        const body = (await response.json()) as HealthAnswer["body"];
+        note(JSON.stringify(body));
+        return isReached(body) ? response.status : null;
+      },
+      500,
+    );
+  await administer(folder, standby, "postgres", "SELECT pg_wal_replay_pause()");
+  await administer(folder, primary, "shop", "CREATE TABLE filler AS SELECT generate_series(1, 20000)");
+  const behind = await codeWhen("the standby lags", ({ lagBytes = 0 }) => lagBytes > 102_400);
+  await administer(folder, standby, "postgres", "SELECT pg_wal_replay_resume()");
+  return [behind, await codeWhen("the standby has caught up", ({ reason }) => reason === undefined)];
+}
+
+const callsAt = async (site: SiteName): Promise<string[]> =>
+  (await readFile(join(folder, `${site}.hooks`), "utf8")).trim().split("\n");
+
+async function drill(agents: Agents): Promise<HaproxyResult> {
+  const other = (not: SiteName) => SITES.find((site) => site !== not) as SiteName;
+  const first = await agents.whole(WAIT_MS);
+  await makeDatabases(folder, first.primary);
+  await administer(folder, first.primary, "postgres", "GRANT pg_read_all_settings TO app");
+  await using _haproxy = await start(
+    ["ip", "netns", "exec", "client", haproxy, "-db", "-f", "examples/haproxy.cfg"],
+    {
+      stdio: ["ignore", "ignore", "inherit"],
+    },
+  );
+  const atStart = await stage(first);
+  const paused = await pausedReplay(first.primary, other(first.primary));
+
+  const cutAtMs = clock.nowMs();
+  await cut(first.primary);
+  await until("a write through HAProxy reaches another site", WAIT_MS, async () =>
+    ["refused", first.primary].includes(await siteBehind(PORTS.primary)) ? null : true,
+  );
+  note(`first write ${Math.round(clock.nowMs() - cutAtMs)} ms after the partition`);
+  await heal(first.primary);
+  const failover = await stage(await agents.whole(WAIT_MS));
+  const switchover = await stage(await agents.moveTo(other(failover.primary)));
+
+  const hookWarning = await until("the hanging hook is reported", WAIT_MS, async () => {
+    const problems = (await agents.status(switchover.primary))?.recovery?.readiness?.problems;
+    const found = problems?.find(({ code }) => code === "HOOK_FAILED");
+    return found === undefined ? null : `${found.severity}: ${found.cause}`;
+  });
+  const { rows } = await administer(folder, switchover.primary, "shop", "SELECT id FROM notes");
+  const kept = new Set(rows.map((row) => String(row["id"])));
+  return {
+    stages: { start: atStart, failover, switchover },
+    lostRows: written.filter((id) => !kept.has(id)).length,
+    pausedReplay: paused,
+    hookCalls: Object.fromEntries(await Promise.all(SITES.map(async (site) => [site, await callsAt(site)]))),
+    hookWarning,
+  };
+}
+
+await runDrill(folder, { ...YOURS, change }, drill);

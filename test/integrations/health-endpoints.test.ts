@@ -1,0 +1,195 @@
+// The health endpoints: status codes for each state of a site, the lag limit, and the HTTP that load balancers send.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect, createServer } from "node:net";
+import { text } from "node:stream/consumers";
+import { describe, test } from "node:test";
+import { healthAnswer, parseLagBytes, type SiteHealth } from "../../src/agent/health/endpoints.ts";
+import { CONNECTIONS_MAX, startHealthPort } from "../../src/agent/health/health-port.ts";
+import { replayLagMeter } from "../../src/agent/health/replay-lag.ts";
+import { newProblemBoard } from "../../src/agent/readiness/problem-board.ts";
+import type { AgentStatus } from "../../src/api/agent.ts";
+import type { SiteReport } from "../../src/domain/health.ts";
+import type { Reading } from "../../src/domain/outcome.ts";
+import type { Observation } from "../../src/engines/contract.ts";
+import { systemClock as clock } from "../../src/runtime/clock.ts";
+import { record, site } from "../../src/status/answers-example.ts";
+import type { SiteAnswer } from "../../src/status/site-answer.ts";
+import { NET } from "../loopback.ts";
+import { until } from "../recovery-agent/agents.ts";
+
+function healthOf({ status, report }: SiteAnswer, reported: Partial<SiteReport> = {}): SiteHealth {
+  assert.ok(status.kind === "known" && report.kind === "known");
+  const whole = { ...report.value, ableToRead: true, ...reported };
+  return { status: status.value, report: whole, primaryTakesReaders: true, lagBytes: null };
+}
+const PRIMARY = healthOf(site("paris"));
+const STANDBY = healthOf(site("london"));
+
+function codeOf(url: string, health: SiteHealth): number {
+  const { pathname, searchParams } = new URL(url, "http://site");
+  return healthAnswer(pathname, searchParams, health).code;
+}
+
+describe("status codes", () => {
+  const WRITERS = ["/", "/primary", "/primary/", "/master", "/leader", "/read-write"];
+  const READERS = ["/read-only", "/readiness"];
+  const SYNC = ["/sync", "/synchronous", "/quorum"];
+  const READ_SYNC = ["/read-only-sync", "/read-only-quorum"];
+  const ASYNC = ["/async", "/asynchronous"];
+  const ALIVE = ["/health", "/liveness"];
+  const NEVER = ["/standby-leader", "/v1/workflows", "/replica?tag_zone=a", "/replica?replication_state=x"];
+  const ALL = [...WRITERS, "/replica", ...READERS, ...SYNC, ...READ_SYNC, ...ASYNC, ...ALIVE, ...NEVER];
+  const down = healthOf(site("london", { role: "down" }), { ableToRead: false });
+  const silent = { kind: "unknown", reason: "password hunter2 rejected", sinceMs: 0 } as const;
+  const stopped = {
+    ...down,
+    status: { ...down.status, member: { ...down.status.member, observed: silent } },
+  };
+  const CASES: readonly (readonly [string, SiteHealth, readonly string[]])[] = [
+    ["a primary", PRIMARY, [...WRITERS, ...READERS, ...READ_SYNC, ...ALIVE]],
+    [
+      "a primary that takes no readers",
+      { ...PRIMARY, primaryTakesReaders: false },
+      [...WRITERS, "/readiness", ...ALIVE],
+    ],
+    ["a primary with a closed fence", healthOf(site("paris", { fenceOpenFor: null })), ALIVE],
+    ["a primary that cannot commit", healthOf(site("paris"), { ableToCommit: false }), ["/liveness"]],
+    [
+      "a standby that is busy replaying WAL",
+      healthOf(site("london", { role: "down" })),
+      ["/replica", ...READERS, ...SYNC, ...READ_SYNC, ...ALIVE],
+    ],
+    ["a synchronous standby", STANDBY, ["/replica", ...READERS, ...SYNC, ...READ_SYNC, ...ALIVE]],
+    [
+      "a standby outside the synchronous set",
+      healthOf(site("london", record({ standbys: ["frankfurt"] }))),
+      ["/replica", ...READERS, ...ASYNC, ...ALIVE],
+    ],
+    [
+      "a standby of an asynchronous plan",
+      healthOf(site("london", record({ acknowledgements: 0 }))),
+      ["/replica", ...READERS, ...ASYNC, ...ALIVE],
+    ],
+    ["a standby that refuses readers", healthOf(site("london"), { ableToRead: false }), ALIVE],
+    ["a stopped database", stopped, ["/liveness"]],
+  ];
+  for (const [name, health, expected] of CASES)
+    test(name, () => {
+      assert.deepEqual(
+        ALL.filter((url) => codeOf(url, health) === 200),
+        expected,
+      );
+    });
+
+  test("the body repeats no message from the database", () => {
+    assert.doesNotMatch(JSON.stringify(healthAnswer("/health", new URLSearchParams(), stopped)), /hunter2/);
+  });
+});
+
+describe("lag", () => {
+  test("limits have PostgreSQL's units", () => {
+    const sizes = ["0", "1048576", "1024kB", "1 MB", "1.5GB", "", "-1", "1mb", "10s", "1e3"];
+    const bytes = [0, 2 ** 20, 2 ** 20, 2 ** 20, 1.5 * 2 ** 30, null, null, null, null, null];
+    assert.deepEqual(sizes.map(parseLagBytes), bytes);
+  });
+
+  test("only a known lag within a valid limit passes", () => {
+    for (const path of ["/replica", "/read-only", "/sync", "/readiness"]) {
+      const codes = [1_024, 1_025, null].map((lagBytes) =>
+        codeOf(`${path}?lag=1kB`, { ...STANDBY, lagBytes }),
+      );
+      assert.deepEqual(codes, [200, 503, 503], path);
+      assert.equal(codeOf(`${path}?lag=much`, { ...STANDBY, lagBytes: 0 }), 503);
+    }
+    assert.equal(codeOf("/read-only?lag=0", PRIMARY), 200);
+  });
+
+  function meter(primary: AgentStatus | null, own: AgentStatus = STANDBY.status) {
+    const asked: string[] = [];
+    const time = { nowMs: 0 };
+    const replication = { flushed: 700, replayed: 500, heard: { position: 700, ageMs: 0 } };
+    const measure = replayLagMeter({
+      status: () => own,
+      observed: () => ({ kind: "known", value: { replication }, atMs: 0 }) as Reading<Observation>,
+      askSite: async (name) => (asked.push(name), primary),
+      clock: { ...clock, nowMs: () => time.nowMs },
+    });
+    return { measure, asked, time };
+  }
+
+  test("it is the distance from the replay position to the primary's position, requested once a second", async () => {
+    const { measure, asked, time } = meter(PRIMARY.status);
+    assert.deepEqual(await Promise.all([measure(), measure()]), [400, 400]);
+    time.nowMs = 1_000;
+    await measure();
+    assert.deepEqual(asked, ["paris", "paris"]);
+  });
+
+  test("it is unknown without a serving primary of this epoch, and where positions are not bytes", async () => {
+    const mariadb = { ...STANDBY.status, engine: { ...STANDBY.status.engine, kind: "mariadb" } };
+    assert.equal(await meter(null).measure(), null);
+    assert.equal(await meter(healthOf(site("paris", { fenceOpenFor: 6 })).status).measure(), null);
+    assert.equal(await meter(PRIMARY.status, mariadb).measure(), null);
+  });
+});
+
+describe("the port", () => {
+  const address = `127.${NET}.1.1`;
+  const port = 8_008;
+  const log = { info: () => undefined, warning: () => undefined };
+  const open = (problems = newProblemBoard(log)) =>
+    startHealthPort({
+      address,
+      port,
+      answer: async (path, query) => healthAnswer(path, query, PRIMARY),
+      problems,
+      clock,
+      log,
+    });
+  function send(requestLine: string): Promise<string> {
+    const socket = connect(port, address);
+    socket.write(`${requestLine}\r\n\r\n`);
+    return text(socket);
+  }
+
+  test("GET, HEAD and OPTIONS need no Host header, and only GET has a body", async () => {
+    await using _port = await open();
+    for (const version of ["1.0", "1.1"])
+      for (const method of ["GET", "HEAD", "OPTIONS"]) {
+        const [head = "", body] = (await send(`${method} /primary HTTP/${version}`)).split("\r\n\r\n");
+        assert.match(head, /^HTTP\/1\.1 200 /);
+        assert.equal(body, method === "GET" ? '{"site":"paris","role":"primary","epoch":7}\n' : "");
+        assert.match(await send(`${method} /replica?lag=1MB HTTP/${version}`), /^HTTP\/1\.1 503 /);
+      }
+    assert.match(await send("POST /primary HTTP/1.0"), /^HTTP\/1\.1 405 /);
+    assert.match(await send("no request"), /^HTTP\/1\.1 400 /);
+  });
+
+  test("idle connections are bounded and do not keep a check out", async () => {
+    await using _port = await open();
+    const idle = [];
+    for (let count = 0; count < CONNECTIONS_MAX + 10; count += 1) {
+      const socket = connect(port, address).resume();
+      idle.push(socket);
+      await once(socket, "connect");
+    }
+    assert.match(await send("GET /primary HTTP/1.0"), /^HTTP\/1\.1 200 /);
+    await Promise.all(
+      idle.slice(0, 11).map(async (socket) => socket.closed || (await once(socket, "close"))),
+    );
+    assert.equal(idle.at(-1)?.closed, false);
+  });
+
+  test("a port in use is a problem until it is free", async () => {
+    const other = createServer();
+    await once(other.listen(port, address), "listening");
+    const problems = newProblemBoard(log);
+    await using _port = await open(problems);
+    const found = problems.all().map(({ code, severity }) => [code, severity]);
+    other.close();
+    assert.deepEqual(found, [["HEALTH_PORT_UNAVAILABLE", "blocking"]]);
+    await until("the problem clears", 20_000, () => (problems.all().length === 0 ? true : null));
+    assert.match(await send("GET / HTTP/1.0"), /^HTTP\/1\.1 200 /);
+  });
+});

@@ -1,0 +1,61 @@
+// Debian's HAProxy, configured as for Patroni, follows a failover and a switchover, and role change hooks are called for both.
+import assert from "node:assert/strict";
+import { before, describe, test } from "node:test";
+import { cacheFolder } from "../../src/cli/folders.ts";
+import { orThrow } from "../../src/domain/outcome.ts";
+import { provideTools } from "../../src/linux/tools.ts";
+import type { HaproxyResult } from "../integrations/haproxy-rig.ts";
+import { SITES } from "../recovery-agent/place.ts";
+import { runRig } from "../recovery-agent/run-recovery-rig.ts";
+
+describe("HAProxy and a role change hook", () => {
+  let result: HaproxyResult;
+  before(async () => {
+    const { paths } = orThrow(await provideTools(["haproxy"], cacheFolder(), AbortSignal.timeout(280_000)));
+    const [line] = await runRig<HaproxyResult>(
+      "../integrations/haproxy-rig.ts",
+      [paths["haproxy"] ?? ""],
+      380_000,
+    );
+    assert.ok(line !== undefined);
+    result = line;
+  });
+
+  for (const name of ["start", "failover", "switchover"] as const)
+    test(`after the ${name}, writers reach the primary and readers the standbys`, () => {
+      const { primary, routes } = result.stages[name];
+      const all = SITES.toSorted();
+      const replicas = all.filter((site) => site !== primary);
+      assert.deepEqual(routes, { primary: [primary], replicas, readOnly: all });
+    });
+
+  test("the primary moved twice, and no acknowledged row was lost", () => {
+    const { start, failover, switchover } = result.stages;
+    assert.notEqual(failover.primary, start.primary);
+    assert.notEqual(switchover.primary, failover.primary);
+    assert.equal(result.lostRows, 0);
+  });
+
+  test("a standby that receives WAL but does not replay it fails the lag limit until it catches up", () => {
+    assert.deepEqual(result.pausedReplay, [503, 200]);
+  });
+
+  test("each site's hook is called for every change, in order", (t) => {
+    t.diagnostic(JSON.stringify(result.hookCalls));
+    for (const { primary, epoch } of [result.stages.failover, result.stages.switchover])
+      assert.ok(
+        result.hookCalls[primary]?.includes(`on_role_change primary ledger-synchronous replica ${epoch}`),
+      );
+    for (const site of SITES) {
+      const calls = (result.hookCalls[site] ?? []).map((line) => line.split(" "));
+      const newRoles = calls.map((words) => words[1]);
+      const oldRoles = calls.map((words) => words[3]);
+      assert.deepEqual(oldRoles, ["unknown", ...newRoles.slice(0, -1)], site);
+      assert.equal(newRoles.at(-1), site === result.stages.switchover.primary ? "primary" : "replica", site);
+    }
+  });
+
+  test("a hook that hangs is killed and shown as a warning", () => {
+    assert.match(result.hookWarning, /^warning: .*did not finish within 5000 ms/);
+  });
+});
