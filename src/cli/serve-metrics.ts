@@ -1,5 +1,5 @@
 // Metrics for Prometheus: each scrape looks anew, so that nothing old is ever told; scrapes that come meanwhile share the answer.
-import { createServer } from "node:http";
+import { createServer, type OutgoingHttpHeaders } from "node:http";
 import { METRICS_TYPE, metricsText, type Sample } from "../api/metrics-text.ts";
 import { OutlastError } from "../domain/outcome.ts";
 
@@ -9,6 +9,9 @@ const failure = (code: string, what: string, where: string, next: string, exit: 
     exit,
   );
 
+/** Produces the response to a GET request. */
+export type Route = () => Promise<{ readonly headers: OutgoingHttpHeaders; readonly body: string }>;
+
 /** Until the signal. Throws OutlastError (USAGE, PORT_IN_USE, LISTEN_REFUSED). */
 export async function serveMetrics(
   /** Whose they are, for people. */
@@ -16,6 +19,8 @@ export async function serveMetrics(
   listen: string,
   look: () => Promise<readonly Sample[]>,
   signal: AbortSignal,
+  /** Served at `/`. */
+  page?: Route,
 ): Promise<void> {
   const place = /^(\d+\.\d+\.\d+\.\d+):(\d{1,5})$/.exec(listen);
   if (place === null || Number(place[2]) > 65_535)
@@ -33,13 +38,18 @@ export async function serveMetrics(
     });
     return asking;
   };
-  const server = createServer((request, response) => {
-    if (request.method !== "GET" || request.url !== "/metrics") {
+  const metrics: Route = async () => ({
+    headers: { "content-type": METRICS_TYPE },
+    body: metricsText(await shared()),
+  });
+  const server = createServer(({ method, url = "" }, response) => {
+    const route = url === "/metrics" ? metrics : url.split("?")[0] === "/" ? page : undefined;
+    if (method !== "GET" || route === undefined) {
       response.writeHead(404).end("GET /metrics\n");
       return;
     }
-    shared().then(
-      (samples) => response.writeHead(200, { "content-type": METRICS_TYPE }).end(metricsText(samples)),
+    route().then(
+      ({ headers, body }) => response.writeHead(200, headers).end(body),
       (cause: unknown) => response.writeHead(500).end(`${String(cause)}\n`),
     );
   });
@@ -59,6 +69,7 @@ export async function serveMetrics(
     server.listen(Number(place[2]), place[1], resolve);
   });
   process.stderr.write(`metrics of ${of} on http://${listen}/metrics\n`);
+  if (page !== undefined) process.stderr.write(`status page on http://${listen}/\n`);
   if (!signal.aborted)
     await new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true }));
   server.closeAllConnections();

@@ -6,21 +6,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { type Browser, chromium, type Page } from "playwright-core";
+import type { Browser, Page } from "playwright-core";
 import { removeTree } from "../../src/runtime/files.ts";
+import { launchBrowser } from "../browser.ts";
 import { sampleDrill } from "../evidence/sample-drill.ts";
 import { writeSample } from "../evidence/sample-evidence.ts";
-
-const ARGUMENTS = [
-  "--headless",
-  "--no-sandbox",
-  "--disable-gpu",
-  "--disable-quic",
-  "--no-first-run",
-  "--disable-background-networking",
-  "--disable-component-update",
-  "--disable-sync",
-];
 
 let browser: Browser;
 let root = "";
@@ -28,10 +18,7 @@ let url = "";
 before(async () => {
   root = await mkdtemp(join(tmpdir(), "outlast-browser-"));
   url = pathToFileURL(join(await writeSample(root, sampleDrill({ lost: 3 })), "report.html")).href;
-  browser = await chromium.launch({
-    executablePath: process.env["OUTLAST_CHROMIUM"] ?? "/usr/bin/chromium",
-    args: ARGUMENTS,
-  });
+  browser = await launchBrowser();
 });
 after(async () => {
   await browser.close();

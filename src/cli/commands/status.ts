@@ -16,6 +16,7 @@ import { evidenceFolder } from "../folders.ts";
 import { type CertificatesOption, certificatesOption, identify, keepIdentified } from "../identify.ts";
 import { lastDrill } from "../last-drill.ts";
 import { serveMetrics } from "../serve-metrics.ts";
+import { startLivePage } from "../status-page/live-page.ts";
 import { planOption } from "../plan-option.ts";
 
 interface Options extends CertificatesOption {
@@ -70,6 +71,8 @@ const essence = ({ status: { phase, epoch, primary, asPromised, ...status }, bac
       each.epoch,
       each.data,
       each.vote,
+      each.canTakeOver,
+      each.problems.map(({ code }) => code),
     ]),
   ]);
 
@@ -130,8 +133,8 @@ async function show(options: Options): Promise<void> {
   await identify(plan, options, null, clock);
   const evidence = options.evidence ?? evidenceFolder();
   const drill = await lastDrill(evidence, plan.name);
-  const look = async (): Promise<WorkloadStatus> => {
-    const answers = await askSites(plan, { timeoutMs, clock, signal });
+  const look = async (limitMs = timeoutMs): Promise<WorkloadStatus> => {
+    const answers = await askSites(plan, { timeoutMs: limitMs, clock, signal });
     return joinAnswers(plan, answers, { wall: clock.wall(), lastDrill: drill });
   };
   if (listen !== undefined || watch === true) {
@@ -140,11 +143,13 @@ async function show(options: Options): Promise<void> {
       clock,
       log: { info: tell, warning: tell },
     });
-    const backups = backupsNowAndThen(plan, signal);
-    const both = async () => ({ status: await look(), backups: backups() });
-    return listen === undefined
-      ? await watchStatus(both, output, signal)
-      : await serveMetrics(plan.name, listen, async () => workloadSamples(plan, await look()), signal);
+    if (listen === undefined) {
+      const backups = backupsNowAndThen(plan, signal);
+      return await watchStatus(async () => ({ status: await look(), backups: backups() }), output, signal);
+    }
+    await using page = await startLivePage({ plan, look, timeoutMs, clock, warn: tell });
+    const samples = async () => workloadSamples(plan, await look());
+    return await serveMetrics(plan.name, listen, samples, signal, page.route);
   }
   const [status, backups] = await Promise.all([look(), seeBackups(plan, clock, signal)]);
   const seen = { status, backups };
@@ -163,6 +168,6 @@ export function build(): Command {
     .option("-w, --watch", "go on: look every second, print what changes")
     .option("--timeout <ms>", "an agent that has not answered by then is unknown", "1000")
     .option("--evidence <folder>", "where drills keep their evidence")
-    .option("--listen <address:port>", "go on as a server: GET /metrics asks all agents, for Prometheus")
+    .option("--listen <address:port>", "serve a live status page at / and Prometheus metrics at /metrics")
     .action(show);
 }

@@ -1,0 +1,124 @@
+// Renders the sections of the status page below its headline. Pure.
+import type { PastEntry } from "../../api/agent.ts";
+import { count } from "../../evidence/quantity.ts";
+import { type Html, html } from "../../evidence/report/html.ts";
+import { duration } from "../../status/status-lines.ts";
+import type { SiteStatus, WorkloadStatus } from "../../status/workload-status.ts";
+import { lagChart } from "./lag-chart.ts";
+import type { PageSnapshot } from "./snapshot.ts";
+
+const EVENTS_MAX = 10;
+
+export const timeOf = (at: string): Html =>
+  html`<time datetime="${at}">${at.replace("T", " ").replace(/(\.\d+)?Z$/, " UTC")}</time>`;
+
+const fact = (name: string, figure: string, note: string, tone: "good" | "bad" | "open" | ""): Html =>
+  html`<div class="fact ${tone}"><dt>${name}</dt><dd class="figure">${figure}</dd><dd class="small">${note}</dd></div>`;
+
+function primaryFact({ phase, primary, epoch, running }: WorkloadStatus): Html {
+  const state = running === null ? phase : `${phase}, ${running.workflow} in progress`;
+  const tone = phase === "serving" ? "good" : phase === "stopped" ? "bad" : "open";
+  if (primary === null) return fact("State", phase, epoch === null ? "" : `epoch ${epoch}`, tone);
+  return fact("Primary", primary, `${state}, epoch ${epoch ?? "unknown"}`, tone);
+}
+
+function readinessFact({ primary, sites }: WorkloadStatus): Html | null {
+  if (primary === null) return null;
+  const others = sites.filter(({ site }) => site !== primary);
+  const ready = others.filter(({ canTakeOver }) => canTakeOver === "yes").map(({ site }) => site);
+  if (ready.length > 0)
+    return fact(
+      "Can take over",
+      `${ready.length} site${ready.length === 1 ? "" : "s"}`,
+      ready.join(", "),
+      "good",
+    );
+  return others.some(({ canTakeOver }) => canTakeOver === "unknown")
+    ? fact("Can take over", "unknown", "no standby was verified recently", "open")
+    : fact("Can take over", "none", "no standby is ready", "bad");
+}
+
+function backupFacts({ backups }: PageSnapshot): Html | null {
+  if (backups === null) return null;
+  if (backups.kind === "unknown") return fact("Backup age", "unknown", "the repository was not read", "open");
+  const { value } = backups;
+  const { ageMs, recoveryPointMs } = value.together ?? value;
+  const objective = `RPO objective ${duration(recoveryPointMs)}, checked ${duration(backups.ageMs)} ago`;
+  const tone = ageMs !== null && ageMs <= recoveryPointMs ? "good" : "bad";
+  const tested = value.provenAgeMs === null ? "never" : `${duration(value.provenAgeMs)} ago`;
+  return html`${fact("Backup age", ageMs === null ? "no backup" : duration(ageMs), objective, tone)}
+${fact("Last restore test", tested, `${value.copies} restorable backup${value.copies === 1 ? "" : "s"}`, "")}`;
+}
+
+export function factsSection(snapshot: PageSnapshot): Html {
+  const { lag } = snapshot.status;
+  const lagFact =
+    lag === null
+      ? null
+      : fact(
+          "Replication lag",
+          lag.ms === null ? "unknown" : duration(lag.ms),
+          `at ${lag.standby}, the best standby`,
+          "",
+        );
+  return html`<dl class="facts">${primaryFact(snapshot.status)}${readinessFact(snapshot.status)}${lagFact}${backupFacts(snapshot)}</dl>`;
+}
+
+const READINESS_TONES = { yes: "good", no: "bad", unknown: "open" } as const;
+
+function siteRow(status: SiteStatus, primary: string | null): Html {
+  const { site, answers, role, canTakeOver, lagMs, lagBytes, because, remark, problems } = status;
+  const lag = [
+    lagMs === null ? null : duration(lagMs),
+    lagBytes === null ? null : `${count(lagBytes)} bytes`,
+  ];
+  const isReplica = primary !== null && site !== primary && role !== "witness";
+  const lagText = lag.filter((part) => part !== null).join(", ") || (isReplica ? "unknown" : "–");
+  const notes = [answers ? because : `no answer: ${because}`, remark, ...problems.map(({ cause }) => cause)];
+  return html`<tr><th scope="row">${site}</th>
+<td data-name="Role" class="${role === "down" ? "bad" : role === "unknown" ? "open" : ""}">${role}</td>
+<td data-name="Can take over" class="${isReplica ? READINESS_TONES[canTakeOver] : ""}">${isReplica ? canTakeOver : "–"}</td>
+<td data-name="Lag">${lagText}</td>
+<td>${[...new Set(notes)].map((note) => (note === null ? null : html`<div>${note}</div>`))}</td></tr>`;
+}
+
+export const sitesSection = ({
+  sites,
+  primary,
+}: WorkloadStatus): Html => html`<section id="sites"><h2>Sites</h2>
+<table><thead><tr><th>Site</th><th>Role</th><th>Can take over</th><th>Lag</th><th>Details</th></tr></thead>
+<tbody>${sites.map((site) => siteRow(site, primary))}</tbody></table></section>`;
+
+export const lagSection = ({
+  status,
+  lags,
+}: PageSnapshot): Html => html`<section id="lag"><h2>Replication lag</h2>
+<p class="note">The age of the oldest write that each standby lacks. A gap means that the lag was unknown.</p>
+${lagChart(
+  status.sites.map(({ site }) => site),
+  lags,
+)}</section>`;
+
+function eventRow({ at, kind, from, to, epoch, by, outcome, why, because, reallyLost }: PastEntry): Html {
+  const way = [from, to].filter((site) => site !== null).join(" → ");
+  const details = [
+    `${outcome}, by ${by}`,
+    epoch === null ? null : `epoch ${epoch}`,
+    why,
+    because,
+    reallyLost === null ? null : `data loss: ${reallyLost.words}`,
+  ];
+  return html`<tr><td class="nowrap">${at === null ? "unknown" : timeOf(at)}</td><th scope="row">${kind} ${way}</th>
+<td>${details.filter((part) => part !== null).join("; ")}</td></tr>`;
+}
+
+function eventTable(events: NonNullable<PageSnapshot["events"]>): Html {
+  if (events.kind === "unknown")
+    return html`<p class="note">The history is unavailable: ${events.reason}</p>`;
+  if (events.value.length === 0) return html`<p class="note">No events have been recorded.</p>`;
+  return html`<table><thead><tr><th>Time</th><th>Event</th><th>Details</th></tr></thead>
+<tbody>${events.value.slice(-EVENTS_MAX).reverse().map(eventRow)}</tbody></table>`;
+}
+
+export const eventsSection = ({ events }: PageSnapshot): Html | null =>
+  events === null ? null : html`<section id="history"><h2>Recent events</h2>${eventTable(events)}</section>`;

@@ -1,0 +1,33 @@
+// Everything that the status page shows at one point in time.
+import type { PastEntry } from "../../api/agent.ts";
+import type { GroupStanding } from "../../backups/group-standing.ts";
+import type { WorkloadStatus } from "../../status/workload-status.ts";
+
+/** Data that is older than this is shown as out of date, by the server and by the browser. */
+export const STALE_AFTER_MS = 8_000;
+export const POLL_MS = 2_000;
+export const LAG_WINDOW_MS = 15 * 60_000;
+
+export interface LagSample {
+  readonly ageMs: number;
+  /** By site. A site whose lag was unknown, or that was the primary, is absent. */
+  readonly lagMs: ReadonlyMap<string, number>;
+}
+
+/** `ageMs`: since the value was requested. */
+export type Fetched<T> =
+  | { readonly kind: "known"; readonly value: T; readonly ageMs: number }
+  | { readonly kind: "unknown"; readonly reason: string };
+
+export interface PageSnapshot {
+  readonly status: WorkloadStatus;
+  /** When the agents were asked for `status`, in RFC 3339, and how long ago that is. */
+  readonly at: string;
+  readonly ageMs: number;
+  /** The oldest first. */
+  readonly lags: readonly LagSample[];
+  /** null: the plan has no backups. */
+  readonly backups: Fetched<GroupStanding> | null;
+  /** The oldest first. null: the plan's strategy keeps no history. */
+  readonly events: Fetched<readonly PastEntry[]> | null;
+}
