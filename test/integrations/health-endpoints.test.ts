@@ -46,6 +46,8 @@ describe("status codes", () => {
     ...down,
     status: { ...down.status, member: { ...down.status.member, observed: silent } },
   };
+  const hung = { code: "SERVER_HUNG", severity: "blocking", cause: "", remedy: "" } as const;
+  const hangs = { readiness: { ageMs: 0, problems: [hung] } };
   const CASES: readonly (readonly [string, SiteHealth, readonly string[]])[] = [
     ["a primary", PRIMARY, [...WRITERS, ...READERS, ...READ_SYNC, ...ALIVE]],
     [
@@ -72,6 +74,11 @@ describe("status codes", () => {
       ["/replica", ...READERS, ...ASYNC, ...ALIVE],
     ],
     ["a standby that refuses readers", healthOf(site("london"), { ableToRead: false }), ALIVE],
+    [
+      "a standby whose postmaster hangs",
+      healthOf(site("london", hangs), { ableToRead: false }),
+      ["/liveness"],
+    ],
     ["a stopped database", stopped, ["/liveness"]],
   ];
   for (const [name, health, expected] of CASES)

@@ -83,6 +83,8 @@ const byRole =
 
 const running: Check = (health, query) => {
   if (health.status.member.observed.kind !== "known") return "the database does not answer";
+  const problems = health.status.recovery?.readiness?.problems ?? [];
+  if (problems.some(({ code }) => code === "SERVER_HUNG")) return "the database accepts no new connections";
   return isFenceOpen(health) ? primary(health, query) : null;
 };
 

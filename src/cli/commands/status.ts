@@ -17,6 +17,7 @@ import { type CertificatesOption, certificatesOption, identify, keepIdentified }
 import { lastDrill } from "../last-drill.ts";
 import { serveMetrics } from "../serve-metrics.ts";
 import { startLivePage } from "../status-page/live-page.ts";
+import { verifiedStatus } from "../verified-status.ts";
 import { planOption } from "../plan-option.ts";
 
 interface Options extends CertificatesOption {
@@ -72,6 +73,7 @@ const essence = ({ status: { phase, epoch, primary, asPromised, ...status }, bac
       each.data,
       each.vote,
       each.canTakeOver,
+      each.pendingRestart,
       each.problems.map(({ code }) => code),
     ]),
   ]);
@@ -151,7 +153,10 @@ async function show(options: Options): Promise<void> {
     const samples = async () => workloadSamples(plan, await look());
     return await serveMetrics(plan.name, listen, samples, signal, page.route);
   }
-  const [status, backups] = await Promise.all([look(), seeBackups(plan, clock, signal)]);
+  const [status, backups] = await Promise.all([
+    verifiedStatus(look, clock, signal),
+    seeBackups(plan, clock, signal),
+  ]);
   const seen = { status, backups };
   process.stdout.write(`${printed(seen, output, false)}\n`);
   process.exitCode = signal.aborted ? 130 : exitOf(seen);

@@ -2,6 +2,7 @@
 import type { PastEntry } from "../../api/agent.ts";
 import { count } from "../../evidence/quantity.ts";
 import { type Html, html } from "../../evidence/report/html.ts";
+import { isBlocking } from "../../status/readiness.ts";
 import { duration } from "../../status/status-lines.ts";
 import type { SiteStatus, WorkloadStatus } from "../../status/workload-status.ts";
 import { lagChart } from "./lag-chart.ts";
@@ -64,22 +65,33 @@ export function factsSection(snapshot: PageSnapshot): Html {
   return html`<dl class="facts">${primaryFact(snapshot.status)}${readinessFact(snapshot.status)}${lagFact}${backupFacts(snapshot)}</dl>`;
 }
 
-const READINESS_TONES = { yes: "good", no: "bad", unknown: "open" } as const;
+/** A site that the plan never promotes cannot take over, and nothing is wrong with it. */
+function readinessTone({ canTakeOver, problems }: SiteStatus): string {
+  if (canTakeOver !== "no") return canTakeOver === "yes" ? "good" : "open";
+  return problems.some(isBlocking) ? "bad" : "";
+}
+
+const notesOf = ({ answers, because, remark, applyDelayMs, pendingRestart, problems }: SiteStatus) => [
+  answers ? because : `no answer: ${because}`,
+  remark,
+  applyDelayMs === null ? null : `replay is delayed by ${duration(applyDelayMs)}`,
+  pendingRestart.length === 0 ? null : `restart pending for ${pendingRestart.join(", ")}`,
+  ...problems.map(({ cause }) => cause),
+];
 
 function siteRow(status: SiteStatus, primary: string | null): Html {
-  const { site, answers, role, canTakeOver, lagMs, lagBytes, because, remark, problems } = status;
+  const { site, role, canTakeOver, lagMs, lagBytes } = status;
   const lag = [
     lagMs === null ? null : duration(lagMs),
     lagBytes === null ? null : `${count(lagBytes)} bytes`,
   ];
   const isReplica = primary !== null && site !== primary && role !== "witness";
   const lagText = lag.filter((part) => part !== null).join(", ") || (isReplica ? "unknown" : "–");
-  const notes = [answers ? because : `no answer: ${because}`, remark, ...problems.map(({ cause }) => cause)];
   return html`<tr><th scope="row">${site}</th>
 <td data-name="Role" class="${role === "down" ? "bad" : role === "unknown" ? "open" : ""}">${role}</td>
-<td data-name="Can take over" class="${isReplica ? READINESS_TONES[canTakeOver] : ""}">${isReplica ? canTakeOver : "–"}</td>
+<td data-name="Can take over" class="${isReplica ? readinessTone(status) : ""}">${isReplica ? canTakeOver : "–"}</td>
 <td data-name="Lag">${lagText}</td>
-<td>${[...new Set(notes)].map((note) => (note === null ? null : html`<div>${note}</div>`))}</td></tr>`;
+<td>${[...new Set(notesOf(status))].map((note) => (note === null ? null : html`<div>${note}</div>`))}</td></tr>`;
 }
 
 export const sitesSection = ({
