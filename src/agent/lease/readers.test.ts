@@ -5,6 +5,7 @@ import type { Observation } from "../../engines/contract.ts";
 import type { SiteState } from "../../recovery/site-state.ts";
 import { systemClock } from "../../runtime/clock.ts";
 import type { Log } from "../../runtime/log.ts";
+import { DOWN } from "../member/report.ts";
 import { readableEpoch, startReaders } from "./readers.ts";
 
 const state = (phase: string, primary: string, following: number | null) =>
@@ -93,6 +94,16 @@ test("readers stay while the engine is busy for a moment, and go at once when a 
     "open",
   ]);
   assert.deepEqual(await looks({ state: state("named", "paris", 3) }), ["allow 3", "open", "end", "closed"]);
+});
+
+test("readers stay while the standby is busy replaying WAL of the same epoch", async () => {
+  const busy = { ...state("opened", "paris", null), member: DOWN };
+  const streaming = at(500, 200);
+  assert.ok(streaming.kind === "known" && streaming.value.replication !== undefined);
+  const replication = { ...streaming.value.replication, replaying: true };
+  const seen = { ...streaming, value: { ...streaming.value, replication } };
+  assert.deepEqual(await looks({ seen, state: busy }), ["allow 3", "open", "allow 3", "open"]);
+  assert.equal(readableEpoch(busy, seen, 2), null, "it was last seen to follow an earlier primary");
 });
 
 test("a standby that falls behind its bound takes no readers until it has caught up", async () => {

@@ -32,17 +32,21 @@ export interface Readers {
   end: Fence["endReads"];
 }
 
-/** The epoch whose primary this standby follows; null: it has to let nobody in. Pure. */
+/** The epoch whose primary this standby follows; null: it has to let nobody in. `before`: the previous result. Pure. */
 export function readableEpoch(
   { site, view, member, distrust }: Pick<SiteState, "site" | "view" | "member" | "distrust">,
   observed: Reading<Observation>,
+  before: number | null = null,
 ): number | null {
   const record = view?.epoch?.value;
   if (distrust !== null || record === undefined || record.phase !== "opened" || record.primary === site)
     return null;
   const replication = observed.kind === "known" ? observed.value.replication : undefined;
   const streams = replication?.inRecovery === true && replication.source !== null;
-  return streams && member.role === "standby" && member.following === record.epoch ? record.epoch : null;
+  // A standby that is busy replaying WAL is reported as down, but still follows the same primary.
+  const following =
+    member.role === "standby" ? member.following : replication?.replaying === true ? before : null;
+  return streams && following === record.epoch ? record.epoch : null;
 }
 
 export function startReaders(options: ReadersOptions): Readers {
@@ -58,7 +62,7 @@ export function startReaders(options: ReadersOptions): Readers {
     const seen = observed();
     // An engine that was busy for a moment throws nobody out: without a word of it the door closes by itself.
     if (seen.kind === "unknown") return;
-    const epoch = readableEpoch(state(), seen);
+    const epoch = readableEpoch(state(), seen, endsOf);
     const { replication } = seen.value;
     if (epoch !== endsOf) ends = []; // another primary's log may be shorter
     endsOf = epoch;
