@@ -34,7 +34,7 @@ function taken(what: string, table: string | null): OutlastError {
 }
 
 /** Changes nothing. Throws SERVER_IN_USE if the namespace has the fence of another plan or of another data directory. */
-async function refuseOtherFence(
+export async function refuseOtherFence(
   tools: NetworkTools,
   claimant: Claimant,
   signal?: AbortSignal,
