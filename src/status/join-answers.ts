@@ -64,6 +64,7 @@ export function joinAnswers(
     disagreements: words,
     paused: newest?.record.paused ?? null,
     running: runningOf(running?.running ?? null),
+    operations: operationsOf(statusOf(answers, newest?.by ?? null)),
     failoverLoss: failoverLoss(answers, cold),
     next: [
       ...exchangeSteps(answers),
@@ -77,6 +78,12 @@ export function joinAnswers(
 
 const runningOf = (workflow: WorkflowAnswer | null): WorkloadStatus["running"] =>
   workflow === null ? null : { workflow: workflow.kind, step: workflow.step, by: workflow.by ?? null };
+
+const operationsOf = (status: AgentStatus | null): WorkloadStatus["operations"] =>
+  (["running", "scheduled"] as const).flatMap((state) => {
+    const operation = status?.operations?.[state];
+    return operation == null ? [] : [{ state, summary: operation.summary, by: operation.by }];
+  });
 
 const before = (wall: string, ageMs: number | null): string | null =>
   ageMs === null ? null : new Date(Date.parse(wall) - ageMs).toISOString();

@@ -18,9 +18,12 @@ function withPeerState(problem: SiteProblem, answers: readonly SiteAnswer[]): Si
 
 /** Blocking problems first. */
 export function problemsOf(answers: readonly SiteAnswer[], site: string): readonly SiteProblem[] {
-  const reported = (statusOf(answers, site)?.recovery?.readiness?.problems ?? []).flatMap((problem) =>
-    withPeerState(problem, answers),
-  );
+  const own = statusOf(answers, site)?.recovery?.readiness?.problems ?? [];
+  // The role is the same on all sites, so its failing logins there add nothing.
+  const repeats = own.some(({ code }) => code === "AGENT_ROLE_UNUSABLE") ? "PEER_LOGIN_FAILS" : null;
+  const reported = own
+    .filter(({ code }) => code !== repeats)
+    .flatMap((problem) => withPeerState(problem, answers));
   const all = [...reported, ...stateProblems(answers, site, reported.some(isBlocking))];
   return [...all.filter(isBlocking), ...all.filter((problem) => !isBlocking(problem))];
 }

@@ -33,13 +33,13 @@ function behindWords(bytes: number | null, ms: number | null): string[] {
 
 function problemLines(sites: readonly SiteStatus[], severity: SiteProblem["severity"]): string[] {
   const label = severity === "blocking" ? "PROBLEM" : "warning";
-  return sites.flatMap(({ site, problems }) =>
-    problems
-      .filter((problem) => problem.severity === severity)
-      .flatMap(({ code, cause, remedy }) => [
-        `  ${label} on ${site}: ${cause} (${code})`,
-        `    remedy: ${remedy}`,
-      ]),
+  const found = sites.flatMap(({ site, problems }) =>
+    problems.filter((problem) => problem.severity === severity).map((problem) => ({ site, ...problem })),
+  );
+  // A problem that several sites have is printed once.
+  const alike = Map.groupBy(found, ({ code, cause, remedy }) => `${cause} (${code})\n    remedy: ${remedy}`);
+  return [...alike].flatMap(([text, at]) =>
+    `  ${label} on ${at.map(({ site }) => site).join(", ")}: ${text}`.split("\n"),
   );
 }
 
@@ -112,6 +112,7 @@ export function statusLines(status: WorkloadStatus): string[] {
       : [
           `  running: ${running.workflow}, step ${running.step ?? "none"}${running.by === null ? "" : `, asked for by ${running.by}`}`,
         ]),
+    ...status.operations.map(({ state, summary, by }) => `  ${state}: ${summary}, requested by ${by}`),
     ...(status.lastProof === null ? [] : [`  last proof: ${status.lastProof}`]),
     ...sites.map((site) => siteLine(site, versions.size > 1)),
   ];

@@ -122,6 +122,12 @@ export interface WorkloadStatus {
     /** Who asked for it; null: its agent does not say. */
     readonly by: string | null;
   } | null;
+  /** A restart, reload or configuration change that is running, and a switchover that is scheduled. */
+  readonly operations: readonly {
+    readonly state: "running" | "scheduled";
+    readonly summary: string;
+    readonly by: string;
+  }[];
   /** Of a failover now, while nobody serves, in words; null: somebody does, or nobody can tell. */
   readonly failoverLoss: string | null;
   /** What a person has to do now, each with its reason. */

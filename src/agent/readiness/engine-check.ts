@@ -1,15 +1,15 @@
 // Probes the site's engine as a client does, and restarts it or hands the primary role over if it can no longer serve (diagnose.ts).
-import { blocking, type SiteProblem } from "../../domain/site-problem.ts";
+import { blocking, READINESS_VALID_MS, type SiteProblem } from "../../domain/site-problem.ts";
 import type { EngineChecks, WalHolder } from "../../engines/contract.ts";
+import { bestTarget } from "../../recovery/switchover-target.ts";
 import { processActivity } from "../../runtime/process-identity.ts";
 import type { Surroundings } from "../loop/hold-site.ts";
-import { peerStatus } from "../loop/peers.ts";
 import type { Looking } from "../member/looking.ts";
 import { servedEpoch } from "../member/proof-of-life.ts";
+import { type ClusterOptions, readCluster } from "../operations/cluster-state.ts";
 import { isConfirmed, isDue, nextOutage, type Outage, probeProblems } from "./diagnose.ts";
-import { bestSuccessor } from "./successor.ts";
 
-export interface EngineCheckOptions extends Surroundings {
+export interface EngineCheckOptions extends Surroundings, Pick<ClusterOptions, "wholePlan"> {
   readonly checks: EngineChecks;
   readonly looking: Pick<Looking, "observed">;
 }
@@ -39,21 +39,21 @@ const stoppedProblems = (
     );
 
 export function newEngineCheck(options: EngineCheckOptions): EngineCheck {
-  const { site, plan, checks, member, looking, decisions, clock, log } = options;
+  const { plan, checks, member, looking, decisions, clock, log } = options;
   let outage: Outage | null = null;
   let outageOf: string | null = null;
   let walHolders: readonly WalHolder[] = [];
 
   async function handOver(cause: string): Promise<void> {
-    const peers = plan.members.filter(({ name }) => name !== site && plan.candidates.includes(name));
-    const statuses = await Promise.all(peers.map((peer) => peerStatus(peer, options.signal)));
-    const observed = looking.observed();
-    const streaming = observed.kind === "known" ? (observed.value.replication?.standbys ?? []) : [];
-    const to = bestSuccessor(
-      statuses.filter((status) => typeof status !== "string"),
-      streaming,
+    const { standbys, statuses } = await readCluster(options);
+    const to = bestTarget(
+      standbys.filter(({ name }) => {
+        const status = statuses.get(name);
+        const ageMs = typeof status === "object" ? status.recovery?.readiness?.ageMs : null;
+        return ageMs != null && ageMs <= READINESS_VALID_MS;
+      }),
     );
-    if (to === null) return;
+    if (typeof to !== "string") return; // No site would do better, and the status is red.
     log.error(`${cause}; handing the primary role over to ${to}`);
     decisions.tell({ kind: "release", to });
   }

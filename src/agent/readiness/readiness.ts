@@ -12,7 +12,10 @@ import { newProgramCheck } from "./programs.ts";
 import { type Check, recurringCheck } from "./recurring-check.ts";
 
 export interface ReadinessOptions extends Surroundings {
-  readonly options: Pick<RecoveryAgentOptions, "engine" | "installed" | "storeInstalled" | "dataFolder">;
+  readonly options: Pick<
+    RecoveryAgentOptions,
+    "plan" | "engine" | "installed" | "storeInstalled" | "dataFolder"
+  >;
   readonly looking: Looking;
 }
 
@@ -32,7 +35,7 @@ export function startReadiness(around: ReadinessOptions): Readiness {
   const { site, plan, spec, member, options, clock } = around;
   const replication = replicationOf(options.engine);
   const checks = replication.checks?.(spec);
-  const engine = checks === undefined ? null : newEngineCheck({ ...around, checks });
+  const engine = checks === undefined ? null : newEngineCheck({ ...around, wholePlan: options.plan, checks });
   const standbys = checks?.standbys;
   const programs = [
     ...Object.values(options.installed.programs).map((path) => ({
@@ -72,7 +75,9 @@ export function startReadiness(around: ReadinessOptions): Readiness {
       run: newPeerCheck(peer),
       subject: () => String(passwordRevision),
     })),
-    ...(engine === null ? [] : [{ name: "the database", run: engine.run, subject: () => String(member.process()) }]),
+    ...(engine === null
+      ? []
+      : [{ name: "the database", run: engine.run, subject: () => String(member.process()) }]),
   ];
   const running = all.map((check) => recurringCheck({ ...check, everyMs: EVERY_MS }, around));
   return {

@@ -24,16 +24,20 @@ import { findServices } from "../../install/services.ts";
 import { asOrdinaryUser } from "../../linux/ordinary-user.ts";
 import { loadPlan } from "../../plan/load.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
+import { listFolder } from "../../runtime/files.ts";
 import { interruption, run } from "../../runtime/process.ts";
+import type { SiteAnswer } from "../../status/site-answer.ts";
 import { agentFolder, lockAgent, refuse, refused, say, settled } from "../adoption-options.ts";
+import { adoptionProblems } from "../adoption-readiness.ts";
 import { agreed } from "../agreed.ts";
 import { askSites } from "../ask-sites.ts";
 import { cacheFolder } from "../folders.ts";
+import { type CertificatesOption, certificatesOption, identify } from "../identify.ts";
 import { refuseUnknownSites } from "../known-site.ts";
 import { planOption } from "../plan-option.ts";
 import { engineOf } from "../wiring.ts";
 
-interface Options {
+interface Options extends CertificatesOption {
   readonly file: string;
   readonly site: string;
   readonly data: string;
@@ -71,8 +75,16 @@ async function prepared(
   if (typeof told === "string") throw refused(notReadable(data.place, told));
   const server = before === null ? told : { ...told, followed: before.followed ?? "", slot: before.slot };
   const { members } = recoveryPlan({ plan, site });
-  const clusters = await clustersOfOthers(plan, site, signal);
+  await checkCertificates(options, plan);
+  const answers = await askSites(plan, { timeoutMs: ASK_MS, clock, signal });
+  const clusters = clustersOfOthers(answers, site);
   refuse(refuseServer(server, data, clusters));
+  const checked = { plan, site, installed, dataDirectory: data.place, agentData, answers };
+  for (const { code, severity, cause, remedy } of await adoptionProblems(checked, signal)) {
+    if (severity === "blocking")
+      refuse({ code, definite: true, what: cause, where: `site ${site}`, next: remedy });
+    say(`Warning: ${cause}; ${remedy}.`);
+  }
   const first = members.find(({ name }) => isFirst(plan, name));
   const source = isFirst(plan, site) ? null : (first?.address ?? null);
   return {
@@ -87,9 +99,18 @@ async function prepared(
   };
 }
 
+/** Certificates that are there have to be valid. They may also be installed between the adoption and the start of the agent. */
+async function checkCertificates(options: Options, plan: Plan): Promise<void> {
+  if (plan.certificates === undefined) return;
+  if ((await listFolder(options.certificates)).length > 0)
+    return await identify(plan, options, options, clock);
+  say(
+    `Warning: ${options.certificates} has no certificates, and the agent will not start the server without them.`,
+  );
+}
+
 /** Of those other sites whose agents answer, and have data. */
-async function clustersOfOthers(plan: Plan, site: string, signal: AbortSignal) {
-  const answers = await askSites(plan, { timeoutMs: ASK_MS, clock, signal });
+function clustersOfOthers(answers: readonly SiteAnswer[], site: string) {
   return answers.flatMap(({ site: other, status }) => {
     const system = status.kind === "known" ? status.value.recovery?.system : null;
     return other === site || system == null ? [] : [{ site: other, system }];
@@ -180,6 +201,7 @@ export function build(): Command {
     .requiredOption("--site <site>", "the site of the plan that this machine is")
     .addOption(planOption("the plan, with addresses and databases: yours"))
     .option("--agent-data <folder>", "the agent's own folder (/var/lib/outlast/agent/PLAN)")
+    .addOption(certificatesOption())
     .option("--dry-run", "say what would change, and change nothing")
     .option("--yes", "agree beforehand")
     .action(adoptServer);

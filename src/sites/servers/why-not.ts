@@ -2,6 +2,7 @@
 // work. What is not known is a no. Pure.
 import type { Plan } from "../../domain/plan.ts";
 import { joinAnswers } from "../../status/join-answers.ts";
+import { isBlocking } from "../../status/readiness.ts";
 import type { SiteAnswer } from "../../status/site-answer.ts";
 
 export interface Asking {
@@ -21,7 +22,7 @@ export function whyNot(
     if (status.kind === "unknown") return `the agent of ${site} does not answer: ${status.reason}`;
     else if (status.value.drill !== undefined && site !== reserved)
       return `${status.value.drill.by} has reserved ${site} for a drill: ${status.value.drill.scenario}`;
-  const { asPromised, conditions, survives, running, paused, disagreements, next } = joinAnswers(
+  const { asPromised, conditions, survives, running, paused, disagreements, next, ...status } = joinAnswers(
     plan,
     answers,
     {
@@ -29,10 +30,14 @@ export function whyNot(
     },
   );
   if (running !== null) return `a ${running.workflow} is under way`;
+  const operation = status.operations.find(({ state }) => state === "running");
+  if (operation !== undefined) return `an operation is running: ${operation.summary}`;
   if (paused === true) return "takeovers are paused: 'outlast resume' lets them begin again";
   if (asPromised !== true) {
     const lacking = conditions.find(({ status }) => status !== "True");
-    const because = lacking?.message ?? disagreements[0] ?? next[0] ?? "see 'outlast status'";
+    const problem = status.sites.flatMap(({ problems }) => problems).find(isBlocking);
+    const because =
+      problem?.cause ?? lacking?.message ?? disagreements[0] ?? next[0] ?? "see 'outlast status'";
     return `the workload is not as its plan promises: ${because}`;
   }
   const sites = survives.find(({ domain }) => domain === "site");

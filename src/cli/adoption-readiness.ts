@@ -1,0 +1,93 @@
+// The agent's readiness checks, run by `outlast adopt` while the server is still up: whatever would keep the agent from starting it again,
+// or the site from failing over, is refused before anything is stopped.
+import { diskProblems } from "../agent/readiness/disks.ts";
+import { newPeerCheck } from "../agent/readiness/peers.ts";
+import { newProgramCheck } from "../agent/readiness/programs.ts";
+import { type Plan, PORTS } from "../domain/plan.ts";
+import { blocking, type SiteProblem } from "../domain/site-problem.ts";
+import type { Installation } from "../engines/contract.ts";
+import { etcdEngine } from "../engines/etcd/engine.ts";
+import { nearestFolder } from "../engines/postgresql/adoption/adopt.ts";
+import { serverDirectories } from "../engines/postgresql/checks/checks.ts";
+import { refuseOtherFence } from "../fences/kernel/claim.ts";
+import type { NetworkTools } from "../linux/network-tools.ts";
+import { asOrdinaryUser } from "../linux/ordinary-user.ts";
+import { provideTools } from "../linux/tools.ts";
+import { acceptsConnections } from "../runtime/accepts.ts";
+import { systemClock as clock } from "../runtime/clock.ts";
+import { within } from "../runtime/within.ts";
+import { type SiteAnswer, statusOf } from "../status/site-answer.ts";
+import { settled } from "./adoption-options.ts";
+import { cacheFolder, etcdPlaces } from "./folders.ts";
+
+export interface AdoptionSite {
+  readonly plan: Plan;
+  readonly site: string;
+  readonly installed: Installation;
+  readonly dataDirectory: string;
+  readonly agentData: string;
+  /** Of the agents that are running already. */
+  readonly answers: readonly SiteAnswer[];
+}
+
+const PEER_MS = 3_000;
+
+async function portProblems({ plan, site, answers }: AdoptionSite): Promise<SiteProblem[]> {
+  const address = plan.sites.find(({ name }) => name === site)?.address;
+  // If this site's own agent holds them, the lock on its directory says so.
+  if (address == null || statusOf(answers, site) !== null) return [];
+  const ports = [PORTS.agent, PORTS.storeClient, PORTS.storePeer];
+  const taken = await Promise.all(ports.map((port) => acceptsConnections(address, port, PEER_MS)));
+  return ports
+    .filter((_, at) => taken[at])
+    .map((port) =>
+      blocking(
+        "PORT_IN_USE",
+        `the agent needs ${address}:${port}, and another process listens there`,
+        "stop that process ('ss -ltnp' names it)",
+      ),
+    );
+}
+
+/** Only the peers whose store is running can be checked. */
+async function peerProblems(
+  { plan, site, answers }: AdoptionSite,
+  signal: AbortSignal,
+): Promise<SiteProblem[]> {
+  const running = plan.sites.flatMap(({ name, address }) =>
+    name !== site && address !== null && statusOf(answers, name)?.recovery?.store.inContact === true
+      ? [{ name, address }]
+      : [],
+  );
+  const found = await Promise.all(running.map((peer) => within(PEER_MS, signal, newPeerCheck(peer))));
+  return found.flat().map((problem) => ({ ...problem, severity: "blocking" }));
+}
+
+/** Also installs the store's and the fence's binaries. Throws OutlastError if one is unavailable, or if another plan uses this server. */
+export async function adoptionProblems(adopted: AdoptionSite, signal: AbortSignal): Promise<SiteProblem[]> {
+  const { plan, installed, dataDirectory, agentData } = adopted;
+  const progress = (line: string) => void process.stderr.write(`${line}\n`);
+  settled(await etcdEngine({ ...etcdPlaces(), progress }).provision(null, signal));
+  const tools = settled(await provideTools(["ip", "nft", "conntrack"], cacheFolder(), signal, progress));
+  await refuseOtherFence(
+    tools.paths as unknown as NetworkTools,
+    { owner: plan.name, dataDirectory: agentData },
+    signal,
+  );
+  const programs = Object.values(installed.programs).map((path) => ({
+    path,
+    trialRun: asOrdinaryUser([path, "--version"], dataDirectory),
+  }));
+  const directories = [
+    ...(await serverDirectories(dataDirectory)),
+    await nearestFolder(`${agentData}/member`),
+  ];
+  const problems = [
+    ...((await newProgramCheck(programs, clock)(signal)) ?? []),
+    ...(await diskProblems(directories, [])),
+    ...(await portProblems(adopted)),
+    ...(await peerProblems(adopted, signal)),
+  ];
+  signal.throwIfAborted();
+  return problems;
+}

@@ -1,0 +1,83 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { seededRandom } from "../../../runtime/random.ts";
+import { type AccessRule, refusedHere } from "./access-rules.ts";
+
+const MASKS: Readonly<Record<string, string>> = {
+  0: "0.0.0.0",
+  8: "255.0.0.0",
+  16: "255.255.0.0",
+  32: "255.255.255.255",
+};
+
+function rule(line: string): AccessRule {
+  const [type = "", databases = "", users = "", network = "", method = ""] = line.split(" ");
+  const [address = "", bits] = network.split("/");
+  const netmask = bits === undefined ? null : (MASKS[bits] ?? null);
+  return { type, databases: databases.split(","), users: users.split(","), address, netmask, method };
+}
+const refused = (own: string[], theirs: string[]) => refusedHere(own.map(rule), theirs.map(rule));
+
+test("a wider rule admits the same clients, and loopback rules are each site's own", () => {
+  const theirs = ["host shop,books app 10.1.0.0/16 md5", "host all all 127.0.0.1/32 trust"];
+  assert.deepEqual(refused(["host all all 10.0.0.0/8 scram-sha-256"], theirs), []);
+  assert.deepEqual(refused(["host shop app 10.1.0.0/16 md5"], theirs), ["host books app 10.1.0.0/16 md5"]);
+});
+
+test("TLS or another method that only the standby demands would refuse clients", () => {
+  assert.equal(refused(["hostssl all all all md5"], ["host all all all md5"]).length, 1);
+  assert.equal(refused(["host all all all cert"], ["host all all all md5"]).length, 1);
+});
+
+const PARTS = [
+  ["host", "hostssl", "hostnossl"],
+  ["all", "shop", "books"],
+  ["all", "app", "audit"],
+  ["all", "0.0.0.0/0", "10.0.0.0/8", "10.1.0.0/16", "10.1.0.5/32"],
+  ["md5", "md5", "reject"],
+];
+const CLIENTS = ["hostssl", "hostnossl"].flatMap((type) =>
+  ["shop", "books", "other"].flatMap((database) =>
+    ["app", "audit", "other"].flatMap((user) =>
+      ["10.1.0.5", "10.1.0.6", "10.2.0.1", "192.0.2.1"].map((address) => ({ type, database, user, address })),
+    ),
+  ),
+);
+
+/** As PostgreSQL does it: the first rule that matches decides. */
+function admits(lines: readonly string[], client: (typeof CLIENTS)[number]): boolean {
+  const first = lines.find((line) => {
+    const [type, database, user, network = ""] = line.split(" ");
+    const [address = "", bits = "0"] = network.split("/");
+    const prefix = (text: string) =>
+      text
+        .split(".")
+        .slice(0, Number(bits) / 8)
+        .join(".");
+    const named = [
+      ["host", type, client.type],
+      ["all", database, client.database],
+      ["all", user, client.user],
+    ];
+    return (
+      named.every(([any, written, own]) => written === any || written === own) &&
+      prefix(address) === prefix(client.address)
+    );
+  });
+  return first?.endsWith("md5") === true;
+}
+
+test("random files: no refused client goes unreported, and equal files never differ", () => {
+  const random = seededRandom(1);
+  const line = () => PARTS.map((part) => random.pick(part)).join(" ");
+  let differing = 0;
+  for (let turn = 0; turn < 1_500; turn += 1) {
+    const theirs = Array.from({ length: 1 + (turn % 4) }, line);
+    const own = theirs.toSpliced(random.below(theirs.length), turn % 2, line());
+    assert.deepEqual(refused(theirs, theirs), [], theirs.join("\n"));
+    if (!CLIENTS.some((client) => admits(theirs, client) && !admits(own, client))) continue;
+    differing += 1;
+    assert.notDeepEqual(refused(own, theirs), [], `${theirs.join("\n")}\n--\n${own.join("\n")}`);
+  }
+  assert.ok(differing > 200, String(differing));
+});

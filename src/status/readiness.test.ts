@@ -1,0 +1,84 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { blocking, type SiteProblem, warning } from "../domain/site-problem.ts";
+import { planOf, silent, site } from "./answers-example.ts";
+import { joinAnswers } from "./join-answers.ts";
+import { isBeingVerified } from "./readiness.ts";
+import type { SiteAnswer } from "./site-answer.ts";
+import { statusLines } from "./status-lines.ts";
+
+const checked = (
+  name: Parameters<typeof site>[0],
+  problems: SiteProblem[] = [],
+  ageMs: number | null = 900,
+) => site(name, { readiness: { ageMs, problems } });
+const joined = (...answers: SiteAnswer[]) =>
+  joinAnswers(planOf(), answers, { wall: "2026-11-22T10:00:00.000Z" });
+const summary = (...answers: SiteAnswer[]) => {
+  const { asPromised, conditions, sites } = joined(...answers);
+  return [asPromised, conditions[2]?.reason, sites.map(({ canTakeOver }) => canTakeOver).join(" ")];
+};
+const missing = blocking("PROGRAM_UNUSABLE", "pg_rewind is missing", "install it");
+
+test("only a standby that has recently passed its checks can take over", () => {
+  const others = [checked("paris"), checked("frankfurt")];
+  assert.deepEqual(summary(...others, checked("london")), [true, "StandbyReady", "no yes yes"]);
+  for (const ageMs of [null, 10_001]) {
+    const answers = [...others, checked("london", [], ageMs)];
+    assert.deepEqual(summary(...answers), [null, "NotVerified", "no yes unknown"]);
+    assert.equal(isBeingVerified(joined(...answers)), true);
+  }
+});
+
+test("a blocking problem on any site fails the status, and a warning does not", () => {
+  const low = warning("DISK_LOW", "little space", "add some");
+  assert.deepEqual(summary(checked("paris"), checked("frankfurt", [low]), checked("london")), [
+    true,
+    "StandbyReady",
+    "no yes yes",
+  ]);
+  assert.deepEqual(summary(checked("paris"), checked("frankfurt", [missing]), checked("london")), [
+    false,
+    "ReadinessCheckFails",
+    "no no yes",
+  ]);
+  assert.deepEqual(summary(checked("paris", [missing]), checked("frankfurt"), checked("london")), [
+    false,
+    "StandbyReady",
+    "no yes yes",
+  ]);
+});
+
+test("blocking problems lead the output, once for all sites that have them", () => {
+  const lines = statusLines(
+    joined(checked("paris", [missing]), checked("frankfurt"), checked("london", [missing])),
+  );
+  assert.deepEqual(lines.slice(1, 3), [
+    "  PROBLEM on paris, london: pg_rewind is missing (PROGRAM_UNUSABLE)",
+    "    remedy: install it",
+  ]);
+});
+
+test("an unreachable peer counts against a site only while that peer is running", () => {
+  const peer = { site: "london", part: "store" } as const;
+  const frankfurt = checked("frankfurt", [{ ...warning("PEER_UNREACHABLE", "no route", "open it"), peer }]);
+  assert.deepEqual(summary(checked("paris"), frankfurt, checked("london")), [
+    false,
+    "ReadinessCheckFails",
+    "no no yes",
+  ]);
+  const { sites } = joined(checked("paris"), frankfurt, silent("london"));
+  assert.deepEqual(
+    sites.map(({ problems }) => problems.map(({ code }) => code)),
+    [[], [], ["AGENT_SILENT"]],
+  );
+});
+
+test("an agent of an earlier release keeps the exit code, and is not said to be able to take over", () => {
+  const answers = [checked("paris"), checked("frankfurt"), site("london")];
+  assert.deepEqual(summary(...answers), [true, "StandbyReady", "no yes unknown"]);
+  assert.match(
+    joined(...answers).conditions[2]?.message ?? "",
+    /^frankfurt can take over; london: .* too old/,
+  );
+});
