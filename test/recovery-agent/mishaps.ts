@@ -1,4 +1,5 @@
 // Things that administrators and machines do to running sites, for status-truth-rig.ts.
+import assert from "node:assert/strict";
 import { appendFile, chmod, readFile, rename, rm, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { runOk } from "../../src/runtime/process.ts";
@@ -34,6 +35,8 @@ type Remedy = (printed: string) => Promise<unknown>;
 export interface Mishap {
   /** What a red status has to say. Absent: Outlast has to repair the damage by itself, so that the status is green. */
   readonly named?: RegExp;
+  /** What the status has to warn of although it is green. */
+  readonly warned?: RegExp;
   /** Outlast restarts a process, which may or may not be over when the status is read. */
   readonly heals?: true;
   /** The primary has to move, or must not. Absent: either is right. */
@@ -316,7 +319,31 @@ export const MISHAPS: Readonly<Record<string, Mishap>> = {
       return null;
     },
   },
+  "a forgotten slot on a standby retains WAL": {
+    warned: /warning on \w+: inactive replication slot forgotten retains \d+ MB/,
+    primary: "stays",
+    apply: async ({ sql, primary, standby }) => {
+      const reloaded = (statement: string) => sql(standby, "postgres", statement, "SELECT pg_reload_conf()");
+      await reloaded("ALTER SYSTEM SET max_wal_size = '32MB'");
+      await sql(standby, "postgres", "SELECT pg_create_physical_replication_slot('forgotten', true)");
+      for (let segment = 0; segment < 4; segment += 1)
+        await sql(primary, "postgres", "SELECT txid_current()", "SELECT pg_switch_wal()");
+      return async (printed) => {
+        await sql(standby, "postgres", quoted(printed, /(SELECT pg_drop_replication_slot\('\w+'\))/));
+        await reloaded("ALTER SYSTEM RESET max_wal_size");
+      };
+    },
+  },
+  "a bulk load runs inside a long transaction": {
+    primary: "stays",
+    apply: async ({ sql, primary }) => {
+      const load = "CREATE TABLE bulk AS SELECT n, md5(n::text) FROM generate_series(1, 1000000) AS n";
+      const ended = assert.rejects(sql(primary, "shop", "BEGIN", load, "SELECT pg_sleep(600)"));
+      return () => ended; // It ends with the site.
+    },
+  },
   "clients use up the primary's connections": {
+    warned: /all connections are in use/,
     primary: "stays",
     apply: async ({ exhaustConnections, primary }) => await exhaustConnections(primary),
   },

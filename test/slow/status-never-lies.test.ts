@@ -18,7 +18,7 @@ for (let part = 0; part < PARTS; part += 1) {
       outcomes = await runRig<Outcome>("status-truth-rig.ts", names, 600_000);
     });
 
-    for (const [name, { named, heals, primary }] of mishaps)
+    for (const [name, { named, warned, heals, primary }] of mishaps)
       test(name, () => {
         const outcome = outcomes.find((each) => each.name === name);
         assert.ok(outcome !== undefined);
@@ -27,6 +27,7 @@ for (let part = 0; part < PARTS; part += 1) {
           assert.notEqual(code, 0, printed);
           assert.match(printed, named);
         } else if (heals !== true) assert.equal(code, 0, printed);
+        if (warned !== undefined) assert.match(printed, warned);
         if (primary !== undefined) assert.equal(moved, primary === "moves", printed);
         assert.equal(lost, 0);
         assert.ok(downtimeMs <= rtoMs, `no write for ${downtimeMs} ms`);
