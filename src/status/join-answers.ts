@@ -232,12 +232,15 @@ function siteStatus(
   const behind = mostBehind(answers, site);
   const observed = status?.member.observed;
   const member = observed?.kind === "known" ? observed.value.role : "down";
+  // A standby under write load is often in the middle of its replay, which the agent's decisions treat as "down".
+  const replays = status?.recovery?.role === "down" && member === "follower";
+  const role = replays ? "standby" : (status?.recovery?.role ?? member);
   const because = answer?.status.kind === "unknown" ? answer.status.reason : (report?.because ?? "no report");
   return {
     site,
     answers: status !== null,
     because,
-    role: status === null ? "unknown" : (status.recovery?.role ?? member),
+    role: status === null ? "unknown" : role,
     ableToCommit: report?.ableToCommit ?? null,
     epoch: status?.recovery?.primaryship?.epoch ?? report?.epoch ?? null,
     data: standing?.data ?? "unknown",
