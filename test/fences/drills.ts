@@ -21,7 +21,7 @@ export interface Stage {
   readonly engine: Role;
   /** Used by no drill before; this one may use the nine after it too. */
   readonly epoch: number;
-  readonly inSite: (...argv: string[]) => Promise<unknown>;
+  readonly inSite: (...argv: string[]) => Promise<{ readonly stdout: string }>;
 }
 
 export interface DrillResult {
@@ -130,6 +130,20 @@ export const DRILLS: Readonly<Record<string, Drill>> = {
     const continued = await soon(async () => (await texts()) === "ok\nok\n|ok\nlate\n");
     const { answered: connected } = await client.ask(ask("connects", "id", 20_000));
     return { held: before && continued && connected === true, before, during, continued, connected };
+  },
+
+  /** A held client keeps retransmitting about five times a second. With exponential backoff it would send at most 7 packets in 4 s. */
+  backoff: async (stage) => {
+    const { agent, client, inSite } = stage;
+    await inSite("sh", "-c", "echo 0 >/proc/sys/net/ipv4/icmp_ratelimit");
+    await agent.ask({ act: "timings", number: TIMINGS.ticketMs, ms: TIMINGS.fenceMs, holdMs: 60_000 });
+    await opened(stage);
+    const before = await works(client, "eager", ports.readWrite);
+    await lapsed(stage);
+    const { error } = await client.ask(ask("eager", "id", 4_000));
+    const { stdout } = await inSite("nft", "list counter inet outlast_fence_rig dropped");
+    const dropped = Number(/packets (\d+)/.exec(stdout)?.[1]);
+    return { held: before && error === "" && dropped >= 10, before, error, dropped };
   },
 
   /** The kernel ends the hold by itself, while the agent is stopped. */

@@ -29,6 +29,10 @@ export const PLANTS: Readonly<Record<string, Plant>> = {
   },
   "requests pass while clients are held": { drill: "lapse", sabotage: without(/goto holding/g, "accept") },
   "a lapse resets": { drill: "lapse", sabotage: without(/ct mark @held goto holding/g) },
+  "held clients back off": {
+    drill: "backoff",
+    sabotage: without(/reject with icmpx type no-route/g, "drop"),
+  },
   "a hold that does not end": {
     drill: "tolerance over",
     sabotage: without(/(update @held \{ @th,96,32) timeout \d+ms/g, "$1 timeout 1h"),

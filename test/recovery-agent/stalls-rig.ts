@@ -1,0 +1,188 @@
+// Runs in the namespaces that run-recovery-rig.ts creates. With a tolerance of 5 s and under pgbench, the primary's agent or its whole site
+// is stopped, or its network is interrupted, again and again. Prints one JSON line.
+import { writeFile } from "node:fs/promises";
+import { loadavg } from "node:os";
+import { dirname, join } from "node:path";
+import { cacheFolder } from "../../src/cli/folders.ts";
+import { engineOf } from "../../src/cli/wiring.ts";
+import { orThrow } from "../../src/domain/outcome.ts";
+import type { Plan } from "../../src/domain/plan.ts";
+import { systemClock as clock } from "../../src/runtime/clock.ts";
+import { readText } from "../../src/runtime/files.ts";
+import { runOk, signalProcess, start } from "../../src/runtime/process.ts";
+import { seededRandom } from "../../src/runtime/random.ts";
+import { administer, makeDatabases, PASSWORD, withYourDatabases, YOURS } from "./administrator.ts";
+import { type Agents, until } from "./agents.ts";
+import { startClientRegion, VIRTUAL_ADDRESS, withClientRegion } from "./client-region.ts";
+import { note, runDrill } from "./drill.ts";
+import { addressOf, cut, heal, type SiteName } from "./place.ts";
+
+const KINDS = ["agent", "site", "network"] as const;
+
+export interface Stall {
+  readonly kind: (typeof KINDS)[number];
+  /** As measured. */
+  readonly forMs: number;
+  /** From its end until the last client had written again; null: a client has exited or the primary has moved. */
+  readonly resumedMs: number | null;
+}
+
+export interface StallsLine {
+  readonly stalls: readonly Stall[];
+  readonly failovers: number;
+  /** What pgbench printed about aborted clients. */
+  readonly aborted: readonly string[];
+  readonly loggedLapses: readonly { readonly forMs: number; readonly connections: string }[];
+  /** The highest one-minute load average during the run. */
+  readonly load: number;
+}
+
+const [, folder = "", count = "", seed = "", longest = "", icmpRatelimit = ""] = process.argv.slice(2);
+const TOLERANCE_MS = 5_000;
+const SHORTEST_MS = 100;
+const WAIT_MS = 90_000;
+
+/** `-C` opens a new connection for each transaction. */
+const groupsOf = (primary: SiteName) => [
+  { name: "direct", namespace: "client", host: addressOf(primary), clients: 4, options: [] },
+  { name: "virtual IP", namespace: "shop", host: VIRTUAL_ADDRESS, clients: 4, options: [] },
+  { name: "reconnecting", namespace: "client", host: addressOf(primary), clients: 1, options: ["-C"] },
+];
+
+function tolerant(plan: Plan): Plan {
+  const { strategy } = plan;
+  if (strategy.kind !== "transaction-replication") throw new RangeError(strategy.kind);
+  return {
+    ...withClientRegion(withYourDatabases(plan)),
+    strategy: { ...strategy, toleranceMs: TOLERANCE_MS },
+    objectives: plan.objectives.map((each) => ({ ...each, recoveryTimeMs: 30_000 })),
+  };
+}
+
+/** Starts the clients, and returns the list to which their errors are added. */
+async function startPgbench(primary: SiteName): Promise<string[]> {
+  const engine = await engineOf("postgresql", { cacheFolder: cacheFolder(), progress: note });
+  const { programs } = orThrow(await engine.provision(null, AbortSignal.timeout(WAIT_MS)));
+  const pgbench = join(dirname(programs["postgres"] ?? ""), "pgbench");
+  const errors: string[] = [];
+  for (const { name, namespace, host, clients, options } of groupsOf(primary)) {
+    const script = join(folder, `${name}.sql`);
+    await writeFile(
+      script,
+      `INSERT INTO ticks VALUES ('${name} ' || :client_id, clock_timestamp());\n\\sleep 50 ms\n`,
+    );
+    const there = [
+      "ip",
+      "netns",
+      "exec",
+      namespace,
+      "env",
+      `PGPASSWORD=${PASSWORD}`,
+      pgbench,
+      "-n",
+      "-f",
+      script,
+    ];
+    const target = ["-h", host, "-U", "app", "shop"];
+    await until(`${name} clients connect`, WAIT_MS, () =>
+      runOk([...there, "-t", "1", ...target]).catch(() => null),
+    );
+    const child = await start([...there, "-c", String(clients), "-T", "86400", ...options, ...target], {
+      stdio: ["ignore", "ignore", "pipe"],
+    });
+    child.process.stderr
+      ?.setEncoding("utf8")
+      .on("data", (text: string) => errors.push(`${name}: ${text.trim()}`));
+  }
+  return errors;
+}
+
+async function processesOf(site: SiteName, kind: "agent" | "site"): Promise<number[]> {
+  const all = (await runOk(["ip", "netns", "pids", site])).stdout.trim().split("\n").map(Number);
+  if (kind === "site") return all;
+  // The file has the agent's process ID in the site's own PID namespace.
+  const inSite = new RegExp(
+    `^NSpid:\\s+\\d+\\s+${(await readText(join(folder, `${site}.pid`)))?.trim()}$`,
+    "m",
+  );
+  for (const pid of all)
+    if (inSite.test((await readText(`/proc/${pid}/status`).catch(() => null)) ?? "")) return [pid];
+  throw new Error(`no agent runs in ${site}`);
+}
+
+/** Returns how long it lasted. */
+async function stall(site: SiteName, kind: Stall["kind"], forMs: number): Promise<number> {
+  const pids = kind === "network" ? [] : await processesOf(site, kind);
+  if (kind === "network") await cut(site);
+  const fromMs = clock.nowMs();
+  for (const pid of pids) signalProcess(pid, "SIGSTOP");
+  await clock.sleep(forMs);
+  for (const pid of pids) signalProcess(pid, "SIGCONT");
+  if (kind === "network") await heal(site);
+  return Math.round(clock.nowMs() - fromMs);
+}
+
+async function drill(agents: Agents): Promise<StallsLine> {
+  await startClientRegion(agents);
+  const { primary, epoch } = await agents.whole(WAIT_MS);
+  if (icmpRatelimit !== "")
+    await runOk(["ip", "netns", "exec", primary, "tee", "/proc/sys/net/ipv4/icmp_ratelimit"], {
+      input: icmpRatelimit,
+    });
+  await makeDatabases(folder, primary);
+  const sql = (...statements: string[]) => administer(folder, primary, "shop", ...statements);
+  await sql(
+    "CREATE TABLE ticks (client text, at timestamptz)",
+    "CREATE INDEX ON ticks (at)",
+    "GRANT INSERT ON ticks TO app",
+  );
+  const aborted = await startPgbench(primary);
+  const clients = groupsOf(primary).reduce((sum, group) => sum + group.clients, 0);
+
+  /** How long it takes from now until every client has written. */
+  async function resumed(): Promise<number | null> {
+    const now = `'${clock.wall()}'::timestamptz`;
+    const firsts = `SELECT extract(epoch FROM min(at) - ${now}) * 1000 AS ms FROM ticks WHERE at > ${now} GROUP BY client`;
+    const times = await until(
+      "every client writes",
+      WAIT_MS,
+      async () => {
+        const { rows } = await sql(firsts);
+        return rows.length === clients || aborted.length > 0 ? rows.map((row) => Number(row["ms"])) : null;
+      },
+      250,
+    );
+    return aborted.length > 0 ? null : Math.round(Math.max(...times));
+  }
+
+  await resumed();
+  const random = seededRandom(Number(seed));
+  const stalls: Stall[] = [];
+  let load = 0;
+  let failovers = 0;
+  for (let nth = 0; nth < Number(count) && failovers === 0 && aborted.length === 0; nth += 1) {
+    const kind = KINDS[nth % KINDS.length] as Stall["kind"];
+    // The first of each kind is the longest.
+    const wantedMs =
+      nth < KINDS.length ? Number(longest) : SHORTEST_MS + random.below(Number(longest) - SHORTEST_MS + 1);
+    const forMs = await stall(primary, kind, wantedMs);
+    const resuming = resumed().catch((cause: unknown) => {
+      aborted.push(String(cause));
+      return null;
+    });
+    failovers = (await agents.whole(WAIT_MS)).epoch - epoch;
+    stalls.push({ kind, forMs, resumedMs: await resuming });
+    load = Math.max(load, loadavg()[0] ?? 0);
+    note(JSON.stringify(stalls.at(-1)));
+  }
+  failovers = (await agents.whole(WAIT_MS)).epoch - epoch;
+  if (failovers > 0 || aborted.length > 0) note(await agents.tell());
+  const logged = ((await readText(join(folder, `${primary}.jsonl`))) ?? "").split("\n");
+  const loggedLapses = logged
+    .filter((line) => line.includes('"event":"lease-lapsed"'))
+    .map((line) => JSON.parse(line) as StallsLine["loggedLapses"][number])
+    .map(({ forMs, connections }) => ({ forMs, connections }));
+  return { stalls, failovers, aborted, loggedLapses, load: Math.round(load * 10) / 10 };
+}
+
+await runDrill(folder, { ...YOURS, change: tolerant }, drill);
