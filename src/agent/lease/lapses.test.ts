@@ -29,7 +29,9 @@ test("each lapse is counted once and logged with its duration and its effect on 
   lapses.check(1_300);
   lapses.check(1_600);
   assert.equal(lapses.count(), 2, "counted while it lasts");
+  assert.equal(lapses.lapsed(), true);
   lapses.confirmed(1, 7_000);
+  assert.equal(lapses.lapsed(), false);
   lapses.ended(8_000);
   assert.deepEqual([lapses.count(), warnings.length], [3, 3]);
   assert.deepEqual(events, [

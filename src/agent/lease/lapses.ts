@@ -9,6 +9,8 @@ export interface Lapses {
   ended(nowMs: number): void;
   /** Reports a lapse that is still going on. */
   check(nowMs: number): void;
+  /** A lapse is going on, as of the last check. */
+  lapsed(): boolean;
   /** Since the agent started, including a lapse that is still going on. */
   count(): number;
 }
@@ -52,6 +54,7 @@ export function trackLapses(
       last = null;
     },
     check,
+    lapsed: () => last?.lapsed === true,
     count: () => count,
   };
 }

@@ -112,7 +112,7 @@ export function startLease(options: LeaseOptions): Lease {
         watchLapses(),
         // The ledger's are served by its front-end.
         isYours(wholePlan) ? readers.run() : null,
-        startQuorumKeeping({ ...options, author: authors.quorum }),
+        startQuorumKeeping({ ...options, author: authors.quorum, lapsed: lapses.lapsed }),
         startFenceWatch({ fence, member, problems, clock, log, signal, onMissing: options.onFenceGone }),
         nonces.keepAhead(decisions.state, clock, signal),
       ]),

@@ -27,6 +27,8 @@ export interface QuorumKeepingOptions {
   readonly author: string;
   /** A standby that is further behind than this is not taken in (engines/contract.ts). */
   readonly keepsUp: number;
+  /** During a lapse of the lease, standbys make no progress through no fault of their own. */
+  readonly lapsed: () => boolean;
   readonly clock: Clock;
   readonly log: Log;
   readonly signal: AbortSignal;
@@ -84,7 +86,7 @@ export async function startQuorumKeeping(options: QuorumKeepingOptions): Promise
     const view = observed.kind === "known" ? observed.value.replication : undefined;
     if (view === undefined) return;
     const nowMs = clock.nowMs();
-    progress = progressOf(progress, view, plan.candidates, nowMs);
+    progress = progressOf(options.lapsed() ? {} : progress, view, plan.candidates, nowMs);
     backlogs = new Map(
       view.standbys.map((each) => [each.name, noteReplay(backlogs.get(each.name), each, nowMs)]),
     );
