@@ -19,6 +19,11 @@ export function violation(world: World): string | null {
   let serving: { readonly index: number; readonly epoch: number } | null = null;
   for (let index = 0; index < world.sites.length; index += 1) {
     const site = at(world.sites, index);
+    const { unpromotable, role, named } = site.member;
+    if (unpromotable !== undefined && role === "primary")
+      return `${siteName(index)} is promoted, although it must not be`;
+    if (role === "primary" && world.sites[1]?.member.unpromotable === "by plan" && named.names.includes("b"))
+      return `${siteName(index)} waits for b, which the plan excludes`;
     for (const { epoch } of site.fence) {
       if (!isOpen(site, epoch)) continue;
       if (serving !== null)

@@ -85,6 +85,8 @@ export interface Model {
   readonly wishes: readonly number[] | null;
   /** That nobody is waited for may be asked for too (whenReplicaLost: continue). */
   readonly alone: boolean;
+  /** Why site b must not be promoted; null: it may. If it was delayed by hand, it is still a voter when the exploration begins. */
+  readonly unpromotable: "delayed by hand" | "by plan" | null;
 }
 
 export interface Planted {
@@ -94,6 +96,7 @@ export interface Planted {
   readonly quorum?: typeof nextQuorumStep;
   readonly wishes?: readonly number[];
   readonly alone?: boolean;
+  readonly unpromotable?: Model["unpromotable"];
 }
 
 /**
@@ -122,6 +125,7 @@ export const modelOf = (bounds: Bounds, planted: Planted = {}): Model => ({
   quorum: planted.quorum ?? nextQuorumStep,
   wishes: planted.wishes ?? null,
   alone: planted.alone ?? false,
+  unpromotable: planted.unpromotable ?? null,
 });
 
 export const siteName = (index: number): string => String.fromCharCode(97 + index);

@@ -154,7 +154,7 @@ export function relativeView(view: RecoveryView, index: number): RecoveryView {
   };
 }
 
-/** Of the seals of older epochs only that there are some. */
+/** Of the seals of older epochs only that there are some, and their flag. */
 export function relativeStore(store: RecoveryView): RecoveryView {
   return { ...store, revision: NEWEST, seals: Object.fromEntries(sealsIn(store)) };
 }
@@ -165,7 +165,7 @@ const sealsIn = (view: RecoveryView): [string, RecoveryView["seals"][string]][] 
     .map((site) => {
       const seal = view.seals[site] as RecoveryView["seals"][string];
       const current = seal.value.epoch === view.epoch?.value.epoch;
-      return [site, current ? seal : { ...seal, value: { site, epoch: 0, history: [] } }];
+      return [site, current ? seal : { ...seal, value: { ...seal.value, epoch: 0, history: [] } }];
     });
 
 export const withoutNonce = (store: RecoveryView): RecoveryView => ({

@@ -57,6 +57,7 @@ export interface WorldMember {
   readonly wanted: Voters | null;
   /** A change of the voters was sent, and the store has not been read since it was over. */
   readonly unsettled: boolean;
+  readonly unpromotable?: NonNullable<Model["unpromotable"]>;
 }
 
 export interface WorldSite {
@@ -120,10 +121,13 @@ export const replaced = <T>(items: readonly T[], index: number, item: T): T[] =>
 
 const namesOf = ({ sites }: Bounds): string[] => Array.from({ length: sites }, (_, index) => siteName(index));
 
-export function freshAgent({ bounds, timings }: Model, index: number, site: WorldSite): SiteState {
+const candidatesOf = ({ bounds, unpromotable }: Model): string[] =>
+  namesOf(bounds).filter((name) => name !== "b" || unpromotable !== "by plan");
+
+export function freshAgent(model: Model, index: number, site: WorldSite): SiteState {
   const settings = {
-    timings,
-    sites: namesOf(bounds),
+    timings: model.timings,
+    sites: candidatesOf(model),
     acknowledgements: 1,
     whenReplicaLost: "block" as const,
     trigger: "automatic" as const,
@@ -152,6 +156,7 @@ export function reportOf(member: WorldMember, flushedBy: readonly string[]): Mem
     names: member.named.names,
     waitsFor: member.named.acknowledgements,
     following: member.following?.epoch ?? null,
+    ...(member.unpromotable === "delayed by hand" ? { delayed: true } : {}),
   };
 }
 
@@ -181,7 +186,7 @@ export function commonLength(a: readonly number[], b: readonly number[]): number
 export function firstWorld(model: Model): World {
   const { bounds, timings } = model;
   const names = namesOf(bounds);
-  const standbys = names.slice(1);
+  const standbys = candidatesOf(model).slice(1);
   const lease = newLease(1, "a", timings);
   const store: RecoveryView = {
     storeId: "s",
@@ -217,6 +222,7 @@ export function firstWorld(model: Model): World {
         seenAt: index === 0 ? 1 : null,
         wanted: null,
         unsettled: false,
+        ...(index === 1 && model.unpromotable !== null ? { unpromotable: model.unpromotable } : {}),
       },
       tickets: [],
       fence: [],

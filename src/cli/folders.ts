@@ -2,15 +2,12 @@
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { cacheFolder } from "../runtime/cache-folder.ts";
 
 /** From src/cli and dist/cli alike. */
 export const DEMO_PLAN_FILE = fileURLToPath(new URL("../../examples/etcd.yaml", import.meta.url));
 
-export function cacheFolder(env: NodeJS.ProcessEnv = process.env): string {
-  if (env["OUTLAST_CACHE"]) return resolve(env["OUTLAST_CACHE"]);
-  if (env["XDG_CACHE_HOME"]?.startsWith("/")) return join(env["XDG_CACHE_HOME"], "outlast");
-  return join(homedir(), ".cache", "outlast");
-}
+export { cacheFolder };
 
 /** For records that cannot be fetched again: OUTLAST_STATE, else $XDG_STATE_HOME/outlast, else ~/.local/state/outlast. */
 export function stateFolder(env: NodeJS.ProcessEnv = process.env): string {

@@ -1,7 +1,7 @@
 // The part of `outlast volume` for kernels that have DRBD 9: its configuration from a plan, where it stands, and who leads.
 import { type Command, InvalidArgumentError } from "commander";
 import { OutlastError } from "../domain/outcome.ts";
-import { loadPlan } from "../plan/load.ts";
+import { loadAddressedPlan } from "../plan/load.ts";
 import { readText } from "../runtime/files.ts";
 import { interruption } from "../runtime/process.ts";
 import { drbdConfiguration } from "../volumes/drbd/configuration.ts";
@@ -39,11 +39,11 @@ async function config({ file, disk, minor, secret: secretFile }: ConfigOptions):
       },
       2,
     );
-  process.stdout.write(drbdConfiguration(await loadPlan(file), { disk, minor, secret }));
+  process.stdout.write(drbdConfiguration(await loadAddressedPlan(file), { disk, minor, secret }));
 }
 
 async function drbdOf({ file }: PlanOptions): Promise<Drbd> {
-  const plan = await loadPlan(file);
+  const plan = await loadAddressedPlan(file);
   return { resource: plan.name, sites: plan.sites.map(({ name }) => name), signal: interruption() };
 }
 

@@ -1,6 +1,10 @@
 // An address that a daemon needs and the plan may leave open: `null` is for the lab to fill in.
 import { OutlastError } from "./outcome.ts";
 
+/** Whether a site's address is a host name rather than IPv4. The schema has made sure that it is one of the two. */
+export const isHostName = (address: string | null): address is string =>
+  address !== null && /[a-z]/i.test(address);
+
 /** Throws ADDRESS_MISSING (exit 2). `of`: "site paris". */
 export function addressOf(address: string | null, of: string): string {
   if (address !== null) return address;

@@ -18,7 +18,10 @@ export interface Site {
   readonly name: string;
   readonly region: string;
   readonly zones: readonly Zone[];
-  /** IPv4 address that peers, front-end and name server of the site are reached at; null: the lab gives one. */
+  /**
+   * IPv4 address that peers, front-end and name server of the site are reached at; null: the lab gives one. A plan may give a host name,
+   * which plan/load.ts replaces by its address.
+   */
   readonly address: string | null;
   /** Holds a member of the store and nothing else: no data, no front-end. Absent: a data site. */
   readonly witness?: true;

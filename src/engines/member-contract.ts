@@ -132,6 +132,8 @@ export interface ReplicationView {
   readonly inRecovery: boolean;
   /** A standby that has log on its disk which it has not replayed yet: what it says of its log is not the whole. */
   readonly replaying: boolean;
+  /** Of a standby that replays commits only after `ms`. `endKnown`: `flushed` includes unreplayed WAL, which a restart forgets. */
+  readonly delay?: { readonly ms: number; readonly endKnown: boolean };
   /** On this disk. A standby: received or replayed, the greater (the first is forgotten by a restart). */
   readonly flushed: number;
   /** Visible to readers here. */

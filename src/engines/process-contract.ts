@@ -45,6 +45,8 @@ export interface MemberSpec extends MemberPlace {
   readonly unsafeClockMs?: number;
   /** Positive control only: keeps nothing for a site that it can't tell. */
   readonly unsafeNoHints?: boolean;
+  /** As a standby it replays each commit this much later. */
+  readonly applyDelayMs?: number;
 }
 
 /** How a process is to be started: data, so that it can be compared in tests and run by anyone. */

@@ -1,9 +1,13 @@
-// A plan from a file. Everything that is wrong with it comes in one error.
+// A plan from a file, with its host names resolved. Everything that is wrong with it comes in one error.
+import { join } from "node:path";
 import { OutlastError } from "../domain/outcome.ts";
 import type { Plan } from "../domain/plan.ts";
+import { cacheFolder } from "../runtime/cache-folder.ts";
 import { readText } from "../runtime/files.ts";
 import { type Finding, findingLine } from "./finding.ts";
+import { addressesOf, namedSites, type ResolvedHost, withAddresses } from "./host-names.ts";
 import { parsePlan } from "./parse.ts";
+import { readAddresses, refuseUnresolved, resolveHosts, writeAddresses } from "./resolve-hosts.ts";
 
 const notFound = (path: string, what: string, cause?: unknown) =>
   new OutlastError(
@@ -24,9 +28,32 @@ export interface CheckedPlan {
   readonly warnings: readonly Finding[];
 }
 
-export const loadPlan = async (path: string): Promise<Plan> => (await checkPlan(path)).plan;
+/** A name that has no usable address now gets the one from this user's last lookup. */
+export async function resolveWithCache(plan: Plan, warn: (text: string) => void): Promise<ResolvedHost[]> {
+  if (namedSites(plan).length === 0) return [];
+  const file = join(cacheFolder(), `addresses-${plan.name}.json`);
+  const hosts = await resolveHosts(plan, { addresses: await readAddresses(file, warn), pinnedIn: null });
+  await writeAddresses(file, addressesOf(hosts), warn);
+  return hosts;
+}
 
-/** Throws PLAN_NOT_FOUND or PLAN_INVALID (exit 2); `what` of the latter holds one line for each error. */
+const printWarning = (text: string) => void process.stderr.write(`warning: ${text}\n`);
+
+async function load(path: string, needsEveryAddress: boolean): Promise<Plan> {
+  const { plan } = await checkPlan(path);
+  const hosts = await resolveWithCache(plan, printWarning);
+  if (needsEveryAddress) refuseUnresolved(hosts, path);
+  for (const { problem } of hosts) if (problem !== null) printWarning(`${problem.cause} (${problem.code})`);
+  return withAddresses(plan, hosts);
+}
+
+/** For commands that have to work while a site is lost: a host name without an address is only a warning. */
+export const loadPlan = (path: string): Promise<Plan> => load(path, false);
+
+/** For commands that write addresses into configuration or certificates: such a name is refused (exit 2). */
+export const loadAddressedPlan = (path: string): Promise<Plan> => load(path, true);
+
+/** The plan as it is written, host names included. Throws PLAN_NOT_FOUND or PLAN_INVALID (exit 2); `what` of the latter holds one line for each error. */
 export async function checkPlan(path: string): Promise<CheckedPlan> {
   let text: string | null;
   try {

@@ -57,6 +57,13 @@ const name = (what: string) =>
   );
 const OCTET = "(?:25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)";
 const address = text('an IPv4 address such as "10.0.0.1"', new RegExp(`^(?:${OCTET}\\.){3}${OCTET}$`));
+const LABEL_REST = "(?:[A-Za-z0-9-]{0,61}[A-Za-z0-9])?";
+/** The last label begins with a letter, so that a mistyped IPv4 address is not taken for a name. */
+const siteAddress = text(
+  'an IPv4 address such as "10.0.0.1" or a host name such as "db1.example.com"',
+  new RegExp(`^(?:(?:${OCTET}\\.){3}${OCTET}|(?:[A-Za-z0-9]${LABEL_REST}\\.)*[A-Za-z]${LABEL_REST}\\.?)$`),
+  (value) => value.length <= 254,
+);
 const prefix = text(
   'an IPv4 prefix such as "10.1.0.0/16"',
   new RegExp(`^(?:${OCTET}\\.){3}${OCTET}/(?:3[0-2]|[12]?\\d)$`),
@@ -73,7 +80,7 @@ const site = z.strictObject({
   name: name("a site's name"),
   region: name("a region's name"),
   zones: z.array(zone).default([]),
-  address: address.optional(),
+  address: siteAddress.optional(),
   witness: z
     .boolean({ error: (issue) => `expected true for a site that only votes, got ${got(issue.input)}` })
     .default(false),

@@ -284,7 +284,8 @@ function nameStandbys(state: SiteState): SiteDecision {
   const record = view?.epoch?.value;
   if (record?.phase !== "named" || record.primary !== site || member.promotedEpoch !== record.epoch)
     return just(state);
-  const { names, flushedBy } = member;
+  const { names } = member;
+  const flushedBy = member.flushedBy.filter((name) => settings.sites.includes(name));
   if (names === null) return just(state);
   const enough = settings.whenReplicaLost === "continue" ? 0 : settings.acknowledgements;
   const asWanted = names.every((name) => flushedBy.includes(name));

@@ -1,6 +1,6 @@
 // Which swap an agent makes next, if any: one at a time, each compared as rules.ts says. A table by the epoch's phase.
 import { newLease, silentAfterMs, stuckAfterMs } from "../domain/lease-timings.ts";
-import type { EpochRecord, LeaseRecord, OpenedSet } from "../domain/primaryship.ts";
+import type { EpochRecord, LeaseRecord, OpenedSet, Seal } from "../domain/primaryship.ts";
 import { choosePrimary } from "./choose-primary.ts";
 import type { Rules } from "./rules.ts";
 import type { SiteDecision, SiteState } from "./site-state.ts";
@@ -104,7 +104,7 @@ export function takeOver(
 }
 
 const BY_PHASE: Readonly<Record<EpochRecord["phase"], (current: Current) => Wanted | null>> = {
-  opened: (current) => releaseOwn(current) ?? take(current),
+  opened: (current) => releaseOwn(current) ?? take(current) ?? flagOwn(current),
   sealing: (current) => sealOwn(current) ?? name(current) ?? retarget(current),
   named: (current) => sealOwn(current) ?? open(current) ?? retarget(current),
 };
@@ -184,12 +184,35 @@ function handedOver(
   return upTo === undefined ? {} : { handedOverAt: upTo };
 }
 
-function sealOwn({ state, view, record }: Current): Wanted | null {
+/** The last primary has no delayed data to protect, so a delay in its settings does not keep it from serving again. */
+function ownFlag({ state: { site, settings, member }, opened }: Current): Pick<Seal, "unpromotable"> {
+  const delayed = member.delayed === true && opened.primary !== site;
+  return delayed || !settings.sites.includes(site) ? { unpromotable: true } : {};
+}
+
+/** Between failovers the flag tells the primary to keep this site out of the synchronous set. The rest of the record stays as it is. */
+function flagOwn(current: Current): Wanted | null {
+  const { site, member } = current.state;
+  const stored = current.view.seals[site]?.value;
+  const flag = ownFlag(current);
+  if (member.role === "down" || stored?.unpromotable === flag.unpromotable) return null;
+  const { epoch = 0, history = [] } = stored ?? {};
+  return { purpose: "seal", write: { seal: { site, epoch, history, ...flag } } };
+}
+
+function sealOwn(current: Current): Wanted | null {
+  const { state, view, record } = current;
   const { member, site } = state;
   if (member.role === "down" || member.sealedEpoch !== record.epoch || member.promotedEpoch === record.epoch)
     return null;
-  if (record.primary === site || view.seals[site]?.value.epoch === record.epoch) return null;
-  return { purpose: "seal", write: { seal: { site, epoch: record.epoch, history: member.history } } };
+  if (record.primary === site) return null;
+  const seal: Seal = { site, epoch: record.epoch, history: member.history, ...ownFlag(current) };
+  const stored = view.seals[site]?.value;
+  // A failover may be waiting for a delayed standby: for its delay to be removed, or for the end of its WAL to be known.
+  const improved =
+    stored?.unpromotable !== seal.unpromotable || (stored?.history.length === 0 && seal.history.length > 0);
+  if (stored?.epoch === record.epoch && !(record.phase === "sealing" && improved)) return null;
+  return { purpose: "seal", write: { seal } };
 }
 
 function name({ rules, state, view, record, opened }: Current): Wanted | null {

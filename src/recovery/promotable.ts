@@ -5,19 +5,9 @@
 import type { Rules } from "./rules.ts";
 import type { RecoveryView } from "./view.ts";
 
-type Seals = Pick<RecoveryView, "seals"> | null;
-
 /** In the order of `candidates`. */
-export const promotableSites = (candidates: readonly string[], view: Seals): string[] =>
+export const promotableSites = (candidates: readonly string[], view: Pick<RecoveryView, "seals"> | null): string[] =>
   candidates.filter((site) => view?.seals[site]?.value.unpromotable !== true);
-
-/** Why a switchover or failover to this site is refused; null: the site may be promoted. */
-export function whyNotPromotable(site: string, candidates: readonly string[], view: Seals): string | null {
-  if (!candidates.includes(site))
-    return `${site} is never promoted (promote: never or applyDelay in the plan): choose ${candidates.join(" or ")}`;
-  if (promotableSites(candidates, view).includes(site)) return null;
-  return `${site} is a delayed standby: choose another site, or set recovery_min_apply_delay to 0 there and reload`;
-}
 
 interface LogEnd {
   readonly upTo: number;

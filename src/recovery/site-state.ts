@@ -7,7 +7,7 @@ import type { Held, RecoverySwap, RecoveryView, SwapPurpose } from "./view.ts";
 
 export interface RecoverySettings {
   readonly timings: LeaseTimings;
-  /** Sites with data, in the order in which ties are decided. */
+  /** Sites that the plan lets become primary or synchronous standby, in the order in which ties are decided. */
   readonly sites: readonly string[];
   /** k of "ANY k": how many standbys each acknowledged write is on. */
   readonly acknowledgements: number;
@@ -34,6 +34,8 @@ export interface MemberReport {
   readonly following: number | null;
   /** The site whose data comes in here at this moment; missing: none does. */
   readonly copiesFrom?: string | undefined;
+  /** A standby that replays with a delay; `history` includes what it has not replayed yet. */
+  readonly delayed?: true;
 }
 
 export interface SiteState {

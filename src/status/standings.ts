@@ -2,7 +2,7 @@
 // its primary, of a vote the site's own agent. Whoever is silent is unknown.
 import type { AgentStatus } from "../api/agent.ts";
 import { awaitedBy } from "../domain/consistency-level.ts";
-import { isCold, isEventual, oneSiteVotes, type Plan } from "../domain/plan.ts";
+import { isCold, isEventual, isPromotable, oneSiteVotes, type Plan, siteOf } from "../domain/plan.ts";
 import type { Believed } from "./believed.ts";
 import { hasTheOthers } from "./exchange.ts";
 import { type SiteAnswer, statusOf } from "./site-answer.ts";
@@ -72,6 +72,8 @@ function dataOf(plan: Plan, answers: readonly SiteAnswer[], newest: Believed | n
   const primary = newest?.record.primary ?? null;
   const serving = statusOf(answers, primary)?.recovery;
   if (site === primary) return own === undefined ? "unknown" : certain(own.role === "primary");
+  // It is neither promoted nor waited for, so it protects nothing.
+  if (!isPromotable(siteOf(plan, site)) || own?.applyDelayMs !== undefined) return "no";
   if (isColdNow(plan, answers, site)) return "yes"; // whether there is a backup the repository says
   if (serving?.role !== "primary") {
     // Nobody can tell of its stream; its own word on its log is what there is.

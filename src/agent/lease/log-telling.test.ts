@@ -47,7 +47,7 @@ const seen = (flushed: number, ...standbys: number[]): Reading<Observation> => (
     replication: {
       inRecovery: false,
       flushed,
-      standbys: standbys.map((at) => ({ flushed: at })),
+      standbys: standbys.map((at) => ({ name: "london", flushed: at })),
     } as unknown as ReplicationView,
   },
 });

@@ -6,6 +6,7 @@ import type { LeaseTimings } from "../../domain/primaryship.ts";
 import type { Observation } from "../../engines/contract.ts";
 import { waitMs } from "../../domain/lease-timings.ts";
 import { coveredUntilMs, type LogSample, noteSample, type PrimaryLog } from "../../recovery/primary-log.ts";
+import { promotableSites } from "../../recovery/promotable.ts";
 import type { SiteState } from "../../recovery/site-state.ts";
 import type { Swap } from "../../store/contract.ts";
 
@@ -72,7 +73,9 @@ export function startLogTelling(
       of = epoch;
       const view = seen.kind === "known" ? seen.value.replication : undefined;
       if (epoch === null || view === undefined || view.inRecovery) return;
-      nearest = Math.max(nearest, ...view.standbys.map(({ flushed }) => flushed));
+      const promotable = promotableSites(state.settings.sites, state.view);
+      const standbys = view.standbys.filter(({ name }) => promotable.includes(name));
+      nearest = Math.max(nearest, ...standbys.map(({ flushed }) => flushed));
       const look = { atMs: Math.floor(askedAtMs), position: view.flushed };
       samples = noteSample(samples, look, samplesMax, allowedMs);
     },

@@ -5,6 +5,7 @@ import { silentAfterMs } from "../../domain/lease-timings.ts";
 import type { Objective } from "../../domain/plan.ts";
 import { choosePrimary } from "../../recovery/choose-primary.ts";
 import { type JudgedLoss, judgeFailover, type LogSeen, lossWords } from "../../recovery/failover-loss.ts";
+import { promotableSites } from "../../recovery/promotable.ts";
 import { RULES } from "../../recovery/rules.ts";
 import type { SiteState } from "../../recovery/site-state.ts";
 import { sealsOf } from "../../recovery/view.ts";
@@ -122,7 +123,11 @@ export function startLossWatch(options: LossWatchOptions): LossWatch {
         return [{ site: peer.name, role: there.role, branch: there.logEpoch, position: there.position }];
       }),
     );
-    const all = [own, ...others.flat()];
+    const promotable = promotableSites(plan.candidates, view);
+    const all = [own, ...others.flat()].map((log) => ({
+      ...log,
+      unpromotable: !promotable.includes(log.site),
+    }));
     const rank = (name: string) => plan.candidates.indexOf(name);
     return all.toSorted((a, b) => rank(a.site) - rank(b.site));
   }

@@ -12,7 +12,7 @@ import { systemClock } from "../../runtime/clock.ts";
 import type { Log } from "../../runtime/log.ts";
 import { startWritersKeeping } from "./writers.ts";
 
-const members = ["a", "b", "c"].map((name) => ({ name, address: name }));
+const candidates = ["a", "b", "c"];
 
 /** The engine does as it is told; how far its standbys are behind is set by hand. */
 function keeping(whenBehind: WhenBehind) {
@@ -24,7 +24,7 @@ function keeping(whenBehind: WhenBehind) {
   };
   const writers = startWritersKeeping({
     site: "a",
-    plan: { members, whenBehind },
+    plan: { candidates, whenBehind },
     allowedMs: 4_000,
     leaseMs: 1_000,
     telling: { behindMs: () => world.behindMs },

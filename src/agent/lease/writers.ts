@@ -12,7 +12,7 @@ import type { RecoveryPlan } from "../loop/options.ts";
 
 export interface WritersKeepingOptions {
   readonly site: string;
-  readonly plan: Pick<RecoveryPlan, "members" | "whenBehind">;
+  readonly plan: Pick<RecoveryPlan, "candidates" | "whenBehind">;
   /** The plan's recovery point for a site. */
   readonly allowedMs: number;
   /** For how long a renewal that is sent now can keep the fence open. */
@@ -38,7 +38,7 @@ const ACT_MAX_MS = 3_000;
 
 export function startWritersKeeping(options: WritersKeepingOptions): WritersKeeping {
   const { site, plan, allowedMs, leaseMs, telling, member, observed, clock, log, signal } = options;
-  const others = plan.members.map(({ name }) => name).filter((name) => name !== site);
+  const others = plan.candidates.filter((name) => name !== site);
   let writers: Writers = "free";
 
   function now(): Writers {

@@ -11,6 +11,7 @@ import {
   isYours,
   oneSiteVotes,
   type Plan,
+  siteOf,
   volumeOf,
   type WhenBehind,
   type WhenReplicaLost,
@@ -158,8 +159,10 @@ export function doorsOf({
 
 export function specOf(options: RecoveryAgentOptions, plan: RecoveryPlan, lock: number): MemberSpec {
   const dataFolder = join(options.dataFolder, "member");
+  const { applyDelayMs } = siteOf(options.plan, options.site);
   return {
     ...plan.self,
+    ...(applyDelayMs === undefined ? {} : { applyDelayMs }),
     dataFolder,
     members: plan.members,
     cluster: "existing",

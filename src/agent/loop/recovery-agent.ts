@@ -13,6 +13,7 @@ import { startLease } from "../lease/lease.ts";
 import { reserveNonces } from "../lease/nonces.ts";
 import { watchLinks } from "../link-watch.ts";
 import { startOwnMember } from "../member/own-member.ts";
+import { watchReplay } from "../member/replay-problems.ts";
 import { DOWN } from "../member/report.ts";
 import { newProblemBoard, type ProblemBoard } from "../readiness/problem-board.ts";
 import { startReadiness } from "../readiness/readiness.ts";
@@ -120,6 +121,7 @@ export async function startRecoveryAgent(options: RecoveryAgentOptions): Promise
   const peers = plan.voters.filter(({ name }) => name !== site);
   const loops = [
     own.run(),
+    watchReplay({ ...around, wholePlan: options.plan, looking }),
     workflows.run(),
     past.run(),
     lease.run(),

@@ -138,6 +138,7 @@ export function recoveryStatus(seen: RecoverySeen): AgentStatus {
         state: standby.state,
         lagBytes: Math.max(0, (replication?.flushed ?? 0) - standby.flushed),
       })),
+      ...(replication?.delay === undefined ? {} : { applyDelayMs: replication.delay.ms }),
       spareStandbys: state.settings.sites.length - 1 - state.settings.acknowledgements,
       lags: lagsOf(seen.lags, nowMs),
       workflows: seen.workflows,

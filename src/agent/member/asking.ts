@@ -4,6 +4,7 @@ import { OutlastError, type Outcome } from "../../domain/outcome.ts";
 import type { Curable, Proof, ReplicationAction, ReplicationView } from "../../engines/contract.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import type { DataMember } from "./data-member.ts";
+import { isSettled } from "./report.ts";
 
 export interface AskingOptions {
   readonly site: string;
@@ -20,7 +21,7 @@ export interface Asking {
     action: ReplicationAction,
     limitMs?: number,
   ): Promise<Proof | Code>;
-  /** With its whole log replayed. */
+  /** With its whole log replayed, unless it is a delayed standby. */
   wholeView(limitMs?: number): Promise<ReplicationView>;
   /** A primary that is one no more: stopped, and what starts again is a standby of nobody. */
   demote(): Promise<void>;
@@ -64,7 +65,7 @@ export function askMember({ site, member, clock, signal }: AskingOptions): Askin
       while (!signal.aborted && clock.nowMs() < untilMs) {
         const seen = await member.observe(within(QUICK_MS));
         if (seen.kind === "unknown") reason = seen.reason;
-        else if (seen.value.replication?.replaying === false) return seen.value.replication;
+        else if (seen.value.replication !== undefined && isSettled(seen)) return seen.value.replication;
         await clock.sleep(REPLAY_LOOK_MS, signal);
       }
       return notYet(`the member: ${reason}`);

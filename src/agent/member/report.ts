@@ -22,6 +22,15 @@ export function historyOf({ epochs, flushed }: Pick<ReplicationView, "epochs" | 
   return branches.map((branch, at) => ({ branch, upTo: epochs[at]?.begins ?? flushed }));
 }
 
+export const isPaused = (observed: Reading<Observation>): boolean =>
+  observed.kind === "known" && observed.value.alarms.includes("REPLAY_PAUSED");
+
+/** A delayed standby always has WAL left to replay, so it is sealed and follows without waiting for that. A paused one does neither. */
+export function isSettled(observed: Reading<Observation>): boolean {
+  const view = observed.kind === "known" ? observed.value.replication : undefined;
+  return view !== undefined && (!view.replaying || (view.delay !== undefined && !isPaused(observed)));
+}
+
 /**
  * `process`: the engine's as it ran then, by which a promotion is remembered. `sealing`: a seal has begun and not come to its
  * end: what is remembered of it forbids to follow, and says nothing yet of where the log ends. Both as before it was observed.
@@ -53,13 +62,15 @@ export function memberReport(
     return { ...DOWN, sealedEpoch, promotedEpoch: alive ? promoted.epoch : null, ...copies };
   }
   // What it says of its log is not the whole yet: nothing is sealed, promoted or followed from it.
-  if (view.replaying) return { ...DOWN, sealedEpoch };
+  if (!isSettled(observed)) return { ...DOWN, sealedEpoch };
   const own = !view.inRecovery && promoted !== null && promoted.process === process ? promoted : null;
   return {
     role: view.inRecovery ? "standby" : "primary",
     sealedEpoch,
     promotedEpoch: own?.epoch ?? null,
-    history: historyOf(view),
+    // An empty log never counts in a failover.
+    history: view.replaying && view.delay?.endKnown === false ? [] : historyOf(view),
+    ...(view.delay === undefined ? {} : { delayed: true }),
     flushedBy:
       own === null
         ? []
@@ -68,7 +79,11 @@ export function memberReport(
             .map(({ name }) => name),
     names: naming ? null : (view.acknowledgement?.members ?? []),
     waitsFor: view.acknowledgement?.count ?? 0,
-    following: view.inRecovery && (view.source !== null || interrupted) ? (following?.epoch ?? null) : null,
+    // A delayed standby connects only when it has replayed what it has.
+    following:
+      view.inRecovery && (view.source !== null || interrupted || view.replaying)
+        ? (following?.epoch ?? null)
+        : null,
   };
 }
 

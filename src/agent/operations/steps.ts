@@ -122,7 +122,11 @@ export function operationPerformers(
     if (seen.atMs <= sinceMs) return "the server does not answer yet";
     const { primary, standbys } = await readCluster(options);
     const streams = seen.value.quorum && standbys.find(({ name }) => name === site)?.lagBytes != null;
-    return primary === site || streams ? null : "the server runs, but does not stream from the primary";
+    // A delayed standby connects only when it has replayed the WAL that it has, which can take as long as its delay.
+    const isDelayed = seen.value.replication?.delay !== undefined;
+    return primary === site || streams || isDelayed
+      ? null
+      : "the server runs, but does not stream from the primary";
   }
 
   const restart: Perform = async (operation) => {

@@ -41,18 +41,19 @@ export function startAllowing(options: AllowingOptions): Allow {
       position: last?.upTo ?? 0,
       sealedEpoch: member.sealedEpoch,
     };
-    const others = plan.members.filter(({ name }) => name !== site);
+    const others = plan.members.filter(({ name }) => name !== site && plan.candidates.includes(name));
     const told = await Promise.all(
       others.map(async (peer): Promise<LogEnd[]> => {
         const status = await peerStatus(peer, signal);
         const there = typeof status === "string" ? undefined : status.recovery;
         // A log that can't be read now says nothing.
-        if (there?.logEpoch == null || there.position === null) return [];
+        if (there?.logEpoch == null || there.position === null || there.applyDelayMs !== undefined) return [];
         const { logEpoch: epoch, position, sealedEpoch } = there;
         return [{ site: peer.name, epoch, position, sealedEpoch }];
       }),
     );
-    return [...(last === undefined ? [] : [own]), ...told.flat()];
+    const counts = last !== undefined && member.delayed !== true && plan.candidates.includes(site);
+    return [...(counts ? [own] : []), ...told.flat()];
   }
 
   async function believe(reason: string | null, told: (what: string) => Promise<unknown>): Promise<Allowed> {

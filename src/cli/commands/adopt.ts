@@ -22,7 +22,7 @@ import { readAdopted } from "../../engines/postgresql/adoption/record.ts";
 import { changesInWords } from "../../engines/postgresql/adoption/sentences.ts";
 import { findServices } from "../../install/services.ts";
 import { asOrdinaryUser } from "../../linux/ordinary-user.ts";
-import { loadPlan } from "../../plan/load.ts";
+import { loadAddressedPlan } from "../../plan/load.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
 import { listFolder } from "../../runtime/files.ts";
 import { interruption, run } from "../../runtime/process.ts";
@@ -163,7 +163,7 @@ async function startWords({ file, site }: Options, workload: string, agentData: 
 
 async function adoptServer(options: Options): Promise<void> {
   const signal = interruption();
-  const plan = await loadPlan(options.file);
+  const plan = await loadAddressedPlan(options.file);
   const { site } = options;
   refuseUnknownSites(plan, { "--site": site });
   const agentData = agentFolder(options.agentData, plan.name);

@@ -6,12 +6,13 @@ import { startAgent } from "../../agent/agent.ts";
 import { startHealthEndpoints } from "../../agent/health/health-endpoints.ts";
 import { startRoleChangeHook } from "../../agent/hooks/role-change-hook.ts";
 import type { RecoveryAgent } from "../../agent/loop/recovery-agent.ts";
+import { newProblemBoard } from "../../agent/readiness/problem-board.ts";
 import { OutlastError } from "../../domain/outcome.ts";
 import type { Installation } from "../../engines/contract.ts";
 import { ENGINE_KINDS } from "../../engines/table.ts";
 import { isYours, type Plan } from "../../domain/plan.ts";
 import { versionForData } from "../../engines/data-version.ts";
-import { loadPlan } from "../../plan/load.ts";
+import { loadPinnedPlan, type PinnedPlan } from "../../plan/pinned-plan.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
 import { type Log, startLog } from "../../runtime/log.ts";
 import { interruption, outlastCommand } from "../../runtime/process.ts";
@@ -60,20 +61,22 @@ function installation(text: string): Installation {
 async function look(options: Options): Promise<void> {
   const signal = interruption();
   const manager = serviceManager();
-  const plan = await loadPlan(options.file);
-  await identify(plan, options, options, clock);
   const log = startLog("agent", options.site);
+  const pinned = await loadPinnedPlan(options.file, resolve(options.data), { clock, log });
+  const { plan } = pinned;
+  await identify(plan, options, options, clock);
   await using _identified = keepIdentified(plan, options, options, { clock, log });
-  while ((await life(options, plan, log, signal, manager)) === "again");
+  while ((await life(options, pinned, log, signal, manager)) === "again");
 }
 
 async function life(
   options: Options,
-  plan: Plan,
+  pinned: PinnedPlan,
   log: Log,
   signal: AbortSignal,
   manager: ServiceManager,
 ): Promise<"over" | "again"> {
+  const { plan } = pinned;
   await using agent = await started(options, plan, log, signal);
   const recovery = "failed" in agent ? (agent as RecoveryAgent) : null;
   await using integrations = new AsyncDisposableStack();
@@ -83,6 +86,8 @@ async function life(
     if (port !== undefined) integrations.use(await startHealthEndpoints({ ...common, port }));
     if (hook !== undefined) integrations.use(startRoleChangeHook({ ...common, hook }));
   }
+  const problems = recovery?.problems ?? newProblemBoard(log);
+  await using _hostNames = await pinned.watch((found) => problems.report("host names", found));
   log.emit({ event: "started", pid: process.pid, version: version() });
   await manager.ready();
   const interrupted = new Promise<null>((resolve) => {

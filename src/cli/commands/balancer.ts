@@ -1,13 +1,15 @@
 // A balancer: a site's name server (--site) or a client region's gateway (--region). docs/balancer.md.
 import { join } from "node:path";
 import { Command, Option } from "commander";
+import { newProblemBoard } from "../../agent/readiness/problem-board.ts";
 import { startGateway } from "../../balancer/gateway.ts";
 import { startKernelPath } from "../../balancer/kernel/plane.ts";
 import { startNameServer } from "../../balancer/name-server.ts";
 import { OutlastError } from "../../domain/outcome.ts";
 import type { Plan } from "../../domain/plan.ts";
 import { type NetworkTools, TOOLS_ON_PATH } from "../../linux/network-tools.ts";
-import { loadPlan } from "../../plan/load.ts";
+import { checkPlan } from "../../plan/load.ts";
+import { loadPinnedPlan } from "../../plan/pinned-plan.ts";
 import { systemClock } from "../../runtime/clock.ts";
 import { startLog } from "../../runtime/log.ts";
 import { interruption } from "../../runtime/process.ts";
@@ -47,13 +49,14 @@ function placeOf(plan: Plan, { site, region }: Options): Place {
 async function balance(options: Options): Promise<void> {
   const signal = interruption();
   const manager = serviceManager();
-  const plan = await loadPlan(options.file);
-  const place = placeOf(plan, options);
+  const place = placeOf((await checkPlan(options.file)).plan, options);
   const log = startLog("balancer", place.kind === "site" ? place.name : `gateway/${place.name}`);
+  const stateFolder = options.state ?? null;
+  const pinned = await loadPinnedPlan(options.file, stateFolder, { clock: systemClock, log });
+  const { plan } = pinned;
   const holder = place.kind === "site" ? { site: place.name } : { region: place.name };
   await identify(plan, options, holder, systemClock);
   await using _identified = keepIdentified(plan, options, holder, { clock: systemClock, log });
-  const stateFolder = options.state ?? null;
   const common = { plan, stateFolder, log, clock: systemClock };
   await using _running =
     place.kind === "site"
@@ -66,6 +69,8 @@ async function balance(options: Options): Promise<void> {
                 startKernelPath({ ...common, region: place.name, generation, tools: toolsIn(options.tools) })
             : null,
         });
+  const problems = newProblemBoard(log);
+  await using _hostNames = await pinned.watch((found) => problems.report("host names", found));
   log.emit({ event: "started", pid: process.pid, version: version() });
   await manager.ready();
   await new Promise<void>((resolve) => {

@@ -8,7 +8,7 @@ import { OutlastError, orThrow } from "../../domain/outcome.ts";
 import type { Plan } from "../../domain/plan.ts";
 import type { Role } from "../../domain/roles.ts";
 import { adoptCertificates } from "../../engines/etcd/adopt.ts";
-import { loadPlan } from "../../plan/load.ts";
+import { loadAddressedPlan } from "../../plan/load.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
 import { interruption } from "../../runtime/process.ts";
 import { etcdPortsOf } from "../etcd-ports.ts";
@@ -76,7 +76,7 @@ async function make(options: MakeOptions): Promise<void> {
     person,
     may,
   } = options;
-  const plan = await loadPlan(file);
+  const plan = await loadAddressedPlan(file);
   const making = {
     plan,
     folder,
@@ -97,13 +97,13 @@ async function make(options: MakeOptions): Promise<void> {
 
 async function withdraw(name: string, options: Options & { readonly authority?: string }): Promise<void> {
   const { file, certificates: folder, authority = join(folder, "authority") } = options;
-  const plan = await loadPlan(file);
+  const plan = await loadAddressedPlan(file);
   await written(folder, revoke(name, { plan, folder, authorityFolder: authority }, now()));
 }
 
 async function renew(options: MakeOptions & { readonly all?: boolean }): Promise<void> {
   const { file, certificates: folder, authority = join(folder, "authority"), days, all } = options;
-  const plan = await loadPlan(file);
+  const plan = await loadAddressedPlan(file);
   const making = makeCertificates({
     plan,
     folder,
@@ -119,7 +119,7 @@ async function renew(options: MakeOptions & { readonly all?: boolean }): Promise
 
 /** While its plan asks for none yet: afterwards its members would not find each other. */
 async function adopt({ file }: { readonly file: string }): Promise<void> {
-  const plan = await loadPlan(file);
+  const plan = await loadAddressedPlan(file);
   if (plan.certificates !== undefined)
     throw new OutlastError(
       {

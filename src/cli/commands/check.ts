@@ -2,13 +2,14 @@
 import { Command } from "commander";
 import { OutlastError } from "../../domain/outcome.ts";
 import { copiedLossMs } from "../../domain/copied-loss.ts";
-import { dataSites, type Plan, PORTS, strategyName, type TransactionReplication } from "../../domain/plan.ts";
+import { type Plan, PORTS, strategyName, type TransactionReplication } from "../../domain/plan.ts";
 import { engineFacts, enginePorts } from "../../engines/table.ts";
 import { whyNoLoopDevices } from "../../linux/loop-devices.ts";
 import { preflight } from "../../linux/preflight.ts";
 import { awaitedBy } from "../../domain/consistency-level.ts";
 import { findingLine } from "../../plan/finding.ts";
 import { checkPlan } from "../../plan/load.ts";
+import { refuseUnresolved, resolveHosts } from "../../plan/resolve-hosts.ts";
 import { leaseOf, waitMs } from "../../domain/lease-timings.ts";
 import { interruption } from "../../runtime/process.ts";
 import { sizeOf } from "../../runtime/files.ts";
@@ -83,7 +84,7 @@ function ofStrategy(plan: Plan): string[] {
   if (strategy.kind !== "transaction-replication") return [];
   const { acknowledgements, whenReplicaLost, whenBehind } = strategy;
   const bounded = objectives.some(({ recoveryPointMs }) => recoveryPointMs > 0) && whenBehind !== undefined;
-  const spare = dataSites(plan).length - 1 - acknowledgements;
+  const spare = strategy.candidates.length - 1 - acknowledgements;
   const copiedMs = copiedLossMs(plan);
   return [
     ...(copiedMs === 0
@@ -106,10 +107,13 @@ function ofStrategy(plan: Plan): string[] {
 
 async function tellOfPlan(file: string): Promise<void> {
   const { plan, warnings } = await checkPlan(file); // refuses what is wrong
+  const hosts = await resolveHosts(plan, { addresses: {}, pinnedIn: null });
+  refuseUnresolved(hosts, file);
   for (const finding of warnings) say(`warning ${findingLine(finding)}`);
   say(
     `ok ${file}: ${plan.name}, ${plan.sites.length} sites, ${plan.workload.engine}, ${strategyName(plan.strategy)}`,
   );
+  for (const { site, host, address } of hosts) say(`ok ${host} (site ${site}) resolves to ${address}`);
   for (const line of mind(plan)) say(`mind: ${line}`);
   for (const line of notYet(plan)) say(`not yet: ${line}`);
 }

@@ -17,7 +17,7 @@ import { enable, readUnitsAnew, startService } from "../../install/services.ts";
 import { nodeFolderFor, type Program } from "../../install/units.ts";
 import { type Wanted, wantedOf } from "../../install/wanted.ts";
 import { changeWords } from "../../install/words.ts";
-import { loadPlan } from "../../plan/load.ts";
+import { loadAddressedPlan } from "../../plan/load.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
 import { readWritten } from "../../runtime/files.ts";
 import { findProgram } from "../../runtime/process.ts";
@@ -148,7 +148,7 @@ function tellOfFirewall(plan: Plan, place: Place): void {
 }
 
 async function install(options: Options): Promise<void> {
-  const plan = await loadPlan(options.file);
+  const plan = await loadAddressedPlan(options.file);
   const place = placeOf(plan, options);
   ownAddress(plan, place);
   const program = { path: PROGRAM_FILE, nodeFolder: nodeFolderFor(process.execPath) };

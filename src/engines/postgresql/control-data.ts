@@ -15,6 +15,8 @@ export interface ControlData {
   readonly timeline: number;
   /** Where the last checkpoint is; after an orderly stop: the end of the log. */
   readonly checkpoint: number;
+  /** Of a standby: no data page holds a change past this position. */
+  readonly minRecoveryPoint?: number;
   /** "shut down", "in production", "shut down in recovery" … */
   readonly state: string;
 }
@@ -39,7 +41,14 @@ export function parseControlData(text: string): ControlData | null {
   const checkpoint = value("Latest checkpoint location");
   const state = value("Database cluster state");
   if (system === undefined || checkpoint === undefined || state === undefined || !(timeline > 0)) return null;
-  return { system, timeline, checkpoint: bytesOf(checkpoint), state };
+  const minRecoveryPoint = bytesOf(value("Minimum recovery ending location") ?? "0/0");
+  return {
+    system,
+    timeline,
+    checkpoint: bytesOf(checkpoint),
+    state,
+    ...(minRecoveryPoint === 0 ? {} : { minRecoveryPoint }),
+  };
 }
 
 export async function readControlData(

@@ -133,7 +133,9 @@ export function postgresArguments(
 
 export function postgresqlLaunch(installed: Installation, member: MemberSpec, plan: Plan): Launch {
   const name = `${plan.name}/${member.name}`;
+  const { applyDelayMs } = member;
   const argv = postgresArguments(installed, member, {
+    ...(applyDelayMs === undefined ? {} : { recovery_min_apply_delay: `${applyDelayMs}ms` }),
     listen_addresses: member.listenAddress ?? member.address,
     port: String(POSTGRESQL_PORTS.readWrite),
     cluster_name: name,

@@ -70,6 +70,9 @@ const OBSERVE = `SELECT json_build_object(
   'replaying', pg_is_in_recovery() AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup'
       AND wait_event IN ('RecoveryWalStream', 'RecoveryRetrieveRetryInterval')),
   'paused', CASE WHEN pg_is_in_recovery() THEN pg_get_wal_replay_pause_state() = 'paused' ELSE false END,
+  'delay', CASE WHEN pg_is_in_recovery() AND current_setting('recovery_min_apply_delay') <> '0' THEN json_build_object(
+      'ms', extract(epoch FROM current_setting('recovery_min_apply_delay')::interval) * 1000,
+      'endKnown', pg_last_wal_receive_lsn() IS NOT NULL) END,
   'flushed', ${FLUSHED},
   'replayed', ${REPLAYED},
   'source', ${SOURCE},
@@ -111,6 +114,7 @@ const answer = z.object({
   heard: z.object({ position: z.number(), ageMs: z.number() }).nullish(),
   replaying: z.boolean(),
   paused: z.boolean(),
+  delay: z.object({ ms: z.number(), endKnown: z.boolean() }).nullish(),
   names: z.string(),
   standbys: z.array(
     z.object({
@@ -225,6 +229,7 @@ export function observation(
       ancestors: parseHistory(seen.history ?? ""),
       inRecovery,
       replaying: seen.replaying,
+      ...(seen.delay == null ? {} : { delay: seen.delay }),
       flushed,
       replayed,
       source,

@@ -20,8 +20,9 @@ import { lsnOf, postmasterPid, readControlData } from "./control-data.ts";
 import { found, reseed, restore } from "./copies.ts";
 import { startAgentConnections } from "./agent-connections.ts";
 import { postgresqlDrain } from "./drain.ts";
+import { discardWalPastBackup } from "./discard-wal.ts";
 import { UNMARK } from "./divergence.ts";
-import { follow } from "./follow.ts";
+import { endWalReceiver, followingWithDelay } from "./delayed-follow.ts";
 import { rewind } from "./rewind.ts";
 import { type EngineRoom, startRoom } from "./room.ts";
 import { takeTheirAccess, writeSettings } from "./own-files.ts";
@@ -36,18 +37,22 @@ export function attachReplicated({ installed, member }: ReplicatedPlace, clock: 
   const running = startRunning(member, clock, startAgentConnections(member, CONNECTIONS_MAX));
   const upkeep = startUpkeep(running, member, clock);
   const room = member.yours === true ? startRoom(installed, member, clock) : null;
+  const follow = followingWithDelay(installed, running, member, clock);
   const perform = async (action: ReplicationAction, signal: AbortSignal): Promise<Outcome<Proof>> => {
     switch (action.kind) {
       case "found":
         return await found(installed, member, signal);
       case "restore":
         return await restore(installed, member, action.bring, signal);
-      case "reseed":
-        return await reseed(installed, member, action, signal);
+      case "reseed": {
+        const cloned = await reseed(installed, member, action, signal);
+        if (cloned.kind === "done" && member.applyDelayMs !== undefined) await discardWalPastBackup(member);
+        return cloned;
+      }
       case "rewind":
         return await rewind(installed, member, action, clock, signal);
       case "follow":
-        return await follow(installed, running, member, action, clock, signal);
+        return await follow(action, signal);
       case "stop":
         return await stop(installed, member, clock, signal);
       case "promote":
@@ -82,8 +87,10 @@ export function attachReplicated({ installed, member }: ReplicatedPlace, clock: 
       const seen = await running.observe(signal);
       // Each time: between two looks it may have been started anew.
       if (seen.kind === "known") await room?.answered();
+      // A standby that replays nothing can't be promoted, so no commit may count on it. Without its receiver it confirms nothing, and while
+      // it is paused PostgreSQL starts no other one.
       if (seen.kind === "known" && seen.value.alarms.includes(REPLAY_PAUSED))
-        await confirmNothing(running, signal);
+        await endWalReceiver(running, signal);
       return seen.kind === "known" && seen.value.role === "leader"
         ? { ...seen, value: { ...seen.value, cancelledCommits: cancelled.told() } }
         : seen;
@@ -108,16 +115,6 @@ const words = (acknowledgement: Acknowledgement): string =>
 
 const sameNames = (a: Acknowledgement | null, b: Acknowledgement): boolean =>
   a !== null && namesText(a) === namesText(b);
-
-/**
- * A standby that replays nothing can't be promoted, so no commit may count on it. Without its receiver it confirms nothing, and while it is
- * paused PostgreSQL starts no other one.
- */
-async function confirmNothing(running: Running, signal: AbortSignal): Promise<void> {
-  const asked = await running.sql("SELECT pid FROM pg_stat_wal_receiver", signal);
-  const pid = asked.kind === "done" ? Number(asked.value[0]?.["pid"] ?? 0) : 0;
-  if (pid > 0) signalProcess(pid, "SIGTERM");
-}
 
 async function promote(
   running: Running,

@@ -54,7 +54,6 @@ export const OWNED: Readonly<Record<string, string>> = {
   recovery_target_timeline: "latest",
   restart_after_crash: "off",
   // What a standby was told before it was Outlast's: a place where it stops.
-  recovery_min_apply_delay: "0",
   recovery_target: "",
   recovery_target_lsn: "",
   recovery_target_name: "",

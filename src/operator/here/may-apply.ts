@@ -1,4 +1,5 @@
 // May the operator apply anything for a plan in this cluster? Pure. Where it may not, what runs goes on as it is.
+import { isHostName } from "../../domain/address.ts";
 import type { Finding } from "../../plan/finding.ts";
 import type { Plan } from "../../domain/plan.ts";
 import { ANNOTATIONS, type KubernetesObject, LABELS, type Verdict } from "../kubernetes-object.ts";
@@ -42,6 +43,12 @@ export function siteHere(
     return no(
       "AddressMissing",
       `the plan gives no address for ${without.join(", ")}: write that of a node into spec.sites[].address`,
+    );
+  const byName = plan.sites.filter(({ address }) => isHostName(address)).map(({ name }) => name);
+  if (byName.length > 0)
+    return no(
+      "AddressMissing",
+      `the plan gives a host name for ${byName.join(", ")}, and the operator finds nodes by IPv4 address: ${CORRECT}`,
     );
   const here = plan.sites.flatMap(({ name, address }) => {
     const node = nodes.get(address ?? "");

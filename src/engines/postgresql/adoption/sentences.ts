@@ -7,7 +7,7 @@ import { innerFolder } from "./inner-folder.ts";
 import type { FoundData, FoundServer } from "./found-server.ts";
 
 /** Of a standby's earlier life: by which slot it streamed, and where it was to stop. */
-const EARLIER = /^\s*(?:primary_slot_name|recovery_target\w*|recovery_min_apply_delay)\b/i;
+const EARLIER = /^\s*(?:primary_slot_name|recovery_target\w*)\b/i;
 
 /** Lines of postgresql.auto.conf that would win over Outlast's, or are of an earlier life. */
 export const alteredOwn = (text: string): string[] => {

@@ -1,0 +1,51 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type ReplayFacts, replayProblems } from "./replay-problems.ts";
+
+const WELL: ReplayFacts = {
+  delayMs: 0,
+  plannedDelayMs: 0,
+  paused: false,
+  backlogMs: 0,
+  backlogBytes: 0,
+  streams: true,
+  isCandidate: true,
+  isVoter: false,
+  isSpare: true,
+  recoveryTimeMs: 30_000,
+};
+const PLANNED = {
+  delayMs: 60_000,
+  plannedDelayMs: 60_000,
+  backlogMs: 60_000,
+  isCandidate: false,
+  isSpare: false,
+};
+const found = (change: Partial<ReplayFacts>) =>
+  replayProblems({ ...WELL, ...change })
+    .map(({ code, severity }) => `${code} ${severity}`)
+    .join();
+
+test("a standby that replays as planned has no problem", () => {
+  assert.equal(found({}), "");
+  assert.equal(found(PLANNED), "");
+});
+
+test("a delay or a pause fails the status only if a failover depends on this standby", () => {
+  assert.equal(found({ delayMs: 1 }), "APPLY_DELAY_NOT_IN_PLAN warning");
+  assert.equal(found({ delayMs: 1, isSpare: false }), "APPLY_DELAY_NOT_IN_PLAN blocking");
+  assert.equal(found({ delayMs: 1, isVoter: true }), "APPLY_DELAY_NOT_IN_PLAN blocking");
+  assert.equal(found({ paused: true, isSpare: false }), "REPLAY_PAUSED blocking");
+  assert.equal(found({ ...PLANNED, paused: true }), "REPLAY_PAUSED warning");
+});
+
+test("a planned delay that is not in force fails the status, and one that waits to reconnect warns", () => {
+  assert.equal(found({ ...PLANNED, delayMs: 0 }), "APPLY_DELAY_DIFFERS blocking");
+  assert.equal(found({ ...PLANNED, streams: false }), "DELAYED_STANDBY_NOT_STREAMING warning");
+});
+
+test("a backlog fails the status once it exceeds the RTO objective on a standby that is needed", () => {
+  assert.equal(found({ backlogMs: 6_000, isVoter: true }), "REPLAY_BEHIND warning");
+  assert.equal(found({ backlogMs: 31_000, isVoter: true }), "REPLAY_BEHIND blocking");
+  assert.equal(found({ backlogMs: 31_000 }), "REPLAY_BEHIND warning");
+});

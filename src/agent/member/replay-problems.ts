@@ -1,0 +1,128 @@
+// Reports a standby whose WAL replay is delayed, paused or far behind, with what that means for a failover (docs/standbys.md).
+import type { Reading } from "../../domain/outcome.ts";
+import { type Plan, siteOf } from "../../domain/plan.ts";
+import type { SiteProblem } from "../../domain/site-problem.ts";
+import type { Observation } from "../../engines/contract.ts";
+import { formatDurationMs as show } from "../../plan/units.ts";
+import { promotableSites } from "../../recovery/promotable.ts";
+import type { Surroundings } from "../loop/hold-site.ts";
+import type { Looking } from "./looking.ts";
+import { noteReplay, REPLAY_BACKLOG_MAX_MS, type ReplayBacklog, replayBacklogMs } from "./replay-backlog.ts";
+import { isPaused } from "./report.ts";
+
+export interface ReplayFacts {
+  /** recovery_min_apply_delay as the server runs with it, and as the plan has it; 0: none. */
+  readonly delayMs: number;
+  readonly plannedDelayMs: number;
+  readonly paused: boolean;
+  readonly backlogMs: number;
+  readonly backlogBytes: number;
+  readonly streams: boolean;
+  /** The plan lets this site be promoted. */
+  readonly isCandidate: boolean;
+  readonly isVoter: boolean;
+  /** Without this site, enough promotable sites remain to fail over and to commit afterwards. */
+  readonly isSpare: boolean;
+  readonly recoveryTimeMs: number;
+}
+
+/** Pure. */
+export function replayProblems(facts: ReplayFacts): SiteProblem[] {
+  const { delayMs, plannedDelayMs, backlogMs, backlogBytes, isCandidate, isVoter, isSpare } = facts;
+  const needed = isVoter || (isCandidate && !isSpare);
+  const severity = needed ? "blocking" : "warning";
+  const effect = isVoter
+    ? "; it is still a synchronous standby, so a failover may have to wait for it"
+    : needed
+      ? "; without it too few sites are left for a failover"
+      : "";
+  if (facts.paused)
+    return [
+      {
+        code: "REPLAY_PAUSED",
+        severity,
+        cause: `WAL replay is paused, so this standby cannot be promoted${effect}`,
+        remedy: "run SELECT pg_wal_replay_resume() on this standby",
+      },
+    ];
+  if (plannedDelayMs > 0 && delayMs !== plannedDelayMs)
+    return [
+      {
+        code: "APPLY_DELAY_DIFFERS",
+        severity: "blocking",
+        cause: `the plan's applyDelay is ${show(plannedDelayMs)}, but the server runs with ${show(delayMs)}`,
+        remedy: "stop this site's agent, which stops the server, and start it again",
+      },
+    ];
+  if (delayMs > 0 && isCandidate)
+    return [
+      {
+        code: "APPLY_DELAY_NOT_IN_PLAN",
+        severity,
+        cause: `recovery_min_apply_delay is ${show(delayMs)} but the plan has no applyDelay here, so this standby is not promoted${effect}`,
+        remedy:
+          "on this standby run ALTER SYSTEM SET recovery_min_apply_delay = 0 and SELECT pg_reload_conf(), or give the site an applyDelay in the plan",
+      },
+    ];
+  if (delayMs > 0)
+    return facts.streams
+      ? []
+      : [
+          {
+            code: "DELAYED_STANDBY_NOT_STREAMING",
+            severity: "warning",
+            cause: `this delayed standby reconnects only after it has replayed the WAL that it has, which takes up to ${show(delayMs)}`,
+            remedy: `keep ${show(delayMs)} of WAL on the primary (wal_keep_size) or in the WAL archive`,
+          },
+        ];
+  if (backlogMs <= REPLAY_BACKLOG_MAX_MS) return [];
+  return [
+    {
+      code: "REPLAY_BEHIND",
+      severity: backlogMs > facts.recoveryTimeMs ? severity : "warning",
+      cause: `WAL replay is ${backlogBytes} bytes and ${Math.round(backlogMs / 1_000)} s behind what this standby has received, and a promotion has to replay it first${effect}`,
+      remedy:
+        "end queries on this standby that block replay (max_standby_streaming_delay), or reduce the primary's write load",
+    },
+  ];
+}
+
+export interface ReplayWatchOptions
+  extends Pick<Surroundings, "site" | "plan" | "decisions" | "problems" | "clock" | "signal"> {
+  readonly wholePlan: Plan;
+  readonly looking: Pick<Looking, "observed" | "next">;
+}
+
+export async function watchReplay(options: ReplayWatchOptions): Promise<void> {
+  const { site, plan, wholePlan, looking, decisions, problems, clock, signal } = options;
+  const plannedDelayMs = siteOf(wholePlan, site).applyDelayMs ?? 0;
+  const recoveryTimeMs = Math.min(...wholePlan.objectives.map((objective) => objective.recoveryTimeMs));
+  // The primary, its successor, and the standbys that the successor's commits wait for.
+  const sitesNeeded = 2 + (plan.whenReplicaLost === "block" ? plan.acknowledgements : 0);
+  let backlog: ReplayBacklog | undefined;
+
+  function problemsOf(observed: Reading<Observation>): SiteProblem[] {
+    const own = observed.kind === "known" ? observed.value.replication : undefined;
+    const nowMs = clock.nowMs();
+    backlog = own?.inRecovery === true ? noteReplay(backlog, own, nowMs) : undefined;
+    if (own?.inRecovery !== true) return [];
+    const { view } = decisions.state();
+    return replayProblems({
+      delayMs: own.delay?.ms ?? 0,
+      plannedDelayMs,
+      paused: isPaused(observed),
+      backlogMs: replayBacklogMs(backlog, nowMs),
+      backlogBytes: own.flushed - own.replayed,
+      streams: own.source !== null,
+      isCandidate: plan.candidates.includes(site),
+      isVoter: view?.opened?.value.standbys.includes(site) === true,
+      isSpare: promotableSites(plan.candidates, view).filter((name) => name !== site).length >= sitesNeeded,
+      recoveryTimeMs,
+    });
+  }
+
+  while (!signal.aborted) {
+    problems.report("replay", problemsOf(looking.observed()));
+    await looking.next();
+  }
+}

@@ -1,0 +1,150 @@
+// Seals a delayed standby, or points it at a new primary, without giving up its delay (docs/standbys.md).
+//
+// While PostgreSQL waits for a commit's delay to pass it neither stops nor starts a WAL receiver. So the old receiver is ended here, and
+// the new one starts by itself once the WAL on disk has been replayed. WAL past the new primary's switch point would be replayed too, so
+// it is discarded first, while the server is stopped.
+//
+//   old timeline   ── replayed ──┤── received ──┬── discarded ──┤
+//   new timeline                                └───────────►
+import { done, type Outcome } from "../../domain/outcome.ts";
+import type { Clock } from "../../runtime/clock.ts";
+import { signalProcess } from "../../runtime/process.ts";
+import type {
+  Curable,
+  Installation,
+  MemberSpec,
+  Proof,
+  ReplicationAction,
+  ReplicationView,
+} from "../contract.ts";
+import { notSeen, refusal } from "../running-member.ts";
+import { whereOf } from "../stopped-member.ts";
+import { peerOf } from "./agent-connections.ts";
+import { postmasterPid, readControlData } from "./control-data.ts";
+import { discardWalPastForks, hasWalPastForks } from "./discard-wal.ts";
+import { follow } from "./follow.ts";
+import { type Branch, branchAt, goesOnIn } from "./history.ts";
+import { REPLAY_PAUSED } from "./member.ts";
+import { writeSettings } from "./own-files.ts";
+import { type Running, startRunning } from "./running.ts";
+import { standingOf, whyNotFrom } from "./turned-away.ts";
+
+type Follow = Extract<ReplicationAction, { kind: "follow" }>;
+
+const RECEIVER_LOOK_MS = 10;
+
+/** Returns whether a receiver was running. */
+export async function endWalReceiver(running: Running, signal: AbortSignal): Promise<Outcome<boolean>> {
+  const asked = await running.sql("SELECT pid FROM pg_stat_wal_receiver", signal);
+  if (asked.kind !== "done") return asked;
+  const pid = Number(asked.value[0]?.["pid"] ?? 0);
+  if (pid > 0) signalProcess(pid, "SIGTERM");
+  return done(pid > 0);
+}
+
+/** The action "follow" for any standby: one without a delay is left to follow.ts. */
+export function followingWithDelay(
+  installed: Installation,
+  running: Running,
+  member: MemberSpec,
+  clock: Clock,
+): (action: Follow, signal: AbortSignal) => Promise<Outcome<Proof>> {
+  /** The primary's branch for which the member was asked to stop. */
+  let stopsFor: Branch | null = null;
+
+  /** On return no receiver with the old `primary_conninfo` is left, so nothing more is confirmed to the old primary. */
+  async function setSource({ source, next = { count: 0, members: [] } }: Follow, signal: AbortSignal) {
+    await writeSettings(member, { source: source?.address ?? null, acknowledgement: next });
+    const reloaded = await running.sql("SELECT clock_timestamp()::text AS at, pg_reload_conf()", signal);
+    if (reloaded.kind !== "done") return reloaded;
+    await running.signSeen(`pg_conf_load_time() > '${reloaded.value[0]?.["at"] as string}'`, signal);
+    while (!signal.aborted) {
+      const ended = await endWalReceiver(running, signal);
+      // A receiver that starts from here on connects to the new source.
+      if (ended.kind !== "done" || !ended.value || source !== null) return ended;
+      await clock.sleep(RECEIVER_LOOK_MS, signal);
+    }
+    return notSeen("its WAL receiver has ended: not in time", whereOf(member));
+  }
+
+  async function followLater(
+    own: ReplicationView,
+    action: Follow & { readonly source: NonNullable<Follow["source"]> },
+    signal: AbortSignal,
+  ): Promise<Outcome<Proof>> {
+    const { source } = action;
+    const where = whereOf(member);
+    await using peer = startRunning(peerOf(source, member), clock);
+    const theirs = await peer.glance(signal);
+    if (theirs.kind !== "done") return theirs;
+    if (theirs.value.inRecovery)
+      return refusal("NOT_YET", `${source.name} is not promoted yet`, where, "nothing: it is tried again");
+    const branch = theirs.value;
+    const proof = { timeline: own.timeline, position: own.flushed };
+    if (own.source === source.address && own.timeline === branch.timeline)
+      return done({ ...proof, what: `streams from ${source.name}` });
+    // The receiver ends first, so that the end of the WAL stays where it is seen.
+    const detached = await setSource({ ...action, source: null }, signal);
+    if (detached.kind !== "done") return detached;
+    const [standing, now] = await Promise.all([standingOf(member), running.glance(signal)]);
+    if (now.kind !== "done") return now;
+    const { flushed } = now.value;
+    const whyNot = whyNotFrom(standing, now.value, { on: branch, turnsTo: branch });
+    if (whyNot?.code === "HAS_MORE")
+      return refusal(whyNot.code, whyNot.what, where, `rewind it to ${source.name}`);
+    const receivedMore =
+      own.delay?.endKnown === true
+        ? !goesOnIn(branchAt(standing.has, flushed), flushed, branch)
+        : await hasWalPastForks(member, branch);
+    if (whyNot !== null || receivedMore) {
+      stopsFor = branch;
+      const what = whyNot?.what ?? `it has received WAL that ${source.name} does not have`;
+      return refusal("TURNED_AWAY" satisfies Curable, what, where, "stop it and ask again");
+    }
+    const attached = await setSource(action, signal);
+    if (attached.kind !== "done") return attached;
+    return done({ ...proof, what: `streams from ${source.name} once it has replayed the WAL that it has` });
+  }
+
+  /** Replay may have passed the switch point before the server stopped. Then its WAL stays, and the next attempt rewinds it. */
+  async function discardIfUnreplayed(branch: Branch, signal: AbortSignal): Promise<Outcome<unknown>> {
+    const control = await readControlData(installed, member, signal);
+    if (control.kind !== "done") return control;
+    const { checkpoint, minRecoveryPoint = 0 } = control.value;
+    const applied = Math.max(minRecoveryPoint, checkpoint + 1);
+    const { has } = await standingOf(member);
+    if (goesOnIn(branchAt(has, applied), applied, branch)) await discardWalPastForks(member, branch);
+    return control;
+  }
+
+  return async (action, signal) => {
+    const asUsual = () => follow(installed, running, member, action, clock, signal);
+    const branch = stopsFor;
+    stopsFor = null;
+    if ((await postmasterPid(member)) === null) {
+      const discarded = branch === null ? done(null) : await discardIfUnreplayed(branch, signal);
+      return discarded.kind === "done" ? await asUsual() : discarded;
+    }
+    const delayed = await running.sql(IS_DELAYED, signal);
+    if (delayed.kind !== "done" || delayed.value[0]?.["so"] !== true) return await asUsual();
+    const { source } = action;
+    if (source === null) {
+      const detached = await setSource(action, signal);
+      return detached.kind === "done" ? await asUsual() : detached;
+    }
+    const seen = await running.view(signal);
+    if (seen.kind !== "done") return seen;
+    // A restart would end a pause, and with it somebody's rescue of old data.
+    if (seen.value.alarms.includes(REPLAY_PAUSED))
+      return refusal(
+        REPLAY_PAUSED,
+        "its WAL replay is paused",
+        whereOf(member),
+        "SELECT pg_wal_replay_resume()",
+      );
+    const own = seen.value.replication;
+    return own.replaying ? await followLater(own, { ...action, source }, signal) : await asUsual();
+  };
+}
+
+const IS_DELAYED = "SELECT pg_is_in_recovery() AND current_setting('recovery_min_apply_delay') <> '0' AS so";

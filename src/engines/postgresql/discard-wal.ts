@@ -1,0 +1,93 @@
+// Removes WAL that a stopped, delayed standby has on disk but has not replayed: what the new primary's history does not contain, and what
+// came with a clone beyond the end of its base backup.
+import { readFile, rename, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { listFolder, makeFolderOf, readText, removeTree, writeFileAtomic } from "../../runtime/files.ts";
+import { otherOwner } from "../../runtime/owner.ts";
+import type { MemberSpec } from "../contract.ts";
+import { bytesOf } from "./control-data.ts";
+import { type Branch, SEGMENT } from "./history.ts";
+import { layoutOf } from "./layout.ts";
+
+interface PastFork {
+  readonly name: string;
+  /** How many of the segment's bytes lie before the switch point. */
+  readonly validBytes: number;
+}
+
+/** Pure. The segments that reach past the end of their timeline, the last one first. */
+export function segmentsPastForks(
+  names: readonly string[],
+  segmentBytes: number,
+  { ancestors }: Pick<Branch, "ancestors">,
+): PastFork[] {
+  return names
+    .toSorted()
+    .toReversed()
+    .flatMap((name) => {
+      const part = (at: number) => Number.parseInt(name.slice(at, at + 8), 16);
+      const until = ancestors.find(({ timeline }) => timeline === part(0))?.until ?? Number.POSITIVE_INFINITY;
+      const validBytes = Math.max(0, until - (part(8) * 2 ** 32 + part(16) * segmentBytes));
+      return validBytes < segmentBytes ? [{ name, validBytes }] : [];
+    });
+}
+
+const walOf = ({ dataFolder }: Pick<MemberSpec, "dataFolder">) => join(layoutOf(dataFolder).data, "pg_wal");
+
+/** Without segments that hold only zeros past the switch point. */
+async function pastForks(directory: string, branch: Pick<Branch, "ancestors">): Promise<PastFork[]> {
+  const names = (await listFolder(directory)).filter((name) => SEGMENT.test(name));
+  const newest = names.toSorted().at(-1);
+  if (newest === undefined) return [];
+  const found: PastFork[] = [];
+  for (const each of segmentsPastForks(names, (await stat(join(directory, newest))).size, branch)) {
+    const rest =
+      each.validBytes === 0 ? null : (await readFile(join(directory, each.name))).subarray(each.validBytes);
+    if (rest === null || !rest.equals(Buffer.alloc(rest.length))) found.push(each);
+  }
+  return found;
+}
+
+/** Errs towards true: a recycled segment cannot be told from one that was received. */
+export const hasWalPastForks = async (
+  member: Pick<MemberSpec, "dataFolder">,
+  branch: Branch,
+): Promise<boolean> => (await pastForks(walOf(member), branch)).length > 0;
+
+/** Works backwards, so an interruption leaves a shorter WAL without a hole. `kept`: the directory that gets the segments as they were. */
+async function cut(directory: string, segments: readonly PastFork[], kept: string | null): Promise<void> {
+  for (const { name, validBytes } of segments) {
+    const file = join(directory, name);
+    if (validBytes === 0) await (kept === null ? removeTree(file) : rename(file, join(kept, name)));
+    else {
+      const segment = await readFile(file);
+      if (kept !== null) await writeFileAtomic(join(kept, name), segment);
+      await writeFileAtomic(file, segment.fill(0, validBytes));
+    }
+  }
+}
+
+/** The caller has made sure that none of it was replayed. The last such segments stay in pg_wal/discarded, for pg_waldump. */
+export async function discardWalPastForks(
+  member: Pick<MemberSpec, "dataFolder">,
+  branch: Branch,
+): Promise<void> {
+  const directory = walOf(member);
+  const kept = join(directory, "discarded");
+  const segments = await pastForks(directory, branch);
+  if (segments.length === 0) return;
+  await removeTree(kept);
+  await makeFolderOf(await otherOwner(directory), kept);
+  await cut(directory, segments, kept);
+}
+
+/** A single commit past the end of the backup would keep a new clone from streaming until its delay has passed. It is streamed again. */
+export async function discardWalPastBackup(member: Pick<MemberSpec, "dataFolder">): Promise<void> {
+  const manifest = (await readText(join(layoutOf(member.dataFolder).data, "backup_manifest"))) ?? "";
+  const [, timeline, end] =
+    /"WAL-Ranges": \[\s*\{ "Timeline": (\d+),[^}]*"End-LSN": "([0-9A-F/]+)" \}\s*\]/.exec(manifest) ?? [];
+  if (end === undefined) return;
+  const directory = walOf(member);
+  const ancestors = [{ timeline: Number(timeline), until: bytesOf(end) }];
+  await cut(directory, await pastForks(directory, { ancestors }), null);
+}

@@ -1,0 +1,106 @@
+// Decides which IPv4 address stands for each site that the plan names by a host name (docs/host-names.md). Pure.
+import { isHostName } from "../domain/address.ts";
+import type { Plan } from "../domain/plan.ts";
+import type { SiteProblem } from "../domain/site-problem.ts";
+
+/** The resolver's IPv4 addresses for a name, or why it gave none. */
+export type HostAnswer = readonly string[] | { readonly failure: string };
+/** By host name. */
+export type HostAddresses = Readonly<Record<string, string>>;
+
+export interface ResolvedHost {
+  readonly site: string;
+  readonly host: string;
+  /** The address to use; null: neither the resolver nor an earlier lookup has a usable one. */
+  readonly address: string | null;
+  readonly problem: SiteProblem | null;
+}
+
+export interface KnownAddresses {
+  readonly addresses: HostAddresses;
+  /** The file in which a daemon has pinned them: they win over the resolver. null: they are a cache, used if the resolver fails. */
+  readonly pinnedIn: string | null;
+}
+
+export const namedSites = ({ sites }: Pick<Plan, "sites">): { site: string; host: string }[] =>
+  sites.flatMap(({ name, address }) => (isHostName(address) ? [{ site: name, host: address }] : []));
+
+type Fault = readonly [code: string, what: string, remedy: string];
+
+const CORRECT = "correct DNS or /etc/hosts, or write the site's IPv4 address into the plan";
+
+function usableAddress(answer: HostAnswer, owners: (address: string) => readonly string[]): string | Fault {
+  if ("failure" in answer) return ["HOST_NAME_UNRESOLVED", `does not resolve: ${answer.failure}`, CORRECT];
+  const [address, ...more] = answer;
+  if (address === undefined) return ["HOST_NAME_UNRESOLVED", "does not resolve to an IPv4 address", CORRECT];
+  if (more.length > 0)
+    return [
+      "HOST_NAME_AMBIGUOUS",
+      `resolves to several addresses (${answer.toSorted().join(", ")})`,
+      CORRECT,
+    ];
+  if (/^(?:127|0)\./.test(address))
+    return [
+      "HOST_NAME_LOOPBACK",
+      `resolves to ${address}, which other sites cannot reach`,
+      "give the name the server's real address in /etc/hosts (Debian maps a machine's own name to 127.0.1.1), or write that address into the plan",
+    ];
+  const [owner] = owners(address);
+  return owner === undefined
+    ? address
+    : ["HOST_NAME_SHARED", `resolves to ${address}, which is also the address of ${owner}`, CORRECT];
+}
+
+/** `answers`: by host name, for each of `namedSites(plan)`. */
+export function resolvedHosts(
+  plan: Plan,
+  answers: ReadonlyMap<string, HostAnswer>,
+  { addresses, pinnedIn }: KnownAddresses,
+): ResolvedHost[] {
+  const hasAddress = (written: string | null, address: string): boolean => {
+    if (!isHostName(written)) return written === address;
+    const answer = answers.get(written) ?? [];
+    return !("failure" in answer) && answer.length === 1 && answer[0] === address;
+  };
+  return namedSites(plan).map(({ site, host }) => {
+    const known = Object.hasOwn(addresses, host) ? (addresses[host] ?? null) : null;
+    const found = usableAddress(answers.get(host) ?? [], (address) =>
+      // A name that still has its known address is not at fault if another name has moved there.
+      address === known
+        ? []
+        : [
+            ...plan.sites
+              .filter((each) => each.name !== site && hasAddress(each.address, address))
+              .map(({ name }) => `site ${name}`),
+            ...plan.regions
+              .filter(({ gateway }) => gateway === address)
+              .map(({ name }) => `the gateway of ${name}`),
+            ...(plan.balancer.virtualAddress === address ? ["the virtual IP"] : []),
+          ],
+    );
+    if (typeof found === "string" && (pinnedIn === null || known === null || known === found))
+      return { site, host, address: found, problem: null };
+    const [code, what, remedy]: Fault =
+      typeof found === "string"
+        ? [
+            "HOST_NAME_CHANGED",
+            `now resolves to ${found}`,
+            `restore the name's address; if the site has really moved, delete ${pinnedIn} and restart this service`,
+          ]
+        : found;
+    const cause = `the host name ${host} of site ${site} ${what}${known === null ? "" : `; its last address ${known} is still used`}`;
+    return { site, host, address: known, problem: { code, severity: "warning", cause, remedy } };
+  });
+}
+
+/** A site without a usable address keeps its name, so a request to it fails like one to any lost site. */
+export const withAddresses = (plan: Plan, hosts: readonly ResolvedHost[]): Plan => ({
+  ...plan,
+  sites: plan.sites.map((site) => ({
+    ...site,
+    address: hosts.find((each) => each.site === site.name)?.address ?? site.address,
+  })),
+});
+
+export const addressesOf = (hosts: readonly ResolvedHost[]): HostAddresses =>
+  Object.fromEntries(hosts.flatMap(({ host, address }) => (address === null ? [] : [[host, address]])));

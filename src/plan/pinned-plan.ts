@@ -1,0 +1,61 @@
+// The plan of a daemon. A host name keeps the address that it had when the daemon first started with it, because the store's membership,
+// the fence and the certificates are bound to that address. What the resolver says later is reported, never acted on.
+import { join } from "node:path";
+import type { Plan } from "../domain/plan.ts";
+import type { SiteProblem } from "../domain/site-problem.ts";
+import type { Clock } from "../runtime/clock.ts";
+import type { Log } from "../runtime/log.ts";
+import { rest } from "../runtime/rest.ts";
+import { addressesOf, namedSites, withAddresses } from "./host-names.ts";
+import { checkPlan, resolveWithCache } from "./load.ts";
+import { readAddresses, refuseUnresolved, resolveHosts, writeAddresses } from "./resolve-hosts.ts";
+
+const LOOKUP_EVERY_MS = 5_000;
+
+export interface PinnedPlan {
+  /** Every site's address is IPv4. */
+  readonly plan: Plan;
+  /** Call once the daemon has started, so that an address it could not start with is never pinned. Looks the names up until disposed. */
+  watch(report: (problems: readonly SiteProblem[]) => void): Promise<AsyncDisposable>;
+}
+
+/** `directory`: the daemon's own; null: it keeps nothing. Throws OutlastError (exit 2) for a name that has never had a usable address. */
+export async function loadPinnedPlan(
+  path: string,
+  directory: string | null,
+  { clock, log }: { readonly clock: Clock; readonly log: Pick<Log, "warning"> },
+): Promise<PinnedPlan> {
+  const { plan: written } = await checkPlan(path);
+  const warn = (text: string) => log.warning(text);
+  const file = directory === null ? null : join(directory, "addresses.json");
+  const hosts =
+    file === null
+      ? await resolveWithCache(written, warn)
+      : await resolveHosts(written, { addresses: await readAddresses(file, warn), pinnedIn: file });
+  refuseUnresolved(hosts, path);
+  const pinned = { addresses: addressesOf(hosts), pinnedIn: file };
+  const hasNames = namedSites(written).length > 0;
+
+  return {
+    plan: withAddresses(written, hosts),
+    async watch(report) {
+      const stop = new AbortController();
+      // A name that has left the plan is forgotten too.
+      if (file !== null && (hasNames || Object.keys(await readAddresses(file, warn)).length > 0))
+        await writeAddresses(file, pinned.addresses, warn);
+      const watching = (async () => {
+        for (let now = hosts; hasNames && !stop.signal.aborted; ) {
+          report(now.flatMap(({ problem }) => problem ?? []));
+          await rest(clock, LOOKUP_EVERY_MS, stop.signal);
+          now = await resolveHosts(written, pinned, stop.signal);
+        }
+      })();
+      return {
+        [Symbol.asyncDispose]: async () => {
+          stop.abort();
+          await watching;
+        },
+      };
+    },
+  };
+}

@@ -1,0 +1,90 @@
+// Looks up a plan's host names, and keeps their last addresses in a file. This is the only place where site names are resolved.
+import { isIPv4 } from "node:net";
+import { dirname } from "node:path";
+import { z } from "zod";
+import { OutlastError } from "../domain/outcome.ts";
+import type { Plan } from "../domain/plan.ts";
+import { makeFolder, readText, writeFileAtomic } from "../runtime/files.ts";
+import { run } from "../runtime/process.ts";
+import {
+  type HostAddresses,
+  type HostAnswer,
+  type KnownAddresses,
+  namedSites,
+  type ResolvedHost,
+  resolvedHosts,
+} from "./host-names.ts";
+
+/** Longer than the 5 s after which the C library tries its second DNS server. */
+const LOOKUP_MAX_MS = 7_000;
+/** For a name whose last address is known, so that a DNS outage holds up neither a restart nor a failover. */
+const KNOWN_LOOKUP_MAX_MS = 2_000;
+const GETENT_NOT_FOUND = 2;
+
+/** Through getent, because a getaddrinfo() in this process could not be cancelled and would delay other lookups and the exit. */
+async function lookUp(host: string, timeoutMs: number, signal?: AbortSignal): Promise<HostAnswer> {
+  try {
+    const { code, stdout, stderr } = await run(["getent", "ahostsv4", host], {
+      timeoutMs,
+      ...(signal === undefined ? {} : { signal }),
+    });
+    if (code !== 0 && code !== GETENT_NOT_FOUND) return { failure: stderr.trim() || "getent failed" };
+    return [...new Set(stdout.split(/\s+/).filter((word) => isIPv4(word)))];
+  } catch (cause) {
+    return { failure: cause instanceof OutlastError ? cause.failure.what : String(cause) };
+  }
+}
+
+/** `background`: nobody waits for the result, and this signal ends the lookups. */
+export async function resolveHosts(
+  plan: Plan,
+  known: KnownAddresses,
+  background?: AbortSignal,
+): Promise<ResolvedHost[]> {
+  const answers = await Promise.all(
+    namedSites(plan).map(async ({ host }) => {
+      const hurried = background === undefined && Object.hasOwn(known.addresses, host);
+      return [host, await lookUp(host, hurried ? KNOWN_LOOKUP_MAX_MS : LOOKUP_MAX_MS, background)] as const;
+    }),
+  );
+  return resolvedHosts(plan, new Map(answers), known);
+}
+
+/** Throws OutlastError (exit 2) if a site has no usable address. */
+export function refuseUnresolved(hosts: readonly ResolvedHost[], planFile: string): void {
+  const problems = hosts.flatMap(({ address, problem }) =>
+    address === null && problem !== null ? [problem] : [],
+  );
+  const [first] = problems;
+  if (first === undefined) return;
+  const what = problems.map(({ cause }) => cause).join("\n");
+  throw new OutlastError({ code: first.code, definite: true, what, where: planFile, next: first.remedy }, 2);
+}
+
+const addressFile = z.object({ addresses: z.record(z.string(), z.ipv4()) });
+
+/** The addresses can be looked up again, so a file that cannot be read or written is only a warning. */
+export async function readAddresses(file: string, warn: (text: string) => void): Promise<HostAddresses> {
+  try {
+    const text = await readText(file);
+    return text === null ? {} : addressFile.parse(JSON.parse(text)).addresses;
+  } catch (cause) {
+    warn(`the last addresses of host names in ${file} are ignored: ${String(cause)}`);
+    return {};
+  }
+}
+
+export async function writeAddresses(
+  file: string,
+  addresses: HostAddresses,
+  warn: (text: string) => void,
+): Promise<void> {
+  const text = `${JSON.stringify({ addresses }, null, 2)}\n`;
+  try {
+    if ((await readText(file)) === text) return;
+    await makeFolder(dirname(file));
+    await writeFileAtomic(file, text);
+  } catch (cause) {
+    warn(`the addresses of host names cannot be saved in ${file}: ${String(cause)}`);
+  }
+}

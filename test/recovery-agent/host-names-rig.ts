@@ -1,0 +1,110 @@
+// Inside the namespaces of run-recovery-rig.ts: three agents whose plan has host names, which a private /etc/hosts resolves. Prints one
+// JSON line.
+import { X509Certificate } from "node:crypto";
+import { existsSync, globSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdtemp } from "node:fs/promises";
+import { join } from "node:path";
+import { formatPlan } from "../../src/plan/format.ts";
+import { outlastCommand, run, runOk } from "../../src/runtime/process.ts";
+import { administer, withYourDatabases } from "./administrator.ts";
+import { type Agents, statusOf, until } from "./agents.ts";
+import { note, runDrill } from "./drill.ts";
+import { addressOf, type SiteName, SITES } from "./place.ts";
+
+const [, folder = ""] = process.argv.slice(2);
+const plan = join(folder, "named.yaml");
+const WAIT_MS = 90_000;
+
+function setHosts(changed: Partial<Record<SiteName, readonly string[]>> = {}): void {
+  const lines = SITES.flatMap((site) =>
+    (changed[site] ?? [addressOf(site)]).map((address) => `${address} ${site}.test\n`),
+  );
+  writeFileSync(join(folder, "hosts"), `127.0.0.1 localhost\n${lines.join("")}`);
+}
+
+/** As on a machine that has never looked the names up. */
+async function outlast(...words: string[]) {
+  const env = { OUTLAST_CACHE: await mkdtemp(join(folder, "cache-")) };
+  const { code, stdout, stderr } = await run(outlastCommand(...words, "-f", plan), {
+    env,
+    timeoutMs: WAIT_MS,
+  });
+  note(`${words.join(" ")}: ${code}\n${stdout}${stderr}`);
+  return { code, text: stdout + stderr };
+}
+
+const hostProblems = (site: SiteName, expected: string) =>
+  until(`${site} reports "${expected}"`, WAIT_MS, async () => {
+    const problems = (await statusOf(site))?.recovery?.readiness?.problems;
+    const found = problems?.filter(({ code }) => code.startsWith("HOST_NAME"));
+    return found?.map(({ code }) => code).join() === expected ? found : null;
+  });
+
+async function drill(agents: Agents): Promise<unknown> {
+  const first = await agents.whole(WAIT_MS);
+  await administer(folder, "paris", "postgres", "CREATE TABLE notes AS SELECT 'kept' AS id");
+  const made = await outlast("certificates", "make", "--certificates", join(folder, "certificates"));
+  const certified = globSync(join(folder, "certificates/sites/paris/*"))
+    .map((file) => readFileSync(file, "utf8"))
+    .filter((text) => text.includes("BEGIN CERTIFICATE"))
+    .map((text) => new X509Certificate(text).subjectAltName)
+    .join();
+
+  setHosts({ paris: [], frankfurt: ["127.0.1.1"], london: ["10.77.3.1", "10.77.3.2"] });
+  const check = await outlast("check");
+  const fresh = await outlast("agent", "--site", "london", "--data", join(folder, "fresh"));
+  await hostProblems("paris", "HOST_NAME_UNRESOLVED,HOST_NAME_LOOPBACK,HOST_NAME_AMBIGUOUS");
+
+  // London restarts while its own name is gone and the primary's has changed.
+  setHosts({ paris: ["10.77.5.5"], london: [] });
+  await agents.lose("london");
+  await agents.comeBack("london");
+  const restarted = await hostProblems("london", "HOST_NAME_CHANGED,HOST_NAME_UNRESOLVED");
+  const afterRestart = await agents.whole(WAIT_MS);
+  setHosts();
+  await hostProblems("london", "");
+
+  await agents.lose("paris");
+  setHosts({ paris: [] });
+  const status = await outlast("status");
+  const failover = await outlast(
+    "failover",
+    "--token-file",
+    join(folder, "token"),
+    "--reason",
+    "paris is lost",
+  );
+  const next = await until("another site serves", WAIT_MS, async () => {
+    const all = await Promise.all((["frankfurt", "london"] as const).map(statusOf));
+    return (all.find((each) => each?.recovery?.fenceOpenFor != null)?.site as SiteName | undefined) ?? null;
+  });
+  const { rows } = await administer(folder, next, "postgres", "SELECT id FROM notes");
+  return { first, made, certified, check, fresh, restarted, afterRestart, status, failover, rows };
+}
+
+setHosts();
+writeFileSync(join(folder, "host.conf"), "multi on\n");
+writeFileSync(join(folder, "nsswitch.conf"), "passwd: files\ngroup: files\nhosts: files\n");
+for (const name of ["hosts", "host.conf", "nsswitch.conf"])
+  if (existsSync(`/etc/${name}`)) await runOk(["mount", "--bind", join(folder, name), `/etc/${name}`]);
+
+await runDrill(
+  folder,
+  {
+    frontend: false,
+    listRole: [],
+    agentCommand: (...words) => outlastCommand("agent", ...words, "-f", plan),
+    change: (example) => {
+      const { strategy, sites, ...rest } = withYourDatabases(example);
+      if (strategy.kind !== "transaction-replication") throw new RangeError(strategy.kind);
+      const named = {
+        ...rest,
+        strategy: { ...strategy, trigger: "human" as const, toleranceMs: 3_000 },
+        sites: sites.map((site) => ({ ...site, address: `${site.name}.test` })),
+      };
+      writeFileSync(plan, formatPlan(named));
+      return named;
+    },
+  },
+  drill,
+);

@@ -1,0 +1,181 @@
+// Inside the namespaces of run-recovery-rig.ts: standbys that are delayed by the plan ("planned"), or delayed, paused and blocked by an
+// administrator ("by-hand"). Prints one JSON line.
+import { join } from "node:path";
+import pg from "pg";
+import { listFolder } from "../../src/runtime/files.ts";
+import { outlastCommand, run } from "../../src/runtime/process.ts";
+import { administer, memberOf, withYourDatabases } from "./administrator.ts";
+import { type Agents, statusOf, until } from "./agents.ts";
+import { note, runDrill } from "./drill.ts";
+import { cut, heal, type SiteName } from "./place.ts";
+
+const [, folder = "", scenario = ""] = process.argv.slice(2);
+/** Long enough for a failover on a busy machine. */
+const PLANNED_DELAY_MS = 50_000;
+const WAIT_MS = 90_000;
+
+const sql = (site: SiteName, ...statements: string[]) => administer(folder, site, "postgres", ...statements);
+const recoveryOf = async (site: SiteName) => (await statusOf(site))?.recovery;
+type Recovery = NonNullable<Awaited<ReturnType<typeof recoveryOf>>>;
+
+async function seen(site: SiteName, what: string, holds: (recovery: Recovery) => boolean): Promise<Recovery> {
+  const found = await until(`${site}: ${what}`, WAIT_MS, async () => {
+    const recovery = await recoveryOf(site);
+    return recovery !== undefined && holds(recovery) ? recovery : null;
+  });
+  note(`${site}: ${what}`);
+  return found;
+}
+
+const serves = (site: SiteName, ...voters: SiteName[]) =>
+  seen(
+    site,
+    `serves with ${voters.join(", ")}`,
+    ({ fenceOpenFor, primaryship }) =>
+      fenceOpenFor !== null && primaryship?.standbys.toSorted().join() === voters.toSorted().join(),
+  );
+const reports = (site: SiteName, code: string) =>
+  seen(site, code, ({ readiness }) => readiness?.problems.some((each) => each.code === code) === true);
+
+async function notesAt(site: SiteName): Promise<string[]> {
+  const found = await sql(site, "SELECT id FROM notes ORDER BY id").catch(() => null);
+  return (found?.rows ?? []).map((row) => String(row["id"]));
+}
+const hasNote = (site: SiteName, id: string) =>
+  until(`${site} has ${id}`, 2 * WAIT_MS, async () => {
+    const notes = await notesAt(site);
+    return notes.includes(id) ? notes : null;
+  });
+
+const set = (site: SiteName, name: string, value: string) =>
+  sql(site, `ALTER SYSTEM SET ${name} = '${value}'`, "SELECT pg_reload_conf()");
+const status = () => run(outlastCommand("status", "-f", join(folder, "plan.yaml")));
+
+async function planned(agents: Agents): Promise<unknown> {
+  await serves("paris", "frankfurt");
+  const { applyDelayMs } = await seen("london", "is delayed", (own) => own.applyDelayMs !== undefined);
+  await until("the clone streams before its delay has passed", PLANNED_DELAY_MS / 2, async () =>
+    (await recoveryOf("paris"))?.standbys.length === 2 ? true : null,
+  );
+  await sql("paris", "CREATE TABLE notes (id text)", "INSERT INTO notes VALUES ('before')");
+  const switchover = await agents.ask(null, "switchover", "--to", "london");
+  note((await status()).stdout);
+
+  // London alone receives several segments that were never acknowledged.
+  await cut("frankfurt");
+  const { rows } = await sql(
+    "paris",
+    "SET synchronous_commit = local",
+    "INSERT INTO notes VALUES ('ghost')",
+    "SELECT pg_switch_wal()",
+    "INSERT INTO notes VALUES ('ghost 2')",
+    "SELECT pg_current_wal_flush_lsn() - '0/0' AS position",
+  );
+  await seen("london", "has received more", (own) => (own.position ?? 0) >= Number(rows[0]?.["position"]));
+  const votersWhileCut = (await recoveryOf("paris"))?.primaryship?.standbys;
+  await agents.lose("paris");
+  await heal("frankfurt");
+  await seen("frankfurt", "is promoted", (own) => own.role === "primary");
+  await agents.comeBack("paris");
+  await serves("frankfurt", "paris");
+  await sql("frankfurt", "INSERT INTO notes VALUES ('after')");
+  note((await status()).stdout);
+  const notes = await hasNote("london", "after");
+  return {
+    applyDelayMs,
+    switchover: { code: switchover.code, text: switchover.stdout + switchover.stderr },
+    votersWhileCut,
+    notes,
+    rewound: (await listFolder(join(folder, "london", "divergent"))).length > 0,
+    discarded: (await listFolder(join(memberOf(folder, "london"), "data", "pg_wal", "discarded"))).length,
+    votersAtEnd: (await recoveryOf("frankfurt"))?.primaryship?.standbys,
+  };
+}
+
+async function pauseAndBlock(): Promise<void> {
+  await sql("london", "SELECT pg_wal_replay_pause()");
+  await reports("london", "REPLAY_PAUSED");
+  await serves("paris", "frankfurt");
+  await sql("london", "SELECT pg_wal_replay_resume()");
+  await serves("paris", "frankfurt", "london");
+
+  await set("london", "max_standby_streaming_delay", "-1");
+  await hasNote("london", "first");
+  const reader = new pg.Client({ host: join(memberOf(folder, "london"), "socket"), user: "postgres" });
+  await reader.connect();
+  await reader.query("BEGIN; SELECT FROM notes");
+  await sql("paris", "ALTER TABLE notes ADD COLUMN remark text");
+  await reports("london", "REPLAY_BEHIND");
+  await serves("paris", "frankfurt");
+  await reader.end();
+  await serves("paris", "frankfurt", "london");
+}
+
+async function byHand(agents: Agents): Promise<unknown> {
+  await serves("paris", "frankfurt", "london");
+  await sql("paris", "CREATE TABLE notes (id text)", "INSERT INTO notes VALUES ('first')");
+  await pauseAndBlock();
+
+  // Frankfurt is the preferred successor.
+  await set("frankfurt", "recovery_min_apply_delay", "1h");
+  await serves("paris", "london");
+  const { applyDelayMs } = await reports("frankfurt", "APPLY_DELAY_NOT_IN_PLAN");
+  const red = await status();
+  await sql("paris", "INSERT INTO notes VALUES ('second')");
+  await agents.lose("paris");
+  await seen("london", "is promoted", (own) => own.role === "primary");
+  await agents.comeBack("paris");
+  await serves("london", "paris");
+  const whileDelayed = await until("frankfurt answers", WAIT_MS, async () => {
+    const notes = await notesAt("frankfurt");
+    return notes.length > 0 ? notes : null;
+  });
+  await set("frankfurt", "recovery_min_apply_delay", "0");
+  await serves("london", "frankfurt", "paris");
+  await until("status is green", WAIT_MS, async () => ((await status()).code === 0 ? true : null));
+
+  // Frankfurt is needed, so it stays synchronous and holds the only other copy of a commit.
+  await cut("paris");
+  await serves("london", "frankfurt");
+  await set("frankfurt", "recovery_min_apply_delay", "1h");
+  await reports("frankfurt", "APPLY_DELAY_NOT_IN_PLAN");
+  await sql("london", "INSERT INTO notes VALUES ('third')");
+  await agents.lose("london");
+  await heal("paris");
+  const waiting = await seen(
+    "paris",
+    "judges the loss",
+    (own) => own.primaryship?.phase === "sealing" && own.loss != null,
+  );
+  await set("frankfurt", "recovery_min_apply_delay", "0");
+  await serves("frankfurt", "paris");
+  return {
+    applyDelayMs,
+    red: { code: red.code, text: red.stdout },
+    whileDelayed,
+    lossWithinPlan: waiting.loss?.within,
+    notes: await hasNote("paris", "third"),
+  };
+}
+
+await runDrill(
+  folder,
+  {
+    frontend: false,
+    listRole: [],
+    change: (example) => {
+      const plan = withYourDatabases(example);
+      if (plan.strategy.kind !== "transaction-replication") throw new RangeError(plan.strategy.kind);
+      const patient = { ...plan.strategy, toleranceMs: 3_000, whenReplicaLost: "block" as const };
+      if (scenario !== "planned") return { ...plan, strategy: patient };
+      return {
+        ...plan,
+        strategy: { ...patient, candidates: ["paris", "frankfurt"] },
+        sites: plan.sites.map((site) =>
+          site.name === "london" ? { ...site, applyDelayMs: PLANNED_DELAY_MS } : site,
+        ),
+      };
+    },
+  },
+  scenario === "planned" ? planned : byHand,
+);
