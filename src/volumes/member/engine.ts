@@ -93,7 +93,7 @@ export function volumeEngine(engine: Engine, options: VolumeEngineOptions): Engi
 }
 
 /** The engine runs only on the primary, and every site has the same disk. */
-const primaryChecks = ({ standbys: _, ...checks }: EngineChecks): EngineChecks => checks;
+const primaryChecks = ({ standbys: _standbys, ...checks }: EngineChecks): EngineChecks => checks;
 
 type Found = ReplicatedMember["perform"];
 
