@@ -5,6 +5,7 @@ import { OutlastError } from "../../domain/outcome.ts";
 import type { TakeTask } from "../contract.ts";
 import { inWords, type KnownRefusal } from "../refusals.ts";
 import { telling } from "../telling.ts";
+import { withExactColumn } from "./exact-columns.ts";
 import { fileName, placeOf } from "./position.ts";
 import { tableKey } from "./rest-of-dump.ts";
 import { openSnapshot, type Snapshot } from "./snapshot.ts";
@@ -22,6 +23,8 @@ export interface StoredBackup extends Moment {
 const DATABASE = /^-- Current Database: `(.*)`\n$/;
 const TABLE = /^-- Table structure for table `(.*)`\n$/;
 const TABLE_END = "/*!40101 SET character_set_client = @saved_cs_client */;\n";
+/** From a section's comment to its statements. */
+const SECTION_LINES = 8;
 /** Rows are loaded as they were stored, even if today's rules would reject them. */
 const BEFORE_ROWS =
   "SET sql_mode = 'NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES', check_constraint_checks = 0, system_versioning_insert_history = 1;\n";
@@ -78,11 +81,14 @@ async function* withRows(snapshot: Snapshot): AsyncGenerator<Buffer> {
     const name = pattern.exec(line)?.[1];
     return name === undefined ? null : Buffer.from(name, "latin1").toString().replaceAll("``", "`");
   };
+  const firstDatabase = lines.findIndex((line) => DATABASE.test(line));
+  lines.splice(firstDatabase, 0, ...sequencesFirst(lines));
   let [database, current, written] = ["", "", 0];
   for (const [at, line] of lines.entries()) {
     database = nameIn(DATABASE, line) ?? database;
     const name = nameIn(TABLE, line);
     if (name !== null) current = tableKey(database, name);
+    if (left.has(current)) lines[at] = withExactColumn(line, snapshot.columns.get(current) ?? []);
     const table = line === TABLE_END ? left.get(current) : undefined;
     if (table === undefined) continue;
     left.delete(current);
@@ -93,6 +99,18 @@ async function* withRows(snapshot: Snapshot): AsyncGenerator<Buffer> {
   const [missing] = left.keys();
   if (missing !== undefined) throw new Error(`mariadb-dump wrote no definition of the table ${missing}`);
   yield Buffer.from(lines.slice(written).join(""), "latin1");
+}
+
+/** A column's default may use a sequence of a database that comes later. The dump replaces each sequence when it gets there. */
+function sequencesFirst(lines: readonly string[]): string[] {
+  const after = (at: number, start: string) =>
+    lines.slice(at, at + SECTION_LINES).find((line) => line.startsWith(start)) ?? "";
+  let database = "";
+  return lines.flatMap((line, at) => {
+    if (DATABASE.test(line)) database = after(at, "CREATE DATABASE ") + after(at, "USE ");
+    if (!line.startsWith("-- Sequence structure for ")) return [];
+    return database + after(at, "CREATE SEQUENCE ").replace("SEQUENCE", "SEQUENCE IF NOT EXISTS");
+  });
 }
 
 function explained(cause: unknown, place: string): unknown {
@@ -112,6 +130,16 @@ function explained(cause: unknown, place: string): unknown {
 }
 
 const REFUSALS: readonly KnownRefusal[] = [
+  {
+    says: /references invalid table|specified as a definer/,
+    code: "BACKUP_VIEW_INVALID",
+    next: "a dump cannot contain a view that does not work: repair or drop it, or allow physical backups (docs/backup-mariadb.md)",
+  },
+  {
+    says: /Couldn't read status information/,
+    code: "BACKUP_TABLES_CHANGED",
+    next: "take the backup again. If the table's name is not ASCII, remove skip-character-set-client-handshake from the server, or allow physical backups",
+  },
   {
     says: /Table definition has changed|doesn't exist|Unknown column/,
     code: "BACKUP_TABLES_CHANGED",

@@ -9,11 +9,13 @@ import { OutlastError, orThrow } from "../../domain/outcome.ts";
 import { ask, destroy, type Wire } from "../../engines/mariadb/target/connect.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
 import { runOk } from "../../runtime/process.ts";
+import { type ExactColumn, exactColumns } from "./exact-columns.ts";
 import { numberOfFile, positionOf } from "./position.ts";
 import { preparedAt } from "./prepared-xa.ts";
 import type { Query } from "./rows-tables.ts";
 import type { Moment, Source } from "./source.ts";
 import { type DumpedTable, insertsOf, isUnchanged, listTables } from "./table-rows.ts";
+import { refuseZoneDependent } from "./unsupported.ts";
 
 export interface Snapshot extends Disposable {
   /** `position` is exact, and 0 without a binlog. Everything committed before `at` is in the snapshot. */
@@ -23,10 +25,12 @@ export interface Snapshot extends Disposable {
   /** The output of mariadb-dump --no-data. */
   readonly schemaFile: string;
   readonly tables: readonly DumpedTable[];
+  /** By `tableKey`: what the schema file has wrong. */
+  readonly columns: ReadonlyMap<string, readonly ExactColumn[]>;
   inserts(table: DumpedTable): AsyncIterable<Buffer>;
 }
 
-const SESSION = `SET SESSION time_zone = '+00:00', sql_mode = '', character_set_results = binary, max_statement_time = 0,
+const SESSION = `SET NAMES utf8mb4, SESSION time_zone = '+00:00', sql_mode = '', character_set_results = binary, max_statement_time = 0,
   net_write_timeout = 3600, wait_timeout = 86400, idle_transaction_timeout = 0, idle_readonly_transaction_timeout = 0,
   sql_big_selects = 1, system_versioning_asof = DEFAULT`;
 const ACCOUNTS =
@@ -59,6 +63,7 @@ export async function openSnapshot(source: Source, signal: AbortSignal): Promise
   for (let attempt = 1; attempt <= SCHEMA_ATTEMPTS; attempt += 1) {
     const { moment, since } = await begin(source, query, signal);
     const tables = await listTables(source.query);
+    const columns = await exactColumns(tables, source.query);
     const read = new Map<DumpedTable, Buffer[]>();
     for (const table of tables)
       if (table.database === "mysql" && READ_FIRST.has(table.name))
@@ -71,6 +76,7 @@ export async function openSnapshot(source: Source, signal: AbortSignal): Promise
         since,
         schemaFile,
         tables,
+        columns,
         async *inserts(table) {
           yield* read.get(table) ?? readTable(table, wire, query, source);
         },
@@ -91,6 +97,7 @@ async function* readTable(
   query: Query,
   source: Source,
 ): AsyncGenerator<Buffer> {
+  await refuseZoneDependent(table, query, source.place);
   yield* insertsOf(table, wire);
   // The metadata lock is still held. A table that was renamed into this one's place would have given its own rows.
   if (!(await isUnchanged(table, source.query)))

@@ -55,6 +55,9 @@ export interface Source extends AsyncDisposable {
   isSame(): Promise<boolean>;
 }
 
+/** Whatever the server's defaults are: sql_mode = ORACLE, for example, changes the grammar. */
+const SESSION =
+  "SET NAMES utf8mb4, SESSION sql_mode = '', sql_big_selects = 1 /*M!100101 , max_statement_time = 0 */";
 const FACTS = `SELECT VERSION() AS version, CURRENT_USER() AS user, @@global.log_bin AS log, @@global.binlog_format AS format,
   @@global.server_id AS server, @@global.log_slave_updates AS others,
   IF(@@global.log_slave_updates, '', @@global.gtid_slave_pos) AS unwritten,
@@ -92,6 +95,7 @@ export async function openSource(task: SourceTask): Promise<Source> {
   const query: Source["query"] = async (text) => orThrow(await ask(wire, { text }, signal, place)).rows;
   const first = async (text: string) => (await query(text))[0] ?? {};
 
+  await query(SESSION);
   const facts = await first(FACTS);
   const version = /^(\d+\.\d+\.\d+)-MariaDB/.exec(String(facts["version"]))?.[1];
   if (version === undefined)

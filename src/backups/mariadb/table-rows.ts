@@ -11,6 +11,12 @@ export interface DumpedTable {
   readonly created: string;
   /** Without generated columns. */
   readonly columns: readonly DumpedColumn[];
+  /** Stored generated columns whose value may depend on the session's time zone. */
+  readonly zoned: readonly GeneratedColumn[];
+}
+
+export interface GeneratedColumn extends Pick<DumpedColumn, "name" | "type"> {
+  readonly expression: string;
 }
 
 const DUMPED = "TABLE_SCHEMA NOT IN ('sys', 'information_schema', 'performance_schema')";
@@ -20,6 +26,8 @@ const TABLES = `SELECT TABLE_SCHEMA AS db, TABLE_NAME AS name, TABLE_TYPE AS typ
 const COLUMNS = `SELECT TABLE_SCHEMA AS db, TABLE_NAME AS owner, COLUMN_NAME AS name, DATA_TYPE AS type, CHARACTER_SET_NAME AS charset,
   IFNULL(GENERATION_EXPRESSION, '') IN ('ROW START', 'ROW END') AS period FROM information_schema.COLUMNS
   WHERE ${DUMPED} AND (IS_GENERATED = 'NEVER' OR GENERATION_EXPRESSION IN ('ROW START', 'ROW END')) ORDER BY ORDINAL_POSITION`;
+const STORED = `SELECT TABLE_SCHEMA AS db, TABLE_NAME AS owner, COLUMN_NAME AS name, DATA_TYPE AS type, GENERATION_EXPRESSION AS expression
+  FROM information_schema.COLUMNS WHERE ${DUMPED} AND EXTRA LIKE 'STORED GENERATED%' AND GENERATION_EXPRESSION NOT IN ('ROW START', 'ROW END')`;
 /** Logs and state that a restored server builds for itself. */
 const SERVER_STATE =
   /^(?:general_log|slow_log|innodb_(?:index|table)_stats|transaction_registry|gtid_slave_pos.*)$/;
@@ -29,13 +37,23 @@ const STATEMENT_BYTES = 2 ** 20;
 export async function listTables(query: Query): Promise<readonly DumpedTable[]> {
   const key = (database: unknown, name: unknown) => JSON.stringify([database, name]);
   const columns = Map.groupBy(await query(COLUMNS), ({ db, owner }) => key(db, owner));
+  const stored = Map.groupBy(await query(STORED), ({ db, owner }) => key(db, owner));
   return (await query(TABLES))
     .filter(({ db, name }) => db !== "mysql" || !SERVER_STATE.test(String(name)))
     .map(({ db, name, type, created }) => {
       const own = columns.get(key(db, name)) ?? [];
       const isVersioned = type === "SYSTEM VERSIONED";
       const hidden = isVersioned && !own.some(({ period }) => Number(period) === 1) ? IMPLICIT_PERIOD : [];
+      const timestamps = own
+        .filter((column) => column["type"] === "timestamp")
+        .map((column) => identifier(String(column["name"])));
+      const zoned = ((stored.get(key(db, name)) ?? []) as unknown as GeneratedColumn[]).filter(
+        ({ type: stores, expression }) =>
+          stores === "timestamp" ||
+          [...timestamps, "unix_timestamp(", "from_unixtime("].some((word) => expression.includes(word)),
+      );
       return {
+        zoned,
         database: String(db),
         name: String(name),
         isVersioned,

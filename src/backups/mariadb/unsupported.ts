@@ -1,8 +1,10 @@
 // Finds the tables that a restored server cannot reproduce, so that the backup is refused before it is taken.
 import { OutlastError } from "../../domain/outcome.ts";
+import { identifier } from "./column-values.ts";
 import { lackOfTransactions } from "./rights.ts";
 import type { Query } from "./rows-tables.ts";
 import type { Source } from "./source.ts";
+import type { DumpedTable } from "./table-rows.ts";
 
 const BUILT_IN = "'InnoDB', 'Aria', 'MyISAM', 'MRG_MyISAM', 'MEMORY', 'CSV'";
 const USER_TABLES = `TABLE_SCHEMA NOT IN ('sys', 'information_schema', 'performance_schema')`;
@@ -19,6 +21,17 @@ const WITHOUT_TRANSACTIONS = `${named("ENGINE")} FROM information_schema.TABLES
 const VERSIONED_BY_TRANSACTION = `${named("'system-versioned by transaction id'")} FROM information_schema.COLUMNS
   WHERE GENERATION_EXPRESSION = 'ROW START' AND DATA_TYPE = 'bigint' ORDER BY 1`;
 const NAMED_MAX = 10;
+/** A column of these types stores less than its expression may return. */
+const CASTS: Readonly<Record<string, string>> = {
+  date: "DATE",
+  time: "TIME",
+  datetime: "DATETIME",
+  timestamp: "DATETIME",
+  ...Object.fromEntries(
+    ["tinyint", "smallint", "mediumint", "int", "bigint", "decimal"].map((type) => [type, "DECIMAL(65)"]),
+  ),
+  float: "FLOAT",
+};
 
 const names = async (query: Query, text: string) => (await query(text)).map(({ name }) => String(name));
 
@@ -42,4 +55,26 @@ export async function refuseUndumpable({ query, place }: Source): Promise<void> 
   const lack = lackOfTransactions(await names(query, WITHOUT_TRANSACTIONS));
   if (lack !== null) throw new OutlastError({ ...lack, where: place });
   refuseTables(await names(query, VERSIONED_BY_TRANSACTION), place);
+}
+
+/** A restore computes generated columns again, in UTC. The session of `query` must be in UTC too. */
+export async function refuseZoneDependent(
+  { database, name, zoned }: DumpedTable,
+  query: Query,
+  where: string,
+): Promise<void> {
+  for (const { name: column, type, expression } of zoned) {
+    const stored = identifier(column);
+    const target = CASTS[type];
+    const cast = (value: string) => (target === undefined ? `(${value})` : `CAST(${value} AS ${target})`);
+    const differs = `SELECT 1 FROM ${identifier(database)}.${identifier(name)} WHERE NOT (${cast(stored)} <=> ${cast(expression)}) LIMIT 1`;
+    if ((await query(differs)).length > 0)
+      throw new OutlastError({
+        code: "BACKUP_TABLES_UNSUPPORTED",
+        definite: true,
+        what: `a dump could not reproduce the generated column ${database}.${name}.${column}: its stored values depend on the time zone in which they were written`,
+        where,
+        next: "allow physical backups (docs/backup-mariadb.md), or make it an ordinary or a VIRTUAL column",
+      });
+  }
 }
