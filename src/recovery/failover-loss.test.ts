@@ -124,3 +124,14 @@ test("no write that is lost was acknowledged before the bound begins, wherever t
     }),
   );
 });
+
+test("an unpromotable log is never the one to go on from, and counts only if a promotable log reaches it", () => {
+  const voters = { ...opened, standbys: ["frankfurt", "london"], acknowledgements: 1 };
+  const judged = (position: number) => {
+    const logs = [{ ...standby("frankfurt", position), unpromotable: true }, standby("london", 1_500)];
+    const { complete, highest } = judge({ opened: voters, logs });
+    return [complete, highest?.site];
+  };
+  assert.deepEqual(judged(1_500), [true, "london"]);
+  assert.deepEqual(judged(1_501), [false, "london"]);
+});

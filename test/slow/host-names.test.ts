@@ -48,7 +48,7 @@ describe("host names as site addresses", () => {
   test("status and failover work while the lost site's name does not resolve", () => {
     assert.notEqual(result.status.code, 0);
     assert.match(result.status.text, /paris\.test of site paris does not resolve/);
-    assert.match(result.status.text, /frankfurt +.*standby/);
+    assert.match(result.status.text, /frankfurt: standby/);
     assert.equal(result.failover.code, 0);
     assert.deepEqual(result.rows, [{ id: "kept" }]);
   });

@@ -152,3 +152,11 @@ test("a seal that has not come to its end is none: its log may still grow", () =
   assert.equal(memberReport(seen(view({})), sealed, "p", { sealing: true }).sealedEpoch, 2);
   assert.equal(memberReport(seen(view({})), sealed, "p").sealedEpoch, 3);
 });
+
+test("a delayed standby reports the WAL it has not replayed, unless a restart has hidden its end", () => {
+  const delayed = (endKnown: boolean) =>
+    memberReport(seen(view({ inRecovery: true, replaying: true, delay: { ms: 1, endKnown } })), memory, "p");
+  assert.deepEqual([delayed(true).role, delayed(true).delayed], ["standby", true]);
+  assert.notDeepEqual(delayed(true).history, []);
+  assert.deepEqual(delayed(false).history, []);
+});

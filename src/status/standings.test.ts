@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Site } from "../domain/plan.ts";
+import { planOf, record, site, SITES } from "./answers-example.ts";
+import { joinAnswers } from "./join-answers.ts";
+
+/** London streams, and only frankfurt is synchronous. */
+function healthy(
+  london: Partial<Site>,
+  applyDelayMs?: number,
+  whenReplicaLost: "block" | "continue" = "block",
+) {
+  const sites = planOf().sites.map((each) => (each.name === "london" ? { ...each, ...london } : each));
+  const answers = SITES.map((name) =>
+    site(name, {
+      ...record({ standbys: ["frankfurt"] }),
+      ...(name === "london" && applyDelayMs !== undefined ? { applyDelayMs } : {}),
+    }),
+  );
+  return joinAnswers(planOf({ sites }, { whenReplicaLost }), answers, { wall: "2026-11-22T10:00:00.000Z" })
+    .asPromised;
+}
+
+test("a site that is delayed or never promoted does not count as protection", () => {
+  assert.equal(healthy({}), true);
+  assert.equal(healthy({ promote: "never" }), false);
+  assert.equal(healthy({ applyDelayMs: 1_000 }), false);
+  assert.equal(healthy({}, 1_000), false);
+});
+
+test("the status is healthy if the plan's objectives are met without that site", () => {
+  assert.equal(healthy({ applyDelayMs: 1_000 }, 1_000, "continue"), true);
+});
