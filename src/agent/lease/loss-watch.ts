@@ -2,7 +2,9 @@
 // while that nobody serves, so that people see it. And the plan's own failover: where a commit waits for no standby a silence is
 // not enough; a site begins a failover by itself only when what it would lose is known and the plan allows it.
 import { silentAfterMs } from "../../domain/lease-timings.ts";
+import type { Reading } from "../../domain/outcome.ts";
 import type { Objective } from "../../domain/plan.ts";
+import type { Observation } from "../../engines/contract.ts";
 import { choosePrimary } from "../../recovery/choose-primary.ts";
 import { type JudgedLoss, judgeFailover, type LogSeen, lossWords } from "../../recovery/failover-loss.ts";
 import { promotableSites } from "../../recovery/promotable.ts";
@@ -13,6 +15,7 @@ import type { Clock } from "../../runtime/clock.ts";
 import type { Log } from "../../runtime/log.ts";
 import { rest } from "../../runtime/rest.ts";
 import type { Decisions } from "../loop/decisions.ts";
+import { epochEnd } from "./epoch-end.ts";
 import { TOLD, toldLog } from "./log-telling.ts";
 import type { RecoveryPlan } from "../loop/options.ts";
 import { peerStatus } from "../loop/peers.ts";
@@ -24,6 +27,7 @@ export interface LossWatchOptions {
   readonly plan: RecoveryPlan;
   readonly objectives: readonly Objective[];
   readonly decisions: Decisions;
+  readonly observed: () => Reading<Observation>;
   readonly stores: Pick<StoreMembers, "readKeys">;
   /** Begins the plan's own failover, which this site coordinates: its record says by what it was decided. */
   readonly failOver: (judged: JudgedLoss) => Promise<void>;
@@ -106,11 +110,13 @@ export function startLossWatch(options: LossWatchOptions): LossWatch {
     const { member, view } = decisions.state();
     const silent = view?.opened?.value.primary;
     const last = member.history.at(-1);
+    const observed = options.observed();
+    const end = epochEnd(observed.kind === "known" ? observed.value.replication : undefined);
     const own: LogSeen = {
       site,
       role: member.role,
       branch: last?.branch ?? null,
-      position: last?.upTo ?? null,
+      position: last === undefined ? null : Math.min(last.upTo, end),
     };
     const others = await Promise.all(
       peers.map(async (peer): Promise<LogSeen[]> => {
