@@ -23,6 +23,7 @@ export const operationRequest = z.discriminatedUnion("kind", [
       .record(settingName, settingValue.nullable())
       .refine((changes) => Object.keys(changes).length > 0, "name at least one setting"),
   }),
+  z.object({ kind: z.literal("rotate-credentials") }),
   z.object({ kind: z.literal("scheduled-switchover"), at: z.iso.datetime(), to: z.string().optional() }),
 ]);
 

@@ -132,6 +132,10 @@ export const VERBS: Readonly<Record<string, Verb>> = {
     summary: "change or show PostgreSQL settings on all sites: set, unset, show",
     load: () => import("./commands/config.ts"),
   },
+  credentials: {
+    summary: "rotate the password with which the sites log in to each other",
+    load: () => import("./commands/credentials.ts"),
+  },
   failback: {
     summary: "move the primary back to where the plan wants it",
     load: () => import("./commands/failback.ts"),

@@ -4,6 +4,7 @@
 //   restart      check at each site ─► restart each standby ─► switchover ─► restart the former primary ─► verify at each site
 //   reload       check at each site ─► reload at each site
 //   config       check at each site ─► commit to the store ─► confirm at each site
+//   credentials  check at each site ─► rotate the password in the store ─► login from each site
 //   switchover   waits for its time ─► switchover
 import type { SettingChanges } from "../domain/setting-changes.ts";
 
@@ -18,6 +19,7 @@ export type OperationRequest =
     }
   | { readonly kind: "reload"; readonly site?: string | undefined }
   | { readonly kind: "config"; readonly changes: SettingChanges }
+  | { readonly kind: "rotate-credentials" }
   | { readonly kind: "scheduled-switchover"; readonly at: string; readonly to?: string | undefined };
 
 export const STEP_KINDS = [
@@ -28,6 +30,8 @@ export const STEP_KINDS = [
   "reload",
   "commit",
   "confirm",
+  "rotate",
+  "login",
 ] as const;
 
 export interface OperationStep {
@@ -42,6 +46,8 @@ export interface StepResult {
   readonly process?: string | null | undefined;
   /** Of the check before an unset: the values that this site would fall back to. */
   readonly fallbacks?: SettingChanges | undefined;
+  /** Of a rotation: the store revision of the new password. */
+  readonly passwordRevision?: number | undefined;
 }
 
 export interface Operation {
@@ -87,6 +93,8 @@ export function operationSteps(
       return [...at("check"), ...at("reload")];
     case "config":
       return [...at("check"), ...at("commit", last), ...at("confirm")];
+    case "rotate-credentials":
+      return [...at("check"), ...at("rotate", last), ...at("login")];
     case "scheduled-switchover":
       return at("switchover", last);
     default:
@@ -114,7 +122,8 @@ export function isPastChecks({ steps, results }: Operation): boolean {
 export function withFailure(operation: Operation, cause: string): Operation {
   const state = !isPastChecks(operation)
     ? "; nothing was changed"
-    : operation.request.kind === "config"
+    : operation.steps.some(({ kind }) => kind === "commit") ||
+        resultOf(operation, "rotate", operation.primary) !== undefined
       ? "; the change is stored, and every site applies it as soon as it can"
       : "";
   return { ...operation, ended: "refused", endedBecause: cause + state };

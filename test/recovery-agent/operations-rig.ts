@@ -42,7 +42,7 @@ export interface Case {
 const [, folder = "", scenario = ""] = process.argv.slice(2);
 const WATCHED = ["work_mem", "search_path", "archive_command", "shared_buffers", "max_connections"];
 const SETTINGS = `SELECT ${WATCHED.map((name) => `current_setting('${name}') AS ${name}`).join(", ")}`;
-const WHOLE_MS = 120_000;
+const WHOLE_MS = 240_000;
 const COMMAND_MS = 300_000;
 
 /** Timing is not the subject here, so a busy machine must not cause a failover. */
@@ -200,8 +200,23 @@ const switchover: Scenario = async (agents, { note, command, roles }) => {
         ] ?? null
       );
     });
-  await roles();
+  const { primary } = await roles();
   await note("before");
+  const passwords = async () => {
+    const role = await administer(
+      folder,
+      primary,
+      "postgres",
+      "SELECT rolpassword FROM pg_authid WHERE rolname = 'outlast'",
+    );
+    const files = await Promise.all(
+      SITES.map((site) => readFile(join(folder, site, "engine.password"), "utf8")),
+    );
+    return [String(role.rows[0]?.["rolpassword"]), ...files];
+  };
+  const old = await passwords();
+  await command("rotate", "credentials", "rotate");
+  await note("passwords kept", String((await passwords()).filter((text) => old.includes(text)).length));
   await command("past", "switchover", "--at", "10 minutes ago");
   await command("schedule", "switchover", "--at", inSeconds(3_600));
   await command("second schedule", "switchover", "--at", inSeconds(7_200));

@@ -22,7 +22,7 @@ describe("a rolling restart", () => {
 
   test("a file with which one server would not start keeps all of them running", () => {
     const refused = seen("broken file", 4);
-    assert.match(refused.output, /no_such_library/);
+    assert.match(refused.output, /postgresql\.conf line 4: "shared_preload_libraries": .*no_such_library/);
     assert.deepEqual(restarted(seen("before"), refused), []);
   });
 
@@ -37,7 +37,13 @@ describe("a rolling restart", () => {
     assert.deepEqual(valuesOf(after, "shared_buffers"), everywhere("48MB"));
     assert.deepEqual(pendingOf(after), everywhere([]));
     assert.notEqual(after.primary, seen("raise", 0).primary);
-    assert.match(after.output, /^(?:\w+: restarted .*\n){2}\w+: switched over to \w+\n\w+: restarted .*\n$/);
+  });
+
+  test("the standbys restart first, and the primary after a switchover", () => {
+    assert.match(
+      seen("restart lowered", 0).output,
+      /^(?:\w+: restarted .*\n){2}\w+: switched over to \w+\n\w+: restarted .*\n$/,
+    );
   });
 
   test("a lowered max_connections reaches every site", () => {

@@ -9,6 +9,11 @@ describe("a switchover", () => {
     seen = await runScenario("switchover");
   });
 
+  test("follows a rotation, which changes the role's password and every site's password file", () => {
+    assert.equal(seen("rotate", 0).output.match(/with the new password/g)?.length, 3);
+    assert.equal(seen("passwords kept").output, "0");
+  });
+
   test("without --to moves the primary to a standby", () => {
     assert.notEqual(seen("best", 0).primary, seen("before").primary);
   });

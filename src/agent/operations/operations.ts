@@ -15,6 +15,7 @@ import { pendingRestart } from "../../recovery/restart-rules.ts";
 import type { RoomHere } from "../../recovery/room.ts";
 import { inTurn } from "../../runtime/in-turn.ts";
 import { rest } from "../../runtime/rest.ts";
+import { rotateEnginePassword } from "../store/engine-password.ts";
 import type { StoreMembers } from "../store/members.ts";
 import { openPrimary, readCluster } from "./cluster-state.ts";
 import {
@@ -29,7 +30,10 @@ import { type SharedSettingsOptions, startSharedSettings } from "./shared-settin
 import { operationPerformers, type OperationStepsOptions, type StepOutcome } from "./steps.ts";
 import { type OperationsChange, startOperationStore, type StoredOperations } from "./store.ts";
 
-export type OperationsOptions = Omit<OperationStepsOptions, "applySettings" | "reportedPending"> &
+export type OperationsOptions = Omit<
+  OperationStepsOptions,
+  "applySettings" | "reportedPending" | "rotatePassword"
+> &
   Omit<OperationRequestsOptions, "store"> &
   Omit<SharedSettingsOptions, "configuration"> & { readonly stores: StoreMembers };
 
@@ -70,7 +74,9 @@ export function startOperations(options: OperationsOptions): Operations {
     configuration === null
       ? async () => null
       : startSharedSettings({ ...options, configuration }, () => stored?.settings ?? {});
-  const performers = operationPerformers({ ...options, applySettings, reportedPending });
+  const rotatePassword = (limit: AbortSignal) =>
+    rotateEnginePassword({ stores: options.stores, author: `${site}/rotation` }, limit);
+  const performers = operationPerformers({ ...options, applySettings, reportedPending, rotatePassword });
   const request = startOperationRequests({ ...options, store });
   const oneRead = inTurn();
   let stored: StoredOperations | null = null;

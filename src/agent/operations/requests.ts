@@ -28,7 +28,7 @@ export interface OperationRequestsOptions extends ClusterOptions {
 }
 
 export const NO_CONFIGURATION =
-  "'reload', 'config' and 'restart --pending' need PostgreSQL with 'databases: yours' in the plan";
+  "'reload', 'config', 'credentials' and 'restart --pending' need PostgreSQL with 'databases: yours' in the plan";
 export const STORE_SILENT = "the store does not answer; see 'outlast status'";
 
 const reported = ({ steps, results }: Operation) =>
@@ -73,6 +73,8 @@ function summaryOf(request: OperationRequest, primary: string): string {
       return `reload of ${request.site ?? "all sites"}`;
     case "config":
       return describeChanges(request.changes);
+    case "rotate-credentials":
+      return "rotation of the password of the role outlast";
     case "scheduled-switchover":
       return `switchover from ${primary} to ${request.to ?? "the best standby"} at ${request.at}`;
     default:

@@ -12,6 +12,7 @@ import { pendingRestart, whyCommitsWouldStop } from "../../recovery/restart-rule
 import { bestTarget } from "../../recovery/switchover-target.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import type { Log } from "../../runtime/log.ts";
+import { within } from "../../runtime/within.ts";
 import type { DataMember } from "../member/data-member.ts";
 import type { WorkflowAnswers } from "../server.ts";
 import { type ClusterOptions, openPrimary, readCluster } from "./cluster-state.ts";
@@ -22,6 +23,8 @@ export interface OperationStepsOptions extends ClusterOptions {
   /** null: this engine's configuration is not managed, and a restart goes without a check of it. */
   readonly configuration: EngineConfiguration | null;
   readonly applySettings: ApplySettings;
+  /** Returns the new password's store revision; null: the store has not confirmed it. */
+  readonly rotatePassword: (signal: AbortSignal) => Promise<number | null>;
   readonly observed: () => Reading<Observation>;
   /** As `outlast status` shows it now. */
   readonly reportedPending: () => readonly string[] | null;
@@ -41,6 +44,7 @@ const REJOIN_MS = 60_000;
 const SHUTDOWN_MS = 120_000;
 /** A start replays WAL from the last restartpoint. */
 const START_MS = 600_000;
+const SWITCHOVER_TRIES = 3;
 const SILENT: StepResult = { what: null };
 
 export function operationPerformers(
@@ -103,6 +107,7 @@ export function operationPerformers(
   const check: Perform = async (operation) => {
     const { request } = operation;
     if (!(await member.hasData())) return { refused: "it has no data yet; wait until it has been seeded" };
+    if (request.kind === "rotate-credentials") return SILENT;
     const tryIt = () => configuration?.check(request.kind === "config" ? request.changes : {}, signal);
     let checked = await tryIt();
     // The check is inconclusive if the server stops in the middle of it, as a standby does for a raised connection limit.
@@ -158,36 +163,74 @@ export function operationPerformers(
     return { what: `restarted${version}, and streaming` };
   };
 
-  const switchover: Perform = async (operation) => {
-    const { request, by, person } = operation;
-    if (request.kind === "restart" && resultOf(operation, "check", site)?.process === undefined)
-      return SILENT;
-    const to = request.kind === "scheduled-switchover" ? request.to : undefined;
-    const asked = { kind: "switchover", by, reason: operation.reason ?? operation.summary } as const;
+  /** Begins a switchover or joins the running one, and waits for its end. `refused`: it ended without moving the primary. */
+  async function trySwitchover(
+    operation: Operation,
+    to: string | undefined,
+  ): Promise<{ readonly why: string | null; readonly refused: boolean }> {
+    const asked = {
+      kind: "switchover",
+      by: operation.by,
+      reason: operation.reason ?? operation.summary,
+    } as const;
     let id: string | null = null;
-    const refused = await waitOut(REJOIN_MS, async () => {
+    const notBegun = await waitOut(REJOIN_MS, async () => {
       const running = decisions.state().view?.flow?.value;
       if (running?.request.kind === "switchover" && running.request.from === site) id = running.id;
       if (id !== null || (openPrimary(decisions) ?? site) !== site) return null;
-      const begun = await workflows.begin({ ...asked, ...(to === undefined ? {} : { to }) }, person);
+      const begun = await workflows.begin(
+        { ...asked, ...(to === undefined ? {} : { to }) },
+        operation.person,
+      );
       if ("refused" in begun) return begun.refused;
       id = begun.id;
       return null;
     });
-    if (refused !== null) return { refused: `no switchover: ${refused}` };
+    if (notBegun !== null) return { why: notBegun, refused: false };
     let failure: string | null = null;
     const unfinished = await waitOut(START_MS, async () => {
       const flow = id === null ? undefined : await workflows.read(id);
-      if (flow !== undefined && flow?.ended == null) return "it has not finished; see 'outlast status'";
+      if (flow !== undefined && (flow?.ended == null || decisions.state().view?.flow?.value.id === id))
+        return "it has not finished; see 'outlast status'";
       failure = flow?.endedBecause ?? null;
       return openPrimary(decisions) === null ? "no site is the primary; see 'outlast status'" : null;
     });
+    return { why: unfinished ?? failure, refused: failure !== null && openPrimary(decisions) === site };
+  }
+
+  const switchover: Perform = async (operation) => {
+    const { request } = operation;
+    if (request.kind === "restart" && resultOf(operation, "check", site)?.process === undefined)
+      return SILENT;
+    const to = request.kind === "scheduled-switchover" ? request.to : undefined;
+    let tried = await trySwitchover(operation, to);
+    // A busy primary can miss the drain's time limit, and no operator is there to ask again.
+    for (let tries = 1; tried.refused && tries < SWITCHOVER_TRIES && !signal.aborted; tries += 1) {
+      await clock.sleep(SETTLE_MS, signal);
+      tried = await trySwitchover(operation, to);
+    }
     const primary = openPrimary(decisions);
     const wrong = primary === site || (to ?? primary) !== primary ? `${primary} is the primary` : null;
-    const why = unfinished ?? failure ?? wrong;
+    const why = tried.why ?? wrong;
     return why === null
       ? { what: `switched over to ${primary}` }
       : { refused: `the switchover failed: ${why}` };
+  };
+
+  /** The readiness checks rewrite the password file, set the role's password and try the logins (readiness/readiness.ts). */
+  const login: Perform = async (operation) => {
+    const revision = resultOf(operation, "rotate", operation.primary)?.passwordRevision ?? Infinity;
+    const refused = await waitOut(REJOIN_MS, async () => {
+      const status = (await readCluster(options)).statuses.get(site);
+      const readiness = typeof status === "object" ? status.recovery?.readiness : undefined;
+      if (readiness?.ageMs == null || (readiness.passwordRevision ?? 0) < revision)
+        return "it has not tried the new password yet";
+      const failing = readiness.problems.find(
+        ({ code, peer }) => code === "PEER_LOGIN_FAILS" || peer?.part === "engine",
+      );
+      return failing?.cause ?? null;
+    });
+    return refused === null ? { what: "logs in to the other sites with the new password" } : { refused };
   };
 
   /** After a switchover has lowered a connection limit, the standbys restart once more by themselves (member/room-keeping.ts). */
@@ -210,6 +253,17 @@ export function operationPerformers(
     restart,
     switchover,
     verify,
+    login,
+    async rotate() {
+      let passwordRevision: number | undefined;
+      const refused = await waitOut(SETTLE_MS, async () => {
+        passwordRevision = (await within(SETTLE_MS, signal, options.rotatePassword)) ?? undefined;
+        return passwordRevision === undefined
+          ? "the store has not confirmed the new password; run the command again"
+          : null;
+      });
+      return refused === null ? { what: "stored a new password", passwordRevision } : { refused };
+    },
     async reload() {
       const reloaded = await configuration?.reload(signal);
       if (reloaded?.kind !== "done") return { refused: reloaded?.failure.what ?? "it cannot be reloaded" };

@@ -37,6 +37,7 @@ const operation = z.object({
     z.object({
       what: z.string().nullable(),
       process: z.string().nullable().optional(),
+      passwordRevision: z.int().optional(),
       fallbacks: z.record(z.string(), z.string().nullable()).optional(),
     }),
   ),

@@ -56,6 +56,12 @@ const messagesIn = (stderr: string): string =>
     .flatMap((line) => /\b(?:LOG|WARNING|ERROR|FATAL|DETAIL|HINT): +(.*)/.exec(line)?.[1] ?? [])
     .join("; ") || stderr.trim();
 
+/** PostgreSQL's message about a library does not say which setting names it. */
+const withSettingName = (message: string): string =>
+  /^could not (?:access file|load library)/.test(message)
+    ? `"shared_preload_libraries": ${message}`
+    : message;
+
 /** Returns the values that unset settings fall back to. Throws OutlastError if a program cannot be run. One trial at a time. */
 export async function trialStart(
   installed: Installation,
@@ -157,7 +163,7 @@ export async function trialStart(
           (await memoryProblem(Number(sized.stdout))) ??
           (await sessionLibraryProblem()) ??
           (await pathProblem()))
-        : messagesIn(sized.stderr) || `postgres exited with ${sized.code ?? sized.signal}`;
+        : withSettingName(messagesIn(sized.stderr)) || `postgres exited with ${sized.code ?? sized.signal}`;
     if (problem !== null)
       return refusal(
         "CONFIGURATION_REJECTED",

@@ -1,0 +1,15 @@
+// `outlast credentials rotate`: replaces the password with which the sites log in to each other; docs/operations.md.
+import { Command } from "commander";
+import { runOperation } from "../operation-verb.ts";
+import { workflowCommand, type WorkflowOptions } from "../workflow-verb.ts";
+
+export function build(): Command {
+  return new Command("credentials").description("Manage Outlast's own database credentials").addCommand(
+    workflowCommand(
+      "rotate",
+      "Give the role outlast a new password, and verify that every site logs in with it",
+    )
+      .addHelpText("after", "\nExample:\n  outlast credentials rotate --reason 'quarterly rotation'")
+      .action((options: WorkflowOptions) => runOperation(options, { kind: "rotate-credentials" })),
+  );
+}
