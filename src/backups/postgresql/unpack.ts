@@ -20,15 +20,17 @@ const UNPACK = `${PREPARE} && exec ${EXTRACT}`;
 /** The pipes before and after zstd. Widening them saves a fifth of the time. */
 const WIDEN = `perl -e '${WIDEN_PIPES}' 0 1 2>/dev/null`;
 /**
- * A shell tells only how the last program of a line has ended. Between two pipes, threads of its own only cost zstd time; before 1.5.3 it has
- * none, and does not know the word.
+ * A shell reports only the last program of a pipeline, so zstd's status is passed separately. tar exits at the end-of-archive marker: cat reads
+ * the padding after it, or zstd could die of SIGPIPE. Between two pipes, I/O threads only slow zstd down; before 1.5.3 it lacks that option.
  */
 const UNPACK_PACKED = `${PREPARE} &&
-  alone=--no-asyncio && { zstd "$alone" --version >/dev/null 2>&1 || alone=--quiet; } &&
-  unpacked=$({ { ${WIDEN}; zstd --decompress --stdout --quiet "$alone" && echo well >&3; } | ${EXTRACT}; } 3>&1) && [ "$unpacked" = well ]`;
+  alone=--no-asyncio && { zstd "$alone" --version >/dev/null 2>&1 || alone=--stdout; } &&
+  code=$({ { ${WIDEN}; zstd --decompress --stdout --quiet "$alone"; echo $? >&3; } | { ${EXTRACT} && cat >/dev/null; }; } 3>&1) &&
+  if [ "$code" != 0 ]; then echo "zstd exited with status $code while decompressing the backup" >&2; exit 1; fi`;
 
 export const unpackInto = (folder: string, into: string, script = UNPACK) => ({
   argv: asOrdinaryUser(["sh", "-c", script, "sh", into], folder),
+  name: script === UNPACK ? "tar" : "zstd | tar",
 });
 
 export async function unpack(

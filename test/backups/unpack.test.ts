@@ -1,0 +1,41 @@
+// Unpacking a compressed base backup with zstd and tar.
+import assert from "node:assert/strict";
+import { mkdtemp, readFile, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { PACKED_FILE } from "../../src/backups/postgresql/take.ts";
+import { unpack } from "../../src/backups/postgresql/unpack.ts";
+import type { Repository } from "../../src/backups/repository.ts";
+import type { BackupRecord } from "../../src/domain/backup.ts";
+import { removeTree } from "../../src/runtime/files.ts";
+import { passStraight } from "../../src/runtime/pass-straight.ts";
+import { findProgram } from "../../src/runtime/process.ts";
+
+const skip = (await findProgram("zstd")) === null && "zstd is not installed";
+const root = await mkdtemp(join(tmpdir(), "outlast-unpack-"));
+after(() => removeTree(root));
+await writeFile(join(root, "file"), "contents");
+
+/** `script` writes the stored backup. Returns the contents of the restored file. */
+async function unpacked(script: string): Promise<string> {
+  const folder = await mkdtemp(join(root, "restored-"));
+  const stream: Repository["stream"] = (_snapshot, _file, to, options) =>
+    passStraight({ argv: ["sh", "-c", `cd "$1" && ${script}`, "sh", root] }, to, options);
+  const task = { repository: { stream }, folder, signal: AbortSignal.timeout(60_000), progress: () => {} };
+  const record = { id: "backup", snapshot: "snapshot", file: PACKED_FILE } as BackupRecord;
+  await unpack(record, folder, task as unknown as Parameters<typeof unpack>[2]);
+  return await readFile(join(folder, "file"), "utf8");
+}
+
+test("padding that tar leaves unread after the end of the archive is not an error", { skip }, async () => {
+  // More padding than a pipe holds, so that tar always exits first.
+  assert.equal(await unpacked("tar --create --blocking-factor=8192 file | zstd -q"), "contents");
+});
+
+test("a failure of zstd is reported by name, although tar succeeds", { skip }, async () => {
+  await assert.rejects(
+    unpacked("tar --create file | zstd -q && tar --create file | zstd -q | head -c 20"),
+    /zstd exited with status 1/,
+  );
+});
