@@ -14,6 +14,7 @@ import { instantOf, microsOf } from "../instant.ts";
 import { NO_STEPS } from "../steps.ts";
 import { type Isolated, notStarted, type Place, startIsolated, withOwnFolder } from "./isolated-server.ts";
 import type { RecoveryTarget } from "./recovery-target.ts";
+import { repairUnloggedSequences } from "./unlogged-sequences.ts";
 import { historyFile } from "../../engines/postgresql/history.ts";
 
 type RollTask = RestoreTask & Place;
@@ -84,6 +85,8 @@ export async function rollForward(
             isStandby ? await pausedAt(running, replay, task) : await promotedAt(running, folder),
             folder,
           );
+    if (replay !== null && !isStandby)
+      await repairUnloggedSequences(folder, () => running.client.query("checkpoint"));
     // A standby stays in recovery, so there is no finished state to resume from.
     if (!isStandby) await steps.note("whole", JSON.stringify(recovered));
     const found = await contents(running, task);

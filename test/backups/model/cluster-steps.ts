@@ -2,6 +2,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import { repairUnloggedSequences } from "../../../src/backups/postgresql/unlogged-sequences.ts";
 import { asOrdinaryUser } from "../../../src/linux/ordinary-user.ts";
 import { runOk } from "../../../src/runtime/process.ts";
 import { archive, baseBackup, hasWal, resumeBackups, stopArchiver } from "./backup-steps.ts";
@@ -105,6 +106,8 @@ async function takeOver(
     throw new Error(`the new primary does not have the data of ${head.name}`);
   await useSource(cluster, server);
   cluster.term = await beginTerm(world, server, parent);
+  // An archiver that is connected to the promoted standby follows it to the new timeline.
+  if (cluster.archiver !== null) cluster.spoolTerm = cluster.term;
   if (!(await hasWal(server, cluster.term.forkLsn + 1, (await server.lsn("pg_current_wal_flush_lsn()")) - 1)))
     world.violations.add(
       `the first WAL of timeline ${cluster.term.timeline} was removed before it could be archived`,
@@ -122,6 +125,8 @@ async function promote(server: Server): Promise<Server> {
     "the promotion",
     async () => (await server.sql("select pg_is_in_recovery()")).join() === "false",
   );
+  // A bug of PostgreSQL, in a promotion that Outlast has no part in.
+  await repairUnloggedSequences(server.data, () => server.sql("checkpoint"));
   await server.sql("alter system reset primary_conninfo");
   return server;
 }

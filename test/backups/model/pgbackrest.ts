@@ -3,6 +3,7 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
+import { repairUnloggedSequences } from "../../../src/backups/postgresql/unlogged-sequences.ts";
 import { asOrdinaryUser } from "../../../src/linux/ordinary-user.ts";
 import { clearFolder, listFolder, makeFolder, removeTree } from "../../../src/runtime/files.ts";
 import { runOk } from "../../../src/runtime/process.ts";
@@ -101,6 +102,7 @@ export function openPgbackrest(program: string, bin: string, root: string): Pgba
       );
       const server = await startServer(bin, data, ["hot_standby=off", "archive_mode=off"]);
       try {
+        await repairUnloggedSequences(data, () => server.sql("checkpoint"));
         return isDeepStrictEqual(await server.digest(), commit.digest);
       } finally {
         await server.crash();

@@ -25,7 +25,7 @@ max_wal_size = 1GB
 wal_retrieve_retry_interval = 50ms
 `;
 
-/** Sequences count by name only, because recovery moves them ahead. Unlogged tables are empty after recovery. */
+/** Sequences must have their row, but recovery moves its value ahead. Unlogged tables are empty after recovery. */
 const DIGEST_FUNCTION = `create function digest() returns text language plpgsql as $$
 declare r record; rows text; result text := '';
 begin
@@ -35,6 +35,8 @@ begin
     rows := '';
     if r.relkind = 'r' and r.relpersistence = 'p' then
       execute format('select count(*) || '':'' || md5(coalesce(string_agg(t::text, '','' order by t::text), '''')) from %I t', r.relname) into rows;
+    elsif r.relkind = 'S' then
+      execute format('select count(*) from %I', r.relname) into rows;
     end if;
     result := result || format('%s(%s)%s[%s] ', r.relname, (select string_agg(attname, ',' order by attnum) from pg_attribute
       where attrelid = r.oid and attnum > 0 and not attisdropped), r.spcname, rows);

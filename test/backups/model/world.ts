@@ -32,7 +32,7 @@ export interface Cluster {
   source: Server;
   archiver: Archiver | null;
   readonly spool: string;
-  /** The term in which the archiver that last used the spool directory was started. */
+  /** The latest term of the source of the archiver that last used the spool directory. */
   spoolTerm: Term;
 }
 

@@ -1,0 +1,33 @@
+// Unlogged sequences that were created after the base backup, which some PostgreSQL releases corrupt at the end of recovery.
+import assert from "node:assert/strict";
+import { mkdir } from "node:fs/promises";
+import { test } from "node:test";
+import pg from "pg";
+import { startRig } from "./archiver-rig.ts";
+import { restored } from "./restore-rig.ts";
+
+test("unlogged sequences work after a restore, in every tablespace", async () => {
+  await using rig = await startRig(69);
+  await using archive = await rig.archive();
+  const server = await rig.primary();
+  await using archiver = await archive.follow(server);
+  await archive.take(server);
+  await mkdir(`${server.data}.space`, 0o700);
+  await server.sql(
+    `create tablespace space location '${server.data}.space'`,
+    "create database spaced tablespace space",
+    "create unlogged table scratch (id serial primary key)",
+    "create unlogged sequence tickets start 42",
+  );
+  const spaced = new pg.Client({ host: server.host, port: server.port, user: "admin", database: "spaced" });
+  await spaced.connect();
+  await spaced.query("create unlogged sequence tickets start 7").finally(() => spaced.end());
+  await archiver.ship();
+  const { answers } = await restored(
+    archive,
+    "postgres: select (select last_value from scratch_id_seq) || ',' || (select last_value from tickets)",
+    "--ask",
+    "spaced: select last_value from tickets",
+  );
+  assert.deepEqual(answers, ["1,42", "7"]);
+});
