@@ -1,9 +1,11 @@
 // What the archiver records across promotions, lost primaries and rolled-back servers.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
+import { branchText } from "../../src/backups/branch.ts";
 import { microsOf } from "../../src/backups/instant.ts";
+import type { BackupRecord } from "../../src/domain/backup.ts";
 import { OutlastError } from "../../src/domain/outcome.ts";
-import { churn, nameOf, replayed, type Rig, SEGMENT_BYTES, startRig } from "./archiver-rig.ts";
+import { churn, nameOf, replayed, type Rig, SEGMENT_BYTES, type Server, startRig } from "./archiver-rig.ts";
 
 const FIRST = "1@0/0";
 let rig: Rig;
@@ -122,6 +124,39 @@ test("two promotions at the same LSN are different branches, and each is recogni
   assert.match(names[1]?.replace(names[0] ?? "", "") ?? "", /^~\w+$/);
   assert.deepEqual(names.slice(2), names.slice(0, 2));
   assert.equal(nameOf(await archive.take(one)), names[0]);
+});
+
+test("a standby that is promoted before its timeline's first mark descends from the right twin", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  await primary.set("wal_keep_size", "64MB");
+  const one = await rig.standby(primary);
+  await primary.stop();
+  await one.stop();
+  const two = await rig.clone(one);
+  await one.start();
+  const heirs = [];
+  for (const server of [one, two]) {
+    await server.sql("select pg_promote()");
+    const heir = await rig.standby(server);
+    await server.write();
+    await replayed(heir, server);
+    await heir.sql("select pg_promote()");
+    await server.write();
+    heirs.push(heir);
+  }
+  const [ofOne = one, ofTwo = two] = heirs;
+  const archived = async (server: Server) => {
+    await using archiver = await archive.follow(server);
+    return await archiver.ship();
+  };
+  const ancestorOf = ({ branch }: BackupRecord) => branchText(branch?.slice(0, -1) ?? []);
+  const first = nameOf(await archived(one));
+  const second = ancestorOf(await archive.take(ofTwo));
+  assert.match(second.replace(first, ""), /^~\w+$/, "its own ancestor has not been archived");
+  assert.equal(ancestorOf(await archived(ofTwo)), second);
+  assert.equal(nameOf(await archived(two)), second);
+  assert.equal(ancestorOf(await archived(ofOne)), first, "although the other twin was archived later");
 });
 
 test("a server that was rolled back gets a new tag from a base backup and the archiver alike", async () => {

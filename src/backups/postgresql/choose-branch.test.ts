@@ -37,7 +37,15 @@ function chosen(
   known: readonly Known[],
   verdicts: Readonly<Record<string, boolean>> = {},
 ): string {
-  const state = { history: branchOf(history), position: 0x900, isPrimary: true, startedAt: "1", ...server };
+  const state = {
+    history: branchOf(history),
+    position: 0x900,
+    isPrimary: true,
+    startedAt: "1",
+    segmentBytes: 0x1000,
+    restoredTimelines: 0,
+    ...server,
+  };
   const compared = probesFor(state, known).flatMap((probe) => {
     const matches = verdicts[branchText(probe.branch)];
     return matches === undefined ? [] : [{ ...probe, matches }];
@@ -70,6 +78,28 @@ test("the only known ancestor is trusted, and of several the one that this histo
   assert.equal(chosen(history, {}, RIVALS.slice(1), { "1@0/0~b": false }), "1@0/0~b+2@0/400");
   assert.equal(chosen(history, {}, RIVALS, { "1@0/0~b": false }), history);
   assert.equal(chosen(history, {}, [batch(history, 0x400, 0x500, 0), ...RIVALS]), history);
+});
+
+const TWINS = [batch("1@0/0+2@0/100", 0, 0x800, 1), batch("1@0/0+2@0/100~b", 0, 0x800, 2)];
+const AFTER_TWINS = "1@0/0+2@0/100+3@0/400";
+const NEW_ANCESTOR = /^1@0\/0\+2@0\/100~\w{8}\+3@0\/400$/;
+
+test("of twin ancestors without a mark before the fork, the archived WAL decides, and nothing is guessed", () => {
+  assert.equal(chosen(AFTER_TWINS, {}, TWINS, { "1@0/0+2@0/100": true }), AFTER_TWINS);
+  const unproven = chosen(AFTER_TWINS, {}, TWINS);
+  assert.match(unproven, NEW_ANCESTOR);
+  assert.equal(chosen(AFTER_TWINS, {}, [...TWINS, batch(unproven, 0x400, 0x500, 0)]), unproven);
+});
+
+test("the only known twin is refuted by its WAL, unless a restore or a known descendant vouches for it", () => {
+  const [known, refuted] = [TWINS.slice(0, 1), { "1@0/0+2@0/100": false }];
+  assert.match(chosen(AFTER_TWINS, {}, known, refuted), NEW_ANCESTOR);
+  assert.equal(chosen(AFTER_TWINS, {}, known), AFTER_TWINS);
+  assert.equal(chosen(AFTER_TWINS, { restoredTimelines: 2 }, known, refuted), AFTER_TWINS);
+  assert.equal(
+    chosen(AFTER_TWINS, {}, [...known, batch(AFTER_TWINS, 0x400, 0x500, 3)], refuted),
+    AFTER_TWINS,
+  );
 });
 
 test("archiving resumes at the fork point, however far an abandoned timeline went", () => {

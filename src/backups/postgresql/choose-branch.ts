@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import type { BackupRecord, Branch } from "../../domain/backup.ts";
 import { branchText, lastTimeline, sharedUntil } from "../branch.ts";
 import { microsOf } from "../instant.ts";
-import { rangeOfMark, type WalRange } from "./mark.ts";
+import { markedFrom, rangeOfMark, type WalRange } from "./mark.ts";
 
 export interface ServerHistory {
   /** Without tags. */
@@ -15,6 +15,9 @@ export interface ServerHistory {
   readonly position: number;
   readonly isPrimary: boolean;
   readonly startedAt: string;
+  readonly segmentBytes: number;
+  /** How many timelines at the start of the history a restore has labelled with their tags. */
+  readonly restoredTimelines: number;
 }
 
 /** A base backup or an archive batch of the server's cluster. */
@@ -40,27 +43,44 @@ function commonHistory(branch: Branch, history: Branch): number {
 
 export interface Probe extends WalRange {
   readonly branch: Branch;
-  readonly mark: string;
+  /** The mark that the range has on that branch, or the archive batch from which to compute it. */
+  readonly expected: string | Known;
 }
 
-/** For each known branch that could be the server's or one of its ancestors, the last mark that the server's WAL reaches. */
-export function probesFor({ history, position }: ServerHistory, known: readonly Known[]): Probe[] {
+/** A record's own mark if the server's history contains it; else, for a batch that continues past the next fork, the WAL before that fork. */
+function probeOf({ history, position, segmentBytes }: ServerHistory, record: Known): Probe | null {
+  const { kind, branch, mark = null } = record;
+  const range = rangeOfMark(mark ?? "");
+  if (mark === null || range === null || commonHistory(branch, history) < branch.length) return null;
+  const fork = history[branch.length]?.from;
+  if (range.to <= (fork ?? position)) return { ...range, branch, expected: mark };
+  if (fork === undefined || kind !== "log") return null;
+  const from = Math.max(record.from, markedFrom(branch, fork, segmentBytes));
+  return from < fork ? { from, to: fork, branch, expected: record } : null;
+}
+
+/** For each known branch that could be the server's or one of its ancestors, the last range that both have. */
+export function probesFor(server: ServerHistory, known: readonly Known[]): Probe[] {
+  const { history, restoredTimelines } = server;
   const probes = new Map<string, Probe>();
-  for (const { branch, mark = null } of known) {
-    const range = mark === null ? null : rangeOfMark(mark);
-    if (mark === null || range === null || commonHistory(branch, history) < branch.length) continue;
-    if (range.to > (history[branch.length]?.from ?? position)) continue;
-    const name = branchText(branch);
-    if (range.to > (probes.get(name)?.to ?? 0)) probes.set(name, { ...range, branch, mark });
+  for (const probe of known.flatMap((record) => probeOf(server, record) ?? [])) {
+    const name = branchText(probe.branch);
+    if (probe.to > (probes.get(name)?.to ?? 0)) probes.set(name, probe);
   }
-  const all = [...probes.values()];
-  const hasRival = ({ branch }: Probe) =>
+  const hasRival = (branch: Branch) =>
     known.some(
       (other) =>
         commonHistory(other.branch, branch) === branch.length &&
         branchText(other.branch.slice(0, branch.length)) !== branchText(branch),
     );
-  return all.filter((probe) => probe.branch.length === history.length || hasRival(probe));
+  // A restore changes CREATE TABLESPACE records, and leaves no label if it followed only the first timeline. Those ancestors are
+  // compared only if there is a choice. Any other may be the twin of a timeline that was never archived.
+  const isUnconfirmed = ({ length }: Branch) =>
+    length > Math.max(1, restoredTimelines) &&
+    !known.some(({ branch }) => commonHistory(branch, history) > length);
+  return [...probes.values()].filter(
+    ({ branch }) => branch.length === history.length || hasRival(branch) || isUnconfirmed(branch),
+  );
 }
 
 /** A probe whose range the server still had. */
@@ -96,9 +116,8 @@ function chooseTag(
 ): string {
   const byTag = Map.groupBy(candidates, ({ branch }) => branch[at]?.tag ?? "");
   const isLast = at === history.length - 1;
-  // A restore changes CREATE TABLESPACE records, so the WAL of an ancestor is compared only if there is a choice.
-  if (byTag.size === 0 || (byTag.size === 1 && !isLast)) return [...byTag.keys()][0] ?? "";
-  const [best] = [...byTag]
+  if (byTag.size === 0) return "";
+  const [best, second] = [...byTag]
     .flatMap(([tag, records]) => {
       const name = branchText(records[0]?.branch.slice(0, at + 1) ?? []);
       const result = compared.find(({ branch }) => branchText(branch) === name);
@@ -112,7 +131,9 @@ function chooseTag(
       };
     })
     .toSorted((a, b) => b.depth - a.depth || b.matchedTo - a.matchedTo || b.archivedUs - a.archivedUs);
-  if (best !== undefined) return best.tag;
+  // Nothing tells from which of several twins the server descends. A guess would offer a restore that replays the wrong one's WAL.
+  const isGuess = !isLast && second !== undefined && best?.depth === at + 1 && best.matchedTo === 0;
+  if (best !== undefined && !isGuess) return best.tag;
   // The archiver and a base backup arrive at the same tag independently. A snapshot with memory repeats the start time.
   let tag = startedAt;
   do tag = createHash("sha256").update(tag).digest("hex").slice(0, 8);

@@ -1,6 +1,7 @@
 // Finds the branch that a server is on, by its timeline history and by comparing its WAL with the marks in the catalogue.
 import type { BackupRecord, Branch } from "../../domain/backup.ts";
 import { lastTimeline } from "../branch.ts";
+import { type ArchiveReader, archivedMark } from "./archived-mark.ts";
 import { chooseBranch, type Compared, type Known, knownOf, probesFor } from "./choose-branch.ts";
 import { markOf } from "./mark.ts";
 import { identifySystem, readWal, timelineHistory } from "./replication.ts";
@@ -17,23 +18,27 @@ export interface Identified {
 export async function identifyBranch(
   source: Source,
   records: readonly BackupRecord[],
-  signal: AbortSignal,
+  reader: ArchiveReader,
 ): Promise<Identified> {
-  const { cluster, startedAt } = source.facts;
+  const { cluster, startedAt, segmentBytes } = source.facts;
   const role = await askRow<{ isPrimary: boolean }>(source, 'select not pg_is_in_recovery() as "isPrimary"');
   const { timeline, position } = await identifySystem(source);
   const { history, restoredFrom } = await timelineHistory(source, timeline);
-  const server = { ...role, history, position, startedAt };
-  const known = knownOf(records, cluster, server.history);
+  const known = knownOf(records, cluster, history);
   // A restore may end before every mark of the branch it follows, so marks alone cannot tell its ancestors from their twins.
   const ancestors = restoredFrom.slice(0, history.length - 1);
+  const server = { ...role, history, position, startedAt, segmentBytes, restoredTimelines: ancestors.length };
   const candidates = known.filter(({ branch }) =>
     ancestors.every(({ tag }, at) => tag === (branch[at]?.tag ?? tag)),
   );
   const compared: Compared[] = [];
   for (const probe of probesFor(server, candidates)) {
-    const bytes = await readWal(source, lastTimeline(probe.branch).timeline, probe, signal);
-    if (bytes !== null) compared.push({ ...probe, matches: markOf(bytes, probe.from) === probe.mark });
+    const bytes = await readWal(source, lastTimeline(probe.branch).timeline, probe, reader.signal);
+    if (bytes === null) continue;
+    const { expected } = probe;
+    const mark =
+      typeof expected === "string" ? expected : await archivedMark(reader, expected, probe, segmentBytes);
+    if (mark !== null) compared.push({ ...probe, matches: markOf(bytes, probe.from) === mark });
   }
   return { branch: chooseBranch(server, candidates, compared), position, known };
 }

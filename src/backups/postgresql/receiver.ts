@@ -34,7 +34,7 @@ export async function startReceiver(
   const { folder, signal, progress } = task;
   const { cluster, version, admin, segmentBytes } = source.facts;
   const retained = await ensureSlot(source, progress);
-  const server = await identifyBranch(source, records, signal);
+  const server = await identifyBranch(source, records, task);
   const wanted = Math.min(
     Math.max(resumePoint(server.branch, server.known) ?? retained, floor),
     server.position,

@@ -48,7 +48,7 @@ export async function takeCopy(task: TakeTask): Promise<BackupRecord> {
   if (warning !== null) progress(warning);
   await using _held = await holdWal(source, progress);
   // Before the backup: its checkpoint may remove the WAL that is compared.
-  const { branch } = await identifyBranch(source, records, signal);
+  const { branch } = await identifyBranch(source, records, task);
   const { version, tablespaces, summarizes, checksums } = source.facts;
   if (!checksums) progress(WITHOUT_CHECKSUMS);
   const { programs } = orThrow(await provisionPostgresql(version.split(".")[0] ?? null, signal, task));
@@ -192,9 +192,10 @@ function partBytesOf(text: string): number {
 }
 
 /** A standby can follow a timeline switch during its backup. */
-async function branchAfter({ source, branch, repository, workload, signal }: CopyTask): Promise<Branch> {
+async function branchAfter(task: CopyTask): Promise<Branch> {
+  const { source, branch, repository, workload, signal } = task;
   if ((await identifySystem(source)).timeline === lastTimeline(branch).timeline) return branch;
-  return (await identifyBranch(source, await repository.records(workload, signal), signal)).branch;
+  return (await identifyBranch(source, await repository.records(workload, signal), task)).branch;
 }
 
 async function sample(moments: Moments, signal: AbortSignal): Promise<Moment[]> {

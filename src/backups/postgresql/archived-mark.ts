@@ -1,0 +1,46 @@
+// Computes the mark of a range of WAL from the archive batch that contains it.
+import type { BackupRecord } from "../../domain/backup.ts";
+import { OutlastError } from "../../domain/outcome.ts";
+import type { Surroundings } from "../contract.ts";
+import { LOG_FOLDER } from "./fetch-wal.ts";
+import { markOf, type WalRange } from "./mark.ts";
+import { segmentName, segmentStart } from "./segments.ts";
+
+export type ArchiveReader = Pick<Surroundings, "repository" | "signal" | "progress">;
+
+async function readSegment({ repository, signal }: ArchiveReader, snapshot: string, name: string) {
+  const pieces: Buffer[] = [];
+  async function* through(stored: AsyncIterable<Buffer>) {
+    for await (const piece of stored) {
+      pieces.push(piece);
+      yield piece;
+    }
+  }
+  const discard = { argv: ["sh", "-c", "exec cat >/dev/null"] };
+  await repository.stream(snapshot, `/${LOG_FOLDER}/${name}`, discard, { signal, through });
+  return Buffer.concat(pieces);
+}
+
+/** The range lies within one segment. Null, with a warning, if the batch is unreadable: that must not stop new backups. */
+export async function archivedMark(
+  reader: ArchiveReader,
+  batch: BackupRecord,
+  { from, to }: WalRange,
+  segmentBytes: number,
+): Promise<string | null> {
+  const start = segmentStart(from, segmentBytes);
+  const name = segmentName(batch.line, from, segmentBytes);
+  let why = "";
+  // The segment in which a batch ends is usually partial.
+  for (const file of batch.to < start + segmentBytes ? [`${name}.partial`, name] : [name])
+    try {
+      const segment = await readSegment(reader, batch.snapshot, file);
+      return markOf(segment.subarray(from - start, to - start), from);
+    } catch (cause) {
+      if (reader.signal.aborted || !(cause instanceof OutlastError)) throw cause;
+      if (cause.failure.code === "REPOSITORY_UNREACHABLE") throw cause;
+      why ||= cause.failure.what;
+    }
+  reader.progress(`warning: WAL segment ${name} cannot be read from batch ${batch.id}: ${why}`);
+  return null;
+}
