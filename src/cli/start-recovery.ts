@@ -14,6 +14,7 @@ import { provideTools } from "../linux/tools.ts";
 import type { Rules } from "../recovery/rules.ts";
 import { openEtcdStore } from "../store/etcd/store.ts";
 import { cacheFolder, etcdPlaces } from "./folders.ts";
+import { walArchiveOf } from "./wal-archive.ts";
 
 type Given = Omit<
   RecoveryAgentOptions,
@@ -41,6 +42,7 @@ export async function startRecovery(
   return await startRecoveryAgent({
     ...given,
     ...store,
+    walArchive: walArchiveOf(given.plan, log),
     startFence: async (place) =>
       fence(
         await startKernelFence({

@@ -20,6 +20,7 @@ import { type ColdData, startColdData } from "./cold.ts";
 import type { DataMember } from "./data-member.ts";
 import { emptyMember } from "./empty.ts";
 import type { AgentMemory } from "./memory.ts";
+import { type Rejoin, type RejoinOptions, startRejoin } from "./rejoin.ts";
 import { startWishes } from "./wishes.ts";
 
 export type MemberAction =
@@ -29,7 +30,8 @@ export type MemberAction =
   /** For the workflow of that id. */
   | { readonly do: "restore" | "empty"; readonly flow: string };
 
-export interface MemberActionsOptions {
+export interface MemberActionsOptions
+  extends Pick<RejoinOptions, "walArchive" | "isReseedManual" | "problems"> {
   readonly engine: Engine;
   readonly member: DataMember;
   readonly memory: AgentMemory;
@@ -53,6 +55,7 @@ export interface MemberActionsOptions {
 
 export interface MemberActions extends Pick<ColdData, "restoredFor"> {
   offer(action: MemberAction): void;
+  readonly rejoined: Rejoin["resolved"];
   /** A seal has begun and not come to its end. */
   sealing(): boolean;
   /** How often the names that the engine waits for have been changed; null: they are being changed, or are about to be. */
@@ -83,9 +86,11 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
   let naming = false;
   let namings = 0;
   const cold = startColdData({ ...options, ask });
+  const rejoin: Rejoin = startRejoin({ ...options, ask, isSuperseded: () => wishes.next() !== null });
   const attaching = startAttaching({
     ...options,
     ask,
+    rejoin,
     setAside: options.isCold ? cold.setAside : null,
     onFollows(returned) {
       sealing = false;
@@ -191,6 +196,7 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
 
   return {
     offer: wishes.offer,
+    rejoined: rejoin.resolved,
     restoredFor: cold.restoredFor,
     sealing: () => sealing,
     namings: () => (naming || wishes.next()?.do === "names" ? null : namings),

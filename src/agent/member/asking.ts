@@ -13,14 +13,20 @@ export interface AskingOptions {
   readonly signal: AbortSignal;
 }
 
+export interface Refused<Code> {
+  readonly refused: Code;
+  readonly what: string;
+}
+
 export interface Asking {
-  perform(action: ReplicationAction, limitMs?: number): Promise<Proof>;
-  /** Comes to the code of its refusal when that is one of these. */
+  /** `cancel` ends it early. */
+  perform(action: ReplicationAction, limitMs?: number, cancel?: AbortSignal): Promise<Proof>;
+  /** Returns the refusal if its code is one of these. */
   performUnless<Code extends Curable>(
     refusals: readonly Code[],
     action: ReplicationAction,
     limitMs?: number,
-  ): Promise<Proof | Code>;
+  ): Promise<Proof | Refused<Code>>;
   /** With its whole log replayed, unless it is a delayed standby. */
   wholeView(limitMs?: number): Promise<ReplicationView>;
   /** A primary that is one no more: stopped, and what starts again is a standby of nobody. */
@@ -53,11 +59,14 @@ export function askMember({ site, member, clock, signal }: AskingOptions): Askin
   const asking: Asking = {
     within,
     notYet,
-    perform: async (action, limitMs = QUICK_MS) => proofOf(await member.perform(action, within(limitMs))),
+    perform: async (action, limitMs = QUICK_MS, cancel = signal) =>
+      proofOf(await member.perform(action, AbortSignal.any([within(limitMs), cancel]))),
     async performUnless(refusals, action, limitMs = QUICK_MS) {
       const outcome = await member.perform(action, within(limitMs));
-      const code = outcome.kind === "failed" ? outcome.failure.code : null;
-      return refusals.find((refusal) => refusal === code) ?? proofOf(outcome);
+      if (outcome.kind !== "failed") return proofOf(outcome);
+      const { code, what } = outcome.failure;
+      const refused = refusals.find((refusal) => refusal === code);
+      return refused === undefined ? proofOf(outcome) : { refused, what };
     },
     async wholeView(limitMs = QUICK_MS) {
       const untilMs = clock.nowMs() + limitMs;

@@ -4,14 +4,23 @@
 //   look at both logs ─► its log goes on from ours ──────────────► follow
 //                     ├► ours has more ─► tell what only we have ─► rewind
 //                     └► no data, or a rewind can't help ─────────► copy
+//   the primary has removed WAL that it needs ───────────────────► the WAL archive, or copy (rejoin.ts)
 import { join } from "node:path";
 import { OutlastError } from "../../domain/outcome.ts";
-import type { Arriving, Engine, MemberSpec, Proof, ReplicationView } from "../../engines/contract.ts";
+import type {
+  Arriving,
+  Curable,
+  Engine,
+  MemberSpec,
+  Proof,
+  ReplicationView,
+} from "../../engines/contract.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import { makeFolder } from "../../runtime/files.ts";
-import { type Asking, COPY_MS, DEMOTE_GRACE_MS, QUICK_MS, REPLAY_MS } from "./asking.ts";
+import { type Asking, COPY_MS, DEMOTE_GRACE_MS, QUICK_MS, type Refused, REPLAY_MS } from "./asking.ts";
 import type { DataMember } from "./data-member.ts";
 import type { AgentMemory } from "./memory.ts";
+import type { Rejoin, Stranded } from "./rejoin.ts";
 import { type Attachment, attachmentOf } from "./report.ts";
 
 export interface AttachingOptions {
@@ -20,6 +29,7 @@ export interface AttachingOptions {
   readonly memory: AgentMemory;
   readonly spec: MemberSpec;
   readonly ask: Asking;
+  readonly rejoin: Rejoin;
   /** What only this site has is written there before it is rewound. */
   readonly divergentFolder: string;
   /** Keeps data that a copy would replace. null: what it alone has was never acknowledged. */
@@ -52,10 +62,10 @@ type Attach = (
   source: Source,
   epoch: number,
   how: Attachment,
-) => Promise<Pick<Proof, "what" | "copiedBytes" | "divergent">>;
+) => Promise<Pick<Proof, "what" | "copiedBytes" | "divergent"> & { readonly reseeded?: boolean }>;
 
 export function startAttaching(options: AttachingOptions): Attaching {
-  const { engine, member, memory, spec, ask, clock, signal } = options;
+  const { engine, member, memory, spec, ask, rejoin, clock, signal } = options;
   let copying: (Copying & { readonly atMs: number }) | null = null;
 
   async function lookAt(source: Source): Promise<ReplicationView> {
@@ -81,21 +91,32 @@ export function startAttaching(options: AttachingOptions): Attaching {
     ): Promise<string> => {
       const tookMs = Math.round(clock.nowMs() - fromMs);
       const attached = { epoch, source: primary, how, what, tookMs, copiedBytes };
+      rejoin.resolved();
       options.onFollows({ epoch, divergent, what });
       await memory.change(() => ({ following: { epoch, source: primary }, attached }));
       return what;
     };
     if (fits && member.process() !== null) {
       const proof = await stream(source);
-      if (proof !== null) return await follows("follow", proof.what, 0, 0);
+      if (!("refused" in proof)) return await follows("follow", proof.what, 0, 0);
     }
     const own = await ownView();
     const how = attachmentOf(own, await lookAt(source), epoch, source.address);
     if (own !== null && !own.inRecovery && (how.kind === "follow" || how.kind === "wait")) await ask.demote();
     try {
-      const { what, copiedBytes = null, divergent = null } = await ATTACH[how.kind](source, epoch, how);
+      const attached = await ATTACH[how.kind](source, epoch, how);
+      const { what, copiedBytes = null, divergent = null, reseeded = false } = attached;
       // A beginning of the primary's log has nothing that is not there; a copy replaced whatever there was.
-      return await follows(how.kind, what, copiedBytes, how.kind === "follow" ? 0 : divergent);
+      return await follows(
+        reseeded ? "seed" : how.kind,
+        what,
+        copiedBytes,
+        how.kind === "follow" ? 0 : divergent,
+      );
+    } catch (cause) {
+      if (cause instanceof OutlastError && cause.failure.code === "REPLICATION_STOPPED")
+        rejoin.stopped(`replication from ${primary} has stopped: ${cause.failure.what}`);
+      throw cause;
     } finally {
       if (!signal.aborted) member.start(); // also what could not be rewound: as it was, following nobody
     }
@@ -107,11 +128,12 @@ export function startAttaching(options: AttachingOptions): Attaching {
     return await ask.wholeView(REPLAY_MS);
   }
 
-  /** null: it has more than the source. */
-  async function stream(source: Source): Promise<Proof | null> {
-    const streams = await ask.performUnless(["TURNED_AWAY", "HAS_MORE"], { kind: "follow", source });
-    if (streams === "HAS_MORE") return null;
-    if (streams !== "TURNED_AWAY") return streams;
+  async function stream(source: Source): Promise<Proof | Refused<Curable>> {
+    const streams = await ask.performUnless(["TURNED_AWAY", "HAS_MORE", "WAL_REMOVED"], {
+      kind: "follow",
+      source,
+    });
+    if (!("refused" in streams) || streams.refused !== "TURNED_AWAY") return streams;
     // Stopped it forgets what it has heard of, or has half of.
     try {
       await member.stop(DEMOTE_GRACE_MS);
@@ -133,7 +155,7 @@ export function startAttaching(options: AttachingOptions): Attaching {
       copying = null;
     }
   };
-  const copy: Attach = async (source, epoch) => {
+  const copy = async (source: Source, epoch: number, cancel = signal) => {
     await member.stop(DEMOTE_GRACE_MS);
     if (await member.hasData()) await options.setAside?.();
     // Before any of it is here: a copy of this epoch follows nothing older.
@@ -141,19 +163,39 @@ export function startAttaching(options: AttachingOptions): Attaching {
       sealedEpoch: Math.max(known.sealedEpoch, epoch),
       following: { epoch, source: source.name },
     }));
-    return await arriving(source.name, (arrives) =>
-      ask.perform({ kind: "reseed", source, arrives }, COPY_MS),
+    const copied = await arriving(source.name, (arrives) =>
+      ask.perform({ kind: "reseed", source, arrives }, COPY_MS, cancel),
     );
+    return { ...copied, reseeded: true };
   };
-  const rewind: Attach = async (source, epoch, how) => {
+  const recover = (stranded: Stranded, source: Source, epoch: number) =>
+    rejoin.recover(stranded, source, epoch, async (cancel) => {
+      const { following } = memory.now();
+      try {
+        return await copy(source, epoch, cancel);
+      } catch (cause) {
+        await memory.change(() => ({ following })); // the old data is still here
+        throw cause;
+      }
+    });
+  const rewind: Attach = async (source, epoch) => {
+    // Each attempt would start the data alone and write another file of divergent writes.
+    const known = rejoin.failedRewind(epoch);
+    if (known !== null) return await recover(known, source, epoch);
     await member.stop(DEMOTE_GRACE_MS);
     await makeFolder(options.divergentFolder);
     const name = `${clock.wall().replaceAll(":", "-")}-before-epoch-${epoch}.txt`;
     const divergentFile = join(options.divergentFolder, name);
     const rewound = await arriving(source.name, (arrives) =>
-      ask.performUnless(["HISTORIES_ALIKE"], { kind: "rewind", source, divergentFile, arrives }, COPY_MS),
+      ask.performUnless(
+        ["HISTORIES_ALIKE", "WAL_REMOVED"],
+        { kind: "rewind", source, divergentFile, arrives },
+        COPY_MS,
+      ),
     );
-    return rewound === "HISTORIES_ALIKE" ? await copy(source, epoch, how) : rewound;
+    if (!("refused" in rewound)) return rewound;
+    const kind = rewound.refused === "WAL_REMOVED" ? "not-rewindable" : "unusable";
+    return await recover({ kind, cause: `it cannot be rewound: ${rewound.what}` }, source, epoch);
   };
   const because = (how: Attachment): string => ("because" in how ? how.because : how.kind);
   const ATTACH: Readonly<Record<Attachment["kind"], Attach>> = {
@@ -167,14 +209,21 @@ export function startAttaching(options: AttachingOptions): Attaching {
         next: "look where this data comes from; nothing was changed",
       });
     },
-    seed: copy,
+    seed: async (source, epoch, how) => {
+      if (((await engine.writtenBy?.(spec.dataFolder)) ?? null) === null) return await copy(source, epoch);
+      const cause = (await member.hasData())
+        ? because(how)
+        : "a rewind or reseed of its data did not complete";
+      return await recover({ kind: "unusable", cause }, source, epoch);
+    },
     follow: async (source, epoch, how) => {
       const proof = await stream(source);
-      if (proof !== null) return { ...proof, copiedBytes: 0 };
-      const promoted = (await lookAt(source)).epochs.at(-1)?.epoch === epoch;
-      return promoted
-        ? await rewind(source, epoch, how)
-        : ask.notYet(`it has more than ${source.name}, which is not promoted under epoch ${epoch} yet`);
+      if (!("refused" in proof)) return { ...proof, copiedBytes: 0 };
+      if ((await lookAt(source)).epochs.at(-1)?.epoch !== epoch)
+        return ask.notYet(`${proof.what}; ${source.name} is not promoted under epoch ${epoch} yet`);
+      return proof.refused === "WAL_REMOVED"
+        ? await recover({ kind: "behind", cause: proof.what }, source, epoch)
+        : await rewind(source, epoch, how);
     },
     rewind,
   };

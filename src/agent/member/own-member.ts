@@ -1,5 +1,6 @@
 // The site's own member: how it begins, what it says, what is done to it, and what keeps it as it should be.
 import { join } from "node:path";
+import type { Plan } from "../../domain/plan.ts";
 import type { Engine } from "../../engines/contract.ts";
 import type { Surroundings } from "../loop/hold-site.ts";
 import { replicationOf } from "../loop/options.ts";
@@ -20,6 +21,8 @@ export interface OwnMemberOptions extends Surroundings {
   readonly endReads: MemberActionsOptions["fence"]["endReads"];
   readonly onFollows: MemberActionsOptions["onFollows"];
   readonly bringBackup: MemberActionsOptions["bringBackup"];
+  readonly walArchive: MemberActionsOptions["walArchive"];
+  readonly wholePlan: Plan;
   readonly onLook: LookingOptions["news"];
 }
 
@@ -55,11 +58,14 @@ export function startOwnMember(options: OwnMemberOptions): OwnMember {
     copiesFrom: () => actions.copy()?.source ?? null,
     news: (observed, askedAtMs) => {
       replicas(observed);
+      if (observed.kind === "known" && observed.value.leader !== null) actions.rejoined();
       options.onLook(observed, askedAtMs);
     },
   });
+  const { strategy } = options.wholePlan;
   const actions = startMemberActions({
     ...options,
+    isReseedManual: strategy.kind === "transaction-replication" && strategy.reseed === "manual",
     fence: { endReads: options.endReads },
     acknowledgements,
     isCold: plan.isCold,

@@ -2,7 +2,7 @@
 // there before goes only then.
 import { rename } from "node:fs/promises";
 import { done, type Outcome } from "../../domain/outcome.ts";
-import { makeFolder, readText, removeTree, writeFileAtomic } from "../../runtime/files.ts";
+import { makeFolder, readText, removeTree, sizeOf, writeFileAtomic } from "../../runtime/files.ts";
 import type { Arriving, Bring, Installation, MemberSpec, Proof, ReplicationAction } from "../contract.ts";
 import { lsnOf, postmasterPid, readControlData } from "./control-data.ts";
 import { programOf } from "./launch.ts";
@@ -10,6 +10,7 @@ import { AGENT_ROLE, APPLICATION_DATABASE, layoutOf, OWNER_DATABASE } from "./la
 import { bringInto } from "../bring-into.ts";
 import { refusal } from "../running-member.ts";
 import { refuseRunning, runTool, whereOf } from "../stopped-member.ts";
+import { checkCloneSpace } from "./clone-space.ts";
 import { keptSettings } from "./kept-settings.ts";
 import { newLogFolder } from "./log-folder.ts";
 import { makeRoom, placeOfData, placeOfLog } from "./place.ts";
@@ -77,12 +78,26 @@ const besidePlace = async (dataFolder: string) => `${await placeOfData(dataFolde
 
 async function putInPlace(member: Pick<MemberSpec, "dataFolder" | "yours">, made: string): Promise<void> {
   const { rewinding } = layoutOf(member.dataFolder);
-  const place = await placeOfData(member.dataFolder);
   if (member.yours === true) await putBack(await ownFiles(member.dataFolder), made);
   await dropOwnSettings(made);
-  await removeCluster(place, member.dataFolder);
-  await rename(made, place);
-  await removeTree(rewinding);
+  if (await hasOldData(member.dataFolder)) await writeFileAtomic(rewinding, SWAPPING);
+  await swap(member.dataFolder, made);
+}
+
+/** In the file `rewinding`: the new data is complete, and the old data may be partly removed. */
+const SWAPPING = "swapping\n";
+
+const hasOldData = async (dataFolder: string): Promise<boolean> =>
+  (await sizeOf(`${layoutOf(dataFolder).data}/PG_VERSION`)) !== null;
+
+/** May be repeated after an interruption. */
+async function swap(dataFolder: string, made: string): Promise<void> {
+  const place = await placeOfData(dataFolder);
+  if ((await sizeOf(made)) !== null) {
+    await removeCluster(place, dataFolder);
+    await rename(made, place);
+  }
+  await removeTree(layoutOf(dataFolder).rewinding);
 }
 
 type Founding = readonly (readonly [database: string, statements: readonly string[]])[];
@@ -145,6 +160,8 @@ export async function restore(
     return refusal("DATA_PRESENT", "there is data already", whereOf(member), "start the member instead");
   await makeFolder(member.dataFolder);
   const made = await besidePlace(member.dataFolder);
+  const { rewinding } = layoutOf(member.dataFolder);
+  if ((await readText(rewinding)) === SWAPPING) await writeFileAtomic(rewinding, ""); // `made` is about to be incomplete
   const remove = () => removeCluster(made, member.dataFolder);
   const brought = await bringInto(
     made,
@@ -170,9 +187,17 @@ export async function reseed(
   const stopped = refuseRunning(member, await postmasterPid(member));
   if (stopped.kind !== "done") return stopped;
   await makeFolder(member.dataFolder);
+  if ((await readText(layoutOf(member.dataFolder).rewinding)) === SWAPPING) {
+    await swap(member.dataFolder, await besidePlace(member.dataFolder));
+    // The clone may be of an earlier primary, so it is compared with the source like any other data before it streams.
+    await writeSettings(member, { source: null, acknowledgement: { count: 0, members: [] } });
+    return await stoppedProof("completed an interrupted reseed", installed, member, signal);
+  }
   const theirs = member.yours === true ? await theirFilesOf(member, source, signal) : null;
   if (theirs !== null && theirs.kind !== "done") return theirs;
   const made = await newPlace(member);
+  const fits = (await hasOldData(member.dataFolder)) ? await checkCloneSpace(member, source, signal) : null;
+  if (fits !== null && fits.kind !== "done") return fits;
   const mappings = await tablespaceMappings(member, source, signal);
   if (mappings.kind !== "done") return mappings;
   const logHome = await placeOfLog(member.dataFolder);

@@ -1,6 +1,8 @@
 // A standby streams from another source, or from nobody.
+import { join } from "node:path";
 import { done, type Outcome } from "../../domain/outcome.ts";
 import type { Clock } from "../../runtime/clock.ts";
+import { removeTree } from "../../runtime/files.ts";
 import type {
   Acknowledgement,
   Curable,
@@ -17,9 +19,11 @@ import { UNMARK } from "./divergence.ts";
 import { removeMarks } from "./sites-own.ts";
 import type { Glance } from "./glance.ts";
 import { layoutOf } from "./layout.ts";
+import { ARCHIVE_STAGING } from "./log-folder.ts";
 import { writeSettings } from "./own-files.ts";
 import type { Running } from "./running.ts";
 import { namesText } from "./settings.ts";
+import { meetStreamNeeds, streamNeedsOf } from "./stream-needs.ts";
 import { asksBehind, beginSegment } from "./torn-end.ts";
 import {
   forgetStrangers,
@@ -98,16 +102,29 @@ async function followIfItCan(
   signal: AbortSignal,
 ): Promise<Outcome<Proof>> {
   const look = (withinMs: number) => lookAtBranch(source, member, clock, signal, withinMs);
-  const [theirs, standing] = await Promise.all([look(PROMOTED_WITHIN_MS), standingOf(member)]);
+  const [theirs, standing, needs] = await Promise.all([
+    look(PROMOTED_WITHIN_MS),
+    standingOf(member),
+    streamNeedsOf(running, signal),
+    removeTree(join(layoutOf(member.dataFolder).data, "pg_wal", ARCHIVE_STAGING)), // left by an agent that was killed
+  ]);
   if (theirs.kind !== "done") return theirs;
+  if (needs.kind !== "done") return needs;
   const whyNot = whyNotFrom(standing, own, theirs.value);
   if (whyNot !== null) {
     const cure = whyNot.code === "HAS_MORE" ? `rewind it to ${source.name}` : "stop it and ask again";
     return refusal(whyNot.code, whyNot.what, whereOf(member), cure);
   }
+  const upstream = { ...source, flushed: theirs.value.flushed };
+  const met = await meetStreamNeeds(needs.value, upstream, member, clock, signal);
+  if (met.kind !== "done") {
+    if (met.failure.code !== ("WAL_REMOVED" satisfies Curable) || !needs.value.hasSource) return met;
+    const detached = await turnTo(running, member, null, next, signal); // or its WAL receiver keeps retrying
+    return detached.kind === "done" ? met : detached;
+  }
   const told = await tellOfTimeline(running, member, standing, theirs.value, signal);
   if (told.kind !== "done") return told;
-  const turned = await turnTo(running, member, { ...source, flushed: theirs.value.flushed }, next, signal);
+  const turned = await turnTo(running, member, upstream, next, signal);
   const isAheadOf = async (other: Outcome<Other>) => {
     if (other.kind !== "done") return false;
     const asked = await running.sql(`SELECT ${asksBehind(other.value.flushed)} AS so`, signal);

@@ -10,6 +10,8 @@ import { engineFolder, otherOwner } from "../../runtime/owner.ts";
 import { newId } from "../../runtime/random.ts";
 
 const OWN = "outlast-log-";
+/** Inside pg_wal: archived WAL that was fetched and is not installed yet. */
+export const ARCHIVE_STAGING = "outlast-archive";
 /** PostgreSQL's files in such a folder; whatever else is there is somebody's. */
 const LOGS =
   /^(?:[0-9A-F]{24}(?:\.partial|\.[0-9A-F]{8}\.backup)?|[0-9A-F]{8}\.history|archive_status|summaries|xlogtemp\.\d+)$/;
@@ -43,7 +45,8 @@ export async function removeLinkedLog(data: string): Promise<void> {
   const log = await linkedLog(data);
   if (log === null) return;
   if (basename(log).startsWith(OWN)) return await removeTree(log);
-  for (const name of await listFolder(log)) if (LOGS.test(name)) await removeTree(join(log, name));
+  for (const name of await listFolder(log))
+    if (LOGS.test(name) || name === ARCHIVE_STAGING) await removeTree(join(log, name));
 }
 
 /** To where it was when the server was adopted. May be done again after an interruption. */

@@ -2,15 +2,16 @@
 import { join } from "node:path";
 import { done, type Outcome } from "../../domain/outcome.ts";
 import type { Clock } from "../../runtime/clock.ts";
-import { OWNER_ONLY, readText, removeTree, writeFileAtomic } from "../../runtime/files.ts";
+import { listFolder, OWNER_ONLY, readText, removeTree, writeFileAtomic } from "../../runtime/files.ts";
 import type { Curable, Installation, MemberSpec, Proof, ReplicationAction } from "../contract.ts";
 import { refusal } from "../running-member.ts";
 import { refuseRunning, runTool, whereOf } from "../stopped-member.ts";
-import { lsnOf, postmasterPid, readControlData } from "./control-data.ts";
+import { bytesOf, lsnOf, postmasterPid, readControlData } from "./control-data.ts";
 import { copiedBytes, dropOwnSettings, hasPostgresqlData, hears, TOOL_ENV } from "./copies.ts";
 import { divergenceText, divergentTransactions, incomplete, readDivergence } from "./divergence.ts";
 import { putBack, removeMarks, sitesOwn } from "./sites-own.ts";
 import { type Ancestor, forkOf, historyFile, parseHistory } from "./history.ts";
+import { type KeptWal, keptFrom, readKeptWal, walRemoved } from "./kept-wal.ts";
 import { programOf } from "./launch.ts";
 import { layoutOf } from "./layout.ts";
 import { writeSettings } from "./own-files.ts";
@@ -24,6 +25,7 @@ interface SourceSeen {
   readonly system: string;
   readonly timeline: number;
   readonly ancestors: readonly Ancestor[];
+  readonly wal: KeptWal;
 }
 
 /** What the source is, after a checkpoint: pg_rewind reads its timeline from the last one. */
@@ -41,7 +43,18 @@ async function lookAtSource(
     return refusal("SOURCE_NOT_PRIMARY", `${source.name} is a standby`, source.name, "rewind to the primary");
   const checkpoint = await running.sql("CHECKPOINT", signal);
   if (checkpoint.kind !== "done") return checkpoint;
-  return done(replication);
+  const wal = await readKeptWal(running, signal);
+  return wal.kind === "done" ? done({ ...replication, wal: wal.value }) : wal;
+}
+
+/** pg_rewind succeeds even if the WAL from the last common checkpoint is gone, but the server would never become consistent. */
+async function checkRewoundWal(member: MemberSpec, source: Source, wal: KeptWal): Promise<Outcome> {
+  const { data } = layoutOf(member.dataFolder);
+  const start = /^START WAL LOCATION: (\S+)/m.exec((await readText(join(data, "backup_label"))) ?? "")?.[1];
+  const from = keptFrom(await listFolder(join(data, "pg_wal")), wal.flushed, wal.segmentBytes);
+  return start !== undefined && bytesOf(start) < from
+    ? walRemoved(member, source.name, bytesOf(start), from)
+    : done(undefined);
 }
 
 export async function rewind(
@@ -97,6 +110,7 @@ export async function rewind(
     divergenceText({ member: member.name, timeline, fork: until, primary: source.name, told, remark }),
     OWNER_ONLY,
   );
+  if (until < seen.value.wal.from) return walRemoved(member, source.name, until, seen.value.wal.from);
 
   const { rewinding } = layoutOf(member.dataFolder);
   await writeFileAtomic(rewinding, "");
@@ -117,6 +131,8 @@ export async function rewind(
   if (rewound.kind !== "done") return rewound;
   await removeMarks(data);
   await putBack(kept, data);
+  const complete = await checkRewoundWal(member, source, seen.value.wal);
+  if (complete.kind !== "done") return complete;
   await dropOwnSettings(data);
   await writeSettings(member, { source: source.address, acknowledgement: { count: 0, members: [] } });
   await removeTree(rewinding);

@@ -1,0 +1,105 @@
+// Decides how a standby that cannot stream comes back: from the WAL archive, by a reseed, or after an operator has acted. Pure.
+import type { Failure } from "../../domain/outcome.ts";
+import type { SiteProblem } from "../../domain/site-problem.ts";
+
+export type RejoinMethod = "catch-up" | "reseed";
+
+export interface FailedAttempts {
+  readonly count: number;
+  readonly failure: Pick<Failure, "code" | "what" | "next">;
+  readonly atMs: number;
+}
+
+export interface RejoinFacts {
+  readonly site: string;
+  readonly source: string;
+  /** Why the standby cannot stream. */
+  readonly cause: string;
+  /** The plan has a WAL archive, and more WAL would help. */
+  readonly canCatchUp: boolean;
+  readonly isManual: boolean;
+  /** Why `outlast reinitialise` would be refused now; null if it would not. */
+  readonly refusal: string | null;
+  readonly failed: Readonly<Partial<Record<RejoinMethod, FailedAttempts>>>;
+  readonly nowMs: number;
+}
+
+export interface RejoinDecision {
+  readonly kind: RejoinMethod | "wait";
+  readonly problem: SiteProblem;
+}
+
+/** The archiver may be just about to store the missing WAL, and a reseed costs much more than another attempt. */
+const CATCH_UP_ATTEMPTS = 3;
+const BACKOFF_MS = 5_000;
+const BACKOFF_MAX_MS = 600_000;
+/** For attempts that transfer no data and that an operator's fix should end soon. */
+const CHEAP_BACKOFF_MAX_MS = 30_000;
+const CHEAP_FAILURES = ["NO_SPACE_FOR_CLONE", "ARCHIVE_LACKS_WAL"];
+
+export const backoffMs = ({ count, failure }: Omit<FailedAttempts, "atMs">): number =>
+  Math.min(
+    BACKOFF_MS * 2 ** (count - 1),
+    CHEAP_FAILURES.includes(failure.code) ? CHEAP_BACKOFF_MAX_MS : BACKOFF_MAX_MS,
+  );
+
+export const reinitialiseCommand = (site: string): string => `'outlast reinitialise ${site} --reason TEXT'`;
+
+export function decideRejoin(facts: RejoinFacts): RejoinDecision {
+  const { site, source, canCatchUp, isManual, refusal, nowMs } = facts;
+  const { "catch-up": archive, reseed } = facts.failed;
+  const cause =
+    archive === undefined
+      ? facts.cause
+      : `${facts.cause}; catching up from the WAL archive failed: ${archive.failure.what}`;
+  const isDue = (failed: FailedAttempts | undefined) =>
+    failed === undefined || nowMs >= failed.atMs + backoffMs(failed);
+  const decision = (
+    kind: RejoinDecision["kind"],
+    code: string,
+    more: string,
+    remedy: string,
+  ): RejoinDecision => ({
+    kind,
+    problem: { code, severity: "blocking", cause: `${cause}${more}`, remedy },
+  });
+  const triesArchive = canCatchUp && (archive?.count ?? 0) < CATCH_UP_ATTEMPTS;
+  if (triesArchive)
+    return decision(
+      isDue(archive) ? "catch-up" : "wait",
+      "CATCHING_UP_FROM_ARCHIVE",
+      "",
+      `wait: ${site} is catching up from the WAL archive`,
+    );
+  // While no reseed is possible, the archive is the only way back.
+  const otherwise = canCatchUp && isDue(archive) ? "catch-up" : "wait";
+  if (isManual)
+    return decision(
+      otherwise,
+      "RESEED_REQUIRED",
+      "; the plan says 'reseed: manual'",
+      `run ${reinitialiseCommand(site)}`,
+    );
+  if (refusal !== null)
+    return decision(
+      otherwise,
+      "RESEED_REFUSED",
+      `; it cannot be reseeded now: ${refusal}`,
+      "bring the other sites back; the reseed then starts automatically",
+    );
+  if (reseed === undefined || isDue(reseed))
+    return decision(
+      "reseed",
+      "RESEEDING",
+      "",
+      `wait: ${site} is being reseeded from ${source}, and keeps its old data until the clone is complete`,
+    );
+  return decision(
+    otherwise,
+    "RESEED_FAILED",
+    `; reseed attempt ${reseed.count} failed: ${reseed.failure.what}`,
+    reseed.failure.code === "NO_SPACE_FOR_CLONE"
+      ? `${reseed.failure.next}, and the reseed starts automatically; or run ${reinitialiseCommand(site)}, which gives up the old data first`
+      : `fix that cause; the next attempt starts within ${backoffMs(reseed) / 1_000} s`,
+  );
+}

@@ -1,0 +1,184 @@
+// Brings back a standby that cannot stream from its primary, as rejoin-decision.ts decides, and reports each state to `outlast status`.
+//
+//   catch-up   fetch while the standby runs ─► stop it ─► move the segments into place ─► start it
+//   reseed     stop it ─► clone beside the old data ─► swap
+//
+// Both end as soon as the epoch changes or another action is requested. Actions run one at a time, so a seal begins only after that.
+import { OutlastError } from "../../domain/outcome.ts";
+import type { MemberSpec } from "../../engines/contract.ts";
+import type { SiteState } from "../../recovery/site-state.ts";
+import type { Clock } from "../../runtime/clock.ts";
+import type { ProblemBoard } from "../readiness/problem-board.ts";
+import { type Asking, DEMOTE_GRACE_MS } from "./asking.ts";
+import type { DataMember } from "./data-member.ts";
+import { mayNotBeEmptied } from "./empty.ts";
+import { decideRejoin, type RejoinFacts, type RejoinMethod, reinitialiseCommand } from "./rejoin-decision.ts";
+
+type Source = Pick<MemberSpec, "name" | "address">;
+
+/** Disposing of it removes whatever was not installed. */
+export interface StagedWal extends AsyncDisposable {
+  readonly what: string;
+  /** The member must be stopped. */
+  install(): Promise<void>;
+}
+
+/** Stages WAL of the source's branch from position `from` on. Throws OutlastError. */
+export type WalArchive = (
+  request: { readonly member: MemberSpec; readonly source: Source; readonly from: number },
+  signal: AbortSignal,
+) => Promise<StagedWal>;
+
+export interface RejoinOptions {
+  readonly member: DataMember;
+  readonly spec: MemberSpec;
+  readonly ask: Asking;
+  readonly walArchive?: WalArchive | undefined;
+  readonly isReseedManual: boolean;
+  readonly problems: Pick<ProblemBoard, "report">;
+  readonly state: () => SiteState;
+  /** Another action is waiting for this one to end. */
+  readonly isSuperseded: () => boolean;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+}
+
+export interface Stranded {
+  /**
+   * `behind`: the source has removed WAL that the standby needs. `not-rewindable`: it has removed WAL that a rewind needs. `unusable`: the
+   * data is no replica of this primary at all, so it counts for nothing and is replaced during a failover too.
+   */
+  readonly kind: "behind" | "not-rewindable" | "unusable";
+  readonly cause: string;
+}
+
+export interface Rejoin {
+  /** Returns the result of `reseed` if that is what it came to. Otherwise throws NOT_YET, and is called again. */
+  recover<T>(
+    stranded: Stranded,
+    source: Source,
+    epoch: number,
+    reseed: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T>;
+  /** Why a rewind was found to be impossible in this epoch; null if it was not. */
+  failedRewind(epoch: number): Stranded | null;
+  /** Reports that the engine has stopped replicating, for a cause that Outlast does not repair. */
+  stopped(cause: string): void;
+  /** The member streams, or is the primary. */
+  resolved(): void;
+}
+
+interface Episode {
+  readonly epoch: number;
+  stranded: Stranded;
+  failed: RejoinFacts["failed"];
+  /** Where the standby's WAL ended before the last installation. */
+  installedAt: number | null;
+}
+
+const SOURCE = "rejoin";
+const WATCH_MS = 50;
+
+export function startRejoin(options: RejoinOptions): Rejoin {
+  const { member, spec, ask, walArchive, problems, state, clock, signal } = options;
+  let episode: Episode | null = null;
+  let isBusy = false;
+
+  function refusal(): string | null {
+    const isCounted = state().view?.opened?.value.standbys.includes(spec.name) === true;
+    return mayNotBeEmptied(state()) ?? (isCounted ? `${spec.name} is still in the synchronous set` : null);
+  }
+
+  function decide({ stranded, failed }: Episode, source: Source) {
+    const decision = decideRejoin({
+      site: spec.name,
+      source: source.name,
+      cause: stranded.cause,
+      canCatchUp: stranded.kind === "behind" && walArchive !== undefined,
+      isManual: options.isReseedManual,
+      refusal: stranded.kind === "unusable" ? null : refusal(),
+      failed,
+      nowMs: clock.nowMs(),
+    });
+    problems.report(SOURCE, [decision.problem]);
+    return decision;
+  }
+
+  /** Runs `work` with a signal that aborts when its result is no longer wanted. Other failures count towards the backoff. */
+  async function attempt<T>(
+    method: RejoinMethod,
+    current: Episode,
+    source: Source,
+    work: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    const over = new AbortController();
+    const wanted = AbortSignal.any([signal, over.signal]);
+    const watching = (async () => {
+      while (!wanted.aborted && !options.isSuperseded() && state().view?.epoch?.value.epoch === current.epoch)
+        await clock.sleep(WATCH_MS, wanted);
+      over.abort();
+    })();
+    isBusy = true;
+    try {
+      return await work(wanted);
+    } catch (cause) {
+      if (wanted.aborted) return ask.notYet(`the ${method} was interrupted`);
+      const failure = failureOf(cause);
+      const count = (current.failed[method]?.count ?? 0) + 1;
+      current.failed = { ...current.failed, [method]: { count, failure, atMs: clock.nowMs() } };
+      return ask.notYet(decide(current, source).problem.cause);
+    } finally {
+      isBusy = false;
+      over.abort();
+      await watching;
+    }
+  }
+
+  async function catchUp(archive: WalArchive, current: Episode, source: Source, wanted: AbortSignal) {
+    const { flushed: from } = await ask.wholeView();
+    if (from === current.installedAt) return ask.notYet("the archived WAL was not replayed; see member.log");
+    await using staged = await archive({ member: spec, source, from }, wanted);
+    wanted.throwIfAborted();
+    // A member that starts reports no position until it has replayed all of its WAL, so a later seal includes these segments.
+    await member.stop(DEMOTE_GRACE_MS);
+    await staged.install();
+    current.installedAt = from;
+    current.failed = {};
+    return staged.what;
+  }
+
+  return {
+    async recover(stranded, source, epoch, reseed) {
+      if (episode?.epoch !== epoch) episode = { epoch, stranded, failed: {}, installedAt: null };
+      const current = episode;
+      current.stranded = stranded;
+      const { kind, problem } = decide(current, source);
+      if (kind === "reseed") return await attempt(kind, current, source, reseed);
+      if (kind === "wait" || walArchive === undefined) return ask.notYet(problem.cause);
+      const what = await attempt(kind, current, source, (wanted) =>
+        catchUp(walArchive, current, source, wanted),
+      );
+      decide(current, source);
+      return ask.notYet(`it replays ${what}, fetched from the WAL archive`);
+    },
+    failedRewind: (epoch) =>
+      episode?.epoch === epoch && episode.stranded.kind !== "behind" ? episode.stranded : null,
+    stopped(cause) {
+      const remedy = `run ${reinitialiseCommand(spec.name)}`;
+      problems.report(SOURCE, [{ code: "REPLICATION_STOPPED", severity: "blocking", cause, remedy }]);
+    },
+    resolved() {
+      if (isBusy) return;
+      episode = null;
+      problems.report(SOURCE, []);
+    },
+  };
+}
+
+/** A full or read-only disk is a failed attempt. Anything else that is thrown is a bug. */
+function failureOf(cause: unknown) {
+  if (cause instanceof OutlastError) return cause.failure;
+  const { code, syscall, message } = cause as NodeJS.ErrnoException;
+  if (code === undefined || syscall === undefined) throw cause;
+  return { code, what: message, next: "check the disk" };
+}

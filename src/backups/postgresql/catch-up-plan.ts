@@ -1,0 +1,79 @@
+// Chooses the archive batches and segment files with which a standby catches up to the WAL that its primary still has. Pure.
+import type { BackupRecord, Branch } from "../../domain/backup.ts";
+import { branchAt, branchText, lastTimeline, sharedUntil } from "../branch.ts";
+import { branchesOf, logsOn, type UsableLog } from "../coverage.ts";
+import { rangeOfMark } from "./mark.ts";
+import { segmentName, segmentStart } from "./segments.ts";
+
+export interface WalGap {
+  /** The primary's timeline history. It has no tags: only the WAL itself tells twins apart. */
+  readonly branch: Branch;
+  /** Where the standby's WAL ends. */
+  readonly from: number;
+  /** Where the primary's WAL begins. */
+  readonly to: number;
+  readonly segmentBytes: number;
+}
+
+export interface CatchUpRoute {
+  /** The fewest batches that cover the gap, in replay order. */
+  readonly logs: readonly UsableLog[];
+  /** A batch of this route's branch whose mark the primary's WAL must match. null: there is none, and the branch has no twin. */
+  readonly witness: BackupRecord | null;
+}
+
+const untagged = (branch: Branch): Branch => branch.map((each) => ({ ...each, tag: "" }));
+
+/** One route for each archived branch that has the primary's history and covers the gap. `records` are those of one cluster. */
+export function catchUpRoutes(records: readonly BackupRecord[], gap: WalGap): CatchUpRoute[] {
+  const branches = new Map(records.map(branchesOf(records)).map((branch) => [branchText(branch), branch]));
+  const hasTwins = [...branches.values()].flat().some(({ tag }) => tag !== "");
+  return [...branches.values()]
+    .filter((branch) => sharedUntil(untagged(branch), gap.branch.slice(0, branch.length)) === Infinity)
+    .toSorted((a, b) => b.length - a.length)
+    .flatMap((branch) => {
+      // An old primary may have archived WAL beyond the fork, which the current one never had.
+      const fork = sharedUntil(untagged(branch), gap.branch);
+      const usable = logsOn(records, branch).map((each) => ({ ...each, to: Math.min(each.to, fork) }));
+      const logs = covering(usable, segmentStart(gap.from, gap.segmentBytes), gap.to);
+      const witness = usable.findLast(({ log, to }) => {
+        const range = rangeOfMark(log.mark ?? "");
+        return range !== null && range.from >= gap.to && range.to <= to;
+      });
+      return logs === null || (witness === undefined && hasTwins)
+        ? []
+        : [{ logs, witness: witness?.log ?? null }];
+    });
+}
+
+/** `logs` are sorted by where they begin. Goes on to the end of the archive, because the primary keeps removing WAL meanwhile. */
+function covering(logs: readonly UsableLog[], from: number, to: number): UsableLog[] | null {
+  const chosen: UsableLog[] = [];
+  let reached = from;
+  let best: UsableLog | null = null;
+  for (const each of [...logs, null]) {
+    if (best !== null && (each === null || each.log.from > reached)) {
+      chosen.push(best);
+      [reached, best] = [best.to, null];
+    }
+    if (each === null || each.log.from > reached) break;
+    if (each.to > (best?.to ?? reached)) best = each;
+  }
+  return reached >= to ? chosen : null;
+}
+
+/**
+ * The files among `names` that continue the standby's WAL without a hole. Each segment is taken from the timeline that owns its last byte,
+ * so no file reaches beyond a fork. Only the last one may be partial, and it never replaces a segment that the standby has begun.
+ */
+export function segmentsToInstall(names: ReadonlySet<string>, gap: WalGap): string[] {
+  const { branch, from, segmentBytes } = gap;
+  const chosen: string[] = [];
+  for (let start = segmentStart(from, segmentBytes); ; start += segmentBytes) {
+    const { timeline } = lastTimeline(branchAt(branch, start + segmentBytes - 1));
+    const name = segmentName(timeline, start, segmentBytes);
+    if (!names.has(name))
+      return start >= from && names.has(`${name}.partial`) ? [...chosen, `${name}.partial`] : chosen;
+    chosen.push(name);
+  }
+}

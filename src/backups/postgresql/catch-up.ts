@@ -1,0 +1,157 @@
+// Fetches archived WAL for a standby whose primary no longer has it. The files are staged in a directory that PostgreSQL does not read, and
+// are moved into pg_wal only by `install`, while the standby is stopped (docs/adr/0027-archived-wal-is-installed-while-stopped.md).
+import { open, rename } from "node:fs/promises";
+import { join } from "node:path";
+import type { BackupRecord } from "../../domain/backup.ts";
+import { orThrow, OutlastError } from "../../domain/outcome.ts";
+import type { MemberSpec } from "../../engines/contract.ts";
+import { peerOf } from "../../engines/postgresql/agent-connections.ts";
+import { historyFile } from "../../engines/postgresql/history.ts";
+import { readKeptWal } from "../../engines/postgresql/kept-wal.ts";
+import { layoutOf } from "../../engines/postgresql/layout.ts";
+import { ARCHIVE_STAGING } from "../../engines/postgresql/log-folder.ts";
+import { type Running, startRunning } from "../../engines/postgresql/running.ts";
+import { systemClock as clock } from "../../runtime/clock.ts";
+import { listFolder, makeFolderOf, removeTree, sizeOf, writeFileAtomic } from "../../runtime/files.ts";
+import { engineFolder, otherOwner } from "../../runtime/owner.ts";
+import { within } from "../../runtime/within.ts";
+import { lsnText } from "../branch.ts";
+import type { Surroundings } from "../contract.ts";
+import type { UsableLog } from "../coverage.ts";
+import { readCatalogue } from "../read-catalogue.ts";
+import { catchUpRoutes, segmentsToInstall, type WalGap } from "./catch-up-plan.ts";
+import { fetchBatch, LOG_FOLDER } from "./fetch-wal.ts";
+import { markOf, rangeOfMark } from "./mark.ts";
+import { segmentName, segmentStart } from "./segments.ts";
+
+export interface CatchUpTask extends Pick<Surroundings, "repository" | "signal" | "progress"> {
+  readonly workload: string;
+  readonly member: MemberSpec;
+  readonly source: Pick<MemberSpec, "name" | "address">;
+  /** Where the standby's WAL ends. */
+  readonly from: number;
+}
+
+/** A longer gap takes several rounds, which bounds the disk space that is needed. */
+const ROUND_BYTES = 2 ** 30;
+const QUERIES_MS = 30_000;
+
+const unusable = ({ repository }: CatchUpTask, what: string): OutlastError =>
+  new OutlastError({
+    code: "ARCHIVE_LACKS_WAL",
+    definite: true,
+    what,
+    where: repository.place,
+    next: "check the archive with 'outlast backup list'",
+  });
+
+export async function stageArchivedWal(task: CatchUpTask) {
+  const { member, signal } = task;
+  const records = await readCatalogue(task, task.workload);
+  const { gap, logs, histories } = await within(QUERIES_MS, signal, (bounded) =>
+    choose(task, records, bounded),
+  );
+  const wal = join(layoutOf(member.dataFolder).data, "pg_wal");
+  const staging = join(wal, ARCHIVE_STAGING);
+  await removeTree(staging);
+  await using stack = new AsyncDisposableStack();
+  stack.defer(() => removeTree(staging));
+  await makeFolderOf(await otherOwner(engineFolder(member.dataFolder)), staging);
+  const files = await fetchRound(task, logs, gap, staging);
+  const segments = segmentsToInstall(new Set(files.keys()), gap);
+  if (segments.length === 0)
+    throw unusable(task, `the archive has no complete segment at ${lsnText(gap.from)}`);
+  for (const name of segments) {
+    await using file = await open(files.get(name) ?? "", "r+");
+    if (name.endsWith(".partial")) await file.truncate(gap.segmentBytes);
+    await file.sync();
+  }
+  const staged = stack.move();
+  return {
+    what: `${segments.length} WAL segments from ${lsnText(gap.from)} on`,
+    // Histories first and segments in order: after an interruption the standby has a shorter prefix of the same branch.
+    async install() {
+      for (const [name, content] of histories)
+        if ((await sizeOf(join(wal, name))) === null) await writeFileAtomic(join(wal, name), content);
+      for (const name of segments)
+        await rename(files.get(name) ?? "", join(wal, name.replace(/\.partial$/, "")));
+    },
+    [Symbol.asyncDispose]: () => staged.disposeAsync(),
+  };
+}
+
+async function choose(task: CatchUpTask, records: readonly BackupRecord[], signal: AbortSignal) {
+  await using primary = startRunning(peerOf(task.source, task.member), clock);
+  const { system, timeline, ancestors } = orThrow(await primary.glance(signal));
+  const { from: to, segmentBytes } = orThrow(await readKeptWal(primary, signal));
+  const branch = [...ancestors, { timeline }].map((each, at) => ({
+    timeline: each.timeline,
+    from: ancestors[at - 1]?.until ?? 0,
+    tag: "",
+  }));
+  const gap = { branch, from: task.from, to, segmentBytes };
+  // PostgreSQL finds the newest timeline by probing consecutive numbers, so those that are no ancestors are needed too.
+  const histories = new Map<string, Buffer>();
+  for (let each = 2; each <= timeline; each += 1) {
+    const content = await readWalFile(primary, historyFile(each), 0, 2 ** 20, signal);
+    if (content !== null) histories.set(historyFile(each), content);
+  }
+  const own = records.filter(({ cluster }) => cluster === system);
+  for (const { logs, witness } of catchUpRoutes(own, gap))
+    if (witness === null || (await hasMark(primary, witness, gap, signal))) return { gap, logs, histories };
+  throw unusable(
+    task,
+    `the archive does not cover ${lsnText(gap.from)} to ${lsnText(to)} on the branch of ${task.source.name}`,
+  );
+}
+
+async function hasMark(primary: Running, { mark, line }: BackupRecord, gap: WalGap, signal: AbortSignal) {
+  const range = rangeOfMark(mark ?? "");
+  if (range === null) return false;
+  // A primary that was cloned or promoted within the segment may have it only under a later timeline's name.
+  for (const { timeline } of gap.branch.filter((each) => each.timeline >= line)) {
+    const name = segmentName(timeline, range.from, gap.segmentBytes);
+    const bytes = await readWalFile(
+      primary,
+      name,
+      range.from % gap.segmentBytes,
+      range.to - range.from,
+      signal,
+    );
+    if (bytes !== null && markOf(bytes, range.from) === mark) return true;
+  }
+  return false;
+}
+
+/** `name` consists of hexadecimal digits and a fixed suffix. null: the server has no such file. */
+async function readWalFile(
+  server: Running,
+  name: string,
+  offset: number,
+  length: number,
+  signal: AbortSignal,
+) {
+  const text = `SELECT encode(pg_read_binary_file('pg_wal/${name}', ${offset}, ${length}, true), 'base64') AS content`;
+  const content = orThrow(await server.sql(text, signal))[0]?.["content"];
+  return typeof content === "string" ? Buffer.from(content, "base64") : null;
+}
+
+/** Returns the path of each fetched file by its name. Of two files with one name, the later batch's is longer. */
+async function fetchRound(task: CatchUpTask, logs: readonly UsableLog[], gap: WalGap, staging: string) {
+  const from = segmentStart(gap.from, gap.segmentBytes);
+  const limit = from + ROUND_BYTES;
+  const files = new Map<string, string>();
+  for (const [at, { log, to }] of logs.filter((each) => each.log.from < limit).entries()) {
+    const into = join(staging, String(at));
+    await fetchBatch(
+      task,
+      log,
+      { from, to: Math.min(to, limit) },
+      into,
+      engineFolder(task.member.dataFolder),
+    );
+    for (const name of await listFolder(join(into, LOG_FOLDER)))
+      files.set(name, join(into, LOG_FOLDER, name));
+  }
+  return files;
+}

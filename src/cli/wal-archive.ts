@@ -1,0 +1,19 @@
+// Gives an agent access to its plan's WAL archive, from which a standby catches up.
+import type { WalArchive } from "../agent/member/rejoin.ts";
+import type { Plan } from "../domain/plan.ts";
+import type { Log } from "../runtime/log.ts";
+
+/** undefined if the plan has no backups, or its engine is not PostgreSQL. */
+export function walArchiveOf(
+  { backup, name, workload }: Plan,
+  log: Pick<Log, "info">,
+): WalArchive | undefined {
+  if (backup === undefined || workload.engine !== "postgresql") return undefined;
+  return async (request, signal) => {
+    const { repositoryOf } = await import("./backup-options.ts");
+    const { stageArchivedWal } = await import("../backups/postgresql/catch-up.ts");
+    const repository = await repositoryOf(backup, signal);
+    const progress = (line: string) => log.info(line);
+    return await stageArchivedWal({ ...request, repository, workload: name, signal, progress });
+  };
+}

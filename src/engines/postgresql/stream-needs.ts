@@ -1,0 +1,76 @@
+// Checks what a standby needs on its source before it is pointed there: the WAL from its own position, and the replication slot that its
+// settings name. Without either, PostgreSQL reconnects and fails at every wal_retrieve_retry_interval, indefinitely.
+import { done, type Outcome } from "../../domain/outcome.ts";
+import type { Clock } from "../../runtime/clock.ts";
+import type { MemberSpec } from "../contract.ts";
+import { refusal } from "../running-member.ts";
+import { whereOf } from "../stopped-member.ts";
+import { peerOf } from "./agent-connections.ts";
+import { readKeptWal, walRemoved } from "./kept-wal.ts";
+import { literal } from "./literal.ts";
+import { FLUSHED } from "./member.ts";
+import { type Running, startRunning } from "./running.ts";
+
+export interface StreamNeeds {
+  readonly position: number;
+  /** Empty if it streams without a slot. */
+  readonly slot: string;
+  /** The wait event of the startup process; null while it replays. */
+  readonly waitsFor: string | null;
+  /** primary_conninfo is set. */
+  readonly hasSource: boolean;
+}
+
+const NEEDS = `SELECT ${FLUSHED} AS position, current_setting('primary_slot_name') AS slot,
+  (SELECT wait_event FROM pg_stat_activity WHERE backend_type = 'startup') AS "waitsFor",
+  current_setting('primary_conninfo') <> '' AS "hasSource"`;
+
+export async function streamNeedsOf(standby: Running, signal: AbortSignal): Promise<Outcome<StreamNeeds>> {
+  const asked = await standby.sql(NEEDS, signal);
+  if (asked.kind !== "done") return asked;
+  const [row = {}] = asked.value;
+  return done({
+    position: Number(row["position"]),
+    slot: String(row["slot"]),
+    waitsFor: row["waitsFor"] as string | null,
+    hasSource: row["hasSource"] === true,
+  });
+}
+
+/** The smallest wal_segment_size. */
+const SEGMENT_BYTES_MIN = 2 ** 20;
+/** All local WAL has been replayed, so `position` is where it ends. */
+const WAITS_FOR_WAL = ["RecoveryWalStream", "RecoveryRetrieveRetryInterval"];
+/** Local WAL beyond `position` is held back on purpose, and the standby requests none until that is replayed. */
+const HOLDS_BACK = ["RecoveryApplyDelay", "RecoveryPause"];
+
+/** A slot that was invalidated cannot be used again. */
+const provideSlot = (
+  slot: string,
+): string => `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots
+WHERE slot_name = ${literal(slot)} AND slot_type = 'physical' AND wal_status = 'lost' AND NOT active;
+SELECT pg_create_physical_replication_slot(${literal(slot)})
+WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = ${literal(slot)})`;
+
+/** Fails with WAL_REMOVED. In the usual failover, with no slot and both in one segment, the source is not queried. */
+export async function meetStreamNeeds(
+  { position, slot, waitsFor }: StreamNeeds,
+  source: Pick<MemberSpec, "name" | "address"> & { readonly flushed: number },
+  member: MemberSpec,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<Outcome<unknown>> {
+  const mayLackWal =
+    position < source.flushed - (source.flushed % SEGMENT_BYTES_MIN) && !HOLDS_BACK.includes(waitsFor ?? "");
+  if (!mayLackWal && slot === "") return done(null);
+  await using theirs = startRunning(peerOf({ name: source.name, address: source.address }, member), clock);
+  if (mayLackWal) {
+    const kept = await readKeptWal(theirs, signal);
+    if (kept.kind !== "done") return kept;
+    if (position < kept.value.from)
+      return WAITS_FOR_WAL.includes(waitsFor ?? "")
+        ? walRemoved(member, source.name, position, kept.value.from)
+        : refusal("STILL_REPLAYING", "it is still replaying its own WAL", whereOf(member), "try again");
+  }
+  return slot === "" ? done(null) : await theirs.sql(provideSlot(slot), signal);
+}

@@ -1,0 +1,218 @@
+// Runs inside the namespaces of run-recovery-rig.ts: a site is away until the primary has removed the WAL that it needs, and comes back.
+// Prints one JSON line for each case of the chosen scenario.
+import { readFile, rename, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { LEASE_TIMINGS } from "../../src/domain/lease-timings.ts";
+import type { Plan } from "../../src/domain/plan.ts";
+import { loadPlan } from "../../src/plan/load.ts";
+import { listFolder, makeFolder, readText } from "../../src/runtime/files.ts";
+import { outlastCommand, runOk } from "../../src/runtime/process.ts";
+import { administer, makeDatabases, memberOf, withYourDatabases, YOURS } from "./administrator.ts";
+import { type Agents, until } from "./agents.ts";
+import { letCopier, startBackups, withVault } from "./backups.ts";
+import { note, runDrill } from "./drill.ts";
+import { type SiteName, SITES } from "./place.ts";
+
+export interface Rejoined {
+  readonly name: string;
+  /** The codes of the problems that the site has logged, in order of first appearance. */
+  readonly problems: readonly string[];
+  /** A file that was put into the old data directory is gone. */
+  readonly isCloned: boolean;
+  readonly missingRows: number;
+  /** Cause and remedy, while the site waited. */
+  readonly waited?: string;
+}
+
+const [, folder = "", scenario = ""] = process.argv.slice(2);
+const WAIT_MS = 120_000;
+const backup = (await loadPlan("examples/backup-restore.yaml")).backup;
+const sql = (site: SiteName, ...statements: string[]) => administer(folder, site, "shop", ...statements);
+const value = async (site: SiteName, query: string) =>
+  Object.values((await sql(site, query)).rows[0] ?? {})[0];
+const dataOf = (site: SiteName) => join(memberOf(folder, site), "data");
+/** Only the old data directory has this file. */
+const sentinelOf = (site: SiteName) => join(dataOf(site), "pg_twophase", ".sentinel");
+const logOf = async (site: SiteName) => (await readText(join(folder, `${site}.jsonl`))) ?? "";
+let rows = 0;
+
+function change(plan: Plan): Plan {
+  const { strategy } = plan;
+  if (strategy.kind !== "transaction-replication" || backup === undefined)
+    throw new RangeError(strategy.kind);
+  const lease = { ...LEASE_TIMINGS, ticketMs: 2_000, fenceMs: 3_000, renewalMs: 500, silenceMs: 2_000 };
+  const changed = withYourDatabases({
+    ...plan,
+    strategy: { ...strategy, lease, ...(scenario === "manual" ? { reseed: "manual" } : {}) },
+    objectives: plan.objectives.map((each) => ({ ...each, recoveryTimeMs: 60_000 })),
+  });
+  return scenario === "archive"
+    ? withVault({ ...changed, backup }, folder, { recoveryPointMs: 5_000, proof: null })
+    : changed;
+}
+
+const write = (primary: SiteName) => sql(primary, `INSERT INTO notes VALUES ('${(rows += 1)}')`);
+
+/** Until the primary has removed the segment that it writes now, and two more. */
+async function removeWal(primary: SiteName): Promise<void> {
+  const next = async () => {
+    await write(primary);
+    await sql(primary, "SELECT pg_switch_wal()", "CHECKPOINT");
+  };
+  await next();
+  await next();
+  const needed = String(await value(primary, "SELECT pg_walfile_name(pg_current_wal_lsn())")).slice(8);
+  const isRemoved = async () => {
+    await next();
+    return (await listFolder(join(dataOf(primary), "pg_wal"))).some((name) => name.slice(8) === needed)
+      ? null
+      : true;
+  };
+  await until("the WAL is removed", WAIT_MS, isRemoved, 500);
+}
+
+const problemOf = (agents: Agents, site: SiteName, code: string) =>
+  until(`${site} reports ${code}`, WAIT_MS, async () => {
+    const found = (await agents.status(site))?.recovery?.readiness?.problems.find(
+      (each) => each.code === code,
+    );
+    return found === undefined ? null : `${found.cause}; ${found.remedy}`;
+  });
+
+const serving = (agents: Agents, not: SiteName) =>
+  until("another site serves", WAIT_MS, async () => {
+    for (const site of SITES.filter((each) => each !== not))
+      if ((await agents.status(site))?.recovery?.fenceOpenFor != null) return site;
+    return null;
+  });
+
+async function drill(agents: Agents, tell: (line: Rejoined) => void): Promise<unknown> {
+  const first = (await agents.whole(WAIT_MS)).primary;
+  const [standby, third] = SITES.filter((site) => site !== first) as [SiteName, SiteName];
+  await makeDatabases(folder, first);
+  for (const site of SITES)
+    await administer(
+      folder,
+      site,
+      "postgres",
+      "ALTER SYSTEM SET wal_keep_size = '8MB'",
+      "SELECT pg_reload_conf()",
+    );
+
+  /** `away` runs while the site is lost, `back` once its agent has been started again. */
+  async function rejoins(
+    name: string,
+    site: SiteName,
+    away: () => Promise<unknown>,
+    back?: () => Promise<string>,
+  ) {
+    await agents.lose(site);
+    await writeFile(sentinelOf(site), "");
+    await away();
+    const logged = (await logOf(site)).length;
+    await agents.comeBack(site);
+    const waited = await back?.();
+    const { primary } = await agents.whole(WAIT_MS);
+    await write(primary);
+    const last = `SELECT count(*)::int FROM notes WHERE id = '${rows}'`;
+    await until("the last row arrives", WAIT_MS, async () => (await value(site, last)) === 1 || null);
+    const codes = [...(await logOf(site)).slice(logged).matchAll(/problem ((?:RESEED|CATCHING)\w+):/g)];
+    note(`${name}: back`);
+    tell({
+      name,
+      problems: [...new Set(codes.map((match) => match[1] ?? ""))],
+      isCloned: (await readText(sentinelOf(site))) === null,
+      missingRows: rows - Number(await value(site, "SELECT count(*)::int FROM notes")),
+      ...(waited === undefined ? {} : { waited }),
+    });
+  }
+
+  if (scenario === "manual")
+    await rejoins(
+      "manual",
+      standby,
+      () => removeWal(first),
+      async () => {
+        const waited = await problemOf(agents, standby, "RESEED_REQUIRED");
+        if ((await value(standby, "SHOW primary_conninfo")) !== "")
+          throw new Error("it still tries to stream");
+        await readFile(sentinelOf(standby));
+        const { code, stderr } = await agents.ask(
+          null,
+          "reinitialise",
+          standby,
+          "--reason",
+          "as status says",
+        );
+        if (code !== 0) throw new Error(stderr);
+        return waited;
+      },
+    );
+
+  if (scenario === "archive") {
+    await letCopier(folder, first, SITES);
+    await writeFile(join(folder, "vault.password"), "secret\n", { mode: 0o600 });
+    const plan = ["-f", join(folder, "plan.yaml")];
+    const archiver = await startBackups(folder, first, plan);
+    await rejoins("archive", standby, async () => {
+      await removeWal(first);
+      const atMs = new Date(String(await value(first, "SELECT now()::text"))).getTime();
+      await until(
+        "the archive has all of it",
+        WAIT_MS,
+        async () => {
+          const { stdout } = await runOk(outlastCommand("backup", "list", ...plan, "-o", "json"));
+          const { items } = JSON.parse(stdout) as { readonly items: readonly { until: string }[] };
+          return items.some((each) => new Date(each.until).getTime() > atMs) || null;
+        },
+        1_000,
+      );
+    });
+    await archiver.stop(10_000);
+    await sql(
+      first,
+      "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_type = 'physical'",
+    );
+    await rejoins("archive with a gap", standby, () => removeWal(first));
+  }
+
+  if (scenario === "automatic") {
+    await sql(first, "SELECT pg_create_physical_replication_slot('mine')");
+    await sql(standby, "ALTER SYSTEM SET primary_slot_name = 'mine'");
+    await rejoins("dropped slot", standby, () => sql(first, "SELECT pg_drop_replication_slot('mine')"));
+    await sql(first, "ALTER SYSTEM SET max_slot_wal_keep_size = '8MB'", "SELECT pg_reload_conf()");
+    await rejoins("invalidated slot", standby, () => removeWal(first));
+
+    // The state that a kill leaves between the end of the clone and the swap.
+    await rejoins("killed during the swap", third, async () => {
+      await rm(sentinelOf(third));
+      await rename(dataOf(third), `${dataOf(third)}.new`);
+      await makeFolder(dataOf(third));
+      await writeFile(join(dataOf(third), "PG_VERSION"), await readFile(`${dataOf(third)}.new/PG_VERSION`));
+      await writeFile(join(`${dataOf(third)}.new`, "pg_twophase", ".sentinel"), "");
+      await writeFile(join(memberOf(folder, third), "rewinding"), "swapping\n");
+    });
+
+    // A sparse file makes the primary look larger than any disk here.
+    const large = join(dataOf(first), "base", "1", "999999");
+    await rejoins(
+      "no disk space",
+      third,
+      async () => {
+        await removeWal(first);
+        await runOk(["truncate", "--size=8T", large]);
+      },
+      async () => {
+        const waited = await problemOf(agents, third, "RESEED_FAILED");
+        await readFile(sentinelOf(third));
+        await rm(large);
+        return waited;
+      },
+    );
+
+    await rejoins("old primary", first, async () => await removeWal(await serving(agents, first)));
+  }
+  return { name: "end" };
+}
+
+await runDrill(folder, { ...YOURS, change }, drill);

@@ -1,0 +1,42 @@
+// Without a WAL archive, a site that needs removed WAL is reseeded automatically.
+import assert from "node:assert/strict";
+import { before, describe, test } from "node:test";
+import type { Rejoined } from "../recovery-agent/rejoin-rig.ts";
+import { runRig } from "../recovery-agent/run-recovery-rig.ts";
+
+describe("a site that cannot stream, in a plan without backups", () => {
+  let cases: readonly Rejoined[];
+  before(async () => {
+    cases = await runRig<Rejoined>("rejoin-rig.ts", ["automatic"], 390_000);
+  });
+  const rejoined = (name: string): Rejoined => {
+    const found = cases.find((each) => each.name === name);
+    assert.ok(found !== undefined);
+    assert.equal(found.missingRows, 0);
+    return found;
+  };
+
+  test("a dropped slot is created again, and nothing is cloned", () => {
+    assert.equal(rejoined("dropped slot").isCloned, false);
+  });
+
+  test("after its slot was invalidated it is reseeded", () => {
+    const { isCloned, problems } = rejoined("invalidated slot");
+    assert.deepEqual([isCloned, problems.at(-1)], [true, "RESEEDING"]);
+  });
+
+  test("a swap that was interrupted is completed with the finished clone", () => {
+    assert.equal(rejoined("killed during the swap").isCloned, false);
+  });
+
+  test("without disk space for both it keeps the old data, names the remedy, and goes on when there is space", () => {
+    const { waited = "", isCloned } = rejoined("no disk space");
+    assert.match(waited, /needs \d+ MB in .* beside the old data.*; free \d+ MB there/);
+    assert.equal(isCloned, true);
+  });
+
+  test("an old primary whose rewind would lack WAL is reseeded", () => {
+    const { isCloned, problems } = rejoined("old primary");
+    assert.deepEqual([isCloned, problems.at(-1)], [true, "RESEEDING"]);
+  });
+});
