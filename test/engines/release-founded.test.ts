@@ -4,9 +4,10 @@ import assert from "node:assert/strict";
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, before, describe, test } from "node:test";
+import { after, describe, test } from "node:test";
 import { cacheFolder } from "../../src/cli/folders.ts";
 import { orThrow } from "../../src/domain/outcome.ts";
+import { shellQuoted } from "../../src/domain/shell-word.ts";
 import { found } from "../../src/engines/postgresql/copies.ts";
 import { provisionPostgresql } from "../../src/engines/postgresql/provision.ts";
 import { findProgram, outlastCommand, run } from "../../src/runtime/process.ts";
@@ -41,12 +42,22 @@ const isDebian =
   (await findProgram("pg_createcluster")) !== null &&
   existsSync("/usr/lib/postgresql/15/bin/postgres");
 
-describe("a server that Outlast has founded", {
-  skip: !isDebian && "as root on Debian with PostgreSQL 15",
-}, () => {
-  const folder = mkdtempSync(join(tmpdir(), "outlast-founded-"));
+/** Bootstraps a server as the last primary. Its scripts have $TOP, $MEMBER, $YOURS, and the commands `release` and `ask`. */
+async function bootstrapped(top: string) {
+  const folder = mkdtempSync(join(top, "case-"));
   const agent = join(folder, "agent");
   const dataFolder = join(agent, "member");
+  chmodSync(folder, 0o755);
+  mkdirSync(agent, { mode: 0o700 });
+  writeFileSync(join(folder, "plan.yaml"), PLAN);
+  const places = { cacheFolder: cacheFolder(), progress: () => undefined };
+  const installed = orThrow(await provisionPostgresql("15", AbortSignal.timeout(60_000), places));
+  const site = { name: "paris", address: "127.0.0.1" };
+  const member = { ...site, dataFolder, members: [site], cluster: "new" as const, yours: true };
+  orThrow(await found(installed, member, AbortSignal.timeout(120_000)));
+  const promoted = { epoch: 1, process: "", flushed: 0 };
+  const memory = { sealedEpoch: 1, following: null, promoted, store: null, noncesUpTo: 0 };
+  writeFileSync(join(agent, "recovery.json"), JSON.stringify(memory));
   const release = outlastCommand(
     "release",
     "-f",
@@ -56,65 +67,118 @@ describe("a server that Outlast has founded", {
     "--agent-data",
     agent,
   );
+  const prelude = `TOP=${folder} MEMBER=${dataFolder} YOURS=${dataFolder}/yours
+release() { ${release.map(shellQuoted).join(" ")} "$@"; }
+ask() { (cd / && runuser -u postgres -- psql -XAtqc "$1"); }
+`;
   const typed = async (script: string) => {
-    const { code, stdout, stderr } = await run([
+    const argv = [
       "unshare",
       "--mount",
       "--net",
+      "--pid",
+      "--kill-child",
+      "--mount-proc",
       "sh",
       "-c",
       EMPTY,
       "sh",
-      script,
-    ]);
+    ];
+    const { code, stdout, stderr } = await run([...argv, `${prelude}${script}`], { timeoutMs: 240_000 });
     assert.equal(code, 0, `${stdout}${stderr}`);
     return stdout;
   };
+  return { agent, typed };
+}
 
-  before(async () => {
-    chmodSync(folder, 0o755);
-    mkdirSync(agent, { mode: 0o700 });
-    writeFileSync(join(folder, "plan.yaml"), PLAN);
-    const places = { cacheFolder: cacheFolder(), progress: () => undefined };
-    const installed = orThrow(await provisionPostgresql("15", AbortSignal.timeout(60_000), places));
-    const address = "127.0.0.1";
-    const member = {
-      name: "paris",
-      address,
-      dataFolder,
-      members: [{ name: "paris", address }],
-      cluster: "new" as const,
-      yours: true,
-    };
-    orThrow(await found(installed, member, AbortSignal.timeout(60_000)));
-    const memory = {
-      sealedEpoch: 1,
-      following: null,
-      promoted: { epoch: 1, process: "", flushed: 0 },
-      store: null,
-      noncesUpTo: 0,
-    };
-    writeFileSync(join(agent, "recovery.json"), JSON.stringify(memory));
-  });
-  after(() => rmSync(folder, { recursive: true, force: true }));
+/** Every kind of path, as root has created it for a server that ran with root's files. */
+const LAYOUT = `cd "$YOURS"
+mkdir -p conf.d "more settings" tls lists "$TOP/etc" "$TOP/log"
+mkdir -m 700 "$TOP/disk" "$TOP/disk/space" "$MEMBER/space"
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout "$TOP/etc/db.key" -out "tls/it's.crt" -subj /CN=db 2>/dev/null
+cp "tls/it's.crt" "$TOP/etc/ca.crt" && ln -s "$TOP/etc/ca.crt" tls/ca.crt
+cat >>postgresql.conf <<END
+include_dir 'conf.d'
+include_if_exists = '$YOURS/absent.conf'
+INCLUDE '$TOP/etc/site.conf'
+listen_addresses = '192.0.2.7'
+END
+cat >conf.d/tls.conf <<END
+ssl = on
+ssl_cert_file = '$YOURS/tls/it''s.crt' # a comment
+ssl_key_file = '$TOP/etc/db.key'
+include '../more settings/memory.conf'
+END
+printf "work_mem = '7MB' # gr\\366\\337er\\r\\nident_file = '$YOURS/lists/maps'\\n" >"more settings/memory.conf"
+printf "logging_collector = on\\nlog_directory = '$TOP/log'\\ninclude '$YOURS/more settings/last.conf'\\n" >"$TOP/etc/site.conf"
+echo "lock_timeout = '9s'" >"more settings/last.conf"
+echo "ssl_ca_file = '../yours/tls/ca.crt'" >>../data/postgresql.auto.conf
+echo 'staff daemon postgres' >lists/maps
+echo 'anna @nested' >lists/admins && echo bert >lists/nested
+echo 'hostssl all @lists/admins 10.0.0.0/8 cert' >>pg_hba.conf
+unshare --user --map-user=1 --map-group=1 /usr/lib/postgresql/15/bin/postgres --single -D ../data postgres >/dev/null <<END
+CREATE TABLESPACE outside LOCATION '$TOP/disk/space'
+CREATE TABLESPACE inside LOCATION '$MEMBER/space'
+CREATE TABLE a TABLESPACE outside AS SELECT 3 AS n
+CREATE TABLE b TABLESPACE inside AS SELECT 4 AS n
+END
+mv ../data/pg_wal ../wal && ln -s ../wal ../data/pg_wal
+cd /
+`;
+
+const DELIVERED = `SELECT current_setting('ssl'), current_setting('work_mem'), current_setting('lock_timeout'),
+  (SELECT a.n + b.n FROM a, b), (SELECT string_agg(map_name, ',') FROM pg_ident_file_mappings),
+  (SELECT user_name FROM pg_hba_file_rules WHERE type = 'hostssl'), current_setting('ssl_ca_file') LIKE '%/etc/ca.crt'`;
+
+describe("a server that Outlast has founded", {
+  skip: !isDebian && "as root on Debian with PostgreSQL 15",
+}, () => {
+  const top = mkdtempSync(join(tmpdir(), "outlast-founded-"));
+  chmodSync(top, 0o755);
+  after(() => rmSync(top, { recursive: true, force: true }));
 
   test("goes to the disk that it is on, and starts without Outlast", async () => {
-    const words = release.map((word) => `'${word}'`).join(" ");
-    const ask = (text: string) => `runuser -u postgres -- psql -XAtqc "${text}"`;
-    const said = await typed(
-      [
-        `${words} --dry-run >/dev/null && test -e ${dataFolder}/data/PG_VERSION`,
-        `${words} --yes`,
-        "pg_ctlcluster 15 web_shop start",
-        ask(
-          "SELECT current_setting('data_directory'), current_setting('port'), count(*) FROM pg_roles WHERE rolname = 'outlast'",
-        ),
-        "runuser -u daemon -- psql -U postgres -c 'SELECT 1' 2>&1 | grep -o 'Peer authentication failed'",
-        "pg_ctlcluster 15 web_shop stop",
-      ].join(" && "),
-    );
+    const { agent, typed } = await bootstrapped(top);
+    const said = await typed(`release --dry-run >/dev/null
+test -e $MEMBER/data/PG_VERSION
+release --yes
+pg_ctlcluster 15 web_shop start
+ask "SELECT current_setting('data_directory'), current_setting('port'), count(*) FROM pg_roles WHERE rolname = 'outlast'"
+runuser -u daemon -- psql -U postgres -c 'SELECT 1' 2>&1 | grep -o 'Peer authentication failed'`);
     assert.match(said, /Start the server: pg_ctlcluster 15 web_shop start/);
     assert.match(said, new RegExp(`^${agent}-released\\|5432\\|0$`, "m"));
     assert.match(said, /^Peer authentication failed$/m);
+  });
+
+  for (const name of ["plain", "with a space", "Anna's"])
+    test(`starts with TLS files, includes, tablespaces and a WAL directory anywhere, in a directory named "${name}"`, async () => {
+      const { typed } = await bootstrapped(top);
+      const said = await typed(`${LAYOUT}
+release --yes --to "$TOP/${name}" | tee $TOP/said
+test ! -e $MEMBER
+start=$(sed -n 's/.*Start the server.*: \\(pg_ctl.*\\)/\\1/p' $TOP/said)
+case $start in
+pg_ctlcluster*) $start;;
+*) runuser -u postgres -- sh -c "/usr/lib/postgresql/15/bin/$start" >/dev/null;;
+esac
+ask "${DELIVERED}"`);
+      assert.match(said, /^on\|7MB\|9s\|7\|staff\|\{anna,bert\}\|t$/m);
+      assert.match(said, /could not use \S+db\.key as it is, and reads a copy/);
+      assert.match(said, /cannot write to \S+\/log any more/);
+    });
+
+  test("is not released while it would not start, and is once the cause is corrected", async () => {
+    const { typed } = await bootstrapped(top);
+    const said = await typed(`echo 'logging_collector = on' >>$YOURS/postgresql.conf
+echo 'host all all nonsense' >>$YOURS/pg_hba.conf
+release --yes 2>&1 || echo "exit $?"
+sed -i /nonsense/d $YOURS/pg_hba.conf
+release --yes
+pg_ctlcluster 15 web_shop start
+ask "SELECT 'it runs'"`);
+    assert.match(
+      said,
+      /SERVER_DOES_NOT_START.*could not load pg_hba.conf.*\/yours.*^exit [1-9].*^it runs$/ms,
+    );
   });
 });

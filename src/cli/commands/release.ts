@@ -1,18 +1,22 @@
 // `outlast release`: a site's PostgreSQL is an ordinary server, again or for the first time; docs/adopt.md.
 import { rename, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { Command } from "commander";
 import { attachProcess } from "../../agent/member/supervise.ts";
 import { openMemory } from "../../agent/member/memory.ts";
 import { storeFolder } from "../../agent/store/place.ts";
+import { shellQuoted } from "../../domain/shell-word.ts";
 import { isYours, type Plan } from "../../domain/plan.ts";
 import { memberFolder } from "../../engines/postgresql/adoption/adopt.ts";
 import { decideRelease } from "../../engines/postgresql/adoption/decide-release.ts";
 import { debianName, type MadeCluster, makeDebianCluster } from "../../engines/postgresql/adoption/debian.ts";
 import { moveOut, recordOf } from "../../engines/postgresql/adoption/founded.ts";
+import { movedOutwards } from "../../engines/postgresql/adoption/inner-folder.ts";
 import { type Adopted, readAdopted } from "../../engines/postgresql/adoption/record.ts";
 import { forget, release, releaseInWords } from "../../engines/postgresql/adoption/release.ts";
+import { verifyStart } from "../../engines/postgresql/adoption/verify-start.ts";
 import { hasPostgresqlData } from "../../engines/postgresql/copies.ts";
+import { placesOf } from "../../engines/postgresql/yours.ts";
 import { rememberedHere } from "../../install/machine.ts";
 import { loadPlan } from "../../plan/load.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
@@ -115,13 +119,22 @@ async function releaseServer(options: Options): Promise<void> {
   for (const line of releaseInWords({ site, dataFolder, adopted: known, becomes })) say(line);
   if (options.dryRun === true) return;
   await agreed(options.yes === true, "release", signal);
-  if (founded !== null) settled(await moveOut(founded, clock, signal));
+  const notes = founded === null ? [] : settled(await moveOut(founded, clock, signal));
   const given = { installed, site, dataFolder, adopted: known, becomes, lock: lock.fd };
   settled(await release(given, clock, signal));
+  const outwards = (path: string) => (known.home === null ? path : movedOutwards(known.home, path));
+  const verify = async (settings: string, editable: string) =>
+    settled(
+      await verifyStart({ installed, place: outwards(known.place), settings, editable }, clock, signal),
+    );
+  const original = founded === null ? outwards(known.settings) : (await placesOf(dataFolder)).settings;
+  await verify(outwards(known.settings), dirname(original));
   const start =
     founded === null
       ? null
       : settled(await makeDebianCluster(series ?? "", debianName(plan.name), founded.place, signal));
+  if (start !== null) await verify(start.settings, dirname(start.settings));
+  for (const line of notes) say(line);
   await removeFence(plan.name, cacheFolder(), signal);
   const aside = await setMemoryAside(agentData);
   await forget(dataFolder);
@@ -134,7 +147,7 @@ async function releaseServer(options: Options): Promise<void> {
 }
 
 function startWords(made: MadeCluster | null, place: string): string {
-  if (made === null) return `As the user postgres, 'pg_ctl -D ${place} start' starts the server.`;
+  if (made === null) return `Start the server as the user postgres: pg_ctl -D ${shellQuoted(place)} start`;
   const { start, settings, port } = made;
   const elsewhere =
     port === "5432" ? "" : ` It listens at port ${port}, because another cluster here has 5432.`;

@@ -6,6 +6,7 @@ import { done, type Outcome } from "../../../domain/outcome.ts";
 import { listFolder, readText, removeTree, sizeOf } from "../../../runtime/files.ts";
 import { findProgram, run } from "../../../runtime/process.ts";
 import { refusal } from "../../running-member.ts";
+import { settingsIn } from "../setting-lines.ts";
 
 export interface DebianCluster {
   readonly series: string;
@@ -19,7 +20,7 @@ const ROOT = "/etc/postgresql";
 
 /** Pure. Of a settings file; the last one counts. */
 export const dataDirectoryIn = (settings: string): string | null =>
-  [...settings.matchAll(/^\s*data_directory\s*=?\s*'([^']+)'/gm)].at(-1)?.[1] ?? null;
+  settingsIn(settings)["data_directory"] ?? null;
 
 /** Pure. Patroni keeps Debian's own settings in a file that its own one takes in. */
 export const includedIn = (settings: string): readonly string[] =>
@@ -96,7 +97,7 @@ export async function makeDebianCluster(
     await cp(join(place, included), join(dirname(found.settings), included), { recursive: true });
     await removeTree(join(place, included));
   }
-  const port = /^\s*port\s*=?\s*(\d+)/m.exec(text)?.[1] ?? "5432";
+  const port = settingsIn(text)["port"] ?? "5432";
   return done({
     start: `pg_ctlcluster ${found.series} ${found.name} start`,
     settings: found.settings,

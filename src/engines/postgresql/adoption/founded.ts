@@ -1,19 +1,19 @@
 // A server that Outlast has founded or copied becomes like one that was adopted, so that it is released in the same way: its data goes to a
 // place of its own on the same disk, to PostgreSQL's own user, with the user's settings and access rules in it. Each step may be done again.
-import { chown, cp, readlink, rename, rm, stat, symlink } from "node:fs/promises";
+import { chown, open, realpath, rename } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { done, type Outcome } from "../../../domain/outcome.ts";
 import type { Clock } from "../../../runtime/clock.ts";
-import { listFolder, makeFolder, readText, sizeOf, writeFileAtomic } from "../../../runtime/files.ts";
+import { listFolder, makeFolder, readText, sizeOf } from "../../../runtime/files.ts";
 import { engineFolder, type Owner } from "../../../runtime/owner.ts";
 import { run } from "../../../runtime/process.ts";
 import { refusal } from "../../running-member.ts";
 import { layoutOf } from "../layout.ts";
-import { literal } from "../literal.ts";
 import { logHome } from "../log-folder.ts";
 import { linkTo } from "../place.ts";
-import { FIRST_ACCESS, placesOf } from "../yours.ts";
 import type { Refusal } from "./decide.ts";
+import { makeLinksAbsolute, moveLinkedDirectories, openParents } from "./linked-directories.ts";
+import { moveConfig } from "./move-config.ts";
 import { type Adopted, writeAdopted } from "./record.ts";
 import { stopServer } from "./stop-server.ts";
 
@@ -47,29 +47,6 @@ export const recordOf = ({ place, becomes }: Pick<Founded, "place" | "becomes">)
   leaving: becomes,
 });
 
-/** Pure. Where files lie is the new place's to say; how clients reach it, and what slots need, is as it was. */
-export function ordinarySettings(text: string, address: string): string {
-  const theirs = text.replaceAll(
-    /^(?=\s*(?:config_file|data_directory|hba_file|ident_file|external_pid_file)\b)/gm,
-    "#",
-  );
-  const listens = /^\s*listen_addresses\b/m.test(text)
-    ? []
-    : [`listen_addresses = ${literal(`localhost, ${address}`)}`];
-  const added = ["# Added by 'outlast release': as it was under Outlast.", ...listens, "wal_level = logical"];
-  return `${theirs.trimEnd()}\n\n${added.join("\n")}\n`;
-}
-
-const SUPERUSER = "local all postgres trust";
-
-/** Pure. The socket of an ordinary server is open to everybody at the machine, so who comes in as the superuser has to be that user. */
-export const ordinaryAccess = (text: string): string =>
-  text
-    .split("\n")
-    .filter((line) => !FIRST_ACCESS.split("\n").includes(line) || !line.startsWith("#"))
-    .map((line) => (line === SUPERUSER ? "local all postgres peer" : line))
-    .join("\n");
-
 /** Nothing was changed. */
 export async function refusePlace(dataFolder: string, place: string): Promise<Refusal | null> {
   const refused = (code: string, what: string, next: string) => ({
@@ -90,64 +67,47 @@ export async function refusePlace(dataFolder: string, place: string): Promise<Re
   );
 }
 
-async function diskOf(path: string): Promise<number> {
-  const found = await stat(path).catch(() => null);
-  return found === null ? await diskOf(dirname(path)) : found.dev;
+/** rename(2) works neither across devices nor across two mounts of one device. */
+async function diskOf(path: string): Promise<string> {
+  if ((await sizeOf(path)) === null) return await diskOf(dirname(path));
+  await using directory = await open(path, "r");
+  const mount = /^mnt_id:\s*(\d+)/m.exec((await readText(`/proc/self/fdinfo/${directory.fd}`)) ?? "")?.[1];
+  return `${(await directory.stat()).dev} ${mount}`;
 }
 
+/** Returns a line for each change that the operator has to know of. */
 export async function moveOut(
   founded: Founded,
   clock: Clock,
   signal: AbortSignal,
-): Promise<Outcome<Adopted>> {
-  const { dataFolder, place, owner, address } = founded;
+): Promise<Outcome<readonly string[]>> {
+  const { dataFolder, place, owner } = founded;
   const { data } = layoutOf(dataFolder);
   const stopped = await stopServer(dataFolder, null, clock, signal);
   if (stopped.kind !== "done") return stopped;
-  const record = recordOf(founded);
-  await writeAdopted(dataFolder, record);
+  await writeAdopted(dataFolder, recordOf(founded));
   if ((await sizeOf(join(place, "PG_VERSION"))) === null) {
+    await makeLinksAbsolute(data);
     await makeFolder(dirname(place), 0o755);
     await rename(data, place);
   }
   await linkTo(dataFolder, place);
-  const theirs = await placesOf(dataFolder);
-  for (const name of await listFolder(dirname(theirs.settings)))
-    await cp(join(dirname(theirs.settings), name), join(place, name), { recursive: true });
-  await writeFileAtomic(record.settings, ordinarySettings((await readText(theirs.settings)) ?? "", address));
-  await writeFileAtomic(record.access, ordinaryAccess((await readText(theirs.access)) ?? ""));
-  const others = [await logHome(place), ...(await tablespacesOf(dataFolder, place))];
-  for (const folder of [place, ...others.filter((each) => each !== null)]) {
-    const given = await run(["chown", "-R", "--no-dereference", `${owner.uid}:${owner.gid}`, folder], {
-      signal,
-      timeoutMs: OWNED_WITHIN_MS,
-    });
+  await chown(place, owner.uid, owner.gid);
+  const linked = await moveLinkedDirectories(dataFolder, place);
+  await openParents(linked, place);
+  const notes = await moveConfig(founded);
+  for (const folder of [place, ...linked, (await logHome(place)) ?? []].flat()) {
+    const given = await run(
+      ["chown", "-R", "--no-dereference", `${owner.uid}:${owner.gid}`, await realpath(folder)],
+      {
+        signal,
+        timeoutMs: OWNED_WITHIN_MS,
+      },
+    );
     if (given.code !== 0)
       return refusal("OWNER_NOT_CHANGED", given.stderr.trim(), folder, "see why, then ask again");
   }
   // PostgreSQL's own programs work on it as that user from here on.
   await chown(engineFolder(dataFolder), owner.uid, owner.gid);
-  return done(record);
-}
-
-/** Those that a copy has put beside the member's folder go along: nobody but the agent gets there. */
-async function tablespacesOf(dataFolder: string, place: string): Promise<readonly string[]> {
-  const beside = `${dataFolder}-tablespaces`;
-  const found: string[] = [];
-  for (const name of await listFolder(join(place, "pg_tblspc"))) {
-    const link = join(place, "pg_tblspc", name);
-    const location = await readlink(link).catch(() => null);
-    if (location === null) continue; // it lies in the data folder
-    if (dirname(location) !== beside) {
-      found.push(location);
-      continue;
-    }
-    const moved = join(`${place}-tablespaces`, location.slice(beside.length + 1));
-    await makeFolder(dirname(moved), 0o755);
-    if ((await sizeOf(location)) !== null) await rename(location, moved);
-    await rm(link);
-    await symlink(moved, link);
-    found.push(moved);
-  }
-  return found;
+  return done(notes);
 }

@@ -1,0 +1,68 @@
+// Keeps the tablespaces and the WAL directory of a released server usable when its data directory moves and changes its owner. Each step may
+// be repeated after an interruption.
+import { chmod, readlink, realpath, rename, rm, stat, symlink } from "node:fs/promises";
+import { basename, dirname, isAbsolute, join, relative, resolve } from "node:path";
+import { listFolder, makeFolder, sizeOf } from "../../../runtime/files.ts";
+import { layoutOf } from "../layout.ts";
+import { isWithin } from "./ordinary-config.ts";
+import { serverUserCan } from "./verify-start.ts";
+
+async function linksIn(data: string): Promise<readonly { readonly link: string; readonly target: string }[]> {
+  const tablespaces = (await listFolder(join(data, "pg_tblspc"))).map((name) =>
+    join(data, "pg_tblspc", name),
+  );
+  const found = [];
+  for (const link of [join(data, "pg_wal"), ...tablespaces]) {
+    const target = await readlink(link).catch((cause: NodeJS.ErrnoException) => {
+      if (cause.code === "EINVAL") return null; // a plain directory
+      throw cause;
+    });
+    if (target !== null) found.push({ link, target });
+  }
+  return found;
+}
+
+async function relink(data: string, link: string, target: string): Promise<void> {
+  const made = join(data, "outlast.link");
+  await rm(made, { force: true });
+  await symlink(target, made);
+  await rename(made, link);
+}
+
+/** Before the data directory moves. */
+export async function makeLinksAbsolute(data: string): Promise<void> {
+  for (const { link, target } of await linksIn(data))
+    if (!isAbsolute(target)) await relink(data, link, await realpath(link));
+}
+
+/** Moves those in the agent's directory beside `place`, because they would be removed or out of reach. Returns where each one is. */
+export async function moveLinkedDirectories(dataFolder: string, place: string): Promise<readonly string[]> {
+  const { data } = layoutOf(dataFolder);
+  const agent = [dirname(dataFolder), await realpath(dirname(dataFolder))];
+  const found: string[] = [];
+  for (const { link, target } of await linksIn(place)) {
+    const from = resolve(target);
+    let to = from;
+    if (isWithin(data, from)) to = join(place, relative(data, from));
+    else if (agent.some((directory) => isWithin(directory, from)) && !from.startsWith(place)) {
+      to = basename(link) === "pg_wal" ? `${place}-wal` : join(`${place}-tablespaces`, basename(link));
+      await makeFolder(dirname(to), 0o755);
+      if ((await sizeOf(from)) !== null) await rename(from, to);
+    }
+    if (to !== from) await relink(place, link, to);
+    found.push(to);
+  }
+  return found;
+}
+
+/** A clone creates missing parents for root alone. Those that hold nothing but the server's directories are opened for traversal. */
+export async function openParents(directories: readonly string[], place: string): Promise<void> {
+  const parentsOf = (path: string): string[] =>
+    dirname(path) === "/" ? [] : [...parentsOf(dirname(path)), dirname(path)];
+  for (const parent of new Set(directories.flatMap(parentsOf))) {
+    if (await serverUserCan("enter", parent, place)) continue;
+    const entries = (await listFolder(parent)).map((name) => join(parent, name));
+    if (entries.every((entry) => directories.some((directory) => isWithin(entry, directory))))
+      await chmod(parent, ((await stat(parent)).mode & 0o7777) | 0o011);
+  }
+}

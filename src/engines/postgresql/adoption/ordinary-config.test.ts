@@ -1,0 +1,37 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { FIRST_ACCESS } from "../yours.ts";
+import { addedSettings, isUsableKey, localAddresses, ordinaryAccess } from "./ordinary-config.ts";
+
+test("clients reach the server where they did, and not at the addresses of the site that it was cloned from", () => {
+  assert.match(addedSettings("10.0.0.3", {}), /^listen_addresses = 'localhost, 10\.0\.0\.3'$/m);
+  assert.doesNotMatch(addedSettings(null, {}), /listen_addresses/);
+  assert.equal(
+    localAddresses("localhost,10.0.0.1, 10.0.1.1", ["10.0.0.3"], "10.0.0.3"),
+    "localhost, 10.0.0.3",
+  );
+  for (const same of ["*", "0.0.0.0,::", "127.0.0.2,10.0.0.3"])
+    assert.equal(localAddresses(same, ["10.0.0.3"], "10.0.0.3"), same);
+});
+
+test("a key is the server's alone, or root's and readable by a group", () => {
+  const keys = [
+    [70, 0o600],
+    [70, 0o640],
+    [0, 0o640],
+    [0, 0o644],
+    [71, 0o600],
+  ] as const;
+  assert.deepEqual(
+    keys.map(([uid, mode]) => isUsableKey({ uid, mode }, 70)),
+    [true, false, true, false, false],
+  );
+});
+
+test("behind a socket that is open to everybody the superuser has to be the user of that name", () => {
+  const told = ordinaryAccess(FIRST_ACCESS);
+  assert.match(told, /^local all postgres peer$/m);
+  assert.doesNotMatch(told, /trust|Outlast/);
+  const theirs = "# ours\nlocal all app trust\n";
+  assert.equal(ordinaryAccess(theirs), theirs);
+});

@@ -1,0 +1,41 @@
+// Rules for the configuration of a released server that Outlast had bootstrapped or cloned. Pure.
+import { isIP } from "node:net";
+import { type Settings, settingsText } from "../setting-lines.ts";
+import { FIRST_ACCESS } from "../yours.ts";
+
+/** Both are absolute and normalised. */
+export const isWithin = (directory: string, path: string): boolean => `${path}/`.startsWith(`${directory}/`);
+
+/** What Outlast had set on the server's behalf. `address` is null if the user's settings have listen_addresses. */
+export const addedSettings = (address: string | null, tls: Settings): string =>
+  `# Added by 'outlast release': as it was under Outlast.\n${settingsText({
+    ...(address === null ? {} : { listen_addresses: `localhost, ${address}` }),
+    ...tls,
+    wal_level: "logical",
+  })}`;
+
+/** A clone has the listen_addresses of its source, and cannot bind those. They are replaced by the site's address. */
+export function localAddresses(listed: string, local: readonly string[], site: string): string {
+  const isForeign = (each: string) =>
+    isIP(each) !== 0 && !/^(?:127\.|0\.0\.0\.0$|::1?$)/.test(each) && !local.includes(each);
+  const all = listed.split(",").map((each) => each.trim());
+  return all.some(isForeign)
+    ? [...new Set(all.map((each) => (isForeign(each) ? site : each)))].join(", ")
+    : listed;
+}
+
+/** PostgreSQL's rule for ssl_key_file (check_ssl_key_file_permissions). */
+export const isUsableKey = (
+  { uid, mode }: { readonly uid: number; readonly mode: number },
+  server: number,
+): boolean => (uid === server ? (mode & 0o077) === 0 : uid === 0 && (mode & 0o037) === 0);
+
+const SUPERUSER = "local all postgres trust";
+
+/** The socket of an ordinary server is open to every local user, so the superuser must be authenticated as the user postgres. */
+export const ordinaryAccess = (text: string): string =>
+  text
+    .split("\n")
+    .filter((line) => !FIRST_ACCESS.split("\n").includes(line) || !line.startsWith("#"))
+    .map((line) => (line === SUPERUSER ? "local all postgres peer" : line))
+    .join("\n");

@@ -1,0 +1,115 @@
+// Verifies that a released server starts: it is started once as its own user with its own configuration, unreachable for clients, and is
+// stopped again. Only a real start loads the TLS files, the access rules and the preloaded libraries, and opens the log.
+import { mkdtemp, open } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { done, type Outcome } from "../../../domain/outcome.ts";
+import { endsWithParent } from "../../../linux/ends-with-parent.ts";
+import { asOrdinaryUser } from "../../../linux/ordinary-user.ts";
+import type { Clock } from "../../../runtime/clock.ts";
+import { makeFolderOf, readText, removeTree } from "../../../runtime/files.ts";
+import { otherOwner } from "../../../runtime/owner.ts";
+import { run, start } from "../../../runtime/process.ts";
+import type { Installation } from "../../contract.ts";
+import { refusal } from "../../running-member.ts";
+import { programOf } from "../launch.ts";
+
+export interface Released {
+  readonly installed: Installation;
+  readonly place: string;
+  /** Its postgresql.conf. */
+  readonly settings: string;
+  /** Where the operator corrects the configuration before the next attempt. */
+  readonly editable: string;
+}
+
+const CHECKS = {
+  read: 'test -r "$1" && { ! test -d "$1" || test -x "$1"; }',
+  write: 'test -w "$1" && test -x "$1"',
+  enter: 'test -x "$1"',
+} as const;
+
+/** As the owner of `place`, with that user's groups. */
+export const serverUserCan = async (
+  what: keyof typeof CHECKS,
+  path: string,
+  place: string,
+): Promise<boolean> => (await run(asOrdinaryUser(["sh", "-c", CHECKS[what], "sh", path], place))).code === 0;
+
+/** A server that is still recovering by then has accepted its configuration. */
+const READY_MS = 60_000;
+const STOP_MS = 120_000;
+const LOOK_MS = 20;
+
+/** It accepts no client, and does not replicate, subscribe or promote itself. */
+const ISOLATED = [
+  "listen_addresses=",
+  "primary_conninfo=",
+  "restore_command=",
+  "recovery_target_action=pause",
+  "max_logical_replication_workers=0",
+  "autovacuum=off",
+];
+
+export async function verifyStart(server: Released, clock: Clock, signal: AbortSignal): Promise<Outcome> {
+  const failed = await trialStart(server, [], clock, signal);
+  if (signal.aborted)
+    return refusal("INTERRUPTED", "the release was interrupted", server.place, "run it again");
+  if (failed === null) return done(undefined);
+  // The cause may have gone to the server's own log destination.
+  const toStderr = ["logging_collector=off", "log_destination=stderr"];
+  const said = failed.includes("FATAL")
+    ? failed
+    : ((await trialStart(server, toStderr, clock, signal)) ?? failed);
+  const lines = said
+    .trim()
+    .split("\n")
+    .filter((line) => !/starting PostgreSQL|listening on|is shut down/.test(line));
+  return refusal(
+    "SERVER_DOES_NOT_START",
+    `the released server does not start: ${lines.slice(-5).join("; ")}`,
+    server.place,
+    `correct that (the configuration is read from ${server.editable}), then run the same command again`,
+  );
+}
+
+/** Returns the server's output if it has exited by itself, and null if it has started. */
+async function trialStart(
+  { installed, place, settings }: Released,
+  more: readonly string[],
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<string | null> {
+  await using stack = new AsyncDisposableStack();
+  const directory = await mkdtemp(join(tmpdir(), "outlast-trial-"));
+  stack.defer(() => removeTree(directory));
+  const log = stack.use(await open(join(directory, "log"), "w"));
+  await makeFolderOf(await otherOwner(place), directory);
+  const changed = [
+    `config_file=${settings}`,
+    `data_directory=${place}`,
+    `unix_socket_directories=${directory}`,
+    `external_pid_file=${join(directory, "pid")}`,
+    "lc_messages=C",
+    "log_line_prefix=",
+    ...ISOLATED,
+    ...more,
+  ];
+  const argv = [programOf(installed, "postgres"), "-D", place, ...changed.flatMap((each) => ["-c", each])];
+  const server = stack.use(
+    await start(asOrdinaryUser(endsWithParent(argv), place), { stdio: ["ignore", log.fd, log.fd] }),
+  );
+  const ended = new AbortController();
+  void server.exited.then(() => ended.abort());
+  const untilMs = clock.nowMs() + READY_MS;
+  const isReady = async () => {
+    const lines = ((await readText(join(place, "postmaster.pid"))) ?? "").split("\n");
+    return lines[4] === directory && /^(?:ready|standby)/.test(lines[7] ?? "");
+  };
+  while (!ended.signal.aborted && !signal.aborted && clock.nowMs() < untilMs && !(await isReady()))
+    await clock.sleep(LOOK_MS, signal);
+  if (ended.signal.aborted) return (await readText(join(directory, "log"))) ?? "";
+  await server.stop(STOP_MS, "SIGINT");
+  await removeTree(join(place, "postmaster.opts")); // 'pg_ctl restart' would reuse these options
+  return null;
+}
