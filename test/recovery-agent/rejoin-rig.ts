@@ -1,6 +1,6 @@
 // Runs inside the namespaces of run-recovery-rig.ts: a site is away until the primary has removed the WAL that it needs, and comes back.
 // Prints one JSON line for each case of the chosen scenario.
-import { readFile, rename, rm, writeFile } from "node:fs/promises";
+import { open, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { LEASE_TIMINGS } from "../../src/domain/lease-timings.ts";
 import type { Plan } from "../../src/domain/plan.ts";
@@ -151,29 +151,50 @@ async function drill(agents: Agents, tell: (line: Rejoined) => void): Promise<un
 
   if (scenario === "archive") {
     await letCopier(folder, first, SITES);
-    await writeFile(join(folder, "vault.password"), "secret\n", { mode: 0o600 });
+    const password = join(folder, "vault.password");
+    await writeFile(password, "secret\n", { mode: 0o600 });
     const plan = ["-f", join(folder, "plan.yaml")];
+    await runOk(outlastCommand("backup", "init", ...plan));
     const archiver = await startBackups(folder, first, plan);
-    await rejoins("archive", standby, async () => {
+    const removeArchivedWal = async () => {
       await removeWal(first);
-      const atMs = new Date(String(await value(first, "SELECT now()::text"))).getTime();
-      await until(
-        "the archive has all of it",
-        WAIT_MS,
-        async () => {
-          const { stdout } = await runOk(outlastCommand("backup", "list", ...plan, "-o", "json"));
-          const { items } = JSON.parse(stdout) as { readonly items: readonly { until: string }[] };
-          return items.some((each) => new Date(each.until).getTime() > atMs) || null;
-        },
-        1_000,
-      );
-    });
-    await archiver.stop(10_000);
-    await sql(
-      first,
-      "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_type = 'physical'",
-    );
-    await rejoins("archive with a gap", standby, () => removeWal(first));
+      const atMs = Number(await value(first, "SELECT extract(epoch FROM now()) * 1000"));
+      const isArchived = async () => {
+        const { stdout } = await runOk(outlastCommand("backup", "list", ...plan, "-o", "json"));
+        const { items } = JSON.parse(stdout) as { readonly items: readonly { until: string }[] };
+        return items.some((each) => Date.parse(each.until) > atMs) || null;
+      };
+      await until("the archive has all of it", WAIT_MS, isArchived, 1_000);
+    };
+    await rejoins("archive", standby, removeArchivedWal);
+
+    // A pipe in place of the password file makes the fetch hang. Then the primary fails, and the next one needs this standby.
+    const hang = async () => {
+      await removeArchivedWal();
+      await sql(third, "CHECKPOINT");
+      await archiver.stop(10_000);
+      await rename(password, `${password}.kept`);
+      await runOk(["mkfifo", password]);
+    };
+    const failOver = async () => {
+      const waited = await problemOf(agents, standby, "CATCHING_UP_FROM_ARCHIVE");
+      const epoch = (await agents.status(third))?.recovery?.primaryship?.epoch ?? Infinity;
+      await agents.lose(first);
+      const isSealed = async () => ((await agents.status(standby))?.recovery?.sealedEpoch ?? 0) > epoch || null;
+      await until("the standby is sealed", WAIT_MS, isSealed);
+      {
+        await using pipe = await open(password, "r+");
+        await rename(`${password}.kept`, password);
+        await pipe.write(await readFile(password));
+      }
+      await serving(agents, first);
+      await agents.comeBack(first);
+      return waited;
+    };
+    await rejoins("failover during a fetch", standby, hang, failOver);
+
+    const { primary } = await agents.whole(WAIT_MS);
+    await rejoins("archive with a gap", primary === standby ? third : standby, () => removeWal(primary));
   }
 
   if (scenario === "automatic") {

@@ -1,17 +1,28 @@
 // In a plan with backups, a standby that needs removed WAL catches up from the WAL archive.
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { before, describe, test } from "node:test";
 import type { Rejoined } from "../recovery-agent/rejoin-rig.ts";
 import { runRig } from "../recovery-agent/run-recovery-rig.ts";
 
-test("it catches up without a clone, and is reseeded only if the archive has a gap", async () => {
-  const [covered, gap] = await runRig<Rejoined>("rejoin-rig.ts", ["archive"], 390_000);
-  assert.deepEqual(
-    [covered?.problems, covered?.isCloned, covered?.missingRows],
-    [["CATCHING_UP_FROM_ARCHIVE"], false, 0],
-  );
-  assert.deepEqual(
-    [gap?.problems, gap?.isCloned, gap?.missingRows],
-    [["CATCHING_UP_FROM_ARCHIVE", "RESEEDING"], true, 0],
-  );
+describe("a standby that cannot stream, in a plan with backups", () => {
+  let cases: readonly Rejoined[];
+  before(async () => {
+    cases = await runRig<Rejoined>("rejoin-rig.ts", ["archive"], 480_000);
+  });
+  const outcome = (name: string) => {
+    const { problems, isCloned, missingRows } = cases.find((each) => each.name === name) ?? {};
+    return [problems, isCloned, missingRows];
+  };
+
+  test("catches up from the archive, without a clone", () => {
+    assert.deepEqual(outcome("archive"), [["CATCHING_UP_FROM_ARCHIVE"], false, 0]);
+  });
+
+  test("is sealed although its fetch hangs, and then catches up to the new primary", () => {
+    assert.deepEqual(outcome("failover during a fetch"), [["CATCHING_UP_FROM_ARCHIVE"], false, 0]);
+  });
+
+  test("is reseeded if the archive has a gap", () => {
+    assert.deepEqual(outcome("archive with a gap"), [["CATCHING_UP_FROM_ARCHIVE", "RESEEDING"], true, 0]);
+  });
 });

@@ -4,6 +4,7 @@
 //   reseed     stop it ─► clone beside the old data ─► swap
 //
 // Both end as soon as the epoch changes or another action is requested. Actions run one at a time, so a seal begins only after that.
+import { once } from "node:events";
 import { OutlastError } from "../../domain/outcome.ts";
 import type { MemberSpec } from "../../engines/contract.ts";
 import type { SiteState } from "../../recovery/site-state.ts";
@@ -78,6 +79,7 @@ interface Episode {
 
 const SOURCE = "rejoin";
 const WATCH_MS = 50;
+const FETCH_MAX_MS = 1_800_000;
 
 export function startRejoin(options: RejoinOptions): Rejoin {
   const { member, spec, ask, walArchive, problems, state, clock, signal } = options;
@@ -137,7 +139,9 @@ export function startRejoin(options: RejoinOptions): Rejoin {
   async function catchUp(archive: WalArchive, current: Episode, source: Source, wanted: AbortSignal) {
     const { flushed: from } = await ask.wholeView();
     if (from === current.installedAt) return ask.notYet("the archived WAL was not replayed; see member.log");
-    await using staged = await archive({ member: spec, source, from }, wanted);
+    const bounded = AbortSignal.any([wanted, ask.within(FETCH_MAX_MS)]);
+    await using staged = await unlessAborted(archive({ member: spec, source, from }, bounded), bounded);
+    if (staged === null) return ask.notYet(`the repository did not deliver within ${FETCH_MAX_MS / 60_000} minutes`);
     wanted.throwIfAborted();
     // A member that starts reports no position until it has replayed all of its WAL, so a later seal includes these segments.
     await member.stop(DEMOTE_GRACE_MS);
@@ -173,6 +177,15 @@ export function startRejoin(options: RejoinOptions): Rejoin {
       problems.report(SOURCE, []);
     },
   };
+}
+
+/** A seal must not wait for a repository that hangs, such as a dead mount. What an abandoned fetch still stages is never installed. */
+async function unlessAborted(staging: Promise<StagedWal>, signal: AbortSignal): Promise<StagedWal | null> {
+  const aborted = signal.aborted ? null : once(signal, "abort").then(() => null);
+  const staged = await Promise.race([staging, aborted]);
+  // Its failure is the abort itself, and the next attempt to follow removes whatever is left.
+  if (staged === null) staging.then((late) => late[Symbol.asyncDispose]()).catch(() => undefined);
+  return staged;
 }
 
 /** A full or read-only disk is a failed attempt. Anything else that is thrown is a bug. */
