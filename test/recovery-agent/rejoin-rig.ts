@@ -107,6 +107,9 @@ async function drill(agents: Agents, tell: (line: Rejoined) => void): Promise<un
     back?: () => Promise<string>,
   ) {
     await agents.lose(site);
+    const left = await serving(agents, site);
+    const streams = `SELECT count(*)::int FROM pg_stat_replication WHERE application_name = '${site}'`;
+    await until("its stream has ended", WAIT_MS, async () => (await value(left, streams)) === 0 || null);
     await writeFile(sentinelOf(site), "");
     await away();
     const logged = (await logOf(site)).length;
@@ -115,7 +118,11 @@ async function drill(agents: Agents, tell: (line: Rejoined) => void): Promise<un
     const { primary } = await agents.whole(WAIT_MS);
     await write(primary);
     const last = `SELECT count(*)::int FROM notes WHERE id = '${rows}'`;
-    await until("the last row arrives", WAIT_MS, async () => (await value(site, last)) === 1 || null);
+    await until(
+      "the last row arrives",
+      WAIT_MS,
+      async () => (await value(site, last).catch(() => 0)) === 1 || null,
+    );
     const codes = [...(await logOf(site)).slice(logged).matchAll(/problem ((?:RESEED|CATCHING)\w+):/g)];
     note(`${name}: back`);
     tell({
@@ -180,7 +187,8 @@ async function drill(agents: Agents, tell: (line: Rejoined) => void): Promise<un
       const waited = await problemOf(agents, standby, "CATCHING_UP_FROM_ARCHIVE");
       const epoch = (await agents.status(third))?.recovery?.primaryship?.epoch ?? Infinity;
       await agents.lose(first);
-      const isSealed = async () => ((await agents.status(standby))?.recovery?.sealedEpoch ?? 0) > epoch || null;
+      const isSealed = async () =>
+        ((await agents.status(standby))?.recovery?.sealedEpoch ?? 0) > epoch || null;
       await until("the standby is sealed", WAIT_MS, isSealed);
       {
         await using pipe = await open(password, "r+");

@@ -141,7 +141,8 @@ export function startRejoin(options: RejoinOptions): Rejoin {
     if (from === current.installedAt) return ask.notYet("the archived WAL was not replayed; see member.log");
     const bounded = AbortSignal.any([wanted, ask.within(FETCH_MAX_MS)]);
     await using staged = await unlessAborted(archive({ member: spec, source, from }, bounded), bounded);
-    if (staged === null) return ask.notYet(`the repository did not deliver within ${FETCH_MAX_MS / 60_000} minutes`);
+    if (staged === null)
+      return ask.notYet(`the repository did not deliver within ${FETCH_MAX_MS / 60_000} minutes`);
     wanted.throwIfAborted();
     // A member that starts reports no position until it has replayed all of its WAL, so a later seal includes these segments.
     await member.stop(DEMOTE_GRACE_MS);
