@@ -87,7 +87,7 @@ const serving = (agents: Agents, not: SiteName) =>
   });
 
 async function drill(agents: Agents, tell: (line: Rejoined) => void): Promise<unknown> {
-  const first = (await agents.whole(WAIT_MS)).primary;
+  const first = (await agents.whole(2 * WAIT_MS)).primary;
   const [standby, third] = SITES.filter((site) => site !== first) as [SiteName, SiteName];
   await makeDatabases(folder, first);
   for (const site of SITES)

@@ -86,11 +86,13 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
   let naming = false;
   let namings = 0;
   const cold = startColdData({ ...options, ask });
-  const rejoin: Rejoin = startRejoin({ ...options, ask, isSuperseded: () => wishes.next() !== null });
+  const isSuperseded = (): boolean => wishes.next() !== null;
+  const rejoin = startRejoin({ ...options, ask, isSuperseded });
   const attaching = startAttaching({
     ...options,
     ask,
     rejoin,
+    isSuperseded,
     setAside: options.isCold ? cold.setAside : null,
     onFollows(returned) {
       sealing = false;

@@ -30,6 +30,8 @@ export interface AttachingOptions {
   readonly spec: MemberSpec;
   readonly ask: Asking;
   readonly rejoin: Rejoin;
+  /** Another action is waiting for this one to end. */
+  readonly isSuperseded: () => boolean;
   /** What only this site has is written there before it is rewound. */
   readonly divergentFolder: string;
   /** Keeps data that a copy would replace. null: what it alone has was never acknowledged. */
@@ -56,6 +58,8 @@ export interface Attaching {
 
 /** A copy of which nothing has come for so long stands still. */
 const ARRIVES_WITHIN_MS = 30_000;
+const SLOW_MS = 400;
+const AGAIN_MS = 20;
 
 type Source = Pick<MemberSpec, "name" | "address">;
 type Attach = (
@@ -71,7 +75,14 @@ export function startAttaching(options: AttachingOptions): Attaching {
   async function lookAt(source: Source): Promise<ReplicationView> {
     const { listenAddress: _own, ...shared } = spec;
     await using attached = engine.attach({ ...shared, ...source });
-    const seen = await attached.observe(ask.within(QUICK_MS));
+    const fromMs = clock.nowMs();
+    let seen = await attached.observe(ask.within(QUICK_MS));
+    // On a busy machine the first answer of a new connection takes longer than one observation may. A refusal is immediate.
+    const isSlow = () => clock.nowMs() - fromMs >= SLOW_MS && clock.nowMs() - fromMs < QUICK_MS;
+    while (seen.kind === "unknown" && isSlow() && !options.isSuperseded() && !signal.aborted) {
+      await clock.sleep(AGAIN_MS, signal);
+      seen = await attached.observe(ask.within(QUICK_MS));
+    }
     if (seen.kind === "unknown")
       return ask.notYet(`the primary ${source.name} does not answer: ${seen.reason}`);
     if (seen.value.replication === undefined) throw new RangeError("observed without its replication");
