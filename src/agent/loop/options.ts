@@ -24,6 +24,7 @@ import type { Log } from "../../runtime/log.ts";
 import { enginePasswordFile } from "../../runtime/owner.ts";
 import type { Store } from "../../store/contract.ts";
 import type { DrillsHere } from "../drill.ts";
+import type { WalArchive } from "../member/rejoin.ts";
 
 export interface FencePlace {
   readonly workload: string;
@@ -58,6 +59,8 @@ export interface RecoveryAgentOptions {
   readonly drills?: DrillsHere | undefined;
   /** The workload's newest backup. Absent: the plan has none. */
   readonly bringBackup?: Bring | undefined;
+  /** Absent: the plan has no WAL archive. */
+  readonly walArchive?: WalArchive | undefined;
   readonly unsafeNoFsync: boolean;
   /** Of positive controls only: one of them is wrong. */
   readonly rules?: Rules;

@@ -69,6 +69,8 @@ export async function startRecoveryAgent(options: RecoveryAgentOptions): Promise
     engine,
     dataFolder,
     bringBackup: options.bringBackup,
+    walArchive: options.walArchive,
+    wholePlan: options.plan,
     endReads: () => lease.endReads(),
     onFollows: past.returned,
     onLook: (observed, askedAtMs) => lease.note(observed, askedAtMs, decisions.state()),
