@@ -6,8 +6,10 @@ import type { Rules } from "./rules.ts";
 import type { RecoveryView } from "./view.ts";
 
 /** In the order of `candidates`. */
-export const promotableSites = (candidates: readonly string[], view: Pick<RecoveryView, "seals"> | null): string[] =>
-  candidates.filter((site) => view?.seals[site]?.value.unpromotable !== true);
+export const promotableSites = (
+  candidates: readonly string[],
+  view: Pick<RecoveryView, "seals"> | null,
+): string[] => candidates.filter((site) => view?.seals[site]?.value.unpromotable !== true);
 
 interface LogEnd {
   readonly upTo: number;

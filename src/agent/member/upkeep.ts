@@ -56,7 +56,9 @@ export function startEngineUpkeep(options: EngineUpkeepOptions): EngineUpkeep {
   async function keepEpoch(limit: AbortSignal): Promise<void> {
     const state = decisions.state();
     const epoch = servedEpoch(state);
-    if (epoch === null || state.member.history.at(-1)?.branch === epoch) return;
+    // An engine that has not answered in time reports no history at all.
+    if (epoch === null || state.member.role === "down" || state.member.history.at(-1)?.branch === epoch)
+      return;
     log.info(`epoch ${epoch} is missing in the engine, and recorded again`);
     await perform({ kind: "record-epoch", epoch }, `epoch ${epoch} can't be recorded`, limit);
   }
