@@ -47,7 +47,7 @@ describe("a rolling restart", () => {
   });
 
   test("a lowered max_connections reaches every site", () => {
-    assert.deepEqual(pendingOf(seen("lower", 0)), everywhere(["max_connections"]));
+    assert.deepEqual(pendingOf(seen("lower", 0)), everywhere(["max_connections", "max_files_per_process"]));
     assert.deepEqual(valuesOf(seen("restart lowered", 0), "max_connections"), everywhere("60"));
   });
 
