@@ -6,7 +6,7 @@ import pg from "pg";
 import type { HealthAnswer } from "../../src/agent/health/endpoints.ts";
 import type { Plan } from "../../src/domain/plan.ts";
 import { systemClock as clock } from "../../src/runtime/clock.ts";
-import { start } from "../../src/runtime/process.ts";
+import { outlastCommand, start } from "../../src/runtime/process.ts";
 import {
   administer,
   makeDatabases,
@@ -30,6 +30,8 @@ export interface HaproxyResult {
   /** The hook's lines of each site: action, new role, workload, old role, epoch. */
   readonly hookCalls: Readonly<Record<string, readonly string[]>>;
   readonly hookWarning: string;
+  /** The status page at the end, without its markup. */
+  readonly page: string;
 }
 
 const [, folder = "", haproxy = ""] = process.argv.slice(2);
@@ -127,6 +129,33 @@ async function pausedReplay(primary: SiteName, standby: SiteName): Promise<numbe
 const callsAt = async (site: SiteName): Promise<string[]> =>
   (await readFile(join(folder, `${site}.hooks`), "utf8")).trim().split("\n");
 
+async function statusPageText(): Promise<string> {
+  const listen = "127.0.0.1:7410";
+  const words = [
+    "-f",
+    join(folder, "plan.yaml"),
+    "--evidence",
+    folder,
+    "--timeout",
+    "2500",
+    "--listen",
+    listen,
+  ];
+  await using _server = await start(outlastCommand("status", ...words));
+  return await until(
+    "the page shows two ready standbys and the history",
+    WAIT_MS,
+    async () => {
+      const response = await fetch(`http://${listen}/`).catch(() => null);
+      const markup = (await response?.text()) ?? "";
+      const text = markup.replaceAll(/<(style|script)>.*?<\/\1>|<[^>]*>/gs, " ").replaceAll(/\s+/g, " ");
+      note(text);
+      return /Can take over 2 sites.*Recent events Time/.test(text) ? text : null;
+    },
+    1_000,
+  );
+}
+
 async function drill(agents: Agents): Promise<HaproxyResult> {
   const other = (not: SiteName) => SITES.find((site) => site !== not) as SiteName;
   const first = await agents.whole(WAIT_MS);
@@ -164,6 +193,7 @@ async function drill(agents: Agents): Promise<HaproxyResult> {
     pausedReplay: paused,
     hookCalls: Object.fromEntries(await Promise.all(SITES.map(async (site) => [site, await callsAt(site)]))),
     hookWarning,
+    page: await statusPageText(),
   };
 }
 

@@ -185,7 +185,8 @@ describe("the port", () => {
     await Promise.all(
       idle.slice(0, 11).map(async (socket) => socket.closed || (await once(socket, "close"))),
     );
-    assert.equal(idle.at(-1)?.closed, false);
+    await send("GET /liveness HTTP/1.0");
+    assert.equal(idle[12]?.closed, false, "the others were evicted, and had not merely expired");
   });
 
   test("a port in use is a problem until it is free", async () => {

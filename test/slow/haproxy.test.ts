@@ -55,6 +55,18 @@ describe("HAProxy and a role change hook", () => {
     }
   });
 
+  test("the status page shows the new primary, the hook's warning and both moves", (t) => {
+    t.diagnostic(result.page);
+    const { start, failover, switchover } = result.stages;
+    for (const expected of [
+      `Primary ${switchover.primary} serving`,
+      "(HOOK_FAILED)",
+      `${start.primary} → ${failover.primary}`,
+      `switchover ${failover.primary} → ${switchover.primary}`,
+    ])
+      assert.ok(result.page.includes(expected), expected);
+  });
+
   test("a hook that hangs is killed and shown as a warning", () => {
     assert.match(result.hookWarning, /^warning: .*did not finish within 5000 ms/);
   });

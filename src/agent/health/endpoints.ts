@@ -61,7 +61,8 @@ const replica: Check = (health, query) => {
   if (!isStandby(health.status)) return "this site is not a running standby";
   if (health.report.ableToRead !== true) return "this standby does not accept readers";
   // A standby accepts readers only while it streams.
-  if ((query.get("replication_state") ?? "streaming") !== "streaming") return "this standby is streaming";
+  if ((query.get("replication_state") ?? "streaming") !== "streaming")
+    return "this standby has another replication state";
   return withinLag(health, query);
 };
 
