@@ -21,7 +21,8 @@ test("unlogged sequences work after a restore, in every tablespace", async () =>
   );
   const spaced = new pg.Client({ host: server.host, port: server.port, user: "admin", database: "spaced" });
   await spaced.connect();
-  await spaced.query("create unlogged sequence tickets start 7").finally(() => spaced.end());
+  await spaced.query("create unlogged sequence tickets start 7");
+  await spaced.end();
   await archiver.ship();
   const { answers } = await restored(
     archive,
