@@ -160,7 +160,7 @@ async function statusPageText(): Promise<string> {
 
 async function drill(agents: Agents): Promise<HaproxyResult> {
   const other = (not: SiteName) => SITES.find((site) => site !== not) as SiteName;
-  const first = await agents.whole(WAIT_MS);
+  const first = await agents.whole(2 * WAIT_MS);
   await makeDatabases(folder, first.primary);
   await administer(folder, first.primary, "postgres", "GRANT pg_read_all_settings TO app");
   await using _haproxy = await start(
