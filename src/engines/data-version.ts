@@ -17,6 +17,6 @@ export async function versionForData(
     "DATA_OF_OTHER_VERSION",
     `the plan says version ${wanted}, and the data was written by ${written}`,
     dataFolder,
-    `write "version: ${written}" into the plan, or bring the data to ${wanted} with the engine's own means first`,
+    `write "version: ${written}" into the plan, or upgrade the data to ${wanted} first (PostgreSQL: docs/upgrade-postgresql.md)`,
   );
 }

@@ -11,7 +11,7 @@ import { administer, makeDatabases, memberOf, withYourDatabases, YOURS } from ".
 import { type Agents, until } from "./agents.ts";
 import { letCopier, startBackups, withVault } from "./backups.ts";
 import { note, runDrill } from "./drill.ts";
-import { type SiteName, SITES } from "./place.ts";
+import { cut, type SiteName, SITES } from "./place.ts";
 
 export interface Rejoined {
   readonly name: string;
@@ -239,7 +239,14 @@ async function drill(agents: Agents, tell: (line: Rejoined) => void): Promise<un
       },
     );
 
-    await rejoins("old primary", first, async () => await removeWal(await serving(agents, first)));
+    await cut(first);
+    await sql(first, "SET synchronous_commit = local", "INSERT INTO notes VALUES ('divergent')");
+    await rejoins(
+      "old primary",
+      first,
+      async () => await removeWal(await serving(agents, first)),
+      () => problemOf(agents, first, "RESEEDING"),
+    );
   }
   return { name: "end" };
 }

@@ -7,7 +7,7 @@ import { runRig } from "../recovery-agent/run-recovery-rig.ts";
 describe("a site that cannot stream, in a plan without backups", () => {
   let cases: readonly Rejoined[];
   before(async () => {
-    cases = await runRig<Rejoined>("rejoin-rig.ts", ["automatic"], 390_000);
+    cases = await runRig<Rejoined>("rejoin-rig.ts", ["automatic"], 580_000);
   });
   const rejoined = (name: string): Rejoined => {
     const found = cases.find((each) => each.name === name);
@@ -36,7 +36,8 @@ describe("a site that cannot stream, in a plan without backups", () => {
   });
 
   test("an old primary whose rewind would lack WAL is reseeded", () => {
-    const { isCloned, problems } = rejoined("old primary");
-    assert.deepEqual([isCloned, problems.at(-1)], [true, "RESEEDING"]);
+    const { isCloned, waited = "" } = rejoined("old primary");
+    assert.match(waited, /^it cannot be rewound: \w+ needs WAL from/);
+    assert.equal(isCloned, true);
   });
 });

@@ -1,0 +1,166 @@
+// Runs the commands of docs/upgrade-postgresql.md inside the namespaces of run-recovery-rig.ts, as root of the machine. One JSON line for each
+// procedure. Agents are started and stopped in place of `install` and `uninstall`, and binaries are mounted in place of `apt-get`.
+import { chmod, mkdir, readFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import pg from "pg";
+import { LEASE_TIMINGS } from "../../src/domain/lease-timings.ts";
+import type { Plan } from "../../src/domain/plan.ts";
+import { systemClock as clock } from "../../src/runtime/clock.ts";
+import { outlastCommand, runOk } from "../../src/runtime/process.ts";
+import { typedIn } from "../install/servers-page.ts";
+import { makeDatabases, PASSWORD, withYourDatabases, YOURS } from "./administrator.ts";
+import { type Agents, until } from "./agents.ts";
+import { note, runDrill } from "./drill.ts";
+import { addressOf, type SiteName, SITES } from "./place.ts";
+import { quoted, startShell } from "./sites-shell.ts";
+
+export interface Upgraded {
+  /** As each site's agent reports it. */
+  readonly versions: readonly string[];
+  readonly acknowledged: number;
+  readonly lost: number;
+  /** What an agent said when it was started with the plan of the new version on the old data. */
+  readonly refusal?: string;
+}
+
+/** `newer`: a directory with the bin and lib of PostgreSQL 18, two levels below everything that it needs. */
+const [, folder = "", newer = ""] = process.argv.slice(2);
+const WAIT_MS = 200_000;
+const PROGRAMS = "/usr/lib/postgresql";
+const page = typedIn(await readFile("docs/upgrade-postgresql.md", "utf8"));
+const plan = join(folder, "plan.yaml");
+const acknowledged: string[] = [];
+
+/** Runs the statement at whichever site accepts clients; null if none does. */
+async function atPrimary(text: string): Promise<pg.QueryResult | null> {
+  for (const site of SITES) {
+    const limits = { connectionTimeoutMillis: 3_000, query_timeout: 5_000 };
+    const client = new pg.Client({
+      host: addressOf(site),
+      user: "app",
+      password: PASSWORD,
+      database: "shop",
+      ...limits,
+    });
+    client.on("error", () => undefined);
+    const result = await client
+      .connect()
+      .then(() => client.query(text))
+      .catch(() => null);
+    void client.end().catch(() => undefined);
+    if (result !== null) return result;
+  }
+  return null;
+}
+
+async function whileWriting<T>(work: () => Promise<T>): Promise<T> {
+  const over = new AbortController();
+  const writing = (async () => {
+    while (!over.signal.aborted) {
+      const id = String(clock.nowMs());
+      if ((await atPrimary(`INSERT INTO notes VALUES ('${id}')`)) !== null) acknowledged.push(id);
+      await clock.sleep(200, over.signal);
+    }
+  })();
+  try {
+    return await work();
+  } finally {
+    over.abort();
+    await writing;
+  }
+}
+
+async function drill(agents: Agents, tell: (line: Upgraded) => void): Promise<unknown> {
+  const shell = startShell(agents);
+  const agentOf = (site: SiteName) => join(folder, site);
+  const asTyped = (site: SiteName, command: string) =>
+    `cd ${folder}; export OUTLAST_TOKEN_FILE=${folder}/token; outlast() { ${quoted(...outlastCommand())} "$@"; }\n${command
+      .replace(/^outlast (?:adopt|release)/, `$& --agent-data ${agentOf(site)}`)
+      .replaceAll("shop.yaml", plan)
+      .replaceAll("/var/lib/outlast/agent/shop", agentOf(site))
+      .replaceAll("/var/lib/postgresql", join(folder, "postgresql"))}`;
+
+  async function type(site: SiteName, command: string): Promise<string> {
+    note(`${site}# ${command}`);
+    const ok = (script: string) => shell.ok(site, script, 2 * WAIT_MS);
+    if (command.endsWith("--only-upgrade postgresql-15"))
+      return await ok(`mount --bind ${folder}/minor ${PROGRAMS}/15/bin`);
+    if (command.endsWith("postgresql-18")) return await ok(`test -x ${PROGRAMS}/18/bin/postgres`);
+    if (command.startsWith("outlast install")) return await ok(`rm ${agentOf(site)}.hold`);
+    if (command === "outlast uninstall")
+      return await ok(
+        `touch ${agentOf(site)}.hold; pid=$(cat ${agentOf(site)}.pid); kill $pid; while kill -0 $pid; do sleep 0.1; done 2>/dev/null`,
+      );
+    if (!command.startsWith("outlast status")) return await ok(asTyped(site, command));
+    await agents.whole(WAIT_MS);
+    let said = "";
+    const isHealthy = async () => {
+      const { code, out } = await shell.told(site, asTyped(site, command));
+      said = out;
+      return code === 0 ? out : null;
+    };
+    return await until("status is healthy", WAIT_MS, isHealthy, 1_000).catch((cause: unknown) => {
+      throw new Error(said, { cause });
+    });
+  }
+
+  async function section(heading: string): Promise<void> {
+    const lines = page.filter((each) => each.heading === heading);
+    if (lines.length === 0) throw new Error(`the page has no commands under ${heading}`);
+    for (const { server, command } of lines)
+      for (const site of server === "each" ? SITES : [server as SiteName]) await type(site, command);
+  }
+
+  async function result(): Promise<Upgraded> {
+    const { rows } = await until("the rows are read", WAIT_MS, () => atPrimary("SELECT id FROM notes"));
+    const there = new Set(rows.map((row: { id: string }) => row.id));
+    const versions = await Promise.all(
+      SITES.map(async (site) => (await agents.status(site))?.engine.version ?? ""),
+    );
+    const lost = acknowledged.filter((id) => !there.has(id)).length;
+    return { versions, acknowledged: acknowledged.length, lost };
+  }
+
+  for (const site of SITES)
+    await shell.ok(site, "mkdir -p /run/postgresql && mount -t tmpfs -o mode=1777 tmpfs /run/postgresql");
+  await makeDatabases(folder, (await agents.whole(WAIT_MS)).primary);
+  await whileWriting(() => section("Minor upgrade"));
+  tell(await result());
+
+  if ((await agents.whole(WAIT_MS)).primary !== "paris") await agents.moveTo("paris");
+  await whileWriting(() => section("Stop the cluster"));
+  const early = `sed 's/version: "15"/version: "18"/' ${plan} >early.yaml; outlast agent -f early.yaml --site london --data ${agentOf("london")}`;
+  const refusal = (await shell.told("london", asTyped("london", early))).out;
+  await section("Run pg_upgrade");
+  await section("Start the new version");
+  tell({ ...(await result()), refusal });
+  await section("Go back");
+  return await result();
+}
+
+function change(given: Plan): Plan {
+  const { strategy } = given;
+  if (strategy.kind !== "transaction-replication") throw new RangeError(strategy.kind);
+  const lease = { ...LEASE_TIMINGS, ticketMs: 4_000, fenceMs: 6_000, renewalMs: 500, silenceMs: 4_000 };
+  const objectives = given.objectives.map((each) => ({ ...each, recoveryTimeMs: 60_000 }));
+  return withYourDatabases({ ...given, name: "shop", strategy: { ...strategy, lease }, objectives });
+}
+
+await chmod(folder, 0o755);
+await mkdir(join(folder, "postgresql"));
+const unpacked = dirname(dirname(newer));
+await runOk([
+  "sh",
+  "-ec",
+  `cp -a ${PROGRAMS}/15/bin ${folder}/minor
+version=$(${PROGRAMS}/15/bin/postgres -V | grep -o '15\\.[0-9]*' | head -1)
+sed -i "s/15\\.\${version#15.}/15.$(echo \${version#15.} | tr 0-9 9)/g" ${folder}/minor/postgres ${folder}/minor/pg_* ${folder}/minor/initdb
+mkdir ${folder}/15 ${folder}/18
+mount --bind ${PROGRAMS}/15 ${folder}/15
+mount --bind ${quoted(unpacked)} ${folder}/18
+for each in ${PROGRAMS} /etc/postgresql /var/log/postgresql; do mount -t tmpfs -o mode=755 tmpfs $each; done
+mkdir ${PROGRAMS}/15
+mount --bind ${folder}/15 ${PROGRAMS}/15
+ln -s ${folder}/18${newer.slice(unpacked.length)} ${PROGRAMS}/18`,
+]);
+await runDrill(folder, { ...YOURS, serviced: true, readHostname: false, change }, drill);
