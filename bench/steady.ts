@@ -48,7 +48,7 @@ await report(
   lines.flatMap((line) => [
     noneBar(`${line.kind}, ${line.seconds} s: failovers`, [line.failovers], [line]),
     noneBar(`${line.kind}, ${line.seconds} s: fences closed`, [line.fencesClosed], []),
-    // The kernel shuts the fence by itself then, and no event tells it.
+    // Beyond this age the kernel closes the fence by itself.
     timeBar(
       `${line.kind}: the oldest lease that the primary's agent told of`,
       [line.oldestLeaseMs],

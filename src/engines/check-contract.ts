@@ -1,5 +1,11 @@
 // How an agent checks that its engine can serve clients, take over and rejoin. All checks use new connections, as clients and peers do.
 import type { SiteProblem } from "../domain/site-problem.ts";
+import type { Installation, MemberSpec } from "./process-contract.ts";
+
+export interface CheckedPlace {
+  readonly installed: Installation;
+  readonly member: MemberSpec;
+}
 
 /** Something that keeps WAL on this site's disk. */
 export interface WalHolder {
@@ -39,6 +45,8 @@ export interface EngineChecks {
   readonly standbys?: {
     /** Logs in at another site with the credentials that replication and rewinding use. */
     logIn(peer: { readonly name: string; readonly address: string }, signal: AbortSignal): Promise<PeerLogin>;
+    /** Why the running engine would not start again with its configuration files as they are now. */
+    restartProblems(signal: AbortSignal): Promise<readonly SiteProblem[]>;
     /** The directories that the engine writes to. */
     directories(): Promise<readonly string[]>;
   };

@@ -2,7 +2,7 @@
 import type { Awaited } from "../domain/consistency-level.ts";
 import type { Plan } from "../domain/plan.ts";
 import type { Failure, Outcome, Reading } from "../domain/outcome.ts";
-import type { EngineChecks } from "./check-contract.ts";
+import type { CheckedPlace, EngineChecks } from "./check-contract.ts";
 import type { Backlog, Exchange } from "./exchange-contract.ts";
 import type { Installation, MemberPlace, MemberSpec } from "./process-contract.ts";
 
@@ -216,7 +216,7 @@ export interface EngineMembers {
     /** The primary sets its role's password to that of the `passwordFile`, so the password can be rotated. */
     readonly followsPassword?: true;
     /** Present where the engine can be probed over new connections. */
-    readonly checks?: (member: MemberSpec) => EngineChecks;
+    readonly checks?: (place: CheckedPlace) => EngineChecks;
     /** A standby no further behind than this keeps up: positions, which count what the engine's log counts. */
     readonly keepsUp: number;
     /** Nothing can follow its primary: another site gets the data from a backup alone. */

@@ -252,6 +252,16 @@ export const MISHAPS: Readonly<Record<string, Mishap>> = {
     (text) => `${text}work_mme = 4MB\n`,
     /postgresql.conf line \d+/,
   ),
+  "a standby's shared_buffers has a wrong unit": edited(
+    "postgresql.conf",
+    (text) => `${text}shared_buffers = '4G'\n`,
+    /would not start again.*shared_buffers/,
+  ),
+  "a standby is to preload a library that is missing": edited(
+    "postgresql.conf",
+    (text) => `${text}shared_preload_libraries = 'pg_stat_statement'\n`,
+    /would not start again.*pg_stat_statement/,
+  ),
   "a standby gets its own synchronous_standby_names": altered(
     "standby",
     "synchronous_standby_names",

@@ -14,6 +14,7 @@ import type { Clock } from "../../runtime/clock.ts";
 import type { Log } from "../../runtime/log.ts";
 import { within } from "../../runtime/within.ts";
 import type { DataMember } from "../member/data-member.ts";
+import { isPaused } from "../member/report.ts";
 import type { WorkflowAnswers } from "../server.ts";
 import { type ClusterOptions, openPrimary, readCluster } from "./cluster-state.ts";
 import type { ApplySettings } from "./shared-settings.ts";
@@ -87,10 +88,12 @@ export function operationPerformers(
     if (decisions.state().view?.flow !== undefined) return "a workflow is running (see 'outlast status')";
     const { acknowledgers, standbys, primary: serving } = await readCluster(options);
     if (acknowledgers === null) return `the primary (${serving ?? "none"}) does not answer`;
-    if (serving !== site)
-      return request.kind === "restart" && request.force === true
-        ? null
-        : whyCommitsWouldStop(site, acknowledgers);
+    if (serving !== site) {
+      if (request.kind === "restart" && request.force === true) return null;
+      if (isPaused(options.observed()))
+        return "its WAL replay is paused, and a restart would resume it: run SELECT pg_wal_replay_resume(), or use --force";
+      return whyCommitsWouldStop(site, acknowledgers);
+    }
     if (primary !== site) return `${site} has become the primary meanwhile; run the command again`;
     const target = bestTarget(standbys);
     return typeof target === "string"

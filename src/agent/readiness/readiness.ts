@@ -30,11 +30,12 @@ export interface Readiness {
 }
 
 const EVERY_MS = 3_000;
+const TRIAL_START_MS = 30_000;
 
 export function startReadiness(around: ReadinessOptions): Readiness {
   const { site, plan, spec, member, options, clock } = around;
   const replication = replicationOf(options.engine);
-  const checks = replication.checks?.(spec);
+  const checks = replication.checks?.({ installed: options.installed, member: spec });
   const engine = checks === undefined ? null : newEngineCheck({ ...around, wholePlan: options.plan, checks });
   const standbys = checks?.standbys;
   const programs = [
@@ -69,6 +70,17 @@ export function startReadiness(around: ReadinessOptions): Readiness {
     { name: "programs", run: newProgramCheck(programs, clock) },
     { name: "disks", run: async () => await diskProblems(await directories(), engine?.walHolders() ?? []) },
     { name: "certificate", run: () => certificateProblems(ownIdentity(), new Date(clock.wall())) },
+    {
+      name: "the configuration",
+      limitMs: TRIAL_START_MS,
+      run: async (signal) => {
+        const seen = around.looking.observed();
+        // An error that the running server sees in its files is in the status already.
+        const skips =
+          standbys === undefined || seen.kind === "unknown" || seen.value.settings?.broken != null;
+        return skips ? [] : await standbys.restartProblems(signal);
+      },
+    },
     { name: "the password file", run: syncPassword },
     ...peers.map((peer) => ({
       name: `site ${peer.name}`,

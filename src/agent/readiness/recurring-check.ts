@@ -8,6 +8,7 @@ import type { ProblemBoard } from "./problem-board.ts";
 export interface Check {
   readonly name: string;
   readonly everyMs: number;
+  readonly limitMs?: number;
   /** null: nothing could be verified this time. */
   readonly run: (signal: AbortSignal) => Promise<readonly SiteProblem[] | null>;
   /** What a result is valid for. If it changes, the check runs again at once. */
@@ -46,7 +47,7 @@ export function recurringCheck(
 
   /** Returns how long to wait before the next run. */
   async function once(subject: string): Promise<number> {
-    const found = await within(LIMIT_MS, signal, check.run).catch(failed);
+    const found = await within(check.limitMs ?? LIMIT_MS, signal, check.run).catch(failed);
     if (signal.aborted) return 0;
     const fails = found?.some(({ severity, peer }) => severity === "blocking" || peer !== undefined) ?? true;
     failures = fails ? failures + 1 : 0;

@@ -39,9 +39,12 @@ const RUNNING_MEMORY = `SELECT (SELECT setting FROM pg_settings WHERE name = 'sh
   current_setting('huge_pages') AS huge`;
 const FILE_ERRORS =
   "SELECT sourcefile, sourceline, name FROM pg_file_settings ORDER BY error IS NULL, seqno DESC";
-/** file_name is there from PostgreSQL 16 on, where these files can include others. */
+/**
+ * file_name is there from PostgreSQL 16 on, where these files can include others. A rule that keeps its type has only a warning, such as
+ * hostssl while TLS is off.
+ */
 const firstErrorIn = (view: string) => `SELECT to_jsonb(rule) ->> 'file_name' AS file, line_number, error
-  FROM ${view} AS rule WHERE error IS NOT NULL LIMIT 1`;
+  FROM ${view} AS rule WHERE error IS NOT NULL AND to_jsonb(rule) ->> 'type' IS NULL LIMIT 1`;
 const VALUES = "SELECT name, current_setting(name, true) AS value FROM unnest($1::text[]) AS name";
 /** For a setting that a session cannot change, set_config() does not look at the value. */
 const FITS_ITS_TYPE = `SELECT CASE WHEN vartype = 'bool' THEN $2::text::bool IS NOT NULL

@@ -35,7 +35,7 @@ export function postgresqlEngine(options: ProvisionOptions & { readonly clock?: 
       ports: POSTGRESQL_PORTS,
       passwordText: passwordFileText,
       followsPassword: true,
-      checks: postgresqlChecks,
+      checks: (place) => postgresqlChecks(place, clock),
       keepsUp: 8 * 1024 * 1024, // bytes
       attach: (place) => attachReplicated(place, clock),
     },

@@ -2,7 +2,7 @@
 // its own database alone.
 import { done, type Outcome } from "../../domain/outcome.ts";
 import type { Connections } from "./connections.ts";
-import { APPLICATION_DATABASE } from "./layout.ts";
+import { APPLICATION_DATABASE, OWN_DATABASE } from "./layout.ts";
 
 /** The slot of the ledger's database; those of the user's begin with it. */
 export const SLOT = "outlast_divergence";
@@ -18,7 +18,7 @@ export const LEDGERS: readonly Marked[] = [{ database: APPLICATION_DATABASE, slo
 
 /** The largest first. */
 const THEIRS = `SELECT datname AS database, '${SLOT}_' || oid AS slot FROM pg_database
-WHERE datallowconn AND NOT datistemplate ORDER BY pg_database_size(oid) DESC, oid LIMIT ${MARKED_MAX}`;
+WHERE datallowconn AND NOT datistemplate AND datname <> '${OWN_DATABASE}' ORDER BY pg_database_size(oid) DESC, oid LIMIT ${MARKED_MAX}`;
 
 export async function markedDatabases(
   connections: Pick<Connections, "query">,

@@ -10,6 +10,7 @@ import { done, type Outcome } from "../../domain/outcome.ts";
 import type { SettingChanges } from "../../domain/setting-changes.ts";
 import { asOrdinaryUser } from "../../linux/ordinary-user.ts";
 import { makeFolderOf, removeTree, writeFileAtomic } from "../../runtime/files.ts";
+import { inTurn } from "../../runtime/in-turn.ts";
 import { engineFolder, otherOwner } from "../../runtime/owner.ts";
 import { run } from "../../runtime/process.ts";
 import type { Installation, MemberSpec } from "../contract.ts";
@@ -62,8 +63,13 @@ const withSettingName = (message: string): string =>
     ? `"shared_preload_libraries": ${message}`
     : message;
 
-/** Returns the values that unset settings fall back to. Throws OutlastError if a program cannot be run. One trial at a time. */
-export async function trialStart(
+/** Trials share their scratch directory. */
+const oneAtATime = inTurn();
+
+/** Returns the values that unset settings fall back to. Throws OutlastError if a program cannot be run. */
+export const trialStart: typeof runTrial = (...args) => oneAtATime(() => runTrial(...args));
+
+async function runTrial(
   installed: Installation,
   member: MemberSpec,
   { autoConf, changes, running }: Trial,

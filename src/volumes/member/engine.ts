@@ -77,7 +77,9 @@ export function volumeEngine(engine: Engine, options: VolumeEngineOptions): Engi
     replication: {
       ports: replication.ports,
       passwordText: (password) => password,
-      ...(checks === undefined ? {} : { checks: (member) => primaryChecks(checks(onDisk(member))) }),
+      ...(checks === undefined
+        ? {}
+        : { checks: (place) => primaryChecks(checks({ ...place, member: onDisk(place.member) })) }),
       keepsUp: kind.keepsUp,
       attach(place) {
         const member = onDisk(place.member);

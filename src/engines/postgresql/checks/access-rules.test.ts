@@ -81,3 +81,9 @@ test("random files: no refused client goes unreported, and equal files never dif
   }
   assert.ok(differing > 200, String(differing));
 });
+
+test("scram-sha-256 stands in for md5 only while no password is stored as MD5", () => {
+  const [scram, md5] = [[rule("host all all all scram-sha-256")], [rule("host all all all md5")]];
+  assert.deepEqual(refusedHere(scram, md5, true), ["host all all all md5"]);
+  assert.deepEqual(refusedHere(md5, scram, true), []);
+});

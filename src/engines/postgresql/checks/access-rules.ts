@@ -62,11 +62,12 @@ const FIELDS: readonly ((outer: Access, inner: Access) => boolean)[] = [
 const covers = (outer: Access, inner: Access): boolean => FIELDS.every((field) => field(outer, inner));
 const overlaps = (a: Access, b: Access): boolean => FIELDS.every((field) => field(a, b) || field(b, a));
 
-/** Whether a client that passes the method `theirs` also passes `own`. The method md5 accepts SCRAM passwords. */
-const accepts = (own: string, theirs: string): boolean =>
-  own === theirs ||
-  own === "trust" ||
-  [own, theirs].every((each) => /^(md5|scram-sha-256|password)$/.test(each));
+/** Whether a client that passes the method `theirs` also passes `own`. Only scram-sha-256 refuses a password that is stored as MD5. */
+function accepts(own: string, theirs: string, hasMd5Passwords: boolean): boolean {
+  if (own === theirs || own === "trust") return true;
+  if (own === "scram-sha-256" && hasMd5Passwords) return false;
+  return [own, theirs].every((each) => /^(md5|scram-sha-256|password)$/.test(each));
+}
 
 const isRemoteIpv4 = ({ address }: Access): boolean => !/^127\.|^localhost$|^samehost$|:/.test(address);
 
@@ -79,7 +80,11 @@ const text = ({ type, database, user, address, netmask, method }: Access): strin
  * The rules of `theirs` whose clients `own` would refuse, as pg_hba.conf lines. Groups and regular expressions are compared by their text,
  * so a rule that admits the same clients in other words is reported too.
  */
-export function refusedHere(own: readonly AccessRule[], theirs: readonly AccessRule[]): string[] {
+export function refusedHere(
+  own: readonly AccessRule[],
+  theirs: readonly AccessRule[],
+  hasMd5Passwords = false,
+): string[] {
   const [here, there] = [accessesOf(own), accessesOf(theirs)];
   const refused = there.filter((wanted, at) => {
     const earlier = there.slice(0, at);
@@ -90,7 +95,10 @@ export function refusedHere(own: readonly AccessRule[], theirs: readonly AccessR
       (each) => isRemoteIpv4(each) && overlaps(each, wanted) && !earlier.some((other) => covers(other, each)),
     );
     const last = relevant.findIndex((each) => covers(each, wanted));
-    return last < 0 || relevant.slice(0, last + 1).some(({ method }) => !accepts(method, wanted.method));
+    return (
+      last < 0 ||
+      relevant.slice(0, last + 1).some(({ method }) => !accepts(method, wanted.method, hasMd5Passwords))
+    );
   });
   return refused.map(text);
 }

@@ -4,21 +4,25 @@ import { join } from "node:path";
 import type { Failure } from "../../../domain/outcome.ts";
 import { blocking, type SiteProblem, warning } from "../../../domain/site-problem.ts";
 import { asOrdinaryUser } from "../../../linux/ordinary-user.ts";
+import type { Clock } from "../../../runtime/clock.ts";
 import { listFolder } from "../../../runtime/files.ts";
 import { engineFolder } from "../../../runtime/owner.ts";
-import type { EngineChecks, Examination, MemberSpec, PeerLogin } from "../../contract.ts";
+import type { CheckedPlace, EngineChecks, Examination, MemberSpec, PeerLogin } from "../../contract.ts";
 import { peerOf, startAgentConnections } from "../agent-connections.ts";
 import { postmasterPid } from "../control-data.ts";
 import { AGENT_ROLE, layoutOf, OWN_DATABASE } from "../layout.ts";
 import { placesOf } from "../yours.ts";
 import { ACCESS_RULES, type AccessRule, accessRules, refusedHere } from "./access-rules.ts";
+import { newRestartCheck } from "./restart-check.ts";
 import {
   connectionsExhausted,
   SERVER_FACTS,
+  type ServerFacts,
   serverFacts,
   serverProblems,
   walHoldersOf,
 } from "./server-facts.ts";
+import { tlsProblems } from "./tls-files.ts";
 import { errorOf, isStorageError, writeProbe } from "./write-probe.ts";
 
 const TOO_MANY_CONNECTIONS = "53300";
@@ -76,25 +80,23 @@ export async function serverDirectories(data: string): Promise<string[]> {
   return (await listFolder(data)).length === 0 ? [] : resolved;
 }
 
-export function postgresqlChecks(member: MemberSpec): EngineChecks {
+export function postgresqlChecks({ installed, member }: CheckedPlace, clock: Clock): EngineChecks {
   const peers = member.members.map(({ name }) => name).filter((name) => name !== member.name);
   const layout = layoutOf(member.dataFolder);
   const accessFile = async () =>
     member.yours === true ? (await placesOf(member.dataFolder)).access : layout.access;
-  /** As this site last had them while it was a standby; null: it is the primary, or has not been examined. */
-  let standbyRules: readonly AccessRule[] | null = null;
+  /** Of the last examination. */
+  let last: ServerFacts | null = null;
+  const restartProblems = newRestartCheck(installed, member, clock);
 
   async function examine(write: boolean, signal: AbortSignal): Promise<Examination> {
     await using connection = startAgentConnections(member, 1);
     const asked = await connection.query({ text: SERVER_FACTS, readOnly: true }, signal);
     if (asked.kind !== "done") return notExamined(asked.failure, errorOf(asked).code, signal.aborted, write);
     const facts = serverFacts.parse(JSON.parse(String(asked.value[0]?.["facts"])));
-    standbyRules = facts.inRecovery ? facts.accessRules : null;
-    const problems = serverProblems(facts, {
-      peers,
-      accessFile: await accessFile(),
-      ownCertificateFile: join(engineFolder(member.dataFolder), "tls.crt"),
-    });
+    last = facts;
+    const problems = serverProblems(facts, { peers, accessFile: await accessFile() });
+    if (facts.usesTls) problems.push(...(await tlsProblems(connection, member, signal)));
     const ended = await connection.query({ text: END_ORPHANED_SESSIONS }, signal);
     const writes = ended.kind === "done" && write && !facts.inRecovery && facts.inOwnDatabase;
     const written = writes ? await writeProbe(connection, signal) : ended;
@@ -119,14 +121,17 @@ export function postgresqlChecks(member: MemberSpec): EngineChecks {
   }
 
   async function accessProblems(primary: string, theirs: readonly AccessRule[]): Promise<SiteProblem[]> {
-    if (standbyRules === null) return [];
-    const [missing] = refusedHere(standbyRules, theirs);
-    const [extra] = refusedHere(theirs, standbyRules);
-    if (missing !== undefined)
+    if (last?.inRecovery !== true) return [];
+    const missing = refusedHere(last.accessRules, theirs, last.hasMd5Passwords);
+    const [extra] = refusedHere(theirs, last.accessRules, last.hasMd5Passwords);
+    // Servers often list each other, and leave out their own address.
+    const isOfSite = (rule: string) => member.members.some(({ address }) => rule.includes(` ${address}/32 `));
+    const rule = missing.find((each) => !isOfSite(each)) ?? missing[0];
+    if (rule !== undefined)
       return [
-        blocking(
+        (isOfSite(rule) ? warning : blocking)(
           "ACCESS_RULES_DIFFER",
-          `after a failover this site would refuse clients that ${primary} admits by the pg_hba.conf rule "${missing}"`,
+          `after a failover this site would refuse clients that ${primary} admits by the pg_hba.conf rule "${rule}"`,
           `give ${await accessFile()} the same rules as on ${primary}`,
         ),
       ];
@@ -164,7 +169,11 @@ export function postgresqlChecks(member: MemberSpec): EngineChecks {
   return {
     examine,
     listenerPid: () => postmasterPid(member),
-    standbys: { logIn, directories: () => serverDirectories(layout.data) },
+    standbys: {
+      logIn,
+      restartProblems: (signal) => restartProblems(last?.startup ?? null, signal),
+      directories: () => serverDirectories(layout.data),
+    },
     trialRun: (program) => asOrdinaryUser([program, "--version"], engineFolder(member.dataFolder)),
   };
 }

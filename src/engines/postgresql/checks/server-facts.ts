@@ -1,5 +1,4 @@
 // What one query tells about a server's ability to serve and to be promoted, and the problems that follow from it. Pure.
-import { X509Certificate } from "node:crypto";
 import { z } from "zod";
 import { blocking, type SiteProblem, warning } from "../../../domain/site-problem.ts";
 import type { WalHolder } from "../../contract.ts";
@@ -13,18 +12,19 @@ const WAL_END =
   "CASE WHEN pg_is_in_recovery() THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) ELSE pg_current_wal_lsn() END";
 
 /** pg_file_settings has the value that the server will use after a promotion; a standby's own session is read-only anyway. */
-export const SERVER_FACTS = `SELECT json_build_object(
+export const SERVER_FACTS = `WITH written AS MATERIALIZED (SELECT * FROM pg_file_settings) SELECT json_build_object(
   'inRecovery', pg_is_in_recovery(),
   'inOwnDatabase', current_database() = '${OWN_DATABASE}',
-  'readOnly', coalesce((SELECT setting ~* '^(on|t|y|1)' FROM pg_file_settings
+  'readOnly', coalesce((SELECT setting ~* '^(on|t|y|1)' FROM written
     WHERE name = 'default_transaction_read_only' ORDER BY seqno DESC LIMIT 1), false),
   'freeConnections', current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
+    - coalesce(current_setting('reserved_connections', true)::int, 0)
     - (SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()),
   'walSendersMax', current_setting('max_wal_senders')::int,
   'walSenders', (SELECT coalesce(json_agg(application_name), '[]') FROM pg_stat_replication),
   'processes', (SELECT coalesce(json_agg(json_build_object('pid', pid, 'name', backend_type)), '[]') FROM pg_stat_activity
     WHERE backend_type IN ('checkpointer', 'background writer', 'walwriter', 'startup', 'walreceiver', 'walsender', 'archiver', 'io worker')),
-  'accessError', (SELECT concat('line ', line_number, ': ', error) FROM pg_hba_file_rules WHERE error IS NOT NULL LIMIT 1),
+  'accessError', (SELECT concat('line ', line_number, ': ', error) FROM pg_hba_file_rules WHERE error IS NOT NULL AND type IS NULL LIMIT 1),
   'accessRules', ${ACCESS_RULES},
   'slots', (SELECT coalesce(json_agg(json_build_object('name', slot_name, 'active', active,
       'bytes', (${WAL_END} - restart_lsn)::bigint)), '[]') FROM pg_replication_slots WHERE restart_lsn IS NOT NULL),
@@ -32,13 +32,12 @@ export const SERVER_FACTS = `SELECT json_build_object(
     THEN (SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready') * ${SEGMENT_BYTES} END,
   'walKeepBytes', pg_size_bytes(current_setting('wal_keep_size')),
   'walMaxBytes', pg_size_bytes(current_setting('max_wal_size')),
-  'missingFiles', (SELECT coalesce(json_agg(setting), '[]') FROM pg_settings
-    WHERE name IN ('ssl_cert_file', 'ssl_key_file', 'ssl_ca_file') AND current_setting('ssl')::bool AND setting <> ''
-    AND (pg_stat_file(setting, true)).size IS NULL),
-  'certificateFile', CASE WHEN current_setting('ssl')::bool THEN current_setting('ssl_cert_file') END,
-  'certificate', CASE WHEN current_setting('ssl')::bool
-    THEN encode(pg_read_binary_file(current_setting('ssl_cert_file'), 0, 65536, true), 'base64') END,
-  'now', extract(epoch FROM clock_timestamp()) * 1000
+  'hasMd5Passwords', EXISTS (SELECT FROM pg_authid WHERE rolcanlogin AND rolpassword LIKE 'md5%'),
+  'usesTls', current_setting('ssl')::bool,
+  'startup', json_build_object('memoryMb', pg_size_bytes(current_setting('shared_memory_size')) / 1048576,
+    'hugePages', current_setting('huge_pages'),
+    'settings', concat(current_setting('shared_preload_libraries'),
+      (SELECT string_agg(concat(name, '=', setting), ' ' ORDER BY seqno) FROM written WHERE error IS NOT NULL)))
 )::text AS facts`;
 
 export const serverFacts = z.object({
@@ -56,11 +55,10 @@ export const serverFacts = z.object({
   unarchivedBytes: z.number().nullable(),
   walKeepBytes: z.number(),
   walMaxBytes: z.number(),
-  missingFiles: z.array(z.string()),
-  certificateFile: z.string().nullable(),
-  /** In base64. */
-  certificate: z.string().nullable(),
-  now: z.number(),
+  hasMd5Passwords: z.boolean(),
+  usesTls: z.boolean(),
+  /** `settings`: what only a start would try out. Empty if the next start is like the last one. */
+  startup: z.object({ memoryMb: z.number(), hugePages: z.string(), settings: z.string() }),
 });
 export type ServerFacts = z.infer<typeof serverFacts>;
 
@@ -97,35 +95,11 @@ function walProblems(facts: ServerFacts): SiteProblem[] {
   );
 }
 
-function expiryOf(base64: string): Date | null {
-  try {
-    return new Date(new X509Certificate(Buffer.from(base64, "base64")).validTo);
-  } catch {
-    return null; // The caller reports it as unreadable.
-  }
-}
-
-function certificateProblems({ certificate, certificateFile: file, now }: ServerFacts): SiteProblem[] {
-  if (certificate === null) return [];
-  const expiry = expiryOf(certificate);
-  if (expiry !== null && expiry.getTime() > now) return [];
-  const what = expiry === null ? "is not readable" : `expired at ${expiry.toISOString()}`;
-  return [
-    blocking(
-      "SERVER_CERTIFICATE_INVALID",
-      `PostgreSQL's TLS certificate ${file} ${what}`,
-      "replace the file, then run 'outlast reload'",
-    ),
-  ];
-}
-
 export interface ServerSurroundings {
   /** The other sites with data: each needs a WAL sender when this site is the primary. */
   readonly peers: readonly string[];
   /** The pg_hba.conf that the administrator edits. */
   readonly accessFile: string;
-  /** The agent's copy of the site's certificate, which the agent checks itself. */
-  readonly ownCertificateFile: string;
 }
 
 export function serverProblems(facts: ServerFacts, around: ServerSurroundings): SiteProblem[] {
@@ -147,14 +121,6 @@ export function serverProblems(facts: ServerFacts, around: ServerSurroundings): 
         `correct ${accessFile}`,
       ),
     );
-  for (const file of facts.missingFiles)
-    problems.push(
-      blocking(
-        "SERVER_FILE_MISSING",
-        `the TLS file ${file} is missing, so PostgreSQL would not start again`,
-        "put the file back",
-      ),
-    );
   const others = facts.walSenders.filter((name) => !peers.includes(name)).length;
   if (facts.walSendersMax - others < peers.length)
     problems.push(
@@ -165,7 +131,6 @@ export function serverProblems(facts: ServerFacts, around: ServerSurroundings): 
       ),
     );
   if (facts.freeConnections <= 0) problems.push(connectionsExhausted("warning"));
-  if (facts.certificateFile !== around.ownCertificateFile) problems.push(...certificateProblems(facts));
   return [...problems, ...walProblems(facts)];
 }
 

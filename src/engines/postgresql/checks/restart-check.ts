@@ -1,0 +1,48 @@
+// Tries out a start when the configuration has something that only a start would test. A running server reports a wrong shared_buffers in
+// the same words as a valid change that waits for a restart.
+import { join } from "node:path";
+import { blocking, type SiteProblem } from "../../../domain/site-problem.ts";
+import type { Clock } from "../../../runtime/clock.ts";
+import { readText } from "../../../runtime/files.ts";
+import type { Installation, MemberSpec } from "../../contract.ts";
+import { AUTO_CONF } from "../delivery-note.ts";
+import { layoutOf } from "../layout.ts";
+import { trialStart } from "../trial-start.ts";
+import type { ServerFacts } from "./server-facts.ts";
+
+/** For unchanged settings: a library may have been removed, or installed. */
+const AGAIN_MS = { passed: 300_000, failed: 15_000 };
+
+export function newRestartCheck(installed: Installation, member: MemberSpec, clock: Clock) {
+  let last: {
+    readonly settings: string;
+    readonly untilMs: number;
+    readonly problems: readonly SiteProblem[];
+  } | null = null;
+  return async (
+    startup: ServerFacts["startup"] | null,
+    signal: AbortSignal,
+  ): Promise<readonly SiteProblem[]> => {
+    if (member.yours !== true || startup === null || startup.settings === "") return [];
+    const { settings, ...running } = startup;
+    if (last?.settings === settings && clock.nowMs() < last.untilMs) return last.problems;
+    const autoConf = (await readText(join(layoutOf(member.dataFolder).data, AUTO_CONF))) ?? "";
+    const tried = await trialStart(installed, member, { autoConf, changes: {}, running }, signal);
+    const problems =
+      tried.kind === "done"
+        ? []
+        : [
+            blocking(
+              "CONFIGURATION_INVALID",
+              `PostgreSQL would not start again: ${tried.failure.what}`,
+              "correct that setting",
+            ),
+          ];
+    last = {
+      settings,
+      problems,
+      untilMs: clock.nowMs() + AGAIN_MS[problems.length === 0 ? "passed" : "failed"],
+    };
+    return problems;
+  };
+}
