@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { appendFile, chmod, readFile, rename, rm, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { runOk } from "../../src/runtime/process.ts";
+import { runOk, start } from "../../src/runtime/process.ts";
 import { memberOf } from "./administrator.ts";
 import { addressOf, type SiteName } from "./place.ts";
 
@@ -102,15 +102,22 @@ const shrunk = (who: Who, what: "size" | "nr_inodes", named: RegExp): Mishap => 
     const disk = join(scene.folder, scene[who]);
     const remount = (options: string) => runOk(["mount", "-o", `remount,${options}`, disk]);
     const { blocks, bfree, bsize, files, ffree } = await statfs(disk);
-    // The kernel refuses less than what is in use, which changes meanwhile; a file then takes up the rest.
+    // The kernel refuses less than what is in use, which changes meanwhile; a filler takes up the rest.
     await remount(
       what === "size" ? `size=${(blocks - bfree) * bsize + 2 ** 25}` : `nr_inodes=${files - ffree + 20}`,
     );
-    const fill = what === "size" ? "cat /dev/zero >filler" : "mkdir filler; touch $(seq -f filler/%g 100)";
-    await runOk(["sh", "-c", `cd "$1" && ! { ${fill}; }`, "sh", disk]);
+    // Like a runaway log, it also takes whatever is freed later.
+    const fill = what === "size" ? "cat /dev/zero >>filler/log" : "touch $(seq -f filler/$(date +%N)-%g 30)";
+    const filler = await start(
+      ["sh", "-c", `cd "$1" && mkdir filler && while :; do ${fill}; sleep 0.1; done`, "sh", disk],
+      {
+        stdio: ["ignore", "ignore", "ignore"],
+      },
+    );
     return async () => {
-      await rm(join(disk, "filler"), { recursive: true });
+      await filler.stop();
       await remount(DISK);
+      await rm(join(disk, "filler"), { recursive: true, maxRetries: 3 });
     };
   },
 });
@@ -271,8 +278,8 @@ export const MISHAPS: Readonly<Record<string, Mishap>> = {
   "the primary is set to read-only transactions": altered("primary", "default_transaction_read_only", "on"),
   "pg_rewind is removed from the primary": removed("primary", "pg_rewind"),
   "postgres is removed from a standby": removed("standby", "postgres"),
-  "a standby's disk is full": shrunk("standby", "size", /disk of .* has 0 MB|No space left/),
-  "the primary's disk is full": shrunk("primary", "size", /disk of .* has \d+ MB|No space left/),
+  "a standby's disk is full": shrunk("standby", "size", /disk of .* has \d+ MB.*DISK_FULL/),
+  "the primary's disk is full": shrunk("primary", "size", /disk of .* has \d+ MB.*DISK_FULL/),
   "a standby has no inodes left": shrunk("standby", "nr_inodes", /inodes free/),
   "the primary has no inodes left": shrunk("primary", "nr_inodes", /inodes free/),
   "a standby's disk turns read-only": readOnly("standby"),

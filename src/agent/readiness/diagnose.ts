@@ -71,11 +71,7 @@ export function probeProblems(
         `end process ${pid} with 'kill -KILL ${pid}'; the agent starts the server again`,
       ),
     ];
-  if (outage !== null)
-    return [
-      blocking("CANNOT_STORE", outage.cause, "free or repair the disk, or run 'outlast switchover'"),
-      ...found,
-    ];
+  if (outage !== null) return [blocking("CANNOT_STORE", outage.cause, "free or repair the disk"), ...found];
   if (examination.kind === "examined") return found;
   if (examination.kind === "closed") return null;
   return [

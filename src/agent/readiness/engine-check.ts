@@ -63,7 +63,8 @@ export function newEngineCheck(options: EngineCheckOptions): EngineCheck {
     const state = decisions.state();
     const serves = servedEpoch(state) !== null;
     if (state.view?.control?.value.paused === true || (serves && plan.trigger === "human")) return;
-    if (kind === "cannot-store") return checks.standbys === undefined ? undefined : await handOver(cause);
+    if (kind === "cannot-store")
+      return serves && checks.standbys !== undefined ? await handOver(cause) : undefined;
     log.error(`${cause}; restarting it`);
     await member.startAnew(SHUTDOWN_GRACE_MS);
   }

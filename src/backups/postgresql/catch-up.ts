@@ -73,8 +73,12 @@ export async function stageArchivedWal(task: CatchUpTask) {
     async install() {
       for (const [name, content] of histories)
         if ((await sizeOf(join(wal, name))) === null) await writeFileAtomic(join(wal, name), content);
-      for (const name of segments)
-        await rename(files.get(name) ?? "", join(wal, name.replace(/\.partial$/, "")));
+      for (const name of segments) {
+        const segment = name.replace(/\.partial$/, "");
+        await rename(files.get(name) ?? "", join(wal, segment));
+        // As PostgreSQL marks a restored segment. Otherwise archive_command would be given it again after a promotion.
+        if (segment === name) await writeFileAtomic(join(wal, "archive_status", `${name}.done`), "");
+      }
     },
     [Symbol.asyncDispose]: () => staged.disposeAsync(),
   };

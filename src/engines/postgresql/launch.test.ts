@@ -61,8 +61,10 @@ test("without fsync only as the positive control", () => {
 const data = mkdtempSync(join(tmpdir(), "outlast-launch-"));
 after(() => rmSync(data, { recursive: true, force: true }));
 const pidFile = join(data, "postmaster.pid");
+const socketLock = join(data, ".s.PGSQL.5432.lock");
 async function keeps(pid: number): Promise<boolean> {
   writeFileSync(pidFile, `${pid}\n${data}\n`);
+  writeFileSync(socketLock, `${pid}\n${data}\n`);
   const started = await runOk([
     "sh",
     "-c",
@@ -71,6 +73,7 @@ async function keeps(pid: number): Promise<boolean> {
     pidFile,
     data,
     "ledger/paris",
+    socketLock,
     "echo",
     "started",
   ]);
@@ -80,18 +83,20 @@ async function keeps(pid: number): Promise<boolean> {
 
 test("a process file that names somebody else's process is forgotten, or PostgreSQL would never start", async () => {
   assert.equal(await keeps(process.pid), false);
+  assert.equal(existsSync(socketLock), false);
 });
 
 test("one that names a postmaster of this data is kept, and one that names nobody is left to PostgreSQL", async () => {
   const inData = await start(["sleep", "60"], { cwd: data });
   assert.equal(await keeps(inData.pid), true);
+  assert.equal(existsSync(socketLock), true);
   await inData.stop();
   assert.equal(await keeps(inData.pid), true);
 });
 
 test("without a process file it starts", async () => {
   rmSync(pidFile, { force: true });
-  await runOk(["sh", "-c", AFTER_ITS_LAST_LIFE, "sh", pidFile, data, "ledger/paris", "true"]);
+  await runOk(["sh", "-c", AFTER_ITS_LAST_LIFE, "sh", pidFile, data, "ledger/paris", socketLock, "true"]);
 });
 
 test("of a dead postmaster's processes none is left, of a living one's and of others all are", async () => {

@@ -19,7 +19,8 @@ export function programOf(installed: Installation, name: ProgramName): string {
  * number of the old postmaster may be another process's, or a thread's: forgotten. After a postmaster was killed one of its own
  * processes may go on, because it stands still or hangs: ended, as PostgreSQL's own hint has it. All of them stand in the data
  * folder; whom we may not look at is left to PostgreSQL. Before the user changes, who may look at fewer.
- *   sh -c … sh PID-FILE DATA-FOLDER CLUSTER-NAME PROGRAM…
+ * The lock file of the socket names the old postmaster too, and is on a disk that survives a reboot.
+ *   sh -c … sh PID-FILE DATA-FOLDER CLUSTER-NAME SOCKET-LOCK PROGRAM…
  */
 export const AFTER_ITS_LAST_LIFE = `pid=
 [ -e "$1" ] && IFS= read -r pid <"$1"
@@ -27,13 +28,14 @@ if readlink "/proc/$pid/cwd" >/dev/null 2>&1 && ! [ "/proc/$pid/cwd" -ef "$2" ]
 then rm -f "$1"
 fi
 if ! [ "/proc/$pid/cwd" -ef "$2" ]
-then for left in /proc/[0-9]*
+then rm -f "$4"
+for left in /proc/[0-9]*
 do [ "$left/cwd" -ef "$2" ] && case $(tr -d '\\0' 2>/dev/null <"$left/cmdline") in
 "postgres: $3: "*) kill -9 "\${left#/proc/}";;
 esac
 done
 fi
-shift 3 && exec "$@"`;
+shift 4 && exec "$@"`;
 
 /** What another machine's life left in data that came with its disk says nothing of the processes here. */
 const AFTER_ANOTHERS = `rm -f "$1" && shift && exec "$@"`;
@@ -161,7 +163,8 @@ export function postgresqlLaunch(installed: Installation, member: MemberSpec, pl
     engineFolder(member.dataFolder),
   );
   const pidFile = `${data}/postmaster.pid`;
-  const last = ["sh", "-c", AFTER_ITS_LAST_LIFE, "sh", pidFile, data, name, ...standby];
+  const socketLock = `${engineFolder(member.dataFolder)}/.s.PGSQL.${POSTGRESQL_PORTS.readWrite}.lock`;
+  const last = ["sh", "-c", AFTER_ITS_LAST_LIFE, "sh", pidFile, data, name, socketLock, ...standby];
   return {
     argv: member.justMounted === true ? ["sh", "-c", AFTER_ANOTHERS, "sh", pidFile, ...last] : last,
     env: {},

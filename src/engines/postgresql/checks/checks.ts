@@ -23,7 +23,7 @@ import {
   walHoldersOf,
 } from "./server-facts.ts";
 import { tlsProblems } from "./tls-files.ts";
-import { errorOf, isStorageError, writeProbe } from "./write-probe.ts";
+import { errorOf, isStorageError, type ServerError, writeProbe } from "./write-probe.ts";
 
 const TOO_MANY_CONNECTIONS = "53300";
 const NOT_ACCEPTING = "57P03";
@@ -47,13 +47,13 @@ const examined = (problem: SiteProblem): Examination => ({
   walHolders: [],
 });
 
-function notExamined(
-  failure: Failure,
-  code: string | undefined,
-  aborted: boolean,
-  isPrimary: boolean,
-): Examination {
+function notExamined(failure: Failure, aborted: boolean, isPrimary: boolean): Examination {
   if (aborted) return { kind: failure.code === "NO_CONNECTION" ? "silent" : "slow" };
+  const error = (failure.cause ?? {}) as ServerError;
+  const { code } = error;
+  // A backend opens its catalogs for writing, so on a read-only disk it fails before the first query.
+  if (isStorageError(error))
+    return { kind: "examined", problems: [], cannotStore: failure.what, processes: [], walHolders: [] };
   if (code === NOT_ACCEPTING || code === "ECONNREFUSED") return { kind: "closed", cause: failure.what };
   // A primary goes on serving the sessions that it has. A standby that admits nobody can't be followed after its promotion.
   if (code === TOO_MANY_CONNECTIONS)
@@ -92,7 +92,7 @@ export function postgresqlChecks({ installed, member }: CheckedPlace, clock: Clo
   async function examine(write: boolean, signal: AbortSignal): Promise<Examination> {
     await using connection = startAgentConnections(member, 1);
     const asked = await connection.query({ text: SERVER_FACTS, readOnly: true }, signal);
-    if (asked.kind !== "done") return notExamined(asked.failure, errorOf(asked).code, signal.aborted, write);
+    if (asked.kind !== "done") return notExamined(asked.failure, signal.aborted, write);
     const facts = serverFacts.parse(JSON.parse(String(asked.value[0]?.["facts"])));
     last = facts;
     const problems = serverProblems(facts, { peers, accessFile: await accessFile() });
