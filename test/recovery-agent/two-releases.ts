@@ -1,4 +1,4 @@
-// Agents of the first release and of this one, beside each other: which site runs which, and how one replaces the other.
+// Agents of an earlier release and of this one, beside each other: which site runs which, and how one replaces the other.
 import { join } from "node:path";
 import { systemClock as clock } from "../../src/runtime/clock.ts";
 import { outlastCommand } from "../../src/runtime/process.ts";
@@ -8,13 +8,13 @@ import { type SiteName, SITES } from "./place.ts";
 export type Release = "first" | "this";
 
 export interface TwoReleases {
-  /** All sites begin with the first release. */
+  /** All sites begin with the earlier release. */
   readonly options: Pick<AgentsOptions, "readHostname" | "agentCommand">;
   /** As `systemctl reload` does it: what the old agent ran goes on. Comes to how long the site had no agent that answers. */
   replaceAgent(agents: Agents, site: SiteName, release: Release): Promise<number>;
 }
 
-/** `released`: the folder of the first release. */
+/** `released`: the directory of the earlier release. */
 export function twoReleases(released: string): TwoReleases {
   const releases = new Map<string, Release>(SITES.map((site) => [site, "first"]));
   return {

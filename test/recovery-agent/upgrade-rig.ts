@@ -1,4 +1,4 @@
-// Inside namespaces that run-recovery-rig.ts makes: three sites begin with agents of the first release, and what is named is carried out
+// Inside namespaces that run-recovery-rig.ts makes: three sites begin with agents of an earlier release, and what is named is carried out
 // step by step while two clients write. Prints one line for each step, and at the end what the sites have of what was acknowledged.
 //   upgrade:SITE     its agent is replaced by one of this release, alone, as people do it
 //   downgrade:SITE   and back again

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runRig } from "../recovery-agent/run-recovery-rig.ts";
-import { firstRelease, firstReleaseMissing } from "../released/first-release.ts";
+import { earlierRelease, FIRST_RELEASE, releaseMissing } from "../released/earlier-release.ts";
 
 interface Line {
   readonly step?: string;
@@ -12,9 +12,9 @@ interface Line {
 }
 
 test("etcd's members stay a cluster with agents of both releases, and lack nothing that was acknowledged", {
-  skip: (await firstReleaseMissing()) ?? false,
+  skip: (await releaseMissing(FIRST_RELEASE)) ?? false,
 }, async () => {
-  const lines = await runRig<Line>("upgrade-members-rig.ts", [await firstRelease()], 290_000);
+  const lines = await runRig<Line>("upgrade-members-rig.ts", [await earlierRelease(FIRST_RELEASE)], 290_000);
   const steps = lines.flatMap(({ step, site }) => (step === undefined ? [] : [`${step} ${site}`]));
   assert.deepEqual(steps, [
     "upgrade frankfurt",

@@ -1,11 +1,16 @@
-// From the first release to this one, site after site, on real agents, engines, stores, front-ends and fences in network namespaces,
+// From each earlier release to this one, site after site, on real agents, engines, stores, front-ends and fences in network namespaces,
 // while two clients write. Both releases take part in a takeover and in switchovers.
 import assert from "node:assert/strict";
 import { before, describe, test } from "node:test";
 import type { Serving } from "../recovery-agent/agents.ts";
 import type { Kept } from "../recovery-agent/clients.ts";
 import { runRig } from "../recovery-agent/run-recovery-rig.ts";
-import { firstRelease, firstReleaseMissing } from "../released/first-release.ts";
+import {
+  earlierRelease,
+  FIRST_RELEASE,
+  releaseMissing,
+  SECOND_RELEASE,
+} from "../released/earlier-release.ts";
 
 interface Line extends Partial<Kept> {
   readonly step?: string;
@@ -23,46 +28,52 @@ const STEPS = [
   "switchover:frankfurt",
   "upgrade:london",
   "upgrade:paris",
-  "moved",
 ];
 
-describe("the first release is upgraded", { skip: (await firstReleaseMissing()) ?? false }, () => {
-  let lines: readonly Line[] = [];
-  const of = (kind: string) => lines.filter(({ step }) => step?.startsWith(kind) === true);
-  before(async () => {
-    lines = await runRig<Line>("upgrade-rig.ts", [await firstRelease(), ...STEPS], 290_000);
-  });
+for (const commit of [FIRST_RELEASE, SECOND_RELEASE])
+  describe(`release ${commit} is upgraded`, { skip: (await releaseMissing(commit)) ?? false }, () => {
+    // Only the first release keeps its epochs elsewhere.
+    const moves = commit === FIRST_RELEASE;
+    let lines: readonly Line[] = [];
+    const of = (kind: string) => lines.filter(({ step }) => step?.startsWith(kind) === true);
+    before(async () => {
+      lines = await runRig<Line>(
+        "upgrade-rig.ts",
+        [await earlierRelease(commit), ...STEPS, ...(moves ? ["moved"] : [])],
+        290_000,
+      );
+    });
 
-  test("a standby's agent is replaced, and replaced back, and the primary goes on", () => {
-    const replaced = [...of("upgrade"), ...of("downgrade")];
-    assert.equal(replaced.length, 5);
-    for (const { before: then, after } of replaced) assert.deepEqual(after, then);
-  });
+    test("a standby's agent is replaced, and replaced back, and the primary goes on", () => {
+      const replaced = [...of("upgrade"), ...of("downgrade")];
+      assert.equal(replaced.length, 5);
+      for (const { before: then, after } of replaced) assert.deepEqual(after, then);
+    });
 
-  test("with both releases at work a lost primary is taken over from, and comes back", () => {
-    const [{ before: then, after } = {}] = of("takeover");
-    assert.equal(then?.primary, "paris");
-    assert.notEqual(after?.primary, "paris");
-  });
+    test("with both releases at work a lost primary is taken over from, and comes back", () => {
+      const [{ before: then, after } = {}] = of("takeover");
+      assert.equal(then?.primary, "paris");
+      assert.notEqual(after?.primary, "paris");
+    });
 
-  test("a switchover goes to a site of either release", () => {
-    const taken = of("switchover").map(({ after }) => after?.primary);
-    assert.deepEqual(taken, ["paris", "frankfurt"]);
-  });
+    test("a switchover goes to a site of either release", () => {
+      const taken = of("switchover").map(({ after }) => after?.primary);
+      assert.deepEqual(taken, ["paris", "frankfurt"]);
+    });
 
-  test("once all are upgraded the front-end of the primary's site can commit", () => {
-    assert.deepEqual(
-      of("moved").map(({ able }) => able),
-      [true],
-    );
-  });
+    test("once all are upgraded the front-end of the primary's site can commit", { skip: !moves }, () => {
+      assert.deepEqual(
+        of("moved").map(({ able }) => able),
+        [true],
+      );
+    });
 
-  test("no site lacks what was acknowledged, or has what was refused", () => {
-    const sites = lines.filter(({ acknowledged }) => acknowledged !== undefined);
-    assert.equal(sites.length, 3);
-    for (const { acknowledged = 0, missing, refusedButThere } of sites) {
-      assert.ok(acknowledged > 0);
-      assert.deepEqual([missing, refusedButThere], [0, 0]);
-    }
+    test("no site lacks what was acknowledged, or has what was refused", () => {
+      const sites = lines.filter(({ acknowledged }) => acknowledged !== undefined);
+      assert.equal(sites.length, 3);
+      for (const { acknowledged = 0, missing, refusedButThere } of sites) {
+        assert.ok(acknowledged > 0);
+        assert.deepEqual([missing, refusedButThere], [0, 0]);
+      }
+    });
   });
-});

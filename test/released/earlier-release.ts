@@ -1,4 +1,4 @@
-// The program of the first release, made from this repository's history: what people run when they upgrade.
+// The program of an earlier release, built from this repository's history: what people run when they upgrade.
 import { existsSync } from "node:fs";
 import { rename } from "node:fs/promises";
 import { join } from "node:path";
@@ -7,19 +7,20 @@ import { makeFolder, removeTree } from "../../src/runtime/files.ts";
 import { withLock } from "../../src/runtime/lock.ts";
 import { run, runOk } from "../../src/runtime/process.ts";
 
-const COMMIT = "5e3f597";
+export const FIRST_RELEASE = "5e3f597";
+export const SECOND_RELEASE = "d88d707";
 /** npm fetches a hundred packages. */
 const SETUP_MAX_MS = 590_000;
 
 /** Why it can't be made here; null: it can. */
-export async function firstReleaseMissing(): Promise<string | null> {
-  const { code } = await run(["git", "cat-file", "-e", `${COMMIT}^{commit}`]);
-  return code === 0 ? null : `this clone has no commit ${COMMIT}: 'git fetch --unshallow' brings it`;
+export async function releaseMissing(commit: string): Promise<string | null> {
+  const { code } = await run(["git", "cat-file", "-e", `${commit}^{commit}`]);
+  return code === 0 ? null : `this clone has no commit ${commit}: 'git fetch --unshallow' brings it`;
 }
 
 /** Its folder, made once and kept beside the engines. */
-export async function firstRelease(): Promise<string> {
-  const folder = join(cacheFolder(), `outlast-${COMMIT}`);
+export async function earlierRelease(commit: string): Promise<string> {
+  const folder = join(cacheFolder(), `outlast-${commit}`);
   const signal = AbortSignal.timeout(2 * SETUP_MAX_MS);
   await makeFolder(cacheFolder());
   // Two test files want it, at the same time.
@@ -28,7 +29,7 @@ export async function firstRelease(): Promise<string> {
     signal,
     () => undefined,
     async () => {
-      if (!existsSync(folder)) await make(folder);
+      if (!existsSync(folder)) await make(commit, folder);
       return true;
     },
   );
@@ -36,11 +37,11 @@ export async function firstRelease(): Promise<string> {
   return folder;
 }
 
-async function make(folder: string): Promise<void> {
+async function make(commit: string, folder: string): Promise<void> {
   const making = `${folder}.${process.pid}`;
   await makeFolder(making);
   try {
-    await runOk(["sh", "-c", 'git archive "$1" | tar -x -C "$2"', "sh", COMMIT, making]);
+    await runOk(["sh", "-c", 'git archive "$1" | tar -x -C "$2"', "sh", commit, making]);
     await runOk(["sh", "scripts/setup"], { cwd: making, timeoutMs: SETUP_MAX_MS });
     await rename(making, folder);
   } finally {
