@@ -4,7 +4,7 @@ import { AGENT_ROUTES, agentStatus, siteReport } from "../api/agent.ts";
 import { addressOf } from "../domain/address.ts";
 import type { Reading } from "../domain/outcome.ts";
 import { type Plan, PORTS } from "../domain/plan.ts";
-import { askPlace } from "../runtime/ask-json.ts";
+import { askPlace, reasonOf } from "../runtime/ask-json.ts";
 import type { Clock } from "../runtime/clock.ts";
 import { placeUrl } from "../runtime/identity.ts";
 import type { SiteAnswer } from "../status/site-answer.ts";
@@ -50,16 +50,4 @@ async function ask<T extends { readonly site: string }>(
   } catch (cause) {
     return unknown(reasonOf(cause));
   }
-}
-
-/** Of a request that failed: the network's own words. */
-export function reasonOf(cause: unknown): string {
-  if (!(cause instanceof Error)) return String(cause);
-  const { cause: inner } = cause;
-  if ([cause, inner].some((each) => each instanceof Error && each.name === "TimeoutError"))
-    return "no answer in time";
-  // OpenSSL's own, without the places in its sources.
-  const { reason } = cause as { readonly reason?: unknown };
-  if (typeof reason === "string" && reason !== "") return reason;
-  return inner instanceof Error ? inner.message : cause.message;
 }

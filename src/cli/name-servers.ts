@@ -4,9 +4,8 @@ import { apiError, BALANCER_ROUTES, type NamesAnswer, namesAnswer } from "../api
 import type { Offer } from "../domain/offer.ts";
 import { addressOf } from "../domain/address.ts";
 import { type Plan, PORTS, siteOf } from "../domain/plan.ts";
-import { askPlace } from "../runtime/ask-json.ts";
+import { askPlace, reasonOf } from "../runtime/ask-json.ts";
 import { placeUrl } from "../runtime/identity.ts";
-import { reasonOf } from "./ask-sites.ts";
 
 const urlOf = (plan: Plan, site: string, path: string): string =>
   placeUrl(addressOf(siteOf(plan, site).address, `site ${site}`), PORTS.balancer) + path;

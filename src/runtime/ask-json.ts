@@ -80,3 +80,15 @@ export function askPlace(
 /** Whatever the status, the body counts. */
 export const askJson = async (url: string, signal: AbortSignal, tell?: unknown): Promise<unknown> =>
   (await askPlace(url, signal, tell)).body;
+
+/** Of a request that failed: the network's own words. */
+export function reasonOf(cause: unknown): string {
+  if (!(cause instanceof Error)) return String(cause);
+  const { cause: inner } = cause;
+  if ([cause, inner].some((each) => each instanceof Error && each.name === "TimeoutError"))
+    return "no answer in time";
+  // OpenSSL's own, without the places in its sources.
+  const { reason } = cause as { readonly reason?: unknown };
+  if (typeof reason === "string" && reason !== "") return reason;
+  return inner instanceof Error ? inner.message : cause.message;
+}

@@ -343,8 +343,7 @@ export const MISHAPS: Readonly<Record<string, Mishap>> = {
       const reloaded = (statement: string) => sql(standby, "postgres", statement, "SELECT pg_reload_conf()");
       await reloaded("ALTER SYSTEM SET max_wal_size = '32MB'");
       await sql(standby, "postgres", "SELECT pg_create_physical_replication_slot('forgotten', true)");
-      for (let segment = 0; segment < 4; segment += 1)
-        await sql(primary, "postgres", "SELECT txid_current()", "SELECT pg_switch_wal()");
+      await sql(primary, "postgres", "SELECT pg_logical_emit_message(true, 'filler', repeat('x', 40000000))");
       return async (printed) => {
         await sql(standby, "postgres", quoted(printed, /(SELECT pg_drop_replication_slot\('\w+'\))/));
         await reloaded("ALTER SYSTEM RESET max_wal_size");

@@ -3,7 +3,7 @@
 import { PORTS } from "../../domain/plan.ts";
 import { type SiteProblem, warning } from "../../domain/site-problem.ts";
 import type { EngineChecks } from "../../engines/contract.ts";
-import { askPlace, oneConnection } from "../../runtime/ask-json.ts";
+import { askPlace, oneConnection, reasonOf } from "../../runtime/ask-json.ts";
 import { placeUrl } from "../../runtime/identity.ts";
 import { within } from "../../runtime/within.ts";
 
@@ -39,7 +39,7 @@ async function whyStoreIsSilent({ address }: Peer, signal: AbortSignal): Promise
     await askPlace(url, signal, undefined, {}, { agent });
     return null;
   } catch (cause) {
-    return signal.aborted ? "no answer in time" : (cause as Error).message;
+    return signal.aborted ? "no answer in time" : reasonOf(cause);
   } finally {
     agent.destroy();
   }
