@@ -162,6 +162,11 @@ async function drill(agents: Agents, tell: (line: unknown) => void): Promise<unk
     await clock.sleep(READ_AFTER_MS);
     const { code, stdout: printed } = await readStatus();
     note(`${name}: exit ${code}\n${printed}`);
+    // An early remedy must not prevent a failover that is due.
+    if (mishap.primary === "moves")
+      await until("another site takes writes", RTO_MS, () =>
+        acknowledged.at(-1)?.site === primary ? null : true,
+      );
     if (code !== 0) await remedy?.(printed);
     const serving = code === 0 ? primaryIn(printed) : await green(`after the remedy for "${name}"`);
 

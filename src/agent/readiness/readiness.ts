@@ -47,8 +47,7 @@ export function startReadiness(around: ReadinessOptions): Readiness {
   ];
   const directories = async () => [
     options.dataFolder,
-    // A reseed replaces the directories while the engine is stopped.
-    ...(member.pid() === null ? [] : ((await standbys?.directories()) ?? [])),
+    ...(standbys !== undefined && (await member.hasData()) ? await standbys.directories() : []),
   ];
   const peers = plan.voters
     .filter(({ name }) => name !== site)
