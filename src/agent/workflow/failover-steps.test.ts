@@ -153,3 +153,12 @@ test("when nothing is lost the lease may go on, and no loss is accepted", async 
     assert.equal(swaps[0]?.write.epoch?.acceptedLoss, null, "whatever a person would accept");
   }
 });
+
+test("the plan's own failover ends without a swap if the slow epoch is opened after all", async () => {
+  const openedByLondon = viewAt(9, {
+    epoch: { value: { ...epoch, phase: "opened", primary: "london" }, revision: 9 },
+  });
+  const { steps } = rig([], () => openedByLondon);
+  const proof = await steps.swap(flow(BY_PLAN, null, judgedAt(7, { complete: true })));
+  assert.deepEqual(proof, { refused: "not needed: london has opened epoch 1 meanwhile" });
+});

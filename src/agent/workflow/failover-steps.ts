@@ -2,6 +2,7 @@
 // by what is so. Another agent that goes on finds the judgement in the record.
 import type { Proof, WorkflowRecord } from "../../recovery/advance.ts";
 import { type JudgedLoss, lossEvent, lossWords } from "../../recovery/failover-loss.ts";
+import type { SiteState } from "../../recovery/site-state.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import type { Log } from "../../runtime/log.ts";
 import type { Decisions } from "../loop/decisions.ts";
@@ -31,6 +32,18 @@ const LOOK_MS = 20;
 export const judgedIn = ({ proofs }: Pick<WorkflowRecord, "proofs">): JudgedLoss | null =>
   proofs.findLast(({ loss }) => loss !== undefined)?.loss ?? null;
 
+/**
+ * The plan also begins a failover while an epoch is slow to be sealed, and that epoch may still be opened. Returns who serves it then; null:
+ * the failover is still needed. Only an asynchronous plan begins one against an open epoch, and never on the site that holds its lease.
+ */
+function servedWithout({ id, request }: WorkflowRecord, { view, holder }: SiteState): string | null {
+  const record = view?.epoch?.value;
+  if (record?.phase !== "opened" || record.epoch !== epochOfFlow(id)) return null;
+  const isSynchronous = (view?.opened?.value.acknowledgements ?? 0) > 0;
+  const isNew = isSynchronous || record.primary !== request.from || holder.kind !== "none";
+  return isNew ? `${record.primary} has opened epoch ${record.epoch} meanwhile` : null;
+}
+
 export function failoverSteps({ site, decisions, judgeLoss, clock, log, signal }: FailoverSurroundings) {
   function accept(judged: JudgedLoss, { request, requestedBy, reason, allowsLoss }: WorkflowRecord): Result {
     const words = lossWords(judged);
@@ -59,6 +72,8 @@ export function failoverSteps({ site, decisions, judgeLoss, clock, log, signal }
       const first = judgedIn(flow);
       let judged = first;
       while (!signal.aborted && clock.nowMs() < untilMs) {
+        const serving = flow.requestedBy === BY_PLAN ? servedWithout(flow, decisions.state()) : null;
+        if (serving !== null) return { refused: `not needed: ${serving}` };
         const revision = decisions.state().view?.lease?.revision ?? 0;
         const renewed = judged !== null && judged.leaseRevision !== null && judged.leaseRevision !== revision;
         if (judged === null || (!judged.complete && renewed)) {
