@@ -56,7 +56,7 @@ function absenceProblems({ member, recovery }: AgentStatus): SiteProblem[] {
       warning(
         "DATABASE_DOWN",
         `the database does not answer (${member.observed.reason})`,
-        "correct what member.log in the agent's directory reports; the agent keeps starting the database",
+        "correct what member.log in the agent's directory reports; if this is the primary and it cannot be repaired, run 'outlast failover'",
       ),
     );
   return problems;

@@ -336,6 +336,30 @@ export const MISHAPS: Readonly<Record<string, Mishap>> = {
       return null;
     },
   },
+  "a standby gets a restore_command and a recovery_end_command that hang": {
+    primary: "stays",
+    apply: async ({ sql, standby, otherStandby }) => {
+      const hanging = ["restore_command", "recovery_end_command"].map(
+        (name) => `ALTER SYSTEM SET ${name} = 'sleep 600'`,
+      );
+      for (const site of [standby, otherStandby])
+        await sql(site, "postgres", ...hanging, "SELECT pg_reload_conf()");
+      return null;
+    },
+  },
+  "one database is set to read-only": {
+    warned: /read_only is on for the database archive/,
+    primary: "stays",
+    apply: async ({ sql, primary }) => {
+      await sql(
+        primary,
+        "postgres",
+        "CREATE DATABASE archive",
+        "ALTER DATABASE archive SET default_transaction_read_only = on",
+      );
+      return null;
+    },
+  },
   "a forgotten slot on a standby retains WAL": {
     warned: /warning on \w+: inactive replication slot forgotten retains \d+ MB/,
     primary: "stays",

@@ -1,4 +1,5 @@
 // Continuously verifies everything that this site needs to serve, to be promoted and to rejoin (docs/readiness.md).
+import type { SiteProblem } from "../../domain/site-problem.ts";
 import { ownIdentity } from "../../runtime/identity.ts";
 import type { Surroundings } from "../loop/hold-site.ts";
 import { type RecoveryAgentOptions, replicationOf } from "../loop/options.ts";
@@ -31,6 +32,8 @@ export interface Readiness {
 
 const EVERY_MS = 3_000;
 const TRIAL_START_MS = 30_000;
+/** These do not matter on a site that is never promoted, such as a reporting replica with its own rules. */
+const OF_PROMOTION = ["READ_ONLY_BY_SETTING", "ACCESS_RULES_DIFFER", "WAL_SENDERS_EXHAUSTED"];
 
 export function startReadiness(around: ReadinessOptions): Readiness {
   const { site, plan, spec, member, options, clock } = around;
@@ -90,7 +93,11 @@ export function startReadiness(around: ReadinessOptions): Readiness {
       ? []
       : [{ name: "the database", run: engine.run, subject: () => String(member.process()) }]),
   ];
-  const running = all.map((check) => recurringCheck({ ...check, everyMs: EVERY_MS }, around));
+  const applies = ({ code }: SiteProblem) => plan.candidates.includes(site) || !OF_PROMOTION.includes(code);
+  const running = all.map((check) => {
+    const run: Check["run"] = async (signal) => (await check.run(signal))?.filter(applies) ?? null;
+    return recurringCheck({ ...check, run, everyMs: EVERY_MS }, around);
+  });
   return {
     verifiedAtMs() {
       const times = running.map((check) => check.verifiedAtMs());

@@ -26,7 +26,7 @@ import { placesOf } from "./yours.ts";
 
 /** Besides those on the server's command line. */
 const MANAGED_BY_OUTLAST =
-  /^(?:listen_addresses|port|cluster_name|primary_conninfo|primary_slot_name|synchronous_standby_names|restore_command|promote_trigger_file|recovery_target.*|recovery_min_apply_delay|outlast\..*)$/;
+  /^(?:listen_addresses|port|cluster_name|primary_conninfo|primary_slot_name|synchronous_standby_names|promote_trigger_file|recovery_target.*|recovery_min_apply_delay|outlast\..*)$/;
 const NOT_A_SERVER_SETTING =
   /^(?:include(?:_dir|_if_exists)?|transaction_(?:read_only|isolation|deferrable)|role|session_authorization|seed)$/;
 

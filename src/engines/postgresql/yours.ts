@@ -53,6 +53,9 @@ export const OWNED: Readonly<Record<string, string>> = {
   wal_retrieve_retry_interval: "100ms",
   recovery_target_timeline: "latest",
   restart_after_crash: "off",
+  // A failover would wait for these commands, and the first could add WAL after a seal.
+  restore_command: "",
+  recovery_end_command: "",
   // What a standby was told before it was Outlast's: a place where it stops.
   recovery_target: "",
   recovery_target_lsn: "",

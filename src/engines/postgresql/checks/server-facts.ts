@@ -17,6 +17,9 @@ export const SERVER_FACTS = `WITH written AS MATERIALIZED (SELECT * FROM pg_file
   'inOwnDatabase', current_database() = '${OWN_DATABASE}',
   'readOnly', coalesce((SELECT setting ~* '^(on|t|y|1)' FROM written
     WHERE name = 'default_transaction_read_only' ORDER BY seqno DESC LIMIT 1), false),
+  'readOnlyDatabases', (SELECT coalesce(json_agg(datname ORDER BY datname), '[]') FROM pg_db_role_setting
+    JOIN pg_database ON oid = setdatabase WHERE setrole = 0 AND NOT pg_is_in_recovery()
+    AND EXISTS (SELECT FROM unnest(setconfig) AS line WHERE line ~* '^default_transaction_read_only=(on|t|y|1)')),
   'freeConnections', current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
     - coalesce(current_setting('reserved_connections', true)::int, 0)
     - (SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()),
@@ -29,6 +32,8 @@ export const SERVER_FACTS = `WITH written AS MATERIALIZED (SELECT * FROM pg_file
   'slots', (SELECT coalesce(json_agg(json_build_object('name', slot_name, 'active', active,
       'bytes', (${WAL_END} - restart_lsn)::bigint)), '[]') FROM pg_replication_slots WHERE restart_lsn IS NOT NULL),
   'unarchivedBytes', CASE WHEN (SELECT last_failed_time > coalesce(last_archived_time, '-infinity') FROM pg_stat_archiver)
+    OR (NOT pg_is_in_recovery() AND current_setting('archive_mode') <> 'off' AND EXISTS (SELECT FROM pg_ls_archive_statusdir()
+      WHERE name LIKE '%.ready' AND modification < now() - interval '1 minute'))
     THEN (SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready') * ${SEGMENT_BYTES} END,
   'walKeepBytes', pg_size_bytes(current_setting('wal_keep_size')),
   'walMaxBytes', pg_size_bytes(current_setting('max_wal_size')),
@@ -44,6 +49,7 @@ export const serverFacts = z.object({
   inRecovery: z.boolean(),
   inOwnDatabase: z.boolean(),
   readOnly: z.boolean(),
+  readOnlyDatabases: z.array(z.string()),
   freeConnections: z.number(),
   walSendersMax: z.number(),
   walSenders: z.array(z.string()),
@@ -51,7 +57,7 @@ export const serverFacts = z.object({
   accessError: z.string().nullable(),
   accessRules,
   slots: z.array(z.object({ name: z.string(), active: z.boolean(), bytes: z.number().nullable() })),
-  /** null: archiving does not fail. */
+  /** null: archiving keeps up. */
   unarchivedBytes: z.number().nullable(),
   walKeepBytes: z.number(),
   walMaxBytes: z.number(),
@@ -75,7 +81,7 @@ export function walHoldersOf({ slots, unarchivedBytes, walKeepBytes }: ServerFac
   }));
   if (unarchivedBytes !== null)
     holders.push({
-      name: "the failing archive_command",
+      name: "an archive_command that fails or hangs",
       bytes: unarchivedBytes,
       remedy: "repair archive_command (the server log has its error)",
     });
@@ -111,6 +117,14 @@ export function serverProblems(facts: ServerFacts, around: ServerSurroundings): 
         "READ_ONLY_BY_SETTING",
         "default_transaction_read_only is on, so clients cannot write to this site as a primary",
         "remove the setting (ALTER SYSTEM RESET default_transaction_read_only), then run 'outlast reload'",
+      ),
+    );
+  if (facts.readOnlyDatabases.length > 0)
+    problems.push(
+      warning(
+        "READ_ONLY_BY_SETTING",
+        `default_transaction_read_only is on for the database ${facts.readOnlyDatabases.join(", ")}`,
+        "unless that is intended, run ALTER DATABASE … RESET default_transaction_read_only",
       ),
     );
   if (facts.accessError !== null)
