@@ -24,7 +24,7 @@ export const PLANTS: Readonly<Record<string, Plant>> = {
         .replaceAll('counter name "refused" reject with tcp reset', "accept"),
   },
   "answers pass while clients are held": {
-    drill: "last byte",
+    drill: "lapse",
     sabotage: without(/ct mark @lease (update @seen)/g, "ct mark @held $1"),
   },
   "requests pass while clients are held": { drill: "lapse", sabotage: without(/goto holding/g, "accept") },

@@ -7,11 +7,13 @@ import { askPlace, oneConnection, reasonOf } from "../../runtime/ask-json.ts";
 import { placeUrl } from "../../runtime/identity.ts";
 import { within } from "../../runtime/within.ts";
 
+export type LogIn = NonNullable<EngineChecks["standbys"]>["logIn"];
+
 export interface Peer {
   readonly name: string;
   readonly address: string;
   /** Absent where the peer runs no engine that this site would follow. */
-  readonly engine?: { readonly port: number; readonly logIn: NonNullable<EngineChecks["standbys"]>["logIn"] };
+  readonly engine?: { readonly port: number; readonly logIn: LogIn };
 }
 
 /** After a failure the store is given less time, so that a peer that returns is noticed before TCP would retransmit. */

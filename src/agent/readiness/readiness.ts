@@ -8,7 +8,7 @@ import { syncEnginePassword } from "../store/engine-password.ts";
 import { certificateProblems } from "./certificate.ts";
 import { diskProblems } from "./disks.ts";
 import { newEngineCheck } from "./engine-check.ts";
-import { newPeerCheck } from "./peers.ts";
+import { type LogIn, newPeerCheck } from "./peers.ts";
 import { newProgramCheck } from "./programs.ts";
 import { type Check, recurringCheck } from "./recurring-check.ts";
 
@@ -52,12 +52,17 @@ export function startReadiness(around: ReadinessOptions): Readiness {
     options.dataFolder,
     ...(standbys !== undefined && (await member.hasData()) ? await standbys.directories() : []),
   ];
+  /** A site that is being added is admitted by one peer after the other, and does not count before it has data. */
+  const onceSeeded =
+    (logIn: LogIn): LogIn =>
+    async (peer, signal) =>
+      (await member.hasData()) ? await logIn(peer, signal) : { kind: "answered", problems: [] };
   const peers = plan.voters
     .filter(({ name }) => name !== site)
     .map((peer) =>
       standbys === undefined || plan.isCold || !plan.members.some(({ name }) => name === peer.name)
         ? peer
-        : { ...peer, engine: { port: replication.ports.replication, logIn: standbys.logIn } },
+        : { ...peer, engine: { port: replication.ports.replication, logIn: onceSeeded(standbys.logIn) } },
     );
   let passwordRevision: number | null = null;
   async function syncPassword(signal: AbortSignal): Promise<[]> {

@@ -18,7 +18,7 @@ import { AUTO_CONF } from "./delivery-note.ts";
 import { isEncrypted } from "./encryption.ts";
 import { postgresArguments, programOf } from "./launch.ts";
 import { layoutOf } from "./layout.ts";
-import { takeTheirAccess } from "./own-files.ts";
+import { refreshAccess } from "./own-files.ts";
 import { settingsIn, withSettings } from "./setting-lines.ts";
 import { readSiteSettings } from "./site-settings.ts";
 import { trialStart } from "./trial-start.ts";
@@ -91,7 +91,7 @@ export function postgresqlConfiguration(
   }
 
   async function accessProblem(signal: AbortSignal): Promise<Outcome> {
-    await takeTheirAccess(member);
+    await refreshAccess(member);
     const views = new Map([["pg_hba_file_rules", layout.access]]);
     const ident = await query("SELECT current_setting('ident_file') AS file", [], signal);
     if (ident.kind !== "done") return ident;
@@ -152,7 +152,7 @@ export function postgresqlConfiguration(
   }
 
   async function reload(signal: AbortSignal): Promise<Outcome> {
-    await takeTheirAccess(member);
+    await refreshAccess(member);
     const before = await query("SELECT pg_conf_load_time()::text AS loaded, pg_reload_conf()", [], signal);
     if (before.kind !== "done") return before;
     const untilMs = clock.nowMs() + QUERY_MS;

@@ -92,12 +92,22 @@ async function accessWithTheirs(member: Written, draining: boolean): Promise<str
   return yourAccessText(places, own, await readText(places.access), draining);
 }
 
-/** What the user has changed in their access rules since. Whether the engine has to read them again. */
-export const takeTheirAccess = (member: Written): Promise<boolean> =>
+const accessNow = async (member: Written, draining: boolean): Promise<string> =>
+  member.yours === true
+    ? await accessWithTheirs(member, draining)
+    : accessText(
+        member.members,
+        member.listenAddress,
+        draining,
+        (await readText(layoutOf(member.dataFolder).access)) ?? "",
+      );
+
+/** Brings pg_hba.conf up to date with the plan's sites and the user's rules. Returns whether the engine has to reload it. */
+export const refreshAccess = (member: Written): Promise<boolean> =>
   writing(async () => {
     const { settings, access } = layoutOf(member.dataFolder);
-    const draining = isDraining((await readText(settings)) ?? "");
-    return await writeChanged([[access, await accessWithTheirs(member, draining)]]);
+    const text = await readText(settings);
+    return text !== null && (await writeChanged([[access, await accessNow(member, isDraining(text))]]));
   });
 
 /** That alone: whose acknowledgement commits wait for stays as it was written last. */
@@ -105,14 +115,8 @@ export const writeDraining = (member: Written, draining: boolean): Promise<void>
   writing(async () => {
     const layout = layoutOf(member.dataFolder);
     const text = (await readText(layout.settings)) ?? "";
-    const access = (await readText(layout.access)) ?? "";
     await writeChanged([
-      [
-        layout.access,
-        member.yours === true
-          ? await accessWithTheirs(member, draining)
-          : accessText(member.members, member.listenAddress, draining, access),
-      ],
+      [layout.access, await accessNow(member, draining)],
       [layout.settings, withDraining(text, draining)],
     ]);
   });

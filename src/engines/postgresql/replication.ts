@@ -25,7 +25,7 @@ import { UNMARK } from "./divergence.ts";
 import { endWalReceiver, followingWithDelay } from "./delayed-follow.ts";
 import { rewind } from "./rewind.ts";
 import { type EngineRoom, startRoom } from "./room.ts";
-import { takeTheirAccess, writeSettings } from "./own-files.ts";
+import { refreshAccess, writeSettings } from "./own-files.ts";
 import { REPLAY_PAUSED } from "./member.ts";
 import { type Running, startRunning } from "./running.ts";
 import { namesText } from "./settings.ts";
@@ -73,17 +73,19 @@ export function attachReplicated({ installed, member }: ReplicatedPlace, clock: 
         return action satisfies never;
     }
   };
-  let lookedAtMs = Number.NEGATIVE_INFINITY;
+  let accessDueMs = Number.NEGATIVE_INFINITY;
   /** The engine has not been told yet to read its access rules again. An earlier agent may have written them and died. */
-  let unread = true;
+  let unread = member.yours === true;
   const cancelled = watchCancelledCommits(running, member, clock);
   return {
     observe: async (signal) => {
-      if (member.yours === true && clock.nowMs() - lookedAtMs >= THEIR_ACCESS_EVERY_MS) {
-        lookedAtMs = clock.nowMs();
-        if (await takeTheirAccess(member)) unread = true;
-        if (unread) unread = (await running.sql("SELECT pg_reload_conf()", signal)).kind !== "done";
+      if (clock.nowMs() >= accessDueMs) {
+        // Without rules of the user's, only another plan changes them, and that needs a new agent.
+        accessDueMs =
+          member.yours === true ? clock.nowMs() + THEIR_ACCESS_EVERY_MS : Number.POSITIVE_INFINITY;
+        if (await refreshAccess(member)) unread = true;
       }
+      if (unread) unread = (await running.sql("SELECT pg_reload_conf()", signal)).kind !== "done";
       const seen = await running.observe(signal);
       // Each time: between two looks it may have been started anew.
       if (seen.kind === "known") await room?.answered();
