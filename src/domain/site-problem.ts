@@ -26,4 +26,8 @@ export const warning = (code: string, cause: string, remedy: string): SiteProble
 });
 
 /** A readiness check that is older than this no longer counts as verification. */
-export const READINESS_VALID_MS = 10_000;
+const READINESS_VALID_MS = 10_000;
+
+/** `readiness`: as an agent reports it. */
+export const isVerified = (readiness: { readonly ageMs: number | null } | undefined): boolean =>
+  readiness?.ageMs != null && readiness.ageMs <= READINESS_VALID_MS;

@@ -1,6 +1,6 @@
 // The problems and the failover readiness of each site, from the checks that its agent reports. Pure.
 import type { AgentStatus } from "../api/agent.ts";
-import { READINESS_VALID_MS, type SiteProblem } from "../domain/site-problem.ts";
+import { isVerified, type SiteProblem } from "../domain/site-problem.ts";
 import { stateProblems } from "./remedies.ts";
 import { type SiteAnswer, statusOf } from "./site-answer.ts";
 import type { Certain, SiteStatus, WorkloadStatus } from "./workload-status.ts";
@@ -33,7 +33,7 @@ export const isBlocking = ({ severity }: SiteProblem): boolean => severity === "
 /** The agent checks readiness, but has no recent result. Agents of earlier releases and witnesses check nothing. */
 export function isUnverified(status: AgentStatus | null): boolean {
   const readiness = status?.recovery?.readiness;
-  return readiness !== undefined && (readiness.ageMs ?? Number.POSITIVE_INFINITY) > READINESS_VALID_MS;
+  return readiness !== undefined && !isVerified(readiness);
 }
 
 /** `data`: whether the site has the writes that the plan requires of a standby. */
@@ -43,7 +43,7 @@ export function canTakeOver(answers: readonly SiteAnswer[], site: string, data: 
   const { recovery } = status;
   if (recovery === undefined || recovery.role === "primary" || data === "no") return "no";
   if (problemsOf(answers, site).some(isBlocking)) return "no";
-  return recovery.readiness === undefined || isUnverified(status) ? "unknown" : data;
+  return isVerified(recovery.readiness) ? data : "unknown";
 }
 
 export const NOT_VERIFIED = "NotVerified";

@@ -1,5 +1,5 @@
 // Probes the site's engine as a client does, and restarts it or hands the primary role over if it can no longer serve (diagnose.ts).
-import { blocking, READINESS_VALID_MS, type SiteProblem } from "../../domain/site-problem.ts";
+import { blocking, isVerified, type SiteProblem } from "../../domain/site-problem.ts";
 import type { EngineChecks, WalHolder } from "../../engines/contract.ts";
 import { bestTarget } from "../../recovery/switchover-target.ts";
 import { processActivity } from "../../runtime/process-identity.ts";
@@ -49,8 +49,7 @@ export function newEngineCheck(options: EngineCheckOptions): EngineCheck {
     const to = bestTarget(
       standbys.filter(({ name }) => {
         const status = statuses.get(name);
-        const ageMs = typeof status === "object" ? status.recovery?.readiness?.ageMs : null;
-        return ageMs != null && ageMs <= READINESS_VALID_MS;
+        return typeof status === "object" && isVerified(status.recovery?.readiness);
       }),
     );
     if (typeof to !== "string") return; // No site would do better, and the status is red.

@@ -4,6 +4,7 @@
 import type { Outcome } from "../../domain/outcome.ts";
 import type { MemberSpec } from "../contract.ts";
 import { type Connections, startConnections } from "./connections.ts";
+import { errorOf } from "./failures.ts";
 import { AGENT_ROLE, APPLICATION_DATABASE, OWN_DATABASE } from "./layout.ts";
 import { POSTGRESQL_PORTS } from "./ports.ts";
 
@@ -95,6 +96,6 @@ function open(member: To, database: string, connectionsMax: number): Connections
 /** Nothing was asked then. */
 export function isNotThere(asked: Outcome<unknown>): boolean {
   if (asked.kind !== "failed") return false;
-  const { code } = (asked.failure.cause ?? {}) as { code?: unknown };
-  return asked.failure.code === "NO_CONNECTION" && typeof code === "string" && NOT_THERE.has(code);
+  const { code = "" } = errorOf(asked);
+  return asked.failure.code === "NO_CONNECTION" && NOT_THERE.has(code);
 }

@@ -16,6 +16,7 @@ import { startAgentConnections } from "./agent-connections.ts";
 import type { Row } from "./connections.ts";
 import { AUTO_CONF } from "./delivery-note.ts";
 import { isEncrypted } from "./encryption.ts";
+import { errorOf } from "./failures.ts";
 import { postgresArguments, programOf } from "./launch.ts";
 import { layoutOf } from "./layout.ts";
 import { refreshAccess } from "./own-files.ts";
@@ -52,9 +53,6 @@ const FITS_ITS_TYPE = `SELECT CASE WHEN vartype = 'bool' THEN $2::text::bool IS 
   WHEN vartype <> 'string' AND unit IS NULL THEN $2::numeric BETWEEN min_val::numeric AND max_val::numeric
   ELSE true END AS fits FROM pg_settings WHERE lower(name) = $1`;
 const CANNOT_CHANGE_NOW = "55P02";
-
-const sqlState = (outcome: Outcome<unknown>): string =>
-  outcome.kind === "done" ? "" : String((outcome.failure.cause as { code?: unknown } | undefined)?.code);
 
 /** null: the databases are not the user's, and Outlast sets the server's configuration. */
 export function postgresqlConfiguration(
@@ -122,7 +120,7 @@ export function postgresqlConfiguration(
   /** The trial start only warns about an extension's setting, and then uses the default. */
   async function extensionProblem(name: string, value: string, signal: AbortSignal): Promise<Outcome> {
     let asked = await query("SELECT set_config($1, $2, true) IS NOT NULL AS fits", [name, value], signal);
-    if (sqlState(asked) === CANNOT_CHANGE_NOW) asked = await query(FITS_ITS_TYPE, [name, value], signal);
+    if (errorOf(asked).code === CANNOT_CHANGE_NOW) asked = await query(FITS_ITS_TYPE, [name, value], signal);
     if (asked.kind !== "done") return rejected(`${name}: ${asked.failure.what}`);
     return asked.value[0]?.["fits"] === false
       ? rejected(`invalid value for parameter "${name}"`)

@@ -1,6 +1,6 @@
 // What PostgreSQL's refusals mean: did the statement certainly take no effect? Each call is one statement, so an ERROR
 // rolled all of it back. FATAL and PANIC can end a session that has committed and only waits for a standby: unknown.
-import type { Failure } from "../../domain/outcome.ts";
+import type { Failure, Outcome } from "../../domain/outcome.ts";
 import { DRAINING, EPOCH_NOT_RECORDED } from "./schema.ts";
 
 /** By SQLSTATE: a name of ours and what to do; all others keep their own words. */
@@ -54,3 +54,13 @@ export function failureOf(cause: unknown, aborted: boolean, where: string, incom
 /** The warning with which PostgreSQL ends the wait of a commit that it then acknowledges all the same; null: none. */
 export const readsAsCommitted = (notices: readonly string[]): string | null =>
   notices.find((notice) => /canceling (?:the )?wait for synchronous replication/.test(notice)) ?? null;
+
+export interface ServerError {
+  /** SQLSTATE, or the system's code of a failed connection. */
+  readonly code?: string;
+  /** The source file of PostgreSQL that raised it. */
+  readonly file?: string;
+}
+
+export const errorOf = (outcome: Outcome<unknown>): ServerError =>
+  outcome.kind === "done" ? {} : ((outcome.failure.cause ?? {}) as ServerError);

@@ -1,7 +1,7 @@
 // Checks a PostgreSQL site over new connections: to its own server as a client does, and to its peers as replication does.
 import { realpath } from "node:fs/promises";
 import { join } from "node:path";
-import type { Failure } from "../../../domain/outcome.ts";
+import type { Outcome } from "../../../domain/outcome.ts";
 import { blocking, type SiteProblem, warning } from "../../../domain/site-problem.ts";
 import { asOrdinaryUser } from "../../../linux/ordinary-user.ts";
 import type { Clock } from "../../../runtime/clock.ts";
@@ -10,6 +10,7 @@ import { engineFolder } from "../../../runtime/owner.ts";
 import type { CheckedPlace, EngineChecks, Examination, MemberSpec, PeerLogin } from "../../contract.ts";
 import { peerOf, startAgentConnections } from "../agent-connections.ts";
 import { postmasterPid } from "../control-data.ts";
+import { errorOf } from "../failures.ts";
 import { AGENT_ROLE, layoutOf, OWN_DATABASE } from "../layout.ts";
 import { placesOf } from "../yours.ts";
 import { ACCESS_RULES, type AccessRule, accessRules, refusedHere } from "./access-rules.ts";
@@ -23,7 +24,7 @@ import {
   walHoldersOf,
 } from "./server-facts.ts";
 import { tlsProblems } from "./tls-files.ts";
-import { errorOf, isStorageError, type ServerError, writeProbe } from "./write-probe.ts";
+import { isStorageError, writeProbe } from "./write-probe.ts";
 
 const TOO_MANY_CONNECTIONS = "53300";
 const NOT_ACCEPTING = "57P03";
@@ -47,9 +48,14 @@ const examined = (problem: SiteProblem): Examination => ({
   walHolders: [],
 });
 
-function notExamined(failure: Failure, aborted: boolean, isPrimary: boolean): Examination {
+function notExamined(
+  asked: Exclude<Outcome<unknown>, { kind: "done" }>,
+  aborted: boolean,
+  isPrimary: boolean,
+): Examination {
+  const { failure } = asked;
   if (aborted) return { kind: failure.code === "NO_CONNECTION" ? "silent" : "slow" };
-  const error = (failure.cause ?? {}) as ServerError;
+  const error = errorOf(asked);
   const { code } = error;
   // A backend opens its catalogs for writing, so on a read-only disk it fails before the first query.
   if (isStorageError(error))
@@ -92,7 +98,7 @@ export function postgresqlChecks({ installed, member }: CheckedPlace, clock: Clo
   async function examine(write: boolean, signal: AbortSignal): Promise<Examination> {
     await using connection = startAgentConnections(member, 1);
     const asked = await connection.query({ text: SERVER_FACTS, readOnly: true }, signal);
-    if (asked.kind !== "done") return notExamined(asked.failure, signal.aborted, write);
+    if (asked.kind !== "done") return notExamined(asked, signal.aborted, write);
     const facts = serverFacts.parse(JSON.parse(String(asked.value[0]?.["facts"])));
     last = facts;
     const problems = serverProblems(facts, { peers, accessFile: await accessFile() });

@@ -1,6 +1,7 @@
 // A write that needs disk space. WAL alone does not: PostgreSQL reuses its segments, so commits succeed on a disk that is full.
 import type { Outcome } from "../../../domain/outcome.ts";
 import type { Connections } from "../connections.ts";
+import { errorOf, type ServerError } from "../failures.ts";
 
 const TABLE = "public.write_probe";
 /** The table is emptied at this size, which also needs a new file. */
@@ -18,16 +19,6 @@ const EMPTY = `SET LOCAL synchronous_commit = local; DO $$ BEGIN
     LOCK ${TABLE} NOWAIT; TRUNCATE ${TABLE};
   END IF;
 EXCEPTION WHEN lock_not_available THEN NULL; END $$`;
-
-export interface ServerError {
-  /** SQLSTATE, or the system's code of a failed connection. */
-  readonly code?: string;
-  /** The source file of PostgreSQL that raised it. */
-  readonly file?: string;
-}
-
-export const errorOf = (outcome: Outcome<unknown>): ServerError =>
-  outcome.kind === "done" ? {} : ((outcome.failure.cause ?? {}) as ServerError);
 
 /** disk_full and io_error. A read-only file system or a wrong owner has other codes, but comes from the storage manager too. */
 export const isStorageError = ({ code, file }: ServerError): boolean =>
