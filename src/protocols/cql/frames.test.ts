@@ -66,3 +66,31 @@ test("an error names what could not be reached", () => {
     consistency: "SERIAL",
   });
 });
+
+// Contract test: the frames are constructed from section 2.2 of native_protocol_v4.spec.
+test("a tracing id, warnings and a custom payload before the message are skipped, in any combination", () => {
+  const prefixes = [
+    [0x02, "ab".repeat(16)],
+    [0x08, "0002" + "0004736c6f77" + "000121"], // "slow", "!"
+    [0x04, "0002" + "00016b" + "000000020102" + "00016e" + "ffffffff"], // k: 0x0102, n: null
+  ] as const;
+  const framed = (flags: number, opcode: number, message: Buffer) => {
+    const before = prefixes.flatMap(([flag, hex]) => (flags & flag ? [Buffer.from(hex, "hex")] : []));
+    const body = Buffer.concat([...before, message]);
+    const header = Buffer.from([0x84, flags, 0, 0, opcode, 0, 0, 0, 0]);
+    header.writeInt32BE(body.length, 5);
+    return Buffer.concat([header, body]);
+  };
+  const error = Buffer.from("0000220000026e6f", "hex");
+  for (let flags = 0; flags < 16; flags += 2)
+    for (const [opcode, message] of [
+      [0x08, ROWS],
+      [0x00, error],
+    ] as const) {
+      const frame = takeFrame(framed(flags, opcode, message));
+      assert.ok(frame !== null);
+      assert.deepEqual(answerOf(frame.opcode, frame.body), answerOf(opcode, message), `flags ${flags}`);
+    }
+  assert.throws(() => takeFrame(framed(0x01, 0x08, ROWS)), /compressed/);
+  assert.throws(() => answerOf(0x08, Buffer.from("00010004", "hex")), /unknown kind of result/);
+});

@@ -81,7 +81,10 @@ export function queryFrame({ text, values = [], consistency, serial }: CqlQuery)
   return frame(OPCODES.QUERY, Buffer.concat(parts));
 }
 
-/** The first frame of these bytes, and what follows it; null: it is not whole yet. Throws RangeError on what is none. */
+/**
+ * Returns the first frame and the bytes after it, or null if the frame is incomplete. `body` is the message itself, without what
+ * the header's flags put before it. Throws RangeError if the bytes are not a response frame.
+ */
 export function takeFrame(
   bytes: Buffer,
 ): { readonly opcode: number; readonly body: Buffer; readonly rest: Buffer } | null {
@@ -91,7 +94,26 @@ export function takeFrame(
     throw new RangeError("not an answer of Cassandra's protocol 4");
   const end = HEADER_BYTES + length;
   if (bytes.length < end) return null;
-  return { opcode: bytes[4] ?? 0, body: bytes.subarray(HEADER_BYTES, end), rest: bytes.subarray(end) };
+  const body = messageOf(bytes[1] ?? 0, bytes.subarray(HEADER_BYTES, end));
+  return { opcode: bytes[4] ?? 0, body, rest: bytes.subarray(end) };
+}
+
+const FRAME_FLAGS = { COMPRESSION: 0x01, TRACING: 0x02, CUSTOM_PAYLOAD: 0x04, WARNING: 0x08 } as const;
+const TRACING_ID_BYTES = 16;
+
+/** Skips the tracing id, the warnings and the custom payload, which precede the message in this order (section 2.2). */
+function messageOf(flags: number, body: Buffer): Buffer {
+  if (flags & FRAME_FLAGS.COMPRESSION)
+    throw new RangeError("the response is compressed, but compression was not negotiated");
+  const next = reader(body);
+  if (flags & FRAME_FLAGS.TRACING) next.take(TRACING_ID_BYTES);
+  if (flags & FRAME_FLAGS.WARNING) for (let left = next.short(); left > 0; left -= 1) next.text();
+  if (flags & FRAME_FLAGS.CUSTOM_PAYLOAD)
+    for (let left = next.short(); left > 0; left -= 1) {
+      next.text();
+      next.bytes();
+    }
+  return next.rest();
 }
 
 /** Reads on from where the last read ended; throws RangeError past the end. */
@@ -105,6 +127,8 @@ function reader(body: Buffer) {
   const nextShort = () => take(2).readUInt16BE();
   const nextInt = () => take(4).readInt32BE();
   return {
+    take,
+    rest: () => body.subarray(at),
     short: nextShort,
     int: nextInt,
     text: () => take(nextShort()).toString("utf8"),
@@ -131,10 +155,14 @@ export function answerOf(opcode: number, body: Buffer): CqlAnswer {
     return { kind: "error", code, message, consistency: names ? nameOf(next.short()) : null };
   }
   if (opcode !== OPCODES.RESULT) throw new RangeError(`an answer that was not asked for: ${opcode}`);
-  return { kind: "rows", rows: next.int() === ROWS ? rowsOf(next) : [] };
+  const kind = next.int();
+  if (kind < VOID || kind > SCHEMA_CHANGE) throw new RangeError(`unknown kind of result: ${kind}`);
+  return { kind: "rows", rows: kind === ROWS ? rowsOf(next) : [] };
 }
 
+const VOID = 1;
 const ROWS = 2;
+const SCHEMA_CHANGE = 5;
 const ONE_TABLE = 0x01;
 const MORE_PAGES = 0x02;
 /** Types of one number alone; a custom type, a list, a map, a set or a tuple has more behind it. */
