@@ -1,32 +1,42 @@
-// What a person is told of an etcd before anything is written. Pure.
+// Derives free quota and alarms from an etcd status response, for the checks before a run.
 import type { StatusResponse } from "../../../protocols/etcd/generated/etcdserverpb/rpc_pb.ts";
 
 /** What a write takes in etcd's database: 104 to 112 bytes with 3.6.16, 20 000 of each kind; more when pages are half full. */
 export const WRITE_BYTES = 250;
-/** An etcd that is full takes no writes from anybody, until a person ends its alarm: a run keeps well away from that. */
-export const ROOM_LEAST_BYTES = 256 * 1024 * 1024;
+/** A full etcd rejects all writes until an operator disarms its alarm, so a run needs a wide margin. */
+export const FREE_BYTES_MIN = 256 * 1024 * 1024;
+const DEFAULT_QUOTA_BYTES = 2n * 1024n ** 3n;
 
-/** What can still be written before the quota is reached; null: this etcd (before 3.6) does not say. */
-export function roomBytes({
+export const STATUS_DENIED =
+  "this user may not call Maintenance.Status, so the version, free quota and alarms were not checked; check them as root with `etcdctl endpoint status`";
+
+/** Returns null if the quota is disabled (negative) or not reported (before etcd 3.6). */
+export function quotaSpace({
+  version,
   dbSize,
   dbSizeInUse,
   dbSizeQuota,
-}: Pick<StatusResponse, "dbSize" | "dbSizeInUse" | "dbSizeQuota">): number | null {
-  if (dbSizeQuota <= 0n) return null;
-  // The file's size counts, but free pages in it are used first.
-  return dbSize >= dbSizeQuota ? 0 : Number(dbSizeQuota - dbSizeInUse);
+}: Pick<StatusResponse, "version" | "dbSize" | "dbSizeInUse" | "dbSizeQuota">): {
+  readonly quotaBytes: number;
+  readonly freeBytes: number;
+} | null {
+  // etcd 3.6.0 to 3.6.5 report the default quota as 0.
+  const quota = dbSizeQuota === 0n && version.startsWith("3.6.") ? DEFAULT_QUOTA_BYTES : dbSizeQuota;
+  if (quota <= 0n) return null;
+  // The quota applies to the file's size, but free pages in the file are reused first.
+  return { quotaBytes: Number(quota), freeBytes: dbSize >= quota ? 0 : Number(quota - dbSizeInUse) };
 }
 
 const ALARMS: Readonly<Record<string, string>> = {
   NOSPACE:
-    "its alarm NOSPACE is on: the database reached its quota (etcdctl compact, defrag, then alarm disarm)",
-  CORRUPT: "its alarm CORRUPT is on: members differ (etcdctl alarm list names the member)",
+    "the NOSPACE alarm is active: the database reached its quota (etcdctl compact, defrag, then alarm disarm)",
+  CORRUPT: "the CORRUPT alarm is active: the members' data differs (etcdctl alarm list names the member)",
 };
 
-/** null: it takes writes. */
+/** Returns null if the cluster accepts writes. */
 export function readOnlyBecause(alarms: readonly string[]): string | null {
   const [first] = alarms;
-  return first === undefined ? null : (ALARMS[first] ?? `its alarm ${first} is on`);
+  return first === undefined ? null : (ALARMS[first] ?? `the ${first} alarm is active`);
 }
 
 export const megabytes = (bytes: number): string => `${Math.floor(bytes / 1e6).toLocaleString("en")} MB`;

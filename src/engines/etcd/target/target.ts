@@ -1,4 +1,4 @@
-// An etcd that somebody else runs, measured from outside. Each operation is one call to one member, sent once.
+// Measures a user-managed etcd cluster from outside. Each operation is one call to one member, sent once.
 import { done, mapped, type Outcome } from "../../../domain/outcome.ts";
 import {
   Compare_CompareResult,
@@ -12,7 +12,14 @@ import { hostsInTurn } from "../../first-host.ts";
 import { shownUrl } from "../../target-url.ts";
 import { observation } from "../member.ts";
 import { DENIED, etcdDialer, type Opened } from "./connect.ts";
-import { megabytes, readOnlyBecause, ROOM_LEAST_BYTES, roomBytes, WRITE_BYTES } from "./facts.ts";
+import {
+  FREE_BYTES_MIN,
+  megabytes,
+  quotaSpace,
+  readOnlyBecause,
+  STATUS_DENIED,
+  WRITE_BYTES,
+} from "./facts.ts";
 import { ALL_RUNS, bytes, type KeyRange, pieces, runPrefix, text, under } from "./keys.ts";
 import { type EtcdHost, etcdReach } from "./reach.ts";
 import { sent } from "./requests.ts";
@@ -54,7 +61,7 @@ export async function openEtcdTarget(options: TargetOptions): Promise<Target> {
     return refused(
       "TARGET_RIGHT_MISSING",
       `${login === null ? "this client" : `user ${user}`} may not read and write keys under ${ALL_RUNS}`,
-      `have its owner run: etcdctl role add outlast; etcdctl role grant-permission outlast --prefix=true readwrite ${ALL_RUNS}; etcdctl user grant-role ${user} outlast`,
+      `run as the root user: etcdctl role add outlast; etcdctl role grant-permission outlast --prefix=true readwrite ${ALL_RUNS}; etcdctl user grant-role ${user} outlast`,
     );
   };
 
@@ -88,24 +95,26 @@ export async function openEtcdTarget(options: TargetOptions): Promise<Target> {
     look: (signal) =>
       once(signal, async (connection) => {
         const asked = await connection.call(Maintenance.method.status, {}, { signal, readOnly: true });
-        if (asked.kind !== "done") return asked;
+        // Status requires the root role in etcd 3.5.28 to 3.5.31 and 3.6.0 to 3.6.11.
+        if (asked.kind !== "done" && asked.failure.code !== DENIED) return asked;
         const rehearsed = await rehearse(connection, signal);
         if (rehearsed.kind !== "done") return rehearsed;
+        const writesTo = `keys under ${own}${login === null ? "" : `, as user ${login.name}`}`;
+        if (asked.kind !== "done")
+          return done({ product: "etcd", writesTo, warnings: [STATUS_DENIED], readOnly: null });
         const readOnly = readOnlyBecause(observation(asked.value, []).alarms);
-        const room = roomBytes(asked.value);
-        if (readOnly === null && room !== null && room < ROOM_LEAST_BYTES)
+        const space = quotaSpace(asked.value);
+        if (readOnly === null && space !== null && space.freeBytes < FREE_BYTES_MIN)
           return refused(
             "TARGET_ALMOST_FULL",
-            `${megabytes(room)} are left of its quota of ${megabytes(Number(asked.value.dbSizeQuota))}; an etcd that is full takes no writes from anybody`,
-            "make room first (etcdctl compact, then defrag), or raise --quota-backend-bytes",
+            `only ${megabytes(space.freeBytes)} of the ${megabytes(space.quotaBytes)} quota are free, and etcd rejects all writes once the quota is reached`,
+            "free space (etcdctl compact, then etcdctl defrag), or raise --quota-backend-bytes",
           );
-        const writes =
-          room === null ? "" : ` (room for ${Math.floor(room / WRITE_BYTES / 1e5) / 10} million writes)`;
-        return done({
-          product: `etcd ${asked.value.version}`,
-          writesTo: `keys under ${own}${login === null ? "" : `, as user ${login.name}`}${writes}`,
-          readOnly,
-        });
+        const capacity =
+          space === null
+            ? ""
+            : ` (space for ${Math.floor(space.freeBytes / WRITE_BYTES / 1e5) / 10} million writes)`;
+        return done({ product: `etcd ${asked.value.version}`, writesTo: writesTo + capacity, readOnly });
       }),
     prepare: (signal) =>
       once(signal, async (connection) => {
@@ -128,8 +137,8 @@ export async function openEtcdTarget(options: TargetOptions): Promise<Target> {
         if (asked.value.succeeded) return done(undefined);
         return refused(
           "RUN_EXISTS",
-          `there are keys under ${own} already`,
-          "take another name, or remove that run",
+          `keys under ${own} already exist`,
+          "remove the earlier run with `outlast measure clean`",
         );
       }),
     connect: async (signal) =>
