@@ -9,6 +9,7 @@ import { systemClock as clock } from "../runtime/clock.ts";
 import { removeTree } from "../runtime/files.ts";
 import { newId, newToken } from "../runtime/random.ts";
 import { callFirst } from "../sites/yours/joined/call-first.ts";
+import { checkJoinedTarget } from "../sites/yours/joined/check-target.ts";
 import { type FirstMachine, startFirstMachine } from "../sites/yours/joined/first-machine.ts";
 import { runJoinedClients } from "../sites/yours/joined/joined-machine.ts";
 import type { Address } from "../sites/yours/joined/listener.ts";
@@ -18,7 +19,7 @@ import { openTargets } from "./targets.ts";
 import { startInterruptions } from "./told-words.ts";
 import { version } from "./version.ts";
 
-const LOOK_WITHIN_MS = 10_000;
+const LEAVE_WITHIN_MS = 10_000;
 const LOOPBACK = /^(127\.|localhost$|\[::1\]$)/;
 const EVERY_ADDRESS = new Set(["0.0.0.0", "[::]"]);
 
@@ -83,18 +84,10 @@ export async function joinMeasurement(url: string, options: JoinOptions): Promis
   const asked = { place, version: version(), attempt: newId() };
   const joined = orThrow(await first.join(asked, signal));
   await using unbegun = new AsyncDisposableStack();
-  unbegun.defer(async () => void (await first.leave(asked, AbortSignal.timeout(LOOK_WITHIN_MS))));
+  unbegun.defer(async () => void (await first.leave(asked, AbortSignal.timeout(LEAVE_WITHIN_MS))));
   await using opened = new AsyncDisposableStack();
   const { target } = await openTargets({ ...about, run: joined.run }, opened);
-  const limit = AbortSignal.any([signal, AbortSignal.timeout(LOOK_WITHIN_MS)]);
-  if (!orThrow(await target.leftovers(limit)).includes(joined.run))
-    throw new OutlastError({
-      code: "ANOTHER_TARGET",
-      definite: true,
-      what: `the measurement does not write here: run ${joined.run} is not there`,
-      where: target.shown,
-      next: "name the database that the first machine measures",
-    });
+  await checkJoinedTarget(target, joined.run, signal);
   const evidence = await createEvidence(evidenceRoot, {
     id: `${joined.id.slice(0, 80)}-${place}`,
     planName: target.shown,

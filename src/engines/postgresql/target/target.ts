@@ -9,10 +9,10 @@ import { hostsInTurn } from "../../first-host.ts";
 import { shownUrl, type TargetHost } from "../../target-url.ts";
 import { failureOf, waitEnded } from "./answers.ts";
 import { destroy, type Dialled, dialHost, plainHosts, reachOf } from "./connect.ts";
+import { journalPage } from "./journal-page.ts";
 
 const SCHEMA = /^outlast_measure_([a-z0-9]+)$/;
 const schemaOf = (run: string): string => `outlast_measure_${run}`;
-const PAGE = 10_000;
 /** How long a connection that is no longer needed may take to say goodbye. */
 const GOODBYE_MS = 1_000;
 
@@ -217,11 +217,15 @@ export async function openPostgresqlTarget(options: TargetOptions): Promise<Targ
       }),
     list: (after, signal) =>
       once(signal, async (client) => {
-        const from = after === null ? "" : "WHERE id > $1 ";
-        const text = `SELECT id FROM ${schema}.journal ${from}ORDER BY id LIMIT ${PAGE}`;
-        return await ask(client, text, after === null ? [] : [after], signal, ({ rows }) => {
+        // A replica is read without a `look`, so its product is not known yet.
+        const version = await ask(client, "SELECT version()", [], signal, ({ rows }) =>
+          String((rows[0] as Pick<Looked, "version">).version),
+        );
+        if (version.kind !== "done") return version;
+        const { text, values, next } = journalPage(`${schema}.journal`, version.value, after);
+        return await ask(client, text, values, signal, ({ rows }) => {
           const ids = rows.map((row: { id: string }) => row.id);
-          return { ids, next: ids.length < PAGE ? null : (ids.at(-1) ?? null) };
+          return { ids, next: next(ids) };
         });
       }),
     leftovers: (signal) =>
