@@ -3,6 +3,7 @@
 //   target ─► look (writes nothing) ─► prepare ─► connect ─► send, once … ─► list ─► remove
 import type { Application } from "../domain/application.ts";
 import type { Outcome } from "../domain/outcome.ts";
+import type { Clock } from "../runtime/clock.ts";
 import type { TargetUrl } from "./target-url.ts";
 
 /** What the clients of a measurement send. Ids, keys and values are short names of a-z, 0-9 and "-". */
@@ -41,6 +42,22 @@ export interface TargetFacts {
   readonly readOnly: string | null;
 }
 
+/** One append that a client sent during the run. */
+export interface ClientWrite {
+  readonly id: string;
+  readonly invokedNs: number;
+  readonly acknowledged: boolean;
+}
+
+export interface VerifiedListOptions {
+  readonly writes: readonly ClientWrite[];
+  /** Appends an id through the measured target, also when the listing is a replica's. */
+  readonly append: (id: string, signal: AbortSignal) => Promise<Outcome<TestAnswer>>;
+  /** Limits the retries of each request, and the wait for the listing to settle. */
+  readonly withinMs: number;
+  readonly clock: Clock;
+}
+
 /**
  * One place that is measured, as an application would reach it: a URL of one or more hosts. Every failure says what is
  * missing and how to get it (`GRANT …`), and never holds a password.
@@ -60,6 +77,11 @@ export interface Target extends AsyncDisposable {
     after: string | null,
     signal: AbortSignal,
   ): Promise<Outcome<{ readonly ids: readonly string[]; readonly next: string | null }>>;
+  /**
+   * Offered by targets whose `list` may omit rows that exist (HTTP applications). Returns all appended ids, and fails if an
+   * acknowledged id is missing from a listing that cannot be shown to be complete.
+   */
+  listVerified?(options: VerifiedListOptions, signal: AbortSignal): Promise<Outcome<readonly string[]>>;
   /** Runs that left something here, this one included. */
   leftovers(signal: AbortSignal): Promise<Outcome<readonly string[]>>;
   /** Removes all that a run wrote. Where nothing is left it is no change. */

@@ -1,8 +1,8 @@
-// After a measurement: all that clients may have written, read from the target as an application would, and from each replica
-// by name once it has what was written last. Reading twice is harmless, so reads (and only reads) are asked again, in time.
+// Reads back everything that the clients of a measurement may have written: from the target, and from each named replica once it
+// has caught up. Failed reads are retried within a time limit.
 import type { Operation } from "../domain/history.ts";
 import type { Outcome } from "../domain/outcome.ts";
-import type { Target, TestAnswer, TestConnection, TestRequest } from "../engines/contract.ts";
+import type { ClientWrite, Target, TestAnswer, TestConnection, TestRequest } from "../engines/contract.ts";
 import type { HistoryWriter } from "../history/write.ts";
 import type { Clock } from "../runtime/clock.ts";
 
@@ -16,6 +16,8 @@ export interface ReadBackOptions {
   readonly replicas: readonly NamedTarget[];
   /** Every register that was used. */
   readonly registers: Iterable<string>;
+  /** The clients' appends. Only a target with `listVerified` needs them. */
+  readonly writes?: readonly ClientWrite[];
   readonly history: Pick<HistoryWriter, "append">;
   /** Since time 0 of the history. */
   readonly nowNs: () => number;
@@ -87,7 +89,16 @@ export async function readBackTarget(options: ReadBackOptions, signal: AbortSign
     return true;
   };
 
-  const list = async (from: Target): Promise<{ value: string[] } | string> => {
+  const list = async (from: Target): Promise<{ value: readonly string[] } | string> => {
+    if (from.listVerified !== undefined) {
+      const append = (id: string, limit: AbortSignal) => sendOnce(target, { op: "append", id }, limit);
+      const listed = await from.listVerified(
+        { writes: options.writes ?? [], append, withinMs, clock },
+        signal,
+      );
+      if (signal.aborted) return "interrupted";
+      return listed.kind === "done" ? listed : `${listed.failure.what}; ${listed.failure.next}`;
+    }
     const ids: string[] = [];
     for (let after: string | null = null; ; ) {
       const place: string | null = after;
