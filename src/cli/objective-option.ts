@@ -5,16 +5,23 @@ import type { Asked } from "../sites/contract.ts";
 
 export const NOTHING_ASKED: Asked = { recoveryTimeMs: null, loss: null, consistency: null };
 const FORM =
-  "write it as 'recovery 30s, loss 0': loss as a number of writes or a duration; also 'consistent'";
+  "write it as 'recovery 30s, loss 0'. Loss is a number of writes or a duration. Add 'pools' or 'pools 60s' to limit the outage of connection pools too, and 'consistent' to require linearizability";
 
 function withPart(asked: Asked, part: string): Asked {
-  const [, word, value = ""] = /^(recovery|loss|consistent)\s*[:=]?\s*(\S*)$/i.exec(part) ?? [];
+  const [, word, value = ""] = /^(recovery|rto|pools|loss|rpo|consistent)\s*[:=]?\s*(\S*)$/i.exec(part) ?? [];
   const ms = value === "0" ? 0 : parseDurationMs(value);
   switch (word?.toLowerCase()) {
     case "recovery":
+    case "rto":
       if (ms === null) break;
       return { ...asked, recoveryTimeMs: ms };
+    case "pools": {
+      const limitMs = value === "" ? asked.recoveryTimeMs : ms;
+      if (limitMs === null) break;
+      return { ...asked, poolRecoveryTimeMs: limitMs };
+    }
     case "loss":
+    case "rpo":
       if (/^\d{1,9}$/.test(value)) return { ...asked, loss: { unit: "writes", most: Number(value) } };
       if (ms === null) break;
       return { ...asked, loss: { unit: "ms", most: ms } };
@@ -27,5 +34,7 @@ function withPart(asked: Asked, part: string): Asked {
 
 export function objectiveOption(text: string): Asked {
   const parts = text.split(",").map((part) => part.trim());
-  return parts.reduce(withPart, NOTHING_ASKED);
+  // 'pools' without a duration takes that of 'recovery', wherever it stands.
+  const isPools = (part: string) => Number(/^pools/i.test(part));
+  return parts.sort((a, b) => isPools(a) - isPools(b)).reduce(withPart, NOTHING_ASKED);
 }

@@ -1,6 +1,7 @@
 // What a drill found, as written to result.json and printed by `-o json` (docs/evidence.md explains every number).
 // null always means "not known" and never counts as success. Times named `atMs` are milliseconds since the origin of
 // the drill's history; the other `…Ms` are durations.
+import type { ClientImpact, ErrorGroup, WriteGap } from "./client-impact.ts";
 import type { Divergence } from "./divergence.ts";
 import type { OutlastEvent } from "./event.ts";
 import type { PartitionTable } from "./partition-table.ts";
@@ -23,6 +24,7 @@ export interface DrillLoad {
 /** Region → profile → milliseconds; null: did not recover while watched, or could not be measured. */
 export type ByRegion = Readonly<Record<string, Readonly<Record<string, number | null>>>>;
 
+/** Of the first fault only. `DrillStatus.rtoMs` covers the whole run. */
 export interface RecoveryTime {
   /** Of the regions and profiles that the objective counts; null when one of them is null. */
   readonly worst: number | null;
@@ -95,6 +97,9 @@ export interface ObjectiveResult {
   readonly met: boolean | null;
 }
 
+/** The name of the fault mark that is added where clients failed without a fault being marked just before. */
+export const FIRST_FAILURE = "first failure";
+
 export interface DrillMark {
   readonly mark: "fault" | "heal" | "event";
   readonly name: string;
@@ -146,6 +151,14 @@ export interface DrillStatus {
   readonly conclusive: boolean;
   /** Why it is inconclusive, aborted or not met; empty when all is well. */
   readonly reasons: readonly string[];
+  /** The longest outage of the counted clients; null: one of them is not known to have recovered. Like the next four, it is absent from older results. */
+  readonly rtoMs?: number | null;
+  readonly writeGapMs?: WriteGap;
+  readonly clients?: readonly ClientImpact[];
+  /** The most frequent first. */
+  readonly errors?: readonly ErrorGroup[];
+  /** RFC 3339: the wall clock when `atMs` was 0. */
+  readonly origin?: string;
   readonly recoveryTimeMs: RecoveryTime;
   /** Failed time of the whole drill, of the worst counted region and profile. */
   readonly failedMs: number | null;
@@ -215,6 +228,8 @@ export interface DrillResultList {
     readonly runs: number;
     /** A run without a recovery time counts as slower than any other: null when such a run is the median or worst. */
     readonly recoveryTimeMs: { readonly median: number | null; readonly worst: number | null };
+    readonly rtoMs: { readonly median: number | null; readonly worst: number | null };
+    readonly writeGapMs: { readonly median: number | null; readonly worst: number | null };
     /** Over all runs; null when one run does not know. */
     readonly lostAcknowledgedWrites: number | null;
     /** true: in every run; false: missed in at least one; null: neither. */

@@ -45,6 +45,8 @@ export interface Operation {
   readonly from?: string;
   /** Why it failed or is unknown: a stable code. */
   readonly error?: string;
+  /** What the server or the client library said about `error`. */
+  readonly errorMessage?: string;
 }
 
 export interface Mark {

@@ -1,21 +1,35 @@
 // From a drill's history to its status: what clients saw, what was lost, whether the objective was met, and whether the
 // run can be trusted. Pure.
+import { type ClientImpact, longestOutage } from "../domain/client-impact.ts";
 import type { DrillEnvironment, DrillStatus, ObjectiveResult, TimelineEvent } from "../domain/drill.ts";
 import type { Verdict } from "../domain/verdict.ts";
 import { breakdown } from "../evidence/breakdown.ts";
+import { missedWords } from "../evidence/objective-words.ts";
+import { rounded } from "../evidence/quantity.ts";
 import { AVAILABILITY_DEFAULTS } from "../judges/availability.ts";
 import type { Question } from "../sites/contract.ts";
 import { type Beginning, counts } from "./beginning.ts";
-import { type ClientStream, type Headline, msOf, recoveryByRegion, worstRecovery } from "./client-view.ts";
+import type { RunImpact } from "./client-impact.ts";
+import { type ClientStream, msOf, recoveryByRegion, worstRecovery } from "./client-view.ts";
 import type { DrillFindings } from "./findings.ts";
 import type { JournalSummary } from "./journal-summary.ts";
-import { type Loss, missedWords, objectiveMet, objectiveResults } from "./objectives.ts";
+import {
+  type Loss,
+  objectiveMet,
+  objectiveResults,
+  type Recovery,
+  recoveryOf,
+  timeResult,
+} from "./objectives.ts";
 import { distrust } from "./trust.ts";
 
 export interface AssessInput {
   readonly question: Question;
   readonly beginning: Beginning;
   readonly findings: DrillFindings;
+  readonly impact: RunImpact;
+  /** RFC 3339: the wall clock at time 0. */
+  readonly origin: string;
   /** How many ids each replica that is reported by itself lacks; null: it could not be read. */
   readonly lackedBy: (replica: string) => number | null;
   readonly redundantAtMs: number | null;
@@ -32,13 +46,16 @@ export interface AssessInput {
 const NOT_READ_BACK_TOLD_MAX = 5;
 
 export function assess(input: AssessInput): DrillStatus {
-  const { question, findings, beginning } = input;
+  const { question, findings, beginning, impact } = input;
   const { asked, replicasApart } = question;
   const { fault, heal, marks } = beginning;
   const { streams, journal, verdicts } = findings;
   const faultAt = fault?.at ?? null;
   const counted = streams.filter((stream) => counts(stream, question));
-  const recovery = { ...worstRecovery(counted), untried: fault === null };
+  const first = worstRecovery(counted);
+  const countedClients = impact.clients.filter((client) => client.counted);
+  const recovery = recoveryOf(countedClients, fault !== null);
+  const pools = recoveryOf(impact.clients.filter(isPool), fault !== null);
   const loss = {
     ...lossOf(journal, question),
     predictedMs: question.lossPredicted === true ? (input.predicted?.recoveryPointMs ?? null) : null,
@@ -47,36 +64,32 @@ export function assess(input: AssessInput): DrillStatus {
   const age = restoredAge(question, faultAt);
   const objectives = [
     ...objectiveResults(asked, recovery, loss, verdicts),
+    ...timeResult("pool recovery time", asked.poolRecoveryTimeMs ?? null, pools),
     ...restoredResults(question, age, recovery),
   ];
-  const doubts = doubtsOf(input, counted, recovery);
-  return {
+  const doubts = doubtsOf(input, counted, countedClients);
+  const status: DrillStatus = {
     phase: "complete",
     objectiveMet: objectiveMet(objectives, doubts),
     objectives,
     conclusive: doubts.length === 0,
-    reasons: [
-      ...doubts,
-      ...beginning.words,
-      ...question.notes,
-      ...objectives.filter(({ met }) => met === false).map(missedWords),
-      ...(recovery.onlyOnceHealed
-        ? ["clients recovered only once the fault was healed: how long they would have waited is not known"]
-        : []),
-      ...undecided(verdicts),
-      ...input.notReadBack.slice(0, NOT_READ_BACK_TOLD_MAX).map((words) => `not read back: ${words}`),
-    ],
+    reasons: [],
+    rtoMs: recovery.ms,
+    writeGapMs: impact.writeGapMs,
+    clients: impact.clients,
+    errors: impact.errors,
+    origin: input.origin,
     recoveryTimeMs: {
-      worst: recovery.ms,
-      worstAt: recovery.at,
+      worst: first.ms,
+      worstAt: first.at,
       byRegion: recoveryByRegion(streams),
-      ...(recovery.onlyOnceHealed ? { onlyOnceHealed: true } : {}),
+      ...(first.onlyOnceHealed ? { onlyOnceHealed: true } : {}),
     },
     failedMs: counted.length === 0 ? null : Math.max(...counted.map((stream) => stream.failedMs)),
     outages: streams.flatMap((stream) => stream.outages),
     breakdownMs: breakdown(input.timeline, {
-      region: recovery.at?.region ?? "",
-      profile: recovery.at?.profile ?? null,
+      region: first.at?.region ?? "",
+      profile: first.at?.profile ?? null,
       site: question.site,
       faultAtMs: msOf(faultAt ?? 0),
       healAtMs: heal === null ? null : msOf(heal.at),
@@ -100,7 +113,26 @@ export function assess(input: AssessInput): DrillStatus {
     events: input.events,
     environment: input.environment,
   };
+  const untilHealed =
+    recovery.onlyOnceHealed || (asked.poolRecoveryTimeMs !== undefined && pools.onlyOnceHealed);
+  const reasons = [
+    ...doubts,
+    ...objectives.filter(({ met }) => met === false).map((objective) => missedWords(objective, status)),
+    ...(untilHealed ? [UNTIL_HEALED] : []),
+    ...(countedClients.some(({ state }) => state === "unknown") ? [ENDED_TOO_SOON] : []),
+    ...beginning.words,
+    ...question.notes,
+    ...undecided(verdicts),
+    ...input.notReadBack.slice(0, NOT_READ_BACK_TOLD_MAX).map((words) => `not read back: ${words}`),
+  ];
+  return { ...status, reasons };
 }
+
+const UNTIL_HEALED =
+  "clients recovered only when the fault was healed, which does not show that the workload recovers by itself; hold the fault longer";
+const ENDED_TOO_SOON = "the run ended less than 2 s after a fault was marked, too soon to see its effect";
+
+const isPool = ({ profile }: ClientImpact): boolean => profile.startsWith("pool");
 
 /** null: nothing was restored from a copy. */
 const restoredAge = ({ restored }: Question, faultAt: number | null): number | null =>
@@ -119,7 +151,7 @@ function personsTimes({ restored }: Question, faultAt: number | null): Partial<D
 const restoredResults = (
   { restored, asked }: Question,
   age: number | null,
-  { ms }: Headline,
+  { ms }: Recovery,
 ): ObjectiveResult[] =>
   restored === undefined
     ? []
@@ -153,25 +185,32 @@ function newestLoss(journal: JournalSummary, faultAt: number | null): Partial<Dr
 function doubtsOf(
   { environment, findings, beginning: { fault, heal }, question: { load, asked, faultFailed } }: AssessInput,
   counted: readonly ClientStream[],
-  recovery: Headline,
+  clients: readonly ClientImpact[],
 ): string[] {
   const outages = counted.map(({ recoveryTimeMs }) => recoveryTimeMs);
-  const outageMs = Math.max(0, ...outages.map((ms) => ms ?? 0));
+  const firstMs = Math.max(0, ...outages.map((ms) => ms ?? 0));
   // An outage is measured by what is due until everybody has been served for a whole window.
-  const measuredNs = outages.includes(null) ? Infinity : (outageMs + AVAILABILITY_DEFAULTS.windowMs) * 1e6;
-  const untilNs = Math.min(heal?.at ?? Infinity, (fault?.at ?? 0) + measuredNs);
+  const measuredNs = outages.includes(null) ? Infinity : (firstMs + AVAILABILITY_DEFAULTS.windowMs) * 1e6;
+  const longest = longestOutage(clients);
+  const longestMs = longest?.lengthMs ?? 0;
+  const marginMs = asked.recoveryTimeMs === null ? null : asked.recoveryTimeMs - longestMs;
+  const missed = longest !== null && marginMs !== null && marginMs < 0;
+  const noticed = firstMs > 0 || (outages.includes(null) && longest !== null);
+  // If an outage misses the objective, only the lateness during that outage could explain it away.
+  const [fromNs, untilNs] = missed
+    ? [longest.fromAtMs * 1e6, (longest.fromAtMs + longestMs) * 1e6]
+    : [fault?.at ?? 0, Math.min(heal?.at ?? Infinity, (fault?.at ?? 0) + measuredNs)];
   const untold =
-    faultFailed === undefined || outageMs > 0
+    faultFailed === undefined || noticed
       ? []
       : [`no client noticed a fault, and the command that was to cause it failed: ${faultFailed}`];
   const doubts = distrust({
     relayLatenessMs: environment.linkDriver === null ? undefined : environment.relayLatenessMs,
-    generatorLatenessMs: findings.generatorLatenessMs(fault?.at ?? 0, untilNs),
+    generatorLatenessMs: findings.generatorLatenessMs(fromNs, untilNs),
     spacingMs: 1000 / load.ratePerSecond,
     patienceMs: load.deadlineMs,
-    outageMs,
-    marginMs:
-      asked.recoveryTimeMs === null || recovery.ms === null ? null : asked.recoveryTimeMs - recovery.ms,
+    outageMs: noticed || missed ? longestMs : 0,
+    marginMs,
     links: environment.links,
   });
   return [...untold, ...doubts];
@@ -184,4 +223,6 @@ function lossOf({ gone, missing, recoveryPointMs }: JournalSummary, { unheard }:
 }
 
 const undecided = (verdicts: readonly Verdict[]): string[] =>
-  verdicts.filter(({ verdict }) => verdict === "unknown").map(({ model, reason }) => `${model}: ${reason}`);
+  verdicts
+    .filter(({ verdict }) => verdict === "unknown")
+    .map(({ model, reason }) => `${model}: ${rounded(reason)}`);

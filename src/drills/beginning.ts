@@ -26,25 +26,28 @@ export function beginningOf(
   clients: () => readonly Samples[],
 ): Beginning {
   const told = marks.find((mark) => mark.mark === "fault");
-  const heal = marks.find((mark) => mark.mark === "heal") ?? null;
+  const healAfter = (fault: Mark) => marks.find(({ mark, at }) => mark === "heal" && at >= fault.at) ?? null;
   if (!untold) {
     if (told === undefined) throw new RangeError("a drill without a fault");
-    return { fault: told, heal, marks, words: [] };
+    return { fault: told, heal: healAfter(told), marks, words: [] };
   }
   const found = faultTime(told, clients());
   if (found === null) {
-    const words = ["nobody told of a fault, and nothing failed: there was no recovery to measure"];
-    return { fault: null, heal, marks, words };
+    const words = ["no fault was marked and no counted client failed, so there was no recovery to measure"];
+    return { fault: null, heal: null, marks, words };
   }
   const { mark, by } = found;
+  const heal = healAfter(mark);
   if (by === "told") return { fault: mark, heal, marks, words: [] };
   const late = told === undefined ? null : ((mark.at - told.at) / 1e9).toFixed(1);
-  const why =
-    late === null ? "nobody told of a fault" : `clients failed only ${late} s after the fault was told`;
+  const words =
+    late === null
+      ? "no fault was marked, so times count from the first failed request of the longest outage"
+      : `the longest outage began ${late} s after the fault was marked, so it counts from its first failed request`;
   return {
     fault: mark,
     heal,
     marks: [...marks, mark].sort((a, b) => a.at - b.at),
-    words: [`${why}: the outage begins with the first operation that failed`],
+    words: [words],
   };
 }

@@ -37,6 +37,8 @@ const latestOf = ({ scheduled }: OperationColumns, rows: Uint32Array, least: num
 
 interface GroupedSamples extends Samples {
   readonly group: Uint32Array;
+  /** Of each in the columns. */
+  readonly row: Uint32Array;
 }
 
 const NS_WINDOW = AVAILABILITY_DEFAULTS.windowMs * NS_PER_MS;
@@ -55,6 +57,7 @@ function samplesOf(
     at: new Float64Array(rows.length),
     ok: new Uint8Array(rows.length),
     group: new Uint32Array(rows.length),
+    row: new Uint32Array(rows.length),
   };
   for (let index = 0; index < order.length; index += 1) {
     const row = rows[order[index] as number] as number;
@@ -66,25 +69,60 @@ function samplesOf(
       groups[number]?.outcome === "ok" && took >= 0 && took <= deadlineMs * NS_PER_MS,
     );
     samples.group[index] = number;
+    samples.row[index] = row;
   }
   return samples;
 }
 
-/** Of each region and kind of client that is wanted, by time. */
-export function clientSamples(
-  columns: OperationColumns,
-  deadlineMs: number,
-  wanted: (client: { readonly region: string; readonly profile: string }) => boolean,
-): Samples[] {
-  const names = new Map<string, boolean[]>();
-  for (const [index, { region, profile }] of columns.groups.entries()) {
-    if (region === null || profile === null || !wanted({ region, profile })) continue;
+/** The requests of one region and profile, by the time they were due. The functions take an index into `at`. */
+export interface ClientRequests extends Samples {
+  readonly region: string;
+  readonly profile: string;
+  /** The row of each in the columns. */
+  readonly row: Uint32Array;
+  readonly isRead: (index: number) => boolean;
+  /** A compare-and-set is neither: it may succeed without writing. */
+  readonly isWrite: (index: number) => boolean;
+  /** When it succeeded, also after its deadline, ns; Infinity: it did not. */
+  readonly answeredAt: (index: number) => number;
+  /** Latency from the time it was due, ns. */
+  readonly took: (index: number) => number;
+}
+
+/** Sorted by region and profile. */
+export function requestsByClient(columns: OperationColumns, deadlineMs: number): ClientRequests[] {
+  const { groups, completed } = columns;
+  const clients = new Map<string, { region: string; profile: string; own: boolean[] }>();
+  for (const [index, group] of groups.entries()) {
+    const { region, profile } = group;
+    if (region === null || profile === null || !isLoad(group)) continue;
     const name = JSON.stringify([region, profile]);
-    const own = names.get(name) ?? [];
-    own[index] = true;
-    names.set(name, own);
+    const client = clients.get(name) ?? { region, profile, own: [] };
+    client.own[index] = true;
+    clients.set(name, client);
   }
-  return [...names.values()].map((own) => samplesOf(columns, rowsOf(columns, own), deadlineMs));
+  return [...clients.values()]
+    .map(({ region, profile, own }): ClientRequests => {
+      const { at, ok, row, group } = samplesOf(columns, rowsOf(columns, own), deadlineMs);
+      const groupAt = (index: number) => groups[group[index] as number] as OperationGroup;
+      const answeredAt = (index: number) =>
+        groupAt(index).outcome === "ok"
+          ? (completed[row[index] as number] as number)
+          : Number.POSITIVE_INFINITY;
+      return {
+        region,
+        profile,
+        at,
+        ok,
+        row,
+        isRead: (index) => groupAt(index).op === "read",
+        isWrite: (index) => groupAt(index).op === "append" || groupAt(index).op === "write",
+        answeredAt,
+        took: (index) => answeredAt(index) - (at[index] as number),
+      };
+    })
+    .filter(({ at }) => at.length > 0)
+    .sort((a, b) => a.region.localeCompare(b.region) || a.profile.localeCompare(b.profile));
 }
 
 export function clientStreamsOf(

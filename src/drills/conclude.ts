@@ -8,7 +8,8 @@ import type { Sites } from "../sites/contract.ts";
 import { assess } from "./assess.ts";
 import { backlogOf } from "./backlog.ts";
 import { beginningOf, counts } from "./beginning.ts";
-import { clientSamples } from "./client-columns.ts";
+import { requestsByClient } from "./client-columns.ts";
+import { runImpact } from "./client-impact.ts";
 import { eventualFindings } from "./eventual.ts";
 import { readDrillHistory } from "./findings.ts";
 import { writeFindings } from "./write-findings.ts";
@@ -35,7 +36,7 @@ export async function conclude(input: ConcludeInput): Promise<DrillResult> {
     restored === undefined ? null : { after: restored.at, until: restored.backAt ?? restored.askedAt };
   const history = await readDrillHistory(evidence.historyPath, forgotten);
   const beginning = beginningOf(history.marks, question, () =>
-    clientSamples(history.operations, load.deadlineMs, (client) => counts(client, question)),
+    requestsByClient(history.operations, load.deadlineMs).filter((client) => counts(client, question)),
   );
   const faultAt = beginning.fault?.at ?? null;
   const healAt = beginning.heal?.at ?? null;
@@ -64,6 +65,13 @@ export async function conclude(input: ConcludeInput): Promise<DrillResult> {
     question,
     beginning,
     findings,
+    impact: runImpact(history.operations, history.errors, {
+      marks: history.marks,
+      deadlineMs: load.deadlineMs,
+      lasting,
+      counts: (client) => counts(client, question),
+    }),
+    origin: history.header.origin,
     lackedBy: history.lackedBy,
     redundantAtMs: input.redundantAtMs,
     timeline: timeline.events,

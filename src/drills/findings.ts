@@ -8,6 +8,7 @@ import type { JournalColumns } from "../domain/journal-columns.ts";
 import type { OperationColumns } from "../domain/operation-columns.ts";
 import type { Verdict } from "../domain/verdict.ts";
 import { HISTORY_LIMITS } from "../history/read.ts";
+import { type ErrorColumn, errorTaker } from "../history/read-errors.ts";
 import { journalTaker } from "../history/read-journal.ts";
 import { operationTaker } from "../history/read-operations.ts";
 import { type RegisterHistory, registerTaker } from "../history/read-registers.ts";
@@ -55,6 +56,7 @@ export interface DrillHistory {
   readonly header: HistoryHeader;
   readonly marks: readonly Mark[];
   readonly operations: OperationColumns;
+  readonly errors: ErrorColumn;
   /** Of the last whole read-back of each: how many ids of the linearizable one this replica lacks; null: one is missing. */
   lackedBy(replica: string): number | null;
   findings(questions: DrillQuestions): Promise<DrillFindings>;
@@ -69,6 +71,7 @@ interface HistoryRead {
   /** null: there are none. */
   readonly registers: Verdict | null;
   readonly operations: OperationColumns;
+  readonly errors: ErrorColumn;
   readonly journal: JournalColumns;
   idAt(id: number): string;
 }
@@ -79,7 +82,8 @@ async function readAndJudgeRegisters(path: string, forgotten: Forgotten | null):
   const registers = registerTaker(scan);
   const journal = journalTaker(scan);
   const operations = operationTaker(scan);
-  const takers = [registers, journal, operations];
+  const errors = errorTaker(scan);
+  const takers = [registers, journal, operations, errors];
   const marks: Mark[] = [];
   const header = await scanHistory(path, HISTORY_LIMITS, scan, {
     takeScanned(bytes, line) {
@@ -100,6 +104,7 @@ async function readAndJudgeRegisters(path: string, forgotten: Forgotten | null):
     marks,
     registers: any ? await registersVerdict(path, found, header) : null,
     operations: columns,
+    errors: errors.finish(),
     journal: journal.finish(),
     idAt: journal.idAt,
   };
@@ -169,12 +174,13 @@ export async function readDrillHistory(
   forgotten: Forgotten | null = null,
 ): Promise<DrillHistory> {
   const history = await readAndJudgeRegisters(path, forgotten);
-  const { header, marks, operations, journal } = history;
+  const { header, marks, operations, errors, journal } = history;
   const lastOf = (from: string | null) => journal.reads.findLast((read) => read.from === from);
   return {
     header,
     marks,
     operations,
+    errors,
     lackedBy(replica) {
       const [there, here] = [lastOf(null), lastOf(replica)];
       if (there === undefined || here === undefined) return null;

@@ -1,4 +1,5 @@
 // Was what the plan asks for kept? One line for each promise, and the verdict over all. Pure.
+import { type ClientImpact, longestOutage, rtoOf } from "../domain/client-impact.ts";
 import type { ObjectiveResult } from "../domain/drill.ts";
 import type { Verdict } from "../domain/verdict.ts";
 import type { Asked } from "../sites/contract.ts";
@@ -14,19 +15,32 @@ export interface Loss {
 }
 
 export interface Recovery {
-  /** null: they did not recover while watched. */
+  /** The longest outage; null: a client did not recover, or that is not known. */
   readonly ms: number | null;
-  /** A time that was in time proves nothing then. */
+  /** An outage lasted until the heal, so a time within the objective proves nothing. */
   readonly onlyOnceHealed: boolean;
-  /** Nothing happened that they could have recovered from. */
-  readonly untried?: boolean;
+  /** There was no fault, or the run ended too soon after one. Holds the longest outage that was seen nevertheless. */
+  readonly undecided?: { readonly atLeastMs: number };
 }
 
-const inTime = ({ ms, onlyOnceHealed, untried = false }: Recovery, askedMs: number): boolean | null => {
-  if (untried) return null;
+/** `faulted`: a fault was marked, or counted clients failed. */
+export function recoveryOf(clients: readonly ClientImpact[], faulted: boolean): Recovery {
+  const failing = clients.some(({ state }) => state === "failing");
+  const ms = rtoOf(clients);
+  return {
+    ms,
+    onlyOnceHealed: clients.some(({ outages }) => outages.some(({ untilHealed }) => untilHealed)),
+    ...(failing || (faulted && ms !== null)
+      ? {}
+      : { undecided: { atLeastMs: longestOutage(clients)?.lengthMs ?? 0 } }),
+  };
+}
+
+function inTime({ ms, onlyOnceHealed, undecided }: Recovery, askedMs: number): boolean | null {
+  if (undecided !== undefined) return undecided.atLeastMs > askedMs ? false : null;
   if (ms === null || ms > askedMs) return false;
   return onlyOnceHealed ? null : true;
-};
+}
 
 export function objectiveResults(
   asked: Asked,
@@ -34,21 +48,17 @@ export function objectiveResults(
   loss: Loss,
   verdicts: readonly Verdict[],
 ): ObjectiveResult[] {
-  return [...timeResult(asked, recovery), ...lossResults(asked, loss), ...consistencyResult(asked, verdicts)];
+  return [
+    ...timeResult("recovery time", asked.recoveryTimeMs, recovery),
+    ...lossResults(asked, loss),
+    ...consistencyResult(asked, verdicts),
+  ];
 }
 
-const timeResult = ({ recoveryTimeMs }: Asked, recovery: Recovery): ObjectiveResult[] =>
-  recoveryTimeMs === null
+export const timeResult = (name: string, askedMs: number | null, recovery: Recovery): ObjectiveResult[] =>
+  askedMs === null
     ? []
-    : [
-        {
-          name: "recovery time",
-          unit: "ms",
-          asked: recoveryTimeMs,
-          measured: recovery.ms,
-          met: inTime(recovery, recoveryTimeMs),
-        },
-      ];
+    : [{ name, unit: "ms", asked: askedMs, measured: recovery.ms, met: inTime(recovery, askedMs) }];
 
 function lossResults({ loss: asked }: Asked, loss: Loss): ObjectiveResult[] {
   if (asked === null) return [];
@@ -73,7 +83,9 @@ function lossResults({ loss: asked }: Asked, loss: Loss): ObjectiveResult[] {
       unit: asked.unit,
       asked: asked.most,
       measured,
-      met: measured === null ? null : measured <= asked.most,
+      // One lost write spans no time, but it is more than an RPO of zero allows.
+      met:
+        asked.most === 0 && (loss.lost ?? 0) > 0 ? false : measured === null ? null : measured <= asked.most,
     },
   ];
 }
@@ -98,11 +110,8 @@ function consistencyResult({ consistency }: Asked, verdicts: readonly Verdict[])
 
 /** Loss and inconsistency stand whatever the timing was worth; a time measured by late instruments does not. */
 export function objectiveMet(results: readonly ObjectiveResult[], doubts: readonly string[]): boolean | null {
-  if (results.some(({ met, unit }) => met === false && unit !== "ms")) return false;
+  if (results.some(({ met, unit, asked }) => met === false && (unit !== "ms" || asked === 0))) return false;
   if (doubts.length > 0) return null;
   if (results.some(({ met }) => met === false)) return false;
   return results.some(({ met }) => met === null) ? null : true;
 }
-
-export const missedWords = ({ name, asked, measured, unit }: ObjectiveResult): string =>
-  `${name}: asked ${asked}${unit === "verdict" ? "" : ` ${unit}`}, measured ${measured ?? "none while watched"}`;

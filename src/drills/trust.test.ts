@@ -21,14 +21,14 @@ test("instruments within 5 % of the outage and 20 % of the margin are trusted", 
 test("a late relay, a late generator or an unknown lateness makes a run inconclusive", () => {
   assert.match(distrust({ ...good, relayLatenessMs: lateness(51) })[0] ?? "", /relay was late/);
   assert.match(distrust({ ...good, generatorLatenessMs: lateness(51) })[0] ?? "", /generator was late/);
-  assert.match(distrust({ ...good, marginMs: 20 })[0] ?? "", /more than 4.0 ms/);
+  assert.match(distrust({ ...good, marginMs: 20 })[0] ?? "", /tolerates 4.0 ms/);
   assert.match(distrust({ ...good, relayLatenessMs: null })[0] ?? "", /not known/);
 });
 
 test("clients that ask rarely may be late by the time between two of their operations, the relay may not", () => {
   const rare = { ...good, spacingMs: 67 };
   assert.deepEqual(distrust({ ...rare, generatorLatenessMs: lateness(67) }), []);
-  assert.match(distrust({ ...rare, generatorLatenessMs: lateness(68) })[0] ?? "", /more than 67.0 ms/);
+  assert.match(distrust({ ...rare, generatorLatenessMs: lateness(68) })[0] ?? "", /tolerates 67 ms/);
   assert.match(distrust({ ...rare, relayLatenessMs: lateness(67) })[0] ?? "", /more than 50.0 ms/);
   assert.match(distrust({ ...rare, generatorLatenessMs: lateness(67), marginMs: 100 })[0] ?? "", /20.0 ms/);
 });
@@ -36,10 +36,7 @@ test("clients that ask rarely may be late by the time between two of their opera
 test("clients that were not sent before they would have given up say nothing about an outage without an end", () => {
   const endless = { ...good, outageMs: null, marginMs: null };
   assert.deepEqual(distrust({ ...endless, generatorLatenessMs: lateness(999) }), []);
-  assert.match(
-    distrust({ ...endless, generatorLatenessMs: lateness(1_001) })[0] ?? "",
-    /more than 1000.0 ms/,
-  );
+  assert.match(distrust({ ...endless, generatorLatenessMs: lateness(1_001) })[0] ?? "", /tolerates 1.00 s/);
 });
 
 test("a link that is more than 10 % off the plan makes a run inconclusive, in either direction", () => {

@@ -2,6 +2,7 @@
 // neither good nor bad (docs/evidence.md). Pure.
 import type { Lateness } from "../domain/drill.ts";
 import type { Operation } from "../domain/history.ts";
+import { duration } from "../evidence/quantity.ts";
 
 export interface TrustInput {
   /** undefined: there was no relay. */
@@ -35,7 +36,7 @@ export function distrust(input: TrustInput): string[] {
     if (lateness === null) return [`the lateness of the ${who} is not known`];
     if (lateness.p999 <= boundMs) return [];
     return [
-      `the ${who} was late by ${lateness.p999.toFixed(1)} ms (p99.9), more than ${boundMs.toFixed(1)} ms (5 % of the outage, 20 % of the margin, or all of a client's patience)`,
+      `the ${who} was late by ${duration(lateness.p999)} (p99.9), and this run tolerates ${duration(boundMs)}; repeat it on a less busy machine`,
     ];
   };
   const links = input.links.flatMap(({ between: [a, b], plannedRoundTripMs, medianRoundTripMs }) => {

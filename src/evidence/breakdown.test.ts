@@ -77,3 +77,35 @@ test("a first success without failures before it is nobody's reconnect", () => {
   const timeline = [lost(10_500, "west"), applied(10_530, "west"), success(10_540, "west", "kernel", 0)];
   assert.equal(breakdown(timeline, ASKED).reconnect, null);
 });
+
+const epoch = (atMs: number, number: number, phase: "sealing" | "named" | "opened"): TimelineEvent =>
+  at(atMs, "agent", "london", {
+    event: "epoch-changed",
+    epoch: number,
+    phase,
+    coordinator: "london",
+    primary: null,
+  });
+const opened = (atMs: number, number: number): TimelineEvent =>
+  at(atMs, "agent", "london", { event: "fence-opened", epoch: number });
+const steps = (timeline: readonly TimelineEvent[]) => {
+  const { decide, fence, promote } = breakdown(timeline, ASKED);
+  return [decide, fence, promote];
+};
+
+test("a failover is split into decide, fence and promote by the agents' events", () => {
+  const again = epoch(10_760, 2, "sealing"); // every agent logs each phase
+  const failover = [epoch(10_700, 2, "sealing"), again, epoch(10_820, 2, "named"), opened(11_100, 2)];
+  assert.deepEqual(steps([opened(2_000, 1), ...failover]), [700, 120, 280]);
+  assert.deepEqual(steps(failover.slice(0, -1)), [700, 120, null]);
+});
+
+test("a failover that had to be taken over counts until the epoch that served", () => {
+  const abandoned = [epoch(10_700, 2, "sealing"), epoch(10_820, 2, "named")];
+  const served = [epoch(13_000, 3, "sealing"), epoch(13_200, 3, "named"), opened(13_500, 3)];
+  assert.deepEqual(steps([...abandoned, ...served]), [700, 2_500, 300]);
+});
+
+test("an agent that restarts and reopens its own epoch has performed no failover", () => {
+  assert.deepEqual(steps([epoch(10_400, 1, "opened"), opened(10_500, 1)]), [null, null, null]);
+});

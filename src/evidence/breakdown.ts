@@ -2,8 +2,9 @@
 // and null when one of them is missing. Only events between fault and heal count. Pure.
 //
 //   fault ──detect──► the region's gateway says: lost ──route──► its data plane changed ──reconnect──► first success
+//   fault ──decide──► a new epoch begins ──fence──► the standbys are sealed ──promote──► the new primary's fence opens
 //
-// Under `distributed` nobody decides, fences or promotes: the engine elects by itself, so those terms are null.
+// The two chains run side by side. Under `distributed` the engine elects by itself, so the second chain is null.
 // Clients that succeed before a route changed (the election was the slower part) have no reconnect term.
 import type { Breakdown, DrillMark, TimelineEvent } from "../domain/drill.ts";
 
@@ -32,6 +33,28 @@ function firstSuccessAtMs(events: readonly TimelineEvent[], asked: BreakdownQues
   return first.size === 0 ? undefined : Math.max(...first.values());
 }
 
+/** The agents' steps of the first failover that began after the fault. If it was taken over, `fence` includes both attempts. */
+function failover(
+  events: readonly TimelineEvent[],
+  faultAtMs: number,
+): Pick<Breakdown, "decide" | "fence" | "promote"> {
+  const changes = events.filter((event) => event.event === "epoch-changed");
+  const begun = changes.find(({ phase }) => phase === "sealing");
+  const firstEpoch = begun?.epoch ?? Number.POSITIVE_INFINITY;
+  const opened = events
+    .filter((event) => event.event === "fence-opened")
+    .find(({ epoch }) => epoch >= firstEpoch);
+  const named = changes.find(
+    ({ phase, epoch }) =>
+      phase === "named" && (opened === undefined ? epoch >= firstEpoch : epoch === opened.epoch),
+  );
+  return {
+    decide: since(faultAtMs, begun?.atMs),
+    fence: since(begun?.atMs, named?.atMs),
+    promote: since(named?.atMs, opened?.atMs),
+  };
+}
+
 export function breakdown(timeline: readonly TimelineEvent[], asked: BreakdownQuestion): Breakdown {
   const events = timeline.filter(
     ({ atMs }) => atMs >= asked.faultAtMs && (asked.healAtMs === null || atMs < asked.healAtMs),
@@ -49,9 +72,7 @@ export function breakdown(timeline: readonly TimelineEvent[], asked: BreakdownQu
       : here.find((event) => event.event === "route-applied" && event.atMs >= detectedAtMs)?.atMs;
   return {
     detect: since(asked.faultAtMs, detectedAtMs),
-    decide: null,
-    fence: null,
-    promote: null,
+    ...failover(events, asked.faultAtMs),
     route: since(detectedAtMs, routedAtMs),
     reconnect: since(routedAtMs, firstSuccessAtMs(events, asked)),
   };

@@ -5,35 +5,64 @@ import {
   type DrillResultList,
   type ReplicaStanding,
 } from "../domain/drill.ts";
+import { verdictMeaning, verdictWords } from "./consistency-words.ts";
 import { divergenceWords } from "./divergence-words.ts";
-import { headline, resultWord, verdictWords } from "./headline.ts";
-import { operationWords } from "./operation-words.ts";
+import {
+  capital,
+  findings,
+  headline,
+  inconclusiveSentence,
+  isMeasurement,
+  resultWord,
+  resultWords,
+  rpoWords,
+  rtoWords,
+} from "./headline.ts";
+import { clientTable, type IncidentTable, incidentTables } from "./incident-tables.ts";
+import { askedWords, measuredWords, missedWords, objectiveName, outcomeWord } from "./objective-words.ts";
 import { differenceWords, partitionTableText } from "./partition-words.ts";
-import { count, duration } from "./quantity.ts";
+import { count, duration, plural, rpoDuration } from "./quantity.ts";
+import { runFigures } from "./run-figures.ts";
+import { worst } from "./summary.ts";
 import { textTable } from "./text-table.ts";
 
-const WITNESS_MAX = 8;
+/** The page has more. */
+const ROWS_MAX = 20;
 
 const consistency = ({ status }: DrillResult): string =>
   status.verdicts.length === 0 ? "no verdict" : status.verdicts.map(verdictWords).join(", ");
 
-function figure(unit: "ms" | "writes" | "verdict", value: number | string | null): string {
-  if (value === null) return "unknown";
-  if (typeof value === "string") return value;
-  return unit === "ms" ? duration(value) : count(value);
+/** `titled`: so many of the columns have a title of ours; the others are named after a client profile. */
+function tableText({ columns, rows, rest }: IncidentTable, titled: number): string {
+  const titles = columns.map((column, at) =>
+    at < titled ? { ...column, title: column.title.toUpperCase() } : column,
+  );
+  return `${textTable(titles, rows)}${rest === null ? "" : `${rest}.\n`}\n`;
 }
 
-function regions({ status }: DrillResult): string {
-  const { byRegion } = status.recoveryTimeMs;
-  const profiles = [...new Set(Object.values(byRegion).flatMap((row) => Object.keys(row)))];
-  if (profiles.length === 0) return "";
-  return textTable(
-    [{ title: "RECOVERY TIME" }, ...profiles.map((title) => ({ title, align: "right" as const }))],
-    Object.entries(byRegion).map(([region, row]) => [
-      region,
-      ...profiles.map((profile) => (profile in row ? duration(row[profile] ?? null) : "-")),
+function objectiveTable({ status }: DrillResult): string {
+  if (status.objectives.length === 0) return "";
+  const table = textTable(
+    [
+      { title: "OBJECTIVE" },
+      { title: "LIMIT", align: "right" },
+      { title: "MEASURED", align: "right" },
+      { title: "RESULT" },
+    ],
+    status.objectives.map((objective) => [
+      objectiveName(objective),
+      askedWords(objective),
+      measuredWords(objective, status),
+      outcomeWord(objective),
     ]),
   );
+  return `${table}\n`;
+}
+
+/** The client with the longest gap stands in the headline; this line is about the database. */
+function writeGapLine({ status: { writeGapMs, clients = [] } }: DrillResult): string {
+  if (writeGapMs?.allClients == null || clients.length < 2) return "";
+  return `Write gap   ${duration(writeGapMs.allClients)} without an acknowledged write for any client\n`;
 }
 
 function parts({ status }: DrillResult): string {
@@ -43,15 +72,17 @@ function parts({ status }: DrillResult): string {
   return `Breakdown   ${terms.join(" · ")}\n`;
 }
 
-function verdictLines({ status }: DrillResult): string {
-  return status.verdicts
-    .filter(({ verdict }) => verdict !== "valid")
-    .map(({ model, verdict, reason, witness }) => {
-      const shown = witness.slice(0, WITNESS_MAX).map((operation) => `    ${operationWords(operation)}\n`);
-      const more = witness.length > WITNESS_MAX ? `    and ${witness.length - WITNESS_MAX} more\n` : "";
-      return `  ${model}: ${verdict}. ${reason}\n${shown.join("")}${more}`;
-    })
-    .join("");
+/** One line for each violation, and one that says where the proof is. The result's reasons name undecided verdicts. */
+function violationLines({ status }: DrillResult): string {
+  const broken = status.verdicts.filter(({ verdict }) => verdict === "invalid");
+  if (broken.length === 0) return "";
+  const list = broken.some(({ model }) => model === "journal")
+    ? "; writes.csv lists the affected writes"
+    : "";
+  const lines = broken.map(
+    (verdict) => `Violation   ${verdictWords(verdict)}: ${verdictMeaning(verdict)}.\n`,
+  );
+  return `${lines.join("")}            The proof is in report.html${list}.\n`;
 }
 
 function replicaLine({ name, caughtUp, missing }: ReplicaStanding): string {
@@ -60,7 +91,7 @@ function replicaLine({ name, caughtUp, missing }: ReplicaStanding): string {
       ? "could not be read"
       : missing === 0
         ? "has every write"
-        : `lacks ${count(missing)} writes`;
+        : `lacks ${plural(missing, "write")}`;
   return `Replica     ${name} ${has}${caughtUp ? "" : "; it had not caught up"}\n`;
 }
 
@@ -96,41 +127,32 @@ export function drillText(result: DrillResult): string {
       "\n",
       origin(result),
     ].join("");
-  const objectives = status.objectives.map(({ name, unit, asked, measured, met }) => [
-    name,
-    figure(unit, asked),
-    figure(unit, measured),
-    met === null ? "inconclusive" : met ? "met" : "missed",
-  ]);
   const { ratePerSecond, deadlineMs, profiles } = spec.load;
+  const clients = clientTable(status);
+  const inTable = new Set(status.objectives.map((objective) => missedWords(objective, status)));
   return [
-    `${headline(result)}\n\n`,
+    `${[findings(result), inconclusiveSentence(result) ?? []].flat().join("\n")}\n\n`,
     driftedApart(result),
-    objectives.length === 0
-      ? ""
-      : `${textTable(
-          [
-            { title: "OBJECTIVE" },
-            { title: "ASKED", align: "right" },
-            { title: "MEASURED", align: "right" },
-            { title: "RESULT" },
-          ],
-          objectives,
-        )}\n`,
-    regions(result) === "" ? "" : `${regions(result)}\n`,
+    objectiveTable(result),
+    clients === null ? "" : tableText(clients, 1),
+    ...incidentTables(result, ROWS_MAX).map((table) => tableText(table, table.columns.length)),
+    violationLines(result),
+    writeGapLine(result),
     predicted === null
       ? ""
-      : `Predicted   ${duration(predicted.recoveryTimeMs)}${lossPredicted(result)}, written before the fault (${predicted.digest.slice(0, 19)}…)\n`,
+      : `Predicted   ${duration(predicted.recoveryTimeMs)}${lossPredicted(result)}, written before the fault\n`,
     restoredLine(result),
     parts(result),
     status.timeToFullRedundancyMs === null
       ? ""
       : `Redundancy  back after ${duration(status.timeToFullRedundancyMs)}\n`,
-    `Load        ${count(ratePerSecond)} operations/s per region and profile (${profiles.join(", ")}), deadline ${duration(deadlineMs)}\n`,
+    `Load        ${count(ratePerSecond)} requests/s from each kind of client (${profiles.join(", ")}), deadline ${duration(deadlineMs)}\n`,
     ...(status.replicas ?? []).map(replicaLine),
-    verdictLines(result),
-    // An inconclusive run says them in its first sentence.
-    ...(status.conclusive ? status.reasons.map((reason) => `Note        ${reason}\n`) : []),
+    // An inconclusive run has them in its second line.
+    ...(status.conclusive ? status.reasons : [])
+      .filter((reason) => !inTable.has(reason))
+      .map((reason) => `Note        ${reason}\n`),
+    `Result      ${capital(resultWords(result))}\n`,
     origin(result),
   ].join("");
 }
@@ -141,8 +163,11 @@ const lossPredicted = ({ status: { predicted, askedAfterMs } }: DrillResult): st
     ? ""
     : `, and the last ${duration(predicted.recoveryPointMs)} of writes lost at most`;
 
-const origin = ({ metadata, spec }: DrillResult): string =>
-  `Drill       ${metadata.id}, plan ${metadata.planName}, seed ${spec.seed}\n`;
+function origin(result: DrillResult): string {
+  const { metadata, spec } = result;
+  const of = isMeasurement(result) ? "target" : "plan";
+  return `Drill       ${metadata.id}, ${of} ${metadata.planName}, seed ${spec.seed}\n`;
+}
 
 /** Runs of one scenario, or whatever the list holds: every run is a row. */
 export function runsTable(list: DrillResultList): string {
@@ -150,18 +175,21 @@ export function runsTable(list: DrillResultList): string {
   const apart = list.items.some(({ status }) => status.divergence !== undefined);
   const rows = list.items.map((result) => {
     const { metadata, spec, status } = result;
+    const figures = runFigures(status);
     return [
       metadata.id,
       spec.scenario,
       spec.site ?? "-",
-      duration(status.recoveryTimeMs.worst),
+      figures.rtoMs === null ? rtoWords(figures) : duration(figures.rtoMs),
+      figures.writeGapMs === null ? "-" : duration(figures.writeGapMs),
       ...(asked ? [status.askedAfterMs === undefined ? "-" : duration(status.askedAfterMs)] : []),
-      duration(status.predicted?.recoveryTimeMs ?? null),
+      status.predicted === null ? "-" : duration(status.predicted.recoveryTimeMs),
       duration(status.failedMs),
+      rpoWords(status),
       count(status.lostAcknowledgedWrites),
       ...(apart ? [status.divergence === undefined ? "-" : count(status.divergence.overwritten)] : []),
       consistency(result),
-      resultWord(result),
+      resultWords(result),
     ];
   });
   return textTable(
@@ -169,10 +197,12 @@ export function runsTable(list: DrillResultList): string {
       { title: "DRILL" },
       { title: "SCENARIO" },
       { title: "SITE" },
-      { title: "RECOVERY", align: "right" },
+      { title: "RTO", align: "right" },
+      { title: "WRITE GAP", align: "right" },
       ...(asked ? [{ title: "ASKED AFTER", align: "right" as const }] : []),
       { title: "PREDICTED", align: "right" },
       { title: "FAILED", align: "right" },
+      { title: "RPO", align: "right" },
       { title: "LOST", align: "right" },
       ...(apart ? [{ title: "OVERWRITTEN", align: "right" as const }] : []),
       { title: "CONSISTENCY" },
@@ -188,15 +218,18 @@ export function runsSummary({ items, summary }: DrillResultList): string {
   const outcomes = ["met", "missed", "measured", "inconclusive", "aborted", "running"]
     .filter((word) => number(word) > 0)
     .map((word) => `${number(word)} ${word}`);
-  const { median, worst } = summary.recoveryTimeMs;
+  const spread = (ms: typeof summary.rtoMs) => `median ${duration(ms.median)}, worst ${duration(ms.worst)}`;
+  const warned = items.filter((item) => resultWords(item) !== resultWord(item)).length;
+  const rpoMs = worst(items.map(({ status }) => status.recoveryPointMs));
   const known = items.reduce((sum, { status }) => sum + (status.lostAcknowledgedWrites ?? 0), 0);
   const lost =
     summary.lostAcknowledgedWrites === null
       ? `unknown${known > 0 ? `, at least ${count(known)}` : ""}`
       : count(summary.lostAcknowledgedWrites);
   return [
-    `Runs        ${summary.runs}, all counted: ${outcomes.join(", ")}\n`,
-    `Recovery    median ${duration(median)}, worst ${duration(worst)}\n`,
-    `Lost        ${lost} acknowledged writes over all runs\n`,
+    `Runs        ${summary.runs}, all counted: ${outcomes.join(", ")}${warned === 0 ? "" : `; ${warned} with a warning`}\n`,
+    `RTO         ${spread(summary.rtoMs)}\n`,
+    `Write gap   ${spread(summary.writeGapMs)}\n`,
+    `RPO         worst ${rpoMs === null ? "unknown" : rpoDuration(rpoMs, known)}; acknowledged writes lost over all runs: ${lost}\n`,
   ].join("");
 }

@@ -1,9 +1,12 @@
-// A drill in one sentence, the same in the terminal, in JUnit and at the top of the page:
-// "Paris lost. Clients failed for 0.9 s. 0 of 4 812 acknowledged writes lost. Linearizable." Pure.
+// The result of a run in a few sentences, the same in the terminal, in JUnit and at the top of the page:
+// "Paris lost. RTO 0.9 s, write gap 1.2 s. RPO 0 s: 0 of 4 812 acknowledged writes lost. Linearizable." Pure.
+import { longestOutage } from "../domain/client-impact.ts";
 import type { DrillResult, DrillStatus } from "../domain/drill.ts";
-import type { Verdict } from "../domain/verdict.ts";
+import { clientWords } from "./client-words.ts";
+import { journalFaults, verdictWords } from "./consistency-words.ts";
 import { partitionHeadline } from "./partition-words.ts";
-import { count, shortDuration } from "./quantity.ts";
+import { count, duration, rpoDuration, seconds } from "./quantity.ts";
+import { onlyOnceHealed, type RunFigures, runFigures } from "./run-figures.ts";
 
 /** What the fault did, said of the site. Unknown scenarios are named as they are. */
 const HAPPENED: Readonly<Record<string, (site: string) => string>> = {
@@ -32,7 +35,7 @@ const HAPPENED: Readonly<Record<string, (site: string) => string>> = {
   measure: () => "recovery measured",
 };
 
-const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+export const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
 export function happened({ scenario, site }: Pick<DrillResult["spec"], "scenario" | "site">): string {
   const words = HAPPENED[scenario];
@@ -40,42 +43,61 @@ export function happened({ scenario, site }: Pick<DrillResult["spec"], "scenario
   return capital(words(site === null ? "a site" : capital(site)));
 }
 
-function clientsSentence({ spec, status }: DrillResult): string {
-  const { worst } = status.recoveryTimeMs;
-  if (worst === null) {
-    if (status.failedMs === 0) return "No client failed.";
-    const still = status.outages.some(({ toAtMs }) => toAtMs === null);
-    return still ? "Clients did not recover while watched." : "Recovery time unknown.";
-  }
-  const all = status.failedMs;
-  const more = all !== null && all > worst + spec.load.deadlineMs;
-  if (worst === 0) return more ? `Clients failed for ${shortDuration(all)} later on.` : onlyThere(status);
-  if (status.recoveryTimeMs.onlyOnceHealed === true)
-    return `Clients failed for ${shortDuration(worst)}, until the fault was healed.`;
-  return `Clients failed for ${shortDuration(worst)}${more ? ` (${shortDuration(all)} in the whole drill)` : ""}.`;
+/** "pool clients did not recover"; null: all clients did. */
+export const notRecoveredWords = ({ failing, clients }: RunFigures): string | null =>
+  failing.length === 0 ? null : `${clientWords(failing, clients)} did not recover`;
+
+export function rtoWords({ rtoMs, faulted, failing, longest }: RunFigures): string {
+  if (rtoMs !== null) return faulted || rtoMs > 0 ? seconds(rtoMs) : "not measured";
+  const atLeast = longest !== null && longest.lengthMs > 0 && failing.some(({ counted }) => counted);
+  return atLeast ? `more than ${seconds(longest.lengthMs)}` : "unknown";
 }
 
-/** The clients that the headline counts did not fail; those near a lost site are told of all the same. */
-function onlyThere({ recoveryTimeMs: { byRegion } }: DrillStatus): string {
-  const failed = Object.entries(byRegion).flatMap(([region, profiles]) => {
-    const times = Object.values(profiles).map((ms) => ms ?? Number.POSITIVE_INFINITY);
-    const ms = Math.max(0, ...times);
-    return ms === 0 ? [] : [{ region, ms }];
-  });
-  if (failed.length === 0) return "No client failed.";
-  const ms = Math.max(...failed.map((one) => one.ms));
-  const long = Number.isFinite(ms) ? `for ${shortDuration(ms)}` : "and did not recover while watched";
-  return `Clients failed only in ${failed.map(({ region }) => region).join(" and ")}, ${long}.`;
+function rtoSentence(status: DrillStatus, figures: RunFigures): string {
+  const { clients, rtoMs, writeGapMs, faulted } = figures;
+  const outages = Math.max(0, ...clients.map(({ counted, outageCount }) => (counted ? outageCount : 0)));
+  const remarks = [
+    ...(outages > 1 && status.clients !== undefined ? [`the longest of ${count(outages)} outages`] : []),
+    ...(onlyOnceHealed(status, figures) ? ["until the fault was healed"] : []),
+    ...(faulted || rtoMs !== 0 ? [] : ["no fault was marked"]),
+  ];
+  const remark = remarks.length === 0 ? "" : ` (${remarks.join(", ")})`;
+  return `RTO ${rtoWords(figures)}${remark}${writeGapMs === null ? "" : `, write gap ${seconds(writeGapMs)}`}.`;
 }
 
-function lossSentence({ status }: DrillResult): string {
-  const { acknowledgedWrites: all, lostAcknowledgedWrites: lost, newestLossBeforeFaultMs: newest } = status;
-  if (lost === null) return "Lost acknowledged writes unknown: the read-back was not complete.";
-  const when =
-    newest === undefined || lost === 0
-      ? ""
-      : `, the newest ${shortDuration(Math.abs(newest))} ${newest < 0 ? "after" : "before"} the fault`;
-  return `${count(lost)}${all === null ? "" : ` of ${count(all)}`} acknowledged writes lost${when}.`;
+/** Clients that the RTO does not count, if they were down much longer than those it counts. */
+function othersSentence({ clients, rtoMs }: RunFigures, deadlineMs: number): string[] {
+  const least = rtoMs === null ? Number.POSITIVE_INFINITY : rtoMs === 0 ? 0 : rtoMs + deadlineMs;
+  const others = clients.filter((client) => (client.rtoMs ?? 0) > least);
+  const worstMs = Math.max(0, ...others.map((client) => client.rtoMs ?? 0));
+  const worst = others.filter((client) => (client.rtoMs ?? 0) >= worstMs - deadlineMs);
+  if (worst.length === 0) return [];
+  const healed = longestOutage(worst)?.untilHealed === true ? ", until the fault was healed" : "";
+  return [`Outage of ${clientWords(worst, clients)}: ${seconds(worstMs)}${healed}.`];
+}
+
+function brownoutSentence({ clients }: RunFigures): string[] {
+  const [longest] = clients
+    .flatMap(({ brownouts }) => brownouts)
+    .sort((a, b) => b.toAtMs - b.fromAtMs - (a.toAtMs - a.fromAtMs));
+  if (longest === undefined) return [];
+  const { fromAtMs, toAtMs, latencyMs, baselineMs } = longest;
+  return [
+    `Brown-out for ${seconds(toAtMs - fromAtMs)}: latency ${duration(latencyMs)} instead of ${duration(baselineMs)}.`,
+  ];
+}
+
+export const rpoWords = ({ recoveryPointMs: ms, lostAcknowledgedWrites: lost }: DrillStatus): string =>
+  ms === null || lost === null ? "unknown" : rpoDuration(ms, lost);
+
+export function lossWords({
+  acknowledgedWrites: all,
+  lostAcknowledgedWrites: lost,
+  recoveryPointMs,
+}: DrillStatus): string {
+  if (lost === null) return "the read-back was incomplete";
+  const atLeast = recoveryPointMs === null ? "at least " : "";
+  return `${atLeast}${count(lost)}${all === null ? "" : ` of ${count(all)}`} acknowledged writes lost`;
 }
 
 /** Of sites that commit by themselves: that no write is lost says nothing of rows that two of them changed. */
@@ -87,47 +109,51 @@ function overwrittenSentence({ divergence }: DrillStatus): string[] {
     : [`${count(overwritten)} of ${count(acknowledged)} acknowledged purchases overwritten.`];
 }
 
-/** "linearizable-register" → "linearizable" */
-export const modelWords = (model: string): string =>
-  model.startsWith("linearizable") ? "linearizable" : model.replaceAll("-", " ");
-
-export function verdictWords({ model, verdict }: Verdict): string {
-  const words = modelWords(model);
-  if (words === "linearizable")
-    return { valid: "Linearizable", invalid: "Not linearizable", unknown: "Linearizability undecided" }[
-      verdict
-    ];
-  return { valid: `${words}: held`, invalid: `${words}: violated`, unknown: `${words}: undecided` }[verdict];
+/** Linearizability is always named; another verdict only if it did not hold and the RPO does not say so already. */
+function verdictSentences({ verdicts }: DrillStatus): string[] {
+  if (verdicts.length === 0) return ["No verdict on consistency."];
+  const sentences = verdicts.flatMap((verdict) => {
+    if (verdict.model === "journal") return journalFaults(verdict);
+    return verdict.model.startsWith("linearizable") || verdict.verdict !== "valid"
+      ? [verdictWords(verdict)]
+      : [];
+  });
+  return [...new Set(sentences.map((sentence) => `${capital(sentence)}.`))];
 }
 
-/** The consistency verdict leads; another is named only when it did not hold. */
-function verdictSentences({ status }: DrillResult): string[] {
-  const told = status.verdicts.filter(
-    ({ model, verdict }) => model.startsWith("linearizable") || verdict !== "valid",
-  );
-  if (told.length === 0 && status.verdicts.length === 0) return ["No verdict on consistency."];
-  return [...new Set(told.map((verdict) => `${capital(verdictWords(verdict))}.`))];
-}
-
-export function headline(result: DrillResult): string {
-  const { phase, conclusive, reasons } = result.status;
-  const because = reasons.length === 0 ? "" : `: ${reasons.join("; ")}`;
-  if (phase === "running") return `Drill ${result.spec.scenario} is running.`; // the fault may not have happened yet
-  if (phase === "aborted") return `Drill ${result.spec.scenario} aborted${because}.`;
-  const { controls = [] } = result.spec;
+/** What happened, without the remark that a run is inconclusive. */
+export function findings(result: DrillResult): string {
+  const { spec, status } = result;
+  const because = status.reasons.length === 0 ? "" : `: ${status.reasons.join("; ")}`;
+  if (status.phase === "running") return `Drill ${spec.scenario} is running.`; // the fault may not have happened yet
+  if (status.phase === "aborted") return `Drill ${spec.scenario} aborted${because}.`;
+  const { controls = [] } = spec;
   const control = controls.length === 0 ? [] : [`Positive control (${controls.join(", ")}), made to fail.`];
-  if (result.status.partitions !== undefined)
-    return [...control, partitionHeadline(result.status.partitions, result.status.objectiveMet)].join(" ");
+  if (status.partitions !== undefined)
+    return [...control, partitionHeadline(status.partitions, status.objectiveMet)].join(" ");
+  const figures = runFigures(status);
+  const notRecovered = notRecoveredWords(figures);
   return [
     ...control,
-    ...(isMeasurement(result) ? [] : [`${happened(result.spec)}.`]), // nobody but its person knows what that was
-    clientsSentence(result),
-    lossSentence(result),
-    ...overwrittenSentence(result.status),
-    ...verdictSentences(result),
-    ...(conclusive ? [] : [`Inconclusive${because}.`]),
+    ...(isMeasurement(result) ? [] : [`${happened(spec)}.`]), // only its user knows what the fault was
+    ...(notRecovered === null ? [] : [`The ${notRecovered}.`]),
+    rtoSentence(status, figures),
+    `RPO ${rpoWords(status)}: ${lossWords(status)}.`,
+    ...overwrittenSentence(status),
+    ...verdictSentences(status),
+    ...othersSentence(figures, spec.load.deadlineMs),
+    ...brownoutSentence(figures),
   ].join(" ");
 }
+
+/** null: the run can be trusted, or `findings` says why it has no result. */
+export const inconclusiveSentence = ({ status }: DrillResult): string | null =>
+  status.conclusive || status.phase !== "complete" || status.partitions !== undefined
+    ? null
+    : `Inconclusive${status.reasons.length === 0 ? "" : `: ${status.reasons.join("; ")}`}.`;
+
+export const headline = (result: DrillResult): string =>
+  [findings(result), inconclusiveSentence(result) ?? []].flat().join(" ");
 
 /** Of somebody else's sites, whose fault is not ours to name. */
 export const isMeasurement = ({ spec }: Pick<DrillResult, "spec">): boolean => spec.scenario === "measure";
@@ -137,10 +163,34 @@ export function title({ spec, status }: DrillResult): string {
   return status.phase === "complete" ? happened(spec) : `Drill ${spec.scenario} ${status.phase}`;
 }
 
-/** What the run comes to, in two words at most. */
+/** What went wrong although no objective forbids it, the worst first. A result with any of these is never shown in green. */
+export function warnings({ status }: DrillResult): string[] {
+  if (status.phase !== "complete" || status.partitions !== undefined) return [];
+  const { objectives, verdicts, lostAcknowledgedWrites: lost, askedAfterMs } = status;
+  const lossLimited =
+    askedAfterMs !== undefined || objectives.some(({ name }) => name.startsWith("recovery point"));
+  const broken = verdicts.filter(
+    (one) => one.verdict === "invalid" && (one.model !== "journal" || journalFaults(one).length > 0),
+  );
+  const consistencyAsked = objectives.some(({ unit }) => unit === "verdict");
+  return [
+    ...[notRecoveredWords(runFigures(status)) ?? []].flat(),
+    ...(lossLimited || lost === 0 ? [] : [lost === null ? "the RPO is unknown" : "writes were lost"]),
+    ...(consistencyAsked || broken.length === 0 ? [] : ["consistency was violated"]),
+  ];
+}
+
+/** The outcome of a run in one word. */
 export function resultWord({ status }: DrillResult): string {
   if (status.phase !== "complete") return status.phase;
   if (status.objectives.length === 0 && status.conclusive) return "measured";
   if (status.objectiveMet === null) return "inconclusive";
   return status.objectiveMet ? "met" : "missed";
+}
+
+/** The same with its warnings: "met, but pool clients did not recover". */
+export function resultWords(result: DrillResult): string {
+  const word = resultWord(result);
+  const but = word === "met" || word === "measured" ? warnings(result) : [];
+  return but.length === 0 ? word : `${word}${word === "met" ? ", but" : ":"} ${but.join("; ")}`;
 }

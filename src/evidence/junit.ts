@@ -1,8 +1,13 @@
 // Drills as JUnit XML, so that CI systems show them: a drill is a suite, an objective or a verdict a case. Inconclusive
 // is an error (CI must not turn green on it), a miss is a failure. Pure.
 import type { DrillResult, DrillResultList } from "../domain/drill.ts";
-import { headline, modelWords, resultWord } from "./headline.ts";
+import { modelWords, verdictMeaning, verdictWords } from "./consistency-words.ts";
+import { drillText } from "./drill-table.ts";
+import { lossWords, notRecoveredWords, resultWord, rpoWords, rtoWords } from "./headline.ts";
+import { missedWords } from "./objective-words.ts";
 import { operationWords } from "./operation-words.ts";
+import { seconds } from "./quantity.ts";
+import { runFigures } from "./run-figures.ts";
 
 /** Also drops what XML 1.0 can't hold at all, lone surrogates included. */
 export function xmlText(text: string): string {
@@ -28,21 +33,54 @@ interface Case {
 const outcomeOf = (met: boolean | null): Case["outcome"] =>
   met === null ? "error" : met ? "passed" : "failure";
 
+/** It fails also for clients that no objective counts: a suite is never green while a client is still failing. */
+function recoveredCase({ status }: DrillResult): Case[] {
+  const figures = runFigures(status);
+  if (figures.clients.length === 0) return [];
+  const notRecovered = notRecoveredWords(figures);
+  const known = figures.clients.every(({ state }) => state !== "unknown");
+  return [
+    {
+      name: "all clients recovered",
+      outcome: notRecovered === null ? outcomeOf(known || null) : "failure",
+      message: notRecovered ?? "the run ended too soon to tell",
+      detail: "",
+    },
+  ];
+}
+
+function propertiesXml({ metadata, spec, status }: DrillResult): string {
+  const figures = runFigures(status);
+  const measured =
+    figures.clients.length === 0
+      ? []
+      : [
+          ["RTO", rtoWords(figures)],
+          ["RPO", `${rpoWords(status)}: ${lossWords(status)}`],
+          ...(figures.writeGapMs === null ? [] : [["write gap", seconds(figures.writeGapMs)]]),
+        ];
+  const lines = [...measured, ["seed", String(spec.seed)], ["planDigest", metadata.planDigest]].map(
+    ([name = "", value = ""]) => `      <property name="${name}" value="${xmlText(value)}"/>\n`,
+  );
+  return `    <properties>\n${lines.join("")}    </properties>\n`;
+}
+
 function casesOf(result: DrillResult): Case[] {
   const { status } = result;
   const cases: Case[] = [
-    ...status.objectives.map(({ name, asked, measured, met, unit }) => ({
-      name,
-      outcome: outcomeOf(met),
-      message: `asked ${asked} ${unit}, measured ${measured ?? "unknown"}`,
+    ...status.objectives.map((objective) => ({
+      name: objective.name,
+      outcome: outcomeOf(objective.met),
+      message: missedWords(objective, status),
       detail: status.reasons.join("\n"),
     })),
-    ...status.verdicts.map(({ model, verdict, reason, witness }) => ({
-      name: modelWords(model),
-      outcome: outcomeOf(verdict === "unknown" ? null : verdict === "valid"),
-      message: reason,
-      detail: witness.map(operationWords).join("\n"),
+    ...status.verdicts.map((verdict) => ({
+      name: modelWords(verdict.model),
+      outcome: outcomeOf(verdict.verdict === "unknown" ? null : verdict.verdict === "valid"),
+      message: `${verdictWords(verdict)}: ${verdictMeaning(verdict)}`,
+      detail: verdict.witness.map(operationWords).join("\n"),
     })),
+    ...recoveredCase(result),
   ];
   const whole: Case = {
     name: "the drill ran to a conclusion",
@@ -74,14 +112,14 @@ function namesOf(items: readonly DrillResult[]): readonly string[] {
 }
 
 function suiteXml(result: DrillResult, name: string): string {
-  const { metadata, spec } = result;
+  const { metadata } = result;
   const cases = casesOf(result);
   const number = (outcome: Case["outcome"]) => cases.filter((one) => one.outcome === outcome).length;
   return [
     `  <testsuite name="${xmlText(name)}" id="${xmlText(metadata.id)}" timestamp="${xmlText(metadata.start)}" tests="${cases.length}" failures="${number("failure")}" errors="${number("error")}" skipped="0">\n`,
-    `    <properties>\n      <property name="seed" value="${spec.seed}"/>\n      <property name="planDigest" value="${xmlText(metadata.planDigest)}"/>\n    </properties>\n`,
+    propertiesXml(result),
     ...cases.map((one) => caseXml(name, one)),
-    `    <system-out>${xmlText(headline(result))}</system-out>\n`,
+    `    <system-out>${xmlText(drillText(result))}</system-out>\n`,
     "  </testsuite>\n",
   ].join("");
 }

@@ -1,5 +1,6 @@
 // An operation of a history as a sentence, for witnesses that people read. Pure.
 import type { Operation } from "../domain/history.ts";
+import { JOURNAL_KEY } from "../domain/journal-columns.ts";
 import { moment } from "./quantity.ts";
 
 const show = (value: unknown): string => (value === undefined ? "?" : JSON.stringify(value));
@@ -9,6 +10,8 @@ function did({ op, key, input, output, outcome }: Operation): string {
   const ok = outcome === "ok";
   switch (op) {
     case "read":
+      // A witness keeps only part of that long list.
+      if (key === JOURNAL_KEY && ok) return "read back all writes";
       return ok ? `read${where} and got ${show(output)}` : `tried to read${where}`;
     case "append":
       return `${ok ? "appended" : "tried to append"} ${show(input)} to${where}`;

@@ -31,3 +31,25 @@ export function count(value: number | null): string {
 
 /** A place on the drill's time axis: "12.345 s". */
 export const moment = (atMs: number): string => `${(atMs / 1000).toFixed(3)} s`;
+
+/** "1 write", "4 812 writes" */
+export const plural = (value: number, noun: string): string =>
+  `${count(value)} ${noun}${value === 1 ? "" : "s"}`;
+
+/** RTO, RPO and write gap are always given in seconds: "0 s", "0.04 s", "4.6 s", "125 s". */
+export function seconds(ms: number): string {
+  if (ms === 0) return "0 s";
+  if (ms < 95) return `${Math.max(0.01, ms / 1000).toFixed(2)} s`;
+  return `${(ms / 1000).toFixed(ms < 99_950 ? 1 : 0)} s`;
+}
+
+/** A single lost write spans no time, but its RPO is not zero. */
+export const rpoDuration = (ms: number, lostWrites: number): string =>
+  lostWrites > 0 && ms < 10 ? "under 0.01 s" : seconds(ms);
+
+/** A checker's text with its times to the millisecond: "4012.345678 ms" → "4.012 s". */
+export const rounded = (text: string): string =>
+  text.replaceAll(/\d+\.\d+ ms\b/g, (found) => {
+    const ms = Number.parseFloat(found);
+    return ms < 1_000 ? duration(ms) : moment(ms);
+  });

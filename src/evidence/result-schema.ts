@@ -71,6 +71,43 @@ const partitions = z.looseObject({
   differences: z.array(z.string()),
 });
 
+const requestError = z.looseObject({ code: z.string(), message: z.string().nullable() });
+const client = z.looseObject({
+  region: z.string(),
+  profile: z.string(),
+  counted: z.boolean(),
+  state: z.enum(["served", "failing", "unknown"]),
+  rtoMs: ms,
+  writeGapMs: ms,
+  outageCount: z.number(),
+  outages: z.array(
+    z.looseObject({
+      fromAtMs: z.number(),
+      toAtMs: ms,
+      lengthMs: z.number(),
+      failedRequests: z.number(),
+      requests: z.number(),
+      untilHealed: z.boolean(),
+      error: requestError.nullable(),
+    }),
+  ),
+  brownouts: z.array(
+    z.looseObject({
+      fromAtMs: z.number(),
+      toAtMs: z.number(),
+      latencyMs: z.number(),
+      baselineMs: z.number(),
+    }),
+  ),
+});
+const errorGroup = requestError.extend({
+  messageVaries: z.boolean(),
+  count: z.number(),
+  firstAtMs: z.number(),
+  lastAtMs: z.number(),
+  profiles: z.array(z.string()),
+});
+
 const status = z.looseObject({
   phase: z.enum(["running", "complete", "aborted"]),
   objectiveMet: z.boolean().nullable(),
@@ -85,6 +122,11 @@ const status = z.looseObject({
   ),
   conclusive: z.boolean(),
   reasons: z.array(z.string()),
+  rtoMs: ms.optional(),
+  writeGapMs: z.looseObject({ worst: ms, allClients: ms }).optional(),
+  clients: z.array(client).optional(),
+  errors: z.array(errorGroup).optional(),
+  origin: z.string().optional(),
   recoveryTimeMs: z.looseObject({
     worst: ms,
     worstAt: z.looseObject({ region: z.string(), profile: z.string() }).nullable(),

@@ -1,6 +1,7 @@
 // Several runs in one list: median and worst over all runs that were started. A run that could not say counts as worse
 // than any that could. Pure.
 import { API_VERSION, type DrillResult, type DrillResultList } from "../domain/drill.ts";
+import { runFigures } from "./run-figures.ts";
 
 /** The mean of the two middle ones of an even count; a null stands for "slower than all", so it may come out as the median. */
 export function median(values: readonly (number | null)[]): number | null {
@@ -22,8 +23,11 @@ export function objectiveOverRuns(runs: readonly (boolean | null)[]): boolean | 
   return runs.length === 0 || runs.includes(null) ? null : true;
 }
 
+const spread = (values: readonly (number | null)[]) => ({ median: median(values), worst: worst(values) });
+
 export function drillResultList(items: readonly DrillResult[]): DrillResultList {
   const times = items.map(({ status }) => status.recoveryTimeMs.worst);
+  const figures = items.map(({ status }) => runFigures(status));
   const lost = items.map(({ status }) => status.lostAcknowledgedWrites);
   return {
     apiVersion: API_VERSION,
@@ -31,7 +35,9 @@ export function drillResultList(items: readonly DrillResult[]): DrillResultList 
     items,
     summary: {
       runs: items.length,
-      recoveryTimeMs: { median: median(times), worst: worst(times) },
+      recoveryTimeMs: spread(times),
+      rtoMs: spread(figures.map(({ rtoMs }) => rtoMs)),
+      writeGapMs: spread(figures.map(({ writeGapMs }) => writeGapMs)),
       lostAcknowledgedWrites:
         items.length === 0 || lost.includes(null)
           ? null

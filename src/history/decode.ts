@@ -108,6 +108,7 @@ function toOperation(fields: Fields): Operation {
   for (const key of ["session", "site", "region", "profile", "key", "scheduled", "from", "error"])
     if (isGiven(fields[key])) result[key] = fields[key];
   if (typeof fields.completed === "number") result.completed = fields.completed;
+  if (typeof fields.errorMessage === "string") result.errorMessage = fields.errorMessage;
   if (typeof fields.epoch === "number") result.epoch = fields.epoch;
   return result as unknown as Operation;
 }

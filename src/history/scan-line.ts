@@ -76,6 +76,7 @@ export interface LineScan {
   readonly region: Scalar;
   readonly profile: Scalar;
   readonly from: Scalar;
+  readonly error: Scalar;
   readonly input: Scalar;
   readonly output: Scalar;
   /** The two of a PAIR. */
@@ -140,6 +141,7 @@ export function lineScan(steps: ScanSteps | null = null): LineScan {
     region: scalar(),
     profile: scalar(),
     from: scalar(),
+    error: scalar(),
     input: scalar(),
     output: scalar(),
     first,
@@ -280,7 +282,8 @@ export function lineScan(steps: ScanSteps | null = null): LineScan {
         copy(value, result.from);
         return kind === TEXT;
       default:
-        return kind === TEXT; // error
+        copy(value, result.error);
+        return kind === TEXT;
     }
   };
   const isWhole = (bytes: Uint8Array, seen: number): boolean => {
@@ -321,6 +324,7 @@ export function lineScan(steps: ScanSteps | null = null): LineScan {
     result.region.kind = ABSENT;
     result.profile.kind = ABSENT;
     result.from.kind = ABSENT;
+    result.error.kind = ABSENT;
     result.scheduled = Number.NaN;
     result.epoch = Number.NaN;
     result.session = Number.NaN;

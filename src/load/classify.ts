@@ -65,8 +65,13 @@ export function classify(op: Request["op"], exchange: Exchange): Result {
   }
   const told = errorSchema.safeParse(body);
   if (told.success) {
-    const { code, definite } = told.data.error;
-    return { ...by, outcome: definite && status !== 504 ? "fail" : "unknown", error: code };
+    const { code, definite, what } = told.data.error;
+    return {
+      ...by,
+      outcome: definite && status !== 504 ? "fail" : "unknown",
+      error: code,
+      errorMessage: what,
+    };
   }
   // Not the ledger's words: something between us answered. Only a refusal of the request itself is definite.
   return { ...by, outcome: status >= 400 && status < 500 ? "fail" : "unknown", error: `HTTP_${status}` };

@@ -13,6 +13,8 @@ export interface Result {
   readonly site?: string;
   /** Present unless ok. */
   readonly error?: string;
+  /** The server's or the client library's own message. */
+  readonly errorMessage?: string;
 }
 
 export interface ClientProfile extends AsyncDisposable {

@@ -21,6 +21,8 @@ const PROGRESS_MS = 500;
 const AT_ONCE_MAX = 500;
 /** Failures in a row after which the next success is an event of its own. */
 const OUTAGE_FAILURES = 3;
+/** Characters of an error message that the history keeps. */
+const MESSAGE_MAX = 200;
 
 export interface LoadOptions {
   /** A ramp begins when the connections are warm. */
@@ -133,6 +135,9 @@ export async function runLoad(options: LoadOptions, signal: AbortSignal): Promis
       ...(result.outcome === "unknown" ? {} : { completed }),
       ...(result.epoch === undefined ? {} : { epoch: result.epoch }),
       ...(result.error === undefined ? {} : { error: result.error }),
+      ...(result.errorMessage === undefined
+        ? {}
+        : { errorMessage: result.errorMessage.slice(0, MESSAGE_MAX) }),
     });
     recorded += 1;
     lane.tally.add(result.outcome, completed - due.scheduledNs);

@@ -55,6 +55,8 @@ export type OpenSites = (originNs: bigint) => Sites;
 /** What was promised; null: nothing of the kind. */
 export interface Asked {
   readonly recoveryTimeMs: number | null;
+  /** The longest outage that connection pools may have. Absent: they are only reported. */
+  readonly poolRecoveryTimeMs?: number | undefined;
   readonly loss: { readonly unit: "ms" | "writes"; readonly most: number } | null;
   /** Its name: "strong consistency". Of these verdicts. */
   readonly consistency: { readonly name: string; readonly models: readonly string[] | "all" } | null;

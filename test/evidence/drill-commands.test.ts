@@ -50,7 +50,7 @@ test("the list shows every drill and names what can't be read on stderr", async 
   const { stdout, stderr, code } = await drill("list");
   assert.equal(code, 0);
   assert.match(stdout, /drill-1 .*lose-site.* met\n/);
-  assert.match(stdout, /drill-2 .*journal: violated.* missed\n/);
+  assert.match(stdout, /drill-2 .*Writes not intact.* missed\n/);
   assert.match(stderr, /evidence broken can't be read: result\.json is not JSON/);
 });
 
@@ -68,7 +68,7 @@ test("JSON and YAML say the same, and JUnit has a suite for each drill", async (
 test("a drill is shown in full, a series as its runs", async () => {
   assert.match(
     (await drill("show", "drill-1")).stdout,
-    /^Paris lost\. Clients failed for .*Linearizable\.\n/,
+    /^Paris lost\. RTO 0\.8 s\. RPO 0 s: .* Linearizable\. /,
   );
   assert.match((await drill("show", "series")).stdout, /2, all counted: 1 met, 1 missed/);
 });

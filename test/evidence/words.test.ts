@@ -15,16 +15,25 @@ const withStatus = (change: Partial<DrillStatus>): DrillResult => {
   const { result } = sampleDrill();
   return { ...result, status: { ...result.status, ...change } };
 };
-const recovered = (worst: number | null, failedMs: number | null = worst) => ({
-  recoveryTimeMs: { worst, worstAt: null, byRegion: {} },
-  failedMs,
+/** As earlier releases stored it: `counted` is the worst of the counted clients. */
+const recovered = (counted: number | null, others: Record<string, number | null> = {}) => ({
+  recoveryTimeMs: {
+    worst: counted,
+    worstAt: { region: "asia", profile: "kernel" },
+    byRegion: { asia: { kernel: counted }, "eu-west": others },
+  },
+  outages: [],
 });
 
 test("a drill in one sentence", () => {
-  const result = withStatus({ ...recovered(912), acknowledgedWrites: 4_812 });
+  const result = withStatus({
+    ...recovered(912),
+    writeGapMs: { worst: 1_210, allClients: 1_100 },
+    acknowledgedWrites: 4_812,
+  });
   assert.equal(
     headline(result),
-    "Paris lost. Clients failed for 0.9 s. 0 of 4 812 acknowledged writes lost. Linearizable.",
+    "Paris lost. RTO 0.9 s, write gap 1.2 s. RPO 0 s: 0 of 4 812 acknowledged writes lost. Linearizable.",
   );
 });
 
@@ -53,27 +62,21 @@ test("what sites that commit by themselves overwrote stands beside what is lost"
   assert.doesNotMatch(told({ different }), /overwritten/i); // a verdict says that they never agreed
 });
 
-test("a second outage is in the sentence", () => {
-  assert.match(
-    headline(withStatus(recovered(912, 3_100))),
-    /failed for 0\.9 s \(3\.1 s in the whole drill\)\./,
-  );
-  assert.match(headline(withStatus(recovered(0, 3_100))), /failed for 3\.1 s later on\./);
-  assert.match(headline(withStatus(recovered(0))), /No client failed\./);
+test("a result of an earlier release is shown with its longest outage", () => {
+  const outages = [{ region: "asia", profile: "kernel", fromAtMs: 20_000, toAtMs: 23_100 }];
+  assert.match(headline(withStatus({ ...recovered(912), outages })), /lost\. RTO 3\.1 s\. RPO /);
 });
 
 test("clients near the lost site are not passed over when the others did not fail", () => {
-  const near = (dns: number | null) =>
-    withStatus({
-      recoveryTimeMs: {
-        worst: 0,
-        worstAt: null,
-        byRegion: { "eu-west": { dns, kernel: 0 }, asia: { dns: 0 } },
-      },
-      failedMs: 0,
-    });
-  assert.match(headline(near(1_940)), /lost\. Clients failed only in eu-west, for 1\.9 s\./);
-  assert.match(headline(near(null)), /Clients failed only in eu-west, and did not recover while watched\./);
+  assert.match(
+    headline(withStatus(recovered(0, { kernel: 940 }))),
+    /RTO 0 s\..* Outage of kernel clients in eu-west: 0\.9 s\./,
+  );
+  const outages = [{ region: "eu-west", profile: "dns", fromAtMs: 10_000, toAtMs: null }];
+  assert.match(
+    headline(withStatus({ ...recovered(0, { dns: null }), outages })),
+    /^Paris lost\. The dns clients did not recover\. RTO 0 s\./,
+  );
 });
 
 test("what is not known is called unknown, never 0 and never good", () => {
@@ -85,13 +88,11 @@ test("what is not known is called unknown, never 0 and never good", () => {
   const text = headline(withStatus({ ...recovered(null), ...unknown, outages: [], verdicts: [] }));
   assert.equal(
     text,
-    "Paris lost. Recovery time unknown. Lost acknowledged writes unknown: the read-back was not complete. No verdict on consistency. Inconclusive: read-back of london failed.",
+    "Paris lost. RTO unknown. RPO unknown: the read-back was incomplete. No verdict on consistency. Inconclusive: read-back of london failed.",
   );
   assert.match(
-    headline(
-      withStatus({ ...recovered(null), outages: [{ region: "r", profile: "p", fromAtMs: 1, toAtMs: null }] }),
-    ),
-    /Clients did not recover while watched\./,
+    headline(withStatus({ lostAcknowledgedWrites: 3, recoveryPointMs: null })),
+    /RPO unknown: at least 3 of 9 750 acknowledged writes lost\./,
   );
   assert.match(
     headline({ ...sampleDrill().result, status: blankStatus("aborted", ["interrupted"]) }),
@@ -99,10 +100,15 @@ test("what is not known is called unknown, never 0 and never good", () => {
   );
 });
 
-test("an invalid verdict is named with its witness in words", () => {
+test("lost writes are the RPO; other faults of the journal are named after it", () => {
   const { result } = sampleDrill({ lost: 3 });
-  assert.match(headline(result), /3 of .* lost\. Linearizable\. Journal: violated\./);
-  assert.match(drillText(result), /Client \d+ \(eu-west, dns\) appended \d+ to k\d+: acknowledged/);
+  assert.match(headline(result), /RPO 0\.3 s: 3 of 9 750 acknowledged writes lost\. Linearizable\. Outage /);
+  assert.match(
+    drillText(result),
+    /^Violation +Writes not intact: 3 writes lost\.\n +The proof is in report\.html; writes\.csv /m,
+  );
+  const verdicts = result.status.verdicts.map((verdict) => ({ ...verdict, statistics: { duplicated: 2 } }));
+  assert.match(headline(withStatus({ verdicts })), /Linearizable\. 2 writes stored more than once\./);
 });
 
 test("a table of runs counts all of them", () => {
@@ -111,7 +117,7 @@ test("a table of runs counts all of them", () => {
   assert.equal(runsTable(list).trimEnd().split("\n").length, 4);
   assert.match(runsSummary(list), /3, all counted: 2 met, 1 aborted/);
   assert.match(runsSummary(list), /worst unknown/);
-  assert.match(runsSummary(list), /Lost +unknown acknowledged/);
+  assert.match(runsSummary(list), /lost over all runs: unknown/);
 });
 
 test("numbers keep their size and unit", () => {
@@ -147,9 +153,9 @@ test("JUnit: inconclusive is an error, a miss a failure, and nothing breaks out 
     ]),
   );
   assert.equal(xmlText(nasty), "&lt;a &amp; &quot;b&quot;&gt;\uFFFD\uFFFD]]&gt;&#10;");
-  assert.match(xml, /tests="5" failures="2" errors="0"/);
-  assert.match(xml, /tests="5" failures="0" errors="3"/);
-  assert.equal(xml.match(/<testcase /g)?.length, 10);
+  assert.match(xml, /tests="6" failures="2" errors="0"/);
+  assert.match(xml, /tests="6" failures="0" errors="3"/);
+  assert.equal(xml.match(/<testcase /g)?.length, 12);
 });
 
 test("JUnit: of several runs of one drill no two cases have one name, and the first keeps the name that it has alone", () => {

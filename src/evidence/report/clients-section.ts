@@ -2,6 +2,7 @@
 // slowest percent, over the drill's time. Drawn as plain SVG, readable without scripts. Pure.
 import type { DrillResult } from "../../domain/drill.ts";
 import { duration } from "../quantity.ts";
+import { runFigures } from "../run-figures.ts";
 import type { Series, SeriesSet } from "../series.ts";
 import { type Html, html } from "./html.ts";
 import { emptyArea, failedArea, gridValues, linePath, logScale, scaleY } from "./plot.ts";
@@ -12,12 +13,13 @@ const COLOURS = 6;
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 
-function recoveryWords(result: DrillResult, { region, profile }: Series): Html {
-  const row = result.status.recoveryTimeMs.byRegion[region];
-  if (row === undefined || !(profile in row)) return html`<span>not measured</span>`;
-  const time = row[profile] ?? null;
-  if (time === null) return html`<span class="bad">did not recover</span>`;
-  return time === 0 ? html`<span>not affected</span>` : html`<span>back after ${duration(time)}</span>`;
+function recoveryWords({ status }: DrillResult, { region, profile }: Series): Html {
+  const client = runFigures(status).clients.find((one) => one.region === region && one.profile === profile);
+  if (client === undefined) return html`<span>not measured</span>`;
+  if (client.state === "failing") return html`<span class="bad">did not recover</span>`;
+  if (client.rtoMs === null) return html`<span>recovery unknown</span>`;
+  if (client.rtoMs === 0) return html`<span>no request failed</span>`;
+  return html`<span>${client.outageCount > 1 ? "longest outage" : "outage"} ${duration(client.rtoMs)}</span>`;
 }
 
 function shareRow(result: DrillResult, axis: TimeAxis, series: Series, index: number, buckets: number): Html {
@@ -76,16 +78,16 @@ ${latencyRow(axis, rows, set.buckets, result.spec.load.deadlineMs)}
 
 export function clientsSection(result: DrillResult, axis: TimeAxis, set: SeriesSet): Html {
   const { ratePerSecond, deadlineMs } = result.spec.load;
-  const { byRegion } = result.status.recoveryTimeMs;
+  const { clients } = runFigures(result.status);
   const slowest = (region: string) =>
-    Math.max(0, ...Object.values(byRegion[region] ?? {}).map((time) => time ?? Infinity));
+    Math.max(0, ...clients.map((client) => (client.region === region ? (client.rtoMs ?? Infinity) : 0)));
   const regions = [...new Set(set.series.map(({ region }) => region))].sort(
     (a, b) => (slowest(a) === slowest(b) ? a.localeCompare(b, "en") : slowest(b) > slowest(a) ? 1 : -1), // most affected first
   );
   const profiles = [...new Set(set.series.map(({ profile }) => profile))];
   return html`<section class="long" aria-labelledby="clients"><h2 id="clients">What clients saw</h2>
-<p class="note">${ratePerSecond} operations a second from every region and client profile, whatever the answers (open loop); one without an answer after ${duration(deadlineMs)} failed. Each strip shows the share that succeeded or failed per ${duration(set.bucketMs)}, by the time it should have been sent; latency is logarithmic. Time counts from the fault; the most affected region comes first.</p>
-<ul class="legend"><li><i style="background:var(--ok)"></i>succeeded</li><li><i style="background:var(--bad)"></i>failed, late or unknown</li>${profiles.map(
+<p class="note">Each kind of client sent ${ratePerSecond} requests a second, whatever the answers; a request without an answer after ${duration(deadlineMs)} counts as failed. Each strip shows the share that succeeded or failed per ${duration(set.bucketMs)}, by the time the request was due. Latency is on a logarithmic scale, and time counts from ${axis.zeroWords}.</p>
+<ul class="legend"><li><i style="background:var(--ok)"></i>succeeded</li><li><i style="background:var(--bad)"></i>failed or late</li>${profiles.map(
     (profile, index) => html`<li><i class="line b${index % COLOURS}"></i>latency, ${profile}</li>`,
   )}</ul>
 ${

@@ -1,19 +1,48 @@
-// Foot of the page: what each number means, and how to get it again. Pure.
+// The foot of the page: what each figure means, and how to repeat the run. Pure.
 import type { DrillResult } from "../../domain/drill.ts";
+import { isMeasurement } from "../headline.ts";
 import { duration } from "../quantity.ts";
 import { type Html, html } from "./html.ts";
 
-export function definitions({ metadata, spec }: DrillResult): Html {
+const entry = (term: string, text: Html | string): Html =>
+  html`<div><dt>${term}</dt><dd>${text}</dd></div>\n`;
+
+function figures({ spec, status }: DrillResult): Html {
   const { ratePerSecond, deadlineMs } = spec.load;
+  return html`${entry(
+    "Outage",
+    `From the first failed request, or from a fault marked up to 2 s before it, to the first success after the last failure. It is over when 99 % of the requests of 2 s succeed within ${duration(deadlineMs)}. Resolution: one request every ${duration(1000 / ratePerSecond)}.`,
+  )}${entry("RTO", "The longest outage of the clients that it counts.")}${
+    status.writeGapMs === undefined
+      ? null
+      : entry(
+          "Write gap",
+          "The longest time between two acknowledged writes of those clients. It exceeds the RTO when requests wait for the new primary and are answered within their deadline.",
+        )
+  }${entry(
+    "RPO",
+    "A write is lost if it was acknowledged and is missing when everything is read back. The RPO runs from the oldest lost write to the fault, or to the newest lost write if that is later. It is unknown unless the read-back is complete.",
+  )}`;
+}
+
+/** A lab's drill can be repeated from its plan and seed. */
+function repeat(result: DrillResult): Html | null {
+  const { spec, status } = result;
+  if (isMeasurement(result) || status.environment?.linkDriver == null) return null;
   const site = spec.site === null ? "" : ` --site ${spec.site}`;
   const controls = (spec.controls ?? []).map((control) => ` --unsafe-${control}`).join("");
-  const resolution = 1000 / ratePerSecond;
+  const verb = status.partitions === undefined ? `run ${spec.scenario}` : "partition-table";
+  return entry(
+    "Repeat",
+    html`<code>outlast drill ${verb} -f plan.yaml${site} --seed ${spec.seed}${controls}</code>`,
+  );
+}
+
+export function definitions(result: DrillResult): Html {
+  const { metadata, status } = result;
   return html`<footer><h2>How it was measured</h2><dl>
-<div><dt>Recovery time</dt><dd>From the mark taken before the fault to the start of the first 2 s window in which at least 99 % of the scheduled operations succeed within ${duration(deadlineMs)}. Resolution: one operation every ${duration(resolution)}. Counted are regions that still have their site, and clients that ask again where to go.</dd></div>
-<div><dt>Failed in the whole drill</dt><dd>All outages together, of the counted region and profile where it was most; an outage when the site returns counts.</dd></div>
-<div><dt>Lost</dt><dd>Acknowledged, and absent after the heal from the linearizable read-back or from any replica that has caught up. Unknown unless the read-back was complete.</dd></div>
-<div><dt>Unknown</dt><dd>Written as such, and never counted as success.</dd></div>
-<div><dt>Again</dt><dd><code>outlast drill run ${spec.scenario} -f plan.yaml${site} --seed ${spec.seed}${controls}</code></dd></div>
-<div><dt>Raw data</dt><dd>Beside this page, in the folder ${metadata.id}: history.jsonl.gz (every operation), events.jsonl, result.json, prediction.json, environment.json, plan.yaml, logs.</dd></div>
-</dl></footer>`;
+${status.partitions === undefined ? figures(result) : null}${entry("Unknown", "Never counted as success.")}${repeat(result)}${entry(
+  "Raw data",
+  `Beside this page, in the directory ${metadata.id}.`,
+)}</dl></footer>`;
 }

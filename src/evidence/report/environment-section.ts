@@ -1,5 +1,6 @@
 // On what it was measured, and how far the instruments can be trusted. Pure.
 import type { DrillEnvironment, DrillResult, Lateness } from "../../domain/drill.ts";
+import { isMeasurement } from "../headline.ts";
 import { duration } from "../quantity.ts";
 import { type Html, html } from "./html.ts";
 
@@ -23,29 +24,30 @@ function links({ links: found }: DrillEnvironment): Html | null {
   )}</tbody></table></div>`;
 }
 
-export function environmentSection({ metadata, spec, status }: DrillResult, planText: string | null): Html {
+export function environmentSection(result: DrillResult, planText: string | null): Html {
+  const { metadata, spec, status } = result;
   const found = status.environment;
   const pair = (name: string, value: Html | string) => html`<dt>${name}</dt><dd>${value}</dd>`;
   return html`<section aria-labelledby="environment"><h2 id="environment">Versions and environment</h2>
 <p class="note">A run counts as inconclusive when its own instruments were too late to be trusted.</p>
 <div class="columns"><dl class="pairs">
 ${pair("Drill", html`<code>${metadata.id}</code>`)}
-${pair("Plan digest", html`<code>${metadata.planDigest}</code>`)}
+${isMeasurement(result) ? null : pair("Plan digest", html`<code>${metadata.planDigest}</code>`)}
 ${pair("Seed", String(spec.seed))}
 ${
   found === null
     ? pair("Environment", "not recorded")
     : html`${Object.entries(found.versions).map(([name, version]) => pair(name, version))}
-${pair("Engine from", found.engineSource ?? "unknown")}
-${pair("Kernel", `${found.kernel}, ${found.cores} cores`)}
-${pair("Links by", found.linkDriver ?? "unknown")}
-${pair("Members' disks", found.disks.join("; ") || "unknown")}`
+${found.engineSource === null ? null : pair("Engine from", found.engineSource)}
+${pair("This machine", `${found.kernel}, ${found.cores} cores`)}
+${found.linkDriver === null ? null : pair("Links by", found.linkDriver)}
+${found.disks.length === 0 ? null : pair("Members' disks", found.disks.join("; "))}`
 }</dl>
 ${
   found === null
     ? null
-    : html`<div>${links(found)}<div class="scroll" style="margin-top:14px" tabindex="0" role="region" aria-label="Lateness"><table><caption>Lateness of the instruments</caption><thead><tr><th scope="col">Of</th><th scope="col" class="number">median</th><th scope="col" class="number">99 %</th><th scope="col" class="number">99.9 %</th><th scope="col" class="number">most</th></tr></thead><tbody>${lateness("links (relay)", found.relayLatenessMs)}${lateness("load generator", found.generatorLatenessMs)}</tbody></table></div></div>`
+    : html`<div>${links(found)}<div class="scroll" style="margin-top:14px" tabindex="0" role="region" aria-label="Lateness"><table><caption>Lateness of the instruments</caption><thead><tr><th scope="col">Of</th><th scope="col" class="number">median</th><th scope="col" class="number">99 %</th><th scope="col" class="number">99.9 %</th><th scope="col" class="number">most</th></tr></thead><tbody>${found.linkDriver === null ? null : lateness("links (relay)", found.relayLatenessMs)}${lateness("load generator", found.generatorLatenessMs)}</tbody></table></div></div>`
 }</div>
-${planText === null ? null : html`<details style="margin-top:16px"><summary>The plan</summary><pre tabindex="0">${planText}</pre></details>`}
+${planText === null ? null : html`<details style="margin-top:16px"><summary>${isMeasurement(result) ? "Settings" : "The plan"}</summary><pre tabindex="0">${planText}</pre></details>`}
 </section>`;
 }

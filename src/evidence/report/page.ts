@@ -2,13 +2,15 @@
 // facts readable without scripts. Pure.
 import { createHash } from "node:crypto";
 import type { DrillResult, DrillResultList, TimelineEvent } from "../../domain/drill.ts";
-import { title } from "../headline.ts";
+import { zeroMs, zeroWords } from "../client-words.ts";
+import { isMeasurement, title } from "../headline.ts";
 import type { SeriesSet } from "../series.ts";
 import { clientsSection } from "./clients-section.ts";
 import { environmentSection } from "./environment-section.ts";
 import { divergenceSection } from "./divergence-section.ts";
 import { definitions } from "./definitions.ts";
 import { type Html, html, safeJson, trusted } from "./html.ts";
+import { outagesSection } from "./outages-section.ts";
 import { partitionsSection } from "./partitions-section.ts";
 import { recoverySection } from "./recovery-section.ts";
 import { runsSection } from "./runs-section.ts";
@@ -49,11 +51,15 @@ export function reportPage(input: ReportInput): string {
   const axis: TimeAxis = {
     fromMs: 0,
     toMs: series.buckets * series.bucketMs, // as wide as the plots, or marks and plots would not agree
-    zeroMs: marks.find(({ mark }) => mark === "fault")?.atMs ?? 0,
+    zeroMs: zeroMs(result.status),
+    zeroWords: zeroWords(result.status),
     marks,
   };
   const policy = `default-src 'none'; style-src 'unsafe-inline'; script-src 'sha256-${hashOf(SCRIPT)}'; img-src data:; base-uri 'none'; form-action 'none'`;
   const complete = result.status.phase === "complete";
+  const measured = complete && result.status.partitions === undefined;
+  // Of somebody else's database no events are known but those of our own clients.
+  const hasTimeline = !isMeasurement(result) && (complete || input.events.length > 0);
   const { events: _inTheList, ...status } = result.status;
   const page = html`<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta http-equiv="Content-Security-Policy" content="${policy}"><meta name="viewport" content="width=device-width,initial-scale=1"><meta name="color-scheme" content="light dark"><link rel="icon" href="data:,"><title>${title(result)} – Outlast drill ${result.metadata.id}</title><style>${trusted(STYLE)}</style></head>
@@ -62,10 +68,11 @@ ${summarySection(result)}
 <main>
 ${partitionsSection(result)}
 ${series.series.length === 0 && !complete ? null : clientsSection(result, axis, series)}
-${complete && result.status.partitions === undefined ? recoverySection(result, axis, input.events) : null}
+${measured ? outagesSection(result) : null}
+${measured && !isMeasurement(result) ? recoverySection(result, input.events) : null}
 ${divergenceSection(result, axis)}
 ${complete ? verdictsSection(result) : null}
-${input.events.length === 0 && !complete ? null : timelineSection(axis, zoomOf(axis, result), input.events, input.brokenEventLines)}
+${hasTimeline ? timelineSection(axis, zoomOf(axis, result), input.events, input.brokenEventLines) : null}
 ${runsSection(result, input.runs)}
 ${environmentSection(result, input.planText)}
 </main>

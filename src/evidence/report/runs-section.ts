@@ -1,13 +1,18 @@
 // Every run of the same drill, good and bad: none is left out. Pure.
 import type { DrillResult, DrillResultList } from "../../domain/drill.ts";
-import { resultWord } from "../headline.ts";
+import { resultWords, rpoWords, rtoWords } from "../headline.ts";
 import { count, duration } from "../quantity.ts";
+import { runFigures } from "../run-figures.ts";
 import { type Html, html } from "./html.ts";
 
 const TONES: Readonly<Record<string, string>> = { met: "good", missed: "bad" };
 
 function spread(list: DrillResultList): Html | null {
-  const times = list.items.flatMap(({ status }) => status.recoveryTimeMs.worst ?? []);
+  const runs = list.items.flatMap(({ status }) => {
+    const { rtoMs } = runFigures(status);
+    return rtoMs === null ? [] : [{ rtoMs, missed: status.objectiveMet === false }];
+  });
+  const times = runs.map(({ rtoMs }) => rtoMs);
   if (times.length < 2) return null;
   const asked = list.items[0]?.status.objectives.find(({ name }) => name.startsWith("recovery time"))?.asked;
   const limit = typeof asked === "number" ? asked : null;
@@ -17,32 +22,30 @@ function spread(list: DrillResultList): Html | null {
   const at = (ms: number) => Math.round((ms / top) * 1000) / 10;
   return html`<div class="spread" role="img" aria-label="Recovery times of ${times.length} runs between ${duration(Math.min(...times))} and ${duration(slowest)}">${
     limit !== null && limit <= top
-      ? html`<em style="left:${at(limit)}%"><span>asked ${duration(limit)}</span></em>`
+      ? html`<em style="left:${at(limit)}%"><span>objective ${duration(limit)}</span></em>`
       : null
-  }${list.items.map(({ status }) =>
-    status.recoveryTimeMs.worst === null
-      ? null
-      : html`<i class="${status.objectiveMet === false ? "missed" : ""}" style="left:${at(status.recoveryTimeMs.worst)}%"></i>`,
-  )}<span style="left:0">0</span><span style="left:${at(slowest)}%">${duration(slowest)}</span></div>`;
+  }${runs.map(({ rtoMs, missed }) => html`<i class="${missed ? "missed" : ""}" style="left:${at(rtoMs)}%"></i>`)}<span style="left:0">0</span><span style="left:${at(slowest)}%">${duration(slowest)}</span></div>`;
 }
 
-export function runsSection(current: DrillResult, list: DrillResultList): Html {
-  const { median, worst } = list.summary.recoveryTimeMs;
+export function runsSection(current: DrillResult, list: DrillResultList): Html | null {
+  if (current.metadata.series === null) return null;
+  const { rtoMs, writeGapMs } = list.summary;
   const asked = list.items.some(({ status }) => status.askedAfterMs !== undefined);
   const rows = list.items.map((result, index) => {
     const { metadata, status } = result;
-    const word = resultWord(result);
+    const words = resultWords(result);
+    const figures = runFigures(status);
     const name = `run ${metadata.series?.run ?? index + 1}`;
     const here = metadata.id === current.metadata.id;
     const linked = here
       ? html`<strong>${name}</strong> (this page)`
       : html`<a href="../${encodeURIComponent(metadata.id)}/report.html">${name}</a>`;
-    return html`<tr${here ? html` class="worst"` : null}><th scope="row">${linked}</th><td class="nowrap">${metadata.start.slice(11, 19)}</td><td class="number">${duration(status.recoveryTimeMs.worst)}</td>${asked ? html`<td class="number">${status.askedAfterMs === undefined ? "—" : duration(status.askedAfterMs)}</td>` : null}<td class="number">${duration(status.failedMs)}</td><td class="number">${count(status.lostAcknowledgedWrites)}</td><td class="${TONES[word] ?? "open"} nowrap">${word}</td><td class="text">${status.reasons.join("; ")}</td></tr>`;
+    return html`<tr${here ? html` class="worst"` : null}><th scope="row">${linked}</th><td class="nowrap">${metadata.start.slice(11, 19)}</td><td class="number">${figures.rtoMs === null ? rtoWords(figures) : duration(figures.rtoMs)}</td><td class="number">${duration(figures.writeGapMs)}</td>${asked ? html`<td class="number">${status.askedAfterMs === undefined ? "—" : duration(status.askedAfterMs)}</td>` : null}<td class="number">${duration(status.failedMs)}</td><td class="number">${rpoWords(status)}</td><td class="number">${count(status.lostAcknowledgedWrites)}</td><td class="${TONES[words] ?? "open"}">${words}</td><td class="text">${status.reasons.join("; ")}</td></tr>`;
   });
   const word = list.summary.runs === 1 ? "run was" : "runs were";
   return html`<section aria-labelledby="runs"><h2 id="runs">Every run of this drill</h2>
-<p class="note">${list.summary.runs} ${word} started, and every one counts. Recovery time: median ${duration(median)}, worst ${duration(worst)}. A run that could not say counts as slower than any other.</p>
+<p class="note">${list.summary.runs} ${word} started, and every one counts. RTO: median ${duration(rtoMs.median)}, worst ${duration(rtoMs.worst)}. Write gap: median ${duration(writeGapMs.median)}, worst ${duration(writeGapMs.worst)}. A run without a figure counts as slower than any other.</p>
 ${spread(list)}
-<div class="scroll" tabindex="0" role="region" aria-label="Runs"><table><caption>Runs</caption><thead><tr><th scope="col">Run</th><th scope="col">Started</th><th scope="col" class="number">Recovery time</th>${asked ? html`<th scope="col" class="number">Asked after</th>` : null}<th scope="col" class="number">Failed in all</th><th scope="col" class="number">Writes lost</th><th scope="col">Objective</th><th scope="col">Reasons</th></tr></thead><tbody>${rows}</tbody></table></div>
+<div class="scroll" tabindex="0" role="region" aria-label="Runs"><table><caption>Runs</caption><thead><tr><th scope="col">Run</th><th scope="col">Started</th><th scope="col" class="number">RTO</th><th scope="col" class="number">Write gap</th>${asked ? html`<th scope="col" class="number">Asked after</th>` : null}<th scope="col" class="number">Total downtime</th><th scope="col" class="number">RPO</th><th scope="col" class="number">Writes lost</th><th scope="col">Objective</th><th scope="col">Reasons</th></tr></thead><tbody>${rows}</tbody></table></div>
 </section>`;
 }

@@ -26,6 +26,8 @@ h1{font-size:clamp(1.7rem,4.4vw,2.5rem);font-weight:700;letter-spacing:-.018em}
 .badge{display:inline-flex;align-items:center;gap:.45em;padding:.22em .8em;border-radius:99px;font-weight:650;font-size:.92rem;white-space:nowrap}
 .badge.met,.badge.valid{background:var(--good-bg);color:var(--good)}
 .badge.missed,.badge.invalid{background:var(--bad-bg);color:var(--bad-ink)}
+.badge.plain{border:1px solid var(--line);color:var(--muted)}
+.badge.warning{white-space:normal;border-radius:14px}
 .badge.open{background:var(--warn-bg);color:var(--warn)}
 .reasons{background:var(--warn-bg);border-radius:10px;padding:10px 14px;margin:0 0 14px;list-style:none}
 .reasons.missed{background:var(--bad-bg)}

@@ -1,7 +1,20 @@
 // Top of the page: what happened in one sentence, and the handful of figures that one looks for first. Pure.
 import type { DrillResult } from "../../domain/drill.ts";
-import { headline, isMeasurement, resultWord, title, verdictWords } from "../headline.ts";
-import { count, duration, shortDuration } from "../quantity.ts";
+import { clientWords } from "../client-words.ts";
+import { verdictMeaning, verdictWords } from "../consistency-words.ts";
+import {
+  capital,
+  findings,
+  isMeasurement,
+  lossWords,
+  resultWord,
+  resultWords,
+  rpoWords,
+  rtoWords,
+  title,
+} from "../headline.ts";
+import { duration, seconds, shortDuration } from "../quantity.ts";
+import { type RunFigures, runFigures } from "../run-figures.ts";
 import { type Html, html } from "./html.ts";
 
 const BADGES: Readonly<Record<string, { className: string; text: string }>> = {
@@ -9,12 +22,16 @@ const BADGES: Readonly<Record<string, { className: string; text: string }>> = {
   missed: { className: "missed", text: "✕ Objective missed" },
   inconclusive: { className: "open", text: "? Inconclusive" },
   aborted: { className: "open", text: "■ Aborted" },
-  measured: { className: "met", text: "✓ Measured" },
+  measured: { className: "plain", text: "Measured, no objective" },
   running: { className: "open", text: "… Running" },
 };
 
-export function badge(result: DrillResult): Html {
-  const { className, text } = BADGES[resultWord(result)] ?? { className: "open", text: resultWord(result) };
+function badge(result: DrillResult): Html {
+  const word = resultWord(result);
+  const words = resultWords(result);
+  if (words !== word)
+    return html`<span class="badge open warning">! ${word === "met" ? `Objective ${words}` : capital(words)}</span>`;
+  const { className, text } = BADGES[word] ?? { className: "open", text: word };
   return html`<span class="badge ${className}">${text}</span>`;
 }
 
@@ -26,23 +43,45 @@ const fact = (name: string, figure: string, small: string, tone: Tone): Html =>
 const toneOf = (met: boolean | null | undefined): Tone =>
   met === undefined ? "" : met === null ? "open" : met ? "good" : "bad";
 
-function recoveryFact({ status }: DrillResult): Html {
-  const { worst, worstAt } = status.recoveryTimeMs;
-  const asked = status.objectives.find(({ name }) => name.startsWith("recovery time"));
-  const where = worstAt === null ? "" : `worst: ${worstAt.region}, ${worstAt.profile}`;
-  const limit = typeof asked?.asked === "number" ? ` · asked ≤ ${duration(asked.asked)}` : "";
-  return fact("Recovery time", shortDuration(worst), `${where}${limit}`, toneOf(asked?.met));
+function rtoFact({ status }: DrillResult, figures: RunFigures): Html {
+  const { clients, longest, failing, rtoMs } = figures;
+  const objective = status.objectives.find(({ name }) => name.startsWith("recovery time"));
+  const worst = clients.filter(({ outages }) => longest !== null && outages.includes(longest));
+  const small = [
+    ...(worst.length === 0 ? [] : [`longest outage of ${clientWords(worst, clients)}`]),
+    ...(typeof objective?.asked === "number" ? [`objective ${duration(objective.asked)}`] : []),
+  ];
+  const failed = failing.some(({ counted }) => counted) || objective?.met === false;
+  const doubtful = failing.length > 0 || rtoMs === null || !status.conclusive;
+  return fact(
+    "Recovery time (RTO)",
+    rtoWords(figures),
+    small.join(" · "),
+    failed ? "bad" : doubtful ? "open" : toneOf(objective?.met),
+  );
 }
 
-function lossFact({ status }: DrillResult): Html {
-  const { lostAcknowledgedWrites: lost, acknowledgedWrites: all } = status;
-  const tone = lost === null ? "open" : lost === 0 ? "good" : "bad";
+function writeGapFact({ status: { writeGapMs, clients = [] } }: DrillResult): Html | null {
+  if (writeGapMs?.worst == null) return null;
+  const { worst, allClients } = writeGapMs;
+  const together =
+    allClients === null || clients.length < 2 ? "" : ` · ${seconds(allClients)} for all clients together`;
+  return fact("Write gap", seconds(worst), `without an acknowledged write${together}`, "");
+}
+
+function rpoFact({ status }: DrillResult): Html {
+  const { lostAcknowledgedWrites: lost } = status;
   return fact(
-    "Acknowledged writes lost",
-    count(lost),
-    all === null ? "acknowledged: unknown" : `of ${count(all)} acknowledged`,
-    tone,
+    "Recovery point (RPO)",
+    rpoWords(status),
+    lossWords(status),
+    lost === null ? "open" : lost === 0 ? "good" : "bad",
   );
+}
+
+function notRecoveredFact({ failing, clients }: RunFigures): Html | null {
+  if (failing.length === 0) return null;
+  return fact("Still failing at the end", "Did not recover", clientWords(failing, clients), "bad");
 }
 
 function consistencyFact({ status }: DrillResult): Html {
@@ -50,11 +89,14 @@ function consistencyFact({ status }: DrillResult): Html {
     status.verdicts.find(({ verdict }) => verdict === "invalid") ??
     status.verdicts.find(({ verdict }) => verdict === "unknown") ??
     status.verdicts[0];
-  if (found === undefined) return fact("Consistency", "no verdict", "nothing was judged", "open");
-  const words = verdictWords(found).replace(/^./, (first) => first.toUpperCase());
+  if (found === undefined) return fact("Consistency", "no verdict", "nothing was checked", "open");
   const tone = toneOf(found.verdict === "unknown" ? null : found.verdict === "valid");
-  const judged = status.verdicts.length === 1 ? "1 verdict" : `${status.verdicts.length} verdicts`;
-  return fact("Consistency", words, `${judged} on the recorded history`, tone);
+  return fact(
+    "Consistency",
+    capital(verdictWords(found)),
+    found.verdict === "valid" ? "" : verdictMeaning(found),
+    tone,
+  );
 }
 
 /** Where a person had a backup restored. */
@@ -72,11 +114,9 @@ export function summarySection(result: DrillResult): Html {
   const { metadata, spec, status } = result;
   const name = title(result);
   const site = spec.site === null ? "" : ` It was meant for ${spec.site}.`;
-  // The reasons stand below it, in full.
-  const whole = headline({ ...result, status: { ...status, reasons: [] } });
   const lead =
     status.phase === "complete"
-      ? whole.replace(`${name}.`, "").trim()
+      ? findings(result).replace(`${name}.`, "").trim()
       : `It did not come to an end: nothing here is a result.${site}`;
   const run = metadata.series === null ? null : `run ${metadata.series.run} of ${metadata.series.of}`;
   return html`<header class="top">
@@ -95,15 +135,22 @@ ${
         (reason) => html`<li>${reason}</li>`,
       )}</ul>`
 }
-${status.partitions === undefined ? factsOf(result) : null}
+${status.partitions === undefined && status.phase === "complete" ? factsOf(result) : null}
 </header>`;
 }
 
-const factsOf = (result: DrillResult): Html => html`<dl class="facts">
-${recoveryFact(result)}
-${lossFact(result)}
+function factsOf(result: DrillResult): Html {
+  const { failedMs, timeToFullRedundancyMs } = result.status;
+  const figures = runFigures(result.status);
+  const several = figures.clients.some(({ counted, outageCount }) => counted && outageCount > 1);
+  return html`<dl class="facts">
+${notRecoveredFact(figures)}
+${rtoFact(result, figures)}
+${writeGapFact(result)}
+${rpoFact(result)}
 ${consistencyFact(result)}
 ${restoredFacts(result)}
-${fact("Failed in the whole drill", shortDuration(result.status.failedMs), "second outages included", "")}
-${isMeasurement(result) ? null : fact("Full redundancy back", result.status.timeToFullRedundancyMs === null ? "unknown" : shortDuration(result.status.timeToFullRedundancyMs), "after the fault", "")}
+${several ? fact("Total downtime", shortDuration(failedMs), "failed requests of all outages together", "") : null}
+${isMeasurement(result) ? null : fact("Full redundancy back", shortDuration(timeToFullRedundancyMs), "after the fault", "")}
 </dl>`;
+}

@@ -1,6 +1,5 @@
 // The time axis that all charts of a page share: percent of the width, labels counted from the fault. Pure.
-import type { DrillMark } from "../../domain/drill.ts";
-
+import { type DrillMark, FIRST_FAILURE } from "../../domain/drill.ts";
 import { type Html, html } from "./html.ts";
 
 export interface TimeAxis {
@@ -8,6 +7,8 @@ export interface TimeAxis {
   readonly toMs: number;
   /** What "0" means: the fault, or the start when there was none. */
   readonly zeroMs: number;
+  /** "the fault" */
+  readonly zeroWords: string;
   readonly marks: readonly DrillMark[];
 }
 
@@ -61,6 +62,14 @@ export function markLayer(axis: TimeAxis): Html {
     .map(({ mark, atMs }) => html`<i class="mark ${mark}" style="left:${percent(axis, atMs)}%"></i>`)}`;
 }
 
+function faultLabel(name: string, site: string | null): Html | string {
+  if (name === FIRST_FAILURE) return name;
+  // A fault that a user marked has no name of its own.
+  return name === "told"
+    ? "fault"
+    : html`fault<span class="wide">: ${name}${site === null ? "" : ` ${site}`}</span>`;
+}
+
 /** Names of the marks above a chart; on a narrow screen only "fault" and "healed", so that they do not collide. */
 export function markLabels(axis: TimeAxis): Html {
   return html`<div class="mark-labels" aria-hidden="true">${axis.marks
@@ -68,9 +77,7 @@ export function markLabels(axis: TimeAxis): Html {
     .map(
       ({ mark, name, site, atMs }) =>
         html`<span class="${mark}${percent(axis, atMs) > 70 ? " flip" : ""}" style="left:${percent(axis, atMs)}%">${
-          mark === "fault"
-            ? html`fault<span class="wide">: ${name}${site === null ? "" : ` ${site}`}</span>`
-            : "healed"
+          mark === "heal" ? "healed" : faultLabel(name, site)
         }</span>`,
     )}</div>`;
 }

@@ -92,7 +92,7 @@ ${zoom === null ? null : lanes(zoom, "Around the fault", listed)}
 ${lanes(axis, "The whole drill", listed)}
 <h3>All events</h3>
 <div class="controls"><label>Place <select id="by-place"><option value="">all</option>${distinct(({ place }) => place).map(option)}</select></label><label>Component <select id="by-component"><option value="">all</option>${distinct(({ component }) => component).map(option)}</select></label><label>Containing <input id="by-text" type="search"></label><span id="shown" role="status"></span></div>
-<div class="scroll tall" tabindex="0" role="region" aria-label="All events"><table id="events"><caption>${listed.length} events, time counted from the fault</caption><thead><tr><th scope="col" class="number">Time</th><th scope="col">Place</th><th scope="col">Component</th><th scope="col">What</th></tr></thead><tbody>
+<div class="scroll tall" tabindex="0" role="region" aria-label="All events"><table id="events"><caption>${listed.length} events, time counted from ${axis.zeroWords}</caption><thead><tr><th scope="col" class="number">Time</th><th scope="col">Place</th><th scope="col">Component</th><th scope="col">What</th></tr></thead><tbody>
 ${listed.map((one) => listRow(axis, one))}</tbody></table></div>
 </section>`;
 }

@@ -6,6 +6,7 @@ import type { Outcome } from "../../domain/outcome.ts";
 import type { Answer, EngineClient } from "../../engines/contract.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import type { ClientProfile, Request, Result } from "../client.ts";
+import { errorOf } from "../target-result.ts";
 import { untilDeadline } from "../until-deadline.ts";
 
 const RETRY_MS = 100;
@@ -53,7 +54,11 @@ export function resultOf(op: Request["op"], told: Told, late: boolean, site: str
   if (told.kind !== "done") {
     // A read changes nothing, but a client that gave up did not learn anything either.
     const unknown = told.kind === "unknown" || (op === "read" && late);
-    return { outcome: unknown ? "unknown" : "fail", error: late ? "DEADLINE" : told.failure.code, site };
+    return {
+      outcome: unknown ? "unknown" : "fail",
+      ...(late ? { error: "DEADLINE" } : errorOf(told.failure)),
+      site,
+    };
   }
   const { value, term: epoch } = told.value;
   switch (op) {

@@ -3,7 +3,7 @@
 import type { Target } from "../../engines/contract.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import type { ClientProfile } from "../client.ts";
-import { targetResult } from "../target-result.ts";
+import { connectFailure, targetResult } from "../target-result.ts";
 import { untilDeadline } from "../until-deadline.ts";
 
 export function startNewConnections(target: Target, clock: Clock): ClientProfile {
@@ -11,8 +11,7 @@ export function startNewConnections(target: Target, clock: Clock): ClientProfile
     async send(request, deadlineAtMs) {
       using patience = untilDeadline(clock, deadlineAtMs);
       const opened = await target.connect(patience.signal);
-      if (opened.kind !== "done")
-        return { outcome: "fail", error: patience.signal.aborted ? "CONNECT_TIMEOUT" : opened.failure.code };
+      if (opened.kind !== "done") return connectFailure(opened.failure, patience.signal.aborted);
       const told = await opened.value.send(request, patience.signal);
       opened.value.end();
       return targetResult(request, told);

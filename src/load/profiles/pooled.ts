@@ -10,7 +10,7 @@ import type { Outcome } from "../../domain/outcome.ts";
 import type { Target, TestAnswer, TestConnection } from "../../engines/contract.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import type { ClientProfile, Request, Result } from "../client.ts";
-import { targetResult } from "../target-result.ts";
+import { connectFailure, targetResult } from "../target-result.ts";
 import { untilDeadline } from "../until-deadline.ts";
 
 export const POOL_SIZE = 10;
@@ -76,7 +76,7 @@ export function startPool(target: Target, { queryTimeout }: PoolOptions, clock: 
       if (got.kind === "done") return got.value;
       size -= 1;
       wake();
-      return { outcome: "fail", error: patience.aborted ? "CONNECT_TIMEOUT" : got.failure.code };
+      return connectFailure(got.failure, patience.aborted);
     });
     const first = await Promise.race([settled, aborted(patience)]);
     if (first !== null) return first;

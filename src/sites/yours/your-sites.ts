@@ -49,6 +49,20 @@ function sitesOf(measurement: NewMeasurement, originNs: bigint): Sites {
   return {
     ...after,
     async ready() {
+      if (
+        settings.asked.poolRecoveryTimeMs !== undefined &&
+        clients.every((kind) => kind === "new-connection")
+      )
+        throw new OutlastError(
+          {
+            code: "USAGE",
+            definite: true,
+            what: "the objective limits the outage of pools, but no pool clients run",
+            where: "--objective",
+            next: "add pool or pool-no-timeout to --clients, or remove 'pools' from the objective",
+          },
+          2,
+        );
       const facts = orThrow(
         await target.look(AbortSignal.any([signal, AbortSignal.timeout(LOOK_WITHIN_MS)])),
       );

@@ -1,0 +1,106 @@
+// Finds the periods in which one kind of client was served, but far more slowly than usual. Pure.
+import type { Brownout } from "../domain/client-impact.ts";
+import type { ClientRequests } from "./client-columns.ts";
+import { msOf } from "./client-view.ts";
+import type { OutageSpan } from "./outages.ts";
+
+/** A request is slow if it exceeds all three: 5 times the median, the median plus 50 ms, and twice the 90th percentile. */
+const TIMES_MEDIAN = 5;
+const ABOVE_MEDIAN_NS = 50e6;
+const TIMES_P90 = 2;
+/** A step is slow if a quarter of its requests are; a brown-out is at least two slow steps in a row. */
+const STEP_NS = 1e9;
+const STEP_REQUESTS_MIN = 4;
+const SLOW_SHARE = 0.25;
+const STEPS_MIN = 2;
+/** The start of a run is the baseline if the slow part dominates the whole of it. */
+const START_NS = 5e9;
+const BASELINE_REQUESTS_MIN = 5;
+
+interface Baseline {
+  readonly medianNs: number;
+  readonly slowNs: number;
+}
+
+function quantile(values: Float64Array, share: number): number {
+  return values.toSorted()[Math.ceil(share * values.length) - 1] ?? 0;
+}
+
+/** The faster of the start and the whole run; null if there are too few requests. */
+function baselineOf(
+  { at, took }: ClientRequests,
+  indexes: Uint32Array,
+  startEndsNs: number,
+): Baseline | null {
+  const [fastest] = [indexes.filter((index) => (at[index] as number) < startEndsNs), indexes]
+    .filter(({ length }) => length >= BASELINE_REQUESTS_MIN)
+    .map((part) => {
+      const latencies = Float64Array.from(part, took);
+      const medianNs = quantile(latencies, 0.5);
+      const limits = [
+        TIMES_MEDIAN * medianNs,
+        medianNs + ABOVE_MEDIAN_NS,
+        TIMES_P90 * quantile(latencies, 0.9),
+      ];
+      return { medianNs, slowNs: Math.max(...limits) };
+    })
+    .sort((a, b) => a.slowNs - b.slowNs);
+  return fastest ?? null;
+}
+
+/** Requests during an outage are left out: their delay belongs to it. `faultAt`: the first fault, ns. */
+export function findBrownouts(
+  requests: ClientRequests,
+  outages: readonly OutageSpan[],
+  faultAt: number | null,
+): Brownout[] {
+  const { at, ok, took, isRead } = requests;
+  const usable = ok.slice();
+  for (const { first, next } of outages) usable.fill(0, first, next);
+  const served = Uint32Array.from(at.keys()).filter((index) => usable[index] === 1);
+  const startEndsNs = Math.min((at[0] ?? 0) + START_NS, faultAt ?? Number.POSITIVE_INFINITY);
+  // A write that waits for another site is slower than a read without anything being wrong.
+  const [reads, others] = [true, false].map((wanted) =>
+    baselineOf(
+      requests,
+      served.filter((index) => isRead(index) === wanted),
+      startEndsNs,
+    ),
+  );
+  const baselineAt = (index: number) => (isRead(index) ? reads : others) ?? null;
+  const isSlow = (index: number) => took(index) > (baselineAt(index)?.slowNs ?? Number.POSITIVE_INFINITY);
+
+  const found: Brownout[] = [];
+  let slow: number[] = [];
+  let steps = 0;
+  const close = () => {
+    const fromNs = at[slow[0] ?? 0] as number;
+    const toNs = at[slow.at(-1) ?? 0] as number;
+    if (steps >= STEPS_MIN && toNs - fromNs >= STEP_NS) {
+      const baselines = Float64Array.from(slow, (index) => baselineAt(index)?.medianNs ?? 0);
+      found.push({
+        fromAtMs: msOf(fromNs),
+        toAtMs: msOf(toNs),
+        latencyMs: msOf(quantile(Float64Array.from(slow, took), 0.5)),
+        baselineMs: msOf(quantile(baselines, 0.5)),
+      });
+    }
+    slow = [];
+    steps = 0;
+  };
+  for (let first = 0, next = 0; first < at.length; first = next) {
+    const untilNs = (at[first] as number) + STEP_NS;
+    while (next < at.length && ((at[next] as number) < untilNs || next - first < STEP_REQUESTS_MIN))
+      next += 1;
+    const before = slow.length;
+    for (let index = first; index < next; index += 1)
+      if (usable[index] === 1 && isSlow(index)) slow.push(index);
+    if (slow.length - before >= SLOW_SHARE * (next - first)) steps += 1;
+    else {
+      slow.length = before;
+      close();
+    }
+  }
+  close();
+  return found;
+}

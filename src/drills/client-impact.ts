@@ -1,0 +1,133 @@
+// Works out what every kind of client experienced over a whole run: outages, write gaps, brown-outs and errors. Pure.
+import type { ClientImpact, ClientOutage, ErrorGroup, WriteGap } from "../domain/client-impact.ts";
+import type { Mark } from "../domain/history.ts";
+import type { OperationColumns } from "../domain/operation-columns.ts";
+import type { ErrorColumn } from "../history/read-errors.ts";
+import { findBrownouts } from "./brownouts.ts";
+import { type ClientRequests, requestsByClient } from "./client-columns.ts";
+import { msOf } from "./client-view.ts";
+import { type OutageSpan, outageSpans, WINDOW_NS } from "./outages.ts";
+import { errorGroups, failuresBetween } from "./request-errors.ts";
+
+export interface ImpactQuestion {
+  /** As they were recorded. */
+  readonly marks: readonly Mark[];
+  readonly deadlineMs: number;
+  /** A fault lasts until it is healed. */
+  readonly lasting: boolean;
+  counts(client: { readonly region: string; readonly profile: string }): boolean;
+}
+
+export interface RunImpact {
+  readonly clients: readonly ClientImpact[];
+  readonly writeGapMs: WriteGap;
+  readonly errors: readonly ErrorGroup[];
+}
+
+const KEPT_MAX = 100;
+
+/** The longest ones, in order of time. */
+const kept = <T extends { readonly fromAtMs: number }>(
+  all: readonly T[],
+  lengthOf: (one: T) => number,
+): T[] =>
+  all
+    .toSorted((a, b) => lengthOf(b) - lengthOf(a))
+    .slice(0, KEPT_MAX)
+    .sort((a, b) => a.fromAtMs - b.fromAtMs);
+
+/** The longest time without an acknowledged write, from the first write to the last request. A late acknowledgement counts. */
+function writeGapMs(clients: readonly ClientRequests[]): number | null {
+  const times = new Float64Array(clients.reduce((sum, { at }) => sum + at.length, 0));
+  let count = 0;
+  let previous = Number.POSITIVE_INFINITY;
+  for (const { at, isWrite, answeredAt } of clients)
+    for (let index = 0; index < at.length; index += 1) {
+      if (!isWrite(index)) continue;
+      previous = Math.min(previous, at[index] as number);
+      times[count] = answeredAt(index);
+      if (Number.isFinite(times[count])) count += 1;
+    }
+  if (!Number.isFinite(previous)) return null;
+  let longest = 0;
+  for (const time of times.subarray(0, count).sort()) {
+    longest = Math.max(longest, time - previous);
+    previous = time;
+  }
+  return msOf(Math.max(longest, ...clients.map(({ at }) => (at.at(-1) ?? 0) - previous)));
+}
+
+/** The outages that a fault caused and that only its heal ended. */
+function endedByHeal(
+  { at, answeredAt }: ClientRequests,
+  spans: readonly OutageSpan[],
+  { marks, deadlineMs, lasting }: ImpactQuestion,
+): ReadonlySet<OutageSpan> {
+  const found = new Set<OutageSpan>();
+  if (!lasting) return found;
+  let sinceNs = Number.NEGATIVE_INFINITY;
+  for (const { at: healAt } of marks.filter(({ mark }) => mark === "heal")) {
+    const faultAt = marks.findLast((mark) => mark.mark === "fault" && mark.at <= healAt)?.at ?? sinceNs;
+    // Requests in flight may fail because of the heal itself.
+    const span = spans.findLast(({ from }) => from <= faultAt || from < healAt - deadlineMs * 1e6);
+    if (span !== undefined && span.recovered && span.to > Math.max(faultAt, sinceNs)) {
+      let served = false;
+      for (let index = span.next; !served && index < at.length && (at[index] as number) < healAt; index += 1)
+        served = answeredAt(index) < healAt;
+      if (!served) found.add(span);
+    }
+    sinceNs = healAt;
+  }
+  return found;
+}
+
+function impactOn(requests: ClientRequests, errors: ErrorColumn, question: ImpactQuestion): ClientImpact {
+  const { region, profile, at } = requests;
+  const faults = question.marks.filter(({ mark }) => mark === "fault");
+  const spans = outageSpans(requests, faults);
+  const healed = endedByHeal(requests, spans, question);
+  const outages = spans.map(
+    (span): ClientOutage => ({
+      fromAtMs: msOf(span.from),
+      toAtMs: span.recovered ? msOf(span.to) : null,
+      lengthMs: msOf(span.to - span.from),
+      requests: span.next - span.first,
+      untilHealed: healed.has(span),
+      ...failuresBetween(requests, errors, span),
+    }),
+  );
+  const watchedAfterFault = faults.every((fault) => fault.at + WINDOW_NS <= (at.at(-1) ?? 0) + 1);
+  const state = spans.at(-1)?.recovered === false ? "failing" : watchedAfterFault ? "served" : "unknown";
+  // An outage that did not end is kept, however short it is.
+  const longest = kept(outages, ({ toAtMs, lengthMs }) => (toAtMs === null ? Number.MAX_VALUE : lengthMs));
+  return {
+    region,
+    profile,
+    counted: question.counts({ region, profile }),
+    state,
+    rtoMs: state === "served" ? Math.max(0, ...longest.map(({ lengthMs }) => lengthMs)) : null,
+    writeGapMs: writeGapMs([requests]),
+    outageCount: outages.length,
+    outages: longest,
+    brownouts: kept(
+      findBrownouts(requests, spans, faults[0]?.at ?? null),
+      (one) => one.toAtMs - one.fromAtMs,
+    ),
+  };
+}
+
+export function runImpact(
+  columns: OperationColumns,
+  errors: ErrorColumn,
+  question: ImpactQuestion,
+): RunImpact {
+  const requests = requestsByClient(columns, question.deadlineMs);
+  const marks = question.marks.toSorted((a, b) => a.at - b.at);
+  const clients = requests.map((own) => impactOn(own, errors, { ...question, marks }));
+  const gaps = clients.flatMap(({ counted, writeGapMs: gap }) => (counted && gap !== null ? [gap] : []));
+  return {
+    clients,
+    writeGapMs: { worst: gaps.length === 0 ? null : Math.max(...gaps), allClients: writeGapMs(requests) },
+    errors: errorGroups(requests, errors),
+  };
+}

@@ -1,0 +1,95 @@
+// Finds every outage of one kind of client. Pure.
+//
+// An outage begins with a failed request and lasts until the clients have been served for a whole window
+// (judges/availability.ts), so brief successes in between do not split it. Reads and writes are examined separately too: a
+// server that answers reads but refuses writes has not recovered.
+import type { Mark } from "../domain/history.ts";
+import { AVAILABILITY_DEFAULTS } from "../judges/availability.ts";
+import { findRecovery, type Samples } from "../judges/recovery-time.ts";
+import type { ClientRequests } from "./client-columns.ts";
+
+export const WINDOW_NS = AVAILABILITY_DEFAULTS.windowMs * 1e6;
+
+/** Times are ns. `first <= index < next` are the requests of the outage. */
+export interface OutageSpan {
+  readonly from: number;
+  /** The last request of the run if the client did not recover. */
+  readonly to: number;
+  readonly recovered: boolean;
+  readonly first: number;
+  readonly next: number;
+}
+
+interface Span {
+  readonly from: number;
+  /** Exclusive; Infinity: no whole window of successes follows. */
+  readonly to: number;
+}
+
+/** From each failure to the start of the next window in which clients were served. */
+export function failingSpans({ at, ok }: Samples, fromNs: number, endNs: number): Span[] {
+  const spans: Span[] = [];
+  let passed = fromNs;
+  for (let index = 0; index < at.length; index += 1) {
+    const from = at[index] as number;
+    if (ok[index] === 1 || from < passed) continue;
+    const rest = { at: at.subarray(index), ok: ok.subarray(index) };
+    const served = findRecovery(rest, from, endNs, WINDOW_NS, AVAILABILITY_DEFAULTS.successRatio);
+    passed = Math.max(served ?? Number.POSITIVE_INFINITY, from + 1);
+    spans.push({ from, to: passed });
+  }
+  return spans;
+}
+
+function merged(spans: readonly Span[]): Span[] {
+  const all: Span[] = [];
+  for (const span of spans.toSorted((a, b) => a.from - b.from)) {
+    const last = all.at(-1);
+    if (last === undefined || span.from > last.to) all.push(span);
+    else all[all.length - 1] = { from: last.from, to: Math.max(last.to, span.to) };
+  }
+  return all;
+}
+
+const subset = ({ at, ok }: Samples, wanted: (index: number) => boolean): Samples => ({
+  at: at.filter((_, index) => wanted(index)),
+  ok: ok.filter((_, index) => wanted(index)),
+});
+
+/** `faults`: an outage that begins within a window of a fault mark counts from the mark. */
+export function outageSpans(requests: ClientRequests, faults: readonly Pick<Mark, "at">[]): OutageSpan[] {
+  const { at, ok, isRead, isWrite } = requests;
+  const endNs = at.at(-1) ?? 0;
+  const views = [requests, subset(requests, isWrite), subset(requests, isRead)];
+  const spans = merged(views.flatMap((view) => failingSpans(view, Number.NEGATIVE_INFINITY, endNs)));
+  const lastWrite = at.findLastIndex((_, index) => isWrite(index));
+  const outages: OutageSpan[] = [];
+  let index = 0;
+  for (const span of spans) {
+    while (index < at.length && ((at[index] as number) < span.from || ok[index] === 1)) index += 1;
+    if (index === at.length || (at[index] as number) >= span.to) continue; // the previous outage took its failures
+    const first = index;
+    let next = first;
+    for (; index < at.length && ((at[index] as number) < span.to || index === next); index += 1)
+      if (ok[index] === 0) next = index + 1;
+    index = next;
+    const failedAt = at[first] as number;
+    const earliest = Math.max(failedAt - WINDOW_NS, outages.at(-1)?.to ?? Number.NEGATIVE_INFINITY);
+    const from = Math.min(failedAt, ...faults.map((mark) => mark.at).filter((time) => time > earliest));
+    const servedAt = at[next] ?? endNs;
+    // Near the end of a run no whole window is left. A short outage is over once it is followed by as much service.
+    const recovered =
+      next < at.length &&
+      endNs - servedAt >= Math.min(WINDOW_NS, servedAt - failedAt) &&
+      !(lastWrite >= first && lastWrite < next && ok[lastWrite] === 0);
+    outages.push({
+      from,
+      to: recovered ? servedAt : endNs,
+      recovered,
+      first,
+      next: recovered ? next : at.length,
+    });
+    if (!recovered) break;
+  }
+  return outages;
+}

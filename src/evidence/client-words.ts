@@ -1,0 +1,71 @@
+// Names groups of clients, their errors and points in time of a run, the same way in the terminal, the page and JUnit. Pure.
+import type { ClientImpact, RequestError } from "../domain/client-impact.ts";
+import { type DrillMark, type DrillStatus, FIRST_FAILURE } from "../domain/drill.ts";
+
+type Client = Pick<ClientImpact, "region" | "profile">;
+
+export const listWords = (items: readonly string[]): string =>
+  items.length < 2 ? items.join("") : `${items.slice(0, -1).join(", ")} and ${items.at(-1)}`;
+
+const distinct = (values: readonly string[]): string[] => [...new Set(values)];
+
+/** "pool and pool-no-timeout clients", "dns clients in eu-west". Regions are named only if some of `all` are left out. */
+export function clientWords(some: readonly Client[], all: readonly Client[]): string {
+  const profilesByPlace = new Map<string, string[]>();
+  for (const profile of distinct(some.map((client) => client.profile))) {
+    const regionsOf = (clients: readonly Client[]) =>
+      distinct(clients.filter((client) => client.profile === profile).map(({ region }) => region));
+    const regions = regionsOf(some);
+    const place = regions.length === regionsOf(all).length ? "" : ` in ${listWords(regions)}`;
+    profilesByPlace.set(place, [...(profilesByPlace.get(place) ?? []), profile]);
+  }
+  return [...profilesByPlace].map(([place, profiles]) => `${listWords(profiles)} clients${place}`).join(", ");
+}
+
+/** Errors that the clients raise themselves. */
+const MEANINGS: Readonly<Record<string, string>> = {
+  DEADLINE: "no answer before the deadline",
+  LATE_ANSWER: "succeeded, but after the deadline",
+  CONNECT_TIMEOUT: "no connection before the deadline",
+  NO_CONNECTION_FREE: "every connection of the pool was busy",
+  NOT_SENT: "the load generator was too late to send the request",
+  NOT_RESOLVED: "the host name did not resolve",
+  OTHER: "too many different errors to list",
+};
+
+/** A server's message on one line, without control characters. */
+export const messageWords = ({ code, message }: RequestError): string =>
+  (message ?? (Object.hasOwn(MEANINGS, code) ? MEANINGS[code] : "") ?? "")
+    .replaceAll(/[\s\p{Cc}\p{Cf}]+/gu, " ")
+    .trim();
+
+export const errorWords = (error: RequestError): string =>
+  [error.code, messageWords(error)].filter((part) => part !== "").join(": ");
+
+/** Faults and heals that somebody marked or caused. */
+export const markedBy = ({ marks }: Pick<DrillStatus, "marks">): readonly DrillMark[] =>
+  marks.filter(({ mark, name }) => mark !== "event" && name !== FIRST_FAILURE);
+
+/** Reports count time from the first fault, or from the start of the run if there was none. */
+export const zeroMs = ({ marks }: Pick<DrillStatus, "marks">): number =>
+  marks.find(({ mark }) => mark === "fault")?.atMs ?? 0;
+
+export function zeroWords({ marks }: Pick<DrillStatus, "marks">): string {
+  const faults = marks.filter(({ mark }) => mark === "fault");
+  if (faults[0] === undefined) return "the start of the run";
+  if (faults[0].name === FIRST_FAILURE) return "the start of the longest outage";
+  return faults.length === 1 ? "the fault" : "the first fault";
+}
+
+/** "+12.0 s" */
+export function offsetWords(status: DrillStatus, atMs: number): string {
+  const tenths = Math.round((atMs - zeroMs(status)) / 100);
+  return `${tenths < 0 ? "−" : "+"}${(Math.abs(tenths) / 10).toFixed(1)} s`;
+}
+
+/** "14:05:09 (+12.0 s)": UTC, to find it in a server's log. */
+export function timeWords(status: DrillStatus, atMs: number): string {
+  const wall = new Date(Date.parse(status.origin ?? "") + atMs);
+  const offset = offsetWords(status, atMs);
+  return Number.isNaN(wall.getTime()) ? offset : `${wall.toISOString().slice(11, 19)} (${offset})`;
+}

@@ -1,0 +1,85 @@
+// What a consistency verdict means for somebody who runs the database, in one sentence. The checker's own proof is in the
+// page. Pure.
+import type { Verdict } from "../domain/verdict.ts";
+import { listWords } from "./client-words.ts";
+import { plural, rounded } from "./quantity.ts";
+
+/** "linearizable-register" → "linearizable" */
+export const modelWords = (model: string): string =>
+  model.startsWith("linearizable") ? "linearizable" : model.replaceAll("-", " ");
+
+type Labels = Readonly<Record<Verdict["verdict"], string>>;
+
+const LABELS: ReadonlyMap<string, Labels> = new Map([
+  [
+    "linearizable",
+    { valid: "Linearizable", invalid: "Not linearizable", unknown: "Linearizability undecided" },
+  ],
+  ["journal", { valid: "Writes intact", invalid: "Writes not intact", unknown: "Writes not verified" }],
+  ["epochs", { valid: "No split brain", invalid: "Split brain", unknown: "Split brain not ruled out" }],
+  [
+    "convergence",
+    { valid: "Sites converged", invalid: "Sites did not converge", unknown: "Convergence undecided" },
+  ],
+]);
+
+export function verdictWords({ model, verdict }: Verdict): string {
+  const words = modelWords(model);
+  const plain: Labels = {
+    valid: `${words}: held`,
+    invalid: `${words}: violated`,
+    unknown: `${words}: undecided`,
+  };
+  return (LABELS.get(words) ?? plain)[verdict];
+}
+
+/** Besides lost writes. A read that misses a lost write is not a fault of its own. */
+export function journalFaults({ statistics }: Verdict): string[] {
+  const {
+    lost = 0,
+    duplicated = 0,
+    failedButVisible = 0,
+    foreign = 0,
+    staleReads = 0,
+    vanished = 0,
+  } = statistics;
+  const faults: readonly (readonly [number, string])[] = [
+    [duplicated, `${plural(duplicated, "write")} stored more than once`],
+    [failedButVisible, `${plural(failedButVisible, "refused write")} stored nevertheless`],
+    [foreign, `${plural(foreign, "id")} read that no client wrote`],
+    [lost === 0 ? vanished : 0, `${plural(vanished, "write")} read once and missing later`],
+    [lost === 0 ? staleReads : 0, `${plural(staleReads, "read")} missed earlier acknowledged writes`],
+  ];
+  return faults.flatMap(([number, words]) => (number > 0 ? [words] : []));
+}
+
+function violation(verdict: Verdict): string {
+  switch (modelWords(verdict.model)) {
+    case "linearizable": {
+      const key = verdict.witness[0]?.key;
+      return `clients saw values of ${key === undefined ? "one key" : `the key ${key}`} in an order that a single up-to-date copy cannot produce`;
+    }
+    case "journal": {
+      const { lost = 0 } = verdict.statistics;
+      return listWords([...(lost > 0 ? [`${plural(lost, "write")} lost`] : []), ...journalFaults(verdict)]);
+    }
+    case "epochs":
+      return "a former primary answered a request after its successor had begun to serve";
+    default:
+      return rounded(verdict.reason);
+  }
+}
+
+const HELD: ReadonlyMap<string, string> = new Map([
+  ["linearizable", "every read and write behaved as if there were a single up-to-date copy"],
+  ["journal", "every acknowledged write that was checked is stored exactly once"],
+  ["epochs", "no former primary answered after its successor had begun to serve"],
+]);
+
+/** The sentence after the label, without a full stop. */
+export function verdictMeaning(verdict: Verdict): string {
+  if (verdict.verdict === "invalid") return violation(verdict);
+  return (
+    (verdict.verdict === "valid" ? HELD.get(modelWords(verdict.model)) : undefined) ?? rounded(verdict.reason)
+  );
+}

@@ -1,0 +1,205 @@
+// The lists of outages, errors and brown-outs of a run, as cells that both the terminal and the page print. Pure.
+import type { ClientImpact, ClientOutage } from "../domain/client-impact.ts";
+import type { DrillResult, DrillStatus } from "../domain/drill.ts";
+import { clientWords, errorWords, listWords, markedBy, messageWords, timeWords } from "./client-words.ts";
+import { count, duration, plural, shortDuration } from "./quantity.ts";
+import { runFigures } from "./run-figures.ts";
+import type { Column } from "./text-table.ts";
+
+export interface IncidentTable {
+  readonly caption: string;
+  readonly columns: readonly Column[];
+  readonly rows: readonly (readonly string[])[];
+  /** What the rows leave out; null: nothing. */
+  readonly rest: string | null;
+}
+
+interface Period {
+  readonly fromAtMs: number;
+  readonly toAtMs: number | null;
+}
+
+/** The same period as several kinds of client saw it; `period` is the longest of them. */
+interface Shared<T> {
+  readonly period: T;
+  readonly clients: ClientImpact[];
+}
+
+const lengthOf = ({ fromAtMs, toAtMs }: Period): number => (toAtMs ?? Number.MAX_SAFE_INTEGER) - fromAtMs;
+
+/** Periods that overlap and begin and end within `toleranceMs` of each other share a row. The longest comes first. */
+function shared<T extends Period>(
+  clients: readonly ClientImpact[],
+  periodsOf: (client: ClientImpact) => readonly T[],
+  toleranceMs: number,
+): Shared<T>[] {
+  const all = clients.flatMap((client) => periodsOf(client).map((period) => ({ client, period })));
+  const rows: Shared<T>[] = [];
+  for (const { client, period } of all.sort((a, b) => lengthOf(b.period) - lengthOf(a.period))) {
+    const [from, to] = [period.fromAtMs, period.toAtMs ?? Number.MAX_SAFE_INTEGER];
+    const row = rows.find(({ period: { fromAtMs, toAtMs }, clients: [first, ...others] }) => {
+      const end = toAtMs ?? Number.MAX_SAFE_INTEGER;
+      const near = Math.max(Math.abs(from - fromAtMs), Math.abs(to - end)) <= toleranceMs;
+      const another = first !== client && !others.includes(client);
+      return near && from <= end && to >= fromAtMs && another && first?.counted === client.counted;
+    });
+    if (row === undefined) rows.push({ period, clients: [client] });
+    else row.clients.push(client);
+  }
+  return rows;
+}
+
+const byStart = <T extends Period>(rows: readonly Shared<T>[]): Shared<T>[] =>
+  rows.toSorted((a, b) => a.period.fromAtMs - b.period.fromAtMs);
+
+const NAMES_MAX = 48;
+
+/** The table of clients says which they are if their names are too long for a cell. */
+function namesOf({ clients }: Shared<Period>, all: readonly ClientImpact[]): string {
+  const words = clientWords(
+    all.filter((client) => clients.includes(client)),
+    all,
+  );
+  return words.length <= NAMES_MAX || clients.length === 1
+    ? words
+    : `${clients.length} of ${all.length} kinds of client`;
+}
+
+/** The last fault or heal before the outage. A request in flight may have been due up to a deadline before either. */
+function triggerWords({ spec, status }: DrillResult, { fromAtMs, toAtMs }: ClientOutage): string {
+  const marks = markedBy(status);
+  const latestMs = Math.min(fromAtMs + spec.load.deadlineMs, toAtMs ?? Number.POSITIVE_INFINITY);
+  const mark =
+    marks.find(({ mark: kind, atMs }) => kind === "fault" && atMs >= fromAtMs && atMs <= latestMs) ??
+    marks.findLast(({ atMs }) => atMs <= fromAtMs);
+  if (mark === undefined)
+    return marks.length === 0 ? "no fault marked" : `before any marked ${marks[0]?.mark}`;
+  const alike = marks.filter((other) => other.mark === mark.mark);
+  const name = alike.length === 1 ? `the ${mark.mark}` : `${mark.mark} ${alike.indexOf(mark) + 1}`;
+  return fromAtMs <= mark.atMs ? name : `${shortDuration(fromAtMs - mark.atMs)} after ${name}`;
+}
+
+function lengthWords({ toAtMs, lengthMs, untilHealed }: ClientOutage): string {
+  if (toAtMs === null) return "did not recover";
+  return untilHealed ? `${duration(lengthMs)}, until the heal` : duration(lengthMs);
+}
+
+function outages(result: DrillResult, rowsMax: number): IncidentTable {
+  const { clients } = runFigures(result.status);
+  // The outages that decide the RTO are never the ones left out.
+  const all = shared(clients, (client) => client.outages, result.spec.load.deadlineMs).sort(
+    (a, b) => Number(b.clients[0]?.counted) - Number(a.clients[0]?.counted),
+  );
+  const shown = all.slice(0, rowsMax);
+  const listed = shown.reduce((sum, row) => sum + row.clients.length, 0);
+  const rest = clients.reduce((sum, { outageCount }) => sum + outageCount, 0) - listed;
+  return {
+    caption: "Outages",
+    columns: [
+      { title: "Outage from" },
+      { title: "Length", align: "right" },
+      { title: "Failed", align: "right" },
+      { title: "Clients" },
+      { title: "Cause" },
+    ],
+    rows: byStart(shown).map((row) => {
+      const { fromAtMs, failedRequests, requests, error } = row.period;
+      return [
+        timeWords(result.status, fromAtMs),
+        lengthWords(row.period),
+        requests === 0 ? "-" : `${count(failedRequests)} of ${count(requests)}`,
+        namesOf(row, clients),
+        [triggerWords(result, row.period), ...(error === null ? [] : [errorWords(error)])].join("; "),
+      ];
+    }),
+    rest:
+      rest === 0
+        ? null
+        : `${plural(rest, "other outage")} not listed: shorter, or of clients that the RTO does not count`,
+  };
+}
+
+function errors(status: DrillStatus, rowsMax: number): IncidentTable {
+  const { errors: all = [] } = status;
+  const rest = all.slice(rowsMax).reduce((sum, group) => sum + group.count, 0);
+  return {
+    caption: "Why requests failed",
+    columns: [
+      { title: "Error" },
+      { title: "Count", align: "right" },
+      { title: "First" },
+      { title: "Last" },
+      { title: "Clients" },
+      { title: "Message" },
+    ],
+    rows: all
+      .slice(0, rowsMax)
+      .map((group) => [
+        group.code,
+        count(group.count),
+        timeWords(status, group.firstAtMs),
+        timeWords(status, group.lastAtMs),
+        listWords(group.profiles),
+        `${messageWords(group)}${group.messageVaries ? " (and similar)" : ""}`,
+      ]),
+    rest: rest === 0 ? null : `${plural(rest, "request")} failed with less frequent errors`,
+  };
+}
+
+function brownouts({ spec, status }: DrillResult, rowsMax: number): IncidentTable {
+  const { clients } = runFigures(status);
+  const all = shared(clients, (client) => client.brownouts, spec.load.deadlineMs);
+  return {
+    caption: "Brown-outs",
+    columns: [
+      { title: "Brown-out from" },
+      { title: "Length", align: "right" },
+      { title: "Latency", align: "right" },
+      { title: "Usually", align: "right" },
+      { title: "Clients" },
+    ],
+    rows: byStart(all.slice(0, rowsMax)).map((row) => [
+      timeWords(status, row.period.fromAtMs),
+      duration(lengthOf(row.period)),
+      duration(row.period.latencyMs),
+      duration(row.period.baselineMs),
+      namesOf(row, clients),
+    ]),
+    rest: all.length > rowsMax ? `${plural(all.length - rowsMax, "shorter brown-out")} not listed` : null,
+  };
+}
+
+/** Only the tables that have rows, each with at most `rowsMax` of them. */
+export const incidentTables = (result: DrillResult, rowsMax: number): IncidentTable[] =>
+  [outages(result, rowsMax), errors(result.status, rowsMax), brownouts(result, rowsMax)].filter(
+    ({ rows }) => rows.length > 0,
+  );
+
+function clientCell({ state, rtoMs, writeGapMs }: ClientImpact): string {
+  const time = state === "failing" ? "did not recover" : duration(rtoMs);
+  return writeGapMs === null ? time : `${time} (${duration(writeGapMs)})`;
+}
+
+/** The longest outage and the write gap of each region and profile; null: no clients were recorded. */
+export function clientTable(status: DrillStatus): IncidentTable | null {
+  const { clients } = runFigures(status);
+  if (clients.length === 0) return null;
+  const current = status.clients !== undefined;
+  const profiles = [...new Set(clients.map(({ profile }) => profile))];
+  const uncounted = current ? clients.filter(({ counted }) => !counted) : [];
+  return {
+    caption: "Longest outage of each kind of client",
+    columns: [
+      { title: current ? "Recovery time (write gap)" : "Recovery time" },
+      ...profiles.map((title) => ({ title, align: "right" as const })),
+    ],
+    rows: [...new Set(clients.map(({ region }) => region))].map((region) => [
+      region,
+      ...profiles.map((profile) => {
+        const client = clients.find((one) => one.region === region && one.profile === profile);
+        return client === undefined ? "-" : clientCell(client);
+      }),
+    ]),
+    rest: uncounted.length === 0 ? null : `The RTO does not count ${clientWords(uncounted, clients)}`,
+  };
+}

@@ -1,0 +1,47 @@
+// An objective and its result in words, the same in the terminal, the page, JUnit and the result's reasons. Pure.
+import type { DrillStatus, ObjectiveResult } from "../domain/drill.ts";
+import { duration, plural, rpoDuration } from "./quantity.ts";
+import { runFigures } from "./run-figures.ts";
+
+const NOT_RECOVERED = "did not recover";
+
+const ABBREVIATIONS = [
+  ["recovery time", "RTO"],
+  ["recovery point", "RPO"],
+] as const;
+
+/** "recovery time (RTO)". The stored name stays as programs know it. */
+export function objectiveName({ name }: ObjectiveResult): string {
+  const found = ABBREVIATIONS.find(([words]) => name.startsWith(words));
+  return found === undefined ? name : `${name} (${found[1]})`;
+}
+
+function figure(unit: ObjectiveResult["unit"], value: number | string | null): string {
+  if (value === null) return "unknown";
+  if (typeof value === "string") return value;
+  return unit === "ms" ? duration(value) : plural(value, "write");
+}
+
+export const askedWords = ({ unit, asked }: ObjectiveResult): string => figure(unit, asked);
+
+export function measuredWords({ name, unit, measured, met }: ObjectiveResult, status: DrillStatus): string {
+  const { lostAcknowledgedWrites: lost, recoveryPointMs } = status;
+  if (name.startsWith("recovery point") && lost !== null)
+    return recoveryPointMs === null
+      ? `at least ${plural(lost, "write")}`
+      : `${rpoDuration(recoveryPointMs, lost)}, ${plural(lost, "write")}`;
+  if (!name.includes("recovery time")) return figure(unit, measured);
+  const { failing, faulted } = runFigures(status);
+  if (measured === null && met === false && failing.length > 0) return NOT_RECOVERED;
+  return faulted || measured !== 0 ? figure(unit, measured) : "not measured";
+}
+
+export const outcomeWord = ({ met }: ObjectiveResult): string =>
+  met === null ? "inconclusive" : met ? "met" : "missed";
+
+/** "recovery time (RTO) missed: limit 8.00 s, measured 12.1 s" */
+export function missedWords(objective: ObjectiveResult, status: DrillStatus): string {
+  const measured = measuredWords(objective, status);
+  const found = measured === NOT_RECOVERED ? `clients ${measured}` : `measured ${measured}`;
+  return `${objectiveName(objective)} ${outcomeWord(objective)}: limit ${askedWords(objective)}, ${found}`;
+}

@@ -1,0 +1,60 @@
+// Every outage with its cause, the errors that clients got, brown-outs, and latency around the fault. Pure.
+import { type DrillResult, FIRST_FAILURE, type Percentiles } from "../../domain/drill.ts";
+import { zeroWords } from "../client-words.ts";
+import { clientTable, type IncidentTable, incidentTables } from "../incident-tables.ts";
+import { duration } from "../quantity.ts";
+import { type Html, html } from "./html.ts";
+
+const ROWS_MAX = 300;
+
+function table({ caption, columns, rows, rest }: IncidentTable): Html {
+  const classOf = (column: number) => (columns[column]?.align === "right" ? "number" : "");
+  const cell = (text: string, column: number) =>
+    html`<td class="${classOf(column)}${text.startsWith("did not recover") ? " bad" : ""}">${text}</td>`;
+  return html`<div class="scroll tall" style="margin-top:20px" tabindex="0" role="region" aria-label="${caption}"><table><caption>${caption}</caption><thead><tr>${columns.map(
+    ({ title }, column) => html`<th scope="col" class="${classOf(column)}">${title}</th>`,
+  )}</tr></thead><tbody>${rows.map((row) => html`<tr>${row.map(cell)}</tr>`)}</tbody></table></div>${
+    rest === null ? null : html`<p class="note">${rest}.</p>`
+  }`;
+}
+
+/** Only the phases that the run had. */
+function latencyTable({ status }: DrillResult): IncidentTable {
+  const { before, during, after } = status.latencyMs;
+  // The phases are split where the first recovery time is measured from.
+  const seen = status.marks.find(({ name }) => name === FIRST_FAILURE);
+  const fault = seen ?? status.marks.find(({ mark }) => mark === "fault");
+  const faulted = fault !== undefined;
+  const healed = faulted && status.marks.some(({ mark, atMs }) => mark === "heal" && atMs >= fault.atMs);
+  const zero = seen === undefined ? zeroWords(status) : "the start of the longest outage";
+  const phases: readonly (readonly [boolean, string, Percentiles | null])[] = [
+    [true, faulted ? `before ${zero}` : "the whole run", before],
+    [faulted, healed ? `from ${zero} until the heal` : `after ${zero}`, during],
+    [healed, "after the heal", after],
+  ];
+  return {
+    caption: "Latency of successful requests",
+    columns: [
+      { title: "When" },
+      ...["Median", "99th percentile", "Maximum"].map((title) => ({ title, align: "right" as const })),
+    ],
+    rows: phases
+      .filter(([happened]) => happened)
+      .map(([, name, found]) => [
+        name,
+        ...(found === null ? ["none succeeded", "", ""] : [found.p50, found.p99, found.max].map(duration)),
+      ]),
+    rest: null,
+  };
+}
+
+export function outagesSection(result: DrillResult): Html {
+  const { status } = result;
+  const incidents = incidentTables(result, ROWS_MAX);
+  const clock = status.origin === undefined ? "Times count" : "Times are UTC, and in brackets count";
+  const note = incidents.length === 0 ? "No request failed." : `${clock} from ${zeroWords(status)}.`;
+  return html`<section class="long" aria-labelledby="outages"><h2 id="outages">Outages and errors</h2>
+<p class="note">${note}</p>
+${[clientTable(status) ?? [], incidents, latencyTable(result)].flat().map(table)}
+</section>`;
+}

@@ -1,0 +1,69 @@
+// The figures that every report leads with, from a result of this or an earlier release. Pure.
+import { type ClientImpact, type ClientOutage, longestOutage, rtoOf } from "../domain/client-impact.ts";
+import type { DrillStatus, Outage } from "../domain/drill.ts";
+
+export interface RunFigures {
+  readonly clients: readonly ClientImpact[];
+  /** The longest outage of the counted clients; null: one of them is not known to have recovered. */
+  readonly rtoMs: number | null;
+  readonly longest: ClientOutage | null;
+  /** null: not measured. */
+  readonly writeGapMs: number | null;
+  /** Clients of any kind that had not recovered when the run ended. */
+  readonly failing: readonly ClientImpact[];
+  /** A fault was marked, or counted clients failed. Otherwise there was no recovery to time. */
+  readonly faulted: boolean;
+}
+
+/** Earlier releases stored runs of failed requests without their errors, and named only the worst of the counted clients. */
+function earlierClients({ recoveryTimeMs: { byRegion, worstAt }, outages }: DrillStatus): ClientImpact[] {
+  const outageOf = ({ fromAtMs, toAtMs }: Outage): ClientOutage => ({
+    fromAtMs,
+    toAtMs,
+    lengthMs: (toAtMs ?? fromAtMs) - fromAtMs,
+    failedRequests: 0,
+    requests: 0,
+    untilHealed: false,
+    error: null,
+  });
+  return Object.entries(byRegion).flatMap(([region, profiles]) =>
+    Object.entries(profiles).map(([profile, ms]): ClientImpact => {
+      const own = outages.filter((one) => one.region === region && one.profile === profile).map(outageOf);
+      const state = own.some(({ toAtMs }) => toAtMs === null)
+        ? "failing"
+        : ms === null
+          ? "unknown"
+          : "served";
+      return {
+        region,
+        profile,
+        counted: worstAt?.region === region && worstAt.profile === profile,
+        state,
+        rtoMs: state === "served" ? Math.max(ms ?? 0, ...own.map(({ lengthMs }) => lengthMs)) : null,
+        writeGapMs: null,
+        outageCount: own.length,
+        outages: own,
+        brownouts: [],
+      };
+    }),
+  );
+}
+
+export function runFigures(status: DrillStatus): RunFigures {
+  const clients = status.clients ?? earlierClients(status);
+  const counted = clients.filter((client) => client.counted);
+  return {
+    clients,
+    rtoMs: rtoOf(counted),
+    longest: longestOutage(counted),
+    writeGapMs: status.writeGapMs?.worst ?? null,
+    failing: clients.filter(({ state }) => state === "failing"),
+    faulted: status.marks.some(({ mark }) => mark === "fault"),
+  };
+}
+
+/** An outage lasted until the heal. */
+export const onlyOnceHealed = (status: DrillStatus, { longest }: RunFigures): boolean =>
+  status.clients === undefined
+    ? status.recoveryTimeMs.onlyOnceHealed === true
+    : longest?.untilHealed === true;

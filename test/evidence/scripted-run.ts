@@ -1,0 +1,129 @@
+// A measurement without a database: a script decides the fate of each request, and the real code concludes and reports.
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { exitCodeOf, printedDrills } from "../../src/cli/print-drills.ts";
+import { NOTHING_ASKED, objectiveOption } from "../../src/cli/objective-option.ts";
+import type { DrillResult } from "../../src/domain/drill.ts";
+import type { Mark, Operation } from "../../src/domain/history.ts";
+import { conclude } from "../../src/drills/conclude.ts";
+import { createEvidence } from "../../src/evidence/folder.ts";
+import { drillResultList } from "../../src/evidence/summary.ts";
+import { seededRandom } from "../../src/runtime/random.ts";
+import type { Sites } from "../../src/sites/contract.ts";
+import type { ClientKind, MeasureSettings } from "../../src/sites/yours/measurement.ts";
+import { questionOf } from "../../src/sites/yours/question.ts";
+
+export const DEADLINE_MS = 1_000;
+const START = "2026-03-01T14:05:00.000Z";
+
+export interface Request {
+  readonly profile: ClientKind;
+  readonly region: string;
+  readonly op: "append" | "read";
+  /** When it is due. */
+  readonly atMs: number;
+}
+
+/** Nothing: it succeeds after 5 ms. */
+export interface Fate {
+  readonly tookMs?: number;
+  readonly error?: string;
+  readonly message?: string;
+  /** Acknowledged, and missing from the read-back. */
+  readonly lost?: boolean;
+}
+
+export interface Script {
+  readonly lengthMs: number;
+  readonly ratePerSecond?: number;
+  readonly clients?: readonly ClientKind[];
+  readonly regions?: readonly string[];
+  readonly marks?: readonly (readonly ["fault" | "heal", number])[];
+  readonly objective?: string;
+  readonly fate: (request: Request) => Fate | undefined;
+  /** Further operations, such as a stale read. */
+  readonly more?: readonly Operation[];
+}
+
+export interface Reported {
+  readonly result: DrillResult;
+  readonly operations: readonly Operation[];
+  readonly exitCode: number;
+  readonly text: string;
+  readonly junit: string;
+  /** The page as a reader sees it: without tags, scripts and styles. */
+  readonly page: string;
+  readonly html: string;
+}
+
+const ns = (ms: number) => Math.round(ms * 1e6);
+
+function operationsOf(script: Script): Operation[] {
+  const { lengthMs, ratePerSecond = 10, clients = ["new-connection"], regions = ["here"] } = script;
+  const random = seededRandom(lengthMs);
+  const operations: Operation[] = [];
+  const stored: string[] = [];
+  for (const region of regions)
+    for (const profile of clients)
+      for (let atMs = random.next() * 10; atMs < lengthMs; atMs += 1000 / ratePerSecond) {
+        const op = random.next() < 0.7 ? "append" : "read";
+        const { tookMs = 5, error, message, lost = false } = script.fate({ profile, region, op, atMs }) ?? {};
+        const process = operations.length;
+        const id = `id-${process}`;
+        if (op === "append" && error === undefined && !lost) stored.push(id);
+        operations.push({
+          process,
+          region,
+          profile,
+          op,
+          ...(op === "append" ? { key: "journal", input: id } : { key: "unwritten" }),
+          scheduled: ns(atMs),
+          invoked: ns(atMs),
+          completed: ns(atMs + tookMs),
+          outcome: error === undefined ? "ok" : "fail",
+          ...(op === "read" && error === undefined ? { output: null } : {}),
+          ...(error === undefined ? {} : { error }),
+          ...(message === undefined ? {} : { errorMessage: message }),
+        });
+      }
+  const end = ns(lengthMs + 60_000);
+  const readBack = { op: "read", key: "journal", outcome: "ok", invoked: end, completed: end + 1 } as const;
+  return [...operations, { process: operations.length, ...readBack, output: stored }, ...(script.more ?? [])];
+}
+
+let runs = 0;
+
+export async function scriptedRun(evidenceRoot: string, script: Script): Promise<Reported> {
+  const { ratePerSecond = 10, clients = ["new-connection"], objective } = script;
+  const asked = objective === undefined ? NOTHING_ASKED : objectiveOption(objective);
+  const settings = { asked, clients, ratePerSecond, deadlineMs: DEADLINE_MS, replicas: [] };
+  const question = questionOf(settings as unknown as MeasureSettings, {}, [], []);
+  const spec = { scenario: "measure", site: null, load: question.load, seed: 1 };
+  runs += 1;
+  const about = { id: `run-${runs}`, planName: "postgres://app@db/shop", planText: "", start: START };
+  const evidence = await createEvidence(evidenceRoot, { ...about, spec, series: null });
+  const operations = operationsOf(script);
+  const marks = (script.marks ?? []).map(([mark, atMs]): Mark => ({ mark, at: ns(atMs), name: "told" }));
+  const lines = [{ history: "outlast/v1", origin: START, uncertaintyNs: 0 }, ...marks, ...operations];
+  await writeFile(evidence.historyPath, lines.map((line) => `${JSON.stringify(line)}\n`).join(""));
+  const machine = { versions: {}, cores: 2, kernel: "test", disks: [], links: [] };
+  const sites = {
+    planText: "",
+    question: () => question,
+    instruments: () => ({ ...machine, engineSource: null, linkDriver: null, relayLatenessMs: null }),
+    keepLogs: () => Promise.resolve([]),
+  } as unknown as Sites;
+  const known = { prediction: null, originNs: 0n, redundantAtMs: null, notReadBack: [] };
+  const result = await conclude({ sites, spec, evidence, evidenceRoot, ...known });
+  const list = drillResultList([result]);
+  const html = await readFile(join(evidence.folder, "report.html"), "utf8");
+  return {
+    result,
+    operations,
+    exitCode: exitCodeOf(list),
+    text: printedDrills(list, "text"),
+    junit: printedDrills(list, "junit"),
+    page: html.replaceAll(/<(script|style)[^>]*>.*?<\/\1>/gs, "").replaceAll(/(<[^>]*>\s*)+/g, " "),
+    html,
+  };
+}
