@@ -29,7 +29,7 @@ test("clients that ask rarely may be late by the time between two of their opera
   const rare = { ...good, spacingMs: 67 };
   assert.deepEqual(distrust({ ...rare, generatorLatenessMs: lateness(67) }), []);
   assert.match(distrust({ ...rare, generatorLatenessMs: lateness(68) })[0] ?? "", /tolerates 67 ms/);
-  assert.match(distrust({ ...rare, relayLatenessMs: lateness(67) })[0] ?? "", /more than 50.0 ms/);
+  assert.match(distrust({ ...rare, relayLatenessMs: lateness(67) })[0] ?? "", /tolerates 50 ms/);
   assert.match(distrust({ ...rare, generatorLatenessMs: lateness(67), marginMs: 100 })[0] ?? "", /20.0 ms/);
 });
 
