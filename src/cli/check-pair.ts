@@ -3,8 +3,9 @@ import { homedir } from "node:os";
 import { OutlastError } from "../domain/outcome.ts";
 import { pairFindings } from "../engines/postgresql/pair/findings.ts";
 import { lookAtDatabase } from "../engines/postgresql/pair/look-at.ts";
-import { parseTargetUrl, shownUrl } from "../engines/target-url.ts";
+import { shownUrl } from "../engines/target-url.ts";
 import { systemClock } from "../runtime/clock.ts";
+import { readConnectionString } from "./connection-string.ts";
 
 const say = (line: string) => void process.stdout.write(`${line}\n`);
 
@@ -13,12 +14,14 @@ const usage = (what: string, next: string): OutlastError =>
 
 /** Exit code 1 when something stands in the way. */
 export async function checkPair(texts: readonly string[]): Promise<void> {
-  const urls = texts.map(parseTargetUrl);
-  if (urls.length !== 2)
+  if (texts.length !== 2)
     throw usage(
-      `two databases are compared, and here ${urls.length === 1 ? "is 1" : `are ${urls.length}`}`,
-      "name both, each as postgres://HOST/DATABASE",
+      `two databases are compared, and here ${texts.length === 1 ? "is 1" : `are ${texts.length}`}`,
+      "name both, each as postgres://HOST/DATABASE or as a keyword string in quotes",
     );
+  const urls = texts.map((text, index) =>
+    readConnectionString(text, `connection string ${index + 1} of --pair`),
+  );
   const other = urls.find(({ scheme }) => scheme !== "postgres" && scheme !== "postgresql");
   if (other !== undefined)
     throw usage(`${shownUrl(other)} is no PostgreSQL`, "name both, each as postgres://HOST/DATABASE");

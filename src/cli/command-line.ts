@@ -3,6 +3,7 @@ import { Command, CommanderError } from "commander";
 import { OutlastError } from "../domain/outcome.ts";
 import { levelPrefix } from "../runtime/service-manager.ts";
 import { refuseElsewhere } from "./refuse-elsewhere.ts";
+import { usageMessage, withoutArguments } from "./unquoted-input.ts";
 import { VERBS } from "./verbs.ts";
 import { version } from "./version.ts";
 
@@ -21,7 +22,8 @@ for (const stream of [process.stdout, process.stderr])
       );
   });
 
-function report(error: unknown): number {
+function report(error: unknown, argv: readonly string[]): number {
+  const tell = (lines: string) => writeError(withoutArguments(lines, argv));
   if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
   if (error instanceof OutlastError) {
     const { code, what, where, next } = error.failure;
@@ -34,18 +36,14 @@ function report(error: unknown): number {
 }
 
 /** Of a service each line is one entry of the journal. */
-const tell = (lines: string): void =>
+const writeError = (lines: string): void =>
   void process.stderr.write(lines.replaceAll(/^(?=.)/gm, levelPrefix(2, "error")));
 
 /** Errors of usage like all others: what, where, what next. */
 function tellsUsage(command: Command, words: string): Command {
   command.exitOverride().configureOutput({
     outputError: (text, write) => {
-      const what = text
-        .replace(/^error: /, "")
-        .trim()
-        .replaceAll("\n", " ");
-      write(`outlast: USAGE ${what}\nat: ${words}\ndo: see '${words} --help'\n`);
+      write(`outlast: USAGE ${usageMessage(text)}\nat: ${words}\ndo: see '${words} --help'\n`);
     },
   });
   for (const sub of command.commands) tellsUsage(sub, `${words} ${sub.name()}`);
@@ -90,6 +88,6 @@ export async function commandLine(argv: readonly string[], platform = process.pl
   try {
     return await main(argv, platform);
   } catch (error) {
-    return report(error);
+    return report(error, argv);
   }
 }

@@ -4,13 +4,19 @@ import type { Application } from "../domain/application.ts";
 import { OutlastError } from "../domain/outcome.ts";
 import type { Target } from "../engines/contract.ts";
 import { openTargetFor, TARGET_SCHEMES } from "../engines/table.ts";
-import { parseTargetUrl, shownUrl } from "../engines/target-url.ts";
+import { shownUrl } from "../engines/target-url.ts";
 import type { NamedTarget } from "../load/read-back-target.ts";
 import { parseApplication } from "../plan/application.ts";
 import { readText } from "../runtime/files.ts";
+import { readConnectionString } from "./connection-string.ts";
 
-async function openTarget(text: string, run: string, application: Application | null): Promise<Target> {
-  const url = parseTargetUrl(text);
+async function openTarget(
+  text: string,
+  run: string,
+  application: Application | null,
+  where?: string,
+): Promise<Target> {
+  const url = readConnectionString(text, where);
   const open = await openTargetFor(url.scheme);
   if (open !== null) {
     const about = application === null ? {} : { application };
@@ -47,8 +53,11 @@ export async function openTargets(
     asked.application === null ? null : parseApplication(asked.application, "--application");
   const target = stack.use(await openTarget(asked.target, asked.run, application));
   const replicas: NamedTarget[] = [];
-  for (const { name, target: at } of asked.replicas)
-    replicas.push({ name, target: stack.use(await openTarget(at, asked.run, application)) });
+  for (const [index, { name, target: at }] of asked.replicas.entries())
+    replicas.push({
+      name,
+      target: stack.use(await openTarget(at, asked.run, application, `--replica number ${index + 1}`)),
+    });
   return { target, replicas };
 }
 

@@ -1,23 +1,37 @@
-// Options of a connection, as every test client takes them: names it does not know are refused, files are read once.
+// Reads the values of connection options, and refuses those that are invalid or cannot be honoured.
 import { readFile } from "node:fs/promises";
 import { OutlastError } from "../domain/outcome.ts";
-import { didYouMean } from "../domain/suggest.ts";
 import { withoutMark } from "../runtime/text-encoding.ts";
-import { shownUrl, type TargetUrl } from "./target-url.ts";
 
 export const refusedOption = (what: string, where: string, next: string): OutlastError =>
   new OutlastError({ code: "TARGET_OPTION", definite: true, what, where, next }, 2);
 
+/** For an option that protects the connection: ignoring it would give less than the user asked for. */
+export const unsupportedOption = (option: string, where: string, next = "remove the option"): OutlastError =>
+  refusedOption(`Outlast cannot honour ${option}`, where, next);
+
 /** Throws TARGET_OPTION (exit 2). */
-export function onlyOptions(url: TargetUrl, known: readonly string[]): void {
-  for (const name of url.options.keys())
-    if (!known.includes(name))
-      throw refusedOption(
-        `the URL's option "${name}" is not known${didYouMean(name, known)}`,
-        shownUrl(url),
-        `behind "?" can stand: ${known.join(", ")}`,
-      );
+export function oneOf<T extends string>(name: string, value: string, known: readonly T[], where: string): T {
+  const found = known.find((one) => one === value);
+  if (found !== undefined) return found;
+  throw refusedOption(`${name} is "${value}"`, where, `use one of: ${known.join(", ")}`);
 }
+
+/** A name without a value means true. Throws TARGET_OPTION (exit 2). */
+export function flagOf(name: string, value: string, where: string): boolean {
+  if (/^(?:|1|t|true|on|yes)$/i.test(value)) return true;
+  if (/^(?:0|f|false|off|no)$/i.test(value)) return false;
+  throw refusedOption(`${name} is "${value}"`, where, "use true or false");
+}
+
+/** In milliseconds; 0: no limit. Throws TARGET_OPTION (exit 2). */
+export function timeoutOf(name: string, seconds: string, where: string): number {
+  if (/^\s*-?\d+(?:\.\d+)?\s*$/.test(seconds))
+    return Math.min(Math.max(0, Math.ceil(Number(seconds) * 1_000)), 2 ** 31 - 1);
+  throw refusedOption(`${name} is "${seconds}"`, where, "use a number of seconds");
+}
+
+export const TLS_VERSIONS = ["TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"] as const;
 
 /** Throws TARGET_FILE (exit 2). `what`: "the authority's certificate (ETCDCTL_CACERT)". */
 export async function optionFile(path: string, what: string, where: string): Promise<Buffer> {

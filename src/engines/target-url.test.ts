@@ -22,6 +22,8 @@ test("hosts, ports, IPv6, socket folders and options as people write them", () =
 test("a password may hold signs that should have been escaped, and half an escape", () => {
   assert.equal(parseTargetUrl("mysql://app:p@ss:w%rd@db/shop").password, "p@ss:w%rd");
   assert.equal(parseTargetUrl("mysql://app:p%40ss@db/shop").password, "p@ss");
+  assert.equal(parseTargetUrl("postgres://app:p?s#s@db/shop").password, "p?s#s");
+  assert.equal(parseTargetUrl("postgres://db:5432?user=me@example").user, "me@example");
 });
 
 test("what is not a URL is refused in words that hold no password", () => {
@@ -30,7 +32,7 @@ test("what is not a URL is refused in words that hold no password", () => {
     "db.example.com",
     "postgres://app:secret@db:99999/shop",
     "postgres://app:sec/ret@db/shop",
-    "postgres://app:sec#ret@db/shop",
+    "postgres://app:sec/r#et@db/shop",
     "postgres://sec:123/ret@db/shop",
     `postgres://app:secret@${"h,".repeat(40)}h/x`,
     `postgres://app:secret@db/${"x".repeat(5_000)}`,

@@ -52,11 +52,15 @@ const schedule = z
 
 const ADDRESS = /^[a-zA-Z][a-zA-Z0-9+]*:\/\/\S+$/;
 const WITH_PASSWORD = /^[^/]*\/\/[^/@]*:[^/@]*@/;
-const source = text(
-  'the database\'s address such as "postgres://backup@db.example.test/postgres"',
-  (value) => ADDRESS.test(value) && !WITH_PASSWORD.test(value),
-  { pattern: ADDRESS.source, not: { pattern: WITH_PASSWORD.source } },
-);
+/** It does not quote the input, which may hold a password. */
+const NOT_A_SOURCE = {
+  error:
+    'expected the database\'s address such as "postgres://backup@db.example.test/postgres", without a password',
+};
+const source = z
+  .string(NOT_A_SOURCE)
+  .refine((value) => ADDRESS.test(value) && !WITH_PASSWORD.test(value), NOT_A_SOURCE)
+  .meta({ pattern: ADDRESS.source, not: { pattern: WITH_PASSWORD.source } });
 const QUESTION = /^[^:]+:\s*\S/;
 const questions = z
   .array(text(QUERY, (value) => QUESTION.test(value), { pattern: QUESTION.source }))

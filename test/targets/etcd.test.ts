@@ -12,8 +12,8 @@ import { type EtcdServer, PASSWORD, startEtcdServer } from "./etcd-server.ts";
 import { allIds, done, targetSuite } from "./suite.ts";
 
 const soon = (ms = 10_000) => AbortSignal.timeout(ms);
-const opened = (url: string, env: Readonly<Record<string, string>> = {}) =>
-  openEtcdTarget({ url: parseTargetUrl(url), run: "own1", env, home: "/nonexistent" });
+const opened = async (url: string, env: Readonly<Record<string, string>> = {}) =>
+  await openEtcdTarget({ url: parseTargetUrl(url), run: "own1", env, home: "/nonexistent" });
 
 targetSuite("etcd", openEtcdTarget, () => startEtcdServer(`127.${NET}.71.1`, { users: true }));
 

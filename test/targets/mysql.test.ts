@@ -39,8 +39,11 @@ describe("MySQL, what is its own", () => {
   });
   after(() => server?.[Symbol.asyncDispose]());
   const soon = () => AbortSignal.timeout(10_000);
-  const opened = (url: string, more: { home?: string; env?: Record<string, string>; run?: string } = {}) =>
-    openMysqlTarget({ url: parseTargetUrl(url), run: "own1", env: {}, home: "/nonexistent", ...more });
+  const opened = async (
+    url: string,
+    more: { home?: string; env?: Record<string, string>; run?: string } = {},
+  ) =>
+    await openMysqlTarget({ url: parseTargetUrl(url), run: "own1", env: {}, home: "/nonexistent", ...more });
   const failureOf = (outcome: Outcome<unknown>) => {
     assert.notEqual(outcome.kind, "done");
     return outcome.kind === "done" ? assert.fail() : outcome.failure;
@@ -170,7 +173,7 @@ describe("MySQL, what is its own", () => {
       "place=here",
       "ssl-mode=yes",
       "ssl-capath=/x",
-      "sslaccept=strict",
+      "sslaccept=lax",
       "ssl-ca=/nonexistent",
     ])
       await assert.rejects(opened(`mysql://app:secret@${server.host}/?${query}`), (cause: OutlastError) => {

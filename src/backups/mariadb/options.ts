@@ -2,10 +2,12 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Place, Reach } from "../../engines/mariadb/target/reach.ts";
+import { TLS_VERSIONS } from "../../engines/target-option.ts";
 import { OWNER_ONLY } from "../../runtime/files.ts";
 
 /** In quotes a "#" is no comment. */
-const quoted = (text: string): string => `"${text.replaceAll("\\", "\\\\").replaceAll('"', '\\"')}"`;
+const quoted = (text: string): string =>
+  `"${text.replaceAll("\\", "\\\\").replaceAll('"', '\\"').replaceAll("\n", "\\n")}"`;
 
 /** `isPlain`: the server there has no TLS. Comes to the option that names the file, which has to be a tool's first. */
 export async function writeOptions(
@@ -20,11 +22,16 @@ export async function writeOptions(
     `user=${quoted(reach.user)}`,
     `password=${quoted(reach.password)}`,
     ...(at.kind === "socket"
-      ? [`socket=${quoted(at.file)}`]
+      ? [`socket=${quoted(at.file)}`, "host=localhost", "protocol=socket"] // or MYSQL_HOST would win
       : [`host=${quoted(at.host)}`, `port=${at.port}`, "protocol=tcp"]),
     ...(tls === null ? ["skip-ssl"] : ["ssl"]),
     tls?.rejectUnauthorized === true ? "ssl-verify-server-cert" : "skip-ssl-verify-server-cert",
   ];
+  if (tls?.minVersion !== undefined) {
+    const { minVersion, maxVersion = minVersion } = tls;
+    const versions = TLS_VERSIONS.filter((version) => version >= minVersion && version <= maxVersion);
+    lines.push(`tls-version=${versions.map((version) => version.replace(/v1$/, "v1.0")).join(",")}`);
+  }
   for (const name of ["ca", "cert", "key"] as const) {
     const text = tls?.[name];
     if (text === undefined) continue;

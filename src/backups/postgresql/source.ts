@@ -1,21 +1,15 @@
 // The PostgreSQL that is backed up, reached as its own tools reach it. Its password goes through the environment, never over a command line.
 import type pg from "pg";
-import { type Failure, OutlastError } from "../../domain/outcome.ts";
+import { type Failure, OutlastError, orThrow } from "../../domain/outcome.ts";
 import type { TakeTask } from "../contract.ts";
-import { hostsInTurn } from "../../engines/first-host.ts";
 import { failureOf } from "../../engines/postgresql/target/answers.ts";
-import {
-  destroy,
-  type Dialled,
-  dialHost,
-  plainHosts,
-  type Reach,
-  reachOf,
-} from "../../engines/postgresql/target/connect.ts";
+import { destroy, dialerOf } from "../../engines/postgresql/target/connect.ts";
+import { PORT, type Reach, reachOf } from "../../engines/postgresql/target/reach.ts";
 import { shownUrl, type TargetHost, type TargetUrl } from "../../engines/target-url.ts";
 import { inTurn } from "../../runtime/in-turn.ts";
 import { within } from "../../runtime/within.ts";
 import type { Tablespace } from "./staged-copy.ts";
+import { pinnedUrl, type ToolConnection, toolConnection } from "./tool-connection.ts";
 
 export interface Facts {
   /** Its own identity, which every copy of it shares. */
@@ -44,9 +38,9 @@ export interface Session extends Disposable {
 }
 
 export interface Source extends Session {
-  /** For people, and for `--dbname` of PostgreSQL's tools, which find the password in their environment. */
+  /** For messages. */
   readonly place: string;
-  readonly env: Readonly<Record<string, string>>;
+  readonly tool: ToolConnection;
   readonly facts: Facts;
   /** The task's address, with only the host that answered. */
   readonly url: TargetUrl;
@@ -71,7 +65,8 @@ const ANSWER_MS = 30_000;
 type SourceTask = Pick<TakeTask, "url" | "env" | "home" | "signal">;
 
 /** The driver's own message for a missing password names neither the cause nor a remedy. */
-function explainPassword(failure: Failure): Failure {
+function explain(cause: unknown, where: string): Failure {
+  const failure = failureOf(cause, false, where, "PostgreSQL");
   const isMissing = failure.what.includes("client password must be");
   if (!isMissing && failure.code !== "SQLSTATE_28P01") return failure;
   return {
@@ -81,22 +76,8 @@ function explainPassword(failure: Failure): Failure {
   };
 }
 
-async function dial(reach: Reach, where: string, signal: AbortSignal) {
-  const plain = plainHosts();
-  const dialled = await hostsInTurn(reach.hosts).first<Dialled & { readonly host: TargetHost }>(
-    async (host, ending) => {
-      try {
-        return { kind: "done", value: { ...(await dialHost(reach, host, plain, ending)), host } };
-      } catch (cause) {
-        return { kind: "failed", failure: explainPassword(failureOf(cause, false, where, "PostgreSQL")) };
-      }
-    },
-    ({ client }) => destroy(client),
-    signal,
-  );
-  if (dialled.kind !== "done") throw new OutlastError(dialled.failure);
-  return dialled.value;
-}
+const dial = async (reach: Reach, where: string, signal: AbortSignal) =>
+  orThrow(await dialerOf(reach, where, explain)(signal));
 
 /** One connection, to the first host that answers. Throws what the server says against it. */
 export async function dialDatabase({ url, env, home, signal }: SourceTask): Promise<pg.Client> {
@@ -135,25 +116,34 @@ export const hasSqlState = (cause: unknown, state: string): boolean =>
 /** Throws what the server says against it. */
 export async function openSource({ url, env, home, signal }: SourceTask): Promise<Source> {
   const reach = await reachOf({ url, run: "backup", env, home });
-  const { client, host } = await within(ANSWER_MS, signal, (bounded) => dial(reach, shownUrl(url), bounded));
+  const { client, server } = await within(ANSWER_MS, signal, (bounded) =>
+    dial(reach, shownUrl(url), bounded),
+  );
   // Of several hosts, every further connection and pg_basebackup must reach the one that was chosen here.
-  const chosen = url.hosts.length > 1 ? { ...url, hosts: [host] } : url;
+  const chosen = pinnedUrl(url, reach, server);
   const place = shownUrl(chosen);
   using opened = new DisposableStack();
   const session = opened.use(sessionOf(client, place, signal));
   type Row = Omit<Facts, "version"> & { readonly version: number };
   const { version, ...facts } = await askRow<Row>(session, FACTS);
-  const password = url.password ?? url.options.get("password") ?? env["PGPASSWORD"];
+  const tool = toolConnection(url, reach, server);
   opened.move();
   return {
     ...session,
     place,
     url: chosen,
-    host,
-    env: { LC_ALL: "C", ...(password === undefined ? {} : { PGPASSWORD: password }) },
+    host: server,
+    tool,
     facts: { ...facts, version: `${Math.floor(version / 10_000)}.${version % 10_000}` },
-    async connect({ host: to = host, replication = false }) {
-      const further: Reach = { ...reach, hosts: [to], replication, applicationName: "outlast_backup" };
+    async connect({ host: to, replication = false }) {
+      const further: Reach = {
+        ...reach,
+        servers: [to === undefined ? server : { host: to.host, port: to.port ?? PORT, address: null }],
+        // The server is chosen: a standby's upstream must not be refused for being a primary.
+        session: null,
+        replication,
+        applicationName: "outlast_backup",
+      };
       const dialled = await within(ANSWER_MS, signal, (bounded) => dial(further, place, bounded));
       return sessionOf(dialled.client, place, signal);
     },

@@ -90,7 +90,7 @@ async function copy(task: CopyTask): Promise<BackupRecord> {
   const { cluster, version, admin, tablespaces } = source.facts;
   const argv = [
     programs["pg_basebackup"] ?? "pg_basebackup",
-    `--dbname=${source.place}`,
+    `--dbname=${source.tool.conninfo}`,
     "--no-password",
     `--label=outlast ${id}`,
     "--wal-method=fetch",
@@ -121,8 +121,8 @@ async function copy(task: CopyTask): Promise<BackupRecord> {
     );
   const copying =
     tablespaces.length === 0
-      ? keep({ argv: [...argv, "--pgdata=-", "--format=tar"], env: source.env })
-      : staged(argv, source.env, tablespaces, task, keep);
+      ? keep({ argv: [...argv, "--pgdata=-", "--format=tar"], env: source.tool.env })
+      : staged(argv, source.tool.env, tablespaces, task, keep);
   const kept = await copying
     .catch((cause: unknown) => {
       throw cause instanceof OutlastError ? inWords(cause, source.place, REFUSALS) : cause;

@@ -16,7 +16,6 @@ import { protectionOf } from "../../backups/kept-from-deletion.ts";
 import { readOnlyStanza } from "../../backups/pgbackrest/repository.ts";
 import type { BackupSpec, Query, RepositoryPlace } from "../../domain/backup.ts";
 import { OutlastError } from "../../domain/outcome.ts";
-import { parseTargetUrl } from "../../engines/target-url.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
 import { parseDurationMs } from "../../plan/units.ts";
 import { interruption } from "../../runtime/process.ts";
@@ -33,6 +32,7 @@ import {
   repositoryOptions,
   say,
 } from "../backup-options.ts";
+import { readConnectionString } from "../connection-string.ts";
 import { changesOf, listingJson, listingLines, size } from "../backup-listing.ts";
 import { refusal } from "../restore-words.ts";
 import { cacheFolder } from "../folders.ts";
@@ -91,7 +91,7 @@ async function sourceOf(address: string | undefined, meant: Meant) {
       },
       2,
     );
-  const url = parseTargetUrl(text);
+  const url = readConnectionString(text);
   return {
     ...meant,
     url,

@@ -5,6 +5,7 @@ import { Argument, Command, InvalidArgumentError, Option } from "commander";
 import pc from "picocolors";
 import { stringify } from "yaml";
 import type { DrillResult } from "../../domain/drill.ts";
+import { maskPasswords } from "../../domain/mask-passwords.ts";
 import { orThrow } from "../../domain/outcome.ts";
 import { finishDrill, runDrill } from "../../drills/run-drill.ts";
 import { FILES } from "../../evidence/folder.ts";
@@ -103,6 +104,7 @@ async function measure(url: string, options: Options, command: Command): Promise
     options.listen === undefined
       ? null
       : stack.use(await (await severalPlaces()).startFirst(options.listen, options.wait, settings, say));
+  const commands = [options.fault ?? "", options.heal ?? "", url];
   const heard = others === null ? listen : bothHeard(listen, others.listen);
   const live = liveOutput((line) => process.stderr.write(line));
   const result = await runDrill(
@@ -111,7 +113,7 @@ async function measure(url: string, options: Options, command: Command): Promise
       settingsText: stringify({ measure: settings }),
       target,
       replicas,
-      exercise: exerciseFrom(options, heard, clock, say),
+      exercise: exerciseFrom(options, heard, clock, (line) => say(maskPasswords(line, commands))),
       others,
       machine: machine(),
       clock,
@@ -203,7 +205,12 @@ async function clean(
 
 /** Nothing was asked: then it is enough that the figures are known. */
 const measured = ({ status }: DrillResult): number =>
-  status.conclusive && status.recoveryTimeMs.worst !== null && status.lostAcknowledgedWrites !== null ? 0 : 5;
+  status.conclusive &&
+  status.rtoMs !== null &&
+  status.recoveryTimeMs.worst !== null &&
+  status.lostAcknowledgedWrites !== null
+    ? 0
+    : 5;
 
 function seconds(text: string): number {
   const ms = /^\d+(\.\d+)?$/.test(text) ? Number(text) * 1_000 : parseDurationMs(text);
@@ -212,7 +219,7 @@ function seconds(text: string): number {
 }
 
 function replica(text: string, before: Options["replica"]): Options["replica"] {
-  const [, name, url] = /^([a-z0-9][a-z0-9-]{0,29})=(.+)$/i.exec(text) ?? [];
+  const [, name, url] = /^([a-z0-9][a-z0-9-]{0,29})=(.+)$/is.exec(text) ?? [];
   if (name === undefined || url === undefined) throw new InvalidArgumentError("expected NAME=URL");
   if (before.some((one) => one.name === name)) throw new InvalidArgumentError(`${name} is named twice`);
   return [...before, { name, target: url }];
@@ -238,7 +245,10 @@ export function build(): Command {
   return new Command("measure")
     .enablePositionalOptions()
     .description("how long is a database away, and what is lost, while you lose something of it?")
-    .argument("<url>", "as for its own client: postgres://app@db.example.com/shop")
+    .argument(
+      "<url>",
+      "connection string: postgres://app@db.example.com/shop, 'host=db dbname=shop', or a JDBC URL",
+    )
     .option("--rate <n>", "operations per second, of each kind of client", numberFrom(0.1, 5_000), 20)
     .option(
       "--deadline <ms>",
@@ -256,7 +266,11 @@ export function build(): Command {
         .argParser(replica)
         .default([], "none"),
     )
-    .option("--objective <text>", "'recovery 30s, loss 0': decides the exit code", objectiveOption)
+    .option(
+      "--objective <text>",
+      "decide the exit code, as in 'recovery 30s, loss 0'; add 'pools' to limit connection pools too",
+      objectiveOption,
+    )
     .option("--fault <command>", "run by Outlast; without it you tell of the fault, or nobody")
     .option("--heal <command>", "undoes the fault, also when Outlast is interrupted or dies")
     .option("--before <duration>", "with --fault: clients before it", seconds, 5)

@@ -13,6 +13,7 @@ import { systemClock as clock } from "../../runtime/clock.ts";
 import { interruption } from "../../runtime/process.ts";
 import { agreed } from "../agreed.ts";
 import { here, say } from "../backup-options.ts";
+import { readConnectionString } from "../connection-string.ts";
 import { asJson, tellDifferences, tellDone, tellUndone } from "../put-back-words.ts";
 
 interface Options {
@@ -63,7 +64,7 @@ async function asked(options: Options, signal: AbortSignal): Promise<void> {
       "outlast put-back",
       "name --from, the folder that 'outlast restore' has filled, or --undo, the record of what was put back",
     );
-  const url = parseTargetUrl(into);
+  const url = readConnectionString(into, "--into");
   const driver = await rowsDriverOf(url.scheme);
   const task: RowsTask = { ...here(), url, signal, progress: say };
   if (record !== undefined) {

@@ -1,10 +1,9 @@
 // Where an etcd is and who asks, as etcdctl's users know it: the URL first, then the variables of etcdctl.
 import type { Tls } from "../../../protocols/tcp/dial.ts";
 import type { TargetOptions } from "../../contract.ts";
-import { onlyOptions, optionFile, refusedOption } from "../../target-option.ts";
+import { optionFile, refusedOption } from "../../target-option.ts";
 import { parseTargetUrl, shownUrl, type TargetHost } from "../../target-url.ts";
 
-const OPTIONS = ["cacert", "cert", "key", "insecure-skip-tls-verify"] as const;
 const PORT = 2379;
 
 export interface EtcdHost {
@@ -22,10 +21,9 @@ export interface EtcdReach {
 /** Throws OutlastError (exit 2). */
 export async function etcdReach({ url, env }: TargetOptions): Promise<EtcdReach> {
   const where = shownUrl(url);
-  onlyOptions(url, OPTIONS);
   if (url.path !== "")
     throw refusedOption("etcd has no databases to choose from", where, `leave out "/${url.path}"`);
-  const named = (option: (typeof OPTIONS)[number]) => {
+  const named = (option: "cacert" | "cert" | "key" | "insecure-skip-tls-verify") => {
     const variable = `ETCDCTL_${option.toUpperCase().replaceAll("-", "_")}`;
     const value = url.options.get(option) || env[variable];
     return value ? { value, what: `the file of ${option} (${variable})` } : null;
@@ -71,7 +69,7 @@ function endpointsOf(
   const hosts = parts.map((part) => part.replace(/^https?:\/\//, "").replace(/\/$/, ""));
   if (hosts.some((host) => !/^[^/@?#]+$/.test(host)))
     throw refusedOption("ETCDCTL_ENDPOINTS is not a list of HOST:PORT", where, "name the hosts in the URL");
-  return { hosts: parseTargetUrl(`etcd://${hosts.join(",")}`).hosts, secure };
+  return { hosts: parseTargetUrl(`etcd://${hosts.join(",")}`, "ETCDCTL_ENDPOINTS").hosts, secure };
 }
 
 /** ETCDCTL_USER is "name:password", or "name" with ETCDCTL_PASSWORD. */
@@ -82,6 +80,12 @@ function loginOf(
   where: string,
 ): EtcdReach["login"] {
   const [, told = "", toldPassword] = /^([^:]*)(?::(.*))?$/s.exec(env["ETCDCTL_USER"] ?? "") ?? [];
+  if (password && user === null && told === "")
+    throw refusedOption(
+      "the URL has a password but no user",
+      where,
+      "write etcd://USER@HOST, or set ETCDCTL_USER",
+    );
   const name = user ?? (told === "" ? null : told);
   if (name === null) return null;
   const known = password ?? env["ETCDCTL_PASSWORD"] ?? (name === told ? toldPassword : undefined);

@@ -217,7 +217,7 @@ function open(reach: Reach, place: Place, tls: SslOptions | null): Wire {
     password: reach.password,
     ...(reach.database === null ? {} : { database: reach.database }),
     ...(tls === null ? {} : { ssl: tls }),
-    connectTimeout: 0, // the caller's signal bounds it
+    connectTimeout: reach.connectTimeoutMs, // the caller's signal bounds it too
     charset: "utf8mb4_general_ci",
     supportBigNumbers: true,
     flags: ["-LOCAL_FILES"], // no server may ask for a file of ours

@@ -1,12 +1,21 @@
-// Where and how to connect: the URL, then ~/.my.cnf, then the variables of MySQL's and MariaDB's own clients, with their words
-// for TLS. Names are taken as people write them: ssl-mode, ssl_mode and sslMode are one.
+// Resolves a MySQL URL to servers, account and TLS settings: the URL first, then ~/.my.cnf, then the variables of the mysql client.
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { SslOptions } from "mysql2";
 import { OutlastError } from "../../../domain/outcome.ts";
 import { readWritten } from "../../../runtime/files.ts";
 import type { TargetOptions } from "../../contract.ts";
+import {
+  flagOf,
+  oneOf,
+  refusedOption,
+  timeoutOf,
+  TLS_VERSIONS,
+  unsupportedOption,
+} from "../../target-option.ts";
+import { portOf } from "../../target-syntax.ts";
 import { shownUrl, type TargetUrl } from "../../target-url.ts";
+import { plainName, UNSUPPORTED } from "./dialect.ts";
 import { type OptionFile, parseOptionFile } from "./option-file.ts";
 
 const PORT = 3306;
@@ -29,11 +38,16 @@ export interface Reach {
   readonly tls: SslOptions | null;
   /** TLS where the server has it. */
   readonly plainToo: boolean;
+  /** For each server; 0: no limit. */
+  readonly connectTimeoutMs: number;
   /** "!include" lines of ~/.my.cnf: what they name is not known here. */
   readonly notRead: readonly string[];
 }
 
-type Mode = "disabled" | "preferred" | "required" | "verify-ca" | "verify-identity";
+/** From the weakest to the strongest. */
+const STRENGTHS = ["disabled", "preferred", "required", "verify-ca", "verify-identity"] as const;
+type Mode = (typeof STRENGTHS)[number];
+type Given = ReadonlyMap<string, string>;
 
 /** MySQL's words, and MariaDB's. */
 const MODES: Readonly<Record<string, Mode>> = {
@@ -47,11 +61,6 @@ const MODES: Readonly<Record<string, Mode>> = {
   "verify-full": "verify-identity",
 };
 
-/** Of ssl…, skip-ssl and tls…: what is not here is refused, because nobody may believe in a protection that is not there. */
-const TLS_OPTIONS = ["sslmode", "ssl", "skipssl", "sslca", "sslcert", "sslkey", "sslverifyservercert"];
-
-const plainName = (name: string): string => name.toLowerCase().replaceAll(/[-_]/g, "");
-
 const refused = (code: string, what: string, where: string, next: string, cause?: unknown): OutlastError =>
   new OutlastError({ code, definite: true, what, where, next, ...(cause === undefined ? {} : { cause }) }, 2);
 
@@ -64,10 +73,8 @@ async function ownOptionFile(home: string): Promise<OptionFile> {
   return parseOptionFile(await readWritten(path));
 }
 
-const isOn = (value: string): boolean => !/^(?:0|off|false|no)$/i.test(value);
-
 /** As the clients: an authority that is named is asked, unless the mode says otherwise. */
-function modeOf(given: ReadonlyMap<string, string>, where: string): Mode {
+function modeOf(given: Given, where: string): Mode {
   const named = given.get("sslmode");
   if (named !== undefined) {
     const mode = MODES[named.toLowerCase().replaceAll("_", "-")];
@@ -79,15 +86,34 @@ function modeOf(given: ReadonlyMap<string, string>, where: string): Mode {
       "one of: DISABLED, PREFERRED, REQUIRED, VERIFY_CA, VERIFY_IDENTITY",
     );
   }
-  const ssl = given.get("ssl");
-  if (given.has("skipssl") || (ssl !== undefined && !isOn(ssl))) return "disabled";
-  const verified = given.get("sslverifyservercert");
-  if (verified !== undefined && isOn(verified)) return "verify-identity";
+  const flag = (name: string) => {
+    const value = given.get(plainName(name));
+    return value === undefined ? undefined : flagOf(name, value, where);
+  };
+  if (flag("skip-ssl") || flag("ssl") === false) return "disabled";
+  if (flag("ssl-verify-server-cert")) return "verify-identity";
   if (given.has("sslca")) return "verify-ca";
-  return ssl === undefined ? "preferred" : "required";
+  return flag("ssl") ? "required" : "preferred";
 }
 
-async function tlsOf(mode: Mode, given: ReadonlyMap<string, string>, where: string): Promise<SslOptions> {
+/** The option file can strengthen what the URL implies, but it cannot weaken it or override the URL's ssl-mode. */
+function modeOfBoth(own: Given, both: Given, where: string): Mode {
+  const asked = modeOf(own, where);
+  if (own.has("sslmode") || asked === "disabled") return asked;
+  const merged = modeOf(both, where);
+  return asked !== "preferred" && STRENGTHS.indexOf(asked) > STRENGTHS.indexOf(merged) ? asked : merged;
+}
+
+function versionsOf(list: string, where: string): Pick<SslOptions, "minVersion" | "maxVersion"> {
+  const named = list.split(",").filter((version) => version !== "");
+  const versions = named
+    .map((version) => oneOf("tls-version", version.trim().replace("v1.0", "v1"), TLS_VERSIONS, where))
+    .toSorted();
+  const [minVersion, maxVersion] = [versions[0], versions.at(-1)];
+  return minVersion === undefined || maxVersion === undefined ? {} : { minVersion, maxVersion };
+}
+
+async function tlsOf(mode: Mode, given: Given, where: string): Promise<SslOptions> {
   const read = async (option: string): Promise<string | undefined> => {
     const path = given.get(option);
     if (path === undefined || path === "") return undefined;
@@ -98,10 +124,13 @@ async function tlsOf(mode: Mode, given: ReadonlyMap<string, string>, where: stri
       throw refused("TARGET_FILE", what, where, "name a file that is there and that you may read", cause);
     }
   };
+  const unsupported = UNSUPPORTED.find((name) => given.get(plainName(name)));
+  if (unsupported !== undefined) throw unsupportedOption(`${unsupported} in ~/.my.cnf`, where);
   const [ca, cert, key] = [await read("sslca"), await read("sslcert"), await read("sslkey")];
   return {
     rejectUnauthorized: mode.startsWith("verify"),
     verifyIdentity: mode === "verify-identity",
+    ...versionsOf(given.get("tlsversion") ?? "", where),
     ...(ca === undefined ? {} : { ca }),
     ...(cert === undefined ? {} : { cert }),
     ...(key === undefined ? {} : { key }),
@@ -129,7 +158,7 @@ function sessionOf(text: string, where: string): readonly string[] {
   if (wrong === undefined) return variables.filter((one) => one !== "");
   throw refused(
     "TARGET_OPTION",
-    `sessionVariables has "${wrong}"`,
+    `entry ${variables.indexOf(wrong) + 1} of sessionVariables is not NAME=VALUE`,
     where,
     "write NAME=VALUE,NAME='WORDS', without commas in them",
   );
@@ -139,21 +168,19 @@ function sessionOf(text: string, where: string): readonly string[] {
 export async function reachOf({ url, env, home }: TargetOptions): Promise<Reach> {
   const where = shownUrl(url);
   const file = await ownOptionFile(home);
-  const given = new Map<string, string>();
-  for (const [name, value] of [...file.options, ...url.options]) given.set(plainName(name), value);
-  const unknown = [...url.options.keys()].find(
-    (name) => /^(?:skip.?)?(?:ssl|tls)/i.test(name) && !TLS_OPTIONS.includes(plainName(name)),
-  );
-  if (unknown !== undefined)
-    throw refused(
-      "TARGET_OPTION",
-      `"${unknown}" is not known here`,
-      where,
-      "for TLS there are ssl-mode, ssl-ca, ssl-cert and ssl-key",
-    );
+  const byPlainName = (options: Given): Given =>
+    new Map([...options].map(([name, value]) => [plainName(name.replace(/^loose-/, "")), value]));
+  const own = byPlainName(url.options);
+  const given = new Map([...byPlainName(file.options), ...own]);
   const option = (name: string, variable: string): string | undefined =>
     given.get(name) || env[variable] || undefined;
-  const port = Number(option("port", "MYSQL_TCP_PORT") ?? PORT);
+  const port = portOf(option("port", "MYSQL_TCP_PORT") ?? String(PORT));
+  if (port === null)
+    throw refusedOption(
+      "the port in ~/.my.cnf or MYSQL_TCP_PORT is invalid",
+      where,
+      "use a number from 1 to 65535",
+    );
   const host = option("host", "MYSQL_HOST");
   const socket = option("socket", "MYSQL_UNIX_PORT");
   const [first, ...rest] = url.hosts.map(
@@ -162,9 +189,14 @@ export async function reachOf({ url, env, home }: TargetOptions): Promise<Reach>
         ? { kind: "socket", file: one.host }
         : { kind: "address", host: one.host || "localhost", port: one.port ?? port },
   );
-  const unnamed = first === undefined && host === undefined;
-  const bySocket = socket !== undefined && (url.options.has("socket") || unnamed);
-  const mode = modeOf(given, where);
+  const asked = own.get("protocol")?.toLowerCase();
+  const protocol = asked === undefined ? null : oneOf("protocol", asked, ["tcp", "socket"], where);
+  if (protocol === "socket" && socket === undefined)
+    throw refusedOption("protocol=socket needs the socket's path", where, "add socket=PATH");
+  const unnamed = first === undefined && host === undefined && !own.has("port");
+  const bySocket =
+    socket !== undefined && (protocol === null ? own.has("socket") || unnamed : protocol === "socket");
+  const mode = modeOfBoth(own, given, where);
   return {
     places: bySocket
       ? [{ kind: "socket", file: socket }]
@@ -176,6 +208,7 @@ export async function reachOf({ url, env, home }: TargetOptions): Promise<Reach>
     session: sessionOf(url.options.get("sessionVariables") ?? "", where),
     tls: mode === "disabled" ? null : await tlsOf(mode, given, where),
     plainToo: mode === "preferred",
+    connectTimeoutMs: timeoutOf("connect-timeout", given.get("connecttimeout") || "0", where),
     notRead: file.included,
   };
 }

@@ -1,11 +1,12 @@
 // Asks a database, whoever runs it, what matters where two of them are to tell each other (findings.ts). It only reads.
 import { z } from "zod";
-import { OutlastError } from "../../../domain/outcome.ts";
+import { OutlastError, orThrow } from "../../../domain/outcome.ts";
 import type { Clock } from "../../../runtime/clock.ts";
 import type { TargetOptions } from "../../contract.ts";
 import { shownUrl } from "../../target-url.ts";
-import { destroy, dialHost, plainHosts, reachOf } from "../target/connect.ts";
-import { connectFailure } from "../target/target.ts";
+import { destroy, dialerOf } from "../target/connect.ts";
+import { reachOf } from "../target/reach.ts";
+import { connectFailure } from "../target/connect-failure.ts";
 import type { Database } from "./findings.ts";
 
 const USERS = "n.nspname NOT LIKE 'pg\\_%' AND n.nspname NOT IN ('information_schema', 'outlast')";
@@ -50,9 +51,7 @@ export async function lookAtDatabase(options: TargetOptions, clock: Clock): Prom
   const where = shownUrl(options.url);
   const reach = await reachOf(options);
   const signal = AbortSignal.timeout(WITHIN_MS);
-  const { client } = await dialHost(reach, reach.hosts[0], plainHosts(), signal).catch((cause: unknown) => {
-    throw new OutlastError(connectFailure(cause, where), 3);
-  });
+  const { client } = orThrow(await dialerOf(reach, where, connectFailure)(signal));
   const leave = () => destroy(client);
   signal.addEventListener("abort", leave, { once: true });
   try {

@@ -1,158 +1,24 @@
-// One connection as libpq's users know it: the same options and variables, TLS by `sslmode`, several hosts. No startup
-// option is sent that a pooler between would refuse, and never a CancelRequest.
-import { stat } from "node:fs/promises";
-import { join } from "node:path";
-import type { ConnectionOptions } from "node:tls";
+// Opens a connection as libpq does: TLS by `sslmode`, then authentication, then `target_session_attrs`, over several hosts.
+// It sends no startup option that the user did not give, because poolers refuse them, and never a CancelRequest.
+import { isIP } from "node:net";
+import { checkServerIdentity, type ConnectionOptions } from "node:tls";
 import pg from "pg";
-import { OutlastError } from "../../../domain/outcome.ts";
-import { readWritten } from "../../../runtime/files.ts";
-import type { TargetOptions } from "../../contract.ts";
-import type { TargetHost } from "../../target-url.ts";
-import { shownUrl } from "../../target-url.ts";
-import { passwordFor } from "./password-file.ts";
-
-const SSL_MODES = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"] as const;
-const SESSIONS = ["any", "read-write", "primary", "read-only", "standby", "prefer-standby"] as const;
-const PORT = 5432;
-
-export interface Reach {
-  readonly hosts: readonly [TargetHost, ...TargetHost[]];
-  readonly user: string;
-  readonly database: string;
-  /** null: none is known for this host; then the server asks for one in vain, or for none. */
-  readonly password: (host: TargetHost) => string | null;
-  readonly applicationName: string;
-  /** null: without TLS. */
-  readonly tls: ConnectionOptions | null;
-  /** TLS where the server has it. */
-  readonly plainToo: boolean;
-  /** Only a server that takes writes will do. */
-  readonly writable: boolean;
-  /** A physical replication connection, which takes replication commands instead of SQL. */
-  readonly replication?: boolean;
-}
-
-const oneOf = <T extends string>(name: string, value: string, known: readonly T[], where: string): T => {
-  const found = known.find((one) => one === value);
-  if (found !== undefined) return found;
-  throw new OutlastError(
-    {
-      code: "TARGET_OPTION",
-      definite: true,
-      what: `${name} is "${value}"`,
-      where,
-      next: `one of: ${known.join(", ")}`,
-    },
-    2,
-  );
-};
-
-async function fileOf(path: string, where: string): Promise<string> {
-  try {
-    return await readWritten(path);
-  } catch (cause) {
-    throw new OutlastError(
-      {
-        code: "TARGET_FILE",
-        definite: true,
-        what: `a file of the connection can't be read: ${(cause as Error).message}`,
-        where,
-        next: "name a file that is there and that you may read",
-        cause,
-      },
-      2,
-    );
-  }
-}
-
-const optionalFile = async (path: string): Promise<string | undefined> => {
-  try {
-    return await readWritten(path);
-  } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw cause;
-  }
-};
-
-/** From URL, then the variables that libpq knows. Throws (exit 2) for values that libpq would refuse. */
-export async function reachOf({ url, env, home }: TargetOptions): Promise<Reach> {
-  const where = shownUrl(url);
-  const option = (name: string, variable: string): string | undefined =>
-    url.options.get(name) || env[variable] || undefined;
-  const mode = oneOf("sslmode", option("sslmode", "PGSSLMODE") ?? "prefer", SSL_MODES, where);
-  const fallback = url.hosts.length > 1 ? "read-write" : "any";
-  const session = option("target_session_attrs", "PGTARGETSESSIONATTRS") ?? fallback;
-  const attributes = oneOf("target_session_attrs", session, SESSIONS, where);
-  const named = (option("host", "PGHOST") ?? "localhost").split(",");
-  const ports = (option("port", "PGPORT") ?? "").split(",");
-  const listed = named.map((host, at) => {
-    const port = ports[at] ?? (ports.length === 1 ? ports[0] : "");
-    return { host, port: port === undefined || port === "" ? null : Number(port) };
-  });
-  const [first = { host: "localhost", port: null }, ...rest] = url.hosts.length > 0 ? url.hosts : listed;
-  const user = url.user ?? option("user", "PGUSER") ?? env["USER"] ?? env["USERNAME"] ?? "postgres";
-  const database = url.path || option("dbname", "PGDATABASE") || user;
-  const given = url.password ?? option("password", "PGPASSWORD") ?? null;
-  const kept = given === null ? await passwordFile(env["PGPASSFILE"] ?? join(home, ".pgpass")) : null;
-  return {
-    hosts: [first, ...rest],
-    user,
-    database,
-    password: ({ host, port }) =>
-      given ?? (kept === null ? null : passwordFor(kept, { host, port: port ?? PORT, database, user })),
-    applicationName: option("application_name", "PGAPPNAME") ?? "outlast measure",
-    tls: mode === "disable" ? null : await tlsOf(mode, option, home, where),
-    plainToo: mode === "allow" || mode === "prefer",
-    writable: attributes === "read-write" || attributes === "primary",
-  };
-}
-
-/** As libpq: one that others may read is not used. */
-async function passwordFile(path: string): Promise<string | null> {
-  const found = await stat(path).catch(() => null); // most people have none
-  if (found === null || !found.isFile() || (process.platform !== "win32" && (found.mode & 0o077) !== 0))
-    return null;
-  return await readWritten(path);
-}
-
-async function tlsOf(
-  mode: Exclude<(typeof SSL_MODES)[number], "disable">,
-  option: (name: string, variable: string) => string | undefined,
-  home: string,
-  where: string,
-): Promise<ConnectionOptions> {
-  const own = (name: string) => join(home, ".postgresql", name);
-  const read = async (name: string, variable: string, file: string) => {
-    const path = option(name, variable);
-    return path === undefined ? await optionalFile(own(file)) : await fileOf(path, where);
-  };
-  const system = option("sslrootcert", "PGSSLROOTCERT") === "system";
-  const ca = system ? undefined : await read("sslrootcert", "PGSSLROOTCERT", "root.crt");
-  const cert = await read("sslcert", "PGSSLCERT", "postgresql.crt");
-  const key = await read("sslkey", "PGSSLKEY", "postgresql.key");
-  // As libpq has it: "require" with a root certificate checks the chain.
-  const checked = system || mode.startsWith("verify") || (mode === "require" && ca !== undefined);
-  return {
-    rejectUnauthorized: checked,
-    ...(mode === "verify-full" || system ? {} : { checkServerIdentity: () => undefined }),
-    ...(ca === undefined ? {} : { ca }),
-    ...(cert === undefined ? {} : { cert }),
-    ...(key === undefined ? {} : { key }),
-  };
-}
+import { done, type Failure, type Outcome, OutlastError } from "../../../domain/outcome.ts";
+import { hostsInTurn } from "../../first-host.ts";
+import { type Method, refusalOf } from "./authentication.ts";
+import type { Reach, Server, SessionAttributes } from "./reach.ts";
 
 export const destroy = (client: pg.Client): void => void client.connection.stream.destroy();
 
-const hasNoTls = (cause: unknown): boolean =>
-  cause instanceof Error && /does not support SSL connections/.test(cause.message);
-
-/** Whether each host has TLS is found out once. */
-export const plainHosts = (): Set<TargetHost> => new Set();
-
 export interface Dialled {
   readonly client: pg.Client;
-  /** What PostgreSQL 14 and newer say of themselves at the start; null: not told, as by a pooler. */
-  readonly standby: boolean | null;
+  readonly server: Server;
+}
+
+interface Opened {
+  readonly client: pg.Client;
+  /** The server's ParameterStatus messages. */
+  readonly reported: ReadonlyMap<string, string>;
 }
 
 interface ParameterStatus {
@@ -160,50 +26,182 @@ interface ParameterStatus {
   readonly parameterValue: string;
 }
 
-/** Throws what the driver throws. */
-export async function dialHost(
-  reach: Reach,
-  host: TargetHost,
-  plain: Set<TargetHost>,
-  signal: AbortSignal,
-): Promise<Dialled> {
-  const attempt = async (tls: ConnectionOptions | null): Promise<Dialled> => {
-    const client = new pg.Client({
-      host: host.host,
-      port: host.port ?? PORT,
-      user: reach.user,
-      database: reach.database,
-      // "" and not nothing: the driver would look for one by itself, and warn.
-      password: reach.password(host) ?? "",
-      application_name: reach.applicationName,
-      ssl: tls === null || host.host.startsWith("/") ? false : tls,
-      ...(reach.replication === true ? { replication: "true" } : {}),
-    });
-    // An idle connection that breaks tells it here; who uses it next sees that it has ended.
-    client.on("error", () => destroy(client));
-    let standby: boolean | null = null;
-    client.connection.on("parameterStatus", ({ parameterName, parameterValue }: ParameterStatus) => {
-      if (parameterName === "in_hot_standby") standby = parameterValue === "on";
-    });
-    const abort = () => destroy(client);
-    signal.addEventListener("abort", abort, { once: true });
-    try {
-      signal.throwIfAborted();
-      await client.connect();
-      return { client, standby };
-    } catch (cause) {
-      destroy(client);
-      throw cause;
-    } finally {
-      signal.removeEventListener("abort", abort);
-    }
+const refused = (code: string, what: string, where: string, next: string): OutlastError =>
+  new OutlastError({ code, definite: true, what, where, next });
+
+function tlsFor({ tls }: Reach, { host }: Server): ConnectionOptions {
+  return {
+    ...tls.options,
+    ...(isIP(host) === 0 ? { servername: host } : {}),
+    checkServerIdentity: (_, certificate) =>
+      tls.mode === "verify-full" ? checkServerIdentity(host, certificate) : undefined,
   };
-  if (reach.tls === null || plain.has(host)) return await attempt(null);
+}
+
+/** Destroys the client if `use` fails or the signal aborts first. */
+async function guarded<T>(client: pg.Client, signal: AbortSignal, use: () => Promise<T>): Promise<T> {
+  const abort = () => destroy(client);
+  signal.addEventListener("abort", abort, { once: true });
   try {
-    return await attempt(reach.tls);
+    signal.throwIfAborted();
+    return await use();
   } catch (cause) {
-    if (!reach.plainToo || !hasNoTls(cause)) throw cause;
-    plain.add(host);
-    return await attempt(null);
+    destroy(client);
+    throw cause;
+  } finally {
+    signal.removeEventListener("abort", abort);
   }
+}
+
+async function open(
+  reach: Reach,
+  server: Server,
+  withTls: boolean,
+  where: string,
+  signal: AbortSignal,
+): Promise<Opened> {
+  const binds = withTls && reach.authentication.channelBinding !== "disable";
+  let method: Method = "none";
+  let isBound = false;
+  let scramFinished = false;
+  const check = (used: Method, bound: boolean) => {
+    const refusal = refusalOf(reach.authentication, used, bound);
+    if (refusal !== null)
+      throw refused(
+        "AUTHENTICATION_REFUSED",
+        refusal,
+        where,
+        "check the server's pg_hba.conf and its TLS settings",
+      );
+  };
+  const client = new pg.Client({
+    host: server.address ?? server.host,
+    port: server.port,
+    user: reach.user,
+    database: reach.database,
+    // The driver calls this before it answers the server, so a refused method never gets the password.
+    password: () => {
+      check(method, isBound);
+      return reach.password(server) ?? "";
+    },
+    application_name: reach.applicationName,
+    // For an empty value the driver would fall back to PGOPTIONS.
+    ...(reach.serverOptions === null ? {} : { options: reach.serverOptions || " " }),
+    connectionTimeoutMillis: reach.connectTimeoutMs,
+    ssl: withTls && tlsFor(reach, server),
+    sslnegotiation: withTls && reach.tls.direct ? "direct" : "postgres",
+    enableChannelBinding: binds,
+    ...(reach.replication === true ? { replication: "true" } : {}),
+  });
+  // An idle connection that breaks reports it here; its next user sees that it has ended.
+  client.on("error", () => destroy(client));
+  const reported = new Map<string, string>();
+  client.connection
+    .on("parameterStatus", (status: ParameterStatus) =>
+      reported.set(status.parameterName, status.parameterValue),
+    )
+    .on("authenticationCleartextPassword", () => ([method, isBound] = ["password", false]))
+    .on("authenticationMD5Password", () => ([method, isBound] = ["md5", false]))
+    .on("authenticationSASL", ({ mechanisms }: { readonly mechanisms: readonly string[] }) => {
+      method = "scram-sha-256";
+      isBound = binds && mechanisms.includes("SCRAM-SHA-256-PLUS");
+    })
+    .on("authenticationSASLFinal", () => (scramFinished = true));
+  return await guarded(client, signal, async () => {
+    await client.connect();
+    // A server that skips the end of SCRAM has not proved that it knows the password.
+    check(method === "scram-sha-256" && !scramFinished ? "none" : method, isBound && scramFinished);
+    return { client, reported };
+  });
+}
+
+const codeOf = (cause: unknown): string => String((cause as { readonly code?: unknown }).code);
+const hasNoTls = (cause: unknown): boolean =>
+  cause instanceof Error && /does not support SSL connections/.test(cause.message);
+/** pg_hba.conf can accept a client only with TLS, or only without. */
+const wantsOtherTransport = (cause: unknown): boolean => hasNoTls(cause) || codeOf(cause) === "28000";
+
+/** Why the server does not match `target_session_attrs`; null: it does. */
+async function mismatchOf({ client, reported }: Opened, wanted: SessionAttributes): Promise<string | null> {
+  if (wanted === "any") return null;
+  // Poolers and servers before version 14 do not report these settings.
+  const isOn = async (text: string) =>
+    Object.values((await client.query<Record<string, string>>(text)).rows[0] ?? {}).includes("on");
+  const standby = reported.get("in_hot_standby");
+  if (wanted === "read-write" || wanted === "read-only") {
+    const settings = [standby, reported.get("default_transaction_read_only")];
+    const readOnly =
+      settings.includes("on") || (settings.includes(undefined) && (await isOn("SHOW transaction_read_only")));
+    if (readOnly === (wanted === "read-only")) return null;
+    return readOnly ? "takes no writes" : "is not read-only";
+  }
+  const isStandby =
+    standby === undefined
+      ? await isOn("SELECT CASE WHEN pg_catalog.pg_is_in_recovery() THEN 'on' ELSE 'off' END")
+      : standby === "on";
+  if (isStandby === (wanted !== "primary")) return null;
+  return isStandby ? "is a standby" : "is not a standby";
+}
+
+/**
+ * Returns a function that connects to the first suitable server; a failure is always definite. It remembers which server answered last
+ * and which have no TLS. `explain` describes an error of the driver.
+ */
+export function dialerOf(
+  reach: Reach,
+  where: string,
+  explain: (cause: unknown, where: string) => Failure,
+): (signal: AbortSignal) => Promise<Outcome<Dialled>> {
+  const servers = hostsInTurn(reach.servers);
+  const withoutTls = new Set<Server>();
+
+  async function negotiate(server: Server, signal: AbortSignal): Promise<Opened> {
+    const { mode } = reach.tls;
+    const attempt = (withTls: boolean) => open(reach, server, withTls, where, signal);
+    if (mode === "disable" || (server.address ?? server.host).startsWith("/")) return await attempt(false);
+    if (mode !== "allow" && mode !== "prefer") return await attempt(true);
+    const tlsFirst = mode === "prefer" && !withoutTls.has(server);
+    return await attempt(tlsFirst).catch(async (first: unknown) => {
+      if (!wantsOtherTransport(first)) throw first;
+      if (hasNoTls(first)) withoutTls.add(server);
+      return await attempt(!tlsFirst).catch((second: unknown) => {
+        throw wantsOtherTransport(second) && !hasNoTls(first) ? first : second;
+      });
+    });
+  }
+
+  async function dial(
+    server: Server,
+    wanted: SessionAttributes,
+    signal: AbortSignal,
+  ): Promise<Outcome<Dialled>> {
+    try {
+      const opened = await negotiate(server, signal);
+      return await guarded(opened.client, signal, async () => {
+        const mismatch = await mismatchOf(opened, wanted);
+        if (mismatch === null) return done({ client: opened.client, server });
+        const what = `${server.host} ${mismatch} (target_session_attrs=${wanted})`;
+        throw wanted === "read-write" || wanted === "primary"
+          ? refused("READ_ONLY", what, where, "wait for a primary, or name its host")
+          : refused("NOT_A_STANDBY", what, where, "name a standby, or change target_session_attrs");
+      });
+    } catch (cause) {
+      return {
+        kind: "failed",
+        failure: cause instanceof OutlastError ? cause.failure : explain(cause, where),
+      };
+    }
+  }
+
+  const first = (wanted: SessionAttributes, signal: AbortSignal) =>
+    servers.first<Dialled>(
+      (server, ending) => dial(server, wanted, ending),
+      ({ client }) => destroy(client),
+      signal,
+    );
+  return async (signal) => {
+    const dialled = await first(reach.session ?? "any", signal);
+    const fallsBack = dialled.kind !== "done" && reach.session === "prefer-standby" && !signal.aborted;
+    return fallsBack ? await first("any", signal) : dialled;
+  };
 }

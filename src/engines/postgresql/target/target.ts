@@ -5,10 +5,11 @@
 import type pg from "pg";
 import { done, type Failure, mapped, type Outcome } from "../../../domain/outcome.ts";
 import type { Target, TargetOptions, TestAnswer, TestConnection, TestRequest } from "../../contract.ts";
-import { hostsInTurn } from "../../first-host.ts";
-import { shownUrl, type TargetHost } from "../../target-url.ts";
+import { shownUrl } from "../../target-url.ts";
 import { failureOf, waitEnded } from "./answers.ts";
-import { destroy, type Dialled, dialHost, plainHosts, reachOf } from "./connect.ts";
+import { destroy, dialerOf } from "./connect.ts";
+import { connectFailure } from "./connect-failure.ts";
+import { reachOf } from "./reach.ts";
 import { journalPage } from "./journal-page.ts";
 
 const SCHEMA = /^outlast_measure_([a-z0-9]+)$/;
@@ -64,8 +65,9 @@ function statementOf(schema: string, request: TestRequest): Statement {
 export async function openPostgresqlTarget(options: TargetOptions): Promise<Target> {
   const shown = shownUrl(options.url);
   const reach = await reachOf(options);
-  const hosts = hostsInTurn<TargetHost>(reach.hosts);
-  const plain = plainHosts();
+  // Unlike libpq's default: of several hosts, only one that takes writes can be measured.
+  const session = reach.session ?? (reach.servers.length > 1 ? "read-write" : "any");
+  const dial = dialerOf({ ...reach, session }, shown, connectFailure);
   const schema = schemaOf(options.run);
   let product = "PostgreSQL";
 
@@ -111,27 +113,7 @@ export async function openPostgresqlTarget(options: TargetOptions): Promise<Targ
     }
   }
 
-  async function dial(host: TargetHost, signal: AbortSignal): Promise<Outcome<pg.Client>> {
-    let dialled: Dialled;
-    try {
-      dialled = await dialHost(reach, host, plain, signal);
-    } catch (cause) {
-      return failed(connectFailure(cause, shown));
-    }
-    const { client, standby } = dialled;
-    if (!reach.writable || standby === false) return done(client);
-    const asked = standby
-      ? done(true)
-      : await ask(client, "SHOW transaction_read_only", [], signal, ({ rows }) =>
-          Object.values(rows[0] as object).includes("on"),
-        );
-    if (asked.kind === "done" && !asked.value) return done(client);
-    destroy(client);
-    if (asked.kind !== "done") return failed({ ...asked.failure, definite: true });
-    return refused("READ_ONLY", `${host.host} takes no writes`, "wait for a primary, or name its host");
-  }
-
-  const open = (signal: AbortSignal) => hosts.first(dial, destroy, signal);
+  const open = async (signal: AbortSignal) => mapped(await dial(signal), ({ client }) => client);
 
   /** For what is asked now and then: a connection of its own each time. */
   async function once<T>(
@@ -263,40 +245,4 @@ function leave(client: pg.Client): void {
     () => clearTimeout(timer),
     () => destroy(client),
   );
-}
-
-const GIVE_PASSWORD = "give it in PGPASSWORD, or in ~/.pgpass (readable by you alone)";
-
-/** By SQLSTATE or the system's own word. */
-const CONNECTING: Readonly<Record<string, readonly [code: string, next: string]>> = {
-  "28P01": ["WRONG_PASSWORD", GIVE_PASSWORD],
-  "28000": ["NOT_LET_IN", "see the server's pg_hba.conf: who may come from here, and how"],
-  "3D000": ["NO_SUCH_DATABASE", "name the database behind the host: postgres://HOST/DATABASE"],
-  "53300": ["TOO_MANY_CONNECTIONS", "lower --rate, or allow more connections"],
-  "57P03": ["STARTS_OR_STOPS", "wait until it serves"],
-  ENOTFOUND: ["NO_SUCH_HOST", "see that the host's name is right and resolves here"],
-  ECONNREFUSED: ["CONNECTION_REFUSED", "see that host and port are right, and that it listens there"],
-};
-
-/** Certificates that are not trusted, by Node's codes. */
-const UNTRUSTED = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY|ALTNAME/;
-
-export function connectFailure(cause: unknown, where: string): Failure {
-  const failure = failureOf(cause, false, where, "");
-  const own = (cause as { readonly code?: unknown }).code;
-  // The driver's own words for a password that nobody gave.
-  if (/password must be a (?:non-empty )?string/.test(failure.what))
-    return {
-      ...failure,
-      code: "PASSWORD_MISSING",
-      what: "the server asks for a password",
-      next: GIVE_PASSWORD,
-    };
-  const [code, next] =
-    typeof own !== "string"
-      ? [failure.code, failure.next]
-      : UNTRUSTED.test(own)
-        ? ["CERTIFICATE_NOT_TRUSTED", "name its authority: ?sslrootcert=FILE (sslmode=verify-full)"]
-        : (CONNECTING[own] ?? [failure.code, failure.next]);
-  return { ...failure, code, next };
 }

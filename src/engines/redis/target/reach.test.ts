@@ -5,8 +5,8 @@ import { OutlastError } from "../../../domain/outcome.ts";
 import { parseTargetUrl } from "../../target-url.ts";
 import { reachOf } from "./reach.ts";
 
-const reach = (url: string, env: Record<string, string> = {}) =>
-  reachOf({ url: parseTargetUrl(url), run: "run", env, home: "/nonexistent" });
+const reach = async (url: string, env: Record<string, string> = {}) =>
+  await reachOf({ url: parseTargetUrl(url), run: "run", env, home: "/nonexistent" });
 
 test("one server, sentinels and a cluster, as clients of Redis write them", async () => {
   const one = await reach("redis://app:pw@cache.example.com/2", { REDISCLI_AUTH: "other" });
@@ -39,6 +39,8 @@ test("what it does not understand is refused with what to write, and without a p
     "redis://app:secret@cache?wait=many",
     "rediss://app:secret@cache?ssl_cert_reqs=maybe",
     "rediss://app:secret@cache?ssl_ca_certs=/nonexistent",
+    "redis://app:secret@cache?ssl_cert_reqs=required",
+    "redis://app:secret@cache?sentinelMasterId=shop",
     "redis+proxy://app:secret@cache",
   ])
     await assert.rejects(reach(url), (error: OutlastError) => {

@@ -40,15 +40,12 @@ export interface Reach {
 
 const SCHEME = /^(?:redis|valkey)(s?)(?:[+-](sentinel|cluster))?$/;
 const PORTS = { server: 6379, cluster: 6379, sentinel: 26_379 } as const;
-const OPTIONS = [
-  "db username password wait sentinelMasterId sentinel_username sentinel_password",
-  "ssl_ca_certs ssl_certfile ssl_keyfile ssl_cert_reqs ssl_check_hostname",
-].flatMap((line) => line.split(" "));
 const REPLICAS_MAX = 16;
 
 /** Throws (exit 2) for what it does not understand. */
 export async function reachOf({ url, env }: TargetOptions): Promise<Reach> {
-  const shown = shownUrl(url);
+  const password = (url.password ?? (url.options.get("password") || env["REDISCLI_AUTH"])) || null;
+  const shown = shownUrl({ ...url, password });
   const refused = (what: string, next: string) =>
     new OutlastError({ code: "TARGET_OPTION", definite: true, what, where: shown, next }, 2);
   const [, secure, made] = SCHEME.exec(url.scheme) ?? [];
@@ -58,9 +55,18 @@ export async function reachOf({ url, env }: TargetOptions): Promise<Reach> {
       "redis://, rediss:// (TLS), redis+sentinel:// or redis+cluster://; the same with valkey",
     );
   const kind = made === "sentinel" || made === "cluster" ? made : "server";
-  const unknown = [...url.options.keys()].find((name) => !OPTIONS.includes(name));
-  if (unknown !== undefined)
-    throw refused(`the option "${unknown}" is not known`, `one of: ${OPTIONS.join(", ")}`);
+  for (const [name, value] of url.options) {
+    if (name.startsWith("ssl_") && secure === "" && !/^(?:|false|(?:cert_)?none)$/i.test(value))
+      throw refused(
+        `the option "${name}" needs TLS, which ${url.scheme}:// does not use`,
+        "write rediss:// or valkeys://",
+      );
+    if (name.startsWith("sentinel") && kind !== "sentinel")
+      throw refused(
+        `the option "${name}" needs Sentinel, which ${url.scheme}:// does not use`,
+        "write redis+sentinel://",
+      );
+  }
   const number = (text: string, what: string, most: number): number => {
     if (!/^\d{1,6}$/.test(text) || Number(text) > most)
       throw refused(`${what} is "${text}"`, `write a number from 0 to ${most}`);
@@ -78,7 +84,7 @@ export async function reachOf({ url, env }: TargetOptions): Promise<Reach> {
     hosts: [address(first), ...rest.map(address)],
     login: {
       user: url.user ?? option("username") ?? null,
-      password: (url.password ?? option("password") ?? env["REDISCLI_AUTH"]) || null,
+      password,
     },
     sentinelLogin: {
       user: option("sentinel_username") ?? null,

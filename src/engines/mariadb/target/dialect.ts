@@ -1,0 +1,183 @@
+// Translates the options of both Java connectors, SQLAlchemy's drivers, Prisma and Go into those of the mysql and mariadb clients. Pure.
+import { type Dialect, type TargetUrl, wordsOf } from "../../target-dialect.ts";
+import { flagOf, oneOf, refusedOption, timeoutOf, unsupportedOption } from "../../target-option.ts";
+import { isHost, malformed, portOf, type WrittenTarget } from "../../target-syntax.ts";
+
+/** ssl-mode, ssl_mode and sslMode are one option. */
+export const plainName = (name: string): string => name.toLowerCase().replaceAll(/[-_]/g, "");
+
+/** Each option that is honoured, followed by the names that other clients give it. */
+const SPELLINGS = [
+  "host",
+  "port",
+  "user username",
+  "password passwd",
+  "database db dbname",
+  "socket unix_socket socketPath localSocket",
+  "protocol",
+  "connect-timeout connection_timeout",
+  "sessionVariables",
+  "place",
+  "ssl-mode",
+  "ssl",
+  "skip-ssl",
+  "ssl-verify-server-cert",
+  "ssl-ca serverSslCert",
+  "ssl-cert",
+  "ssl-key",
+  "tls-version tlsVersions enabledTLSProtocols enabledSslProtocolSuites",
+].map((line) => wordsOf(line));
+const CANONICAL = new Map(
+  SPELLINGS.flatMap((names) => names.map((name) => [plainName(name), names[0] ?? name])),
+);
+
+/** Other clients' ways to choose ssl-mode. */
+const TLS_SWITCHES = wordsOf(
+  "useSSL requireSSL verifyServerCertificate trustServerCertificate disableSslHostnameVerification tls sslaccept",
+  "ssl_disabled ssl_verify_cert ssl_verify_identity ssl_check_hostname",
+);
+
+/** Protections that Outlast does not implement. */
+export const UNSUPPORTED = wordsOf(
+  "ssl-capath ssl-cipher ssl-crl ssl-crlpath ssl-fp ssl-fplist tls-ciphersuites enabledSSLCipherSuites sslidentity sslpassword",
+  "trustCertificateKeyStoreUrl trustCertificateKeyStorePassword trustCertificateKeyStoreType clientCertificateKeyStoreUrl",
+  "clientCertificateKeyStorePassword clientCertificateKeyStoreType trustStore trustStorePassword keyStore keyStorePassword",
+  "server-public-key-path serverRSAPublicKeyFile restrictedAuth",
+);
+
+/** Accepted only with the value that describes what Outlast does. */
+const FIXED: Readonly<Record<string, boolean>> = {
+  allowPublicKeyRetrieval: true,
+  allowCleartextPasswords: false,
+  "enable-cleartext-plugin": false,
+};
+
+const OF_OTHER_CLIENTS = wordsOf(
+  // Prisma
+  "schema connection_limit pool_timeout socket_timeout statement_cache_size max_connection_lifetime max_idle_connection_lifetime",
+  // MySQL Connector/J, MariaDB Connector/J
+  "useUnicode characterEncoding characterSetResults connectionCollation serverTimezone connectionTimeZone useTimezone",
+  "forceConnectionTimeZoneToSession preserveInstants useLegacyDatetimeCode useJDBCCompliantTimezoneShift zeroDateTimeBehavior",
+  "autoReconnect autoReconnectForPools maxReconnects initialTimeout failOverReadOnly retriesAllDown secondsBeforeRetrySource",
+  "queriesBeforeRetrySource rewriteBatchedStatements allowMultiQueries cachePrepStmts prepStmtCacheSize prepStmtCacheSqlLimit",
+  "useServerPrepStmts useLocalSessionState useLocalTransactionState cacheResultSetMetadata cacheServerConfiguration",
+  "cacheCallableStmts elideSetAutoCommits maintainTimeStats useCursorFetch defaultFetchSize tinyInt1isBit yearIsDateType",
+  "transformedBitIsBoolean useAffectedRows useCompression tcpKeepAlive tcpNoDelay createDatabaseIfNotExist useInformationSchema",
+  "nullCatalogMeansCurrent nullDatabaseMeansCurrent nullNamePatternMatchesAll useOldAliasMetadataBehavior jdbcCompliantTruncation",
+  "allowLoadLocalInfile allowLocalInfile allowUrlInLocalInfile autoDeserialize maxAllowedPacket profileSQL logger logSlowQueries",
+  "dumpQueriesOnException connectionAttributes useBulkStmts permitMysqlScheme maxPoolSize minPoolSize useConfigs",
+  // SQLAlchemy's drivers, Go, mysql2, Rails
+  "charset collation binary_prefix read_timeout write_timeout local_infile autocommit compress client_flag use_pure buffered",
+  "raise_on_warnings program_name parseTime loc timeout multiStatements interpolateParams allowNativePasswords timezone",
+  "dateStrings supportBigNumbers bigNumberStrings decimalNumbers multipleStatements waitForConnections queueLimit",
+  "enableKeepAlive pool encoding reconnect",
+);
+
+const among = (names: readonly string[], name: string) =>
+  names.find((one) => plainName(one) === plainName(name));
+
+/** null: no other client's TLS switch is given. */
+function switchedMode({ form, scheme, options }: WrittenTarget, where: string): string | null {
+  const text = (name: string) => {
+    const found = options.findLast((option) => plainName(option.name) === plainName(name));
+    return found === undefined ? undefined : (found.value ?? "");
+  };
+  const flag = (name: string) => {
+    const value = text(name);
+    return value === undefined ? undefined : flagOf(name, value, where);
+  };
+  const go = text("tls");
+  if (go !== undefined) {
+    const modes = {
+      true: "VERIFY_IDENTITY",
+      "skip-verify": "REQUIRED",
+      preferred: "PREFERRED",
+      false: "DISABLED",
+    };
+    return modes[oneOf("tls", go, ["true", "skip-verify", "preferred", "false"], where)];
+  }
+  const useSsl = flag("useSSL");
+  if (useSsl === false && flag("requireSSL"))
+    throw refusedOption("requireSSL=true contradicts useSSL=false", where, "use sslMode instead of both");
+  if (useSsl === false || flag("ssl_disabled")) return "DISABLED";
+  const accept = text("sslaccept");
+  const strict =
+    accept !== undefined &&
+    oneOf("sslaccept", accept, ["strict", "accept_invalid_certs"], where) === "strict";
+  if (strict || flag("ssl_verify_identity") || flag("ssl_check_hostname")) return "VERIFY_IDENTITY";
+  // To MariaDB's connector useSsl=true means verify-full; to MySQL's it means PREFERRED, the default.
+  if (useSsl && form === "jdbc" && scheme === "mariadb") {
+    if (flag("trustServerCertificate")) return "REQUIRED";
+    return flag("disableSslHostnameVerification") ? "VERIFY_CA" : "VERIFY_IDENTITY";
+  }
+  if (flag("verifyServerCertificate") || flag("ssl_verify_cert")) return "VERIFY_CA";
+  if (!flag("requireSSL") && accept === undefined) return null;
+  return text("ssl-ca") === undefined ? "REQUIRED" : "VERIFY_CA";
+}
+
+function translate(written: WrittenTarget, where: string): TargetUrl {
+  const options = new Map<string, string>();
+  const ignored = new Set<string>();
+  for (const { name, value: given } of written.options) {
+    const value = given ?? "";
+    const canonical = CANONICAL.get(plainName(name));
+    const fixed = among(Object.keys(FIXED), name);
+    if (among(UNSUPPORTED, name) !== undefined)
+      throw unsupportedOption(name, where, "use ssl-mode, and PEM files in ssl-ca, ssl-cert and ssl-key");
+    if (fixed !== undefined && flagOf(name, value, where) !== FIXED[fixed])
+      throw unsupportedOption(`${name}=${value || "true"}`, where);
+    if (among(OF_OTHER_CLIENTS, name) !== undefined) ignored.add(name);
+    // The Java connectors and mysql2 count in milliseconds.
+    else if (name === "connectTimeout")
+      options.set("connect-timeout", String(timeoutOf(name, value, where) / 1e6));
+    // mysql2 takes its TLS options as JSON.
+    else if (name === "ssl" && /^\{\s*"rejectUnauthorized"\s*:\s*(?:true|false)\s*\}$/.test(value))
+      options.set("ssl-mode", value.includes("true") ? "VERIFY_IDENTITY" : "REQUIRED");
+    else if (canonical !== undefined) options.set(canonical, value);
+  }
+  const mode = options.has("ssl-mode") ? null : switchedMode(written, where);
+  if (mode !== null) options.set("ssl-mode", mode);
+  return { ...folded(written, options, where), ignored: [...ignored] };
+}
+
+/** Clients disagree on whether an option overrides a part of the URL, so the two must not differ. */
+function folded(
+  written: WrittenTarget,
+  given: ReadonlyMap<string, string>,
+  where: string,
+): Omit<TargetUrl, "ignored"> {
+  const { scheme, user, password, hosts, path } = written;
+  const refuseOther = (name: string, parts: readonly (string | number | null)[]) => {
+    const value = given.get(name);
+    if (value && parts.some((part) => part !== null && part !== "" && String(part) !== value))
+      throw refusedOption(
+        `the option "${name}" contradicts the rest of the URL`,
+        where,
+        `give the ${name} once`,
+      );
+  };
+  const port = given.get("port");
+  if (port && portOf(port) === null)
+    throw refusedOption(`port is "${port}"`, where, "use a number from 1 to 65535");
+  if (!isHost(given.get("host") ?? ""))
+    throw malformed("the value of host is not a host", where, "write host=NAME");
+  refuseOther(
+    "host",
+    hosts.map((one) => one.host),
+  );
+  refuseOther(
+    "port",
+    hosts.map((one) => one.port),
+  );
+  refuseOther("user", [user]);
+  refuseOther("database", [path]);
+  const options = new Map([...given].filter(([name]) => name !== "database"));
+  return { scheme, user, password, hosts, path: path || (given.get("database") ?? ""), options };
+}
+
+export const MYSQL_DIALECT: Dialect = {
+  names: [...SPELLINGS.flat(), ...TLS_SWITCHES, ...UNSUPPORTED, ...Object.keys(FIXED), ...OF_OTHER_CLIENTS],
+  key: plainName,
+  next: "use the options in docs/connection-strings.md; a server variable goes into sessionVariables=NAME=VALUE",
+  translate,
+};

@@ -1,0 +1,147 @@
+// Translates the options of pgJDBC, SQLAlchemy's drivers, Prisma and node-postgres into libpq's parameters. Pure.
+import { type Dialect, type TargetUrl, wordsOf } from "../../target-dialect.ts";
+import { flagOf, oneOf, refusedOption, unsupportedOption } from "../../target-option.ts";
+import { hostOf, isHost, malformed, portOf, type WrittenTarget } from "../../target-syntax.ts";
+import { KEYWORDS, SSL_MODES, TUNING_KEYWORDS } from "./keywords.ts";
+
+const ALIASES: ReadonlyMap<string, string> = new Map([
+  ["ApplicationName", "application_name"],
+  ["connectTimeout", "connect_timeout"],
+  ["channelBinding", "channel_binding"],
+  ["gssEncMode", "gssencmode"],
+  ["sslNegotiation", "sslnegotiation"],
+  ["database", "dbname"],
+]);
+
+/** pgJDBC tells a primary from a secondary by `transaction_read_only`. */
+const SERVER_TYPES = {
+  any: "any",
+  primary: "read-write",
+  master: "read-write",
+  preferPrimary: "read-write",
+  secondary: "read-only",
+  slave: "read-only",
+  preferSecondary: "prefer-standby",
+  preferSlave: "prefer-standby",
+} as const;
+
+const TLS_SWITCHES = wordsOf("ssl requiressl sslfactory sslaccept");
+const UNSUPPORTED = wordsOf(
+  "sslidentity sslhostnameverifier sslpasswordcallback sslfactoryarg socketFactory socketFactoryArg authenticationPluginClassName",
+);
+
+const OF_OTHER_CLIENTS = wordsOf(
+  // Prisma, Supabase
+  "schema connection_limit pool_timeout socket_timeout pgbouncer statement_cache_size max_connection_lifetime",
+  "max_idle_connection_lifetime supa",
+  // pgJDBC
+  "currentSchema loginTimeout socketTimeout cancelSignalTimeout sslResponseTimeout tcpKeepAlive tcpNoDelay prepareThreshold",
+  "preparedStatementCacheQueries preparedStatementCacheSizeMiB preferQueryMode defaultRowFetchSize reWriteBatchedInserts",
+  "binaryTransfer binaryTransferEnable binaryTransferDisable stringtype autosave cleanupSavepoints assumeMinServerVersion",
+  "loadBalanceHosts hostRecheckSeconds readOnly readOnlyMode loggerLevel loggerFile logUnclosedConnections logServerErrorDetail",
+  "charSet allowEncodingChanges unknownLength sendBufferSize receiveBufferSize maxResultBuffer adaptiveFetch adaptiveFetchMinimum",
+  "adaptiveFetchMaximum disableColumnSanitiser escapeSyntaxCallMode databaseMetadataCacheFields databaseMetadataCacheFieldsMiB",
+  "protocolVersion useUnicode characterEncoding serverTimezone",
+  // SQLAlchemy, asyncpg, psycopg
+  "prepared_statement_cache_size async_fallback command_timeout max_cached_statement_lifetime prepare_threshold plugin",
+  // pgx, Rails, Django, node-postgres
+  "pool_max_conns pool_min_conns pool_max_conn_lifetime pool_max_conn_idle_time pool_health_check_period default_query_exec_mode",
+  "statement_cache_capacity binary_parameters search_path timezone TimeZone pool encoding prepared_statements checkout_timeout",
+  "reaping_frequency conn_max_age uselibpqcompat",
+);
+
+function translate(written: WrittenTarget, where: string): TargetUrl {
+  const options = new Map<string, string>();
+  const ignored = new Set<string>();
+  for (const { name, value } of written.options) {
+    if (UNSUPPORTED.includes(name))
+      throw unsupportedOption(name, where, "use sslmode, and PEM files in sslrootcert, sslcert and sslkey");
+    if (OF_OTHER_CLIENTS.includes(name) || TUNING_KEYWORDS.includes(name)) ignored.add(name);
+    if (OF_OTHER_CLIENTS.includes(name) || TLS_SWITCHES.includes(name)) continue;
+    if (value === null)
+      throw refusedOption(`the option "${name}" has no value`, where, `write ${name}=VALUE`);
+    if (name === "targetServerType") {
+      const types = Object.keys(SERVER_TYPES) as (keyof typeof SERVER_TYPES)[];
+      options.set("target_session_attrs", SERVER_TYPES[oneOf(name, value, types, where)]);
+    } else options.set(ALIASES.get(name) ?? name, value);
+  }
+  const mode = sslModeOf(written, where);
+  if (mode !== null) options.set("sslmode", mode);
+  if (written.form === "sqlalchemy") for (const [name, list] of hostLists(written)) options.set(name, list);
+  if (options.get("host")?.split(",").every(isHost) === false)
+    throw malformed("the value of host is not a list of hosts", where, "write host=a,b and port=5432,5433");
+  return { ...folded(written, options), ignored: [...ignored] };
+}
+
+/** null: the string does not say. */
+function sslModeOf({ form, options }: WrittenTarget, where: string): string | null {
+  const last = (name: string) => options.findLast((option) => option.name === name);
+  const factory = last("sslfactory")?.value?.replace("org.postgresql.ssl.", "");
+  if (factory !== undefined && !/^(?:NonValidating|(?:jdbc4\.)?LibPQ|DefaultJavaSSL)Factory$/.test(factory))
+    throw unsupportedOption("this sslfactory", where, "use sslmode and sslrootcert");
+  let mode: string | null = null;
+  for (const { name, value } of options) {
+    if (name === "sslmode") mode = value;
+    if (name !== "ssl" && name !== "requiressl") continue;
+    // asyncpg takes a mode in `ssl`.
+    if (SSL_MODES.some((known) => known === value)) mode = value;
+    else if (!flagOf(name, value ?? "", where)) mode ??= name === "ssl" && form !== "jdbc" ? "disable" : null;
+    // ssl=true means verify-full to pgJDBC and require to libpq.
+    else if (form === "jdbc") mode ??= factory === "NonValidatingFactory" ? "require" : "verify-full";
+    else if (!mode?.startsWith("verify")) mode = "require";
+  }
+  const accept = last("sslaccept");
+  if (accept === undefined) return mode;
+  const policy = oneOf("sslaccept", accept.value ?? "", ["strict", "accept_invalid_certs"], where);
+  return policy === "strict" && mode !== "disable" ? "verify-full" : mode;
+}
+
+/** SQLAlchemy writes several hosts as ?host=a:5432&host=b:5433. */
+function hostLists({ options }: WrittenTarget): readonly (readonly [string, string])[] {
+  const given = options.filter(({ name }) => name === "host");
+  const hosts = given.flatMap(({ value }) => hostOf(value ?? "") ?? []);
+  if (hosts.length === 0 || hosts.length < given.length) return [];
+  const names = ["host", hosts.map(({ host }) => host).join(",")] as const;
+  if (hosts.every(({ port }) => port === null)) return [names];
+  return [names, ["port", hosts.map(({ port }) => port ?? "").join(",")]];
+}
+
+/** Moves parameters into the parts of the URL that they override, wherever the meaning stays the same. */
+function folded(written: WrittenTarget, given: ReadonlyMap<string, string>): Omit<TargetUrl, "ignored"> {
+  const options = new Map(given);
+  const take = (name: string, fits: (value: string) => boolean = () => true): string | null => {
+    const value = options.get(name);
+    if (!value || !fits(value)) return null;
+    options.delete(name);
+    return value;
+  };
+  let { hosts } = written;
+  if (hosts.length <= 1) {
+    const host = take("host", (value) => !value.includes(",")) ?? hosts[0]?.host;
+    if (host !== undefined) {
+      const port = take("port", (value) => portOf(value) !== null);
+      hosts = [{ host, port: port === null ? (hosts[0]?.port ?? null) : portOf(port) }];
+    }
+  }
+  return {
+    scheme: written.scheme,
+    user: take("user", (value) => !value.includes(":")) ?? written.user,
+    password: take("password") ?? written.password,
+    hosts,
+    path: take("dbname") ?? written.path,
+    options,
+  };
+}
+
+export const POSTGRESQL_DIALECT: Dialect = {
+  names: [
+    ...KEYWORDS,
+    ...ALIASES.keys(),
+    "targetServerType",
+    ...TLS_SWITCHES,
+    ...UNSUPPORTED,
+    ...OF_OTHER_CLIENTS,
+  ],
+  next: "use libpq's parameters (docs/connection-strings.md); a server setting goes into options=-c NAME=VALUE",
+  translate,
+};

@@ -1,0 +1,126 @@
+// Resolves a connection string to the servers, role and protection that psql would use.
+import { stat } from "node:fs/promises";
+import { isIP } from "node:net";
+import { join } from "node:path";
+import { readWritten } from "../../../runtime/files.ts";
+import type { TargetOptions } from "../../contract.ts";
+import { oneOf, refusedOption, timeoutOf, unsupportedOption } from "../../target-option.ts";
+import { portOf } from "../../target-syntax.ts";
+import { shownUrl } from "../../target-url.ts";
+import { type Authentication, authenticationOf } from "./authentication.ts";
+import type { Keyword } from "./keywords.ts";
+import { type Parameters, parametersOf } from "./parameters.ts";
+import { passwordFor } from "./password-file.ts";
+import { type Tls, tlsOf } from "./tls.ts";
+
+const SESSIONS = ["any", "read-write", "primary", "read-only", "standby", "prefer-standby"] as const;
+export type SessionAttributes = (typeof SESSIONS)[number];
+export const PORT = 5432;
+
+export interface Server {
+  /** The name for the certificate and the password file, or the directory of a socket. */
+  readonly host: string;
+  readonly port: number;
+  /** `hostaddr`: the address to connect to instead of looking `host` up. */
+  readonly address: string | null;
+}
+
+export interface Reach {
+  readonly servers: readonly [Server, ...Server[]];
+  readonly user: string;
+  readonly database: string;
+  /** From the string, the service or PGPASSWORD. */
+  readonly givenPassword: string | null;
+  /** `givenPassword`, or the password file's. */
+  readonly password: (server: Server) => string | null;
+  readonly applicationName: string;
+  /** Command-line options for the server; null: none are given. */
+  readonly serverOptions: string | null;
+  /** For each server; 0: no limit. */
+  readonly connectTimeoutMs: number;
+  readonly tls: Tls;
+  readonly authentication: Authentication;
+  /** null: not given. */
+  readonly session: SessionAttributes | null;
+  /** A physical replication connection, which takes replication commands instead of SQL. */
+  readonly replication?: boolean;
+}
+
+/** For parameters that Outlast does not implement: the values that ask for nothing. */
+const HARMLESS: readonly (readonly [Keyword, RegExp])[] = [
+  ["gssencmode", /^(?:disable|allow|prefer)$/],
+  ["requirepeer", /^$/],
+  ["replication", /^(?:|0|false|off|no)$/i],
+  ["min_protocol_version", /^3\.0$/],
+  ["scram_client_key", /^$/],
+  ["scram_server_key", /^$/],
+  ["oauth_issuer", /^$/],
+  ["oauth_client_id", /^$/],
+  ["oauth_client_secret", /^$/],
+  ["oauth_scope", /^$/],
+];
+
+function serversOf(parameters: Parameters, where: string): Reach["servers"] {
+  const list = (keyword: Keyword) => (parameters.get(keyword) || null)?.split(",") ?? [];
+  const [hosts, addresses, ports] = [list("host"), list("hostaddr"), list("port")];
+  const count = Math.max(1, hosts.length, addresses.length);
+  if (hosts.length > 0 && addresses.length > 0 && hosts.length !== addresses.length)
+    throw refusedOption("host and hostaddr differ in length", where, "give one hostaddr for each host");
+  if (ports.length > 1 && ports.length !== count)
+    throw refusedOption("host and port differ in length", where, "give one port, or one for each host");
+  const server = (index: number): Server => {
+    const text = ports[ports.length === 1 ? 0 : index];
+    const port = text ? portOf(text) : PORT;
+    if (port === null) throw refusedOption(`port is "${text}"`, where, "use a number from 1 to 65535");
+    const address = addresses[index] || null;
+    if (address !== null && isIP(address) === 0)
+      throw refusedOption(`hostaddr is "${address}"`, where, "use an IP address, or host for a name");
+    return { host: hosts[index] || address || "localhost", port, address };
+  };
+  return [server(0), ...Array.from({ length: count - 1 }, (_, index) => server(index + 1))];
+}
+
+/** As in libpq, a file that others may read is not used. */
+async function passwordFile(path: string): Promise<string | null> {
+  const found = await stat(path).catch(() => null); // most users have none
+  if (found === null || !found.isFile() || (process.platform !== "win32" && (found.mode & 0o077) !== 0))
+    return null;
+  return await readWritten(path);
+}
+
+/** Throws TARGET_OPTION or TARGET_FILE (exit 2) for what libpq would refuse and what Outlast cannot honour. */
+export async function reachOf(options: TargetOptions): Promise<Reach> {
+  const { url, env, home } = options;
+  const where = shownUrl(url);
+  const parameters = await parametersOf(options);
+  for (const [keyword, harmless] of HARMLESS) {
+    const value = parameters.get(keyword);
+    if (value !== undefined && !harmless.test(value))
+      throw unsupportedOption(
+        `the given ${keyword}`,
+        where,
+        "remove it from the string, the service or the environment",
+      );
+  }
+  const user = parameters.get("user") || env["USER"] || env["USERNAME"] || "postgres";
+  const database = parameters.get("dbname") || user;
+  const givenPassword = parameters.get("password") || null;
+  const kept =
+    givenPassword === null ? await passwordFile(parameters.get("passfile") || join(home, ".pgpass")) : null;
+  const session = parameters.get("target_session_attrs");
+  return {
+    servers: serversOf(parameters, where),
+    user,
+    database,
+    givenPassword,
+    password: ({ host, port }) =>
+      givenPassword ?? (kept === null ? null : passwordFor(kept, { host, port, database, user })),
+    applicationName:
+      parameters.get("application_name") || parameters.get("fallback_application_name") || "outlast measure",
+    serverOptions: parameters.get("options") ?? null,
+    connectTimeoutMs: timeoutOf("connect_timeout", parameters.get("connect_timeout") || "0", where),
+    tls: await tlsOf(parameters, home, where),
+    authentication: authenticationOf(parameters, where),
+    session: session === undefined ? null : oneOf("target_session_attrs", session, SESSIONS, where),
+  };
+}

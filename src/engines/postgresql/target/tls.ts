@@ -1,0 +1,67 @@
+// Turns libpq's ssl… parameters into Node's TLS options.
+import { join } from "node:path";
+import { type ConnectionOptions, createSecureContext } from "node:tls";
+import { readText } from "../../../runtime/files.ts";
+import { oneOf, optionFile, refusedOption, TLS_VERSIONS, unsupportedOption } from "../../target-option.ts";
+import { type Keyword, SSL_MODES } from "./keywords.ts";
+import type { Parameters } from "./parameters.ts";
+
+export interface Tls {
+  readonly mode: (typeof SSL_MODES)[number];
+  /** The handshake begins without an SSLRequest (PostgreSQL 17). */
+  readonly direct: boolean;
+  readonly options: ConnectionOptions;
+}
+
+/** Throws TARGET_OPTION or TARGET_FILE (exit 2). */
+export async function tlsOf(parameters: Parameters, home: string, where: string): Promise<Tls> {
+  const system = parameters.get("sslrootcert") === "system";
+  const asked = oneOf("sslmode", parameters.get("sslmode") ?? "prefer", SSL_MODES, where);
+  if (system && asked === "disable")
+    throw refusedOption("sslrootcert=system contradicts sslmode=disable", where, "use sslmode=verify-full");
+  // Anybody can get a certificate from a public CA, so the name must be checked too.
+  const mode = system ? "verify-full" : asked;
+  const negotiation = parameters.get("sslnegotiation") ?? "postgres";
+  const direct = oneOf("sslnegotiation", negotiation, ["postgres", "direct"], where) === "direct";
+  if (direct && SSL_MODES.indexOf(mode) < SSL_MODES.indexOf("require"))
+    throw refusedOption(`sslnegotiation=direct contradicts sslmode=${mode}`, where, "use sslmode=require");
+  const certificateMode = parameters.get("sslcertmode") ?? "allow";
+  if (oneOf("sslcertmode", certificateMode, ["disable", "allow", "require"], where) === "require")
+    throw unsupportedOption("sslcertmode=require", where);
+  if (mode === "disable") return { mode, direct, options: {} };
+  if (parameters.get("sslcrldir"))
+    throw unsupportedOption("sslcrldir", where, "name the CRL's file in sslcrl");
+  if ((parameters.get("sslsni") || "1") !== "1") throw unsupportedOption("sslsni=0", where);
+
+  const read = async (keyword: Keyword, usual: string): Promise<string | undefined> => {
+    const path = parameters.get(keyword);
+    if (path) return String(await optionFile(path, `the file of ${keyword}`, where));
+    return (await readText(join(home, ".postgresql", usual))) ?? undefined;
+  };
+  const version = (keyword: Keyword) => {
+    const value = parameters.get(keyword)?.replace(/^tlsv/i, "TLSv");
+    return value ? oneOf(keyword, value, TLS_VERSIONS, where) : undefined;
+  };
+  const ca = system ? undefined : await read("sslrootcert", "root.crt");
+  const sendsCertificate = certificateMode === "allow";
+  const context = {
+    ca,
+    cert: sendsCertificate ? await read("sslcert", "postgresql.crt") : undefined,
+    key: sendsCertificate ? await read("sslkey", "postgresql.key") : undefined,
+    crl: (await read("sslcrl", "root.crl"))?.split(/(?<=-----END X509 CRL-----)\s*(?=-)/),
+    passphrase: parameters.get("sslpassword"),
+    minVersion: version("ssl_min_protocol_version"),
+    maxVersion: version("ssl_max_protocol_version"),
+  };
+  // As in libpq, require with a root certificate checks the chain.
+  const rejectUnauthorized = mode.startsWith("verify") || (mode === "require" && ca !== undefined);
+  try {
+    return { mode, direct, options: { rejectUnauthorized, secureContext: createSecureContext(context) } };
+  } catch (cause) {
+    throw refusedOption(
+      `the TLS files cannot be used: ${(cause as Error).message}`,
+      where,
+      "use PEM files for sslrootcert, sslcert, sslkey and sslcrl, and sslpassword for an encrypted key",
+    );
+  }
+}

@@ -1,0 +1,89 @@
+// What a product accepts in a connection string, and the checks that keep a misplaced password out of everything that is printed. Pure.
+import { didYouMean } from "../domain/suggest.ts";
+import { refusedOption } from "./target-option.ts";
+import { ESCAPE_PASSWORD, malformed, type TargetHost, type WrittenTarget } from "./target-syntax.ts";
+
+export interface TargetUrl {
+  /** In lower case, without ":". */
+  readonly scheme: string;
+  readonly user: string | null;
+  readonly password: string | null;
+  /** In the order given; empty: none given. */
+  readonly hosts: readonly TargetHost[];
+  /** Without its first "/"; "" when there is none. */
+  readonly path: string;
+  /** Only options that the product knows, under the names of its own client. */
+  readonly options: ReadonlyMap<string, string>;
+  /** Names of the given options that have no effect on Outlast's connections. */
+  readonly ignored: readonly string[];
+}
+
+export interface Dialect {
+  /** Every accepted option; a misspelt name is compared with these. */
+  readonly names: readonly string[];
+  /** Reduces a name to what identifies it, if several spellings are accepted. */
+  readonly key?: (name: string) => string;
+  /** What to do about an unknown option. */
+  readonly next: string;
+  /** Gets only options of `names`. Throws TARGET_OPTION (exit 2). */
+  readonly translate?: (written: WrittenTarget, where: string) => TargetUrl;
+}
+
+export const wordsOf = (...lines: readonly string[]): readonly string[] => lines.join(" ").split(" ");
+
+export const isSecretOption = (name: string): boolean => /pass(?!file)|pwd|secret|token|_key$/i.test(name);
+
+/** Their values are lists of `name=value` for the server. */
+export const holdsSettings = (name: string): boolean =>
+  /^(?:options|session.?variables|init.?command)$/i.test(name);
+
+const PASSWORD_SETTING = /(?:password|passwd|pwd|secret|token)\s*[=:]/i;
+const OTHER_SETTING = /[;&?,\s][\w -]*=|:.*@|-----BEGIN/s;
+
+/** True if a wrong separator has joined further settings, and so perhaps a password, to this value. */
+export const runsOn = (value: string): boolean => PASSWORD_SETTING.test(value) || OTHER_SETTING.test(value);
+
+/** `lower_case`, `camelCase` or `Capitalised`, as option names are and pieces of generated passwords are not. */
+export const looksLikeName = (text: string): boolean =>
+  /^(?:[a-z]{3,}|[A-Z][a-z]{3,})(?:[_.-][a-z]+|[A-Z][a-z]{2,})*$/.test(text) && !/^(?:pass|pwd)./i.test(text);
+
+const SEPARATORS =
+  'separate the options of a URL with "?" and then "&", and keywords with spaces; strings with ";" (.NET, ODBC) are not read';
+
+/** Throws TARGET_OPTION or TARGET_NOT_UNDERSTOOD (exit 2). Afterwards all but the secret options may be printed. */
+export function checkWritten(written: WrittenTarget, dialect: Dialect, where: string): void {
+  const { names, key = (name) => name } = dialect;
+  const known = new Set(names.map(key));
+  const joined = (part: string) =>
+    malformed(`${part} runs into another setting or contains credentials`, where, SEPARATORS);
+  const { user, password, path, options } = written;
+  if (runsOn(user ?? "")) throw joined("the user name");
+  if (user?.includes(":"))
+    throw malformed(
+      'the user name contains an escaped ":"',
+      where,
+      "write USER:PASSWORD@HOST, or give such a name as the option user",
+    );
+  if (PASSWORD_SETTING.test(password ?? "") && /^\d+\W/.test(password ?? "")) throw joined("the port");
+  if (written.hosts.some(({ host }) => runsOn(host))) throw joined("the host");
+  if (names.length === 0 ? PASSWORD_SETTING.test(path) : runsOn(path)) throw joined("the path");
+  // A lone password with a "=" in it reads as a keyword string.
+  let maybePassword = written.form === "keywords";
+  for (const [index, { name, value, beforeAt }] of options.entries()) {
+    if (!isSecretOption(name) && !holdsSettings(name) && runsOn(value ?? ""))
+      throw joined(known.has(key(name)) ? `the value of ${name}` : `the value of option ${index + 1}`);
+    if (known.has(key(name))) {
+      maybePassword ||= isSecretOption(name);
+      continue;
+    }
+    const hint = /^[a-z_ -]+$/i.test(name) ? didYouMean(name, names) : "";
+    const isName = maybePassword ? looksLikeName(name) : /^(?!pass|pwd.)[\w.-]{1,64}$/i.test(name);
+    if (hint !== "" || (isName && !beforeAt && (value !== null || (!maybePassword && looksLikeName(name)))))
+      throw refusedOption(`the option "${name}" is not known${hint}`, where, dialect.next);
+    throw refusedOption(
+      `option ${index + 1} is not known; its name is not shown, because it may be part of a password`,
+      where,
+      `${written.form === "keywords" ? "quote a password that contains spaces" : ESCAPE_PASSWORD}; otherwise ${dialect.next}`,
+    );
+  }
+}

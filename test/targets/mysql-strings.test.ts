@@ -1,0 +1,155 @@
+// MySQL URLs against real servers, with the mariadb client as the oracle. The client reads no URLs, so each case has its flags beside it.
+import assert from "node:assert/strict";
+import { mkdtemp } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, describe, test } from "node:test";
+import { writeOptions } from "../../src/backups/mariadb/options.ts";
+import { OutlastError, orThrow } from "../../src/domain/outcome.ts";
+import { programOf } from "../../src/engines/mariadb/launch.ts";
+import { ask, destroy, dialPlace } from "../../src/engines/mariadb/target/connect.ts";
+import { type Place, reachOf } from "../../src/engines/mariadb/target/reach.ts";
+import { parseTargetUrl, shownUrl } from "../../src/engines/target-url.ts";
+import { removeTree } from "../../src/runtime/files.ts";
+import { findProgram, run } from "../../src/runtime/process.ts";
+import { NET } from "../loopback.ts";
+import { makeCertificates } from "./certificates.ts";
+import { provision, startMysqlServer, writeOptionFile } from "./mysql-server.ts";
+import { startSilentServer } from "./silent-server.ts";
+
+/** Port 3306 has TLS, 3307 has none, and 3308 never answers. */
+const H = `127.${NET}.78.3`;
+const U = `mysql://web:pw@${H}`;
+const J = `jdbc:mysql://web:pw@${H}`;
+const MARIADB = `jdbc:mariadb://${H}/shop?user=web&password=pw`;
+const C = `-h${H} -uweb -ppw -Dshop`;
+const VERIFIED = "--ssl-verify-server-cert --ssl-ca=DIR/ca.pem";
+
+const SESSION = `SELECT CONCAT_WS(' ', @@port, DATABASE(), CURRENT_USER(),
+  (SELECT variable_value FROM information_schema.session_status WHERE variable_name = 'Ssl_version')) AS session`;
+
+interface Case {
+  readonly url: string;
+  /** The client's flags; absent: Outlast refuses the URL before it connects. */
+  readonly flags?: string;
+  readonly env?: Readonly<Record<string, string>>;
+  /** The [client] section of ~/.my.cnf. */
+  readonly file?: string;
+  readonly fails?: RegExp;
+}
+
+const CASES: readonly Case[] = [
+  { url: `${U}/shop`, flags: C },
+  { url: `mariadb://web:pw@${H}:3307/shop`, flags: `${C} -P3307` },
+  { url: `${U}/shop?port=3307`, flags: `${C} -P3307` },
+  { url: `${U}/shop`, flags: C, env: { MYSQL_TCP_PORT: "3307" } },
+  { url: `mysql://?host=${H}&user=web&password=pw&database=shop`, flags: C },
+  { url: "mysql:///shop", flags: "-Dshop", env: { MYSQL_PWD: "pw" }, file: `host=${H}\nport=3307\nuser=web` },
+  { url: `${U}/shop?ssl-mode=DISABLED`, flags: `${C} --skip-ssl` },
+  { url: `${U}/shop`, flags: C, file: "skip-ssl" },
+  { url: `${U}/shop?ssl=true`, flags: `${C} --ssl`, file: "skip-ssl" },
+  { url: `${U}/shop?ssl-mode=VERIFY_IDENTITY&ssl-ca=DIR/ca.pem`, flags: `${C} ${VERIFIED}` },
+  { url: `${U}/shop?connection_limit=5&pool_timeout=2`, flags: C },
+  { url: `jdbc:mysql://${H}:3307/shop?user=web&password=pw&serverTimezone=UTC`, flags: `${C} -P3307` },
+  { url: `${J}/shop?useSSL=false&allowPublicKeyRetrieval=true`, flags: `${C} --skip-ssl` },
+  { url: `${J}/shop?useSSL=true&requireSSL=true`, flags: `${C} --ssl` },
+  { url: `${J}/shop?useSSL=false&sslMode=REQUIRED`, flags: `${C} --ssl` },
+  { url: `${J}/shop?enabledTLSProtocols=TLSv1.2`, flags: `${C} --tls-version=TLSv1.2` },
+  { url: `${MARIADB}&useSsl=true&trustServerCertificate=true`, flags: `${C} --ssl` },
+  { url: `${MARIADB}&sslMode=verify-full&serverSslCert=DIR/ca.pem`, flags: `${C} ${VERIFIED}` },
+  { url: `mysql+pymysql://web:pw@${H}/shop?charset=utf8mb4&ssl_disabled=true`, flags: `${C} --skip-ssl` },
+  {
+    url: "mysql+mysqldb://root@/shop?unix_socket=SOCKET",
+    flags: "-hlocalhost -uroot -Dshop --socket=SOCKET --skip-ssl",
+    env: { MYSQL_HOST: H },
+  },
+
+  { url: `${J}:3307/shop?useSSL=true&requireSSL=true`, flags: `${C} -P3307 ${VERIFIED}`, fails: /NO_TLS/ },
+  ...[
+    `${J}/shop?useSSL=true&verifyServerCertificate=true`,
+    `${MARIADB}&useSsl=true`,
+    `${U}/shop?tls=true`,
+    `${U}/shop?sslaccept=strict`,
+    `${U}/shop?ssl={"rejectUnauthorized":true}`,
+    `mysql+pymysql://web:pw@${H}/shop?ssl_verify_identity=true`,
+  ].map((url) => ({ url, flags: `${C} --ssl-verify-server-cert`, fails: /CERTIFICATE_NOT_TRUSTED/ })),
+  { url: `${J}:3308/shop?connectTimeout=300`, flags: `${C} -P3308 --connect-timeout=1`, fails: /ETIMEDOUT/ },
+  { url: `${J}/shop?requireSLL=true`, fails: /"requireSLL" is not known, did you mean "requireSSL"/ },
+  { url: `${J}/shop?useSSL=maybe`, fails: /useSSL is "maybe"/ },
+  {
+    url: `${J}/shop?trustCertificateKeyStoreUrl=file:/a.jks`,
+    fails: /cannot honour trustCertificateKeyStoreUrl/,
+  },
+  { url: `${U}/shop?allowCleartextPasswords=true`, fails: /cannot honour allowCleartextPasswords/ },
+  { url: `${U}/shop`, file: "ssl-crl=/revoked.pem", fails: /cannot honour ssl-crl/ },
+  { url: `${U}:3306/shop?port=3307`, fails: /"port" contradicts/ },
+];
+
+const openssl = await findProgram("openssl");
+
+describe("MySQL URLs beside the mariadb client", {
+  skip: openssl === null ? "this machine has no openssl" : false,
+}, () => {
+  const stack = new AsyncDisposableStack();
+  let home: string;
+  let socket: string;
+  let client: string;
+  after(() => stack.disposeAsync());
+  before(async () => {
+    home = stack.adopt(await mkdtemp(join(tmpdir(), "outlast-strings-")), removeTree);
+    await makeCertificates(openssl ?? "", home, H);
+    client = programOf(await provision(), "mariadb");
+    const secure = stack.use(
+      await startMysqlServer(H, [`ssl-cert=${home}/server.pem`, `ssl-key=${home}/server.key`]),
+    );
+    const plain = stack.use(await startMysqlServer(H, [], 3307));
+    for (const server of [secure, plain])
+      await server.sql("GRANT SELECT ON shop.* TO web@'%' IDENTIFIED BY 'pw'");
+    stack.use(await startSilentServer(H, 3308));
+    socket = secure.socketFile;
+  });
+
+  const filled = (text: string) => text.replaceAll("DIR", home).replaceAll("SOCKET", socket);
+
+  /** null: the client fails. */
+  async function byClient(flags: readonly string[], env: Readonly<Record<string, string>>) {
+    const { code, stdout } = await run([client, ...flags, "-NBe", SESSION], { env });
+    return code === 0 ? stdout.trim() : null;
+  }
+
+  async function byOutlast(text: string, env: Readonly<Record<string, string>>) {
+    const reach = await reachOf({ url: parseTargetUrl(text), run: "strings", env, home });
+    const [place] = reach.places;
+    const plain = new Set<Place>();
+    const signal = AbortSignal.timeout(20_000);
+    const wire = orThrow(await dialPlace(reach, place, plain, signal, "test"));
+    const { rows } = orThrow(await ask(wire, { text: SESSION }, signal, "test").finally(() => destroy(wire)));
+    return {
+      session: String(rows[0]?.["session"]).trim(),
+      toolFlag: await writeOptions(home, reach, place, plain.has(place)),
+    };
+  }
+
+  for (const { url, flags, env = {}, file = "", fails } of CASES)
+    test(`${url} ${JSON.stringify({ ...env, file })}`.replaceAll(H, "HOST"), async () => {
+      await writeOptionFile(home, `[client]\n${file}\n`);
+      const expected =
+        flags === undefined
+          ? null
+          : await byClient([`--defaults-file=${home}/.my.cnf`, ...filled(flags).split(" ")], env);
+      if (fails !== undefined) {
+        assert.equal(expected, null, "the client fails");
+        return await assert.rejects(byOutlast(filled(url), env), (error: Error) => {
+          assert.ok(error instanceof OutlastError);
+          assert.match(error.message, fails);
+          return true;
+        });
+      }
+      const { session, toolFlag } = await byOutlast(filled(url), env);
+      assert.equal(session, expected);
+      assert.equal(await byClient([toolFlag, "-Dshop"], env), expected, "as mariadb-dump is called");
+      const shown = shownUrl(parseTargetUrl(filled(url)));
+      const password = session.includes("root") ? {} : { MYSQL_PWD: "pw" };
+      assert.equal((await byOutlast(shown, { ...env, ...password })).session, expected, shown);
+    });
+});
