@@ -74,6 +74,7 @@ const SETTINGS = z.object({
     application: z.string().nullable(),
     asked: z.object({
       recoveryTimeMs: z.number().nullable(),
+      poolRecoveryTimeMs: z.number().optional(),
       loss: z.object({ unit: z.enum(["ms", "writes"]), most: z.number() }).nullable(),
       consistency: z
         .object({ name: z.string(), models: z.union([z.literal("all"), z.array(z.string())]) })
