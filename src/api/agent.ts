@@ -294,6 +294,8 @@ export const pastEntry = z.object({
   to: z.string().nullable(),
   epoch: z.int().nullable(),
   outcome: z.enum(["done", "refused", "cancelled", "running"]),
+  /** With the outcome "refused": it ended after its checks, and `steps` lists what was done. */
+  failed: z.boolean().optional(),
   because: z.string().nullable(),
   /** Before the decision: of acknowledged writes at most, of log at least. */
   predictedLoss: z

@@ -10,7 +10,7 @@ import {
   withFailure,
   withResult,
 } from "./operation.ts";
-import { pendingRestart, whyCommitsWouldStop } from "./restart-rules.ts";
+import { pendingRestart, whyCommitsWouldStop, whyRestartIncomplete } from "./restart-rules.ts";
 import { bestTarget, type TargetSite, whyNotTarget } from "./switchover-target.ts";
 
 const stepsFor = (request: OperationRequest) => operationSteps(request, "a", ["a", "b", "c"]);
@@ -78,6 +78,27 @@ test("a limit above the site's own setting is pending only if no other site asks
   assert.deepEqual(pendingRestart({ room: room(120, 100) }, [room(120, 100)]), ["max_connections"]);
   assert.deepEqual(pendingRestart({ room: room(120, 100) }, [room(120, 100), room(120, 120)]), []);
   assert.deepEqual(pendingRestart({ room: room(120, 100) }, [null]), []);
+});
+
+const limit = (has: number, wants: number) => ({ max_connections: { has, wants } });
+
+test("a restart is incomplete while a standby has yet to restart for another site's higher limit", () => {
+  const others = [limit(120, 120), limit(120, 100)];
+  assert.match(
+    whyRestartIncomplete({ room: limit(100, 100) }, others, "standby") ?? "",
+    /pending for max_conn/,
+  );
+  assert.equal(whyRestartIncomplete({ room: limit(120, 100) }, others, "standby"), null);
+  assert.equal(whyRestartIncomplete({ room: limit(100, 100) }, others, "primary"), null);
+});
+
+test("a lowered limit does not count as applied because another standby is restarting", () => {
+  const why = (has: number, ...others: (ReturnType<typeof limit> | null)[]) =>
+    whyRestartIncomplete({ room: limit(has, 60) }, others, "standby");
+  assert.match(why(100, limit(60, 60), null) ?? "", /max_connections is 100 instead of 60/);
+  assert.match(why(100, limit(60, 60), limit(60, 60)) ?? "", /pending for max_connections/);
+  assert.equal(why(100, limit(100, 100), null), null);
+  assert.equal(why(60, limit(60, 60), null), null);
 });
 
 test("a standby may restart if commits do not need it", () => {

@@ -20,6 +20,32 @@ export function pendingRestart(own: Settings, others: readonly (RoomHere | null)
   return [...(own.pendingRestart ?? []), ...limits].toSorted();
 }
 
+/**
+ * Why a restart is not complete at this site; null: it is. A standby's agent restarts its server by itself until the limits are those that
+ * all sites need (room.ts), so that counts as outstanding too. A site that does not answer may just be restarting, and proves nothing.
+ */
+export function whyRestartIncomplete(
+  own: Settings,
+  others: readonly (RoomHere | null)[],
+  role: "primary" | "standby",
+): string | null {
+  const limits = Object.entries(own.room).map(([name, { has, wants }]) => ({
+    name,
+    has,
+    needs: Math.max(wants, ...others.map((room) => room?.[name]?.wants ?? 0)),
+  }));
+  const raised = limits.filter(({ has, needs }) => role === "standby" && has < needs);
+  const names = new Set([...pendingRestart(own, others), ...raised.map(({ name }) => name)]);
+  if (names.size > 0) return stillPending([...names]);
+  const unknown = limits.find(({ has, needs }) => has > needs);
+  return unknown === undefined
+    ? null
+    : `${unknown.name} is ${unknown.has} instead of ${unknown.needs}, and another site does not report whether it needs that; see 'outlast status'`;
+}
+
+export const stillPending = (names: readonly string[]): string =>
+  `a restart is still pending for ${names.join(", ")}. A lower connection, worker or lock limit takes effect on the primary first, and on a standby after it has replayed that change: run 'outlast restart --pending'`;
+
 export interface Acknowledgers {
   /** Standbys that stream now and count for acknowledgements. */
   readonly counted: readonly string[];

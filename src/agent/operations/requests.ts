@@ -59,6 +59,7 @@ export const operationPastEntry = (operation: Operation): PastEntry => ({
   to: null,
   epoch: null,
   outcome: operation.ended ?? "running",
+  ...(operation.ended === "refused" && isPastChecks(operation) ? { failed: true } : {}),
   because: operation.endedBecause,
   predictedLoss: null,
   reallyLost: null,

@@ -8,7 +8,12 @@ import {
   type StepResult,
   unequalFallbacks,
 } from "../../recovery/operation.ts";
-import { pendingRestart, whyCommitsWouldStop } from "../../recovery/restart-rules.ts";
+import {
+  pendingRestart,
+  stillPending,
+  whyCommitsWouldStop,
+  whyRestartIncomplete,
+} from "../../recovery/restart-rules.ts";
 import { bestTarget } from "../../recovery/switchover-target.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import type { Log } from "../../runtime/log.ts";
@@ -236,18 +241,31 @@ export function operationPerformers(
     return refused === null ? { what: "logs in to the other sites with the new password" } : { refused };
   };
 
-  /** After a switchover has lowered a connection limit, the standbys restart once more by themselves (member/room-keeping.ts). */
+  async function whyIncomplete(): Promise<string | null> {
+    if (configuration === null) return null;
+    const current = await configuration.current(signal);
+    if (current.kind !== "done") return current.failure.what;
+    const { othersLimits, primary } = await readCluster(options);
+    const reported = options.reportedPending() ?? [];
+    return (
+      whyRestartIncomplete(current.value, othersLimits, primary === site ? "primary" : "standby") ??
+      (reported.length === 0 ? null : stillPending(reported))
+    );
+  }
+
+  /**
+   * Also on a site that had nothing pending at its check: for another site's connection limit, and after a switchover has lowered one,
+   * standbys restart by themselves (member/room-keeping.ts).
+   */
   const verify: Perform = async (operation) => {
-    if (resultOf(operation, "check", site)?.process === undefined) return SILENT;
+    const restarted = operation.results.some(({ process }) => process !== undefined);
+    const alone = operation.request.kind === "restart" && operation.request.site !== undefined;
     const moved = openPrimary(decisions) !== operation.primary;
     const sinceMs = clock.nowMs();
-    const refused = await waitOut(moved ? REJOIN_MS : SETTLE_MS, async () => {
-      const now = await pending();
-      if (typeof now === "string") return now;
-      const names = [...new Set([...now.settings, ...(options.reportedPending() ?? [])])];
-      if (names.length === 0) return await whyNotBack(sinceMs);
-      return `it was restarted, but ${names.join(", ")} is still pending. A lower connection, worker or lock limit takes effect on the primary first, and on a standby after it has replayed that change: run 'outlast restart --pending'`;
-    });
+    const refused = await waitOut(
+      alone && !moved ? SETTLE_MS : REJOIN_MS,
+      async () => (await whyIncomplete()) ?? (restarted ? await whyNotBack(sinceMs) : null),
+    );
     return refused === null ? SILENT : { refused };
   };
 

@@ -10,6 +10,7 @@ import { askPlace, reasonOf } from "../../runtime/ask-json.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
 import { placeUrl } from "../../runtime/identity.ts";
 import { interruption } from "../../runtime/process.ts";
+import { outcomeLabel } from "../../status/past-outcome.ts";
 import { type CertificatesOption, certificatesOption, identify } from "../identify.ts";
 import { refuseUnknownSites } from "../known-site.ts";
 import { planOption } from "../plan-option.ts";
@@ -31,7 +32,7 @@ export function pastLines(items: readonly PastEntry[]): string[] {
       `${entry.kind}${way === "" ? "" : ` ${way}`}`,
       ...(entry.epoch === null ? [] : [`epoch ${entry.epoch}`]),
       `${entry.person == null ? "" : "certified "}by ${entry.by}`, // in front of it: whatever was typed follows,
-      entry.outcome,
+      outcomeLabel(entry),
     ].join("  ");
     const moved = entry.epoch !== null && entry.kind !== "founding";
     return [

@@ -2,6 +2,7 @@
 import type { PastEntry } from "../../api/agent.ts";
 import { count } from "../../evidence/quantity.ts";
 import { type Html, html } from "../../evidence/report/html.ts";
+import { outcomeLabel } from "../../status/past-outcome.ts";
 import { isBlocking } from "../../status/readiness.ts";
 import { duration } from "../../status/status-lines.ts";
 import type { SiteStatus, WorkloadStatus } from "../../status/workload-status.ts";
@@ -111,10 +112,11 @@ ${lagChart(
   lags,
 )}</section>`;
 
-function eventRow({ at, kind, from, to, epoch, by, outcome, why, because, reallyLost }: PastEntry): Html {
+function eventRow(entry: PastEntry): Html {
+  const { at, kind, from, to, epoch, by, why, because, reallyLost } = entry;
   const way = [from, to].filter((site) => site !== null).join(" → ");
   const details = [
-    `${outcome}, by ${by}`,
+    `${outcomeLabel(entry)}, by ${by}`,
     epoch === null ? null : `epoch ${epoch}`,
     why,
     because,
