@@ -3,8 +3,10 @@
 // understand what the new release keeps in it.
 import { siteReport } from "../api/agent.ts";
 import type { SiteReport } from "../domain/health.ts";
+import { done } from "../domain/outcome.ts";
 import { askJson } from "../runtime/ask-json.ts";
 import type { Clock } from "../runtime/clock.ts";
+import { orDiskFailure } from "../runtime/disk-failure.ts";
 import { changedAtMs, readText, writeFileAtomic } from "../runtime/files.ts";
 import type { Log } from "../runtime/log.ts";
 import { within } from "../runtime/within.ts";
@@ -64,8 +66,15 @@ export function startFrontend(options: FrontendOptions): Frontend {
     let attached = await ofEarlierLife();
     if (attached === null) await options.mayBegin?.(stop.signal);
     while (!stop.signal.aborted) {
-      running = attached ?? (await begin());
+      const begun = attached === null ? await orDiskFailure(begin()) : done(attached);
       attached = null;
+      if (begun.kind !== "done") {
+        failedLives += 1;
+        log.warning(`the front-end cannot be started: ${begun.failure.what}`);
+        await clock.sleep(restartDelayMs(failedLives), stop.signal);
+        continue;
+      }
+      running = begun.value;
       log.emit({ event: "frontend-started", pid: running.pid });
       failedLives += 1; // until it answers
       if (stop.signal.aborted) await running.stop(STOP_GRACE_MS);

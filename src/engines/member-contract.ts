@@ -34,6 +34,8 @@ export interface Observation {
   readonly undecided?: readonly Undecided[];
   /** Of a primary whose commits may wait for standbys. */
   readonly cancelledCommits?: CancelledCommits;
+  /** Which of its files could not be brought up to date, and why. */
+  readonly unwritten?: string;
   /** Databases whose texts this site orders otherwise than their indexes are. */
   readonly textOrder?: readonly TextOrder[];
   /** Present where settings are a person's, and each site has its own. */

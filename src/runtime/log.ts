@@ -2,6 +2,7 @@
 import { writeSync } from "node:fs";
 import type { EventBody, OutlastEvent } from "../domain/event.ts";
 import { type Clock, systemClock } from "./clock.ts";
+import { isDiskError } from "./disk-failure.ts";
 import { type Level, levelPrefix } from "./service-manager.ts";
 
 export interface Log {
@@ -21,7 +22,7 @@ export function startLog(
     } catch (cause) {
       // A closed pipe ends quietly (docs/cli.md); a full disk must not take the component down.
       const code = (cause as NodeJS.ErrnoException).code;
-      if (code !== "EPIPE" && code !== "EAGAIN" && code !== "ENOSPC") throw cause;
+      if (code !== "EPIPE" && code !== "EAGAIN" && !isDiskError(cause)) throw cause;
     }
   },
 ): Log {

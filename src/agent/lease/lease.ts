@@ -7,6 +7,7 @@ import { FINE_SAMPLES_MAX, FINEST_SAMPLES_MAX, SAMPLES_MAX } from "../../recover
 import { rest } from "../../runtime/rest.ts";
 import type { Surroundings } from "../loop/hold-site.ts";
 import type { Looking } from "../member/looking.ts";
+import { mayRenew } from "../readiness/own-writes.ts";
 import { startFenceWatch } from "./fence-watch.ts";
 import { type HolderActions, startHolderActions } from "./holder-actions.ts";
 import { trackLapses } from "./lapses.ts";
@@ -98,7 +99,10 @@ export function startLease(options: LeaseOptions): Lease {
     signal,
   });
   return {
-    perform: holding.perform,
+    perform(action, ...more) {
+      const phase = decisions.state().view?.epoch?.value.phase;
+      if (action.do !== "renew" || mayRenew(phase, problems)) holding.perform(action, ...more);
+    },
     confirmed: holding.confirmed,
     close: () => holding.perform({ do: "close", epoch: 0 }, 0),
     endReads: readers.end,
@@ -114,7 +118,7 @@ export function startLease(options: LeaseOptions): Lease {
         isYours(wholePlan) ? readers.run() : null,
         startQuorumKeeping({ ...options, author: authors.quorum, lapsed: lapses.lapsed }),
         startFenceWatch({ fence, member, problems, clock, log, signal, onMissing: options.onFenceGone }),
-        nonces.keepAhead(decisions.state, clock, signal),
+        nonces.keepAhead(decisions.state, problems, clock, signal),
       ]),
   };
 }

@@ -1,28 +1,46 @@
 // Numbers that this site has never used before, over all lives of its agent: reserved on disk before any of them is used.
+import { orThrow } from "../../domain/outcome.ts";
 import type { SiteState } from "../../recovery/site-state.ts";
 import type { Clock } from "../../runtime/clock.ts";
+import { orDiskFailure } from "../../runtime/disk-failure.ts";
 import { rest } from "../../runtime/rest.ts";
 import type { AgentMemory } from "../member/memory.ts";
+import { tryWriting } from "../readiness/own-writes.ts";
+import type { ProblemBoard } from "../readiness/problem-board.ts";
 
 const BLOCK = 1_000_000;
 const AHEAD = 100_000;
+/** More than one look uses. */
+const LAST = 1_000;
 const LOOK_MS = 900;
 
 export interface Nonces {
   readonly first: number;
-  /** Until the signal: reserves more before they run out. */
-  keepAhead(state: () => SiteState, clock: Clock, signal: AbortSignal): Promise<void>;
+  /**
+   * Until the signal: reserves more before they run out. On a full disk the reserve lasts for hours; then this throws OutlastError
+   * (DISK_ERROR), because an unreserved nonce must never be used.
+   */
+  keepAhead(
+    state: () => Pick<SiteState, "nextNonce">,
+    problems: ProblemBoard,
+    clock: Clock,
+    signal: AbortSignal,
+  ): Promise<void>;
 }
 
+/** Throws OutlastError (DISK_ERROR). */
 export async function reserveNonces(memory: AgentMemory): Promise<Nonces> {
   const first = memory.now().noncesUpTo + 1;
   const reserve = () => memory.change(({ noncesUpTo }) => ({ noncesUpTo: noncesUpTo + BLOCK }));
-  await reserve();
+  const reserveOrThrow = async () => orThrow(await orDiskFailure(reserve()));
+  await reserveOrThrow();
   return {
     first,
-    async keepAhead(state, clock, signal) {
+    async keepAhead(state, problems, clock, signal) {
       while (!signal.aborted) {
-        if (state().nextNonce + AHEAD > memory.now().noncesUpTo) await reserve();
+        const left = memory.now().noncesUpTo - state().nextNonce;
+        if (left < AHEAD)
+          await tryWriting(problems, "its lease counter", left < LAST ? reserveOrThrow() : reserve());
         await rest(clock, LOOK_MS, signal);
       }
     },

@@ -7,6 +7,8 @@ import type { RecoveryView } from "../../recovery/view.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import type { Log } from "../../runtime/log.ts";
 import { rest } from "../../runtime/rest.ts";
+import { tryWriting } from "../readiness/own-writes.ts";
+import type { ProblemBoard } from "../readiness/problem-board.ts";
 import type { DataMember } from "./data-member.ts";
 import type { MemberActions } from "./actions.ts";
 import type { AgentMemory } from "./memory.ts";
@@ -21,6 +23,7 @@ export interface BeginningOptions {
   readonly plan: RecoveryPlan;
   readonly member: DataMember;
   readonly memory: AgentMemory;
+  readonly problems: ProblemBoard;
   readonly actions: MemberActions;
   readonly stores: StoreMembers;
   readonly author: string;
@@ -45,7 +48,8 @@ const SWAP_MAX_MS = 3_000;
 const REMEMBER_EVERY_MS = 10_000;
 
 export function startBeginning(options: BeginningOptions): Beginning {
-  const { site, plan, member, memory, actions, stores, author, state, signal, clock, log } = options;
+  const { site, plan, member, memory, problems, actions, stores, author, state, signal, clock, log } =
+    options;
   let revision = memory.now().store?.revision ?? 0;
   let rememberedAtMs = -Infinity;
   let said: string | null = null;
@@ -113,7 +117,10 @@ export function startBeginning(options: BeginningOptions): Beginning {
     if (known !== null && known.epoch === epoch && !due) return;
     rememberedAtMs = clock.nowMs();
     const { storeId: id, revision: read, generation = 1 } = view;
-    void memory.change(() => ({ store: { id, revision: read, epoch, generation } }));
+    const writing = memory.change(() => ({ store: { id, revision: read, epoch, generation } }));
+    void tryWriting(problems, "recovery.json", writing).then((written) => {
+      if (!written) rememberedAtMs = -Infinity;
+    });
   }
 
   return {
@@ -130,7 +137,8 @@ export function startBeginning(options: BeginningOptions): Beginning {
       await reconcile();
       actions.reconciled();
       while (!signal.aborted) {
-        if (member.process() === null || state().view?.epoch === null) await decide();
+        const due = member.process() === null || state().view?.epoch === null;
+        await tryWriting(problems, "the first epoch", due ? decide() : Promise.resolve());
         await rest(clock, LOOK_MS, signal);
       }
     },

@@ -7,6 +7,7 @@
 import { join } from "node:path";
 import type { Reading } from "../../domain/outcome.ts";
 import type { MemberSpec, Observation } from "../../engines/contract.ts";
+import { orDiskFailure } from "../../runtime/disk-failure.ts";
 import { listFolder, removeTree, writeFileAtomic } from "../../runtime/files.ts";
 import { type DataState, decideMember, type MemberDecision, restartDelayMs } from "../decide.ts";
 import { type PeerData, peerData } from "../peers.ts";
@@ -123,14 +124,16 @@ export function startMember(options: MemberOptions): RunningMember {
     return refusal == null;
   }
 
+  async function wait(because: string): Promise<void> {
+    set({ state: "waiting", because });
+    await clock.sleep(WAIT_MS, stop.signal);
+  }
+
   async function replace(because: string): Promise<void> {
     set({ state: "replacing", because });
     const outcome = await engine.membership?.replace(spec, stop.signal);
-    if (outcome?.kind !== "done") {
-      set({ state: "waiting", because: outcome?.failure.what ?? "this engine can't replace a member" });
-      await clock.sleep(WAIT_MS, stop.signal);
-      return;
-    }
+    if (outcome?.kind !== "done")
+      return await wait(outcome?.failure.what ?? "this engine can't replace a member");
     await removeTree(spec.dataFolder); // what was left there belongs to the identity that is gone
     log.emit({ event: "member-replaced", member: spec.name, because });
   }
@@ -176,11 +179,13 @@ export function startMember(options: MemberOptions): RunningMember {
       if (stop.signal.aborted) return;
       if (decision.kind !== "wait" && !(await fits())) await clock.sleep(UNFIT_MS, stop.signal);
       else if (stop.signal.aborted) return;
-      else if (decision.kind === "start") await runOnce(decision.cluster, decision.because);
-      else if (decision.kind === "replace") await replace(decision.because);
+      else if (decision.kind === "wait") await wait(decision.because);
       else {
-        set({ state: "waiting", because: decision.because });
-        await clock.sleep(WAIT_MS, stop.signal);
+        const { because } = decision;
+        const acted = await orDiskFailure(
+          decision.kind === "start" ? runOnce(decision.cluster, because) : replace(because),
+        );
+        if (acted.kind !== "done") await wait(acted.failure.what);
       }
     }
   }

@@ -8,6 +8,7 @@ import type {
   ReplicatedMember,
   ReplicationAction,
 } from "../../engines/contract.ts";
+import { diskOutcome, orDiskFailure } from "../../runtime/disk-failure.ts";
 import { readText } from "../../runtime/files.ts";
 import { restartDelayMs } from "../decide.ts";
 import { memberProgram, type MemberToRun, STOP_GRACE_MS } from "./program.ts";
@@ -43,23 +44,6 @@ const OUTGROWN_GRACE_MS = 5_000;
 const isHeldUp = (seen: Reading<Observation>): boolean =>
   seen.kind === "unknown" || seen.value.replication?.replaying === true;
 
-const DISK_ERRORS = ["ENOSPC", "EDQUOT", "EROFS", "EIO"];
-
-/** The agent has to survive a disk that is full or failing: it is the one that reports it. Other errors are thrown on. */
-function diskFailure(cause: unknown): Outcome<never> {
-  const { code = "", message, path = "the agent's directory" } = cause as NodeJS.ErrnoException;
-  if (!DISK_ERRORS.includes(code)) throw cause;
-  const failure = {
-    code: "DISK_ERROR",
-    definite: false,
-    what: message,
-    where: path,
-    next: "free or repair the disk",
-    cause,
-  };
-  return { kind: "unknown", failure };
-}
-
 export async function startDataMember(options: MemberToRun): Promise<DataMember> {
   const { plan, engine, installed, spec, clock, log } = options;
   if (engine.replication === undefined) throw new RangeError(`${engine.kind} has no replication`);
@@ -94,7 +78,14 @@ export async function startDataMember(options: MemberToRun): Promise<DataMember>
           continue;
         }
         const launch = engine.launch(installed, { ...spec, cluster: "existing" }, plan);
-        const begun = await program.start(launch);
+        const started = await orDiskFailure(program.start(launch));
+        if (started.kind !== "done") {
+          ended = started.failure.what;
+          failedLives += 1;
+          await clock.sleep(restartDelayMs(failedLives), over.signal);
+          continue;
+        }
+        const begun = started.value;
         life = await lifeName(begun.pid);
         running = begun;
         answered = false;
@@ -147,7 +138,7 @@ export async function startDataMember(options: MemberToRun): Promise<DataMember>
       return seen;
     },
     async perform(action, signal) {
-      const outcome = await attached.perform(action, signal).catch(diskFailure);
+      const outcome = await attached.perform(action, signal).catch(diskOutcome);
       if (outcome.kind === "done") said = null;
       if (outcome.kind !== "unknown" || said === null) return outcome;
       const what = `${outcome.failure.what}; when it ended last it said: ${said}`;

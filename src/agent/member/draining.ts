@@ -3,6 +3,7 @@
 // life of this agent had left drained.
 import type { Proof } from "../../recovery/advance.ts";
 import type { Clock } from "../../runtime/clock.ts";
+import { diskOutcome } from "../../runtime/disk-failure.ts";
 import type { Log } from "../../runtime/log.ts";
 import { rest } from "../../runtime/rest.ts";
 import type { DataMember } from "./data-member.ts";
@@ -59,7 +60,7 @@ export function startDraining({ site, member, decisions, clock, log, signal }: D
       while (drain !== null && !signal.aborted) {
         if (serves() && isOver()) {
           const before = sinceMs;
-          const ended = await drain.end(limit());
+          const ended = await drain.end(limit()).catch(diskOutcome);
           if (ended.kind === "done")
             sinceMs = sinceMs === before ? null : sinceMs; // another may have begun meanwhile
           else log.info(`clients are not let in again yet: ${ended.failure.what}`);

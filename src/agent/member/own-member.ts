@@ -2,9 +2,11 @@
 import { join } from "node:path";
 import type { Plan } from "../../domain/plan.ts";
 import type { Engine } from "../../engines/contract.ts";
+import { rest } from "../../runtime/rest.ts";
 import type { Surroundings } from "../loop/hold-site.ts";
 import { replicationOf } from "../loop/options.ts";
 import { missingWords } from "../loop/status.ts";
+import { tryWriting } from "../readiness/own-writes.ts";
 import { learnEnginePassword } from "../store/engine-password.ts";
 import { type MemberActions, type MemberActionsOptions, startMemberActions } from "./actions.ts";
 import { type Beginning, startBeginning } from "./beginning.ts";
@@ -38,6 +40,7 @@ export interface OwnMember {
 
 /** Where writers are kept within the recovery point. */
 const WRITERS_LOOK_MS = 100;
+const PASSWORD_RETRY_MS = 1_000;
 
 export function startOwnMember(options: OwnMemberOptions): OwnMember {
   const { site, plan, engine, member, spec, stores, authors, decisions, clock, log, signal } = options;
@@ -95,7 +98,14 @@ export function startOwnMember(options: OwnMemberOptions): OwnMember {
     const { passwordFile: file, dataFolder } = spec;
     const { passwordText: text } = replicationOf(engine);
     if (file === undefined || text === undefined) return;
-    await learnEnginePassword({ stores, clock, signal, file, dataFolder, text, author: authors.password });
+    const password = { stores, clock, signal, file, dataFolder, text, author: authors.password };
+    while (!signal.aborted && !(await tryWriting(options.problems, file, learnEnginePassword(password))))
+      await rest(clock, PASSWORD_RETRY_MS, signal);
+  }
+
+  function unwritten(): string | null {
+    const seen = looking.observed();
+    return seen.kind === "known" ? (seen.value.unwritten ?? null) : null;
   }
 
   return {
@@ -103,7 +113,11 @@ export function startOwnMember(options: OwnMemberOptions): OwnMember {
     looking,
     beginning,
     complaint: () =>
-      actions.complaint() ?? missingWords(looking.observed()) ?? upkeep.complaint() ?? room.complaint(),
+      actions.complaint() ??
+      missingWords(looking.observed()) ??
+      upkeep.complaint() ??
+      room.complaint() ??
+      unwritten(),
     whyNoMove: room.whyNoMove,
     run: () =>
       Promise.all([

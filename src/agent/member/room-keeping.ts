@@ -12,6 +12,7 @@ import {
   whyNoMove,
 } from "../../recovery/room.ts";
 import type { Clock } from "../../runtime/clock.ts";
+import { diskOutcome } from "../../runtime/disk-failure.ts";
 import type { Log } from "../../runtime/log.ts";
 import { rest } from "../../runtime/rest.ts";
 import type { Decisions } from "../loop/decisions.ts";
@@ -109,7 +110,7 @@ export function startRoomKeeping(options: RoomKeepingOptions): RoomKeeping {
   async function keep(ask: NonNullable<DataMember["askForRoom"]>): Promise<boolean> {
     const seen = await look();
     if (least === null) return false;
-    const asked = await ask(least, signal);
+    const asked = await ask(least, signal).catch(diskOutcome);
     complaint = asked.kind === "done" ? null : asked.failure.what;
     if (seen === null || seen.primary === site || asked.kind !== "done") return false;
     const turn = roomTurn(site, seen);

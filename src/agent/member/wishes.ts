@@ -2,12 +2,13 @@
 // its end waits a little longer each time.
 import { OutlastError } from "../../domain/outcome.ts";
 import type { Clock } from "../../runtime/clock.ts";
+import { diskFailure } from "../../runtime/disk-failure.ts";
 import type { Log } from "../../runtime/log.ts";
 
 export interface WishesOptions<Wish> {
   /** Wishes with the same words are one and the same. */
   readonly wordsOf: (wish: Wish) => string;
-  /** Comes to what was done, in words; an OutlastError says why it was not. */
+  /** Comes to what was done, in words; an OutlastError or a disk error says why it was not. */
   readonly carryOut: (wish: Wish) => Promise<string>;
   readonly onDone: () => Promise<void>;
   readonly site: string;
@@ -53,8 +54,7 @@ export function startWishes<Wish extends { readonly do: string }>(
       const tookMs = Math.round(clock.nowMs() - fromMs);
       log.emit({ event: "member-moved", member: site, action: wish.do, what, tookMs });
     } catch (cause) {
-      if (!(cause instanceof OutlastError)) throw cause;
-      const { code, what } = cause.failure;
+      const { code, what } = cause instanceof OutlastError ? cause.failure : diskFailure(cause);
       if (complaint !== what) log.info(`${wish.do}: ${code}: ${what}`);
       complaint = what;
       const times = failed?.words === words ? failed.times + 1 : 0;

@@ -7,6 +7,8 @@ import type { Clock } from "../../runtime/clock.ts";
 import { readText, writeFileAtomic } from "../../runtime/files.ts";
 import { rest } from "../../runtime/rest.ts";
 import { within } from "../../runtime/within.ts";
+import { tryWriting } from "../readiness/own-writes.ts";
+import type { ProblemBoard } from "../readiness/problem-board.ts";
 import type { Founded } from "./lineage.ts";
 import type { StoreMembers } from "./members.ts";
 import { writesOf } from "./view.ts";
@@ -21,6 +23,7 @@ export interface StoreCopyOptions {
   readonly file: string;
   readonly stores: Pick<StoreMembers, "readKeys">;
   readonly view: () => RecoveryView | null;
+  readonly problems: ProblemBoard;
   readonly clock: Clock;
   readonly signal: AbortSignal;
 }
@@ -41,7 +44,8 @@ export async function readStoreCopy(file: string, seen: RecoveryView | null): Pr
   return [...entries.filter(({ key }) => !keys.has(key)), ...newer];
 }
 
-export async function keepStoreCopy({ file, stores, view, clock, signal }: StoreCopyOptions): Promise<void> {
+export async function keepStoreCopy(options: StoreCopyOptions): Promise<void> {
+  const { file, stores, view, problems, clock, signal } = options;
   let copied = "";
   let atMs = Number.NEGATIVE_INFINITY;
   while (!signal.aborted) {
@@ -51,8 +55,8 @@ export async function keepStoreCopy({ file, stores, view, clock, signal }: Store
       const read = await within(READ_MAX_MS, signal, (limit) => stores.readKeys({ prefixes: [""] }, limit));
       if (read.kind === "done") {
         const entries = read.value.entries.map(({ key, value }) => ({ key, value }));
-        await writeFileAtomic(file, JSON.stringify(entries));
-        copied = now;
+        const written = await tryWriting(problems, file, writeFileAtomic(file, JSON.stringify(entries)));
+        copied = written ? now : "";
         atMs = clock.nowMs();
       }
     }

@@ -8,6 +8,8 @@ import type { Clock } from "../../runtime/clock.ts";
 import type { Log } from "../../runtime/log.ts";
 import { rest } from "../../runtime/rest.ts";
 import { within } from "../../runtime/within.ts";
+import { tryWriting } from "../readiness/own-writes.ts";
+import type { ProblemBoard } from "../readiness/problem-board.ts";
 import type { WorkflowAnswers } from "../server.ts";
 import type { Decisions } from "../loop/decisions.ts";
 import type { AgentMemory } from "../member/memory.ts";
@@ -31,6 +33,7 @@ export interface TwoSitesOptions {
   readonly closeFence: () => void;
   /** The agent begins anew: what it knows is of the old store. */
   readonly again: () => void;
+  readonly problems: ProblemBoard;
   readonly clock: Clock;
   readonly log: Log;
   readonly signal: AbortSignal;
@@ -61,6 +64,7 @@ function otherThan(site: string, { voters }: RecoveryPlan) {
 
 export function startTwoSites(options: TwoSitesOptions): TwoSites {
   const { site, plan, memory, stores, storePlace, storeReadAtMs, decisions, clock, log, signal } = options;
+  const { problems } = options;
   const other = otherThan(site, plan);
   const copyFile = join(options.storeFolder, "copy.json");
   let standing: OwnStore = "unheard";
@@ -176,7 +180,7 @@ export function startTwoSites(options: TwoSitesOptions): TwoSites {
     async run() {
       const looking = async () => {
         while (!signal.aborted) {
-          await look();
+          await tryWriting(problems, "which store counts", look());
           // Two may serve, where a person was wrong: until the first answer, which has to come soon after the link does.
           if (silent) await clock.sleep(SILENT_LOOK_MS, signal);
           else await rest(clock, LOOK_MS, signal);
@@ -186,7 +190,7 @@ export function startTwoSites(options: TwoSitesOptions): TwoSites {
       await Promise.all([
         looking(),
         keepVote(),
-        keepStoreCopy({ file: copyFile, stores, view, clock, signal }),
+        keepStoreCopy({ file: copyFile, stores, view, problems, clock, signal }),
       ]);
     },
   };

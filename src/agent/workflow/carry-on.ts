@@ -7,6 +7,7 @@ import type { Step } from "../../recovery/workflow.ts";
 import type { Log } from "../../runtime/log.ts";
 import { rest } from "../../runtime/rest.ts";
 import type { HeldFlow } from "../../recovery/view.ts";
+import { diskRefusal } from "./disk-refusal.ts";
 import { epochOfFlow } from "./store.ts";
 import { type Performer, siteOfStep, stepPerformers, type StepSurroundings } from "./step-performers.ts";
 
@@ -96,7 +97,7 @@ export async function carryWorkflowsOn(
         if (isDone === "not done" && performer.watches) return false;
         action = advance(flow.value, { kind: "asked", isDone }, site);
       } else if (action.do === "perform") {
-        const result = await performer.perform(step, flow.value);
+        const result = await performer.perform(step, flow.value).catch(diskRefusal);
         action = advance(flow.value, { kind: "performed", result }, site);
       } else if (action.do === "persist") {
         const held = await flows.write(flow, action.record, view, signal);

@@ -12,6 +12,7 @@ import type { Clock } from "../../runtime/clock.ts";
 import type { Log } from "../../runtime/log.ts";
 import type { Allow } from "./allowing.ts";
 import type { Decisions } from "../loop/decisions.ts";
+import { diskRefusal } from "./disk-refusal.ts";
 import { flowId, type FlowStore } from "./store.ts";
 
 export interface WorkflowRequestsOptions {
@@ -125,7 +126,9 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
       ended: "done",
     });
     void (async () => {
-      const allowed = await allow(wanted.reason, (what) => flows.writeBeside(ended(what), signal));
+      const allowed = await allow(wanted.reason, (what) => flows.writeBeside(ended(what), signal)).catch(
+        diskRefusal,
+      );
       if (typeof allowed === "object" && "what" in allowed) return;
       const endedBecause = allowed === "unknown" ? "the store did not answer: ask again" : allowed.refused;
       await flows.writeBeside({ ...wanted, at: 1, proofs, ended: "refused", endedBecause }, signal);

@@ -2,11 +2,13 @@
 // order of names and store, is decided by whoever asks (recovery/).
 import { done, type Outcome } from "../../domain/outcome.ts";
 import type { Clock } from "../../runtime/clock.ts";
+import { orDiskFailure } from "../../runtime/disk-failure.ts";
 import { signalProcess } from "../../runtime/process.ts";
 import {
   type Acknowledgement,
   type Installation,
   type MemberSpec,
+  type Observation,
   type Proof,
   type ReplicatedMember,
   type ReplicatedPlace,
@@ -76,6 +78,7 @@ export function attachReplicated({ installed, member }: ReplicatedPlace, clock: 
   let accessDueMs = Number.NEGATIVE_INFINITY;
   /** The engine has not been told yet to read its access rules again. An earlier agent may have written them and died. */
   let unread = member.yours === true;
+  let unwritten: Pick<Observation, "unwritten"> = {};
   const cancelled = watchCancelledCommits(running, member, clock);
   return {
     observe: async (signal) => {
@@ -83,7 +86,14 @@ export function attachReplicated({ installed, member }: ReplicatedPlace, clock: 
         // Without rules of the user's, only another plan changes them, and that needs a new agent.
         accessDueMs =
           member.yours === true ? clock.nowMs() + THEIR_ACCESS_EVERY_MS : Number.POSITIVE_INFINITY;
-        if (await refreshAccess(member)) unread = true;
+        const refreshed = await orDiskFailure(refreshAccess(member));
+        if (refreshed.kind === "done") {
+          unread ||= refreshed.value;
+          unwritten = {};
+        } else {
+          unwritten = { unwritten: `the changed access rules are not in effect: ${refreshed.failure.what}` };
+          accessDueMs = clock.nowMs() + THEIR_ACCESS_EVERY_MS;
+        }
       }
       if (unread) unread = (await running.sql("SELECT pg_reload_conf()", signal)).kind !== "done";
       const seen = await running.observe(signal);
@@ -93,9 +103,9 @@ export function attachReplicated({ installed, member }: ReplicatedPlace, clock: 
       // it is paused PostgreSQL starts no other one.
       if (seen.kind === "known" && seen.value.alarms.includes(REPLAY_PAUSED))
         await endWalReceiver(running, signal);
-      return seen.kind === "known" && seen.value.role === "leader"
-        ? { ...seen, value: { ...seen.value, cancelledCommits: cancelled.told() } }
-        : seen;
+      if (seen.kind !== "known") return seen;
+      const ofPrimary = seen.value.role === "leader" ? { cancelledCommits: cancelled.told() } : {};
+      return { ...seen, value: { ...seen.value, ...ofPrimary, ...unwritten } };
     },
     perform,
     drain: postgresqlDrain(running, member, clock),

@@ -13,6 +13,7 @@
 import { join } from "node:path";
 import { done, type Outcome, OutlastError } from "../../domain/outcome.ts";
 import type { Clock } from "../../runtime/clock.ts";
+import { orDiskFailure } from "../../runtime/disk-failure.ts";
 import { readText, removeTree, writeFileAtomic } from "../../runtime/files.ts";
 import { engineFolder } from "../../runtime/owner.ts";
 import { run, signalProcess } from "../../runtime/process.ts";
@@ -153,7 +154,8 @@ export function startRoom(installed: Installation, member: MemberSpec, clock: Cl
       return done(undefined);
     },
     async answered() {
-      await Promise.all([removeTree(tried), removeTree(blind)]);
+      // Repeated at every observation, and the readiness checks report the disk.
+      await orDiskFailure(Promise.all([removeTree(tried), removeTree(blind)]));
     },
     async promoteAsAsked(running, signal) {
       const wanted = await readText(asked);

@@ -1,0 +1,31 @@
+// Keeps a loop of the agent running when a write of its own files fails, and reports that in the status until the write succeeds.
+import type { EpochRecord } from "../../domain/primaryship.ts";
+import { blocking } from "../../domain/site-problem.ts";
+import { orDiskFailure } from "../../runtime/disk-failure.ts";
+import type { ProblemBoard } from "./problem-board.ts";
+
+const CODE = "AGENT_CANNOT_WRITE";
+
+/** Returns whether `work` was completed. Only for work that is repeated: the next success with this `subject` clears the problem. */
+export async function tryWriting(
+  problems: Pick<ProblemBoard, "report">,
+  subject: string,
+  work: Promise<unknown>,
+): Promise<boolean> {
+  const outcome = await orDiskFailure(work);
+  const failures = outcome.kind === "done" ? [] : [outcome.failure];
+  problems.report(
+    `writing ${subject}`,
+    failures.map(({ what, next }) => blocking(CODE, `the agent cannot write ${subject}: ${what}`, next)),
+  );
+  return outcome.kind === "done";
+}
+
+/**
+ * A site that cannot write cannot record its seal or its promotion. If it leads a failover, it lets the lease go silent, so that another
+ * site continues. A primary that serves needs no write to go on renewing.
+ */
+export const mayRenew = (
+  phase: EpochRecord["phase"] | undefined,
+  problems: Pick<ProblemBoard, "all">,
+): boolean => phase === "opened" || !problems.all().some(({ code }) => code === CODE);
