@@ -1,12 +1,13 @@
 // Before a lease is handed over: the target has on disk what this primary has, so that it is among the highest.
 import type { Clock } from "../../runtime/clock.ts";
-import type { DataMember } from "../member/data-member.ts";
+import { type DataMember, SHUTDOWN_MS } from "../member/data-member.ts";
 
 const LIMIT_MS = 2_000;
 const LOOK_MS = 10;
 const ENDED_LOOK_MS = 4;
 /** A standby that is there has everything within a round trip; one that is gone without a word is not waited for. */
 const ENDS_WITHIN_MS = 400;
+const SLOW_SHUTDOWN_MS = 3_000;
 
 /**
  * The fence is closed. An engine that was drained ends in order, which hands its whole log to every standby that is there: so none
@@ -21,10 +22,19 @@ export async function handOver(
   const upTo = await caughtUp(member, target, clock, signal);
   if (member.drain !== null) {
     const limit = AbortSignal.timeout(ENDS_WITHIN_MS);
+    void completeShutdown(member, clock, signal);
     // That it has ended is enough: how it did is asked of yet another process.
     await Promise.race([member.perform({ kind: "stop" }, limit), ended(member, clock, limit)]);
   }
   return upTo;
+}
+
+/** The hand-over does not wait for a slow shutdown, but this site cannot rejoin before it has ended. */
+async function completeShutdown(member: DataMember, clock: Clock, signal: AbortSignal): Promise<void> {
+  const stopping = member.process();
+  await clock.sleep(SLOW_SHUTDOWN_MS, signal);
+  if (!signal.aborted && stopping !== null && member.process() === stopping)
+    await member.startAnew(SHUTDOWN_MS);
 }
 
 async function ended(member: DataMember, clock: Clock, limit: AbortSignal): Promise<void> {

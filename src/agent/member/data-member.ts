@@ -36,6 +36,8 @@ export interface DataMember extends AsyncDisposable {
   stop(graceMs: number): Promise<void>;
 }
 
+/** For a planned shutdown, which writes a checkpoint. */
+export const SHUTDOWN_MS = 120_000;
 const KILL_GRACE_MS = 50;
 const OUTGROWN_EVERY_MS = 1_000;
 const OUTGROWN_GRACE_MS = 5_000;

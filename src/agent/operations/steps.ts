@@ -18,7 +18,7 @@ import { bestTarget } from "../../recovery/switchover-target.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import type { Log } from "../../runtime/log.ts";
 import { within } from "../../runtime/within.ts";
-import type { DataMember } from "../member/data-member.ts";
+import { type DataMember, SHUTDOWN_MS } from "../member/data-member.ts";
 import { isPaused } from "../member/report.ts";
 import type { WorkflowAnswers } from "../server.ts";
 import { type ClusterOptions, openPrimary, readCluster } from "./cluster-state.ts";
@@ -47,7 +47,6 @@ const POLL_MS = 250;
 const SETTLE_MS = 8_000;
 /** For a standby that has just restarted to count again. */
 const REJOIN_MS = 60_000;
-const SHUTDOWN_MS = 120_000;
 /** A start replays WAL from the last restartpoint. */
 const START_MS = 600_000;
 const SWITCHOVER_TRIES = 3;

@@ -3,10 +3,8 @@
 import { done, type Outcome } from "../../domain/outcome.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import { orDiskFailure } from "../../runtime/disk-failure.ts";
-import { signalProcess } from "../../runtime/process.ts";
 import {
   type Acknowledgement,
-  type Installation,
   type MemberSpec,
   type Observation,
   type Proof,
@@ -15,10 +13,10 @@ import {
   type ReplicationAction,
   type ReplicationView,
 } from "../contract.ts";
-import { notPrimary, notSeen, proofOf, refusal } from "../running-member.ts";
+import { notPrimary, notSeen, proofOf } from "../running-member.ts";
 import { whereOf } from "../stopped-member.ts";
 import { watchCancelledCommits } from "./cancelled-commits.ts";
-import { lsnOf, postmasterPid, readControlData } from "./control-data.ts";
+import { lsnOf } from "./control-data.ts";
 import { found, reseed, restore } from "./copies.ts";
 import { startAgentConnections } from "./agent-connections.ts";
 import { postgresqlDrain } from "./drain.ts";
@@ -32,6 +30,7 @@ import { REPLAY_PAUSED } from "./member.ts";
 import { type Running, startRunning } from "./running.ts";
 import { namesText } from "./settings.ts";
 import { makeStandbySlots } from "./standby-slots.ts";
+import { stop } from "./stop.ts";
 import { mark } from "./mark.ts";
 import { recordEpoch, startUpkeep } from "./upkeep.ts";
 
@@ -216,39 +215,4 @@ async function commit(
     signal,
   );
   return asked.kind === "done" ? done({ what: "it has committed", timeline: 0, position: 0 }) : asked;
-}
-
-async function stop(
-  installed: Installation,
-  member: MemberSpec,
-  clock: Clock,
-  signal: AbortSignal,
-): Promise<Outcome<Proof>> {
-  const pid = await postmasterPid(member);
-  if (pid !== null) {
-    signalProcess(pid, "SIGINT");
-    while ((await postmasterPid(member)) === pid) {
-      if (signal.aborted)
-        return {
-          kind: "unknown",
-          failure: {
-            code: "STILL_RUNNING",
-            definite: false,
-            what: `process ${pid} has not ended in time`,
-            where: whereOf(member),
-            next: "ask again, or kill it",
-          },
-        };
-      await clock.sleep(10, signal);
-    }
-  }
-  // Whoever keeps it running may have been as quick as this.
-  if ((await postmasterPid(member)) !== null)
-    return done({ what: "it has ended, and runs again", timeline: 0, position: 0 });
-  const control = await readControlData(installed, member, new AbortController().signal);
-  if (control.kind !== "done") return control;
-  const { state, timeline, checkpoint } = control.value;
-  if (!state.startsWith("shut down"))
-    return refusal("NOT_ENDED_IN_ORDER", `it says "${state}"`, whereOf(member), "start it, or rewind it");
-  return done({ what: `${state}, last checkpoint at ${lsnOf(checkpoint)}`, timeline, position: checkpoint });
 }
