@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EpochRecord, LeaseRecord, OpenedSet } from "../domain/primaryship.ts";
+import { newWorkflow } from "./advance.ts";
 import { decide, mayOpen } from "./decide.ts";
 import { LEASE_TIMINGS, leaseOf } from "../domain/lease-timings.ts";
 import { RULES } from "./rules.ts";
@@ -338,6 +339,44 @@ test("whom a lease was handed over to names nobody before its own seal: the old 
   assert.equal(named(standby, old), undefined);
   assert.equal(named(standby, { ...old, london: seal("london") }), "london");
   assert.equal(named({ ...standby, role: "down" }, old), "paris", "an engine that is gone seals nothing");
+});
+
+/** Whom `coordinator` names during a switchover from paris to london. */
+function namedInSwitchover(coordinator: string, member: MemberReport, ends: Record<string, number>) {
+  const handedOver = coordinator === "london";
+  const event = view({
+    revision: 13,
+    lease: { epoch: 2, holder: coordinator },
+    epoch: {
+      epoch: 2,
+      phase: "sealing",
+      coordinator,
+      primary: null,
+      ...(handedOver ? { handedOverAt: 500 } : { after: { leaseRevision: 9, waitMs: 1_050 } }),
+    },
+    seals: Object.fromEntries(
+      Object.entries(ends).map(([name, upTo]) => [
+        name,
+        { value: { site: name, epoch: 2, history: [{ branch: 1, upTo }] }, revision: 12 },
+      ]),
+    ),
+  });
+  assert.ok(event.kind === "view");
+  const request = { kind: "switchover", from: "paris", to: "london", coordinator: "london" } as const;
+  const flow = { value: newWorkflow("1-a", request, "ada", null), revision: 11 };
+  const { actions } = told(site(coordinator, member), [[0, { ...event, view: { ...event.view, flow } }]]);
+  return swaps(actions).find(({ purpose }) => purpose === "name")?.write.epoch?.primary;
+}
+
+test("a switchover's target that is replaying or slow waits for its own seal, and one that is gone does not", () => {
+  const down: MemberReport = { ...standby, role: "down" };
+  assert.equal(namedInSwitchover("london", { ...down, busy: true }, { frankfurt: 500 }), undefined);
+  assert.equal(namedInSwitchover("london", down, { frankfurt: 500 }), "frankfurt");
+});
+
+test("if the lease falls silent during a switchover, its target is preferred, but never to a higher log", () => {
+  assert.equal(namedInSwitchover("frankfurt", standby, { frankfurt: 500, london: 500 }), "london");
+  assert.equal(namedInSwitchover("frankfurt", standby, { frankfurt: 501, london: 500 }), "frankfurt");
 });
 
 test("a store that went back or is another one closes the fence until a human says otherwise", () => {

@@ -219,10 +219,17 @@ function name({ rules, state, view, record, opened }: Current): Wanted | null {
   if (record.coordinator !== state.site) return null;
   const { sites } = state.settings;
   const sealed = view.seals[state.site]?.value.epoch === record.epoch;
-  // The old primary's seal may be there before its own, and would be enough: it would take back what it has handed over.
-  if (record.after === null && !sealed && state.member.role !== "down") return null;
-  // Whom a lease was handed over to is meant: among equals it comes first.
-  const preferred = record.after === null ? [record.coordinator, ...sites] : sites;
+  const flow = view.flow?.value;
+  const named = flow?.ended === null ? flow.request.to : null;
+  // Another seal may be there before its own, and would be enough: the old primary's, or that of a standby that has the whole log.
+  const willSeal = state.member.role !== "down" || (state.member.busy === true && named === state.site);
+  if (record.after === null && !sealed && willSeal) return null;
+  // Among equals a switchover's target comes first, whoever coordinates; then the site that the lease was handed over to.
+  const preferred = [
+    ...(named === null ? [] : [named]),
+    ...(record.after === null ? [record.coordinator] : []),
+    ...sites,
+  ];
   const choice = choosePrimary(rules, record, opened, sealsOf(view), preferred);
   if (choice.kind === "wait") return null;
   return {

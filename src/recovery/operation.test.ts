@@ -11,7 +11,7 @@ import {
   withResult,
 } from "./operation.ts";
 import { pendingRestart, whyCommitsWouldStop, whyRestartIncomplete } from "./restart-rules.ts";
-import { bestTarget, type TargetSite, whyNotTarget } from "./switchover-target.ts";
+import { bestTarget, type TargetSite, whyNotFollowing, whyNotTarget } from "./switchover-target.ts";
 
 const stepsFor = (request: OperationRequest) => operationSteps(request, "a", ["a", "b", "c"]);
 const listed = (request: OperationRequest) =>
@@ -138,4 +138,11 @@ test("the best target is the eligible standby with the least lag, else the plan'
     assert.match(JSON.stringify(bestTarget([standby("b", unfit)])), cause);
     assert.equal(whyNotTarget(standby("b", unfit)) !== null, evenIfNamed);
   }
+});
+
+test("a named target has to answer and to stream, but need not be a synchronous standby", () => {
+  assert.match(whyNotFollowing(standby("b", { problems: null })) ?? "", /does not answer/);
+  assert.match(whyNotFollowing(standby("b", { lagBytes: null })) ?? "", /does not stream/);
+  assert.match(whyNotFollowing(standby("b", { fenced: true })) ?? "", /fenced/);
+  assert.equal(whyNotFollowing(standby("b", { counted: false })), null);
 });

@@ -36,6 +36,8 @@ export interface MemberReport {
   readonly copiesFrom?: string | undefined;
   /** A standby that replays with a delay; `history` includes what it has not replayed yet. */
   readonly delayed?: true;
+  /** With the role "down": it runs and answered a moment ago, and is only slow or replaying. */
+  readonly busy?: true;
 }
 
 export interface SiteState {

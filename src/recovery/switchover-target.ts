@@ -23,12 +23,16 @@ export function whyNotTarget({ name, promote, applyDelayMs = 0, problems }: Targ
   return blocking === undefined ? null : `${name} cannot take over: ${blocking.cause}; ${blocking.remedy}`;
 }
 
-function whyNotChosen(site: TargetSite): string | null {
+/** Why the site would not become the primary if it were handed the lease now; null: it would. */
+export function whyNotFollowing(site: TargetSite): string | null {
   if (site.problems === null) return whyNotTarget(site) ?? `the agent of ${site.name} does not answer`;
   if (site.fenced) return `${site.name} is fenced`;
   if (site.lagBytes === null) return whyNotTarget(site) ?? `${site.name} does not stream from the primary`;
-  return whyNotTarget(site) ?? (site.counted ? null : `${site.name} is not a synchronous standby yet`);
+  return whyNotTarget(site);
 }
+
+const whyNotChosen = (site: TargetSite): string | null =>
+  whyNotFollowing(site) ?? (site.counted ? null : `${site.name} is not a synchronous standby yet`);
 
 /** Under load the lag of healthy standbys varies from moment to moment; up to this much it does not decide. */
 const NEGLIGIBLE_LAG_BYTES = 1024 * 1024;

@@ -37,7 +37,8 @@ export async function startPage(
       const { code, stdout, stderr } = await ask(name, command);
       if (code === 0) return stdout;
       // On a slow machine another site may have more of the log; the error asks for another try.
-      const again = command.startsWith("outlast status") || stderr.includes("ANOTHER_SERVES");
+      const again =
+        command.startsWith("outlast status") || /ANOTHER_SERVES|has not caught up in time/.test(stderr);
       if (!again || clock.nowMs() > untilMs)
         assert.fail(`${name}# ${command}\n${stdout}${stderr}exit code ${code}\n${await lastWords(name)}`);
       await clock.sleep(500);

@@ -26,6 +26,8 @@ export interface Stage extends Serving {
 
 export interface HaproxyResult {
   readonly stages: Readonly<Record<"start" | "failover" | "switchover", Stage>>;
+  /** Of the switchover. */
+  readonly target: string;
   readonly lostRows: number;
   readonly pausedReplay: readonly number[];
   /** The hook's lines of each site: action, new role, workload, old role, epoch. */
@@ -180,8 +182,9 @@ async function drill(agents: Agents): Promise<HaproxyResult> {
   note(`first write ${Math.round(clock.nowMs() - cutAtMs)} ms after the partition`);
   await heal(first.primary);
   const failover = await stage(await agents.whole(WAIT_MS));
-  // On a busy machine the other standby may be promoted instead of the target, which is as good for a load balancer.
-  note((await agents.ask(null, "switchover", "--to", other(failover.primary))).stderr);
+  const target = other(failover.primary);
+  const moved = await agents.ask(null, "switchover", "--to", target);
+  if (moved.code !== 0) throw new Error(`switchover to ${target}: ${moved.stdout}${moved.stderr}`);
   const switchover = await stage(await agents.whole(WAIT_MS));
 
   const hookWarning = await until("the hanging hook is reported", WAIT_MS, async () => {
@@ -193,6 +196,7 @@ async function drill(agents: Agents): Promise<HaproxyResult> {
   const kept = new Set(rows.map((row) => String(row["id"])));
   return {
     stages: { start: atStart, failover, switchover },
+    target,
     lostRows: written.filter((id) => !kept.has(id)).length,
     pausedReplay: paused,
     hookCalls: Object.fromEntries(await Promise.all(SITES.map(async (site) => [site, await callsAt(site)]))),

@@ -176,7 +176,7 @@ export async function startAgents(folder: string, options: AgentsOptions): Promi
         const { code, stdout, stderr } = await agents.ask(null, "switchover", "--to", site);
         const serving = await agents.whole(60_000);
         if (serving.primary === site) return serving;
-        if (asked === MOVES_MAX || !stderr.includes("ANOTHER_SERVES"))
+        if (asked === MOVES_MAX || !/ANOTHER_SERVES|has not caught up in time/.test(stderr))
           throw new Error(`${serving.primary} serves, not ${site}: exit ${code}\n${stdout}${stderr}`);
       }
     },

@@ -32,7 +32,7 @@ describe("HAProxy and a role change hook", () => {
   test("the primary moved twice, and no acknowledged row was lost", () => {
     const { start, failover, switchover } = result.stages;
     assert.notEqual(failover.primary, start.primary);
-    assert.notEqual(switchover.primary, failover.primary);
+    assert.equal(switchover.primary, result.target);
     assert.equal(result.lostRows, 0);
   });
 
@@ -62,7 +62,7 @@ describe("HAProxy and a role change hook", () => {
       `Primary ${switchover.primary} serving`,
       "(HOOK_FAILED)",
       `${start.primary} → ${failover.primary}`,
-      `switchover ${failover.primary} →`,
+      `switchover ${failover.primary} → ${result.target}`,
     ])
       assert.ok(result.page.includes(expected), expected);
   });

@@ -19,7 +19,7 @@ export async function handOver(
   clock: Clock,
   signal: AbortSignal,
 ): Promise<number | null> {
-  const upTo = await caughtUp(member, target, clock, signal);
+  const { upTo } = await caughtUp(member, target, clock, signal);
   if (member.drain !== null) {
     const limit = AbortSignal.timeout(ENDS_WITHIN_MS);
     void completeShutdown(member, clock, signal);
@@ -42,15 +42,15 @@ async function ended(member: DataMember, clock: Clock, limit: AbortSignal): Prom
 }
 
 /**
- * Returns when it is so, or in vain when it takes too long: then another may be higher, and is chosen. Comes to where the log was
- * when it was asked, which is after the last acknowledgement; null: not known.
+ * Waits up to LIMIT_MS for the target to flush the log as far as it went at the first observation (`upTo`; null: not known). After the
+ * fence has closed, that is beyond the last acknowledgement.
  */
-async function caughtUp(
-  member: DataMember,
+export async function caughtUp(
+  member: Pick<DataMember, "observe">,
   target: string,
   clock: Clock,
   signal: AbortSignal,
-): Promise<number | null> {
+): Promise<{ readonly upTo: number | null; readonly reached: boolean }> {
   let upTo: number | null = null;
   const untilMs = clock.nowMs() + LIMIT_MS;
   while (!signal.aborted && clock.nowMs() < untilMs) {
@@ -58,8 +58,8 @@ async function caughtUp(
     const view = seen.kind === "known" ? seen.value.replication : undefined;
     const there = view?.standbys.find(({ name }) => name === target)?.flushed;
     upTo ??= view?.flushed ?? null;
-    if (upTo !== null && there !== undefined && there >= upTo) return upTo;
+    if (upTo !== null && there !== undefined && there >= upTo) return { upTo, reached: true };
     await clock.sleep(LOOK_MS, signal);
   }
-  return upTo;
+  return { upTo, reached: false };
 }

@@ -53,12 +53,15 @@ const BEGINS_FOR_MS = 5_000;
  * while a primary serves: during a takeover or a hand-over it is told at once whom to follow.
  */
 const INTERRUPTED_MS = 1_000;
+/** For this long a switchover waits for a target whose engine runs, but answers late or still replays. */
+const BUSY_MS = 5_000;
 
 export function startLooking(options: LookingOptions): Looking {
   const { member, memory, clock, state, tell, news } = options;
   let observed: Reading<Observation> = { kind: "unknown", reason: "not asked yet", sinceMs: clock.nowMs() };
   let observedAtMs = Number.NEGATIVE_INFINITY;
   let streamedAtMs = Number.NEGATIVE_INFINITY;
+  let upAtMs = Number.NEGATIVE_INFINITY;
   let next = Promise.withResolvers<void>();
   let over = false;
   const turn = inTurn();
@@ -75,7 +78,10 @@ export function startLooking(options: LookingOptions): Looking {
       const serves = state().view?.epoch?.value.phase === "opened";
       const interrupted = serves && askedAtMs - streamedAtMs < INTERRUPTED_MS;
       const around = { sealing, naming, interrupted, copiesFrom: options.copiesFrom() };
-      tell({ kind: "member", member: memberReport(observed, remembered, process, around) });
+      const report = memberReport(observed, remembered, process, around);
+      if (report.role !== "down") upAtMs = askedAtMs;
+      const busy = report.role === "down" && member.process() !== null && askedAtMs - upAtMs < BUSY_MS;
+      tell({ kind: "member", member: busy ? { ...report, busy } : report });
       next.resolve();
       if (!over) next = Promise.withResolvers();
     });

@@ -26,6 +26,8 @@ export interface StepSurroundings {
   readonly draining: Pick<Draining, "begin">;
   /** Asked of a primary that is to hand over; null: nothing speaks against it. */
   readonly whyNoMove: () => Promise<string | null>;
+  /** Asked of a drained primary. Waits briefly; null: the target has the log. */
+  readonly whyBehind: (target: string) => Promise<string | null>;
   /** null: nobody can tell now. */
   readonly judgeLoss: () => Promise<JudgedLoss | null>;
   /** Nothing passes here from now on, until it is allowed again. */
@@ -154,6 +156,11 @@ export function stepPerformers(around: StepSurroundings): { readonly [K in StepK
     release: {
       isDone: (step, flow) => released(step, flow, decisions.state()) ?? notYet,
       perform: async (step, flow) => {
+        // The last moment at which the switchover can be called off. Once the fence closes nothing renews the lease, and a wait for the
+        // target would let another site take over.
+        const holds = () => decisions.state().holder.kind === "holding";
+        const behind = holds() ? await around.whyBehind(step.to) : null;
+        if (behind !== null && holds()) return { refused: behind };
         decisions.tell({ kind: "release", to: step.to });
         return await until((state) => released(step, flow, state));
       },

@@ -1,12 +1,12 @@
 // Workflows at this site: what people ask for, what is carried on, and what its steps need to know of the other sites.
 import { join } from "node:path";
 import type { Reading } from "../../domain/outcome.ts";
-import type { Objective, Plan } from "../../domain/plan.ts";
+import { type Objective, type Plan, volumeOf } from "../../domain/plan.ts";
 import type { EngineConfiguration, Observation } from "../../engines/contract.ts";
 import { newWorkflow } from "../../recovery/advance.ts";
 import { type JudgedLoss, lossEvent, lossWords } from "../../recovery/failover-loss.ts";
 import { pastEntries } from "../../recovery/past.ts";
-import { whyNotTarget } from "../../recovery/switchover-target.ts";
+import { whyNotFollowing, whyNotTarget } from "../../recovery/switchover-target.ts";
 import type { Clock } from "../../runtime/clock.ts";
 import { closeToOthers, OWNER_ONLY, readText, writeFileAtomic } from "../../runtime/files.ts";
 import type { Log } from "../../runtime/log.ts";
@@ -22,6 +22,7 @@ import type { Decisions } from "../loop/decisions.ts";
 import { startDraining } from "../member/draining.ts";
 import { BY_PLAN } from "./failover-steps.ts";
 import { flowId, startFlowStore } from "./store.ts";
+import { caughtUp } from "../lease/hand-over.ts";
 import { startLossWatch } from "../lease/loss-watch.ts";
 import type { MemberActions } from "../member/actions.ts";
 import type { AgentMemory } from "../member/memory.ts";
@@ -135,11 +136,20 @@ export function startWorkflows(options: WorkflowsOptions): Workflows {
 
   const standbys = async () => (await readCluster(options)).standbys;
 
+  /** A volume may be shipped at intervals, and its last changes by the hand-over itself. */
+  const streams = volumeOf(options.wholePlan) === null;
+
+  async function whyBehind(target: string): Promise<string | null> {
+    if (!streams || (await caughtUp(options.member, target, clock, signal)).reached) return null;
+    return `${target} has not caught up in time, so ${site} remains the primary; run the command again when 'outlast status' shows no lag`;
+  }
+
   /** The last check before the primary is drained. It also covers a failback, and a request that an earlier release has accepted. */
   async function whyNoMove(): Promise<string | null> {
     const to = decisions.state().view?.flow?.value.request.to;
     const target = (await standbys()).find(({ name }) => name === to);
-    return (target === undefined ? null : whyNotTarget(target)) ?? (await options.whyNoMove());
+    const unfit = target === undefined ? null : streams ? whyNotFollowing(target) : whyNotTarget(target);
+    return unfit ?? (await options.whyNoMove());
   }
 
   const requests = startWorkflowRequests({
@@ -188,6 +198,7 @@ export function startWorkflows(options: WorkflowsOptions): Workflows {
         allow,
         tellEpochs,
         whyNoMove,
+        whyBehind,
       };
       await Promise.all([carryWorkflowsOn(around), draining.run(), losses.run(), operations.run()]);
     },
