@@ -1,4 +1,5 @@
 // Finds file systems that are full, almost full or read-only, and names what retains WAL on them.
+import { megabytes } from "../../domain/megabytes.ts";
 import { blocking, type SiteProblem, warning } from "../../domain/site-problem.ts";
 import type { WalHolder } from "../../engines/contract.ts";
 import { type DiskState, diskState } from "../../runtime/disk-state.ts";
@@ -11,8 +12,6 @@ const LOW_SHARE = 0.1;
 /** On a large disk a tenth is still plenty. */
 const LOW_BYTES_MAX = 50 * 1024 * MB;
 const HOLDERS_NAMED_MAX = 3;
-
-const megabytes = (bytes: number): string => `${Math.floor(bytes / MB)} MB`;
 
 /** Pure. */
 export function spaceProblems(disk: DiskState, walHolders: readonly WalHolder[]): SiteProblem[] {

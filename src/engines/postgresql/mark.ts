@@ -15,7 +15,7 @@ const BEHIND_MAX_BYTES = 32 * 1024 * 1024;
 const HELD_MAX_BYTES = 1024 * 1024 * 1024;
 
 const MARKS = `SELECT slot_name AS slot, ${inBytes("confirmed_flush_lsn")} AS at,
-  ${inBytes("pg_current_wal_lsn()")} - ${inBytes("restart_lsn")} AS held
+  ${inBytes("pg_current_wal_lsn()")} - ${inBytes("restart_lsn")} AS held, wal_status = 'lost' AS lost
 FROM pg_replication_slots WHERE slot_name LIKE '${SLOT}%'`;
 
 export async function mark(
@@ -36,16 +36,20 @@ export async function mark(
   const query = { query: (asked: { readonly text: string }) => running.sql(asked.text, signal) };
   const databases = await markedDatabases(query, yours, signal);
   if (databases.kind !== "done") return databases;
-  const marks = yours ? await running.sql(MARKS, signal) : done([]);
+  const marks = await running.sql(MARKS, signal);
   if (marks.kind !== "done") return marks;
-  for (const row of marks.value)
-    if (Number(row["held"]) > HELD_MAX_BYTES) {
-      const dropped = await running.sql(`SELECT pg_drop_replication_slot('${String(row["slot"])}')`, signal);
-      if (dropped.kind !== "done") return dropped;
-    }
+  // A slot that PostgreSQL has invalidated can neither be advanced nor decoded.
+  const useless = marks.value.filter(
+    (row) => row["lost"] === true || (yours && Number(row["held"]) > HELD_MAX_BYTES),
+  );
+  for (const row of useless) {
+    const dropped = await running.sql(`SELECT pg_drop_replication_slot('${String(row["slot"])}')`, signal);
+    if (dropped.kind !== "done") return dropped;
+  }
+  const mayStay = yours ? marks.value.filter((row) => !useless.includes(row)) : [];
   const absent: string[] = [];
   for (const marked of databases.value) {
-    const at = marks.value.find(({ slot }) => slot === marked.slot)?.["at"];
+    const at = mayStay.find(({ slot }) => slot === marked.slot)?.["at"];
     if (at !== undefined && (confirmed === null || confirmed - Number(at) < BEHIND_MAX_BYTES)) continue;
     const moved = await moveMark(member, marked, confirmed, signal);
     if (isNotThere(moved)) absent.push(marked.database);

@@ -1,5 +1,6 @@
 // What one query tells about a server's ability to serve and to be promoted, and the problems that follow from it. Pure.
 import { z } from "zod";
+import { megabytes } from "../../../domain/megabytes.ts";
 import { blocking, type SiteProblem, warning } from "../../../domain/site-problem.ts";
 import type { WalHolder } from "../../contract.ts";
 import { OWN_DATABASE } from "../layout.ts";
@@ -67,8 +68,6 @@ export const serverFacts = z.object({
   startup: z.object({ memoryMb: z.number(), hugePages: z.string(), settings: z.string() }),
 });
 export type ServerFacts = z.infer<typeof serverFacts>;
-
-const megabytes = (bytes: number): string => `${Math.round(bytes / 1024 ** 2)} MB`;
 
 /** The largest first. */
 export function walHoldersOf({ slots, unarchivedBytes, walKeepBytes }: ServerFacts): WalHolder[] {
