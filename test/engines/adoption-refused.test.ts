@@ -13,11 +13,13 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
+import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { cacheFolder } from "../../src/cli/folders.ts";
 import { orThrow } from "../../src/domain/outcome.ts";
+import { PORTS } from "../../src/domain/plan.ts";
 import { provisionPostgresql } from "../../src/engines/postgresql/provision.ts";
 import { outlastCommand, run, runOk, start } from "../../src/runtime/process.ts";
 
@@ -69,6 +71,11 @@ describe("what can't be adopted", { skip: !hasUser && "as root, where there is a
     assert.equal(code, 4, said);
     assert.deepEqual(readdirSync(data).toSorted(), before);
     assert.equal(readdirSync(folder).includes("agent"), false, "nothing was written for an agent");
+    assert.deepEqual(
+      readdirSync(folder).filter((name) => name.startsWith(".")),
+      [],
+      "no trial is left",
+    );
   };
   const withFile = async (name: string, text: string, then: () => Promise<void>) => {
     writeFileSync(join(data, name), text);
@@ -153,8 +160,84 @@ describe("what can't be adopted", { skip: !hasUser && "as root, where there is a
     rmSync(small, { recursive: true });
   });
 
-  test("a server that is being copied", async () => {
+  /** The server has not read the line, and keeps running. */
+  const withLine = async (name: string, line: string, then: () => Promise<void>) => {
+    const text = readFileSync(join(data, name), "utf8");
+    appendFileSync(join(data, name), `${line}\n`);
+    await then().finally(() => writeFileSync(join(data, name), text));
+    await control("status");
+  };
+
+  test("access rules with which the server would not start again", async () => {
     await begin();
+    const line = readFileSync(join(data, "pg_hba.conf"), "utf8").split("\n").length + 1;
+    const reason = new RegExp(
+      `ACCESS_RULES_INVALID .*pg_hba\\.conf.*\\(line ${line}: invalid authentication method`,
+    );
+    const rules = "hostssl all all 10.0.0.0/8 md5\nhost all all 10.0.0.0/8 nonsense";
+    await withLine("pg_hba.conf", rules, () => refused("paris", reason));
+  });
+
+  for (const [file, line, reason] of [
+    [
+      "postgresql.auto.conf",
+      "shared_preload_libraries = 'no_such_library'",
+      /CONFIGURATION_INVALID .*no_such_library/,
+    ],
+    ["postgresql.conf", "ssl = on", /CONFIGURATION_INVALID .*server\.crt/],
+    ["postgresql.conf", "max_wal_senders = 1", /CONFIGURATION_INVALID .*"max_wal_senders" to be at least 5/],
+  ] as const)
+    test(`a server that would not start or replicate with ${line}`, () =>
+      withLine(file, line, () => refused("paris", reason)));
+
+  test("settings that Outlast overrides and rules for TLS are no obstacle", () =>
+    withLine("postgresql.conf", "wal_level = minimal", () =>
+      withLine("pg_hba.conf", "hostssl all all 10.0.0.0/8 cert", async () => {
+        const { code, said } = await adopt("paris", "--dry-run");
+        assert.equal(code, 0, said);
+      }),
+    ));
+
+  test("a port of the agent that another process uses", async () => {
+    await using other = createServer((socket) => socket.destroy());
+    await new Promise<void>((resolve) => other.listen(PORTS.storePeer, "127.0.0.1", resolve));
+    await refused("paris", new RegExp(`PORT_IN_USE .*127.0.0.1:${PORTS.storePeer}`));
+  });
+
+  test("an agent's directory on a disk that is read-only or full", async () => {
+    const small = join(folder, "small");
+    mkdirSync(small);
+    for (const [options, reason] of [
+      ["ro", /DIRECTORY_NOT_WRITABLE/],
+      ["size=1m", /DISK_FULL/],
+    ] as const) {
+      const mounted = [
+        "unshare",
+        "--mount",
+        "sh",
+        "-c",
+        `mount -t tmpfs -o ${options} small "$0" && exec "$@"`,
+        small,
+      ];
+      const asked = ["-f", plan, "--site", "paris", "--data", data, "--agent-data", join(small, "agent")];
+      const { code, stderr } = await run([...mounted, ...outlastCommand("adopt", ...asked, "--yes")]);
+      assert.match(stderr, reason);
+      assert.equal(code, 4);
+    }
+    await control("status");
+    rmSync(small, { recursive: true });
+  });
+
+  test("a plan that requires certificates, which are not there yet", async () => {
+    writeFileSync(plan, `${PLAN}  certificates: required\n`);
+    const { code, said } = await adopt("paris", "--yes", "--certificates", join(folder, "certificates"));
+    writeFileSync(plan, PLAN);
+    assert.match(said, /CERTIFICATE_MISSING/);
+    assert.equal(code, 2);
+    await control("status");
+  });
+
+  test("a server that is being copied", async () => {
     const copy = [
       "runuser",
       "-u",

@@ -7,6 +7,7 @@ import { recoveryPlan } from "../../agent/loop/options.ts";
 import { openMemory } from "../../agent/member/memory.ts";
 import type { Failure } from "../../domain/outcome.ts";
 import type { Plan } from "../../domain/plan.ts";
+import type { SiteProblem } from "../../domain/site-problem.ts";
 import { versionForData } from "../../engines/data-version.ts";
 import {
   adopt,
@@ -20,11 +21,11 @@ import { isFirst, refuseData, refusePlan, refuseServer } from "../../engines/pos
 import { askServer, type FoundData, lookAtData } from "../../engines/postgresql/adoption/found-server.ts";
 import { readAdopted } from "../../engines/postgresql/adoption/record.ts";
 import { changesInWords } from "../../engines/postgresql/adoption/sentences.ts";
+import { startProblems } from "../../engines/postgresql/adoption/start-check.ts";
 import { findServices } from "../../install/services.ts";
 import { asOrdinaryUser } from "../../linux/ordinary-user.ts";
 import { loadAddressedPlan } from "../../plan/load.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
-import { listFolder } from "../../runtime/files.ts";
 import { interruption, run } from "../../runtime/process.ts";
 import type { SiteAnswer } from "../../status/site-answer.ts";
 import { agentFolder, lockAgent, refuse, refused, say, settled } from "../adoption-options.ts";
@@ -75,16 +76,13 @@ async function prepared(
   if (typeof told === "string") throw refused(notReadable(data.place, told));
   const server = before === null ? told : { ...told, followed: before.followed ?? "", slot: before.slot };
   const { members } = recoveryPlan({ plan, site });
-  await checkCertificates(options, plan);
+  await identify(plan, options, options, clock);
   const answers = await askSites(plan, { timeoutMs: ASK_MS, clock, signal });
   const clusters = clustersOfOthers(answers, site);
   refuse(refuseServer(server, data, clusters));
   const checked = { plan, site, installed, dataDirectory: data.place, agentData, answers };
-  for (const { code, severity, cause, remedy } of await adoptionProblems(checked, signal)) {
-    if (severity === "blocking")
-      refuse({ code, definite: true, what: cause, where: `site ${site}`, next: remedy });
-    say(`Warning: ${cause}; ${remedy}.`);
-  }
+  refuseBlocking(await adoptionProblems(checked, signal), site);
+  refuseBlocking(await startProblems({ installed, site, agentData, members, data, server }, signal), site);
   const first = members.find(({ name }) => isFirst(plan, name));
   const source = isFirst(plan, site) ? null : (first?.address ?? null);
   return {
@@ -99,14 +97,12 @@ async function prepared(
   };
 }
 
-/** Certificates that are there have to be valid. They may also be installed between the adoption and the start of the agent. */
-async function checkCertificates(options: Options, plan: Plan): Promise<void> {
-  if (plan.certificates === undefined) return;
-  if ((await listFolder(options.certificates)).length > 0)
-    return await identify(plan, options, options, clock);
-  say(
-    `Warning: ${options.certificates} has no certificates, and the agent will not start the server without them.`,
-  );
+function refuseBlocking(problems: readonly SiteProblem[], site: string): void {
+  for (const { code, severity, cause, remedy } of problems) {
+    if (severity === "blocking")
+      refuse({ code, definite: true, what: cause, where: `site ${site}`, next: remedy });
+    say(`Warning: ${cause}; ${remedy}.`);
+  }
 }
 
 /** Of those other sites whose agents answer, and have data. */

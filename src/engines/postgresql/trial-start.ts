@@ -11,7 +11,7 @@ import type { SettingChanges } from "../../domain/setting-changes.ts";
 import { asOrdinaryUser } from "../../linux/ordinary-user.ts";
 import { makeFolderOf, removeTree, writeFileAtomic } from "../../runtime/files.ts";
 import { inTurn } from "../../runtime/in-turn.ts";
-import { engineFolder, otherOwner } from "../../runtime/owner.ts";
+import { engineFolder, otherOwner, type Owner } from "../../runtime/owner.ts";
 import { run } from "../../runtime/process.ts";
 import type { Installation, MemberSpec } from "../contract.ts";
 import { refusal } from "../running-member.ts";
@@ -25,7 +25,9 @@ export interface Trial {
   readonly autoConf: string;
   readonly changes: SettingChanges;
   /** shared_memory_size and huge_pages of the running server; null: it does not answer. */
-  readonly running: { readonly memoryMb: number; readonly hugePages: string } | null;
+  readonly running: { readonly memoryMb: number | null; readonly hugePages: string } | null;
+  /** Also holds unchanged settings to Outlast's minimums. */
+  readonly allMinimums?: boolean;
 }
 
 const PROGRAM_MS = 30_000;
@@ -47,7 +49,7 @@ const minimums = (sites: number): Readonly<Record<string, number>> => ({
 });
 
 /** Without references to the trial's copy of postgresql.auto.conf, which no longer exists when the user reads them. */
-const messagesIn = (stderr: string): string =>
+export const messagesIn = (stderr: string): string =>
   stderr
     .replaceAll(
       /^.*configuration file ".*" contains errors$| in file ".*\/trial\/postgresql\.auto\.conf" line \d+$/gm,
@@ -63,6 +65,14 @@ const withSettingName = (message: string): string =>
     ? `"shared_preload_libraries": ${message}`
     : message;
 
+/** Enough of a data directory for postgres to read its configuration and allocate memory. It cannot recover or serve from it. */
+export async function makeScratchData(scratch: string, data: string, owner: Owner | null): Promise<void> {
+  for (const directory of ["", "global", "pg_notify", "pg_dynshmem"])
+    await makeFolderOf(owner, join(scratch, directory));
+  for (const name of ["PG_VERSION", "global/pg_control"])
+    await writeFileAtomic(join(scratch, name), await readFile(join(data, name)));
+}
+
 /** Trials share their scratch directory. */
 const oneAtATime = inTurn();
 
@@ -72,7 +82,7 @@ export const trialStart: typeof runTrial = (...args) => oneAtATime(() => runTria
 async function runTrial(
   installed: Installation,
   member: MemberSpec,
-  { autoConf, changes, running }: Trial,
+  { autoConf, changes, running, allMinimums = false }: Trial,
   signal: AbortSignal,
 ): Promise<Outcome<SettingChanges>> {
   const { data } = layoutOf(member.dataFolder);
@@ -143,17 +153,14 @@ async function runTrial(
 
   async function minimumProblem(): Promise<string | null> {
     for (const [name, least] of Object.entries(minimums(member.members.length)))
-      if (name in changes && Number(await valueOf(name)) < least)
+      if ((allMinimums || name in changes) && Number(await valueOf(name)) < least)
         return `Outlast needs "${name}" to be at least ${least}`;
     return null;
   }
 
   await removeTree(scratch);
   try {
-    for (const directory of ["", "global", "pg_notify", "pg_dynshmem"])
-      await makeFolderOf(await otherOwner(owners), join(scratch, directory));
-    for (const name of ["PG_VERSION", "global/pg_control"])
-      await writeFileAtomic(join(scratch, name), await readFile(join(data, name)));
+    await makeScratchData(scratch, data, await otherOwner(owners));
     await writeFileAtomic(join(scratch, AUTO_CONF), autoConf);
     const fallbacks: Record<string, string | null> = {};
     for (const [name, value] of Object.entries(changes))

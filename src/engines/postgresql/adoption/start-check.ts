@@ -1,0 +1,103 @@
+// Finds out, before a server is stopped, whether it would start and replicate under the agent. The configuration that the adoption will
+// write is put into a scratch directory and tried there, so no login is needed and the server may be running or stopped.
+import { chmod, mkdtemp } from "node:fs/promises";
+import { join } from "node:path";
+import { blocking, type SiteProblem } from "../../../domain/site-problem.ts";
+import { asOrdinaryUser } from "../../../linux/ordinary-user.ts";
+import { removeTree, writeFileAtomic } from "../../../runtime/files.ts";
+import { engineFolder, otherOwner } from "../../../runtime/owner.ts";
+import { run } from "../../../runtime/process.ts";
+import { newId } from "../../../runtime/random.ts";
+import type { MemberSpec } from "../../contract.ts";
+import { programOf } from "../launch.ts";
+import { writeSettings } from "../own-files.ts";
+import { linkTo, makeMemberFolder } from "../place.ts";
+import { makeScratchData, messagesIn, trialStart } from "../trial-start.ts";
+import { placesFile, placesText } from "../yours.ts";
+import { type Adoption, memberFolder, nearestFolder } from "./adopt.ts";
+import { alteredOwn } from "./sentences.ts";
+
+type Checked = Omit<Adoption, "lock" | "source">;
+
+const POSTMASTER_MS = 30_000;
+
+async function settingsProblems(
+  { installed, data }: Checked,
+  member: MemberSpec,
+  signal: AbortSignal,
+): Promise<SiteProblem[]> {
+  await writeSettings(member, { source: null, acknowledgement: { count: 0, members: [] } });
+  const removed = alteredOwn(data.altered);
+  const kept = data.altered.split("\n").filter((line) => !removed.includes(line));
+  // A running server may hold the huge pages that its next start will reuse.
+  const running = data.running ? { memoryMb: null, hugePages: "on" } : null;
+  const trial = { autoConf: kept.join("\n"), changes: {}, running, allMinimums: true };
+  const tried = await trialStart(installed, member, trial, signal);
+  if (tried.kind === "done") return [];
+  const cause = `the server would not start or replicate under Outlast: ${tried.failure.what}`;
+  return [
+    blocking("CONFIGURATION_INVALID", cause, "correct that setting; the server needs no restart for it"),
+  ];
+}
+
+/**
+ * Only a postmaster parses pg_hba.conf. This one has default settings and no TCP port, and exits right afterwards because its data
+ * directory has no WAL.
+ */
+async function accessProblems(
+  { installed, data, server }: Checked,
+  scratch: string,
+  signal: AbortSignal,
+): Promise<SiteProblem[]> {
+  await makeScratchData(scratch, data.place, await otherOwner(data.place));
+  await writeFileAtomic(join(scratch, "postgresql.conf"), "");
+  const settings = [
+    `hba_file=${server.access}`,
+    "listen_addresses=",
+    `unix_socket_directories=@outlast-${newId()}`,
+    "shared_buffers=1MB",
+    "log_line_prefix=",
+  ].flatMap((setting) => ["-c", setting]);
+  const argv = asOrdinaryUser([programOf(installed, "postgres"), "-D", scratch, ...settings], data.place);
+  const { stderr } = await run(argv, { signal, timeoutMs: POSTMASTER_MS, env: { LC_ALL: "C" }, cwd: "/" });
+  if (stderr.includes("startup process")) return [];
+  const rejected = /^FATAL: +could not load /m.test(stderr);
+  if (!rejected)
+    return [
+      blocking(
+        "CHECK_FAILED",
+        `${server.access} cannot be checked: ${messagesIn(stderr)}`,
+        "remove that cause",
+      ),
+    ];
+  const errors = [...stderr.matchAll(/^LOG: +(.*)\n(?:(?:DETAIL|HINT): .*\n)*CONTEXT: +(line \d+)/gm)]
+    // TLS is off in this trial only, and such a rule does not prevent a start.
+    .filter(([, message]) => message?.startsWith("hostssl record cannot match") !== true)
+    .map(([, message, line]) => `${line}: ${message}`);
+  const cause = `PostgreSQL rejects ${server.access} and would not start again (${errors.join("; ") || messagesIn(stderr)})`;
+  return [blocking("ACCESS_RULES_INVALID", cause, `correct ${server.access}`)];
+}
+
+/** Throws OutlastError if a program cannot be run. */
+export async function startProblems(checked: Checked, signal: AbortSignal): Promise<SiteProblem[]> {
+  const { site, agentData, members, data, server } = checked;
+  // The server's user is known to have access here, which TMPDIR need not allow.
+  const scratch = await mkdtemp(join(await nearestFolder(agentData), ".outlast-trial-"));
+  try {
+    await chmod(scratch, 0o711);
+    const dataFolder = memberFolder(scratch);
+    await makeMemberFolder(await otherOwner(data.place), dataFolder);
+    await linkTo(dataFolder, data.place);
+    await writeFileAtomic(
+      placesFile(dataFolder),
+      placesText({ settings: server.settings, access: server.access }),
+    );
+    const address = members.find(({ name }) => name === site)?.address ?? "";
+    const member: MemberSpec = { name: site, address, dataFolder, members, cluster: "existing", yours: true };
+    // The access rules first: the settings' trial reads the file too, and would throw if it cannot.
+    const access = await accessProblems(checked, join(engineFolder(dataFolder), "access"), signal);
+    return access.length > 0 ? access : await settingsProblems(checked, member, signal);
+  } finally {
+    await removeTree(scratch);
+  }
+}
