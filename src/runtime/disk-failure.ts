@@ -20,4 +20,10 @@ export const diskOutcome = (cause: unknown): Outcome<never> => ({
   failure: diskFailure(cause),
 });
 
-export const orDiskFailure = <T>(work: Promise<T>): Promise<Outcome<T>> => work.then(done, diskOutcome);
+export async function orDiskFailure<T>(work: Promise<T>): Promise<Outcome<T>> {
+  try {
+    return done(await work);
+  } catch (cause) {
+    return diskOutcome(cause);
+  }
+}

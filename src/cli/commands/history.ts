@@ -2,6 +2,7 @@
 import { Command, Option } from "commander";
 import { stringify } from "yaml";
 import { AGENT_ROUTES, past, type PastEntry } from "../../api/agent.ts";
+import { outcomeLabel } from "../../api/past-outcome.ts";
 import { addressOf } from "../../domain/address.ts";
 import { OutlastError } from "../../domain/outcome.ts";
 import { PORTS } from "../../domain/plan.ts";
@@ -10,7 +11,6 @@ import { askPlace, reasonOf } from "../../runtime/ask-json.ts";
 import { systemClock as clock } from "../../runtime/clock.ts";
 import { placeUrl } from "../../runtime/identity.ts";
 import { interruption } from "../../runtime/process.ts";
-import { outcomeLabel } from "../../status/past-outcome.ts";
 import { type CertificatesOption, certificatesOption, identify } from "../identify.ts";
 import { refuseUnknownSites } from "../known-site.ts";
 import { planOption } from "../plan-option.ts";

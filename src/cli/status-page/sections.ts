@@ -1,8 +1,8 @@
 // Renders the sections of the status page below its headline. Pure.
 import type { PastEntry } from "../../api/agent.ts";
+import { outcomeLabel } from "../../api/past-outcome.ts";
 import { count } from "../../evidence/quantity.ts";
 import { type Html, html } from "../../evidence/report/html.ts";
-import { outcomeLabel } from "../../status/past-outcome.ts";
 import { isBlocking } from "../../status/readiness.ts";
 import { duration } from "../../status/status-lines.ts";
 import type { SiteStatus, WorkloadStatus } from "../../status/workload-status.ts";
