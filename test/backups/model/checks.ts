@@ -25,6 +25,10 @@ const rangesAt = ({ ranges }: Catalogue, at: string) =>
     ({ since, until }) => microseconds(since) <= microseconds(at) && microseconds(at) <= microseconds(until),
   );
 
+/** The time of a base backup is listed too. That of a standby's backup is its last commit, which lies before its range begins. */
+const isBackupTime = ({ backups }: Catalogue, { term }: Commit, at: string): boolean =>
+  backups.some((backup) => backup.cluster === term.cluster && microseconds(backup.at) === microseconds(at));
+
 /** If two branches have one timeline number, only `backup list` can name them. null: it does not list the commit's branch. */
 function lsnTarget(world: World, catalogue: Catalogue, { lsn, term }: Commit): Target | null {
   const hasTwin = world.terms.some(
@@ -52,7 +56,7 @@ function checkTime(
   const violated = (what: string) => world.violations.add(`${commit.name} at ${at} ${what}`);
   const all = rangesAt(catalogue, at);
   const ranges = all.filter(({ cluster }) => cluster === commit.term.cluster);
-  const isOffered = ranges.length > 0;
+  const isOffered = ranges.length > 0 || isBackupTime(catalogue, commit, at);
   if (!isOffered && isRequired) violated("is archived but not offered");
   if (isOffered && mustRefuse(world.archive, commit)) violated("is offered but cannot be in the repository");
   if (isOffered !== isAccepted(catalogue, timeTarget(world, commit, at)))
@@ -60,7 +64,7 @@ function checkTime(
   for (const { timeline } of ranges)
     if (Number.parseInt(timeline ?? "", 10) !== commit.term.timeline)
       violated(`is offered on timeline ${timeline}`);
-  if (isOffered && all.length > ranges.length && isAccepted(catalogue, { kind: "moment", at }))
+  if (ranges.length > 0 && all.length > ranges.length && isAccepted(catalogue, { kind: "moment", at }))
     violated("is accepted without a cluster, although two clusters cover that time");
 }
 
@@ -143,7 +147,10 @@ export async function restoreOffered(world: World, commits: readonly Commit[]): 
       .flat()
       .filter((target) => isAccepted(catalogue, target));
     // Not the history's generator: what is offered must not change the steps that follow.
-    const target = accepted[world.commits.indexOf(commit) % accepted.length];
+    const target =
+      accepted[
+        isBackupTime(catalogue, commit, commit.time) ? 0 : world.commits.indexOf(commit) % accepted.length
+      ];
     if (target === undefined) refusals += 1;
     else await restoreAndCompare(world, catalogue, target, commit);
   }

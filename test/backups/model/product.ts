@@ -2,7 +2,7 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { newBackupId } from "../../../src/backups/backup-id.ts";
-import { type Choice, choose, restorable, type Wanted } from "../../../src/backups/catalogue.ts";
+import { type Choice, choose, reaches, restorable, type Wanted } from "../../../src/backups/catalogue.ts";
 import { neededFrom } from "../../../src/backups/due.ts";
 import { postgresqlBackups as driver } from "../../../src/backups/postgresql/driver.ts";
 import { openRepository } from "../../../src/backups/repository.ts";
@@ -70,10 +70,11 @@ export async function openProduct(
 
     drop: (ids: readonly string[]) => repository.drop(ids, false, bounded()),
 
-    /** The ranges that `backup list` offers, and how `restore` resolves a target. */
+    /** The ranges and base backups that `backup list` offers, and how `restore` resolves a target. */
     async catalogue() {
       const all = await records();
-      return { ranges: restorable(all), resolve: (target: Target) => choose(all, target) };
+      const backups = reaches(all).map(({ backup }) => backup);
+      return { ranges: restorable(all), backups, resolve: (target: Target) => choose(all, target) };
     },
 
     async restore(
