@@ -38,7 +38,7 @@ async function apply(name: string, text: string): Promise<void> {
   await kubectl("apply", "--server-side", "--filename", join(folder, `${name}.yaml`));
 }
 
-const failedMs: (number | null)[] = [];
+const writeGapMs: (number | null)[] = [];
 const lost: (number | null)[] = [];
 try {
   progress("the clusters are starting ...");
@@ -109,8 +109,8 @@ try {
     const [result] = (JSON.parse(told.stdout) as DrillResultList).items;
     if (result === undefined) throw new Error(told.stderr);
     const { status } = result;
-    progress(`run ${at + 1}: ${JSON.stringify(status.recoveryTimeMs)}`);
-    failedMs.push(status.recoveryTimeMs.worst);
+    progress(`run ${at + 1}: ${JSON.stringify(status.writeGapMs)}`);
+    writeGapMs.push(status.rtoMs === null ? null : (status.writeGapMs?.worst ?? null));
     lost.push(status.lostAcknowledgedWrites);
   }
 } finally {
@@ -118,6 +118,6 @@ try {
   await removeTree(folder);
 }
 await report("cloudnativepg", [
-  timeBar("clients fail when the primary's pod is lost, median", failedMs, medianOfAll(failedMs), null),
+  timeBar("write gap when the primary's pod is lost, median", writeGapMs, medianOfAll(writeGapMs), null),
   noneBar("acknowledged writes lost", lost),
 ]);

@@ -43,11 +43,12 @@ async function drilled(example: string, onClusters: boolean): Promise<DrillStatu
   return all;
 }
 
-const failedMs = (runs: readonly DrillStatus[]) => runs.map(({ recoveryTimeMs }) => recoveryTimeMs.worst);
+const failedMs = (runs: readonly DrillStatus[]) => runs.map(({ rtoMs = null }) => rtoMs);
 
 function barsOf(name: string, on: readonly DrillStatus[], beside: readonly DrillStatus[]): Bar[] {
   const [median, other] = [medianOfAll(failedMs(on)), medianOfAll(failedMs(beside))];
   const times = median === null || other === null ? null : median / other;
+  const gapsMs = on.map(({ writeGapMs }) => writeGapMs?.worst ?? null);
   const protectedMs = on.map(({ timeToFullRedundancyMs }) => timeToFullRedundancyMs);
   return [
     {
@@ -59,6 +60,7 @@ function barsOf(name: string, on: readonly DrillStatus[], beside: readonly Drill
       runs: [failedMs(on), failedMs(beside)],
     },
     timeBar(`${name}: clients fail, median`, failedMs(on), median, null),
+    timeBar(`${name}: write gap, median`, gapsMs, medianOfAll(gapsMs), null),
     timeBar(`${name}: protected again, median`, protectedMs, medianOfAll(protectedMs), null),
     noneBar(
       `${name}: acknowledged writes lost`,

@@ -60,29 +60,27 @@ for (let round = 0; round < Math.max(...Object.values(wanted)); round += 1) {
   }
 }
 
-const FIGURES = [
-  ["first acknowledged write", (run: PeerRun) => run.firstAcknowledgedMs],
-  ["recovery time", (run: PeerRun) => run.recoveryTimeMs],
-] as const;
 /** How many times as long as ours. */
 const TIMES_BARS: Readonly<Record<string, number>> = { default: 20, fastest: 15 };
-const bars = FIGURES.flatMap(([what, of]): Bar[] => {
-  const allOf = (name: string) => runs.filter(({ settings }) => settings === name).map(of);
-  const ours = medianOfAll(allOf(OURS));
-  const peers = PEERS.flatMap(({ name }): Bar[] => {
-    const who = `Patroni ${PATRONI_VERSION}, ${name}: ${what}`;
-    const theirs = medianOfAll(allOf(name));
-    const times = theirs === null || ours === null ? null : Math.round((theirs / ours) * 10) / 10;
-    const limit = TIMES_BARS[name];
-    const bar = limit === undefined ? null : `>= ${limit}`;
-    const met = limit === undefined || times === null ? null : times >= limit;
-    return [
-      timeBar(`${who}, median`, allOf(name), theirs, null),
-      { name: `${who}, against ours`, figure: times, unit: "x", bar, met, runs: [] },
-    ];
-  });
-  return [timeBar(`${OURS}: ${what}, median`, allOf(OURS), ours, null), ...peers];
+/** A run in which no write was acknowledged after the fault has no gap that ended. */
+const allOf = (name: string) =>
+  runs
+    .filter(({ settings }) => settings === name)
+    .map((run) => (run.firstAcknowledgedMs === null ? null : run.writeGapMs));
+const ours = medianOfAll(allOf(OURS));
+const peers = PEERS.flatMap(({ name }): Bar[] => {
+  const who = `Patroni ${PATRONI_VERSION}, ${name}: write gap`;
+  const theirs = medianOfAll(allOf(name));
+  const times = theirs === null || ours === null ? null : Math.round((theirs / ours) * 10) / 10;
+  const limit = TIMES_BARS[name];
+  const bar = limit === undefined ? null : `>= ${limit}`;
+  const met = limit === undefined || times === null ? null : times >= limit;
+  return [
+    timeBar(`${who}, median`, allOf(name), theirs, null),
+    { name: `${who}, against ours`, figure: times, unit: "x", bar, met, runs: [] },
+  ];
 });
+const bars = [timeBar(`${OURS}: write gap, median`, allOf(OURS), ours, null), ...peers];
 const lost = runs.map((run) => run.lost);
 bars.push(
   reported(

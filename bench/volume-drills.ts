@@ -34,7 +34,8 @@ for (const example of values.plans.split(",")) {
       }
     },
   );
-  const failedMs = runs.map(({ recoveryTimeMs }) => recoveryTimeMs.worst);
+  const failedMs = runs.map(({ rtoMs = null }) => rtoMs);
+  const gapsMs = runs.map(({ writeGapMs }) => writeGapMs?.worst ?? null);
   const protectedMs = runs.map(({ timeToFullRedundancyMs }) => timeToFullRedundancyMs);
   const lost = runs.map(({ lostAcknowledgedWrites }) => lostAcknowledgedWrites);
   const boundMs = copiedLossMs(await loadPlan(`examples/${example}.yaml`));
@@ -43,6 +44,7 @@ for (const example of values.plans.split(",")) {
   const worstMs = known.length < runs.length ? null : Math.max(...known);
   bars.push(
     timeBar(`${example}: clients fail, median`, failedMs, medianOfAll(failedMs), null),
+    timeBar(`${example}: write gap, median`, gapsMs, medianOfAll(gapsMs), null),
     timeBar(
       `${example}: as many sites as before have all data, median`,
       protectedMs,

@@ -7,7 +7,7 @@ const STORY = [
   /^Act \d/,
   /^\s*\+0\.00 s/,
   / lost\. | cut off from the other sites\. /,
-  /^The cut-off site's clients failed for/,
+  /^Outage \(write gap\) in the isolated site/,
   /^ {2}(through their gateway|by name,|by an address) /,
   /^Objectives/,
   /^Report:/,
@@ -40,13 +40,12 @@ export function storyOf(output: string): string[] {
 /** Figures, sites and ids differ from run to run, and on a busy machine what can be said of the time; the rest must not. */
 export function sameInEveryRun(line: string): string {
   return line
-    .replace(/ \([^)]*in the whole drill\)|, until the fault was healed|, until healed/g, "")
+    .replace(/ \((the longest of|until the fault)[^)]*\)|, until healed/g, "")
     .replace(/Report: .*\/report\.html/, "Report: FILE")
-    .replace(
-      /Clients failed for [^.]*\d[^.]*\.\d* ?m?s\.|Clients failed for \d+ ms\.|Recovery time unknown\.|Clients did not recover while watched\.|No client failed\./,
-      "CLIENTS.",
-    )
-    .replace(/ (unknown|as long as watched)\b/g, " TIME ")
+    .replace(/ The [^.]* did not recover\./, "")
+    .replace(/ (Outage of|Brown-out for) .*$/, "")
+    .replace(/RTO (more than [\d.]+ s|unknown)/, "RTO 0 s")
+    .replace(/ (unknown|did not recover)\b/g, " 0 s (0 s)")
     .replace(/paris|frankfurt|london/gi, "SITE")
     .replace(/\d[\d\s,.]*( ms| s\b)/g, "TIME ")
     .replace(/\d[\d\s]*\d|\d/g, "N")

@@ -1,7 +1,9 @@
 // What clients of one region saw in several drills, by how they find their site: a mean over them would hide what a balancer does.
 // Pure.
+import { longestOutage } from "../domain/client-impact.ts";
 import type { DrillResult, DrillStatus } from "../domain/drill.ts";
-import { shortDuration } from "./quantity.ts";
+import { seconds } from "./quantity.ts";
+import { runFigures } from "./run-figures.ts";
 import { textTable } from "./text-table.ts";
 
 /** The profiles of docs/load.md, said of people's own clients. */
@@ -16,7 +18,7 @@ export interface Compared {
   readonly result: Pick<DrillResult, "spec" | "status">;
 }
 
-/** A line for each profile of the first drill, a column for each drill: how long clients failed after the fault. */
+/** A line for each profile of the first drill, a column for each drill: the longest outage, and the write gap. */
 export function compareClients(title: string, region: string, drills: readonly Compared[]): string {
   const profiles = drills[0]?.result.spec.load.profiles ?? [];
   return textTable(
@@ -28,13 +30,11 @@ export function compareClients(title: string, region: string, drills: readonly C
   );
 }
 
-function failedFor({ recoveryTimeMs, outages, marks }: DrillStatus, region: string, profile: string): string {
-  const ms = recoveryTimeMs.byRegion[region]?.[profile] ?? null;
-  const own = outages.filter((outage) => outage.region === region && outage.profile === profile);
-  if (ms === null) return own.some(({ toAtMs }) => toAtMs === null) ? "as long as watched" : "unknown";
-  const fault = marks.find(({ mark }) => mark === "fault");
-  const heal = marks.find(({ mark }) => mark === "heal");
+function failedFor(status: DrillStatus, region: string, profile: string): string {
+  const client = runFigures(status).clients.find((one) => one.region === region && one.profile === profile);
+  if (client?.state === "failing") return "did not recover";
+  if (client?.rtoMs == null) return "unknown";
+  const gap = client.writeGapMs === null ? "" : ` (${seconds(client.writeGapMs)})`;
   // Then it was not the balancer that helped them.
-  const healed = fault !== undefined && heal !== undefined && ms >= heal.atMs - fault.atMs;
-  return `${shortDuration(ms)}${healed ? ", until healed" : ""}`;
+  return `${seconds(client.rtoMs)}${gap}${longestOutage([client])?.untilHealed === true ? ", until healed" : ""}`;
 }

@@ -131,7 +131,7 @@ async function demonstrate({ evidence, seed }: { evidence?: string; seed?: numbe
     { title: "is the port open?", result: portCheck },
     { title: "can this site commit?", result: commitCheck },
   ];
-  out(compareClients("The cut-off site's clients failed for", cutOff.region, checks).trimEnd());
+  out(compareClients("Outage (write gap) in the isolated site", cutOff.region, checks).trimEnd());
   out(
     `Objectives (acts 1 and 2, second half): ${met === true ? "met" : met === false ? "MISSED" : "inconclusive"}.`,
   );
