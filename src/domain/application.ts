@@ -1,5 +1,5 @@
-// A person's own application over HTTP: which request writes an id, and which lists them. As its file says it
-// (src/plan/application.ts): {id}, {after} … and ${VARIABLES} still stand in the texts.
+// Describes how to write and list ids in a user's HTTP application, as parsed from the application file (src/plan/application.ts).
+// The strings still contain their placeholders ({id}, {after} …) and ${VARIABLES}.
 
 /** What JSON can hold. */
 export type Json = string | number | boolean | null | readonly Json[] | { readonly [key: string]: Json };
@@ -31,8 +31,12 @@ export interface ApplicationWrite extends ApplicationRequest {
 export interface ApplicationList extends ApplicationRequest {
   /** By their place in JSON, "items.*.reference"; or by a pattern whose first group is the id. */
   readonly ids: string | RegExp;
-  /** Where an answer says how to go on: a value for {after}, or the address of the next page. "none": the list is always whole. */
+  /** The JSON path of the next page's URL, or of the value for {after}. "none": the list has a single page. */
   readonly next: string | null;
+  /** The first value of {page}. null: 1, or 0 if the response is recognised as Spring Data's. */
+  readonly firstPage: number | null;
+  /** The JSON path of the list's total row count. null: a well-known field or header. "none": ignore totals. */
+  readonly total: string | null;
 }
 
 export interface ApplicationRemove extends ApplicationRequest {

@@ -12,7 +12,7 @@ export interface Rule {
 
 const PLACES = {
   write: ["id", "run"],
-  list: ["after", "page", "run"],
+  list: ["after", "page", "offset", "run"],
   remove: ["id", "key", "run"],
 } as const;
 const ALL: ReadonlySet<string> = new Set(Object.values(PLACES).flat());
@@ -58,12 +58,16 @@ export function applicationRules(raw: unknown, value: z.output<typeof applicatio
   for (const [name, part] of Object.entries({ write, list, remove }))
     if (part?.body !== undefined && part.form !== undefined)
       add([name, "form"], "a request has a body or a form, not both");
-  if (!has(write, "id")) add(["write"], 'nothing in it says where the id goes: write "{id}" there');
+  if (!has(write, "id")) add(["write"], 'the request must contain "{id}" in its path, headers or body');
   if ((list.ids === undefined) === (list.match === undefined))
     add(
       ["list"],
-      'say where its ids are: either `ids: "items.*.reference"` (JSON) or `match: PATTERN` (text)',
+      'say where the ids are in the response: either `ids: "items.*.reference"` (JSON) or `match: PATTERN` (text)',
     );
+  if (list.firstPage !== undefined && !has(list, "page"))
+    add(["list", "firstPage"], '`firstPage` has no effect unless the request contains "{page}"');
+  if (list.match !== undefined && list.total !== undefined && list.total !== "none")
+    add(["list", "total"], "`total` requires a JSON list with `ids`");
   if (list.match !== undefined)
     try {
       new RegExp(list.match, "g");
@@ -71,10 +75,13 @@ export function applicationRules(raw: unknown, value: z.output<typeof applicatio
       add(["list", "match"], (cause as Error).message);
     }
   if (remove !== undefined && !has(remove, "id") && !has(remove, "key"))
-    add(["remove"], 'nothing in it says which one: write "{id}" there, or "{key}" with `key:`');
+    add(["remove"], 'the request must contain "{id}", or "{key}" with `key:`');
   if (remove !== undefined && has(remove, "key") !== (remove.key !== undefined))
-    add(["remove"], '"{key}" and `key:`, its place in the list such as "items.*.id", belong together');
+    add(
+      ["remove"],
+      '"{key}" and `key:` (its JSON path in the list, such as "items.*.id") must be used together',
+    );
   if (remove?.key !== undefined && list.ids === undefined)
-    add(["remove", "key"], "it is found only in a list of JSON, beside `ids`");
+    add(["remove", "key"], "`key` requires a JSON list with `ids`");
   return found;
 }

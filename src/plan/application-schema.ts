@@ -38,13 +38,14 @@ const STATUS = "a status such as 201, or a list of them such as [200, 201]";
 const status = z.int(expected(STATUS)).min(200, expected(STATUS)).max(599, expected(STATUS));
 const statuses = z.union([status.transform((one) => [one]), z.array(status)], expected(STATUS));
 
-const PLACE = 'a place in JSON such as "items.*.reference"';
+const PLACE = 'a JSON path such as "items.*.reference"';
 /** People know such places from jq and JSONPath, too: $.items[*].reference, .items[].reference */
 const place = z
   .string(expected(PLACE))
   .transform((text) =>
     text
       .trim()
+      .replaceAll(/\[(["'])(.+?)\1\]/g, ".$2")
       .replaceAll(/\[\*?\]/g, ".*")
       .replaceAll(/\[(\d+)\]/g, ".$1")
       .replace(/^\$?\.(?=.)/, ""),
@@ -68,6 +69,8 @@ export const applicationDocument = z.strictObject({
     ids: place.optional(),
     match: z.string(expected("a regular expression")).optional(),
     next: place.optional(),
+    firstPage: z.literal([0, 1], expected("0 or 1")).optional(),
+    total: place.optional(),
   }),
   remove: z.strictObject({ ...request, method: method.default("DELETE"), key: place.optional() }).optional(),
 });

@@ -1,5 +1,4 @@
-// The file that describes a person's own application: which request writes an id, which lists them, which removes one.
-// docs/measure.md has every key.
+// Parses the application file, which describes the requests that write, list and remove ids. docs/measure.md documents every key.
 import type { z } from "zod";
 import type { Application, ApplicationRequest, RequestBody } from "../domain/application.ts";
 import { OutlastError } from "../domain/outcome.ts";
@@ -39,9 +38,9 @@ export function parseApplication(text: string, file: string): Application {
       {
         code: "APPLICATION_INVALID",
         definite: true,
-        what: `the description of your application has ${errors.length === 1 ? "an error" : `${errors.length} errors`}:\n${errors.map(findingLine).join("\n")}`,
+        what: `the application file has ${errors.length === 1 ? "an error" : `${errors.length} errors`}:\n${errors.map(findingLine).join("\n")}`,
         where: file,
-        next: "correct these places; docs/measure.md describes every key",
+        next: "correct the file; docs/measure.md describes every key",
       },
       2,
     );
@@ -60,6 +59,8 @@ export function parseApplication(text: string, file: string): Application {
       }),
       ids: list.ids ?? new RegExp(list.match ?? "", "g"),
       next: list.next ?? null,
+      firstPage: list.firstPage ?? null,
+      total: list.total ?? null,
     },
     remove: remove === undefined ? null : { ...requestOf(value.headers, remove), key: remove.key ?? null },
   };

@@ -149,23 +149,4 @@ test("lists go on by a cursor, the last id, a page's number, an address or a Lin
     `write: { path: "/{id}" }\nlist: { path: /text, match: "<li>(.*?)</li>" }`,
   );
   assert.deepEqual(await allIds(text), ["n0", "n1", "n2"]);
-
-  // What would end too early, or never, is told: ids that are not found would count as lost.
-  references.push(...Array.from({ length: 93 }, (_, at) => `outlast-own1-m${at}`));
-  server.instead = (_request, response) => {
-    response.end(JSON.stringify(references));
-    return true;
-  };
-  for (const [path, what] of [
-    ["/all", /exactly 100/],
-    ["/all?page={page}", /does not go on/],
-  ] as const) {
-    await using cut = await opened(server, `write: { path: "/{id}" }\nlist: { path: "${path}", ids: "*" }`);
-    await assert.rejects(allIds(cut), what);
-  }
-  await using whole = await opened(
-    server,
-    'write: { path: "/{id}" }\nlist: { path: /all, ids: "*", next: none }',
-  );
-  assert.equal((await allIds(whole)).length, 100);
 });

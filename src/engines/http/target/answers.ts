@@ -30,17 +30,22 @@ export function written(exchange: Exchange, write: ApplicationWrite, where: stri
     return told(
       false,
       "ANSWER_WITHOUT_PROOF",
-      `answered ${status} without "${write.answer}"`,
-      "see what the application answers instead",
+      `the write returned ${status} without "${write.answer}"`,
+      "check the response, and `write.answer` in the application file",
     );
   }
   if (certainlyNotWritten(status, write))
-    return told(true, `HTTP_${status}`, `refused with ${status}`, "see why the application refuses it");
+    return told(
+      true,
+      `HTTP_${status}`,
+      `the write was rejected with ${status}`,
+      "check `write` in the application file",
+    );
   return told(
     false,
     status === 409 ? "SENT_TWICE" : `HTTP_${status}`,
-    status === 409 ? "answered 409: it is there already, or seems to be" : `answered ${status}`,
-    "if that status says that it is written, or certainly not, name it in `acknowledged` or `refused`",
+    status === 409 ? "the write returned 409, so the id may already exist" : `the write returned ${status}`,
+    "if this status means that the write succeeded, add it to `acknowledged`; if it certainly failed, to `refused`",
   );
 }
 
@@ -48,7 +53,7 @@ export function unanswered(
   { code, what, sent }: Extract<Exchange, { kind: "no-answer" }>,
   where: string,
 ): { readonly kind: "failed" | "unknown"; readonly failure: Failure } {
-  const next = sent ? "see whether it is listed" : "ask again";
+  const next = sent ? "check whether the id is in the list" : "retry the request";
   return { kind: sent ? "unknown" : "failed", failure: { code, definite: !sent, what, where, next } };
 }
 

@@ -1,4 +1,4 @@
-// Requests to the application: a connection to whichever host serves, and pages of its list.
+// Connects to the first available host of an application, and requests pages of its list.
 import type { Application, ApplicationRequest } from "../../../domain/application.ts";
 import { done, type Outcome } from "../../../domain/outcome.ts";
 import { hostsInTurn } from "../../first-host.ts";
@@ -11,7 +11,7 @@ import {
   originOf,
 } from "./connection.ts";
 import { fill, type HttpRequest, type Places } from "./fill.ts";
-import { type Cursor, type Page, readPage } from "./pages.ts";
+import { type Cursor, END_OF_LIST, isPastLastPage, type Page, readPage } from "./pages.ts";
 import type { HttpReach } from "./reach.ts";
 
 export interface Opened extends HttpConnection {
@@ -27,7 +27,7 @@ export interface HttpClient {
     cursor: Cursor,
     signal: AbortSignal,
   ): Promise<Outcome<Page & { readonly server: string }>>;
-  /** What an answer says, short and without secrets: only for people who set it up. */
+  /** The start of a response body, without markup or secrets, for error messages. */
   excerpt(text: string): string;
 }
 
@@ -77,47 +77,54 @@ export function httpClient(application: Application, reach: HttpReach, shown: st
       const got = await opened.value.exchange({ ...asked, path }, signal);
       opened.value.end();
       if (got.kind === "no-answer") {
-        const tls = opened.value.server.tls === null ? "; where it speaks TLS, write https://" : "";
-        const next = `see what the application's log says${tls}`;
+        const tls = opened.value.server.tls === null ? "; if the port uses TLS, use https://" : "";
+        const next = `check the application's log${tls}`;
         return { kind: "failed", failure: { ...unanswered(got, where).failure, definite: true, next } };
       }
       const refused = (code: string, what: string, next: string): Outcome<never> => ({
         kind: "failed",
         failure: { code, definite: true, what, where: `${shown} ${where}`, next },
       });
+      const server = excerpt(String(got.headers["server"] ?? ""));
+      if (isPastLastPage(application.list, cursor, got.status)) return done({ ...END_OF_LIST, server });
       if (got.status >= 300 && got.status < 400)
         return refused(
           "REDIRECTED",
-          `answered ${got.status}: it is at ${excerpt(String(got.headers["location"] ?? "another place").split("?")[0] ?? "")}`,
-          "name that address in the URL, or that path in the file",
+          `the list request was redirected (${got.status}) to ${excerpt(String(got.headers["location"] ?? "another location").split("?")[0] ?? "")}`,
+          "use that address in the URL, or that path in the application file; redirects are not followed",
         );
-      if (got.status !== 200)
-        return refused(`HTTP_${got.status}`, `answered ${got.status}: ${excerpt(got.text)}`, nextOf(got));
+      // A response to a Range request has status 206.
+      if (got.status !== 200 && got.status !== 206)
+        return refused(
+          `HTTP_${got.status}`,
+          `the list request${cursor.pagesRead === 0 ? "" : ` for page ${cursor.pagesRead + 1}`} returned ${got.status}: ${excerpt(got.text)}`,
+          nextOf(got),
+        );
       const read = readPage(application.list, application.remove?.key ?? null, cursor, {
         text: got.text,
-        link: String(got.headers["link"] ?? ""),
+        headers: got.headers,
         url: originOf(opened.value.server) + path,
       });
       if (typeof read === "string")
         return refused(
           "LIST_NOT_UNDERSTOOD",
-          `${read}; it begins: ${excerpt(got.text)}`,
-          "correct `list` in the file",
+          `${read}; the response starts with: ${excerpt(got.text)}`,
+          "correct `list` in the application file",
         );
-      return done({ ...read, server: excerpt(String(got.headers["server"] ?? "")) });
+      return done({ ...read, server });
     },
   };
 }
 
 const nextOf = ({ status }: Extract<Exchange, { kind: "answer" }>): string =>
   status === 401 || status === 403
-    ? 'give it what it asks for: headers: { authorization: "Bearer ${TOKEN}" } in the file'
-    : "correct the file, or see what the application's log says";
+    ? 'add credentials to the application file, for example headers: { authorization: "Bearer ${TOKEN}" }'
+    : "correct the application file, or check the application's log";
 
 const CONNECTING: Readonly<Record<string, string>> = {
-  ENOTFOUND: "see that the host's name is right and resolves here",
-  ECONNREFUSED: "see that host and port are right, and that it listens there",
-  EPROTO: "see that it speaks TLS there: http:// is without",
+  ENOTFOUND: "check that the host name is correct and resolves on this machine",
+  ECONNREFUSED: "check the host and port, and that the application is listening",
+  EPROTO: "check that the port uses TLS, or use http://",
 };
 
 function noConnection(cause: NodeJS.ErrnoException, signal: AbortSignal, where: string): Outcome<never> {
@@ -128,11 +135,11 @@ function noConnection(cause: NodeJS.ErrnoException, signal: AbortSignal, where: 
     failure: {
       code: signal.aborted ? "DEADLINE" : untrusted ? "CERTIFICATE_NOT_TRUSTED" : code,
       definite: true,
-      what: signal.aborted ? "no connection in time" : message,
+      what: signal.aborted ? "the connection attempt timed out" : message,
       where,
       next: untrusted
-        ? "name the file of its authority: SSL_CERT_FILE=FILE"
-        : (CONNECTING[code] ?? "see whether it can be reached from here"),
+        ? "set SSL_CERT_FILE to the CA certificate file"
+        : (CONNECTING[code] ?? "check that the application is reachable from this machine"),
       cause,
     },
   };

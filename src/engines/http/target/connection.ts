@@ -80,7 +80,10 @@ export async function openHttpConnection(
         return { kind: "no-answer", code, what, sent };
       };
       if (over || until.aborted)
-        return unanswered("NOT_SENT", "the connection or the time was over before it");
+        return unanswered(
+          "NOT_SENT",
+          "the connection closed or the deadline passed before the request was sent",
+        );
       const aborted = () => end();
       until.addEventListener("abort", aborted, { once: true });
       try {
@@ -88,10 +91,10 @@ export async function openHttpConnection(
         if (/\bclose\b/i.test(String(answer.headers["connection"] ?? ""))) end();
         return answer;
       } catch (cause) {
-        if (until.aborted) return unanswered("DEADLINE", "no answer before the deadline");
+        if (until.aborted) return unanswered("DEADLINE", "no response before the deadline");
         return unanswered(
           "CONNECTION_LOST",
-          over ? `${broken} before it answered` : (cause as Error).message,
+          over ? `${broken} before it responded` : (cause as Error).message,
         );
       } finally {
         until.removeEventListener("abort", aborted);

@@ -84,6 +84,7 @@ function bodyOf(
 }
 
 function filledJson(value: Json, put: Put, places: Places): Json {
+  if (value === "{offset}" && places["offset"] !== undefined) return Number(places["offset"]);
   if (typeof value === "string") return value === "{after}" && places["after"] === "" ? null : put(value);
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) return value.map((item: Json) => filledJson(item, put, places));

@@ -18,11 +18,11 @@ test("names, lists, one of a list, and names with dots", () => {
 });
 
 test("what is not there is told with what was meant", () => {
-  assert.equal(values({ items: [] }, "item.*"), 'the answer has no "item", did you mean "items"?');
-  assert.equal(values({ items: {} }, "items.*"), '"items" is no list');
-  assert.match(String(values({ items: [{ id: 1 }] }, "items.id")), /write "\*" for each of it/);
-  assert.equal(values(null, "toString"), 'the answer has no "toString"');
-  assert.equal(values({}, "constructor"), 'the answer has no "constructor"');
+  assert.equal(values({ items: [] }, "item.*"), 'the response has no "item", did you mean "items"?');
+  assert.equal(values({ items: {} }, "items.*"), '"items" is not an array');
+  assert.match(String(values({ items: [{ id: 1 }] }, "items.id")), /use "\*" for its elements/);
+  assert.equal(values(null, "toString"), 'the response has no "toString"');
+  assert.equal(values({}, "constructor"), 'the response has no "constructor"');
 });
 
 test("every place of any JSON is found", () => {

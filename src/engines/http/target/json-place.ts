@@ -1,5 +1,5 @@
-// Places in JSON, as a person writes them: "items.*.reference". Names between dots, "*" for each of a list, a number for one
-// of them. A name may have dots in it ("@odata.nextLink"). Pure.
+// Looks up paths such as "items.*.reference" in JSON. Names are separated by dots; "*" selects every element of an array, and a
+// number selects one. A name may contain dots ("@odata.nextLink").
 //
 // Looked at: jsonpath-plus (filters run code), jmespath (idle), lodash.get (no "*"). Three rules need none of them.
 import { didYouMean } from "../../../domain/suggest.ts";
@@ -11,18 +11,24 @@ export type Found =
   | { readonly kind: "missing"; readonly what: string; readonly near: boolean };
 
 export function atPlace(value: unknown, place: string): Found {
-  return walk(value, place.split("."), "the answer");
+  return walk(value, place.split("."), "the response", true);
 }
 
-function walk(value: unknown, names: readonly string[], where: string): Found {
+/** The first value at a path that may well be absent. */
+export function valueAt(value: unknown, place: string): unknown {
+  const found = walk(value, place.split("."), "the response", false);
+  return found.kind === "found" ? found.values[0] : undefined;
+}
+
+function walk(value: unknown, names: readonly string[], where: string, suggest: boolean): Found {
   const [name] = names;
   if (name === undefined) return { kind: "found", values: [value] };
   if (name === "*") {
-    if (!Array.isArray(value)) return missing(`${where} is no list`);
+    if (!Array.isArray(value)) return missing(`${where} is not an array`);
     return {
       kind: "found",
       values: value.flatMap((item: unknown) => {
-        const found = walk(item, names.slice(1), "one of them");
+        const found = walk(item, names.slice(1), "an element", false);
         return found.kind === "found" ? found.values : [undefined];
       }),
     };
@@ -32,10 +38,10 @@ function walk(value: unknown, names: readonly string[], where: string): Found {
   for (let taken = names.length; taken > 0; taken -= 1) {
     const key = names.slice(0, taken).join(".");
     if (Object.hasOwn(value, key))
-      return walk((value as Record<string, unknown>)[key], names.slice(taken), `"${key}"`);
+      return walk((value as Record<string, unknown>)[key], names.slice(taken), `"${key}"`, suggest);
   }
-  const guess = Array.isArray(value) ? "" : didYouMean(name, Object.keys(value).slice(0, 1_000));
-  const list = Array.isArray(value) ? ': it is a list, so write "*" for each of it' : "";
+  const guess = Array.isArray(value) || !suggest ? "" : didYouMean(name, Object.keys(value).slice(0, 1_000));
+  const list = Array.isArray(value) ? ': it is an array, so use "*" for its elements' : "";
   return { kind: "missing", what: `${where} has no "${name}"${guess}${list}`, near: guess !== "" };
 }
 

@@ -1,128 +1,189 @@
-// Pages of a list, as applications have them: which ids are on this one, and where does it go on? Pure.
+// Parses one page of an application's list and determines the request for the next page.
 //
-//   `next` and {after}   a value in the answer, put into the next request     `next` alone   the next page's address in it
-//   {after} alone        the last id of the page, until a page has none       {page}         1, 2, … until a page has none
-//   next: none           it is always whole
-//   none of them         one page; but a header Link: <…>; rel="next" is followed (RFC 8288)
+//   `next` and {after}   a cursor in the response          `next` alone   the next page's URL in the response
+//   {after} alone        the last id of the page           {page}, {offset}   a counter, until a page is empty
+//   next: none           a single page                     none of them   a Link header or a well-known link field
+import { hash } from "node:crypto";
 import type { ApplicationList } from "../../../domain/application.ts";
-import { type Places, uses } from "./fill.ts";
-import { atPlace } from "./json-place.ts";
+import {
+  countOf,
+  isSecondSpringPage,
+  linkTarget,
+  type ListProblem,
+  type ListResponse,
+  moreFlag,
+  nextLink,
+  nextToken,
+  partialResponse,
+  reportedTotal,
+} from "./conventions.ts";
+import { uses } from "./fill.ts";
+import { atPlace, valueAt } from "./json-place.ts";
+import { jsonRows, matchedRows, parentOfRows, parseJson, type Row, textOf } from "./rows.ts";
 
-/** Where a page is. */
+/** Identifies a page. It is serialised as JSON in `Target.list`. */
 export interface Cursor {
-  readonly places: Places;
-  /** Path and query that the application itself gave; null: those of the file. */
+  readonly places: { readonly after: string; readonly page: string; readonly offset: string };
+  /** Path and query given by the application; null to use those of the application file. */
   readonly address: string | null;
-  /** The last id of the page before. */
-  readonly last: string | null;
+  readonly pagesRead: number;
+  /** Hashes of the first and the latest page that had rows. */
+  readonly digests: readonly string[];
+  /** The earlier pages held as many rows as the reported total. */
+  readonly totalReached: boolean;
 }
 
 export interface Page {
-  /** As they stand there, those of others too. */
-  readonly ids: readonly string[];
-  /** The application's own name for each, where `key` is asked for. */
-  readonly keys: readonly string[];
+  readonly rows: readonly Row[];
+  /** The size of the whole list, if the response reports it. */
+  readonly total: number | null;
+  /** Set if the response shows that rows exist which `next` does not lead to. */
+  readonly truncated: ListProblem | null;
   readonly next: Cursor | null;
 }
 
-export interface PageAnswer {
+export interface PageResponse extends Pick<ListResponse, "headers"> {
   readonly text: string;
-  readonly link: string;
   /** Of the request. */
   readonly url: string;
 }
 
-export const FIRST: Cursor = { places: { after: "", page: "1" }, address: null, last: null };
+/** The value of `next` or `total` that switches the feature off. */
+export const NONE = "none";
+export const END_OF_LIST: Page = { rows: [], total: null, truncated: null, next: null };
 
-/** `next: none`: whoever wrote the file knows that the list is always whole. */
-const WHOLE = "none";
-/** So many by default, and no more: a list that ends there, with no word of how it goes on, was most likely cut. */
-const PAGE_SIZES: ReadonlySet<number> = new Set([
-  10, 15, 20, 25, 30, 40, 50, 60, 100, 200, 250, 500, 1_000, 5_000, 10_000,
-]);
+export const firstCursor = ({ firstPage }: ApplicationList): Cursor => ({
+  places: { after: "", page: String(firstPage ?? 1), offset: "0" },
+  address: null,
+  pagesRead: 0,
+  digests: [],
+  totalReached: false,
+});
 
-const words = (value: unknown): string | null =>
-  typeof value === "string"
-    ? value
-    : typeof value === "number" || typeof value === "bigint"
-      ? String(value)
-      : null;
+/** Whether Outlast computes the next request itself, and so may request a page past the end. */
+const probesForEnd = (list: ApplicationList): boolean =>
+  list.next === null && ["page", "offset", "after"].some((place) => uses(list, place));
 
-/** A text instead of a page: why it can't be read. */
+/** Past the last page, Django REST framework responds with 404, PostgREST with 416 and WordPress with 400. */
+export const isPastLastPage = (list: ApplicationList, cursor: Cursor, status: number): boolean =>
+  probesForEnd(list) &&
+  cursor.pagesRead > 0 &&
+  ([204, 404, 416].includes(status) || (status === 400 && cursor.totalReached));
+
+/** Returns an error message if the response cannot be parsed. */
 export function readPage(
   list: ApplicationList,
   key: string | null,
   cursor: Cursor,
-  answer: PageAnswer,
+  { text, headers, url }: PageResponse,
 ): Page | string {
-  if (typeof list.ids !== "string") {
-    const ids = [...answer.text.matchAll(list.ids)].map((match) => match[1] ?? match[0]);
-    const next = goOn(list, cursor, ids, undefined, answer);
-    return typeof next === "string" ? next : { ids, keys: [], next };
+  const json = typeof list.ids === "string" ? parseJson(text) : undefined;
+  if (typeof list.ids === "string" && json === undefined)
+    return "the response is not JSON; for other text, use `match` instead of `ids`";
+  if (cursor.pagesRead === 0 && list.firstPage === null && uses(list, "page") && isSecondSpringPage(json))
+    return { ...END_OF_LIST, next: { ...cursor, places: { ...cursor.places, page: "0" }, pagesRead: 1 } };
+  const rows = typeof list.ids === "string" ? jsonRows(json, list.ids, key) : matchedRows(text, list.ids);
+  if (typeof rows === "string") return rows;
+
+  const digest = hash("sha1", rows.map(({ fingerprint }) => fingerprint).join(), "base64");
+  if (rows.some(({ id }) => id) && cursor.digests.includes(digest))
+    // Some applications respond to a page past the end with the last or the first page.
+    return probesForEnd(list)
+      ? END_OF_LIST
+      : "the request for the next page returned an earlier page again, so the application ignores the paging parameter";
+
+  const response = { json, headers };
+  const total = totalOf(list, response);
+  if (
+    total === null &&
+    list.total !== null &&
+    list.total !== NONE &&
+    cursor.pagesRead === 0 &&
+    rows.length > 0
+  )
+    return `the response has no number at "${list.total}" (total: ${list.total})`;
+  const offset = Number(cursor.places.offset) + rows.length;
+  const advanced: Cursor = {
+    places: { ...cursor.places, page: String(Number(cursor.places.page) + 1), offset: String(offset) },
+    address: null,
+    pagesRead: cursor.pagesRead + 1,
+    digests: rows.length === 0 ? cursor.digests : [cursor.digests[0] ?? digest, digest],
+    totalReached: total !== null && offset >= total,
+  };
+  const step = nextStep(list, cursor, rows, response);
+  if (typeof step === "string") return step;
+  const partial = partialResponse(json);
+  if (step === null) {
+    const token = list.next === NONE || rows.length === 0 ? null : nextToken(json);
+    return { rows, total, truncated: partial ?? moreFlag(json, parentOfRows(list)) ?? token, next: null };
   }
-  let json: unknown;
-  try {
-    json = JSON.parse(answer.text);
-  } catch {
-    return `this is no JSON; for other text write \`match\` and not \`ids\``;
-  }
-  const found = atPlace(json, list.ids);
-  if (found.kind === "missing") return `${found.what} (ids: ${list.ids})`;
-  const names = key === null ? null : atPlace(json, key);
-  if (names?.kind === "missing") return `${names.what} (key: ${key})`;
-  if (names !== null && names.values.length !== found.values.length)
-    return `there are ${found.values.length} ids and ${names.values.length} keys: \`ids\` and \`key\` have to name the same list`;
-  const both = found.values.flatMap((value, at) => {
-    const id = words(value);
-    return id === null ? [] : [{ id, key: words(names?.values[at]) ?? "" }];
-  });
-  const ids = both.map(({ id }) => id);
-  const next = goOn(list, cursor, ids, json, answer);
-  return typeof next === "string" ? next : { ids, keys: both.map((one) => one.key), next };
+  const { link, ...places } = step;
+  const address = link === undefined ? null : addressOf(link, url);
+  if (link !== undefined && address === null) return "the link to the next page is not a valid URL";
+  const next = { ...advanced, places: { ...advanced.places, ...places }, address };
+  return { rows, total, truncated: partial, next };
 }
 
-/** null: that was the last page. */
-function goOn(
+function totalOf(list: ApplicationList, response: ListResponse): number | null {
+  if (list.total === NONE) return null;
+  if (list.total !== null) return countOf(valueAt(response.json, list.total));
+  return reportedTotal(response, parentOfRows(list));
+}
+
+/** What the next request needs besides the advanced counters. */
+type Step = Partial<Cursor["places"]> & { readonly link?: string };
+
+/** Returns null after the last page, or an error message. */
+function nextStep(
   list: ApplicationList,
   cursor: Cursor,
-  ids: readonly string[],
-  json: unknown,
-  { link, url }: PageAnswer,
-): Cursor | null | string {
-  const last = ids.at(-1) ?? null;
-  if (last !== null && last === cursor.last)
-    return `the page after "${last}" ends in "${last}" again: the application does not go on as the file says`;
-  const moved = (places: Places): Cursor => ({
-    places: { ...cursor.places, ...places },
-    address: null,
-    last,
-  });
-  const addressed = (address: string) => nextAddress(address, url, last);
-  if (list.next === WHOLE) return null;
-  if (list.next !== null) {
-    const found = atPlace(json, list.next);
-    // Left out on the last page by some; but a slip of the pen would silently end the list here.
-    if (found.kind === "missing") return found.near ? `${found.what} (next: ${list.next})` : null;
-    const value = words(found.values[0]);
-    if (value === null || value === "") return null;
-    if (!uses(list, "after")) return addressed(value);
-    return value === cursor.places["after"]
-      ? `the page after "${value}" names itself as the next`
-      : moved({ after: value });
+  rows: readonly Row[],
+  response: ListResponse,
+): Step | null | string {
+  if (list.next === NONE) return null;
+  if (probesForEnd(list)) {
+    if (rows.length === 0) return null;
+    if (!uses(list, "after")) return {};
+    const after = rows.findLast(({ id }) => id !== null)?.id ?? null;
+    return after === null ? null : { after };
   }
-  if (uses(list, "page"))
-    return last === null ? null : moved({ page: String(Number(cursor.places["page"]) + 1) });
-  if (uses(list, "after")) return last === null ? null : moved({ after: last });
-  const following = /<([^>]*)>\s*;[^,]*\brel="?next\b/i.exec(link)?.[1];
-  if (following !== undefined) return addressed(following);
-  return cursor.address === null && PAGE_SIZES.has(ids.length)
-    ? `it ends after exactly ${ids.length}, which looks like one page of many: say how it goes on, with \`next\`, {after} or {page}; or \`next: none\` if it is always whole`
-    : null;
+  if (list.next === null) {
+    const link = nextLink(response, rows.length);
+    return link === null ? null : { link };
+  }
+  const found = atPlace(response.json, list.next);
+  if (found.kind === "missing") {
+    // Many applications omit the field on the last page. A similar name on the first page suggests a typo.
+    const typo = found.near && cursor.pagesRead === 0 && !/did you mean "prev/i.test(found.what);
+    return typo ? `${found.what} (next: ${list.next})` : null;
+  }
+  if (uses(list, "after")) {
+    const after = textOf(found.values.at(-1));
+    if (!after) return null;
+    if (after !== cursor.places.after) return { after };
+    return rows.length === 0
+      ? null
+      : `"${list.next}" holds the cursor that was just used, so the list would never end`;
+  }
+  const value = textOf(linkTarget(found.values[0]));
+  if (!value) return null;
+  if (countOf(value) !== null && uses(list, "page")) return { page: value };
+  if (countOf(value) !== null && uses(list, "offset")) return { offset: value };
+  return { link: value };
 }
 
-/** Only its path counts: an application behind a proxy often names itself as its proxy knows it. */
-function nextAddress(address: string, url: string, last: string | null): Cursor | string {
-  const next = URL.parse(address, url);
-  if (next === null) return `the next page's address is none: ${address}`;
-  return { places: FIRST.places, address: next.pathname + next.search, last };
+/**
+ * Keeps only the path and query of a link. An application behind a proxy often reports its internal scheme and host, and
+ * credentials must not be sent to any origin but the measured one.
+ */
+function addressOf(link: string, url: string): string | null {
+  const next = URL.parse(link, url);
+  if (next === null) return null;
+  const current = new URL(url);
+  // Laravel's links drop every other parameter, filters included, unless the application calls withQueryString().
+  if ([...next.searchParams.keys()].join() === "page")
+    for (const [name, value] of current.searchParams)
+      if (name !== "page") next.searchParams.append(name, value);
+  // A proxy may have stripped a prefix from the path.
+  return (current.pathname.endsWith(next.pathname) ? current.pathname : next.pathname) + next.search;
 }

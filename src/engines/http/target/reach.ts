@@ -25,18 +25,18 @@ export async function httpReach(application: Application, { url, env }: TargetOp
     throw refusedOption(
       "the URL has a query",
       where,
-      'write it into the file, behind the paths that need it: path: "/orders?shop=1"',
+      'move the query to the paths in the application file, for example path: "/orders?shop=1"',
     );
   const variables = Object.fromEntries(variablesIn(application).map((name) => [name, env[name]]));
   for (const [name, value] of Object.entries(variables))
     if (value === undefined || /[\r\n\0]/.test(value))
       throw refusedOption(
-        `the file wants ${name} from the environment, which ${value === undefined ? "has none" : "has it in several lines"}`,
+        `the application file uses the environment variable ${name}, which ${value === undefined ? "is not set" : "contains a line break"}`,
         where,
         `set it before the command: ${name}=… outlast measure …`,
       );
   const authority = env["SSL_CERT_FILE"];
-  const ca = authority ? await optionFile(authority, "the authorities' file (SSL_CERT_FILE)", where) : null;
+  const ca = authority ? await optionFile(authority, "the CA file (SSL_CERT_FILE)", where) : null;
   const secure = url.scheme === "https";
   const tls = secure
     ? { rejectUnauthorized: true, ...(ca === null ? {} : { ca: [...rootCertificates, ca] }) }

@@ -1,7 +1,5 @@
-// A person's own application, measured as its clients reach it. It only appends and lists: each id goes in by the request that
-// the file names, and is looked for in the list that it names.
-//
-//   what the application sees: outlast-RUN-ID, so that a run's own are told from all others
+// Measures a user's HTTP application. Each id is written with the request that the application file describes, and looked for in its list.
+// The application sees ids as outlast-RUN-ID, which separates a run's rows from all others.
 import type { Application } from "../../../domain/application.ts";
 import { done, mapped, type Outcome, OutlastError } from "../../../domain/outcome.ts";
 import { systemClock } from "../../../runtime/clock.ts";
@@ -9,22 +7,23 @@ import type { OpenTarget, Target, TestAnswer } from "../../contract.ts";
 import { shownUrl } from "../../target-url.ts";
 import { unanswered, written } from "./answers.ts";
 import { httpClient, type Opened } from "./client.ts";
-import { type Cursor, FIRST, type Page } from "./pages.ts";
+import { listingProblem } from "./completeness.ts";
+import { type ListSource, walkPages } from "./listing.ts";
+import { isMarker } from "./markers.ts";
+import { type Cursor, firstCursor, NONE, type Page } from "./pages.ts";
+import { preflight } from "./preflight.ts";
 import { httpReach } from "./reach.ts";
+import { verifiedList } from "./verified-list.ts";
 
 const OURS = /^outlast-([a-z0-9]+)-/;
 const prefixOf = (run: string): string => `outlast-${run}-`;
-/** Written by `prepare`: shows that the file is right before any load begins, and that the run is here. */
-const MADE = "made";
-/** How often, and after which pause, the first id is looked for: a list may come from a replica. */
+/** How often, and after which pause, a removed id is looked for again: a list may come from a replica. */
 const LOOKS = 10;
 const LOOK_AGAIN_MS = 500;
-/** A list that goes on for ever ends here. */
-const PAGES_MAX = 1_000_000;
 const REMOVERS = 8;
 const REMOVED_AT_ONCE = 10_000;
 
-/** Throws APPLICATION_MISSING (exit 2) where nobody says how it is written to. */
+/** Throws APPLICATION_MISSING (exit 2) if there is no application file. */
 export const openHttpApplication: OpenTarget = (options) => {
   const { application, url } = options;
   if (application !== undefined) return openHttpTarget(application)(options);
@@ -32,9 +31,9 @@ export const openHttpApplication: OpenTarget = (options) => {
     {
       code: "APPLICATION_MISSING",
       definite: true,
-      what: "nobody said which request writes an id, and which lists them",
+      what: "an HTTP target needs an application file that describes how to write and list ids",
       where: shownUrl(url),
-      next: "describe them in a few lines of YAML: --application FILE (docs/measure.md)",
+      next: "pass --application FILE (see docs/measure.md)",
     },
     2,
   );
@@ -46,7 +45,8 @@ export function openHttpTarget(application: Application): OpenTarget {
     const client = httpClient(application, await httpReach(application, options), shown);
     const { run } = options;
     const own = prefixOf(run);
-    const { write, remove } = application;
+    const { write, list, remove } = application;
+    const first = firstCursor(list);
 
     const refused = (code: string, what: string, next: string): Outcome<never> => ({
       kind: "failed",
@@ -58,70 +58,32 @@ export function openHttpTarget(application: Application): OpenTarget {
       return { got, told: written(got, write, `${write.method} ${write.path}`) };
     };
 
-    /** Pages in turn, until `seen` has enough or the list ends. */
-    async function read(
-      ofRun: string,
-      signal: AbortSignal,
-      seen: (page: Page) => "enough" | "more",
-    ): Promise<Outcome> {
-      let cursor: Cursor | null = FIRST;
-      for (let pages = 0; cursor !== null; pages += 1) {
-        if (pages === PAGES_MAX)
-          return refused("LIST_ENDLESS", `a list of over ${PAGES_MAX} pages`, "correct `next`");
-        const page: Outcome<Page> = await client.page(ofRun, cursor, signal);
-        if (page.kind !== "done") return page;
-        if (seen(page.value) === "enough") break;
-        cursor = page.value.next;
-      }
-      return done(undefined);
-    }
+    const listOf = (ofRun: string): ListSource => ({
+      where: shown,
+      prefix: prefixOf(ofRun),
+      first,
+      page: (cursor, signal) => client.page(ofRun, cursor, signal),
+    });
 
-    const isListed = async (id: (one: string) => boolean, signal: AbortSignal): Promise<Outcome<boolean>> => {
-      let listed = false;
-      const end = await read(run, signal, ({ ids }) => {
-        listed = ids.some(id);
-        return listed ? "enough" : "more";
-      });
-      return mapped(end, () => listed);
-    };
-
-    async function prepare(signal: AbortSignal): Promise<Outcome> {
-      const before = await isListed((id) => id.startsWith(own), signal);
-      if (before.kind !== "done") return before;
-      if (before.value)
-        return refused(
-          "RUN_EXISTS",
-          `there are ids that begin with ${own} already`,
-          "take another name, or remove that run",
-        );
+    /** Writes one id on a new connection. A failure quotes the response. */
+    async function appendOnce(id: string, signal: AbortSignal): Promise<Outcome<true>> {
       const opened = await client.open(signal);
       if (opened.kind !== "done") return opened;
-      const { got, told } = await append(opened.value, MADE, signal);
+      const { got, told } = await append(opened.value, id, signal);
       opened.value.end();
-      if (told.kind !== "done") {
-        const said = got.kind === "answer" ? `: ${client.excerpt(got.text)}` : "";
-        return { ...told, failure: { ...told.failure, what: told.failure.what + said } };
-      }
-      for (let looks = 1; looks <= LOOKS && !signal.aborted; looks += 1) {
-        const listed = await isListed((id) => id === own + MADE, signal);
-        if (listed.kind === "done" && listed.value) return done(undefined);
-        if (listed.kind !== "done" && !signal.aborted) return listed;
-        await systemClock.sleep(LOOK_AGAIN_MS, signal);
-      }
-      return refused(
-        "LIST_LACKS_WRITE",
-        `${own}${MADE} was acknowledged, but is not in the list`,
-        "correct `list` in the file: does it show new ones, and all pages (`next`)? Then remove this run",
-      );
+      if (told.kind === "done" || got.kind !== "answer") return told;
+      return {
+        ...told,
+        failure: { ...told.failure, what: `${told.failure.what}: ${client.excerpt(got.text)}` },
+      };
     }
 
-    /** The names by which the application removes some of a run, from the beginning of its list. */
+    /** The first ids of a run in the list, each with the key that removes it. */
     async function some(left: string, signal: AbortSignal): Promise<Outcome<Map<string, string>>> {
       const found = new Map<string, string>();
-      const end = await read(left, signal, ({ ids, keys }) => {
-        for (const [at, id] of ids.entries())
-          if (id.startsWith(prefixOf(left))) found.set(id, keys[at] ?? "");
-        return found.size >= REMOVED_AT_ONCE ? "enough" : "more";
+      const end = await walkPages(listOf(left), signal, ({ rows }) => {
+        for (const { id, key } of rows) if (id?.startsWith(prefixOf(left))) found.set(id, key);
+        return found.size >= REMOVED_AT_ONCE ? "stop" : "continue";
       });
       return mapped(end, () => found);
     }
@@ -137,16 +99,16 @@ export function openHttpTarget(application: Application): OpenTarget {
         if (remove === null)
           return refused(
             "REMOVE_NOT_DESCRIBED",
-            `${ids.length}${ids.length >= REMOVED_AT_ONCE ? " or more" : ""} ids that begin with ${prefixOf(left)} are left, and the file does not say how to remove one`,
-            'remove them yourself, or write: remove: { method: DELETE, path: "/orders/{id}" }',
+            `${ids.length}${ids.length >= REMOVED_AT_ONCE ? " or more" : ""} ids that start with ${prefixOf(left)} remain, because the application file has no \`remove\` request`,
+            'delete them yourself, or add remove: { method: DELETE, path: "/orders/{id}" }',
           );
         // All of them were removed already: the list may lag a little.
         again = ids.every(([id]) => before.has(id)) ? again + 1 : 0;
         if (again === LOOKS || signal.aborted)
           return refused(
             "STILL_LISTED",
-            `${ids[0]?.[0]} was removed and is still listed`,
-            "correct `remove` in the file",
+            `${ids[0]?.[0]} was removed but is still listed`,
+            "correct `remove` in the application file",
           );
         if (again > 0) await systemClock.sleep(LOOK_AGAIN_MS, signal);
         before = found.value;
@@ -156,7 +118,7 @@ export function openHttpTarget(application: Application): OpenTarget {
       }
     }
 
-    /** Takes one after the other from `ids`, which others take from, too. */
+    /** Removes entries of `ids`, a queue that is shared with the other workers. */
     async function removeSome(left: string, ids: [string, string][], signal: AbortSignal): Promise<Outcome> {
       let connection: Opened | null = null;
       for (let next = ids.pop(); next !== undefined && remove !== null; next = ids.pop()) {
@@ -169,13 +131,13 @@ export function openHttpTarget(application: Application): OpenTarget {
         const where = `${remove.method} ${remove.path} (remove)`;
         const got = await connection.exchange(client.request(remove, { id, key, run: left }), signal);
         if (got.kind === "no-answer") return unanswered(got, where);
-        // Gone already is gone.
+        // 404 and 410 mean that the row is already gone.
         if (got.status >= 300 && got.status !== 404 && got.status !== 410) {
           connection.end();
           return refused(
             `HTTP_${got.status}`,
-            `${where} of ${id} was answered ${got.status}: ${client.excerpt(got.text)}`,
-            "correct `remove` in the file",
+            `${where} for ${id} returned ${got.status}: ${client.excerpt(got.text)}`,
+            "correct `remove` in the application file",
           );
         }
       }
@@ -187,19 +149,25 @@ export function openHttpTarget(application: Application): OpenTarget {
       shown,
       registers: false,
       look: async (signal) =>
-        mapped(await client.page(run, FIRST, signal), ({ server }) => ({
+        mapped(await client.page(run, first, signal), ({ server, ...page }) => ({
           product: `an application over HTTP/1.1${server === "" ? "" : ` (${server})`}`,
-          writesTo: `${write.method} ${write.path} with ids that begin with ${own}`,
+          writesTo: `${write.method} ${write.path} with ids that start with ${own}`,
+          warnings: page.next === null ? singlePageWarnings(page) : [],
           readOnly: null,
         })),
-      prepare,
+      prepare: (signal) =>
+        preflight(
+          listOf(run),
+          { append: appendOnce, singlePage: list.next === NONE, clock: systemClock },
+          signal,
+        ),
       connect: async (signal) =>
         mapped(await client.open(signal), (connection) => ({
           async send(request, until): Promise<Outcome<TestAnswer>> {
             if (request.op === "append") return (await append(connection, request.id, until)).told;
             return refused(
               "ONLY_APPENDS",
-              `an application is not asked to ${request.op}`,
+              `an HTTP application does not support the operation "${request.op}"`,
               "measure losses only",
             );
           },
@@ -207,20 +175,23 @@ export function openHttpTarget(application: Application): OpenTarget {
           end: connection.end,
         })),
       list: async (after, signal) => {
-        const cursor = after === null ? FIRST : (JSON.parse(after) as Cursor);
-        return mapped(await client.page(run, cursor, signal), ({ ids, next }) => ({
-          ids: ids.flatMap((id) => (id.startsWith(own) && id !== own + MADE ? [id.slice(own.length)] : [])),
+        const cursor = after === null ? first : (JSON.parse(after) as Cursor);
+        return mapped(await client.page(run, cursor, signal), ({ rows, next }) => ({
+          ids: rows
+            .flatMap(({ id }) => (id?.startsWith(own) ? [id.slice(own.length)] : []))
+            .filter((id) => !isMarker(id)),
           next: next === null ? null : JSON.stringify(next),
         }));
       },
+      listVerified: (verify, signal) => verifiedList(listOf(run), verify, signal),
       leftovers: async (signal) => {
         const runs = new Set<string>();
-        const end = await read(run, signal, ({ ids }) => {
-          for (const id of ids) {
-            const left = OURS.exec(id)?.[1];
+        const end = await walkPages(listOf(run), signal, ({ rows }) => {
+          for (const { id } of rows) {
+            const left = OURS.exec(id ?? "")?.[1];
             if (left !== undefined) runs.add(left);
           }
-          return "more";
+          return "continue";
         });
         return mapped(end, () => [...runs]);
       },
@@ -228,4 +199,11 @@ export function openHttpTarget(application: Application): OpenTarget {
       [Symbol.asyncDispose]: () => Promise.resolve(),
     };
   };
+}
+
+function singlePageWarnings({ rows, total, truncated }: Page): string[] {
+  const problem = listingProblem({ rows: rows.length, total, truncated, repeatsRows: false });
+  return problem === null
+    ? []
+    : [`any data loss would be reported as unknown, because ${problem.what}; ${problem.next}`];
 }

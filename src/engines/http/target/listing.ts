@@ -1,0 +1,119 @@
+// Reads an application's list from the first page to the last.
+import { done, mapped, type Outcome } from "../../../domain/outcome.ts";
+import type { Clock } from "../../../runtime/clock.ts";
+import type { ListProblem } from "./conventions.ts";
+import type { Cursor, Page } from "./pages.ts";
+import type { Row } from "./rows.ts";
+
+export interface ListSource {
+  /** Names the target in errors. */
+  readonly where: string;
+  /** Every id of the run starts with this. */
+  readonly prefix: string;
+  readonly first: Cursor;
+  readonly page: (cursor: Cursor, signal: AbortSignal) => Promise<Outcome<Page>>;
+}
+
+/** One pass over the list. */
+export interface Listing {
+  /** The pages that had rows. A row is the run's id without its prefix, or null if it is not the run's. */
+  readonly pages: readonly (readonly (string | null)[])[];
+  /** The run's ids, once for each distinct row. */
+  readonly ids: readonly string[];
+  readonly rows: number;
+  /** As reported by the first page that had rows. */
+  readonly total: number | null;
+  /** A row appeared on more than one page. */
+  readonly repeatsRows: boolean;
+  readonly truncated: ListProblem | null;
+}
+
+const PAGES_MAX = 1_000_000;
+/** After this many consecutive pages without a new row, the paging is taken to go in a circle. */
+const STALE_PAGES_MAX = 2_000;
+/** Of those, the limit for pages that repeat a row with an id. The others may be empty, or hold rows that only look alike. */
+const REPEATED_PAGES_MAX = 20;
+const REQUEST_MS = 10_000;
+const RETRY_MS = 250;
+
+export const listFailure = (code: string, { what, next }: ListProblem, where: string): Outcome<never> => ({
+  kind: "failed",
+  failure: { code, definite: true, what, where, next },
+});
+
+/** Calls `visit` for each page, until it returns "stop" or the list ends. */
+export async function walkPages(
+  source: ListSource,
+  signal: AbortSignal,
+  visit: (page: Page, isRepeat: (row: Row) => boolean) => "stop" | "continue",
+): Promise<Outcome> {
+  let stalePages = 0;
+  let repeatedPages = 0;
+  const earlier = new Set<string>();
+  // Rows without an id may all look alike.
+  const isRepeat = ({ id, fingerprint }: Row) => Boolean(id) && earlier.has(fingerprint);
+  for (let cursor: Cursor | null = source.first; cursor !== null; ) {
+    if (
+      cursor.pagesRead === PAGES_MAX ||
+      stalePages === STALE_PAGES_MAX ||
+      repeatedPages === REPEATED_PAGES_MAX
+    ) {
+      const what = `the list has not ended after ${cursor.pagesRead} pages`;
+      return listFailure(
+        "LIST_ENDLESS",
+        { what, next: "correct `list.next` in the application file" },
+        source.where,
+      );
+    }
+    const page: Outcome<Page> = await source.page(cursor, signal);
+    if (page.kind !== "done") return page;
+    if (visit(page.value, isRepeat) === "stop") break;
+    const { rows } = page.value;
+    const stale = rows.every(({ fingerprint }) => earlier.has(fingerprint));
+    stalePages = stale ? stalePages + 1 : 0;
+    repeatedPages = stale ? repeatedPages + Number(rows.some(isRepeat)) : 0;
+    for (const { fingerprint } of rows) earlier.add(fingerprint);
+    cursor = page.value.next;
+  }
+  return done(undefined);
+}
+
+export async function readListing(source: ListSource, signal: AbortSignal): Promise<Outcome<Listing>> {
+  const pages: (string | null)[][] = [];
+  const ids: string[] = [];
+  let total: number | null = null;
+  let truncated: ListProblem | null = null;
+  let repeatsRows = false;
+  const ownId = (id: string | null) =>
+    id?.startsWith(source.prefix) ? id.slice(source.prefix.length) : null;
+  const walked = await walkPages(source, signal, (page, isRepeat) => {
+    truncated ??= page.truncated;
+    if (page.rows.length === 0) return "continue";
+    total ??= page.total;
+    pages.push(page.rows.map(({ id }) => ownId(id)));
+    for (const row of page.rows) {
+      const own = ownId(row.id);
+      if (isRepeat(row)) repeatsRows = true;
+      else if (own !== null) ids.push(own);
+    }
+    return "continue";
+  });
+  const rows = pages.reduce((sum, page) => sum + page.length, 0);
+  return mapped(walked, () => ({ pages, ids, rows, total, repeatsRows, truncated }));
+}
+
+/** Repeats `attempt` until it succeeds, fails with a code that `retryable` rejects, or `withinMs` has passed. */
+export async function retried<T>(
+  attempt: (signal: AbortSignal) => Promise<Outcome<T>>,
+  { withinMs, clock }: { readonly withinMs: number; readonly clock: Clock },
+  signal: AbortSignal,
+  retryable: (code: string) => boolean = () => true,
+): Promise<Outcome<T>> {
+  const untilMs = clock.nowMs() + withinMs;
+  for (let pauseMs = RETRY_MS; ; pauseMs = Math.min(2 * pauseMs, 8 * RETRY_MS)) {
+    const outcome = await attempt(AbortSignal.any([signal, AbortSignal.timeout(REQUEST_MS)]));
+    if (outcome.kind === "done" || !retryable(outcome.failure.code)) return outcome;
+    await clock.sleep(pauseMs, signal);
+    if (signal.aborted || clock.nowMs() >= untilMs) return outcome;
+  }
+}

@@ -1,0 +1,126 @@
+// Rehearses the read-back before any load starts: writes marker ids until the list needs a second page, and reads them all back.
+import { done, type Outcome } from "../../../domain/outcome.ts";
+import type { Clock } from "../../../runtime/clock.ts";
+import { cappedAt, DESCRIBE_PAGING, listingProblem, SORT_UNIQUELY } from "./completeness.ts";
+import { type Listing, listFailure, type ListSource, readListing, retried } from "./listing.ts";
+import { FIRST_MARKER, newMarker } from "./markers.ts";
+
+export interface PreflightOptions {
+  readonly append: (id: string, signal: AbortSignal) => Promise<Outcome<unknown>>;
+  /** The application file declares a single page (`next: none`), so one marker is enough. */
+  readonly singlePage: boolean;
+  readonly clock: Clock;
+}
+
+/** With the first marker these make 104 ids, which overflow any page of up to 100 rows. */
+const BATCHES = [3, 10, 15, 25, 50];
+/** No marker is written after this time. */
+const WRITE_WITHIN_MS = 20_000;
+/** A list may be served by a replica or a search index. */
+const LISTED_WITHIN_MS = 15_000;
+const POLL_MS = 500;
+const RETRY_WITHIN_MS = 5_000;
+const TRANSIENT = /^(?:HTTP_(?:429|50[234])|CONNECTION_LOST)$/;
+/** A newest-first list with a higher limit can still hold a whole run. */
+const USELESS_LIMIT_ROWS = 1_000;
+
+export async function preflight(
+  source: ListSource,
+  { append, singlePage, clock }: PreflightOptions,
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const { prefix, where } = source;
+  const untilMs = clock.nowMs() + WRITE_WITHIN_MS;
+  const retry = { withinMs: RETRY_WITHIN_MS, clock };
+  const patient: ListSource = {
+    ...source,
+    page: (cursor) =>
+      retried(
+        (limit) => source.page(cursor, limit),
+        retry,
+        signal,
+        (code) => TRANSIENT.test(code),
+      ),
+  };
+  const written: string[] = [];
+
+  async function read(): Promise<Outcome<Listing>> {
+    const listing = await readListing(patient, signal);
+    if (listing.kind === "done" || !signal.aborted) return listing;
+    const what = "the list could not be read to its end within the time allowed before a run";
+    return listFailure(
+      "LIST_TOO_SLOW",
+      { what, next: "filter the list by {run}, or request larger pages" },
+      where,
+    );
+  }
+
+  /** Reads until one pass has every marker. */
+  async function readMarkers(): Promise<Outcome<Listing>> {
+    const listedByMs = clock.nowMs() + LISTED_WITHIN_MS;
+    for (let listing = await read(); ; ) {
+      if (listing.kind !== "done") return listing;
+      const last = listing.value;
+      const missing = written.filter((id) => !last.ids.includes(id)).length;
+      if (missing === 0) return listing;
+      if (last.truncated !== null || clock.nowMs() >= listedByMs) return lacksWrites(last, missing);
+      await clock.sleep(POLL_MS, signal);
+      listing = await read();
+      if (signal.aborted) return lacksWrites(last, missing);
+    }
+  }
+
+  function lacksWrites(listing: Listing, missing: number): Outcome<never> {
+    const problem = listingProblem(listing);
+    const symptom =
+      written.length === 1
+        ? `${prefix}${FIRST_MARKER} was acknowledged but is not in the list`
+        : `the list lacks ${missing} of ${written.length} acknowledged test ids`;
+    const advice =
+      listing.ids.length === 0
+        ? `check \`list.ids\` and the list's filters, and ${DESCRIBE_PAGING}`
+        : listing.pages.length > 1
+          ? `check that paging skips no rows: ${SORT_UNIQUELY}`
+          : DESCRIBE_PAGING;
+    const what = `${symptom}: ${problem?.what ?? `it ends after ${listing.rows} rows`}`;
+    return listFailure("LIST_LACKS_WRITE", { what, next: problem?.next ?? advice }, where);
+  }
+
+  /** Returns false if a write was not acknowledged or time ran out. A rate limit is no reason to refuse the run. */
+  async function writeMarkers(count: number): Promise<boolean> {
+    for (let left = count; left > 0; left -= 1) {
+      const id = newMarker();
+      const limit = AbortSignal.any([signal, AbortSignal.timeout(RETRY_WITHIN_MS)]);
+      if (clock.nowMs() >= untilMs || (await append(id, limit)).kind !== "done") return false;
+      written.push(id);
+    }
+    return true;
+  }
+
+  const before = await read();
+  if (before.kind !== "done") return before;
+  if (before.value.ids.length > 0) {
+    const what = `the list already has ids that start with ${prefix}`;
+    return listFailure(
+      "RUN_EXISTS",
+      { what, next: "remove the earlier run with `outlast measure clean`" },
+      where,
+    );
+  }
+  const first = await append(FIRST_MARKER, signal);
+  if (first.kind !== "done") return first;
+  written.push(FIRST_MARKER);
+  let listing = await readMarkers();
+  for (const count of singlePage ? [] : BATCHES) {
+    if (listing.kind !== "done") return listing;
+    const previous = listing.value;
+    if (!(await writeMarkers(count))) break;
+    listing = await readMarkers();
+    if (listing.kind !== "done") return listing;
+    const { rows, truncated, pages } = listing.value;
+    if (rows === previous.rows && rows <= USELESS_LIMIT_ROWS)
+      return listFailure("LIST_INCOMPLETE", truncated ?? cappedAt(rows), where);
+    if (pages.filter((page) => page.some((id) => id !== null)).length > 1) break;
+  }
+  return listing.kind === "done" ? done(undefined) : listing;
+}

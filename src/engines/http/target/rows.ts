@@ -1,0 +1,76 @@
+// Extracts the rows from the body of a list response.
+import { hash } from "node:crypto";
+import type { ApplicationList } from "../../../domain/application.ts";
+import { atPlace } from "./json-place.ts";
+
+export interface Row {
+  /** null if the row has none, as other users' rows may not. */
+  readonly id: string | null;
+  /** The application's own key, if `remove.key` is set. */
+  readonly key: string;
+  /** A hash of the whole row, to recognise it on another page. */
+  readonly fingerprint: string;
+}
+
+export const textOf = (value: unknown): string | null =>
+  typeof value === "string" ? value : typeof value === "number" ? String(value) : null;
+
+/** Integers above 2^53 become strings, because a rounded cursor would skip rows. Returns undefined if the text is not JSON. */
+export function parseJson(text: string): unknown {
+  const exact = (_key: string, value: unknown, context?: { readonly source?: string }) =>
+    typeof value === "number" && !Number.isSafeInteger(value) && /^-?\d+$/.test(context?.source ?? "")
+      ? context?.source
+      : value;
+  try {
+    return JSON.parse(text, /\d{16}/.test(text) ? exact : undefined);
+  } catch {
+    return undefined;
+  }
+}
+
+export const matchedRows = (text: string, pattern: RegExp): Row[] =>
+  [...text.matchAll(pattern)].map((match) => ({
+    id: match[1] ?? match[0],
+    key: "",
+    fingerprint: fingerprintOf(match[0]),
+  }));
+
+/** Returns an error message if the rows are not where the application file says. */
+export function jsonRows(json: unknown, ids: string, key: string | null): Row[] | string {
+  const found = atPlace(json, ids);
+  if (found.kind === "missing")
+    return !found.near && omitsEmptyList(json) ? [] : `${found.what} (ids: ${ids})`;
+  const keys = key === null ? null : atPlace(json, key);
+  if (keys?.kind === "missing") return `${keys.what} (key: ${key})`;
+  if (keys !== null && keys.values.length !== found.values.length)
+    return `the response has ${found.values.length} ids but ${keys.values.length} keys: \`ids\` and \`key\` must refer to the same array`;
+  const whole = atPlace(json, ids.replace(/\*[^*]*$/, "*"));
+  return found.values.map((value, at) => ({
+    id: textOf(value),
+    key: textOf(keys?.values[at]) ?? "",
+    fingerprint: fingerprintOf(whole.kind === "found" ? whole.values[at] : value),
+  }));
+}
+
+/** The path of the object that holds the rows: "data.orders." for "data.orders.edges.*.node.id". */
+export const parentOfRows = ({ ids }: ApplicationList): string =>
+  typeof ids === "string" ? (/^([^*]*\.)[^.*]+\.\*/.exec(ids)?.[1] ?? "") : "";
+
+/** The cursor of a Relay edge may depend on the row's position. */
+const fingerprintOf = (row: unknown): string =>
+  hash(
+    "sha1",
+    JSON.stringify(row ?? null, (name, value: unknown) => (name === "cursor" ? null : value)),
+    "base64",
+  );
+
+/** Google APIs and Spring HAL leave out an empty array, and Go encodes it as null. */
+const omitsEmptyList = (json: unknown): boolean =>
+  typeof json === "object" &&
+  json !== null &&
+  !["error", "message", "detail"].some((name) => Object.hasOwn(json, name)) &&
+  !containsArray(json);
+
+const containsArray = (value: unknown): boolean =>
+  Array.isArray(value) ||
+  (typeof value === "object" && value !== null && Object.values(value).some(containsArray));
