@@ -150,3 +150,26 @@ test("lists go on by a cursor, the last id, a page's number, an address or a Lin
   );
   assert.deepEqual(await allIds(text), ["n0", "n1", "n2"]);
 });
+
+test("the test ids of a refused preflight are removed, although paging does not work", async () => {
+  await using server = await startOrdersApplication(HOST);
+  await using target = await opened(server, ORDERS_YAML.replace("?after=", "?from="));
+  assert.match(JSON.stringify(await target.prepare(soon())), /ignores the paging parameter/);
+  done(await target.remove("own1", soon()));
+  assert.deepEqual(await server.contents(), ["of a customer"]);
+});
+
+test("a password without a user in the URL is sent as basic authentication", async () => {
+  await using server = await startOrdersApplication(HOST);
+  let authorization: string | undefined;
+  server.instead = (request, response) => {
+    ({ authorization } = request.headers);
+    response.end("[]");
+    return true;
+  };
+  const application = parseApplication('write: { path: "/{id}" }\nlist: { path: /, ids: "*" }', "a.yaml");
+  const url = parseTargetUrl(`http://:key1@${server.host}:${server.port}`);
+  await using target = await openHttpTarget(application)({ url, run: "own1", env: {}, home: "/nonexistent" });
+  done(await target.look(soon()));
+  assert.equal(authorization, `Basic ${btoa(":key1")}`);
+});

@@ -48,7 +48,10 @@ export async function httpReach(application: Application, { url, env }: TargetOp
   }));
   if (first === undefined) throw refusedOption("the URL has no host", where, "write https://HOST");
   const { user, password } = url;
-  const login = user === null ? null : Buffer.from(`${user}:${password ?? ""}`).toString("base64");
+  const login =
+    user === null && password === null
+      ? null
+      : Buffer.from(`${user ?? ""}:${password ?? ""}`).toString("base64");
   return {
     servers: [first, ...rest],
     base: url.path === "" ? "" : `/${encodeURI(url.path.replace(/\/+$/, ""))}`,

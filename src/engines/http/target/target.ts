@@ -85,7 +85,8 @@ export function openHttpTarget(application: Application): OpenTarget {
         for (const { id, key } of rows) if (id?.startsWith(prefixOf(left))) found.set(id, key);
         return found.size >= REMOVED_AT_ONCE ? "stop" : "continue";
       });
-      return mapped(end, () => found);
+      // If a later page fails, the rows found so far can still be removed, which shortens the list.
+      return found.size > 0 && !signal.aborted ? done(found) : mapped(end, () => found);
     }
 
     async function removeRun(left: string, signal: AbortSignal): Promise<Outcome> {
