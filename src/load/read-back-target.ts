@@ -17,7 +17,7 @@ export interface ReadBackOptions {
   /** Every register that was used. */
   readonly registers: Iterable<string>;
   /** The clients' appends. Only a target with `listVerified` needs them. */
-  readonly writes?: readonly ClientWrite[];
+  readonly writes: readonly ClientWrite[];
   readonly history: Pick<HistoryWriter, "append">;
   /** Since time 0 of the history. */
   readonly nowNs: () => number;
@@ -92,10 +92,7 @@ export async function readBackTarget(options: ReadBackOptions, signal: AbortSign
   const list = async (from: Target): Promise<{ value: readonly string[] } | string> => {
     if (from.listVerified !== undefined) {
       const append = (id: string, limit: AbortSignal) => sendOnce(target, { op: "append", id }, limit);
-      const listed = await from.listVerified(
-        { writes: options.writes ?? [], append, withinMs, clock },
-        signal,
-      );
+      const listed = await from.listVerified({ writes: options.writes, append, withinMs, clock }, signal);
       if (signal.aborted) return "interrupted";
       return listed.kind === "done" ? listed : `${listed.failure.what}; ${listed.failure.next}`;
     }

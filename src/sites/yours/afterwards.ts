@@ -1,6 +1,7 @@
 // What follows a measurement, whether its clients ended a moment ago or with a process that was killed: everything read back,
 // what it is judged by, and the target left as it was.
 import type { Operation } from "../../domain/history.ts";
+import type { ClientWrite } from "../../engines/contract.ts";
 import type { HistoryWriter } from "../../history/write.ts";
 import { readBackTarget } from "../../load/read-back-target.ts";
 import { registersUntil, type ScheduleSettings } from "../../load/schedule.ts";
@@ -55,6 +56,7 @@ export function afterwards(measurement: Measurement, product: () => string): Aft
   let begun: string | null = null;
   let needed = false;
   let unprotected = 0;
+  const writes: ClientWrite[] = [];
   let without: readonly string[] = [];
   let caughtUp: Readonly<Record<string, boolean>> = {};
   const later = (words: string) => live({ kind: "phase", phase: words });
@@ -70,6 +72,7 @@ export function afterwards(measurement: Measurement, product: () => string): Aft
         {
           target,
           replicas,
+          writes,
           registers: registersUntil(schedule, nowNs()),
           history,
           nowNs,
@@ -94,7 +97,9 @@ export function afterwards(measurement: Measurement, product: () => string): Aft
       links: [],
     }),
     keepLogs: () => Promise.resolve([]), // they are written where they stay
-    saw({ error }) {
+    saw({ op, input, invoked, outcome, error }) {
+      if (op === "append" && target.listVerified !== undefined)
+        writes.push({ id: String(input), invokedNs: invoked, acknowledged: outcome === "ok" });
       if (error === "SYNCHRONOUS_WAIT_ENDED") unprotected += 1;
     },
     question: () =>
