@@ -20,13 +20,7 @@ export interface HttpReach {
 
 /** Throws OutlastError (exit 2). */
 export async function httpReach(application: Application, { url, env }: TargetOptions): Promise<HttpReach> {
-  const where = shownUrl({ ...url, options: new Map() });
-  if (url.options.size > 0)
-    throw refusedOption(
-      "the URL has a query",
-      where,
-      'move the query to the paths in the application file, for example path: "/orders?shop=1"',
-    );
+  const where = shownUrl(url);
   const variables = Object.fromEntries(variablesIn(application).map((name) => [name, env[name]]));
   for (const [name, value] of Object.entries(variables))
     if (value === undefined || /[\r\n\0]/.test(value))

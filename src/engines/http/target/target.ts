@@ -41,7 +41,7 @@ export const openHttpApplication: OpenTarget = (options) => {
 
 export function openHttpTarget(application: Application): OpenTarget {
   return async (options): Promise<Target> => {
-    const shown = shownUrl({ ...options.url, options: new Map() });
+    const shown = shownUrl(options.url);
     const client = httpClient(application, await httpReach(application, options), shown);
     const { run } = options;
     const own = prefixOf(run);
