@@ -34,6 +34,7 @@ export function testFiles({
   const count = { passed: 0, failed: 0 };
   const seconds = new Map<string, number>();
   const reasons: string[] = [];
+  const skipped: string[] = [];
   let isCutShort = false;
 
   async function runOnce(files: readonly string[], begin: Begin): Promise<void> {
@@ -57,6 +58,9 @@ export function testFiles({
       if (event.file !== undefined) seen.add(event.file);
       if (event.details.type === "test" && event.skip === undefined && event.todo === undefined)
         count.passed += 1;
+      const why = event.skip ?? event.todo;
+      if (why !== undefined)
+        skipped.push(`  ${event.name}: ${why === true ? "no reason given" : String(why)}\n`);
     });
     stream.on("test:fail", (event) => {
       if (event.file !== undefined) seen.add(event.file);
@@ -116,6 +120,7 @@ export function testFiles({
         .slice(0, LONGEST_TOLD)
         .filter(([, each]) => each > 0);
       process.stdout.write(`\nlongest:${longest.map(([name, each]) => `\n  ${each} s ${name}`).join("")}\n`);
+      if (skipped.length > 0) process.stdout.write(`\n${skipped.length} skipped:\n${skipped.join("")}`);
       if (reasons.length > 0) process.stdout.write(`\nreasons:\n${reasons.join("")}`);
       process.stdout.write(`\n${count.passed} passed, ${count.failed} failed\n`);
       return count.failed === 0;
