@@ -70,7 +70,7 @@ const OF_OTHER_CLIENTS = wordsOf(
   "charset collation binary_prefix read_timeout write_timeout local_infile autocommit compress client_flag use_pure buffered",
   "raise_on_warnings program_name parseTime loc timeout multiStatements interpolateParams allowNativePasswords timezone",
   "dateStrings supportBigNumbers bigNumberStrings decimalNumbers multipleStatements waitForConnections queueLimit",
-  "enableKeepAlive pool encoding reconnect",
+  "enableKeepAlive pool encoding reconnect auth_plugin",
 );
 
 const among = (names: readonly string[], name: string) =>

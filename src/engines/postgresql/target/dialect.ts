@@ -47,7 +47,7 @@ const OF_OTHER_CLIENTS = wordsOf(
   // pgx, Rails, Django, node-postgres
   "pool_max_conns pool_min_conns pool_max_conn_lifetime pool_max_conn_idle_time pool_health_check_period default_query_exec_mode",
   "statement_cache_capacity binary_parameters search_path timezone TimeZone pool encoding prepared_statements checkout_timeout",
-  "reaping_frequency conn_max_age uselibpqcompat",
+  "reaping_frequency conn_max_age uselibpqcompat statement_timeout lock_timeout idle_in_transaction_session_timeout query_timeout",
 );
 
 function translate(written: WrittenTarget, where: string): TargetUrl {
