@@ -17,3 +17,13 @@ test("other texts are kept as they are", () => {
   for (const text of [planWith(" { command: [/bin/true] }"), "", "spec: 3", "not: [yaml"])
     assert.equal(redactPlan(text), text);
 });
+
+test("evidence keeps no password option of a backup source", () => {
+  for (const backup of [
+    "\n    source: postgres://backup@db/postgres?password=SECRET&sslmode=require",
+    ' { source: "mysql://db/?user=backup&password=SECRET", every: 1d }',
+  ]) {
+    const plan = (password: string) => `spec:\n  backup:${backup.replace("SECRET", password)}\n`;
+    assert.equal(redactPlan(plan("hun,ter'2")), plan("redacted"));
+  }
+});

@@ -1,8 +1,14 @@
-// Removes webhook credentials from a plan's text before it is kept as evidence, because evidence is passed on to other people. Pure.
+// Removes credentials from a plan's text before it is kept as evidence, because evidence is passed on to other people. Pure.
 import { isScalar, parseDocument } from "yaml";
 
-/** Keeps only the origin of the webhook's URL. The rest of the text is unchanged. */
-export function redactPlan(text: string): string {
+const SOURCE = /\bsource["']?:\s+(?:[>|][+-]?\s+)?\S+/g;
+const PASSWORD_OPTION = /([?&](?:ssl)?passw(?:or)?d=)(?:[^&"',}]|["',}](?![,}\]]*$))*/gi;
+
+/** Keeps only the origin of the webhook's URL, and no password option of a backup source. The rest of the text is unchanged. */
+export const redactPlan = (text: string): string =>
+  redactWebhook(text.replaceAll(SOURCE, (source) => source.replaceAll(PASSWORD_OPTION, "$1redacted")));
+
+function redactWebhook(text: string): string {
   const url = parseDocument(text).getIn(["spec", "hooks", "onRoleChange", "url"], true);
   if (!isScalar(url) || url.range == null) return text;
   const [start, end] = url.range;
