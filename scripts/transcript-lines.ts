@@ -44,7 +44,7 @@ export function sameInEveryRun(line: string): string {
     .replace(/Report: .*\/report\.html/, "Report: FILE")
     .replace(/ The [^.]* did not recover\./, "")
     .replace(/ (Outage of|Brown-out for) .*$/, "")
-    .replace(/RTO (more than [\d.]+ s|unknown)/, "RTO 0 s")
+    .replace(/RTO (at least [\d.]+ s|unknown)/, "RTO 0 s")
     .replace(/ (unknown|did not recover)\b/g, " 0 s (0 s)")
     .replace(/paris|frankfurt|london/gi, "SITE")
     .replace(/\d[\d\s,.]*( ms| s\b)/g, "TIME ")

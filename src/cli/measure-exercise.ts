@@ -1,5 +1,7 @@
 // The exercise as the command line describes it: commands that Outlast runs, or a person who tells.
+import type { FailedCommand } from "../domain/drill.ts";
 import { OutlastError } from "../domain/outcome.ts";
+import { failedCommandWords } from "../evidence/warnings.ts";
 import type { Clock } from "../runtime/clock.ts";
 import { run } from "../runtime/process.ts";
 import { runWhenGone, type WhenGone } from "../runtime/when-gone.ts";
@@ -35,16 +37,15 @@ export function exerciseFrom(
       },
       2,
     );
-  const told = async (name: string, command: string, signal: AbortSignal) => {
+  const failed: FailedCommand[] = [];
+  const told = async (name: FailedCommand["command"], command: string, signal: AbortSignal) => {
     const { code, stdout, stderr } = await run(["sh", "-c", command], { signal, timeoutMs: COMMAND_MAX_MS });
     const words = `${stdout}${stderr}`.trim().split("\n").slice(-5);
     for (const line of words) if (line !== "") say(`${name}: ${line}`);
-    if (code === 0) return null;
-    const ended = `it ended with ${code ?? "a signal"}`;
-    say(`${name}: ${ended}`);
-    return ended;
+    if (code === 0) return;
+    failed.push({ command: name, exitCode: code });
+    say(failedCommandWords({ command: name, exitCode: code }));
   };
-  let failed: string | null = null;
   let undone: WhenGone | null = null;
   const commands: TimedCommand[] = [];
   if (fault !== undefined)
@@ -53,7 +54,7 @@ export function exerciseFrom(
       afterMs: before * 1_000,
       run: async (signal) => {
         if (heal !== undefined) undone = await runWhenGone(heal);
-        failed = await told("fault", fault, signal);
+        await told("fault", fault, signal);
       },
     });
   if (heal !== undefined)

@@ -7,6 +7,8 @@ export const NOTHING_ASKED: Asked = { recoveryTimeMs: null, loss: null, consiste
 const FORM =
   "write it as 'recovery 30s, loss 0'. Loss is a number of writes or a duration. Add 'pools' or 'pools 60s' to limit the outage of connection pools too, and 'consistent' to require linearizability";
 
+const KINDS = [/^(recovery|rto)/i, /^(loss|rpo)/i, /^pools/i];
+
 function withPart(asked: Asked, part: string): Asked {
   const [, word, value = ""] = /^(recovery|rto|pools|loss|rpo|consistent)\s*[:=]?\s*(\S*)$/i.exec(part) ?? [];
   const ms = value === "0" ? 0 : parseDurationMs(value);
@@ -22,7 +24,9 @@ function withPart(asked: Asked, part: string): Asked {
     }
     case "loss":
     case "rpo":
-      if (/^\d{1,9}$/.test(value)) return { ...asked, loss: { unit: "writes", most: Number(value) } };
+      // An RPO is a time: "rpo 30" must not be taken for 30 writes.
+      if (/^\d{1,9}$/.test(value) && (word?.toLowerCase() === "loss" || value === "0"))
+        return { ...asked, loss: { unit: "writes", most: Number(value) } };
       if (ms === null) break;
       return { ...asked, loss: { unit: "ms", most: ms } };
     case "consistent":
@@ -34,6 +38,10 @@ function withPart(asked: Asked, part: string): Asked {
 
 export function objectiveOption(text: string): Asked {
   const parts = text.split(",").map((part) => part.trim());
+  const kinds = parts.map((part) => KINDS.findIndex((kind) => kind.test(part)));
+  const twice = parts.find((_, at) => kinds[at] !== -1 && kinds.indexOf(kinds[at] ?? -1) < at);
+  if (twice !== undefined)
+    throw new InvalidArgumentError(`"${twice}" repeats an earlier limit of the same kind; give only one`);
   // 'pools' without a duration takes that of 'recovery', wherever it stands.
   const isPools = (part: string) => Number(/^pools/i.test(part));
   return parts.sort((a, b) => isPools(a) - isPools(b)).reduce(withPart, NOTHING_ASKED);

@@ -50,7 +50,7 @@ export interface ClientImpact {
   readonly profile: string;
   /** The RTO of the run counts these clients. */
   readonly counted: boolean;
-  /** At the end of the run. "unknown": it ended too soon after a fault. */
+  /** At the end of the run. "unknown": it ended too soon after a fault, or after recurring failures. */
   readonly state: "served" | "failing" | "unknown";
   /** The longest outage; null unless `state` is "served". */
   readonly rtoMs: number | null;
@@ -83,3 +83,5 @@ export const longestOutage = (clients: readonly Pick<ClientImpact, "outages">[])
       (longest, outage) => (longest === null || outage.lengthMs > longest.lengthMs ? outage : longest),
       null,
     );
+
+export const isPool = ({ profile }: Pick<ClientImpact, "profile">): boolean => profile.startsWith("pool");

@@ -142,6 +142,13 @@ export interface DrillSpec {
   readonly controls?: readonly string[];
 }
 
+/** The command given with --fault or --heal. */
+export interface FailedCommand {
+  readonly command: "fault" | "heal";
+  /** null: a signal ended it. */
+  readonly exitCode: number | null;
+}
+
 export interface DrillStatus {
   readonly phase: DrillPhase;
   /** true, false, or null: inconclusive. */
@@ -151,14 +158,18 @@ export interface DrillStatus {
   readonly conclusive: boolean;
   /** Why it is inconclusive, aborted or not met; empty when all is well. */
   readonly reasons: readonly string[];
-  /** The longest outage of the counted clients; null: one of them is not known to have recovered. Like the next four, it is absent from older results. */
+  /** The longest outage of the counted clients; null: one of them is not known to have recovered. Like the next five, it is absent from older results. */
   readonly rtoMs?: number | null;
+  /** The longest loss of acknowledged writes; null: the read-back was incomplete. */
+  readonly rpoMs?: number | null;
   readonly writeGapMs?: WriteGap;
   readonly clients?: readonly ClientImpact[];
   /** The most frequent first. */
   readonly errors?: readonly ErrorGroup[];
   /** RFC 3339: the wall clock when `atMs` was 0. */
   readonly origin?: string;
+  /** Absent: none failed. */
+  readonly failedCommands?: readonly FailedCommand[];
   readonly recoveryTimeMs: RecoveryTime;
   /** Failed time of the whole drill, of the worst counted region and profile. */
   readonly failedMs: number | null;

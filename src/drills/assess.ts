@@ -1,9 +1,10 @@
 // From a drill's history to its status: what clients saw, what was lost, whether the objective was met, and whether the
 // run can be trusted. Pure.
-import { type ClientImpact, longestOutage } from "../domain/client-impact.ts";
+import { type ClientImpact, isPool, longestOutage } from "../domain/client-impact.ts";
 import type { DrillEnvironment, DrillStatus, ObjectiveResult, TimelineEvent } from "../domain/drill.ts";
 import type { Verdict } from "../domain/verdict.ts";
 import { breakdown } from "../evidence/breakdown.ts";
+import { failedCommandWords } from "../evidence/warnings.ts";
 import { missedWords } from "../evidence/objective-words.ts";
 import { rounded } from "../evidence/quantity.ts";
 import { AVAILABILITY_DEFAULTS } from "../judges/availability.ts";
@@ -11,6 +12,7 @@ import type { Question } from "../sites/contract.ts";
 import { type Beginning, counts } from "./beginning.ts";
 import type { RunImpact } from "./client-impact.ts";
 import { type ClientStream, msOf, recoveryByRegion, worstRecovery } from "./client-view.ts";
+import { type Disruption, disruptionsOf, longestLossMs } from "./data-loss.ts";
 import type { DrillFindings } from "./findings.ts";
 import type { JournalSummary } from "./journal-summary.ts";
 import {
@@ -47,7 +49,7 @@ const NOT_READ_BACK_TOLD_MAX = 5;
 
 export function assess(input: AssessInput): DrillStatus {
   const { question, findings, beginning, impact } = input;
-  const { asked, replicasApart } = question;
+  const { asked, replicasApart, failedCommands = [] } = question;
   const { fault, heal, marks } = beginning;
   const { streams, journal, verdicts } = findings;
   const faultAt = fault?.at ?? null;
@@ -56,8 +58,9 @@ export function assess(input: AssessInput): DrillStatus {
   const countedClients = impact.clients.filter((client) => client.counted);
   const recovery = recoveryOf(countedClients, fault !== null);
   const pools = recoveryOf(impact.clients.filter(isPool), fault !== null);
+  const faultsAtMs = marks.flatMap(({ mark, at }) => (mark === "fault" ? [msOf(at)] : []));
   const loss = {
-    ...lossOf(journal, question),
+    ...lossOf(journal, question, disruptionsOf(faultsAtMs, countedClients)),
     predictedMs: question.lossPredicted === true ? (input.predicted?.recoveryPointMs ?? null) : null,
     judgedMs: question.judgedLossMs(input.timeline, msOf(faultAt ?? 0)),
   };
@@ -75,10 +78,12 @@ export function assess(input: AssessInput): DrillStatus {
     conclusive: doubts.length === 0,
     reasons: [],
     rtoMs: recovery.ms,
+    rpoMs: loss.recoveryPointMs,
     writeGapMs: impact.writeGapMs,
     clients: impact.clients,
     errors: impact.errors,
     origin: input.origin,
+    ...(failedCommands.length === 0 ? {} : { failedCommands }),
     recoveryTimeMs: {
       worst: first.ms,
       worstAt: first.at,
@@ -96,7 +101,7 @@ export function assess(input: AssessInput): DrillStatus {
     }),
     acknowledgedWrites: journal.acknowledged,
     lostAcknowledgedWrites: loss.lost,
-    recoveryPointMs: loss.recoveryPointMs,
+    recoveryPointMs: loss.recoveryPointMs === null ? null : journal.recoveryPointMs,
     restoredStateAgeMs: age,
     ...personsTimes(question, faultAt),
     timeToFullRedundancyMs: input.redundantAtMs === null ? null : input.redundantAtMs - msOf(faultAt ?? 0),
@@ -119,7 +124,8 @@ export function assess(input: AssessInput): DrillStatus {
     ...doubts,
     ...objectives.filter(({ met }) => met === false).map((objective) => missedWords(objective, status)),
     ...(untilHealed ? [UNTIL_HEALED] : []),
-    ...(countedClients.some(({ state }) => state === "unknown") ? [ENDED_TOO_SOON] : []),
+    ...(impact.clients.some(({ state }) => state === "unknown") ? [ENDED_TOO_SOON] : []),
+    ...(question.untold && fault !== null && impact.errors.length === 0 ? [UNNOTICED] : []),
     ...beginning.words,
     ...question.notes,
     ...undecided(verdicts),
@@ -129,10 +135,10 @@ export function assess(input: AssessInput): DrillStatus {
 }
 
 const UNTIL_HEALED =
-  "clients recovered only when the fault was healed, which does not show that the workload recovers by itself; hold the fault longer";
-const ENDED_TOO_SOON = "the run ended less than 2 s after a fault was marked, too soon to see its effect";
-
-const isPool = ({ profile }: ClientImpact): boolean => profile.startsWith("pool");
+  "clients recovered only around the time the fault was healed, which does not show that the workload recovers by itself; hold the fault longer";
+const ENDED_TOO_SOON =
+  "the run ended too soon after a fault or after recurring failures to confirm that all clients recovered; let it run longer";
+const UNNOTICED = "no request failed; check that the fault took effect";
 
 /** null: nothing was restored from a copy. */
 const restoredAge = ({ restored }: Question, faultAt: number | null): number | null =>
@@ -183,7 +189,12 @@ function newestLoss(journal: JournalSummary, faultAt: number | null): Partial<Dr
 }
 
 function doubtsOf(
-  { environment, findings, beginning: { fault, heal }, question: { load, asked, faultFailed } }: AssessInput,
+  {
+    environment,
+    findings,
+    beginning: { fault, heal },
+    question: { load, asked, failedCommands = [] },
+  }: AssessInput,
   counted: readonly ClientStream[],
   clients: readonly ClientImpact[],
 ): string[] {
@@ -200,10 +211,9 @@ function doubtsOf(
   const [fromNs, untilNs] = missed
     ? [longest.fromAtMs * 1e6, (longest.fromAtMs + longestMs) * 1e6]
     : [fault?.at ?? 0, Math.min(heal?.at ?? Infinity, (fault?.at ?? 0) + measuredNs)];
-  const untold =
-    faultFailed === undefined || noticed
-      ? []
-      : [`no client noticed a fault, and the command that was to cause it failed: ${faultFailed}`];
+  const untold = failedCommands
+    .filter(({ command }) => command === "fault" && !noticed)
+    .map((failed) => `no client noticed a fault, and ${failedCommandWords(failed)}`);
   const doubts = distrust({
     relayLatenessMs: environment.linkDriver === null ? undefined : environment.relayLatenessMs,
     generatorLatenessMs: findings.generatorLatenessMs(fromNs, untilNs),
@@ -217,9 +227,17 @@ function doubtsOf(
 }
 
 /** Nothing is known to be safe unless everything was read back; what is known to be lost is lost all the same. */
-function lossOf({ gone, missing, recoveryPointMs }: JournalSummary, { unheard }: Question): Loss {
-  const known = missing.length === 0 && unheard.length === 0;
-  return { lost: gone > 0 || known ? gone : null, recoveryPointMs: known ? recoveryPointMs : null };
+function lossOf(journal: JournalSummary, { unheard }: Question, disruptions: readonly Disruption[]): Loss {
+  const known = journal.missing.length === 0 && unheard.length === 0;
+  const lostAtMs = Float64Array.from(
+    journal.writes("lost"),
+    ({ acknowledgedAt }) => (acknowledgedAt ?? Number.NaN) / 1e6,
+  );
+  const rpoMs = longestLossMs(lostAtMs.filter(Number.isFinite), disruptions);
+  return {
+    lost: journal.gone > 0 || known ? journal.gone : null,
+    recoveryPointMs: known && journal.recoveryPointMs !== null ? msOf(rpoMs * 1e6) : null,
+  };
 }
 
 const undecided = (verdicts: readonly Verdict[]): string[] =>

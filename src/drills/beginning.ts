@@ -1,8 +1,10 @@
 // With what a drill's outage began, and what a reader must know of that. Pure.
 import type { Mark } from "../domain/history.ts";
+import { seconds } from "../evidence/quantity.ts";
 import type { Samples } from "../judges/recovery-time.ts";
 import type { Question } from "../sites/contract.ts";
 import { faultTime } from "./fault-time.ts";
+import { WINDOW_NS } from "./outages.ts";
 
 export interface Beginning {
   /** null: nobody told of one, and nothing failed. */
@@ -39,11 +41,12 @@ export function beginningOf(
   const { mark, by } = found;
   const heal = healAfter(mark);
   if (by === "told") return { fault: mark, heal, marks, words: [] };
-  const late = told === undefined ? null : ((mark.at - told.at) / 1e9).toFixed(1);
+  const before = marks.findLast((other) => other.mark === "fault" && other.at <= mark.at);
+  if (before !== undefined && mark.at - before.at < WINDOW_NS) return { fault: mark, heal, marks, words: [] };
   const words =
-    late === null
+    before === undefined
       ? "no fault was marked, so times count from the first failed request of the longest outage"
-      : `the longest outage began ${late} s after the fault was marked, so it counts from its first failed request`;
+      : `the longest outage began ${seconds((mark.at - before.at) / 1e6)} after the last marked fault, so it counts from its first failed request`;
   return {
     fault: mark,
     heal,

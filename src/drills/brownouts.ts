@@ -8,7 +8,7 @@ import type { OutageSpan } from "./outages.ts";
 const TIMES_MEDIAN = 5;
 const ABOVE_MEDIAN_NS = 50e6;
 const TIMES_P90 = 2;
-/** A step is slow if a quarter of its requests are; a brown-out is at least two slow steps in a row. */
+/** A step is slow if a quarter of its requests are; a brown-out is at least two slow steps, and ends with two normal ones. */
 const STEP_NS = 1e9;
 const STEP_REQUESTS_MIN = 4;
 const SLOW_SHARE = 0.25;
@@ -73,6 +73,7 @@ export function findBrownouts(
   const found: Brownout[] = [];
   let slow: number[] = [];
   let steps = 0;
+  let normal = 0;
   const close = () => {
     const fromNs = at[slow[0] ?? 0] as number;
     const toNs = at[slow.at(-1) ?? 0] as number;
@@ -95,11 +96,11 @@ export function findBrownouts(
     const before = slow.length;
     for (let index = first; index < next; index += 1)
       if (usable[index] === 1 && isSlow(index)) slow.push(index);
-    if (slow.length - before >= SLOW_SHARE * (next - first)) steps += 1;
-    else {
-      slow.length = before;
-      close();
-    }
+    const isSlowStep = slow.length - before >= SLOW_SHARE * (next - first);
+    normal = isSlowStep ? 0 : normal + 1;
+    if (isSlowStep) steps += 1;
+    else slow.length = before;
+    if (normal === STEPS_MIN) close();
   }
   close();
   return found;

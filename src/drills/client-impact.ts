@@ -2,6 +2,7 @@
 import type { ClientImpact, ClientOutage, ErrorGroup, WriteGap } from "../domain/client-impact.ts";
 import type { Mark } from "../domain/history.ts";
 import type { OperationColumns } from "../domain/operation-columns.ts";
+import { median } from "../evidence/summary.ts";
 import type { ErrorColumn } from "../history/read-errors.ts";
 import { findBrownouts } from "./brownouts.ts";
 import { type ClientRequests, requestsByClient } from "./client-columns.ts";
@@ -66,19 +67,47 @@ function endedByHeal(
   const found = new Set<OutageSpan>();
   if (!lasting) return found;
   let sinceNs = Number.NEGATIVE_INFINITY;
-  for (const { at: healAt } of marks.filter(({ mark }) => mark === "heal")) {
+  for (const heal of marks.filter(({ mark }) => mark === "heal")) {
+    const healAt = heal.at;
+    // A user may mark a heal shortly after it took effect.
+    const effectAt = heal.name === "told" && heal.detail?.["by"] !== "command" ? healAt - WINDOW_NS : healAt;
     const faultAt = marks.findLast((mark) => mark.mark === "fault" && mark.at <= healAt)?.at ?? sinceNs;
     // Requests in flight may fail because of the heal itself.
     const span = spans.findLast(({ from }) => from <= faultAt || from < healAt - deadlineMs * 1e6);
     if (span !== undefined && span.recovered && span.to > Math.max(faultAt, sinceNs)) {
       let served = false;
-      for (let index = span.next; !served && index < at.length && (at[index] as number) < healAt; index += 1)
-        served = answeredAt(index) < healAt;
+      for (
+        let index = span.next;
+        !served && index < at.length && (at[index] as number) < effectAt;
+        index += 1
+      )
+        served = answeredAt(index) < effectAt;
       if (!served) found.add(span);
     }
     sinceNs = healAt;
   }
   return found;
+}
+
+const BURSTS_MIN = 6;
+const BURSTS_MAX = 30;
+/** Random failures pause for 7 times their median distance less than once in 100. */
+const PAUSES = 7;
+
+/** Failures kept recurring, as with one bad connection of a pool, and their last pause is too short to show that they ended. */
+function mayFailAgain({ at, ok }: ClientRequests, marks: readonly Mark[]): boolean {
+  const healAt = marks.findLast(({ mark }) => mark === "heal")?.at ?? Number.NEGATIVE_INFINITY;
+  const bursts: number[] = [];
+  for (
+    let index = at.length - 2;
+    index >= 0 && (at[index] as number) > healAt && bursts.length < BURSTS_MAX;
+    index -= 1
+  )
+    if (ok[index] === 0 && ok[index + 1] === 1) bursts.push(at[index] as number);
+  if (bursts.length < BURSTS_MIN) return false;
+  const [last = 0] = bursts;
+  const pauses = bursts.slice(1).map((time, index) => (bursts[index] ?? 0) - time);
+  return (at.at(-1) ?? 0) - last < PAUSES * (median(pauses) ?? 0);
 }
 
 function impactOn(requests: ClientRequests, errors: ErrorColumn, question: ImpactQuestion): ClientImpact {
@@ -97,7 +126,12 @@ function impactOn(requests: ClientRequests, errors: ErrorColumn, question: Impac
     }),
   );
   const watchedAfterFault = faults.every((fault) => fault.at + WINDOW_NS <= (at.at(-1) ?? 0) + 1);
-  const state = spans.at(-1)?.recovered === false ? "failing" : watchedAfterFault ? "served" : "unknown";
+  const state =
+    spans.at(-1)?.recovered === false
+      ? "failing"
+      : watchedAfterFault && !mayFailAgain(requests, question.marks)
+        ? "served"
+        : "unknown";
   // An outage that did not end is kept, however short it is.
   const longest = kept(outages, ({ toAtMs, lengthMs }) => (toAtMs === null ? Number.MAX_VALUE : lengthMs));
   return {

@@ -30,7 +30,10 @@ test("clients that ask rarely may be late by the time between two of their opera
   assert.deepEqual(distrust({ ...rare, generatorLatenessMs: lateness(67) }), []);
   assert.match(distrust({ ...rare, generatorLatenessMs: lateness(68) })[0] ?? "", /tolerates 67 ms/);
   assert.match(distrust({ ...rare, relayLatenessMs: lateness(67) })[0] ?? "", /tolerates 50 ms/);
-  assert.match(distrust({ ...rare, generatorLatenessMs: lateness(67), marginMs: 100 })[0] ?? "", /20.0 ms/);
+  assert.match(
+    distrust({ ...rare, generatorLatenessMs: lateness(67), marginMs: 100 })[0] ?? "",
+    /tolerates 20 ms/,
+  );
 });
 
 test("clients that were not sent before they would have given up say nothing about an outage without an end", () => {

@@ -22,7 +22,7 @@ import { clientTable, type IncidentTable, incidentTables } from "./incident-tabl
 import { askedWords, measuredWords, missedWords, objectiveName, outcomeWord } from "./objective-words.ts";
 import { differenceWords, partitionTableText } from "./partition-words.ts";
 import { count, duration, plural, rpoDuration } from "./quantity.ts";
-import { runFigures } from "./run-figures.ts";
+import { rpoMsOf, runFigures } from "./run-figures.ts";
 import { worst } from "./summary.ts";
 import { textTable } from "./text-table.ts";
 
@@ -138,7 +138,7 @@ export function drillText(result: DrillResult): string {
     ...incidentTables(result, ROWS_MAX).map((table) => tableText(table, table.columns.length)),
     violationLines(result),
     writeGapLine(result),
-    predicted === null
+    predicted === null || (predicted.recoveryTimeMs === null && lossPredicted(result) === "")
       ? ""
       : `Predicted   ${duration(predicted.recoveryTimeMs)}${lossPredicted(result)}, written before the fault\n`,
     restoredLine(result),
@@ -220,7 +220,7 @@ export function runsSummary({ items, summary }: DrillResultList): string {
     .map((word) => `${number(word)} ${word}`);
   const spread = (ms: typeof summary.rtoMs) => `median ${duration(ms.median)}, worst ${duration(ms.worst)}`;
   const warned = items.filter((item) => resultWords(item) !== resultWord(item)).length;
-  const rpoMs = worst(items.map(({ status }) => status.recoveryPointMs));
+  const rpoMs = worst(items.map(({ status }) => rpoMsOf(status)));
   const known = items.reduce((sum, { status }) => sum + (status.lostAcknowledgedWrites ?? 0), 0);
   const lost =
     summary.lostAcknowledgedWrites === null

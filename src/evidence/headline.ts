@@ -6,7 +6,8 @@ import { clientWords } from "./client-words.ts";
 import { journalFaults, verdictWords } from "./consistency-words.ts";
 import { partitionHeadline } from "./partition-words.ts";
 import { count, duration, rpoDuration, seconds } from "./quantity.ts";
-import { onlyOnceHealed, type RunFigures, runFigures } from "./run-figures.ts";
+import { onlyOnceHealed, type RunFigures, rpoMsOf, runFigures } from "./run-figures.ts";
+import { notRecoveredWords, warnings } from "./warnings.ts";
 
 /** What the fault did, said of the site. Unknown scenarios are named as they are. */
 const HAPPENED: Readonly<Record<string, (site: string) => string>> = {
@@ -43,14 +44,9 @@ export function happened({ scenario, site }: Pick<DrillResult["spec"], "scenario
   return capital(words(site === null ? "a site" : capital(site)));
 }
 
-/** "pool clients did not recover"; null: all clients did. */
-export const notRecoveredWords = ({ failing, clients }: RunFigures): string | null =>
-  failing.length === 0 ? null : `${clientWords(failing, clients)} did not recover`;
-
-export function rtoWords({ rtoMs, faulted, failing, longest }: RunFigures): string {
+export function rtoWords({ rtoMs, faulted, longest }: RunFigures): string {
   if (rtoMs !== null) return faulted || rtoMs > 0 ? seconds(rtoMs) : "not measured";
-  const atLeast = longest !== null && longest.lengthMs > 0 && failing.some(({ counted }) => counted);
-  return atLeast ? `more than ${seconds(longest.lengthMs)}` : "unknown";
+  return longest !== null && longest.lengthMs > 0 ? `at least ${seconds(longest.lengthMs)}` : "unknown";
 }
 
 function rtoSentence(status: DrillStatus, figures: RunFigures): string {
@@ -87,8 +83,10 @@ function brownoutSentence({ clients }: RunFigures): string[] {
   ];
 }
 
-export const rpoWords = ({ recoveryPointMs: ms, lostAcknowledgedWrites: lost }: DrillStatus): string =>
-  ms === null || lost === null ? "unknown" : rpoDuration(ms, lost);
+export function rpoWords(status: DrillStatus): string {
+  const [ms, lost] = [rpoMsOf(status), status.lostAcknowledgedWrites];
+  return ms === null || lost === null ? "unknown" : rpoDuration(ms, lost);
+}
 
 export function lossWords({
   acknowledgedWrites: all,
@@ -161,23 +159,6 @@ export const isMeasurement = ({ spec }: Pick<DrillResult, "spec">): boolean => s
 /** The same in a few words. A drill that did not end says nothing of the fault: it may never have been applied. */
 export function title({ spec, status }: DrillResult): string {
   return status.phase === "complete" ? happened(spec) : `Drill ${spec.scenario} ${status.phase}`;
-}
-
-/** What went wrong although no objective forbids it, the worst first. A result with any of these is never shown in green. */
-export function warnings({ status }: DrillResult): string[] {
-  if (status.phase !== "complete" || status.partitions !== undefined) return [];
-  const { objectives, verdicts, lostAcknowledgedWrites: lost, askedAfterMs } = status;
-  const lossLimited =
-    askedAfterMs !== undefined || objectives.some(({ name }) => name.startsWith("recovery point"));
-  const broken = verdicts.filter(
-    (one) => one.verdict === "invalid" && (one.model !== "journal" || journalFaults(one).length > 0),
-  );
-  const consistencyAsked = objectives.some(({ unit }) => unit === "verdict");
-  return [
-    ...[notRecoveredWords(runFigures(status)) ?? []].flat(),
-    ...(lossLimited || lost === 0 ? [] : [lost === null ? "the RPO is unknown" : "writes were lost"]),
-    ...(consistencyAsked || broken.length === 0 ? [] : ["consistency was violated"]),
-  ];
 }
 
 /** The outcome of a run in one word. */

@@ -176,8 +176,8 @@ export const incidentTables = (result: DrillResult, rowsMax: number): IncidentTa
   );
 
 function clientCell({ state, rtoMs, writeGapMs }: ClientImpact): string {
-  const time = state === "failing" ? "did not recover" : duration(rtoMs);
-  return writeGapMs === null ? time : `${time} (${duration(writeGapMs)})`;
+  if (state === "failing") return "did not recover";
+  return writeGapMs === null ? duration(rtoMs) : `${duration(rtoMs)} (${duration(writeGapMs)})`;
 }
 
 /** The longest outage and the write gap of each region and profile; null: no clients were recorded. */

@@ -1,13 +1,15 @@
 // Drills as JUnit XML, so that CI systems show them: a drill is a suite, an objective or a verdict a case. Inconclusive
 // is an error (CI must not turn green on it), a miss is a failure. Pure.
-import type { DrillResult, DrillResultList } from "../domain/drill.ts";
-import { modelWords, verdictMeaning, verdictWords } from "./consistency-words.ts";
+import type { DrillResult, DrillResultList, DrillStatus } from "../domain/drill.ts";
+import type { Verdict } from "../domain/verdict.ts";
+import { journalFaults, modelWords, verdictMeaning, verdictWords } from "./consistency-words.ts";
 import { drillText } from "./drill-table.ts";
-import { lossWords, notRecoveredWords, resultWord, rpoWords, rtoWords } from "./headline.ts";
+import { lossWords, resultWord, rpoWords, rtoWords } from "./headline.ts";
 import { missedWords } from "./objective-words.ts";
 import { operationWords } from "./operation-words.ts";
 import { seconds } from "./quantity.ts";
 import { runFigures } from "./run-figures.ts";
+import { failedCommandWords, notRecoveredWords } from "./warnings.ts";
 
 /** Also drops what XML 1.0 can't hold at all, lone surrogates included. */
 export function xmlText(text: string): string {
@@ -32,6 +34,12 @@ interface Case {
 
 const outcomeOf = (met: boolean | null): Case["outcome"] =>
   met === null ? "error" : met ? "passed" : "failure";
+
+/** Nothing is wrong with the journal but lost writes, and the RPO objective allows them. */
+const isAllowedLoss = (verdict: Verdict, { objectives }: DrillStatus): boolean =>
+  verdict.model === "journal" &&
+  journalFaults(verdict).length === 0 &&
+  objectives.some(({ name, met }) => name.startsWith("recovery point") && met === true);
 
 /** It fails also for clients that no objective counts: a suite is never green while a client is still failing. */
 function recoveredCase({ status }: DrillResult): Case[] {
@@ -76,11 +84,19 @@ function casesOf(result: DrillResult): Case[] {
     })),
     ...status.verdicts.map((verdict) => ({
       name: modelWords(verdict.model),
-      outcome: outcomeOf(verdict.verdict === "unknown" ? null : verdict.verdict === "valid"),
+      outcome: outcomeOf(
+        verdict.verdict === "unknown" ? null : verdict.verdict === "valid" || isAllowedLoss(verdict, status),
+      ),
       message: `${verdictWords(verdict)}: ${verdictMeaning(verdict)}`,
       detail: verdict.witness.map(operationWords).join("\n"),
     })),
     ...recoveredCase(result),
+    ...(status.failedCommands ?? []).map((failed) => ({
+      name: `the ${failed.command} command succeeded`,
+      outcome: outcomeOf(false),
+      message: failedCommandWords(failed),
+      detail: "",
+    })),
   ];
   const whole: Case = {
     name: "the drill ran to a conclusion",

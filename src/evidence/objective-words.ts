@@ -1,9 +1,11 @@
 // An objective and its result in words, the same in the terminal, the page, JUnit and the result's reasons. Pure.
+import { isPool, longestOutage } from "../domain/client-impact.ts";
 import type { DrillStatus, ObjectiveResult } from "../domain/drill.ts";
 import { duration, plural, rpoDuration } from "./quantity.ts";
-import { runFigures } from "./run-figures.ts";
+import { rpoMsOf, runFigures } from "./run-figures.ts";
 
 const NOT_RECOVERED = "did not recover";
+const NOT_MEASURED = "not measured";
 
 const ABBREVIATIONS = [
   ["recovery time", "RTO"],
@@ -24,16 +26,19 @@ function figure(unit: ObjectiveResult["unit"], value: number | string | null): s
 
 export const askedWords = ({ unit, asked }: ObjectiveResult): string => figure(unit, asked);
 
-export function measuredWords({ name, unit, measured, met }: ObjectiveResult, status: DrillStatus): string {
-  const { lostAcknowledgedWrites: lost, recoveryPointMs } = status;
+export function measuredWords({ name, unit, measured }: ObjectiveResult, status: DrillStatus): string {
+  const [lost, recoveryPointMs] = [status.lostAcknowledgedWrites, rpoMsOf(status)];
   if (name.startsWith("recovery point") && lost !== null)
     return recoveryPointMs === null
       ? `at least ${plural(lost, "write")}`
       : `${rpoDuration(recoveryPointMs, lost)}, ${plural(lost, "write")}`;
   if (!name.includes("recovery time")) return figure(unit, measured);
-  const { failing, faulted } = runFigures(status);
-  if (measured === null && met === false && failing.length > 0) return NOT_RECOVERED;
-  return faulted || measured !== 0 ? figure(unit, measured) : "not measured";
+  const { clients, faulted } = runFigures(status);
+  if (measured !== null) return faulted || measured !== 0 ? figure(unit, measured) : NOT_MEASURED;
+  const own = clients.filter((client) => (name.startsWith("pool") ? isPool(client) : client.counted));
+  if (own.some(({ state }) => state === "failing")) return NOT_RECOVERED;
+  const longest = longestOutage(own);
+  return longest === null ? "unknown" : `at least ${duration(longest.lengthMs)}`;
 }
 
 export const outcomeWord = ({ met }: ObjectiveResult): string =>
@@ -42,6 +47,11 @@ export const outcomeWord = ({ met }: ObjectiveResult): string =>
 /** "recovery time (RTO) missed: limit 8.00 s, measured 12.1 s" */
 export function missedWords(objective: ObjectiveResult, status: DrillStatus): string {
   const measured = measuredWords(objective, status);
-  const found = measured === NOT_RECOVERED ? `clients ${measured}` : `measured ${measured}`;
+  const found =
+    measured === NOT_RECOVERED
+      ? `clients ${measured}`
+      : measured === NOT_MEASURED
+        ? measured
+        : `measured ${measured}`;
   return `${objectiveName(objective)} ${outcomeWord(objective)}: limit ${askedWords(objective)}, ${found}`;
 }

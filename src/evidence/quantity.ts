@@ -49,7 +49,7 @@ export const rpoDuration = (ms: number, lostWrites: number): string =>
 
 /** A checker's text with its times to the millisecond: "4012.345678 ms" → "4.012 s". */
 export const rounded = (text: string): string =>
-  text.replaceAll(/\d+\.\d+ ms\b/g, (found) => {
+  text.replaceAll(/\b\d+(\.\d+)? ms\b/g, (found) => {
     const ms = Number.parseFloat(found);
     return ms < 1_000 ? duration(ms) : moment(ms);
   });

@@ -123,6 +123,8 @@ const status = z.looseObject({
   conclusive: z.boolean(),
   reasons: z.array(z.string()),
   rtoMs: ms.optional(),
+  rpoMs: ms.optional(),
+  failedCommands: z.array(z.looseObject({ command: z.enum(["fault", "heal"]), exitCode: ms })).optional(),
   writeGapMs: z.looseObject({ worst: ms, allClients: ms }).optional(),
   clients: z.array(client).optional(),
   errors: z.array(errorGroup).optional(),

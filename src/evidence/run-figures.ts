@@ -67,3 +67,7 @@ export const onlyOnceHealed = (status: DrillStatus, { longest }: RunFigures): bo
   status.clients === undefined
     ? status.recoveryTimeMs.onlyOnceHealed === true
     : longest?.untilHealed === true;
+
+/** Earlier releases measured it from one fault only. */
+export const rpoMsOf = (status: DrillStatus): number | null =>
+  status.rpoMs === undefined ? status.recoveryPointMs : status.rpoMs;

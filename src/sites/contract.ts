@@ -3,7 +3,14 @@
 // all that it asks of a place stands here.
 //
 //   ready ─► startClients ─► predict ─► disturb ─► readBack ─► instruments, keepLogs
-import type { DrillEnvironment, DrillLoad, DrillSpec, Prediction, TimelineEvent } from "../domain/drill.ts";
+import type {
+  DrillEnvironment,
+  DrillLoad,
+  DrillSpec,
+  FailedCommand,
+  Prediction,
+  TimelineEvent,
+} from "../domain/drill.ts";
 import type { OutlastEvent } from "../domain/event.ts";
 
 /** Where a drill's evidence grows while it runs. */
@@ -85,8 +92,7 @@ export interface Question {
   readonly unheard: readonly string[];
   /** What else a reader must know. */
   readonly notes: readonly string[];
-  /** How the command ended that was to cause the fault, where it did not end well. */
-  readonly faultFailed?: string;
+  readonly failedCommands?: readonly FailedCommand[];
   /** A backup was restored: what was acknowledged after it is lost, and nothing that was before. Absent: none was. */
   readonly restored?: RestoredBackup;
   /** The prediction says how much a failover can lose, and is judged. */

@@ -3,7 +3,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { exitCodeOf, printedDrills } from "../../src/cli/print-drills.ts";
 import { NOTHING_ASKED, objectiveOption } from "../../src/cli/objective-option.ts";
-import type { DrillResult } from "../../src/domain/drill.ts";
+import type { DrillResult, FailedCommand } from "../../src/domain/drill.ts";
 import type { Mark, Operation } from "../../src/domain/history.ts";
 import { conclude } from "../../src/drills/conclude.ts";
 import { createEvidence } from "../../src/evidence/folder.ts";
@@ -40,6 +40,7 @@ export interface Script {
   readonly regions?: readonly string[];
   readonly marks?: readonly (readonly ["fault" | "heal", number])[];
   readonly objective?: string;
+  readonly failedCommands?: readonly FailedCommand[];
   readonly fate: (request: Request) => Fate | undefined;
   /** Further operations, such as a stale read. */
   readonly more?: readonly Operation[];
@@ -109,7 +110,7 @@ export async function scriptedRun(evidenceRoot: string, script: Script): Promise
   const machine = { versions: {}, cores: 2, kernel: "test", disks: [], links: [] };
   const sites = {
     planText: "",
-    question: () => question,
+    question: () => ({ ...question, failedCommands: script.failedCommands ?? [] }),
     instruments: () => ({ ...machine, engineSource: null, linkDriver: null, relayLatenessMs: null }),
     keepLogs: () => Promise.resolve([]),
   } as unknown as Sites;

@@ -5,8 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import fc from "fast-check";
+import { objectiveOption } from "../../src/cli/objective-option.ts";
 import type { Operation } from "../../src/domain/history.ts";
 import { parseResult } from "../../src/evidence/result-schema.ts";
+import { seededRandom } from "../../src/runtime/random.ts";
 import { CLIENT_KINDS } from "../../src/sites/yours/measurement.ts";
 import { DEADLINE_MS, type Fate, type Request, type Script, scriptedRun } from "./scripted-run.ts";
 
@@ -182,6 +184,11 @@ test("a brown-out is reported although nothing failed; writes that are always sl
     /^RTO 0 s, .* Brown-out for 3[23]\.\d s: latency 600 ms instead of 5\.0 ms\.$/,
   );
   assert.match(slow.page, /Brown-outs .* 600 ms 5\.0 ms new-connection clients/);
+  const fitful = await run({
+    lengthMs: 30_000,
+    fate: ({ atMs }) => (atMs > 10_000 && atMs % 2_000 < 1_000 ? { tookMs: 900 } : undefined),
+  });
+  assert.match(firstLine(fitful.text), /Brown-out for 1[89]\.\d s: latency 900 ms/);
   const usual = await run({ lengthMs: 20_000, fate: ({ op }) => ({ tookMs: op === "append" ? 120 : 1 }) });
   assert.doesNotMatch(usual.text, /brown-out/i);
 });
@@ -200,6 +207,118 @@ test("a second fault that lasts until its heal proves no RTO", async () => {
   });
   assert.equal(exitCode, 5);
   assert.match(firstLine(text), /^RTO 5\.0 s \(the longest of 2 outages, until the fault was healed\)/);
+});
+
+test("a heal that is marked just after it took effect proves no RTO either", async () => {
+  const healedAt = (atMs: number) =>
+    run({
+      lengthMs: 16_000,
+      marks: [
+        ["fault", 3_000],
+        ["heal", atMs],
+      ],
+      objective: "recovery 40s",
+      fate: (request) => (within(request, 3, 8) ? REFUSED : undefined),
+    });
+  assert.deepEqual([(await healedAt(8_300)).exitCode, (await healedAt(11_000)).exitCode], [5, 0]);
+});
+
+test("what exceeds the RTO objective without counting for it, or a failed command, is a warning", async () => {
+  const base = {
+    lengthMs: 24_000,
+    clients: CLIENT_KINDS,
+    marks: [["fault", 3_000]],
+    objective: "recovery 3s",
+  } as const;
+  const pools = await run({
+    ...base,
+    fate: (request) => (within(request, 3, request.profile === "pool" ? 18 : 4) ? REFUSED : undefined),
+  });
+  assert.match(pools.text, /^Result +Met, but the outage of pool clients exceeds the RTO objective$/m);
+  const stalled = await run({
+    ...base,
+    ratePerSecond: 50,
+    objective: "recovery 500ms",
+    fate: (request) => (within(request, 3, 3.95) ? { tookMs: 3_950 - request.atMs } : undefined),
+  });
+  assert.match(stalled.text, /^Result +Met, but the write gap exceeds the RTO objective$/m);
+  const unhealed = await run({
+    ...base,
+    failedCommands: [{ command: "heal", exitCode: 3 }],
+    fate: () => undefined,
+  });
+  assert.match(unhealed.text, /^Result +Met, but the --heal command ended with exit code 3$/m);
+  assert.match(unhealed.text, /^Note +no request failed; check that the fault took effect$/m);
+  assert.match(unhealed.junit, /name="the heal command succeeded">\n +<failure /);
+  for (const { exitCode, html } of [pools, stalled, unhealed]) {
+    assert.equal(exitCode, 0);
+    assert.doesNotMatch(html, /class="badge met"/);
+  }
+});
+
+test("a pool with one bad connection in ten is not green, however its last requests fall", async () => {
+  for (let seed = 1; seed <= 20; seed += 1) {
+    const random = seededRandom(seed);
+    const { html } = await run({
+      lengthMs: 30_000,
+      clients: ["new-connection", "pool"],
+      marks: [["fault", 3_000]],
+      objective: "recovery 10s",
+      fate: ({ profile, op, atMs }) =>
+        profile === "pool" && op === "append" && atMs > 3_000 && random.next() < 0.1 ? READ_ONLY : undefined,
+    });
+    assert.match(
+      html,
+      /Objective met, but pool clients (did not recover|may not have recovered)/,
+      `seed ${seed}`,
+    );
+  }
+});
+
+test("each loss is measured up to the fault or outage that follows it", async () => {
+  const lostOr = (lost: (request: Request) => boolean) => (request: Request) =>
+    lost(request) ? { lost: true } : within(request, 5, 7) || within(request, 30, 36) ? REFUSED : undefined;
+  const rpo = async (lost: (request: Request) => boolean, marks: Script["marks"] = []) => {
+    const { result, exitCode, junit } = await run({
+      lengthMs: 42_000,
+      ratePerSecond: 20,
+      marks,
+      objective: "rpo 3s",
+      fate: lostOr(lost),
+    });
+    assert.equal(/failures="0"/.test(junit), exitCode === 0);
+    return [Math.round((result.status.rpoMs ?? Number.NaN) / 1_000), exitCode];
+  };
+  const both = [
+    ["fault", 5_000],
+    ["fault", 30_000],
+  ] as const;
+  assert.deepEqual(await rpo((request) => within(request, 4, 5)), [1, 0]);
+  assert.deepEqual(await rpo((request) => within(request, 4, 5) || within(request, 28, 30), both), [2, 0]);
+  assert.deepEqual(await rpo((request) => within(request, 19, 20), both), [11, 1]);
+  // As after a restore from a backup: everything since some point is gone, whatever outages there were since.
+  assert.deepEqual(await rpo((request) => within(request, 2, 5) || within(request, 7, 30)), [28, 1]);
+});
+
+test("a known outage is still shown if the run ends too soon after a later fault", async () => {
+  const { text, exitCode } = await run({
+    lengthMs: 20_000,
+    marks: [
+      ["fault", 3_000],
+      ["fault", 18_500],
+    ],
+    objective: "recovery 8s",
+    fate: (request) => (within(request, 3, 13) ? REFUSED : undefined),
+  });
+  assert.equal(exitCode, 1);
+  assert.match(firstLine(text), /^RTO at least 10\.0 s/);
+  assert.match(text, /^recovery time \(RTO\) +8\.00 s +at least 10\.0 s +missed$/m);
+});
+
+test("an objective that would drop or misread a limit is refused", () => {
+  for (const text of ["loss 0, rpo 5s", "recovery 5s, rto 9s", "rpo 30", "pools"])
+    assert.throws(() => objectiveOption(text), /repeats|not understood/, text);
+  assert.deepEqual(objectiveOption("RPO 0").loss, { unit: "writes", most: 0 });
 });
 
 test("a quiet run claims no fault, heal, restore, replica or prediction", async () => {
@@ -307,7 +426,7 @@ test("the headline is never better than the worst outage that a simple calculati
       : own;
     const worstMs = Math.max(...counted.map(longestFailure));
     const { rtoMs, writeGapMs, recoveryTimeMs } = result.status;
-    const shown = /RTO (?:([\d.]+) s|(more than|unknown|not measured))/.exec(firstLine(text));
+    const shown = /RTO (?:([\d.]+) s|(at least|unknown|not measured))/.exec(firstLine(text));
     assert.ok(shown !== null, text);
 
     assert.ok((rtoMs ?? Infinity) >= worstMs - 0.01, `${rtoMs} < ${worstMs}`);

@@ -6,11 +6,13 @@ import { duration } from "../quantity.ts";
 import { type Html, html } from "./html.ts";
 
 const ROWS_MAX = 300;
+/** Times and error codes stay on one line. */
+const UNWRAPPED_MAX = 22;
 
 function table({ caption, columns, rows, rest }: IncidentTable): Html {
   const classOf = (column: number) => (columns[column]?.align === "right" ? "number" : "");
   const cell = (text: string, column: number) =>
-    html`<td class="${classOf(column)}${text.startsWith("did not recover") ? " bad" : ""}">${text}</td>`;
+    html`<td class="${classOf(column)}${text.length <= UNWRAPPED_MAX ? " nowrap" : ""}${text === "did not recover" ? " bad" : ""}">${text}</td>`;
   return html`<div class="scroll tall" style="margin-top:20px" tabindex="0" role="region" aria-label="${caption}"><table><caption>${caption}</caption><thead><tr>${columns.map(
     ({ title }, column) => html`<th scope="col" class="${classOf(column)}">${title}</th>`,
   )}</tr></thead><tbody>${rows.map((row) => html`<tr>${row.map(cell)}</tr>`)}</tbody></table></div>${

@@ -21,9 +21,9 @@ function objectiveRow(objective: ObjectiveResult, status: DrillStatus): Html {
   return html`<tr><th scope="row">${objectiveName(objective)}</th><td class="number">${askedWords(objective)}</td><td class="number">${measuredWords(objective, status)}</td><td class="${className} nowrap">${words}</td></tr>`;
 }
 
-function proof({ reason, witness }: Verdict): Html {
+function proof({ model, reason, witness }: Verdict): Html {
   const rest = witness.length - WITNESS_MAX;
-  return html`<p><b>Proof</b> <span class="note">(times since the start of the run)</span></p><p>${rounded(reason)}</p><ol class="witness">${witness
+  return html`<p><b>Proof</b> <span class="note">(times since the start of the run)</span></p>${model === "journal" ? null : html`<p>${rounded(reason)}</p>`}<ol class="witness">${witness
     .slice(0, WITNESS_MAX)
     .map(
       (operation) => html`<li>${operationWords(operation)}</li>`,

@@ -1,5 +1,6 @@
 // Whoever causes the fault tells of it: a key, another terminal, a command that Outlast runs, or nobody. The moments are taken
 // where they are told, on this machine's monotonic clock.
+import type { FailedCommand } from "../../domain/drill.ts";
 import type { Clock } from "../../runtime/clock.ts";
 
 export type Word = "fault" | "heal" | "end";
@@ -18,8 +19,8 @@ export interface Exercise {
   readonly words: string;
   /** Resolves when nothing more is to be watched. Whatever it began it has ended then, also when it rejects. */
   run(tell: (told: Told) => void, evidenceFolder: string, signal: AbortSignal): Promise<void>;
-  /** How the command ended that was to cause the fault; null: well, or there was none. */
-  readonly failed?: () => string | null;
+  /** The commands for the fault and the heal that did not exit with 0. */
+  readonly failed?: () => readonly FailedCommand[];
 }
 
 /** Words from outside, heard until it is disposed of. Other terminals leave theirs in the evidence folder. */
@@ -56,10 +57,9 @@ export function exerciseOf(options: {
         if (told.word === "end") ended.abort();
         else tell(told);
       }, evidenceFolder);
-      if (commands.length === 0) {
-        await clock.sleep(durationMs ?? 2 ** 31 - 1, ending);
-        return;
-      }
+      const over = clock.sleep(durationMs ?? 2 ** 31 - 1, ending).then(() => ended.abort());
+      if (commands.length === 0) return await over;
+      using _timer = { [Symbol.dispose]: () => ended.abort() };
       let unhealed = false;
       for (const { afterMs: pauseMs, word, run } of commands) {
         if (!ending.aborted) await clock.sleep(pauseMs, ending);

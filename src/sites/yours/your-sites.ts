@@ -145,10 +145,7 @@ function sitesOf(measurement: NewMeasurement, originNs: bigint): Sites {
       });
     },
 
-    question() {
-      const failed = exercise.failed?.() ?? null;
-      return failed === null ? after.question() : { ...after.question(), faultFailed: failed };
-    },
+    question: () => ({ ...after.question(), failedCommands: exercise.failed?.() ?? [] }),
 
     predict: () => null,
 

@@ -1,0 +1,60 @@
+// What went wrong in a run although no objective forbids it. A result with a warning is never shown in green. Pure.
+import { isPool } from "../domain/client-impact.ts";
+import type { DrillResult, FailedCommand } from "../domain/drill.ts";
+import { clientWords } from "./client-words.ts";
+import { journalFaults } from "./consistency-words.ts";
+import { type RunFigures, runFigures } from "./run-figures.ts";
+
+/** Without any fault, this many requests in a row may be reads. */
+const READS_IN_A_ROW = 5;
+
+/** "pool clients did not recover"; null: no client was failing at the end. */
+export const notRecoveredWords = ({ failing, clients }: RunFigures): string | null =>
+  failing.length === 0 ? null : `${clientWords(failing, clients)} did not recover`;
+
+export const failedCommandWords = ({ command, exitCode }: FailedCommand): string =>
+  `the --${command} command ended with ${exitCode === null ? "a signal" : `exit code ${exitCode}`}`;
+
+/** Times that exceed the RTO objective, which does not count them. */
+function overLimit({ spec, status }: DrillResult, { clients, writeGapMs }: RunFigures): string[] {
+  const limitMs = status.objectives.find(({ name }) => name.startsWith("recovery time"))?.asked;
+  if (typeof limitMs !== "number") return [];
+  const poolsLimited = status.objectives.some(({ name }) => name === "pool recovery time");
+  const pools = clients.filter((client) => isPool(client) && !poolsLimited && (client.rtoMs ?? 0) > limitMs);
+  const gapTooLong = (writeGapMs ?? 0) > limitMs + (READS_IN_A_ROW * 1000) / spec.load.ratePerSecond;
+  return [
+    ...(gapTooLong ? ["the write gap exceeds the RTO objective"] : []),
+    ...(pools.length === 0 ? [] : [`the outage of ${clientWords(pools, clients)} exceeds the RTO objective`]),
+  ];
+}
+
+/** The worst first. */
+export function warnings(result: DrillResult): string[] {
+  const {
+    phase,
+    partitions,
+    objectives,
+    verdicts,
+    lostAcknowledgedWrites: lost,
+    askedAfterMs,
+  } = result.status;
+  if (phase !== "complete" || partitions !== undefined) return [];
+  const figures = runFigures(result.status);
+  const unconfirmed = figures.clients.filter(({ state }) => state === "unknown");
+  const lossLimited =
+    askedAfterMs !== undefined || objectives.some(({ name }) => name.startsWith("recovery point"));
+  const broken = verdicts.filter(
+    (one) => one.verdict === "invalid" && (one.model !== "journal" || journalFaults(one).length > 0),
+  );
+  const consistencyAsked = objectives.some(({ unit }) => unit === "verdict");
+  return [
+    ...[notRecoveredWords(figures) ?? []].flat(),
+    ...(lossLimited || lost === 0 ? [] : [lost === null ? "the RPO is unknown" : "writes were lost"]),
+    ...(consistencyAsked || broken.length === 0 ? [] : ["consistency was violated"]),
+    ...(unconfirmed.length === 0
+      ? []
+      : [`${clientWords(unconfirmed, figures.clients)} may not have recovered`]),
+    ...overLimit(result, figures),
+    ...(result.status.failedCommands ?? []).map(failedCommandWords),
+  ];
+}
