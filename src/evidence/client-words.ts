@@ -19,7 +19,9 @@ export function clientWords(some: readonly Client[], all: readonly Client[]): st
     const place = regions.length === regionsOf(all).length ? "" : ` in ${listWords(regions)}`;
     profilesByPlace.set(place, [...(profilesByPlace.get(place) ?? []), profile]);
   }
-  return [...profilesByPlace].map(([place, profiles]) => `${listWords(profiles)} clients${place}`).join(", ");
+  return [...profilesByPlace]
+    .map(([place, profiles]) => `${listWords(profiles)} clients${place}`)
+    .join(", and ");
 }
 
 /** Errors that the clients raise themselves. */

@@ -65,18 +65,23 @@ function namesOf({ clients }: Shared<Period>, all: readonly ClientImpact[]): str
     : `${clients.length} of ${all.length} kinds of client`;
 }
 
-/** The last fault or heal before the outage. A request in flight may have been due up to a deadline before either. */
+/** The first fault during the outage, or else the last fault or heal before it. */
 function triggerWords({ spec, status }: DrillResult, { fromAtMs, toAtMs }: ClientOutage): string {
   const marks = markedBy(status);
-  const latestMs = Math.min(fromAtMs + spec.load.deadlineMs, toAtMs ?? Number.POSITIVE_INFINITY);
+  const isDuring = (atMs: number) => atMs >= fromAtMs && atMs <= (toAtMs ?? Number.POSITIVE_INFINITY);
   const mark =
-    marks.find(({ mark: kind, atMs }) => kind === "fault" && atMs >= fromAtMs && atMs <= latestMs) ??
-    marks.findLast(({ atMs }) => atMs <= fromAtMs);
-  if (mark === undefined)
-    return marks.length === 0 ? "no fault marked" : `before any marked ${marks[0]?.mark}`;
+    marks.find(({ mark: kind, atMs }) => kind === "fault" && isDuring(atMs)) ??
+    marks.findLast(({ atMs }) => atMs <= fromAtMs) ??
+    marks[0];
+  if (mark === undefined) return "no fault marked";
   const alike = marks.filter((other) => other.mark === mark.mark);
   const name = alike.length === 1 ? `the ${mark.mark}` : `${mark.mark} ${alike.indexOf(mark) + 1}`;
-  return fromAtMs <= mark.atMs ? name : `${shortDuration(fromAtMs - mark.atMs)} after ${name}`;
+  const afterMs = fromAtMs - mark.atMs;
+  if (afterMs > 0) return `began ${shortDuration(afterMs)} after ${name}`;
+  // A request that the fault caught in flight was due up to a deadline before it.
+  return isDuring(mark.atMs) && -afterMs <= spec.load.deadlineMs
+    ? name
+    : `began ${shortDuration(-afterMs)} before ${name}`;
 }
 
 function lengthWords({ toAtMs, lengthMs, untilHealed }: ClientOutage): string {
