@@ -37,6 +37,10 @@ export const isSecretOption = (name: string): boolean => /pass(?!file)|pwd|secre
 export const holdsSettings = (name: string): boolean =>
   /^(?:options|session.?variables|init.?command)$/i.test(name);
 
+/** True if a list of settings sets a secret. A value alone does not count: `search_path=compass` must survive in the shown URL. */
+export const setsSecret = (settings: string): boolean =>
+  [...settings.matchAll(/([\w.-]+)\s*(?:[=:]|%3d)/gi)].some(([, name = ""]) => isSecretOption(name));
+
 const PASSWORD_SETTING = /(?:password|passwd|pwd|secret|token)\s*[=:]/i;
 const OTHER_SETTING = /[;&?,\s][\w -]*=|:.*@|-----BEGIN/s;
 
@@ -57,6 +61,16 @@ export function checkWritten(written: WrittenTarget, dialect: Dialect, where: st
   const joined = (part: string) =>
     malformed(`${part} runs into another setting or contains credentials`, where, SEPARATORS);
   const { user, password, path, options } = written;
+  if (
+    written.form === "keywords" &&
+    /^[A-Z]/.test(options[0]?.name ?? "") &&
+    options[0]?.value?.includes(";")
+  )
+    throw malformed(
+      'strings with ";" between their settings (.NET, ODBC) are not read',
+      where,
+      "write a URL, such as postgres://app@db.example.com/shop or mysql://app@db.example.com/shop",
+    );
   if (runsOn(user ?? "")) throw joined("the user name");
   if (user?.includes(":"))
     throw malformed(

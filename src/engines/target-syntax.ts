@@ -77,9 +77,24 @@ const SQLALCHEMY =
   /^(postgres(?:ql)?(?=\+(?:psycopg\w*|asyncpg|pg8000):)|(?:mysql|mariadb)(?=\+(?:\w*mysql\w*|asyncmy|mariadbconnector):))\+\w+:\/\/(.*)$/is;
 const PLAIN = /^([a-z][a-z0-9+.-]*):\/\/(.*)$/is;
 
+/** What surrounds a string in a .env file, Spring's properties or a provider's console. */
+const ASSIGNMENT_OR_PSQL = /^(?:(?:export\s+)?[\w.]*(?:url|uri|dsn)\s*=\s*|psql\s+(?=['"]|postgres))/i;
+const QUOTED = /^(['"])(.*)\1$/s;
+
+/** The names that Rails and dj-database-url give to their adapters. */
+const SCHEME_ALIASES: ReadonlyMap<string, string> = new Map([
+  ["postgis", "postgres"],
+  ["mysql2", "mysql"],
+  ["trilogy", "mysql"],
+]);
+
 /** Throws TARGET_NOT_UNDERSTOOD (exit 2). */
 export function splitTarget(given: string, where: string): WrittenTarget {
-  const text = given.trim().replace(JDBC_WITHOUT_HOST, "jdbc:postgresql:///");
+  const text = given
+    .trim()
+    .replace(ASSIGNMENT_OR_PSQL, "")
+    .replace(QUOTED, "$2")
+    .replace(JDBC_WITHOUT_HOST, "jdbc:postgresql:///");
   if (text.length > LENGTH_MAX)
     throw malformed(`the connection string is longer than ${LENGTH_MAX} characters`, where, FORMS);
   for (const [form, pattern] of [
@@ -88,7 +103,8 @@ export function splitTarget(given: string, where: string): WrittenTarget {
     ["url", PLAIN],
   ] as const) {
     const [, scheme, rest = ""] = pattern.exec(text) ?? [];
-    if (scheme !== undefined) return splitUrl(form, scheme.toLowerCase(), rest, where);
+    const name = scheme?.toLowerCase();
+    if (name !== undefined) return splitUrl(form, SCHEME_ALIASES.get(name) ?? name, rest, where);
   }
   if (/^\w+\s*=/.test(text)) return splitKeywords(text, where);
   throw malformed("the connection string is neither a URL nor a list of keyword=value", where, FORMS);

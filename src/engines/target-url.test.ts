@@ -90,3 +90,28 @@ test("any text is either understood or refused, never a crash", () => {
     ),
   );
 });
+
+test("strings as providers and frameworks hand them out", () => {
+  const url = "postgres://app:pw@db/shop";
+  const shown = "postgres://app@db/shop";
+  for (const [text, expected] of [
+    [`DATABASE_URL="${url}"\n`, shown],
+    [`export POSTGRES_URL=${url}?workaround=supabase-pooler.vercel`, shown],
+    [`psql '${url}'`, shown],
+    [`"host=db user=app password='p w' dbname=shop"`, shown],
+    ["spring.datasource.url=jdbc:mysql://db/shop?user=app", "mysql://db:3306/shop?user=app"],
+    ["postgis://app:pw@db/shop?conn_health_checks=true", shown],
+    ["mysql2://app:pw@db/shop?reconnect=true", "mysql://app@db/shop"],
+    [`${url}?sslmode=no-verify`, `${shown}?sslmode=require`],
+    ["postgres://IAM%3Aapp:pw@db/shop", "postgres://db/shop?user=IAM%3Aapp"],
+    ["redis://team%3Aapp:pw@db", "redis://db?username=team%3Aapp"],
+    [`${url}?options=-csearch_path%3Dcompass`, `${shown}?options=-csearch_path%3Dcompass`],
+    [`${url}?options=-capp.secret%3Dpw`, shown],
+  ] as const) {
+    assert.equal(shownUrl(parseTargetUrl(text)), expected, text);
+    assert.equal(shownUrl(parseTargetUrl(expected)), expected);
+  }
+  assert.throws(() => parseTargetUrl("postgres://app%3Apw@db/shop"), /escaped ":"/);
+  assert.throws(() => parseTargetUrl("Server=db;User Id=app;Password=pw;"), /\.NET/);
+  assert.throws(() => parseTargetUrl("Host=db; Password=pw"), /\.NET/);
+});

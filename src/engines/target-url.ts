@@ -6,10 +6,11 @@ import {
   type Dialect,
   holdsSettings,
   isSecretOption,
+  setsSecret,
   type TargetUrl,
   wordsOf,
 } from "./target-dialect.ts";
-import { isPostgresql, splitTarget, type TargetHost } from "./target-syntax.ts";
+import { isPostgresql, splitTarget, type TargetHost, type WrittenTarget } from "./target-syntax.ts";
 
 export type { TargetHost, TargetUrl };
 
@@ -42,14 +43,27 @@ function dialectOf(scheme: string): Dialect | null {
   return scheme === "file" ? { names: [], next: 'write a "?" in a path as %3F' } : null;
 }
 
+/**
+ * Without a password, `a%3Ab@` may be an escaped USER:PASSWORD and is refused. With one, it is a user name such as "IAM:app", which
+ * becomes an option so that the URL stays valid when it is shown without the password.
+ */
+function withUserAsOption(written: WrittenTarget, { names }: Dialect): WrittenTarget {
+  const { user, password, options } = written;
+  const name = names.find((one) => one === "user" || one === "username");
+  if (name === undefined || !password || !user?.includes(":")) return written;
+  return { ...written, user: null, options: [{ name, value: user, beforeAt: false }, ...options] };
+}
+
 /** Throws TARGET_NOT_UNDERSTOOD or TARGET_OPTION (exit 2), which name `where` and never quote the string. */
 export function parseTargetUrl(given: string, where = "the connection string"): TargetUrl {
-  const written = splitTarget(given, where);
-  const { scheme, user, password, hosts, path } = written;
+  const split = splitTarget(given, where);
+  const { scheme } = split;
   const dialect = dialectOf(scheme);
   // Nobody knows where another product keeps its secrets.
   if (dialect === null)
     return { scheme, user: null, password: null, hosts: [], path: "", options: new Map(), ignored: [] };
+  const written = withUserAsOption(split, dialect);
+  const { user, password, hosts, path } = written;
   checkWritten(written, dialect, where);
   if (dialect.translate !== undefined) return dialect.translate(written, where);
   const options = new Map(written.options.map(({ name, value }) => [name, value ?? ""]));
@@ -61,7 +75,7 @@ export function shownUrl({ scheme, user, password, hosts, path, options }: Targe
   const host = ({ host, port }: TargetHost) =>
     `${host.includes(":") && !host.startsWith("/") ? `[${host}]` : encodeURIComponent(host)}${port === null ? "" : `:${port}`}`;
   const query = [...options]
-    .filter(([name, value]) => !isSecretOption(name) && !(holdsSettings(name) && isSecretOption(value)))
+    .filter(([name, value]) => !isSecretOption(name) && !(holdsSettings(name) && setsSecret(value)))
     .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
     .join("&");
   // redis-cli reads redis://WORD@HOST as a password, and HTTP APIs take a token as the user name.

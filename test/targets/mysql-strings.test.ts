@@ -49,6 +49,18 @@ const CASES: readonly Case[] = [
   { url: `${U}/shop`, flags: C, file: "skip-ssl" },
   { url: `${U}/shop?ssl=true`, flags: `${C} --ssl`, file: "skip-ssl" },
   { url: `${U}/shop?ssl-mode=VERIFY_IDENTITY&ssl-ca=DIR/ca.pem`, flags: `${C} ${VERIFIED}` },
+  { url: `${U}/shop?sslaccept=strict&sslcert=DIR/ca.pem`, flags: `${C} ${VERIFIED}` },
+  {
+    url: `${U}/shop`,
+    flags: C,
+    file: "default-character-set=utf8mb4\nmax_allowed_packet=64M\nloose-other=1",
+  },
+  { url: `${J}/shop`, flags: `${C} -P3306`, file: "port=3307" },
+  {
+    url: "mysql://root@/shop?socket=SOCKET",
+    flags: "-hlocalhost -uroot -Dshop --socket=SOCKET --skip-ssl",
+    file: "ssl-capath=/etc/ssl/certs",
+  },
   { url: `${U}/shop?connection_limit=5&pool_timeout=2`, flags: C },
   { url: `jdbc:mysql://${H}:3307/shop?user=web&password=pw&serverTimezone=UTC`, flags: `${C} -P3307` },
   { url: `${J}/shop?useSSL=false&allowPublicKeyRetrieval=true`, flags: `${C} --skip-ssl` },
@@ -65,7 +77,9 @@ const CASES: readonly Case[] = [
   },
 
   { url: `${J}:3307/shop?useSSL=true&requireSSL=true`, flags: `${C} -P3307 ${VERIFIED}`, fails: /NO_TLS/ },
+  { url: `${U}:3307/shop?sslcert=DIR/ca.pem`, flags: `${C} -P3307 ${VERIFIED}`, fails: /NO_TLS/ },
   ...[
+    `${MARIADB}&useSsl=true&sslMode=trust`,
     `${J}/shop?useSSL=true&verifyServerCertificate=true`,
     `${MARIADB}&useSsl=true`,
     `${U}/shop?tls=true`,

@@ -148,6 +148,11 @@ const CASES: readonly (string | Case)[] = [
   { text: K, env: { PGTARGETSESSIONATTRS: "read-only" }, fails: /is not read-only/ },
 
   { text: JDBC, psql: K },
+  { text: JDBC, psql: `${K} port=5432`, env: { PGPORT: "6432" } },
+  {
+    text: `${U}/shop?sslaccept=strict&sslcert=DIR/ca.pem`,
+    psql: `${K} sslmode=verify-full sslrootcert=DIR/ca.pem`,
+  },
   { text: `${JDBC}&currentSchema=shop&reWriteBatchedInserts=true&ApplicationName=a+b`, psql: K },
   { text: `${JDBC}&options=-c+synchronous_commit=off`, psql: `${K} options='-c synchronous_commit=off'` },
   { text: `${JDBC}&ssl=true`, psql: `${K} sslmode=verify-full`, fails: /CERTIFICATE_NOT_TRUSTED/ },

@@ -105,6 +105,8 @@ test("no piece of a password is printed, however the string is written or broken
         const text = template.replaceAll("SECRET", () =>
           escaped ? encodeURIComponent(secret.text) : secret.text,
         );
+        // `app%3Aone:two@` is the well-formed string of the user "app:one".
+        fc.pre(escaped || !template.includes("app%3A") || !secret.text.includes(":"));
         const printed = await printedOf(text);
         for (const piece of secret.pieces) assert.ok(!printed.includes(piece), `${text}\n${printed}`);
       },
@@ -171,7 +173,7 @@ describe("through the command line", () => {
     );
     assert.match(printed, /ignored options .*: prepareThreshold/);
     assert.match(printed, /fault: it is \*\*\*/);
-    assert.ok(printed.includes(`outlast measure postgresql://app@${H}/shop --join`), printed);
+    assert.ok(printed.includes(`outlast measure postgresql://app@${H}:5432/shop --join`), printed);
     const entries = await readdir(join(home, "evidence"), { recursive: true, withFileTypes: true });
     const files = entries
       .filter((entry) => entry.isFile())

@@ -3,6 +3,8 @@ import { type Dialect, type TargetUrl, wordsOf } from "../../target-dialect.ts";
 import { flagOf, oneOf, refusedOption, timeoutOf, unsupportedOption } from "../../target-option.ts";
 import { isHost, malformed, portOf, type WrittenTarget } from "../../target-syntax.ts";
 
+export const PORT = 3306;
+
 /** ssl-mode, ssl_mode and sslMode are one option. */
 export const plainName = (name: string): string => name.toLowerCase().replaceAll(/[-_]/g, "");
 
@@ -118,6 +120,7 @@ function switchedMode({ form, scheme, options }: WrittenTarget, where: string): 
 function translate(written: WrittenTarget, where: string): TargetUrl {
   const options = new Map<string, string>();
   const ignored = new Set<string>();
+  const has = (option: string) => written.options.some(({ name }) => plainName(name) === plainName(option));
   for (const { name, value: given } of written.options) {
     const value = given ?? "";
     const canonical = CANONICAL.get(plainName(name));
@@ -133,9 +136,18 @@ function translate(written: WrittenTarget, where: string): TargetUrl {
     // mysql2 takes its TLS options as JSON.
     else if (name === "ssl" && /^\{\s*"rejectUnauthorized"\s*:\s*(?:true|false)\s*\}$/.test(value))
       options.set("ssl-mode", value.includes("true") ? "VERIFY_IDENTITY" : "REQUIRED");
+    // To Prisma, sslcert is the server's CA. A client certificate comes with a key.
+    else if (name === "sslcert" && !has("ssl-key") && !has("ssl-ca")) options.set("ssl-ca", value);
     else if (canonical !== undefined) options.set(canonical, value);
   }
-  const mode = options.has("ssl-mode") ? null : switchedMode(written, where);
+  // MariaDB Connector/J lets useSsl=true override sslMode.
+  const overridden =
+    written.form === "jdbc" &&
+    written.scheme === "mariadb" &&
+    written.options.some(
+      ({ name, value }) => plainName(name) === "usessl" && flagOf(name, value ?? "", where),
+    );
+  const mode = options.has("ssl-mode") && !overridden ? null : switchedMode(written, where);
   if (mode !== null) options.set("ssl-mode", mode);
   return { ...folded(written, options, where), ignored: [...ignored] };
 }
@@ -172,7 +184,10 @@ function folded(
   refuseOther("user", [user]);
   refuseOther("database", [path]);
   const options = new Map([...given].filter(([name]) => name !== "database"));
-  return { scheme, user, password, hosts, path: path || (given.get("database") ?? ""), options };
+  // The Java connectors read neither ~/.my.cnf nor MYSQL_TCP_PORT.
+  const usualPort = written.form === "jdbc" && !port ? PORT : null;
+  const servers = hosts.map((one) => ({ host: one.host, port: one.port ?? usualPort }));
+  return { scheme, user, password, hosts: servers, path: path || (given.get("database") ?? ""), options };
 }
 
 export const MYSQL_DIALECT: Dialect = {

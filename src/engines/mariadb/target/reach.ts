@@ -15,10 +15,8 @@ import {
 } from "../../target-option.ts";
 import { portOf } from "../../target-syntax.ts";
 import { shownUrl, type TargetUrl } from "../../target-url.ts";
-import { plainName, UNSUPPORTED } from "./dialect.ts";
+import { plainName, PORT, UNSUPPORTED } from "./dialect.ts";
 import { type OptionFile, parseOptionFile } from "./option-file.ts";
-
-const PORT = 3306;
 
 export type Place =
   | { readonly kind: "address"; readonly host: string; readonly port: number }
@@ -206,7 +204,7 @@ export async function reachOf({ url, env, home }: TargetOptions): Promise<Reach>
     database: url.path || null,
     tablesIn: tablesIn(url, where),
     session: sessionOf(url.options.get("sessionVariables") ?? "", where),
-    tls: mode === "disabled" ? null : await tlsOf(mode, given, where),
+    tls: mode === "disabled" || bySocket ? null : await tlsOf(mode, given, where),
     plainToo: mode === "preferred",
     connectTimeoutMs: timeoutOf("connect-timeout", given.get("connecttimeout") || "0", where),
     notRead: file.included,

@@ -2,7 +2,7 @@
 import { type Dialect, type TargetUrl, wordsOf } from "../../target-dialect.ts";
 import { flagOf, oneOf, refusedOption, unsupportedOption } from "../../target-option.ts";
 import { hostOf, isHost, malformed, portOf, type WrittenTarget } from "../../target-syntax.ts";
-import { KEYWORDS, SSL_MODES, TUNING_KEYWORDS } from "./keywords.ts";
+import { KEYWORDS, PORT, SSL_MODES, TUNING_KEYWORDS } from "./keywords.ts";
 
 const ALIASES: ReadonlyMap<string, string> = new Map([
   ["ApplicationName", "application_name"],
@@ -33,7 +33,7 @@ const UNSUPPORTED = wordsOf(
 const OF_OTHER_CLIENTS = wordsOf(
   // Prisma, Supabase
   "schema connection_limit pool_timeout socket_timeout pgbouncer statement_cache_size max_connection_lifetime",
-  "max_idle_connection_lifetime supa",
+  "max_idle_connection_lifetime supa workaround",
   // pgJDBC
   "currentSchema loginTimeout socketTimeout cancelSignalTimeout sslResponseTimeout tcpKeepAlive tcpNoDelay prepareThreshold",
   "preparedStatementCacheQueries preparedStatementCacheSizeMiB preferQueryMode defaultRowFetchSize reWriteBatchedInserts",
@@ -47,7 +47,7 @@ const OF_OTHER_CLIENTS = wordsOf(
   // pgx, Rails, Django, node-postgres
   "pool_max_conns pool_min_conns pool_max_conn_lifetime pool_max_conn_idle_time pool_health_check_period default_query_exec_mode",
   "statement_cache_capacity binary_parameters search_path timezone TimeZone pool encoding prepared_statements checkout_timeout",
-  "reaping_frequency conn_max_age uselibpqcompat statement_timeout lock_timeout idle_in_transaction_session_timeout query_timeout",
+  "reaping_frequency conn_max_age conn_health_checks uselibpqcompat statement_timeout lock_timeout idle_in_transaction_session_timeout query_timeout",
 );
 
 function translate(written: WrittenTarget, where: string): TargetUrl {
@@ -67,6 +67,12 @@ function translate(written: WrittenTarget, where: string): TargetUrl {
   }
   const mode = sslModeOf(written, where);
   if (mode !== null) options.set("sslmode", mode);
+  // To Prisma, which alone has sslaccept, sslcert is the server's CA.
+  const authority = options.has("sslkey") || options.has("sslrootcert") ? undefined : options.get("sslcert");
+  if (authority && written.options.some(({ name, value }) => name === "sslaccept" && value === "strict")) {
+    options.set("sslrootcert", authority);
+    options.delete("sslcert");
+  }
   if (written.form === "sqlalchemy") for (const [name, list] of hostLists(written)) options.set(name, list);
   if (options.get("host")?.split(",").every(isHost) === false)
     throw malformed("the value of host is not a list of hosts", where, "write host=a,b and port=5432,5433");
@@ -81,6 +87,11 @@ function sslModeOf({ form, options }: WrittenTarget, where: string): string | nu
     throw unsupportedOption("this sslfactory", where, "use sslmode and sslrootcert");
   let mode: string | null = null;
   for (const { name, value } of options) {
+    // node-postgres's name for TLS without a certificate check.
+    if ((name === "sslmode" || name === "ssl") && value === "no-verify") {
+      mode = "require";
+      continue;
+    }
     if (name === "sslmode") mode = value;
     if (name !== "ssl" && name !== "requiressl") continue;
     // asyncpg takes a mode in `ssl`.
@@ -123,6 +134,9 @@ function folded(written: WrittenTarget, given: ReadonlyMap<string, string>): Omi
       hosts = [{ host, port: port === null ? (hosts[0]?.port ?? null) : portOf(port) }];
     }
   }
+  // pgJDBC does not read PGPORT.
+  if (written.form === "jdbc" && !options.has("port") && !options.has("service"))
+    hosts = hosts.map(({ host, port }) => ({ host, port: port ?? PORT }));
   return {
     scheme: written.scheme,
     user: take("user", (value) => !value.includes(":")) ?? written.user,

@@ -52,4 +52,6 @@ export const TUNING_KEYWORDS = wordsOf(
 
 export const KEYWORDS: readonly string[] = [...Object.keys(VARIABLES), ...TUNING_KEYWORDS];
 
+export const PORT = 5432;
+
 export const SSL_MODES = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"] as const;

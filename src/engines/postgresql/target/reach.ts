@@ -8,14 +8,13 @@ import { oneOf, refusedOption, timeoutOf, unsupportedOption } from "../../target
 import { portOf } from "../../target-syntax.ts";
 import { shownUrl } from "../../target-url.ts";
 import { type Authentication, authenticationOf } from "./authentication.ts";
-import type { Keyword } from "./keywords.ts";
+import { type Keyword, PORT } from "./keywords.ts";
 import { type Parameters, parametersOf } from "./parameters.ts";
 import { passwordFor } from "./password-file.ts";
 import { type Tls, tlsOf } from "./tls.ts";
 
 const SESSIONS = ["any", "read-write", "primary", "read-only", "standby", "prefer-standby"] as const;
 export type SessionAttributes = (typeof SESSIONS)[number];
-export const PORT = 5432;
 
 export interface Server {
   /** The name for the certificate and the password file, or the directory of a socket. */
