@@ -58,6 +58,13 @@ export interface VerifiedListOptions {
   readonly clock: Clock;
 }
 
+export interface PlannedRun {
+  /** How many writes the clients will attempt at most; null: the run has no set end. */
+  readonly writes: number | null;
+  /** Reports a problem that is no reason to refuse the run. */
+  readonly warn: (warning: string) => void;
+}
+
 /**
  * One place that is measured, as an application would reach it: a URL of one or more hosts. Every failure says what is
  * missing and how to get it (`GRANT …`), and never holds a password.
@@ -69,7 +76,7 @@ export interface Target extends AsyncDisposable {
   readonly registers: boolean;
   look(signal: AbortSignal): Promise<Outcome<TargetFacts>>;
   /** Makes the run's own schema, keyspace or prefix. Refuses one that is there already. */
-  prepare(signal: AbortSignal): Promise<Outcome>;
+  prepare(signal: AbortSignal, run?: PlannedRun): Promise<Outcome>;
   /** A new connection, ready to send. A failure is always definite: nothing was asked yet. */
   connect(signal: AbortSignal): Promise<Outcome<TestConnection>>;
   /** Ids that were appended, a page at a time, each page read in a transaction of its own. `after`: the last page's `next`. */

@@ -128,13 +128,34 @@ test("the preflight refuses a file that reads one page of several, and says what
   );
 });
 
-test("the preflight refuses a newest-first list that is already at its limit", async () => {
+test("the preflight refuses a newest-first list that is at its limit only if the run will not fit", async () => {
+  for (const writes of [501, 40, null]) {
+    await using shop = await startShop(
+      (orders) => ({ body: orders.slice(-500).toReversed() }),
+      "{ path: /o, ids: '*.ref' }",
+    );
+    for (let others = 0; others < 500; others += 1) shop.add("a customer's");
+    const warnings: string[] = [];
+    const prepared = await shop.target.prepare(soon(), { writes, warn: (text) => void warnings.push(text) });
+    if (writes === 501) {
+      assert.match(JSON.stringify(prepared), /LIST_INCOMPLETE.*limited to 500 rows.*501 writes/);
+      continue;
+    }
+    done(prepared);
+    assert.match(warnings.join(), /limited to 500 rows/);
+    const { kept, journal } = await readBack(shop, []);
+    assert.deepEqual(journal?.output, kept.toReversed());
+  }
+});
+
+test("test ids do not fill a limited list that is filtered by {run} and can hold the run", async () => {
   await using shop = await startShop(
-    (orders) => ({ body: orders.slice(-500).toReversed() }),
-    "{ path: /o, ids: '*.ref' }",
+    (orders) => ({ body: orders.slice(0, 45) }),
+    "{ path: '/o?run={run}', ids: '*.ref' }",
   );
-  for (let others = 0; others < 500; others += 1) shop.add("a customer's");
-  assert.match(JSON.stringify(await shop.target.prepare(soon())), /LIST_INCOMPLETE.*limited to 500 rows/);
+  done(await shop.target.prepare(soon(), { writes: 40, warn: assert.fail }));
+  const { kept, journal } = await readBack(shop, []);
+  assert.deepEqual(journal?.output, kept);
 });
 
 test("a list that is limited despite `next: none` makes the loss unknown, with the reason", async () => {

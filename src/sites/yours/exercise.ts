@@ -21,6 +21,8 @@ export interface Exercise {
   run(tell: (told: Told) => void, evidenceFolder: string, signal: AbortSignal): Promise<void>;
   /** The commands for the fault and the heal that did not exit with 0. */
   readonly failed?: () => readonly FailedCommand[];
+  /** How long it lasts, without the time that its commands take; absent or null: it has no set end. */
+  readonly plannedMs?: number | null;
 }
 
 /** Words from outside, heard until it is disposed of. Other terminals leave theirs in the evidence folder. */
@@ -48,8 +50,10 @@ export function exerciseOf(options: {
   readonly clock: Clock;
 }): Exercise {
   const { listen, durationMs, commands, afterMs, clock } = options;
+  const commandsMs = commands.reduce((sum, command) => sum + command.afterMs, afterMs);
   return {
     words: options.words,
+    plannedMs: commands.length === 0 ? durationMs : Math.min(durationMs ?? Infinity, commandsMs),
     async run(tell, evidenceFolder, signal) {
       const ended = new AbortController();
       const ending = AbortSignal.any([signal, ended.signal]);

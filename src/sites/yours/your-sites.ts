@@ -87,7 +87,12 @@ function sitesOf(measurement: NewMeasurement, originNs: bigint): Sites {
 
     async startClients({ id, historyPath, logsFolder }) {
       after.begin(id);
-      orThrow(await target.prepare(AbortSignal.any([signal, AbortSignal.timeout(PREPARE_WITHIN_MS)])));
+      const { plannedMs = null } = exercise;
+      const writes =
+        plannedMs === null ? null : Math.ceil((plannedMs / 1_000) * ratePerSecond * clients.length);
+      const warn = (warning: string) => live({ kind: "phase", phase: `note: ${warning}` });
+      const limit = AbortSignal.any([signal, AbortSignal.timeout(PREPARE_WITHIN_MS)]);
+      orThrow(await target.prepare(limit, { writes, warn }));
       const meta = { monotonicOriginNs: originNs.toString(), seed, region: place, ...load };
       const history = await openHistoryWriter(historyPath, {
         history: "outlast/v1",

@@ -1,6 +1,7 @@
 // Rehearses the read-back before any load starts: writes marker ids until the list needs a second page, and reads them all back.
 import { done, type Outcome } from "../../../domain/outcome.ts";
 import type { Clock } from "../../../runtime/clock.ts";
+import type { PlannedRun } from "../../contract.ts";
 import { cappedAt, DESCRIBE_PAGING, listingProblem, SORT_UNIQUELY } from "./completeness.ts";
 import { type Listing, listFailure, type ListSource, readListing, retried } from "./listing.ts";
 import { FIRST_MARKER, newMarker } from "./markers.ts";
@@ -9,11 +10,15 @@ export interface PreflightOptions {
   readonly append: (id: string, signal: AbortSignal) => Promise<Outcome<unknown>>;
   /** The application file declares a single page (`next: none`), so one marker is enough. */
   readonly singlePage: boolean;
+  /** The list is filtered by {run}. */
+  readonly filtered: boolean;
+  readonly planned: PlannedRun;
   readonly clock: Clock;
 }
 
 /** With the first marker these make 104 ids, which overflow any page of up to 100 rows. */
 const BATCHES = [3, 10, 15, 25, 50];
+const MARKERS_MAX = BATCHES.reduce((sum, count) => sum + count, 1);
 /** No marker is written after this time. */
 const WRITE_WITHIN_MS = 20_000;
 /** A list may be served by a replica or a search index. */
@@ -21,12 +26,12 @@ const LISTED_WITHIN_MS = 15_000;
 const POLL_MS = 500;
 const RETRY_WITHIN_MS = 5_000;
 const TRANSIENT = /^(?:HTTP_(?:429|50[234])|CONNECTION_LOST)$/;
-/** A newest-first list with a higher limit can still hold a whole run. */
-const USELESS_LIMIT_ROWS = 1_000;
+/** A larger list may also have kept its size because others removed rows. */
+const CERTAIN_LIMIT_ROWS = 1_000;
 
 export async function preflight(
   source: ListSource,
-  { append, singlePage, clock }: PreflightOptions,
+  { append, singlePage, filtered, planned, clock }: PreflightOptions,
   signal: AbortSignal,
 ): Promise<Outcome> {
   const { prefix, where } = source;
@@ -111,16 +116,33 @@ export async function preflight(
   if (first.kind !== "done") return first;
   written.push(FIRST_MARKER);
   let listing = await readMarkers();
-  for (const count of singlePage ? [] : BATCHES) {
+  // The markers could fill a limited list that would have held all the writes of such a short run.
+  const isShort = filtered && planned.writes !== null && planned.writes < MARKERS_MAX;
+  let limit: number | null = null;
+  for (const count of singlePage || isShort ? [] : BATCHES) {
     if (listing.kind !== "done") return listing;
     const previous = listing.value;
     if (!(await writeMarkers(count))) break;
     listing = await readMarkers();
     if (listing.kind !== "done") return listing;
     const { rows, truncated, pages } = listing.value;
-    if (rows === previous.rows && rows <= USELESS_LIMIT_ROWS)
-      return listFailure("LIST_INCOMPLETE", truncated ?? cappedAt(rows), where);
+    // The new ids are listed, so the list keeps its newest rows. It holds the whole run if the run is short enough.
+    limit = rows === previous.rows ? rows : null;
+    if (limit !== null && planned.writes !== null) {
+      if (planned.writes <= limit || limit > CERTAIN_LIMIT_ROWS) break;
+      const { what, next } = truncated ?? cappedAt(limit);
+      const problem = {
+        what: `${what}; the run makes up to ${planned.writes} writes`,
+        next: `${next}; or lower --rate`,
+      };
+      return listFailure("LIST_INCOMPLETE", problem, where);
+    }
     if (pages.filter((page) => page.some((id) => id !== null)).length > 1) break;
   }
-  return listing.kind === "done" ? done(undefined) : listing;
+  if (listing.kind !== "done") return listing;
+  if (limit !== null)
+    planned.warn(
+      `${cappedAt(limit).what}; if more rows are added during the run, its data loss will be unknown`,
+    );
+  return done(undefined);
 }

@@ -8,6 +8,7 @@ import { shownUrl } from "../../target-url.ts";
 import { unanswered, written } from "./answers.ts";
 import { httpClient, type Opened } from "./client.ts";
 import { listingProblem } from "./completeness.ts";
+import { uses } from "./fill.ts";
 import { type ListSource, walkPages } from "./listing.ts";
 import { isMarker } from "./markers.ts";
 import { type Cursor, firstCursor, NONE, type Page } from "./pages.ts";
@@ -156,10 +157,16 @@ export function openHttpTarget(application: Application): OpenTarget {
           warnings: page.next === null ? singlePageWarnings(page) : [],
           readOnly: null,
         })),
-      prepare: (signal) =>
+      prepare: (signal, planned = { writes: null, warn: () => undefined }) =>
         preflight(
           listOf(run),
-          { append: appendOnce, singlePage: list.next === NONE, clock: systemClock },
+          {
+            append: appendOnce,
+            singlePage: list.next === NONE,
+            filtered: uses(list, "run"),
+            planned,
+            clock: systemClock,
+          },
           signal,
         ),
       connect: async (signal) =>
