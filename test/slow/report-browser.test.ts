@@ -17,7 +17,12 @@ let root = "";
 let url = "";
 before(async () => {
   root = await mkdtemp(join(tmpdir(), "outlast-browser-"));
-  url = pathToFileURL(join(await writeSample(root, sampleDrill({ lost: 3 })), "report.html")).href;
+  url = pathToFileURL(
+    join(
+      await writeSample(root, sampleDrill({ series: { id: "series", run: 1, of: 1 }, lost: 3 })),
+      "report.html",
+    ),
+  ).href;
   browser = await launchBrowser();
 });
 after(async () => {
@@ -67,7 +72,7 @@ async function keyFactsVisible(page: Page): Promise<void> {
     "What clients saw",
     "Where the time went",
     "paris not reachable: 2 probes in a row without an answer in 200 ms",
-    "journal: violated",
+    "Writes not intact",
     "Every run of this drill",
     "3.6.16",
   ])

@@ -61,7 +61,9 @@ for (const commit of [FIRST_RELEASE, SECOND_RELEASE])
       assert.deepEqual(taken, ["paris", "frankfurt"]);
     });
 
-    test("once all are upgraded the front-end of the primary's site can commit", { skip: !moves }, () => {
+    test("once all are upgraded the front-end of the primary's site can commit", {
+      skip: !moves && "this release already keeps its epochs there",
+    }, () => {
       assert.deepEqual(
         of("moved").map(({ able }) => able),
         [true],
