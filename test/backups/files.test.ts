@@ -151,7 +151,7 @@ test("an empty folder, or none, is no backup", async () => {
   assert.deepEqual(await repository.records(null, signal), earlier);
 });
 
-test("files that vanish or change during the copy are told", async () => {
+test("a file that vanishes during the backup is left out, and one that changes is named", async () => {
   const busy = join(root, "busy");
   await mkdir(busy);
   // restic reads two files at a time, so those after these wait.
@@ -166,9 +166,8 @@ test("files that vanish or change during the copy are told", async () => {
   await rm(join(busy, "z"));
   await writeFile(join(busy, "a"), "new");
   const record = await taking;
-  assert.equal(said.length, 2, said.join("; "));
-  assert.match(said[0] ?? "", /\/z\) vanished/);
-  assert.match(said[1] ?? "", /^a file \(a\) changed/);
+  // Newer versions of restic skip a vanished file without a warning (restic pull request 5145).
+  assert.match(said.join("\n"), /^(.*\/z\) vanished.*\n)?a file \(a\) changed.*$/);
   assert.equal((await restored(record)).holds, "5 files");
 });
 
