@@ -25,7 +25,7 @@ export const counts = (
 export function beginningOf(
   marks: readonly Mark[],
   { untold }: Pick<Question, "untold">,
-  clients: () => readonly Samples[],
+  clients: readonly Samples[],
 ): Beginning {
   const told = marks.find((mark) => mark.mark === "fault");
   const healAfter = (fault: Mark) => marks.find(({ mark, at }) => mark === "heal" && at >= fault.at) ?? null;
@@ -33,7 +33,7 @@ export function beginningOf(
     if (told === undefined) throw new RangeError("a drill without a fault");
     return { fault: told, heal: healAfter(told), marks, words: [] };
   }
-  const found = faultTime(told, clients());
+  const found = faultTime(told, clients);
   if (found === null) {
     const words = ["no fault was marked and no counted client failed, so there was no recovery to measure"];
     return { fault: null, heal: null, marks, words };

@@ -1,6 +1,6 @@
 // Finds the periods in which one kind of client was served, but far more slowly than usual. Pure.
 import type { Brownout } from "../domain/client-impact.ts";
-import type { ClientRequests } from "./client-columns.ts";
+import { type ClientRequests, rankOf } from "./client-columns.ts";
 import { msOf } from "./client-view.ts";
 import type { OutageSpan } from "./outages.ts";
 
@@ -22,10 +22,6 @@ interface Baseline {
   readonly slowNs: number;
 }
 
-function quantile(values: Float64Array, share: number): number {
-  return values.toSorted()[Math.ceil(share * values.length) - 1] ?? 0;
-}
-
 /** The faster of the start and the whole run; null if there are too few requests. */
 function baselineOf(
   { at, took }: ClientRequests,
@@ -35,12 +31,12 @@ function baselineOf(
   const [fastest] = [indexes.filter((index) => (at[index] as number) < startEndsNs), indexes]
     .filter(({ length }) => length >= BASELINE_REQUESTS_MIN)
     .map((part) => {
-      const latencies = Float64Array.from(part, took);
-      const medianNs = quantile(latencies, 0.5);
+      const latencies = Float64Array.from(part, took).sort();
+      const medianNs = rankOf(latencies, 0.5);
       const limits = [
         TIMES_MEDIAN * medianNs,
         medianNs + ABOVE_MEDIAN_NS,
-        TIMES_P90 * quantile(latencies, 0.9),
+        TIMES_P90 * rankOf(latencies, 0.9),
       ];
       return { medianNs, slowNs: Math.max(...limits) };
     })
@@ -78,12 +74,12 @@ export function findBrownouts(
     const fromNs = at[slow[0] ?? 0] as number;
     const toNs = at[slow.at(-1) ?? 0] as number;
     if (steps >= STEPS_MIN && toNs - fromNs >= STEP_NS) {
-      const baselines = Float64Array.from(slow, (index) => baselineAt(index)?.medianNs ?? 0);
+      const baselines = Float64Array.from(slow, (index) => baselineAt(index)?.medianNs ?? 0).sort();
       found.push({
         fromAtMs: msOf(fromNs),
         toAtMs: msOf(toNs),
-        latencyMs: msOf(quantile(Float64Array.from(slow, took), 0.5)),
-        baselineMs: msOf(quantile(baselines, 0.5)),
+        latencyMs: msOf(rankOf(Float64Array.from(slow, took).sort(), 0.5)),
+        baselineMs: msOf(rankOf(baselines, 0.5)),
       });
     }
     slow = [];

@@ -206,7 +206,7 @@ function only({ at, ok, group }: GroupedSamples, wanted: Uint8Array): Samples {
 }
 
 /** Nearest rank. */
-const rankOf = (sorted: Float64Array, share: number): number =>
+export const rankOf = (sorted: Float64Array, share: number): number =>
   sorted[Math.ceil(share * sorted.length) - 1] as number;
 
 export function latencyAroundOf(

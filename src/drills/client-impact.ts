@@ -1,11 +1,10 @@
 // Works out what every kind of client experienced over a whole run: outages, write gaps, brown-outs and errors. Pure.
 import type { ClientImpact, ClientOutage, ErrorGroup, WriteGap } from "../domain/client-impact.ts";
 import type { Mark } from "../domain/history.ts";
-import type { OperationColumns } from "../domain/operation-columns.ts";
 import { median } from "../evidence/summary.ts";
 import type { ErrorColumn } from "../history/read-errors.ts";
 import { findBrownouts } from "./brownouts.ts";
-import { type ClientRequests, requestsByClient } from "./client-columns.ts";
+import type { ClientRequests } from "./client-columns.ts";
 import { msOf } from "./client-view.ts";
 import { type OutageSpan, outageSpans, WINDOW_NS } from "./outages.ts";
 import { errorGroups, failuresBetween } from "./request-errors.ts";
@@ -151,11 +150,10 @@ function impactOn(requests: ClientRequests, errors: ErrorColumn, question: Impac
 }
 
 export function runImpact(
-  columns: OperationColumns,
+  requests: readonly ClientRequests[],
   errors: ErrorColumn,
   question: ImpactQuestion,
 ): RunImpact {
-  const requests = requestsByClient(columns, question.deadlineMs);
   const marks = question.marks.toSorted((a, b) => a.at - b.at);
   const clients = requests.map((own) => impactOn(own, errors, { ...question, marks }));
   const gaps = clients.flatMap(({ counted, writeGapMs: gap }) => (counted && gap !== null ? [gap] : []));

@@ -35,9 +35,9 @@ export async function conclude(input: ConcludeInput): Promise<DrillResult> {
   const forgotten =
     restored === undefined ? null : { after: restored.at, until: restored.backAt ?? restored.askedAt };
   const history = await readDrillHistory(evidence.historyPath, forgotten);
-  const beginning = beginningOf(history.marks, question, () =>
-    requestsByClient(history.operations, load.deadlineMs).filter((client) => counts(client, question)),
-  );
+  const requests = requestsByClient(history.operations, load.deadlineMs);
+  const isCounted = (client: Parameters<typeof counts>[0]) => counts(client, question);
+  const beginning = beginningOf(history.marks, question, requests.filter(isCounted));
   const faultAt = beginning.fault?.at ?? null;
   const healAt = beginning.heal?.at ?? null;
   const found = await history.findings({
@@ -65,11 +65,11 @@ export async function conclude(input: ConcludeInput): Promise<DrillResult> {
     question,
     beginning,
     findings,
-    impact: runImpact(history.operations, history.errors, {
+    impact: runImpact(requests, history.errors, {
       marks: history.marks,
       deadlineMs: load.deadlineMs,
       lasting,
-      counts: (client) => counts(client, question),
+      counts: isCounted,
     }),
     origin: history.header.origin,
     lackedBy: history.lackedBy,

@@ -1,31 +1,24 @@
 // Works out the RPO of a run in which more than one fault or outage may have lost writes. Pure.
 import type { ClientImpact } from "../domain/client-impact.ts";
 import { AVAILABILITY_DEFAULTS } from "../judges/availability.ts";
+import { merged } from "./outages.ts";
 
 const { windowMs } = AVAILABILITY_DEFAULTS;
 /** A shorter outage is no failover, so it explains no loss. */
 const OUTAGE_MIN_MS = 1_000;
 
-/** A fault or an outage. */
+/** A fault or an outage; times are ms. */
 export interface Disruption {
-  readonly fromMs: number;
-  readonly toMs: number;
+  readonly from: number;
+  readonly to: number;
 }
 
-/** In order of time; those that overlap are one. */
 export function disruptionsOf(faultsAtMs: readonly number[], clients: readonly ClientImpact[]): Disruption[] {
   const outages = clients
     .flatMap((client) => client.outages)
     .filter(({ lengthMs }) => lengthMs >= OUTAGE_MIN_MS)
-    .map(({ fromAtMs, lengthMs }) => ({ fromMs: fromAtMs, toMs: fromAtMs + lengthMs }));
-  const all: Disruption[] = [];
-  const faults = faultsAtMs.map((atMs) => ({ fromMs: atMs, toMs: atMs }));
-  for (const next of [...faults, ...outages].sort((a, b) => a.fromMs - b.fromMs)) {
-    const last = all.at(-1);
-    if (last === undefined || next.fromMs > last.toMs) all.push(next);
-    else all[all.length - 1] = { fromMs: last.fromMs, toMs: Math.max(last.toMs, next.toMs) };
-  }
-  return all;
+    .map(({ fromAtMs, lengthMs }) => ({ from: fromAtMs, to: fromAtMs + lengthMs }));
+  return merged([...faultsAtMs.map((atMs) => ({ from: atMs, to: atMs })), ...outages]);
 }
 
 /**
@@ -42,10 +35,10 @@ export function longestLossMs(lostAtMs: Float64Array, disruptions: readonly Disr
     const separate =
       following === undefined ||
       (following - newest >= windowMs &&
-        disruptions.some(({ toMs }) => toMs >= newest - windowMs && toMs + windowMs <= following));
+        disruptions.some(({ to }) => to >= newest - windowMs && to + windowMs <= following));
     if (!separate) continue;
-    const explained = disruptions.some(({ fromMs, toMs }) => fromMs <= newest && toMs >= oldest - windowMs);
-    const nextMs = disruptions.find(({ fromMs }) => fromMs >= newest)?.fromMs ?? newest;
+    const explained = disruptions.some(({ from, to }) => from <= newest && to >= oldest - windowMs);
+    const nextMs = disruptions.find(({ from }) => from >= newest)?.from ?? newest;
     longest = Math.max(longest, (explained && nextMs - newest > windowMs ? newest : nextMs) - oldest);
     oldest = following ?? 0;
   }

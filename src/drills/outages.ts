@@ -41,7 +41,8 @@ export function failingSpans({ at, ok }: Samples, fromNs: number, endNs: number)
   return spans;
 }
 
-function merged(spans: readonly Span[]): Span[] {
+/** In order of time; spans that overlap or touch become one. */
+export function merged(spans: readonly Span[]): Span[] {
   const all: Span[] = [];
   for (const span of spans.toSorted((a, b) => a.from - b.from)) {
     const last = all.at(-1);

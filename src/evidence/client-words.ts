@@ -44,7 +44,7 @@ export const messageWords = ({ code, message }: RequestError): string =>
 export const errorWords = (error: RequestError): string =>
   [error.code, messageWords(error)].filter((part) => part !== "").join(": ");
 
-/** Faults and heals that somebody marked or caused. */
+/** Faults and heals that a user marked or a drill caused. */
 export const markedBy = ({ marks }: Pick<DrillStatus, "marks">): readonly DrillMark[] =>
   marks.filter(({ mark, name }) => mark !== "event" && name !== FIRST_FAILURE);
 
@@ -60,7 +60,7 @@ export function zeroWords({ marks }: Pick<DrillStatus, "marks">): string {
 }
 
 /** "+12.0 s" */
-export function offsetWords(status: DrillStatus, atMs: number): string {
+function offsetWords(status: DrillStatus, atMs: number): string {
   const tenths = Math.round((atMs - zeroMs(status)) / 100);
   return `${tenths < 0 ? "−" : "+"}${(Math.abs(tenths) / 10).toFixed(1)} s`;
 }

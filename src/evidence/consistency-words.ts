@@ -1,4 +1,4 @@
-// What a consistency verdict means for somebody who runs the database, in one sentence. The checker's own proof is in the
+// What a consistency verdict means for the database's operator, in one sentence. The checker's own proof is in the
 // page. Pure.
 import type { Verdict } from "../domain/verdict.ts";
 import { listWords } from "./client-words.ts";

@@ -1,10 +1,9 @@
 // How far sites drifted apart, in plain words: one sentence each, the same in the terminal and on the page. Pure.
 import type { Divergence } from "../domain/divergence.ts";
+import { capital } from "./headline.ts";
 import { count, shortDuration } from "./quantity.ts";
 
 const NAMED_MAX = 10;
-
-const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
 function named(accounts: readonly string[]): string {
   const number = (account: string) => Number(/\d+$/.exec(account)?.[0] ?? 0);

@@ -8,7 +8,7 @@ import { lossWords, resultWord, rpoWords, rtoWords } from "./headline.ts";
 import { missedWords } from "./objective-words.ts";
 import { operationWords } from "./operation-words.ts";
 import { seconds } from "./quantity.ts";
-import { runFigures } from "./run-figures.ts";
+import { objectiveOf, runFigures } from "./run-figures.ts";
 import { failedCommandWords, notRecoveredWords } from "./warnings.ts";
 
 /** Also drops what XML 1.0 can't hold at all, lone surrogates included. */
@@ -36,10 +36,10 @@ const outcomeOf = (met: boolean | null): Case["outcome"] =>
   met === null ? "error" : met ? "passed" : "failure";
 
 /** Nothing is wrong with the journal but lost writes, and the RPO objective allows them. */
-const isAllowedLoss = (verdict: Verdict, { objectives }: DrillStatus): boolean =>
+const isAllowedLoss = (verdict: Verdict, status: DrillStatus): boolean =>
   verdict.model === "journal" &&
   journalFaults(verdict).length === 0 &&
-  objectives.some(({ name, met }) => name.startsWith("recovery point") && met === true);
+  objectiveOf(status, "recovery point")?.met === true;
 
 /** It fails also for clients that no objective counts: a suite is never green while a client is still failing. */
 function recoveredCase({ status }: DrillResult): Case[] {

@@ -1,6 +1,6 @@
 // The figures that every report leads with, from a result of this or an earlier release. Pure.
 import { type ClientImpact, type ClientOutage, longestOutage, rtoOf } from "../domain/client-impact.ts";
-import type { DrillStatus, Outage } from "../domain/drill.ts";
+import type { DrillStatus, ObjectiveResult, Outage } from "../domain/drill.ts";
 
 export interface RunFigures {
   readonly clients: readonly ClientImpact[];
@@ -71,3 +71,9 @@ export const onlyOnceHealed = (status: DrillStatus, { longest }: RunFigures): bo
 /** Earlier releases measured it from one fault only. */
 export const rpoMsOf = (status: DrillStatus): number | null =>
   status.rpoMs === undefined ? status.recoveryPointMs : status.rpoMs;
+
+/** Stored names may go on after these words: "recovery time when a site is lost". */
+export const objectiveOf = (
+  { objectives }: DrillStatus,
+  name: "recovery time" | "recovery point",
+): ObjectiveResult | undefined => objectives.find((objective) => objective.name.startsWith(name));

@@ -3,7 +3,7 @@ import { isPool } from "../domain/client-impact.ts";
 import type { DrillResult, FailedCommand } from "../domain/drill.ts";
 import { clientWords } from "./client-words.ts";
 import { journalFaults } from "./consistency-words.ts";
-import { type RunFigures, runFigures } from "./run-figures.ts";
+import { type RunFigures, objectiveOf, runFigures } from "./run-figures.ts";
 
 /** Without any fault, this many requests in a row may be reads. */
 const READS_IN_A_ROW = 5;
@@ -17,7 +17,7 @@ export const failedCommandWords = ({ command, exitCode }: FailedCommand): string
 
 /** Times that exceed the RTO objective, which does not count them. */
 function overLimit({ spec, status }: DrillResult, { clients, writeGapMs }: RunFigures): string[] {
-  const limitMs = status.objectives.find(({ name }) => name.startsWith("recovery time"))?.asked;
+  const limitMs = objectiveOf(status, "recovery time")?.asked;
   if (typeof limitMs !== "number") return [];
   const poolsLimited = status.objectives.some(({ name }) => name === "pool recovery time");
   const pools = clients.filter((client) => isPool(client) && !poolsLimited && (client.rtoMs ?? 0) > limitMs);
@@ -42,7 +42,7 @@ export function warnings(result: DrillResult): string[] {
   const figures = runFigures(result.status);
   const unconfirmed = figures.clients.filter(({ state }) => state === "unknown");
   const lossLimited =
-    askedAfterMs !== undefined || objectives.some(({ name }) => name.startsWith("recovery point"));
+    askedAfterMs !== undefined || objectiveOf(result.status, "recovery point") !== undefined;
   const broken = verdicts.filter(
     (one) => one.verdict === "invalid" && (one.model !== "journal" || journalFaults(one).length > 0),
   );

@@ -58,7 +58,7 @@ export function reportPage(input: ReportInput): string {
   const policy = `default-src 'none'; style-src 'unsafe-inline'; script-src 'sha256-${hashOf(SCRIPT)}'; img-src data:; base-uri 'none'; form-action 'none'`;
   const complete = result.status.phase === "complete";
   const measured = complete && result.status.partitions === undefined;
-  // Of somebody else's database no events are known but those of our own clients.
+  // A measurement has no events from the database, only those of its own clients.
   const hasTimeline = !isMeasurement(result) && (complete || input.events.length > 0);
   const { events: _inTheList, ...status } = result.status;
   const page = html`<!doctype html>

@@ -8,7 +8,7 @@ import {
 } from "../../domain/drill.ts";
 import { breakdownByRegion } from "../breakdown.ts";
 import { duration } from "../quantity.ts";
-import { runFigures } from "../run-figures.ts";
+import { objectiveOf, runFigures } from "../run-figures.ts";
 import { type Html, html } from "./html.ts";
 
 /** Each term, and the one that it follows. */
@@ -27,7 +27,7 @@ const bar = (share: number, className: string, from = 0): Html =>
   html`<div class="bar" aria-hidden="true"><i class="${className}" style="left:${Math.round(from * 1000) / 10}%;width:${Math.round(share * 1000) / 10}%"></i></div>`;
 
 function comparison({ status }: DrillResult): Html {
-  const asked = status.objectives.find(({ name }) => name.startsWith("recovery time"))?.asked;
+  const asked = objectiveOf(status, "recovery time")?.asked;
   const { askedAfterMs } = status;
   const { rtoMs: worst, writeGapMs } = runFigures(status);
   const rows = [

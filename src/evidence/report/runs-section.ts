@@ -2,7 +2,7 @@
 import type { DrillResult, DrillResultList } from "../../domain/drill.ts";
 import { resultWords, rpoWords, rtoWords } from "../headline.ts";
 import { count, duration } from "../quantity.ts";
-import { runFigures } from "../run-figures.ts";
+import { objectiveOf, runFigures } from "../run-figures.ts";
 import { type Html, html } from "./html.ts";
 
 const TONES: Readonly<Record<string, string>> = { met: "good", missed: "bad" };
@@ -14,7 +14,8 @@ function spread(list: DrillResultList): Html | null {
   });
   const times = runs.map(({ rtoMs }) => rtoMs);
   if (times.length < 2) return null;
-  const asked = list.items[0]?.status.objectives.find(({ name }) => name.startsWith("recovery time"))?.asked;
+  const [first] = list.items;
+  const asked = first === undefined ? null : objectiveOf(first.status, "recovery time")?.asked;
   const limit = typeof asked === "number" ? asked : null;
   const slowest = Math.max(...times);
   // A far objective would press all runs into one corner: it is drawn only when it is near.

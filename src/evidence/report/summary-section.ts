@@ -14,7 +14,7 @@ import {
   title,
 } from "../headline.ts";
 import { duration, seconds, shortDuration } from "../quantity.ts";
-import { type RunFigures, runFigures } from "../run-figures.ts";
+import { type RunFigures, objectiveOf, runFigures } from "../run-figures.ts";
 import { type Html, html } from "./html.ts";
 
 const BADGES: Readonly<Record<string, { className: string; text: string }>> = {
@@ -45,7 +45,7 @@ const toneOf = (met: boolean | null | undefined): Tone =>
 
 function rtoFact({ status }: DrillResult, figures: RunFigures): Html {
   const { clients, longest, failing, rtoMs } = figures;
-  const objective = status.objectives.find(({ name }) => name.startsWith("recovery time"));
+  const objective = objectiveOf(status, "recovery time");
   const worst = clients.filter(({ outages }) => longest !== null && outages.includes(longest));
   const small = [
     ...(worst.length === 0 ? [] : [`longest outage of ${clientWords(worst, clients)}`]),
