@@ -906,6 +906,9 @@ spec:
                               clientRegion:
                                 type: string
                                 description: "The client region whose route is published, because a provider gives every client the same answer. While this region has no current route, another region's is used. Weights cannot be published: the sites of a `weighted` policy get equal shares, and with spill-over or a gradual return only the site with the largest share is listed. Default: the first of `spec.regions`."
+                            x-kubernetes-validations:
+                              - rule: has(self.rfc2136) != has(self.route53)
+                                message: expected exactly one of rfc2136 and route53
                     targets:
                       type: object
                       description: "What DNS clients are given for each site, such as `{ paris: [192.0.2.1, '2001:db8::1'], london: [lb.example.net] }`. Addresses are answered as A and AAAA records. A host name, such as that of a cloud load balancer, is answered as a CNAME: it must be the site's only target, and the balancer's host names must then have no static records and differ from the zone's apex. In a plan with a workload, a target must forward to its own site's `address` and to no other site, and health checks still go to that address. Labs ignore targets. Default: each site's `address`."
@@ -939,7 +942,7 @@ spec:
                             - pattern: ^(?:\d)
                         timeout:
                           type: string
-                          description: "The time limit for one health check. Must be longer than the round trip to the farthest site, and at most `fall` × `interval`. Default: `200ms`; without a workload, `2s`."
+                          description: "The time limit for one health check. Must be longer than the round trip to the farthest site, and at most `fall` × `interval`. A check also ends when the next one starts, so raise `interval` too for a slow site. Default: `200ms`; without a workload, `2s`."
                           pattern: ^(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?$
                           allOf:
                             - pattern: ^(?:.*[1-9])

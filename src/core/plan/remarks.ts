@@ -23,6 +23,10 @@ export const REMARK_RULES = {
     "Neither a data site nor a gateway has a tunnel endpoint, so they cannot reach each other.",
     "give the site an endpoint, or set spec.regions[].endpoint for those gateways",
   ),
+  "target-shared": warning(
+    "Two sites have the same DNS target, so a failover or drain cannot move clients away from it.",
+    "give each site its own address or host name",
+  ),
   "health-checks-overlap": warning(
     "The health check timeout is longer than the interval.",
     "lower the timeout, or raise the interval",

@@ -5,7 +5,7 @@ import { usageError } from "../../../core/outcome.ts";
 import { hasWorkload, type RoutingPlan } from "../../../core/plan/plan.ts";
 import { statusExitCode, waitForVerifiedStatus } from "../../../failover/client/status-report.ts";
 import { withExternalProblems } from "../../../failover/status/external-problems.ts";
-import { queryProviderProblems } from "../../../network/balancer/providers/query-providers.ts";
+import { queryBalancerFindings } from "../../../network/balancer/status/workload-findings.ts";
 import { balancerStatusExitCode, balancerStatusSamples } from "../../../network/balancer/status/format.ts";
 import { queryBalancerOnlyStatus } from "../../../network/balancer/status/query.ts";
 import { queryTunnelProblems } from "../../../network/east-west/plan/query.ts";
@@ -88,15 +88,15 @@ async function show(options: Options): Promise<void> {
   const drill = await describeLastDrill(evidence, plan.name);
   const look = async (limitMs = timeoutMs): Promise<WorkloadStatus> => {
     const bounds = { timeoutMs: limitMs, clock, signal };
-    const [answers, ...problems] = await Promise.all([
+    const [answers, dns, tunnel] = await Promise.all([
       querySites(plan, bounds),
-      queryProviderProblems(plan, bounds),
+      queryBalancerFindings(plan, bounds),
       queryTunnelProblems(plan, bounds),
     ]);
-    return withExternalProblems(
-      aggregateStatus(plan, answers, { wall: clock.wall(), lastDrill: drill }),
-      problems.flat(),
-    );
+    return withExternalProblems(aggregateStatus(plan, answers, { wall: clock.wall(), lastDrill: drill }), {
+      ...dns,
+      problems: [...dns.problems, ...tunnel],
+    });
   };
   if (listen !== undefined || watch === true) {
     await using _identified = reloadTlsIdentity(plan, options, null, RELOADING);
