@@ -1,6 +1,6 @@
 // Serves a member's API (core/api/tunnel.ts) on its overlay address and on a socket in its directory.
 import { once } from "node:events";
-import { open, rm } from "node:fs/promises";
+import { open, rename } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
 import type { ListenOptions } from "node:net";
 import { formatMetrics, METRICS_CONTENT_TYPE, type MetricSample } from "../../core/api/metrics-text.ts";
@@ -17,6 +17,7 @@ import type { Outcome } from "../../core/outcome.ts";
 import { hostPort } from "../../core/text/host-port.ts";
 import { parseJsonOrNull } from "../../core/text/parse-json.ts";
 import { http } from "../../platform/protocols/http/request.ts";
+import { newId } from "../../platform/runtime/random.ts";
 import { TUNNEL_STATUS_PORT } from "./member.ts";
 import { listenError } from "./sockets.ts";
 import { tunnelSocketPath } from "./tunnel-client.ts";
@@ -112,12 +113,14 @@ async function listen(api: TunnelApiOptions, at: ListenOptions, where: string): 
   };
 }
 
-/** The caller holds the directory's lock. Throws TUNNEL_DEVICE_FAILED. */
+/** Throws TUNNEL_DEVICE_FAILED. */
 export async function startTunnelApi(api: TunnelApiOptions): Promise<AsyncDisposable> {
   await using stack = new AsyncDisposableStack();
   const path = tunnelSocketPath(stack.use(await open(api.directory)).fd);
-  await rm(path, { force: true });
-  stack.use(await listen(api, { path }, api.directory));
+  // Closing a server deletes the path that it was bound to, which by then may be a successor's socket.
+  const temporary = `${path}.${newId().slice(0, 8)}`;
+  stack.use(await listen(api, { path: temporary }, api.directory));
+  await rename(temporary, path);
   // A wildcard address includes the overlay address, and cannot be bound beside it.
   const hasIpv4Wildcard = api.hosts.includes("0.0.0.0");
   const hosts = api.hosts.includes("::")

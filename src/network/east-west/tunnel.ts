@@ -3,10 +3,9 @@
 //   peers ◄─ UDP ─► WireGuard ◄─► interface with the overlay address ◄─► agent, database, gateway
 //              └──► key exchange ─► configures WireGuard; probes each link through it ─► status and metrics
 import type { TunnelStatus } from "../../core/api/tunnel.ts";
-import { definiteError, orThrow } from "../../core/outcome.ts";
+import { orThrow } from "../../core/outcome.ts";
 import { canonicalAddress } from "../../platform/protocols/ip-address.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
-import { tryFileLock } from "../../platform/runtime/files/file-lock.ts";
 import { makeDirectory } from "../../platform/runtime/files/files.ts";
 import type { Log } from "../../platform/runtime/log.ts";
 import { newToken } from "../../platform/runtime/random.ts";
@@ -18,6 +17,7 @@ import { firstIdentity, interfaceLabel } from "./exchange/first-identity.ts";
 import { type Identity, isSameRun, nextStamp } from "./exchange/identity.ts";
 import { type ExchangeState, initialExchangeState } from "./exchange/state.ts";
 import { readIdentityFile, writeIdentityFile } from "./identity-file.ts";
+import { lockInstance } from "./instance-lock.ts";
 import { measurePath, startPinger } from "./measure-path.ts";
 import { areLinked, MEMBER_NAME_MAX, routedPrefixes, type TunnelMember } from "./member.ts";
 import { rotateKey } from "./rotate-key.ts";
@@ -30,7 +30,6 @@ import { startTunnelLog } from "./tunnel-log.ts";
 export { removeTunnel } from "./device/device.ts";
 
 const AUDIT_INTERVAL_MS = 5_000;
-const LOCK_RETRY_MS = 250;
 
 export interface TunnelOptions {
   /** The tunnel's name, which is the same at every member. */
@@ -71,24 +70,6 @@ function checkedMembers(name: string, given: readonly TunnelMember[]) {
   const self = members.find((member) => member.name === name);
   if (self === undefined) throw new RangeError(`${name} is not a member`);
   return { members, self, peers: members.filter((member) => areLinked(self, member)) };
-}
-
-/** The lock holds across PID and network namespaces, so a pod waits for its predecessor on the same volume. */
-async function lockDirectory({ directory, log, signal }: TunnelOptions): Promise<AsyncDisposable> {
-  await makeDirectory(directory, 0o700);
-  for (let attempt = 0; !signal.aborted; attempt += 1) {
-    const lock = await tryFileLock(`${directory}/lock`);
-    if (lock !== null) return lock;
-    if (attempt === 0) log.warning(`another tunnel process uses ${directory}; waiting for it to exit`);
-    await clock.sleep(LOCK_RETRY_MS, signal);
-  }
-  throw definiteError(
-    "INTERRUPTED",
-    130,
-    "interrupted while another tunnel process was running",
-    directory,
-    "stop the other process",
-  );
 }
 
 /** Brings the device up, unless this instance has been replaced, and returns the exchange's first state. */
@@ -141,7 +122,8 @@ export async function startTunnel(options: TunnelOptions): Promise<Tunnel> {
   let { self, peers } = checkedMembers(options.self, options.members);
   let secrets = orThrow(await readTunnelSecrets(secretFile));
   await using stack = new AsyncDisposableStack();
-  stack.use(await lockDirectory(options));
+  await makeDirectory(directory, 0o700);
+  stack.use(await lockInstance(directory, log, signal));
   const socket = stack.use(await openExchangeSocket());
   let onExit = () => {};
   const device = stack.use(

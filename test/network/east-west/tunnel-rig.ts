@@ -125,7 +125,7 @@ export interface RunningMember {
   /** Waits until the link to `peer` is in this state, or has the problem with this code. */
   link(peer: string, wanted: string): Promise<TunnelLinkStatus>;
   /** Kills only the process, and leaves its data path. */
-  kill(): Promise<void>;
+  kill(signal?: "KILL" | "TERM"): Promise<void>;
 }
 
 export async function launchMember(
@@ -178,9 +178,9 @@ export async function launchMember(
           links.find((link) => link.peer === peer && [link.state, link.problem?.code].includes(wanted)) ??
           null,
       ),
-    async kill() {
+    async kill(signal = "KILL") {
       // nsenter forks to enter the PID namespace, and exits with its child.
-      await shell(`kill -KILL $(cat /proc/${child.pid}/task/${child.pid}/children)`);
+      await shell(`kill -${signal} $(cat /proc/${child.pid}/task/${child.pid}/children)`);
       await child.exited;
     },
   };

@@ -91,12 +91,12 @@ export const certificateMounts = ({ certificates }: Plan): readonly object[] =>
 export const certificateVolumes = ({ plan, placement }: PodOptions): readonly object[] =>
   plan.certificates === undefined ? [] : [secretVolume("certificates", placement.secrets.certificates)];
 
-/** Longer than the entrypoint waits for the lock of a previous pod. */
-const TUNNEL_START_MAX_S = 720;
+const TUNNEL_START_MAX_S = 120;
 
 /**
  * The tunnel is a sidecar, so the other containers start once the overlay address exists, and can use it until they
- * have stopped. It has no readiness probe: a lost link must not remove the pod from a Service.
+ * have stopped. It has no readiness probe: a lost link must not remove the pod from a Service. It does not wait for a
+ * previous pod's lock on the volume, because its start is what disconnects that pod.
  */
 export function buildTunnelSidecar(of: PodOptions, member: string, env: readonly object[] = []): object {
   const directory = `${INSTALL_PATHS.state}/east-west/${of.plan.name}`;
@@ -107,7 +107,7 @@ export function buildTunnelSidecar(of: PodOptions, member: string, env: readonly
       name: "tunnel",
       role: "tunnel",
       args: ["eastwest", "run", ...args],
-      settings: containerSettings("network", directory),
+      settings: containerSettings("network"),
       env,
       mounts: [readOnlyMount("east-west"), TUN_MOUNT],
     }),

@@ -73,7 +73,7 @@ function addressProblem(plan: Plan, site: string, service: KubernetesObject): Co
   if (addresses.includes(canonicalAddress(endpoint.host))) return null;
   return falseCondition(
     addresses.length === 0 ? "HostNameOnly" : "OtherAddress",
-    `the plan's endpoint is ${endpoint.host}, but ${name} has ${addresses.length === 0 ? "only the host name" : "the address"} ${host}: ${remedy}`,
+    `the plan's endpoint is ${hostPort(endpoint.host, endpoint.port)}, but ${name} has ${addresses.length === 0 ? "only the host name" : "the address"} ${host}: ${remedy}`,
   );
 }
 

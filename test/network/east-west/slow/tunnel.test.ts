@@ -92,6 +92,23 @@ if (await inTunnelNamespaces(import.meta.url)) {
     assert.deepEqual([await reaches(fresh, A), await reaches(clone, A)], [false, true]);
   });
 
+  test("a successor on the same volume disconnects an instance that keeps running", async () => {
+    await setRouterRules({});
+    await using a = await startHost();
+    await using old = await startHost();
+    await using successor = await startHost();
+    const members = [memberOn(a, "a", A), { name: "c", address: C, endpoint: null }];
+    await launchMember(a, "a", members);
+    const atOld = await launchMember(old, "c", members);
+    await atOld.link("a", "up");
+
+    const atSuccessor = await launchMember(successor, "c", members, { directory: old.volume });
+    await until("the successor is connected", WAIT_MS, () => reaches(successor, A));
+    assert.equal(await reaches(old, A), false);
+    await atOld.kill("TERM");
+    await atSuccessor.link("a", "up");
+  });
+
   test("each broken link names its cause, and recovers without a restart", async () => {
     await using a = await startHost();
     await using b = await startHost();

@@ -2,6 +2,7 @@
 // only the plan's Service.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { OVERLAP_MS } from "../../../../src/verify/sites/kubernetes/cloud/node-faults.ts";
 import {
   deleteCluster,
   forceDeletePod,
@@ -24,8 +25,9 @@ test("the Service follows a failover while no API server responds", (t) =>
 
 test("nothing is lost when the primary's node is replaced, or its pod is force-deleted but keeps running", (t) =>
   drillOnClusters("east-west", t, async (drill) => {
+    // The clients must not have to wait until the old pod stops.
     for (const fault of [replaceNode, forceDeletePod]) {
-      const { recoveryTimeMs } = await drill(fault);
-      assert.notEqual(recoveryTimeMs.worst, null, `${fault.kind}: the clients did not recover`);
+      const { worst } = (await drill(fault)).recoveryTimeMs;
+      assert.ok(worst !== null && worst < OVERLAP_MS, `${fault.kind}: recovered after ${worst} ms`);
     }
   }));

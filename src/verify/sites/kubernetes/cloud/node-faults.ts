@@ -11,7 +11,7 @@ import { addToPool, pooledNodes, removeFromPool } from "./node-pool.ts";
 
 const POLL_MS = 2_000;
 /** How long a force-deleted pod runs beside its successor. */
-const OVERLAP_MS = 15_000;
+export const OVERLAP_MS = 15_000;
 
 interface SitePod {
   readonly metadata: { readonly name: string; readonly namespace: string; readonly uid: string };
