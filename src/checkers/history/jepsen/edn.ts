@@ -118,11 +118,11 @@ export function ednReader({ json = false }: { readonly json?: boolean } = {}): E
   };
   /**
    * Returns the end of the token at `from`. In a character literal such as \(, the first character always belongs to
-   * the token.
+   * the token, unless it is a line break, at which a chunk may end.
    */
   const tokenEnd = (from: number): number => {
     let end = from;
-    if (text.charCodeAt(from) === BACKSLASH) end += 2;
+    if (text.charCodeAt(from) === BACKSLASH && text.charCodeAt(from + 1) !== NEWLINE) end += 2;
     while (end < text.length && !isDelimiter(text.charCodeAt(end))) end += 1;
     return Math.min(end, text.length);
   };

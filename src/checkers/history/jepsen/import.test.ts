@@ -15,6 +15,14 @@ function readEdn(text: string): unknown {
   return reader.next()?.value;
 }
 
+test("a backslash at the end of a line does not consume the line break", () => {
+  const reader = ednReader();
+  reader.add("\\\n:next");
+  reader.end();
+  reader.next();
+  assert.deepEqual(reader.next(), { value: "next", line: 2 });
+});
+
 test("a cas-register history is imported from one map per line or from one vector", () => {
   const lines = [
     "{:type :invoke, :f :write, :value 3, :process 0, :time 10, :index 0}",
