@@ -98,6 +98,14 @@ rules:
     verbs:
       - get
   - apiGroups:
+      - rbac.authorization.k8s.io
+    resources:
+      - clusterroles
+    resourceNames:
+      - outlast-edit
+    verbs:
+      - get
+  - apiGroups:
       - ""
     resources:
       - nodes
@@ -281,51 +289,3 @@ spec:
             capabilities:
               drop:
                 - ALL
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: outlast-view
-  labels:
-    app.kubernetes.io/name: outlast
-    rbac.authorization.k8s.io/aggregate-to-view: "true"
-rules:
-  - apiGroups:
-      - outlast.dev
-    resources:
-      - recoveryplans
-      - switchoverrequests
-      - backuprequests
-      - restorerequests
-      - restartrequests
-    verbs:
-      - get
-      - list
-      - watch
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: outlast-edit
-  labels:
-    app.kubernetes.io/name: outlast
-    rbac.authorization.k8s.io/aggregate-to-edit: "true"
-    rbac.authorization.k8s.io/aggregate-to-admin: "true"
-rules:
-  - apiGroups:
-      - outlast.dev
-    resources:
-      - recoveryplans
-      - switchoverrequests
-      - backuprequests
-      - restorerequests
-      - restartrequests
-    verbs:
-      - get
-      - list
-      - watch
-      - create
-      - update
-      - patch
-      - delete
-      - deletecollection

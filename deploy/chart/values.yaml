@@ -15,11 +15,11 @@ siteNamespace: outlast-sites
 # Create that namespace. Uninstalling the chart keeps it, because it holds the sites' data.
 createSiteNamespace: true
 
-# Permissions that the plans of all namespaces have.
+# With selfService: permissions that the plans of all namespaces have.
 allow: []
 
-# Add plans and requests to the default roles view, edit and admin.
-aggregateRoles: true
+# Add plans and requests to the roles view, edit and admin, and require permissions for settings that reach beyond a team.
+selfService: false
 
 # The size of a site's volume, unless its plan sets one. If empty, 10Gi.
 storage: ""

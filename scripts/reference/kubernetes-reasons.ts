@@ -42,10 +42,7 @@ const PERMITTED: ConditionReasons = {
   introduction: "Whether the plan has the permissions that its settings need.",
   rows: [
     ["Permitted", "The plan needs no permission, or has all that it needs"],
-    [
-      "Exempt",
-      "The plan was on the host network under an operator that required no permission, and keeps running",
-    ],
+    ["Unrestricted", "Self-service is not installed, so the plan needs no permission"],
     ["NotPermitted", "The message names the settings, and the command that an administrator must run"],
   ],
 };

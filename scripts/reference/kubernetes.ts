@@ -172,7 +172,7 @@ const ruleTable = (rules: readonly RbacRule[]): string =>
 
 const permissions = (): string[] => [
   "## RBAC",
-  "The ClusterRoles `outlast-view` and `outlast-edit` cover plans and requests, and are aggregated into `view`, `edit` and `admin`. Never let a team write a status, or give it rights in the site namespace. Site pods have no API credentials.",
+  "`deploy/self-service.yaml` has the ClusterRoles `outlast-view` and `outlast-edit`. They cover plans and requests, and are aggregated into `view`, `edit` and `admin`. Never let a team write a status, or give it rights in the site namespace. Site pods have no API credentials.",
   "`deploy/operator.yaml` grants the operator these in all namespaces:",
   ruleTable(RBAC_GROUPS.flat()),
   "`deploy/site-namespace.yaml` adds this in all namespaces:",
@@ -187,7 +187,8 @@ const permissions = (): string[] => [
 
 const planPermissions = (): string[] => [
   "## Settings that need a permission",
-  `An administrator grants these to one namespace with its annotation ${code(ALLOW_ANNOTATION)}, or to all with the operator's \`--allow\`. Both take a comma-separated list. Without a permission, the operator leaves the plan's running pods unchanged.`,
+  "The operator requires these permissions while the ClusterRole `outlast-edit` exists, which `deploy/self-service.yaml` and the Helm value `selfService` create. Without it, whoever may write a plan may use every setting, so grant that only to administrators. A refused plan stays refused if the role is removed. Remove the role before you roll back to an operator that checks no permissions.",
+  `An administrator grants them to one namespace with its annotation ${code(ALLOW_ANNOTATION)}, or to all with the operator's \`--allow\`. Both take a comma-separated list. Without a permission, the operator leaves the plan's running pods unchanged.`,
   table(
     ["Permission", "Required by"],
     Object.entries(PLAN_PERMISSIONS).map(([name, settings]) => [code(name), settings]),

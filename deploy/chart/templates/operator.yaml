@@ -91,6 +91,14 @@ rules:
     verbs:
       - get
   - apiGroups:
+      - rbac.authorization.k8s.io
+    resources:
+      - clusterroles
+    resourceNames:
+      - outlast-edit
+    verbs:
+      - get
+  - apiGroups:
       - ""
     resources:
       - nodes

@@ -32,6 +32,7 @@ const RESOURCES = {
   Deployment: "/apis/apps/v1 deployments",
   DaemonSet: "/apis/apps/v1 daemonsets",
   PodDisruptionBudget: "/apis/policy/v1 poddisruptionbudgets",
+  ClusterRole: "/apis/rbac.authorization.k8s.io/v1 clusterroles",
   Namespace: "/api/v1 namespaces",
   Secret: "/api/v1 secrets",
   ConfigMap: "/api/v1 configmaps",

@@ -111,7 +111,8 @@ export async function startFakeApiServer(): Promise<FakeApiServer> {
     if (name !== undefined) {
       const found = all.get(path);
       const isThere = found !== undefined && part === undefined;
-      return say(isThere ? { status: 200, body: found } : { status: 404, body: { message: "not found" } });
+      const absent = { message: "not found", reason: "NotFound", details: { name } };
+      return say(isThere ? { status: 200, body: found } : { status: 404, body: absent });
     }
     if (no !== undefined) return say(no);
     const items = [...all].filter(([key, one]) => key.startsWith(`${collection}/`) && fits(one, selector));

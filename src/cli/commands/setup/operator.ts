@@ -41,7 +41,11 @@ export function build(): Command {
       "namespace for the pods of plans with spec.eastWest",
       SITE_NAMESPACE,
     )
-    .option("--allow <permissions>", `permit these in every namespace: ${PERMISSIONS}`, parsePermissions)
+    .option(
+      "--allow <permissions>",
+      `with self-service, permit these in every namespace: ${PERMISSIONS}`,
+      parsePermissions,
+    )
     .option(
       "--storage <size>",
       "volume size for a site's data, unless the plan has the annotation outlast.dev/storage",

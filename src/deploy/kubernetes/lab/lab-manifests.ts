@@ -18,7 +18,6 @@ import { INSTALL_PATHS, installedDataDirectory } from "../../systemd/layout.ts";
 import type { KubernetesObject } from "../kubernetes-object.ts";
 import { allCrds } from "../manifests/deploy-files.ts";
 import { defaultOperatorManifests, OPERATOR_NAMESPACE } from "../manifests/operator-manifests.ts";
-import { PLAN_PERMISSIONS } from "../teams/permissions.ts";
 import { SITE_NAMESPACE, type SitePlacement, sitePlacement, teamSecretNames } from "../teams/placement.ts";
 
 /** The size that the claim requests. The site's disk determines the real capacity. */
@@ -97,7 +96,7 @@ function operatorOf(site: string, hasCertificates: boolean, { image, version }: 
   const pod = (deployment?.["spec"] as { template: { spec: OperatorPod } } | undefined)?.template.spec;
   const container = pod?.containers[0];
   if (pod === undefined || container === undefined) throw new RangeError("the operator has no container");
-  container.command.push(`--site=${site}`, `--allow=${Object.keys(PLAN_PERMISSIONS).join(",")}`);
+  container.command.push(`--site=${site}`);
   if (hasCertificates) {
     const name = "lab-certificates";
     const mountPath = join(INSTALL_PATHS.configuration, "certificates");

@@ -23,3 +23,16 @@ test("deploy/operator.yaml alone lets the operator neither read secrets nor dele
     [],
   );
 });
+
+test("only deploy/self-service.yaml and the chart's selfService give teams a role for plans", () => {
+  const files = deployFiles(version);
+  const granting = Object.entries(files).filter(([, text]) =>
+    text.split("\n---\n").some((object) => /aggregate-to-edit/.test(object) && /recoveryplans/.test(object)),
+  );
+  assert.deepEqual(
+    granting.map(([path]) => path),
+    ["deploy/self-service.yaml", "deploy/chart/templates/team-roles.yaml"],
+  );
+  assert.match(files["deploy/chart/templates/team-roles.yaml"] ?? "", /^\{\{- if \.Values\.selfService /);
+  assert.match(files["deploy/chart/values.yaml"] ?? "", /^selfService: false$/m);
+});

@@ -6,7 +6,7 @@ import { SITE_NAMESPACE } from "../teams/placement.ts";
 import { recoveryPlanCrd } from "./crd.ts";
 import { helmChartFiles } from "./helm-chart.ts";
 import { OPERATOR_NAMESPACE, plainOperatorManifests, siteNamespaceManifests } from "./operator-manifests.ts";
-import { requestCrds } from "./request-crds.ts";
+import { aggregatedRoles, requestCrds } from "./request-crds.ts";
 import { toYaml } from "./yaml-files.ts";
 
 /** The contents of deploy/crd.yaml. */
@@ -22,6 +22,7 @@ export function deployFiles(version: string): Readonly<Record<string, string>> {
     "deploy/crd.yaml": toYaml(allCrds()),
     "deploy/operator.yaml": toYaml(plainOperatorManifests(version)),
     "deploy/site-namespace.yaml": toYaml(siteNamespaceManifests(SITE_NAMESPACE, OPERATOR_NAMESPACE)),
+    "deploy/self-service.yaml": toYaml(aggregatedRoles()),
     "deploy/cluster-set-crds.yaml": toYaml(clusterSetCrds()),
     "deploy/cluster-set.yaml": toYaml(clusterSetManifests(`outlast:${version}`)),
     ...Object.fromEntries(Object.entries(chart).map(([path, text]) => [`deploy/chart/${path}`, text])),

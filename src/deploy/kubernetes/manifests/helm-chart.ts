@@ -1,5 +1,5 @@
-// Generates the Helm chart from the objects of deploy/operator.yaml and deploy/site-namespace.yaml. Pure. With its
-// default values, the chart renders the same objects.
+// Generates the Helm chart from the objects of the plain manifests. Pure. With its default values, the chart renders
+// those of deploy/operator.yaml and deploy/site-namespace.yaml.
 import { stringify } from "yaml";
 import { PLAN_PERMISSIONS } from "../teams/permissions.ts";
 import { SITE_NAMESPACE } from "../teams/placement.ts";
@@ -52,13 +52,17 @@ export const chartValues = (version: string): Readonly<Record<string, ChartValue
     { type: "boolean" },
   ),
   allow: value(
-    "Permissions that the plans of all namespaces have.",
+    "With selfService: permissions that the plans of all namespaces have.",
     [],
     listOf({ enum: Object.keys(PLAN_PERMISSIONS) }),
   ),
-  aggregateRoles: value("Add plans and requests to the default roles view, edit and admin.", true, {
-    type: "boolean",
-  }),
+  selfService: value(
+    "Add plans and requests to the roles view, edit and admin, and require permissions for settings that reach beyond a team.",
+    false,
+    {
+      type: "boolean",
+    },
+  ),
   storage: value("The size of a site's volume, unless its plan sets one. If empty, 10Gi.", "", {
     type: "string",
     pattern: "^([0-9]+(\\.[0-9]+)?([KMGTPE]i|[kMGTPE])?)?$",
@@ -203,6 +207,6 @@ export function helmChartFiles(version: string): Readonly<Record<string, string>
       namespace,
     ]),
     "templates/site-permissions.yaml": onlyIf(".Values.siteNamespace", grants),
-    "templates/team-roles.yaml": onlyIf(".Values.aggregateRoles", aggregatedRoles()),
+    "templates/team-roles.yaml": onlyIf(".Values.selfService", aggregatedRoles()),
   };
 }

@@ -2,7 +2,6 @@
 import { FIELD_MANAGER } from "../kubernetes-object.ts";
 import { SITE_NAMESPACE } from "../teams/placement.ts";
 import { RBAC_GROUPS, type RbacRule, SITE_NAMESPACE_RBAC_RULES, TEAM_SECRET_RBAC_RULES } from "./rbac.ts";
-import { aggregatedRoles } from "./request-crds.ts";
 
 export interface OperatorManifestOptions {
   readonly image: string;
@@ -35,7 +34,12 @@ const LABELS = { "app.kubernetes.io/name": FIELD_MANAGER };
 const RBAC_GROUP = "rbac.authorization.k8s.io";
 
 const policyRules = (rules: readonly RbacRule[]): readonly object[] =>
-  rules.map(({ group, resource, verbs }) => ({ apiGroups: [group], resources: [resource], verbs }));
+  rules.map(({ group, resource, name, verbs }) => ({
+    apiGroups: [group],
+    resources: [resource],
+    ...(name === undefined ? {} : { resourceNames: [name] }),
+    verbs,
+  }));
 
 /** Returns a role and its binding. They are cluster-wide unless `metadata` has a namespace. */
 function grantToOperator(
@@ -137,10 +141,9 @@ export const OPERATOR_NAMESPACE = "outlast-system";
 export const plainOperatorManifests = (version: string): readonly object[] => [
   { apiVersion: "v1", kind: "Namespace", metadata: { name: OPERATOR_NAMESPACE, labels: LABELS } },
   ...operatorManifests({ image: `outlast:${version}`, namespace: OPERATOR_NAMESPACE, more: [] }),
-  ...aggregatedRoles(),
 ];
 
-/** A complete installation except for the CRDs: deploy/operator.yaml and deploy/site-namespace.yaml. */
+/** An installation without the CRDs and self-service: deploy/operator.yaml and deploy/site-namespace.yaml. */
 export const defaultOperatorManifests = (version: string): readonly object[] => [
   ...plainOperatorManifests(version),
   ...siteNamespaceManifests(SITE_NAMESPACE, OPERATOR_NAMESPACE),

@@ -1,5 +1,6 @@
 // Lists the operator's RBAC permissions with their reasons, for the roles in deploy/ and the tables in
 // docs/reference/kubernetes.md.
+import { TEAM_ROLE } from "../teams/permissions.ts";
 import { REQUEST_KIND_NAMES, requestPlural } from "../teams/requests/request-kinds.ts";
 import { CRD_GROUP, CRD_PLURAL } from "./crd.ts";
 
@@ -8,6 +9,8 @@ export interface RbacRule {
   readonly resource: string;
   readonly verbs: readonly string[];
   readonly why: string;
+  /** The only object that the rule covers. */
+  readonly name?: string;
 }
 
 const rule = (group: string, resource: string, verbs: readonly string[], why: string): RbacRule => ({
@@ -48,6 +51,15 @@ export const OPERATOR_RBAC_RULES: readonly RbacRule[] = [
   rule("", "pods", ["list", "watch"], "reports why the site's pod is not running"),
   rule("", "events", ["list"], "reports why a pod was rejected or cannot mount its volumes"),
   rule("", "namespaces", ["get"], "reads what an administrator permits in a plan's namespace"),
+  {
+    ...rule(
+      "rbac.authorization.k8s.io",
+      "clusterroles",
+      ["get"],
+      `checks whether \`${TEAM_ROLE}\` exists; it can read no other`,
+    ),
+    name: TEAM_ROLE,
+  },
   rule("", "nodes", ["list", "watch"], "finds the node that has the site's address"),
 ];
 

@@ -1,5 +1,6 @@
 // Defines the CRDs of the teams' requests, and the roles that give teams access to them and to their plans.
 import { z } from "zod";
+import { TEAM_ROLE } from "../teams/permissions.ts";
 import {
   REQUEST_KIND_NAMES,
   REQUEST_KINDS,
@@ -78,7 +79,10 @@ function requestCrd(kind: RequestKind): object {
 
 export const requestCrds = (): readonly object[] => REQUEST_KIND_NAMES.map(requestCrd);
 
-/** Adds Outlast's resources to Kubernetes' default roles. No role may write a status, which the operator trusts. */
+/**
+ * The contents of deploy/self-service.yaml, which adds Outlast's resources to Kubernetes' default roles. No role may
+ * write a status, which the operator trusts.
+ */
 export function aggregatedRoles(): readonly object[] {
   const role = (name: string, into: readonly string[], verbs: readonly string[]) => ({
     apiVersion: "rbac.authorization.k8s.io/v1",
@@ -97,10 +101,6 @@ export function aggregatedRoles(): readonly object[] {
   const read = ["get", "list", "watch"];
   return [
     role("outlast-view", ["view"], read),
-    role(
-      "outlast-edit",
-      ["edit", "admin"],
-      [...read, "create", "update", "patch", "delete", "deletecollection"],
-    ),
+    role(TEAM_ROLE, ["edit", "admin"], [...read, "create", "update", "patch", "delete", "deletecollection"]),
   ];
 }

@@ -9,6 +9,7 @@ import { apiErrorCondition } from "../api-errors.ts";
 import type { Informer } from "../informer.ts";
 import { FIELD_MANAGER, OPERATOR_LABELS } from "../kubernetes-object.ts";
 import { passScheduler } from "../traffic/pass-scheduler.ts";
+import { isConfirmedAbsent } from "./confirmed-absent.ts";
 import { PLAN_NAMESPACE_LABEL, planKeyOf } from "./placement.ts";
 
 export interface OrphanCollectorOptions {
@@ -50,9 +51,6 @@ const list = z.object({
   ),
 });
 
-/** A proxy or a missing CRD gives a 404 too. Only the API server's own answer names the object. */
-const notFound = z.object({ reason: z.literal("NotFound"), details: z.object({ name: z.string() }) });
-
 export function startOrphanCollector(options: OrphanCollectorOptions): OrphanCollector {
   const { api, clock, log, siteNamespace, plans } = options;
   const stop = new AbortController();
@@ -91,9 +89,8 @@ export function startOrphanCollector(options: OrphanCollectorOptions): OrphanCol
       if (plans.all.has(key)) continue;
       const [namespace = "", plan = ""] = key.split("/");
       // The cache may be stale, and stopping a database needs proof.
-      const { status, body } = await api.get(resourcePath("RecoveryPlan", namespace, plan), signal);
-      if (status === 404 && notFound.safeParse(body).data?.details.name === plan)
-        await deleteObjects(namespace, plan);
+      const response = await api.get(resourcePath("RecoveryPlan", namespace, plan), signal);
+      if (isConfirmedAbsent(response, plan)) await deleteObjects(namespace, plan);
     }
   }
 

@@ -1,50 +1,65 @@
-// Reads the plans' namespaces, which record what an administrator permits.
+// Reads what an administrator has decided: whether teams may write plans, and what each namespace is permitted.
 import type { Clock } from "../../../platform/runtime/clock.ts";
-import { type KubernetesClient, resourcePath } from "../api-client.ts";
+import { type KubernetesClient, type KubernetesResponse, resourcePath } from "../api-client.ts";
 import { apiErrorCondition } from "../api-errors.ts";
-import type { ConditionState, KubernetesObject, ObjectMetadata } from "../kubernetes-object.ts";
+import type { ConditionState, KubernetesObject } from "../kubernetes-object.ts";
+import { isConfirmedAbsent } from "./confirmed-absent.ts";
 import {
   ALLOW_ANNOTATION,
-  EXEMPT,
-  isExempt,
   type PlanPermission,
   permittedCondition,
   requiredPermissions,
+  TEAM_ROLE,
+  UNRESTRICTED,
+  wasRefused,
 } from "./permissions.ts";
 
 /** Returns the plan's `Permitted` condition. The plan may be applied only if its status is "True". */
 export type PermissionCheck = (resource: KubernetesObject, signal: AbortSignal) => Promise<ConditionState>;
 
-/** The plans of one namespace share a request, and a change takes effect within this time. */
+/** An administrator's change takes effect within this time. */
 const CACHE_MS = 2_000;
 
 export function permissionCheck(
-  api: KubernetesClient,
-  clock: Clock,
+  api: Pick<KubernetesClient, "get">,
+  clock: Pick<Clock, "nowMs">,
   granted: readonly PlanPermission[],
 ): PermissionCheck {
-  const cache = new Map<string, { readonly atMs: number; readonly metadata: ObjectMetadata }>();
+  const cache = new Map<string, { readonly atMs: number; readonly response: KubernetesResponse }>();
 
-  async function read(name: string, signal: AbortSignal): Promise<ObjectMetadata | ConditionState> {
+  /** Callers with the same path and `scope` share a response. */
+  async function read(path: string, scope: string, signal: AbortSignal): Promise<KubernetesResponse> {
     for (const [key, { atMs }] of cache) if (clock.nowMs() - atMs > CACHE_MS) cache.delete(key);
-    const cached = cache.get(name);
-    if (cached !== undefined) return cached.metadata;
-    const response = await api.get(resourcePath("Namespace", null, name), signal);
-    if (response.status !== 200) return apiErrorCondition(`Namespace ${name}`, response);
-    const { metadata } = response.body as KubernetesObject;
-    cache.set(name, { atMs: clock.nowMs(), metadata });
-    return metadata;
+    const cached = cache.get(`${path} ${scope}`);
+    if (cached !== undefined) return cached.response;
+    const response = await api.get(path, signal);
+    cache.set(`${path} ${scope}`, { atMs: clock.nowMs(), response });
+    return response;
   }
 
   return async (resource, signal) => {
-    if (isExempt(resource)) return EXEMPT;
-    const { namespace = "default" } = resource.metadata;
+    const { namespace = "default", uid, resourceVersion } = resource.metadata;
     const required = requiredPermissions(resource);
     const everywhere = permittedCondition(required, { namespace, granted, annotation: "" });
     if (everywhere.status === "True") return everywhere;
-    const found = await read(namespace, signal);
-    if ("reason" in found) return found;
-    const annotation = found.annotations?.[ALLOW_ANNOTATION] ?? "";
+    // Otherwise removing the teams' role would start every plan that has been refused.
+    const staysRefused = wasRefused(resource);
+    if (!staysRefused) {
+      // The role is read after this version of the plan was written, so its absence shows that no team wrote it.
+      const role = await read(
+        resourcePath("ClusterRole", null, TEAM_ROLE),
+        `${uid} ${resourceVersion}`,
+        signal,
+      );
+      if (isConfirmedAbsent(role, TEAM_ROLE)) return UNRESTRICTED;
+      if (role.status !== 200) return apiErrorCondition(`ClusterRole ${TEAM_ROLE}`, role);
+    }
+    const found = await read(resourcePath("Namespace", null, namespace), "", signal);
+    if (found.status !== 200) {
+      const problem = apiErrorCondition(`Namespace ${namespace}`, found);
+      return staysRefused ? { ...problem, reason: everywhere.reason } : problem;
+    }
+    const annotation = (found.body as KubernetesObject).metadata.annotations?.[ALLOW_ANNOTATION] ?? "";
     return permittedCondition(required, { namespace, granted, annotation });
   };
 }

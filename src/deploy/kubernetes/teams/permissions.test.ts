@@ -1,14 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { KubernetesObject } from "../kubernetes-object.ts";
-import { isExempt, permittedCondition, requiredPermissions } from "./permissions.ts";
+import { permittedCondition, requiredPermissions } from "./permissions.ts";
 
-const resource = (spec: object, status?: object): KubernetesObject => ({
+const resource = (spec: object): KubernetesObject => ({
   apiVersion: "outlast.dev/v1alpha1",
   kind: "RecoveryPlan",
   metadata: { name: "shop", namespace: "team" },
   spec,
-  status,
 });
 const eastWest = { tunnel: "wireguard" };
 const needs = (spec: object) =>
@@ -51,16 +50,4 @@ test("the remedy keeps the namespace's other permissions, and names a misspelt o
     message,
     /allows hostNetwork, which is not a permission.*namespace team outlast.dev\/allow=hooks,host-network$/,
   );
-});
-
-test("only a plan that an earlier operator reported on is exempt, and it stays so", () => {
-  const reported = (...conditions: object[]) => ({ conditions });
-  assert.ok(isExempt(resource({}, reported({ type: "Applied", reason: "Runs" }))));
-  assert.ok(isExempt(resource({}, reported({ type: "Permitted", reason: "Exempt" }))));
-  assert.ok(!isExempt(resource({})));
-  assert.ok(
-    !isExempt(resource({}, reported({ type: "Applied" }, { type: "Permitted", reason: "NotPermitted" }))),
-  );
-  assert.ok(!isExempt(resource({}, reported({ type: "Permitted", reason: "Permitted" }))));
-  assert.ok(!isExempt(resource({ eastWest }, reported({ type: "Permitted", reason: "Exempt" }))));
 });

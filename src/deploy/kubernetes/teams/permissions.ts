@@ -8,6 +8,9 @@ import { usesPodNetwork } from "./placement.ts";
 /** On a Namespace, which a team cannot edit: permissions, separated by commas. */
 export const ALLOW_ANNOTATION = "outlast.dev/allow";
 
+/** The ClusterRole that lets teams write plans. Permissions are enforced while it exists, so it cannot be had without them. */
+export const TEAM_ROLE = "outlast-edit";
+
 export const PLAN_PERMISSIONS = {
   "host-network":
     "A plan without `spec.eastWest`. Its pod is privileged and uses the node's network, so such a plan needs no other permission",
@@ -54,23 +57,18 @@ export const requiredPermissions = (resource: KubernetesObject): readonly Requir
     ? [...restrictedSettings(resource["spec"], "spec")]
     : [{ permission: "host-network", setting: "a plan without spec.eastWest" }];
 
-/**
- * Whether the plan was on the host network before the operator required a permission for that. The evidence is the
- * plan's status, which a team cannot write: every operator that checks permissions writes the condition `Permitted`.
- */
-export function isExempt(resource: KubernetesObject): boolean {
+/** Reads the plan's status, which a team cannot write. */
+export function wasRefused(resource: KubernetesObject): boolean {
   const { conditions = [] } = (resource["status"] ?? {}) as {
     readonly conditions?: readonly { readonly type?: string; readonly reason?: string }[];
   };
-  const permitted = conditions.find(({ type }) => type === "Permitted");
-  const isEarlier = permitted === undefined ? conditions.length > 0 : permitted.reason === "Exempt";
-  return isEarlier && !usesPodNetwork(resource);
+  return conditions.some(({ type, reason }) => type === "Permitted" && reason === "NotPermitted");
 }
 
-export const EXEMPT: ConditionState = {
+export const UNRESTRICTED: ConditionState = {
   status: "True",
-  reason: "Exempt",
-  message: "the plan was on the host network before that needed a permission",
+  reason: "Unrestricted",
+  message: "self-service for teams is not installed, so whoever may create a plan may use every setting",
 };
 
 /** `granted` has the operator's --allow. `annotation` is that of the plan's namespace. */

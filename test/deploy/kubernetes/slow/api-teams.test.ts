@@ -67,6 +67,7 @@ before(async () => {
   await kubectl(["apply", "--server-side", "-f", "deploy/crd.yaml"]);
   await kubectl(["wait", "--for=condition=Established", "crd", "--all", "--timeout=30s"]);
   await kubectl(["apply", "-f", "deploy/operator.yaml", "-f", "deploy/site-namespace.yaml"]);
+  await kubectl(["apply", "-f", "deploy/self-service.yaml"]);
   await kubectl(["create", "namespace", "shop"]);
   await kubectl(["label", "namespace", "shop", "pod-security.kubernetes.io/enforce=restricted"]);
   await kubectl([
@@ -174,29 +175,19 @@ test("a restore becomes a Job whose pod the restricted level admits, and a reque
   assert.match(patch.stderr, /cannot be changed/);
 });
 
-test("a host-network plan that an earlier operator reported on needs no permission", async () => {
+test("without self-service, an administrator's plan needs no permission and a team can write none", async () => {
   await kubectl(["annotate", "namespace", "shop", "outlast.dev/allow-"]);
-  const conditions = [
-    {
-      type: "Applied",
-      status: "True",
-      reason: "Runs",
-      message: "",
-      lastTransitionTime: "2026-01-01T00:00:00Z",
-    },
-  ];
-  const patch = [
-    "patch",
-    "rplan/host",
-    "--subresource=status",
-    "--type=merge",
-    `--patch=${JSON.stringify({ status: { conditions } })}`,
-  ];
+  const patch = ["patch", "rplan/host", "--subresource=status", "--type=merge", '--patch={"status":{}}'];
   assert.match((await cluster.kubectl([...TEAM, ...patch])).stderr, /Forbidden/);
-  await kubectl(["--namespace=shop", ...patch]);
-  await using _operator = startOperator(connection, { allow: [] });
-  await waitForReason("host", "Permitted", /^Exempt /);
-  await waitForReason("host", "Applied", /^PodRejected /);
+  await kubectl(["delete", "-f", "deploy/self-service.yaml"]);
+  {
+    await using _operator = startOperator(connection, { allow: [] });
+    const reason = '{.status.conditions[?(@.type=="Permitted")].reason}';
+    await waitFor(["--namespace=shop", "rplan/host"], reason, /^Unrestricted$/);
+    assert.match((await cluster.kubectl([...TEAM, "delete", "rplan/host"])).stderr, /Forbidden/);
+  }
+  await kubectl(["annotate", "namespace", "shop", "outlast.dev/allow=host-network"]);
+  await kubectl(["apply", "-f", "deploy/self-service.yaml"]);
 });
 
 test("kubectl outlast shows a plan, and follows a request to its result", async ({ signal }) => {

@@ -59,6 +59,7 @@ const EVERY_VALUE = [
   "imagePullSecrets[0].name=registry",
   "site=no",
   "siteNamespace=databases",
+  "selfService=true",
   "allow={hooks,scheduling}",
   "storage=100Gi",
   "storageClass=fast",
@@ -97,6 +98,7 @@ test("the values become options that the operator accepts", async () => {
     "--storage-class=fast",
     "--namespace=shop",
   ]);
+  assert.ok(objects.has("ClusterRole/outlast-edit"));
   assert.ok(!("runAsUser" in pod.securityContext));
   assert.equal(objects.get("Role/outlast-operator-sites")?.metadata.namespace, "databases");
   assert.doesNotMatch(await helmOk("template", ...RELEASE, "--set=siteNamespace="), /secrets|pods\/exec/);
