@@ -85,7 +85,8 @@ function buildContainers(options: RestoreJobOptions): object {
     // Kubernetes expands $(NAME) in arguments, and reduces $$ to $.
     args: args.map((word) => word.replaceAll("$", () => "$$")),
     env: [{ name: "OUTLAST_CACHE", value: `${VOLUME}/cache` }, ...env],
-    resources: { requests: { cpu: "250m", memory: "512Mi" } },
+    // A quota may require limits.
+    resources: options.plan.kubernetes?.resources?.backup ?? { requests: { cpu: "250m", memory: "512Mi" } },
     terminationMessagePolicy: "FallbackToLogsOnError",
     securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } },
     volumeMounts: [{ name: "data", mountPath: VOLUME }, ...mounts],
@@ -150,7 +151,14 @@ export function buildRestoreObjects(options: RestoreJobOptions): readonly Kubern
       spec: {
         backoffLimit: 0,
         activeDeadlineSeconds: DEADLINE_S,
-        template: { metadata: { labels }, spec: pod },
+        // A service mesh's sidecar would keep the Job from completing, and cut its init container off the network.
+        template: {
+          metadata: {
+            labels: { ...labels, "sidecar.istio.io/inject": "false" },
+            annotations: { "linkerd.io/inject": "disabled" },
+          },
+          spec: pod,
+        },
       },
     },
   ];

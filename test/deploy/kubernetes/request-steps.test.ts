@@ -1,0 +1,159 @@
+// Takes single steps of each kind of request against a stub of the API server.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { parse } from "yaml";
+import type { KubernetesClient } from "../../../src/deploy/kubernetes/api-client.ts";
+import type { KubernetesObject } from "../../../src/deploy/kubernetes/kubernetes-object.ts";
+import { SITE_NAMESPACE, sitePlacement } from "../../../src/deploy/kubernetes/teams/placement.ts";
+import { stepBackup, stepSwitchover } from "../../../src/deploy/kubernetes/teams/requests/pod-command.ts";
+import type { RequestProgress } from "../../../src/deploy/kubernetes/teams/requests/request-status.ts";
+import { stepRestart } from "../../../src/deploy/kubernetes/teams/requests/restart.ts";
+import { stepRestore } from "../../../src/deploy/kubernetes/teams/requests/restore.ts";
+import { parseArguments } from "../../cli/parse.ts";
+
+const example = parse(readFileSync("examples/east-west.yaml", "utf8")) as KubernetesObject & { spec: object };
+const LIMITS = { limits: { cpu: "2", memory: "4Gi" } };
+const plan = {
+  ...example,
+  metadata: { name: "ledger", namespace: "shop", generation: 1 },
+  spec: {
+    ...example.spec,
+    backup: {
+      source: "postgres://backup@ledger.example.test/postgres",
+      repository: "sftp:b@backup.example.test:/r",
+      passwordFile: "/etc/outlast/password",
+    },
+    kubernetes: { resources: { backup: LIMITS } },
+  },
+  status: { observedGeneration: 1, conditions: [{ type: "Applied", status: "True", reason: "Runs" }] },
+};
+const names = [{ name: "agent" }, { name: "backup" }];
+const pod = {
+  metadata: { name: "pod-0", uid: "pod" },
+  spec: { containers: names },
+  status: {
+    conditions: [{ type: "Ready", status: "True" }],
+    containerStatuses: names.map((each) => ({ ...each, state: { running: {} } })),
+  },
+};
+const running = (reason: string, podUid = "pod") => ({
+  phase: "Running" as const,
+  reason,
+  message: "",
+  podUid,
+});
+const summary = ({ phase, reason }: RequestProgress) => `${phase} ${reason}`;
+
+function taskOf<Spec>(
+  spec: Spec,
+  state: RequestProgress | null,
+  { stdout = "", job = null as object | null } = {},
+) {
+  const executed: (readonly string[])[] = [];
+  const created: KubernetesObject[] = [];
+  const respond = async (body: object | null) => ({
+    status: body === null ? 404 : 200,
+    body,
+    retryAfterMs: null,
+  });
+  const api: Pick<KubernetesClient, "get" | "exec" | "create"> = {
+    get(path) {
+      if (path.includes("/jobs/")) return respond(job);
+      return respond(
+        path.includes("/pods?") ? { items: [] } : path.includes("/pods/") ? pod : { metadata: {} },
+      );
+    },
+    async exec(_target, argv) {
+      executed.push(argv);
+      return { stdout, stderr: "", failure: null };
+    },
+    create(object) {
+      created.push(object);
+      return respond(object);
+    },
+  };
+  return {
+    api: api as KubernetesClient,
+    image: "outlast",
+    storage: { size: "1Gi", className: null },
+    queryWorkload: async () => ({
+      status: "Unknown" as const,
+      reason: "NotKnown",
+      message: "no agent responds",
+    }),
+    request: { apiVersion: "", kind: "", metadata: { name: "first", namespace: "shop", uid: "request" } },
+    spec: { plan: "ledger", ...spec },
+    running: state,
+    isLate: false,
+    runningMs: 0,
+    plan,
+    placement: sitePlacement(plan, SITE_NAMESPACE),
+    signal: new AbortController().signal,
+    executed,
+    created,
+  };
+}
+
+test("a command starts only from the stored reason Starting, with options that outlast accepts", async () => {
+  const pending = taskOf({}, null);
+  assert.equal(summary(await stepSwitchover(pending)), "Running Starting");
+  assert.deepEqual(pending.executed, []);
+  const spec = { to: "london", reason: "--at now", name: "before" };
+  const started = taskOf(spec, running("Starting"), { stdout: "running\n" });
+  await stepSwitchover(started);
+  await stepBackup(started);
+  for (const argv of started.executed)
+    await parseArguments([...argv.slice(argv.indexOf("outlast") + 1), "--file=plan.yaml"]);
+  const later = taskOf({}, running("Running"), { stdout: "absent\n" });
+  assert.equal(summary(await stepBackup(later)), "Unknown Interrupted");
+  assert.equal(later.executed[0]?.at(-1), "report");
+});
+
+test("a command has succeeded only if it exited with 0 in the pod in which it was started", async () => {
+  for (const [stdout, podUid, expected] of [
+    ["exited 0\n", "pod", "Succeeded Succeeded"],
+    ["exited 0\n", "earlier", "Unknown Interrupted"],
+    ["exited 4\n", "pod", "Failed CommandFailed"],
+    ["exited 124\n", "pod", "Unknown Interrupted"],
+    ["killed\n", "pod", "Unknown Interrupted"],
+  ] as const)
+    assert.equal(summary(await stepBackup(taskOf({}, running("Running", podUid), { stdout }))), expected);
+});
+
+test("a restart neither begins nor succeeds while the workload's health is unknown, unless it is forced", async () => {
+  const recovering = running("Recovering", "earlier");
+  assert.equal(summary(await stepRestart(taskOf({}, null))), "Pending NotHealthy");
+  assert.equal(summary(await stepRestart(taskOf({}, recovering))), "Running Recovering");
+  assert.equal(summary(await stepRestart(taskOf({ force: true }, null))), "Running Stopping");
+  assert.equal(summary(await stepRestart(taskOf({ force: true }, recovering))), "Succeeded Succeeded");
+});
+
+test("a restore's pod has the plan's resources for backups, and no service mesh's sidecar", async () => {
+  const task = taskOf({}, running("Starting"));
+  await stepRestore(task);
+  assert.partialDeepStrictEqual(task.created[1]?.["spec"], {
+    template: {
+      metadata: {
+        labels: { "sidecar.istio.io/inject": "false" },
+        annotations: { "linkerd.io/inject": "disabled" },
+      },
+      spec: { containers: [{ resources: LIMITS }] },
+    },
+  });
+});
+
+test("a restore ends with its Job, and a deleted Job is not created again", async () => {
+  const jobWith = (type: string) => ({
+    metadata: { name: "job" },
+    status: { conditions: [{ type, status: "True" }] },
+  });
+  const rows = { database: "shop", user: "app", passwordSecret: { name: "app", key: "password" } };
+  for (const [spec, job, expected] of [
+    [{}, jobWith("Complete"), "Succeeded Succeeded"],
+    [{}, jobWith("Failed"), "Failed CommandFailed"],
+    [{ rows }, jobWith("Failed"), "Unknown Interrupted"],
+    [{}, null, "Unknown Interrupted"],
+  ] as const)
+    assert.equal(summary(await stepRestore(taskOf(spec, running("Running"), { job }))), expected);
+});
