@@ -24,6 +24,10 @@ const APPLIED: ConditionReasons = {
     ["EndpointMissing", "No site has an endpoint, so only the endpoint's Service is created"],
     ["NetworkChanged", "`eastWest` was added to or removed from a plan that has data"],
     ["ClaimOfAnother", "The volume holds the data of another plan or site"],
+    [
+      "NamespaceRecreated",
+      "The volume belongs to an earlier namespace of the same name. After a restore of the cluster, an administrator runs the command in the message",
+    ],
     ["ClaimNotBound ClaimElsewhere ClaimLost", "The volume is unbound, is on another node, or is gone"],
     ["NoPodYet PodBegins", "The pod has not been created yet, or is starting"],
     ["PodRejected", "Pod Security admission, a quota or an admission policy rejects the pod"],

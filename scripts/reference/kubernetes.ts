@@ -208,11 +208,13 @@ const requests = (): string[] => [
   "```yaml\napiVersion: outlast.dev/v1alpha1\nkind: SwitchoverRequest\nmetadata: { generateName: shop-switchover- }\nspec: { plan: shop, to: frankfurt }\n```",
   [
     "- Each cluster in which a request is created carries it out, at most once. Create it in one cluster, and keep it out of Git.",
+    "- A request that is restored from a backup of the cluster looks new. The operator refuses those that Velero restores; exclude requests from the backups of other tools.",
     `- Requests of one kind for one plan run in order. One that has not started after ${START_DEADLINE_MS / 60_000} minutes fails.`,
     "- A finished request has the conditions `Finished` and `Succeeded`, for `kubectl wait`, and stays until it is deleted.",
     "- Deleting a request cancels a restore. A switchover, backup or restart that has started continues.",
     "- Only restores are available for a plan on the host network. Use `kubectl exec` in its pod for the others.",
     "- A restore runs as a Job in the plan's namespace, under the restricted Pod Security level. Whoever may request one can read the backups, and can use any Secret of the namespace as its password.",
+    "- The Job uses the plan's `spec.kubernetes.resources.backup`, and the pull secrets of the namespace's default service account. It gets no Istio or Linkerd sidecar.",
   ].join("\n"),
   ...Object.entries(REQUEST_KINDS).flatMap(([kind, { spec, description }]) => [
     `### ${kind}`,

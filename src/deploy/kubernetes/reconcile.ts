@@ -29,6 +29,7 @@ import { buildPlanResourceStatus, type PlanCondition } from "./plan-status.ts";
 import { parsePlanResource } from "./plan-cache.ts";
 import type { PlanMemory, PlanTurn, ReconcileContext } from "./plan-turn.ts";
 import { failingConnector } from "./relay/client.ts";
+import { checkClaimOwner } from "./teams/claim-owner.ts";
 import { sitePlacement } from "./teams/placement.ts";
 import { aggregateStatus } from "../../strategies/status.ts";
 
@@ -144,6 +145,7 @@ async function earlierSite(turn: PlanTurn): Promise<DeployedSite | null> {
     const isOwn = placement.namespace !== cluster.siteNamespace;
     if (isOwn && (await cluster.permitted({ ...resource, spec: {} }, turn.signal)).status !== "True")
       continue;
+    if ("reason" in (await checkClaimOwner(cluster.api, placement, turn.signal))) continue;
     const annotations =
       pods.get(`${placementKey(placement)}-0`)?.metadata.annotations ??
       withTemplate.safeParse(workload).data?.spec.template.metadata.annotations;

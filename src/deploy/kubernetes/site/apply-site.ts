@@ -8,6 +8,7 @@ import {
   OPERATOR_ANNOTATIONS,
 } from "../kubernetes-object.ts";
 import type { PlanTurn } from "../plan-turn.ts";
+import { checkClaimOwner } from "../teams/claim-owner.ts";
 import { type SitePlacement, sitePlacement } from "../teams/placement.ts";
 import { copySecrets } from "../teams/secret-copies.ts";
 import { findDeclaredSite, findLocalSite, networkChangedCondition, ownershipConflict } from "./admission.ts";
@@ -42,6 +43,20 @@ const keepsRunningCondition = (
   message: `${condition.message}. The pod of an earlier version of the plan keeps running until you remove it: kubectl delete statefulset ${name} --namespace ${namespace}`,
 });
 
+/** A team can label a StatefulSet of its own as a site, so only namespaces that may use the host network count. */
+async function workloadsOnNode(
+  { cluster, signal }: PlanTurn,
+  { placement, node }: SiteObjectsOptions,
+): Promise<readonly KubernetesObject[]> {
+  const found: KubernetesObject[] = [];
+  for (const workload of cluster.objectsIn(placement.namespace).workloads.values()) {
+    if (workload.metadata.annotations?.[OPERATOR_ANNOTATIONS.node] !== node) continue;
+    const { reason } = await cluster.permitted({ ...workload, spec: {}, status: {} }, signal);
+    if (reason !== "NotPermitted") found.push(workload);
+  }
+  return found;
+}
+
 /** Returns null if nothing that exists in the cluster forbids applying the site's objects. */
 async function findConflict(
   turn: PlanTurn,
@@ -66,7 +81,7 @@ async function findConflict(
     {
       claim: found.stored,
       workload: workloads.get(objectKey(workload)) ?? null,
-      workloads: workloads.values(),
+      workloads: await workloadsOnNode(turn, of),
     },
     { ...of, plan: of.plan.name },
     of.resource.metadata.namespace,
@@ -143,8 +158,11 @@ export async function applyLocalSite(turn: PlanTurn, plan: Plan): Promise<LocalS
     return { site: cluster.site, verdict, isApplied: false };
   }
   const { site, node } = here;
+  const owner = await checkClaimOwner(api, placement, signal);
+  if ("reason" in owner) return { site, verdict: owner, isApplied: false };
   const of = { plan, resource, site, placement, image, storage, version, node };
-  const objects = buildSiteObjects(of);
+  const built = buildSiteObjects(of);
+  const objects = { ...built, claim: { ...built.claim, metadata: { ...built.claim.metadata, ...owner } } };
   const endpoint = node === null ? buildEndpointService(of) : null;
   const refusal =
     (node === null

@@ -2,7 +2,12 @@
 //
 // A team writes the plan, but the operator runs it with rights that the team lacks. Every setting that could reach the
 // node, or the objects of another team, is therefore listed here.
-import { type ConditionState, falseCondition, type KubernetesObject } from "../kubernetes-object.ts";
+import {
+  type ConditionState,
+  falseCondition,
+  type KubernetesObject,
+  OPERATOR_ANNOTATIONS,
+} from "../kubernetes-object.ts";
 import { usesPodNetwork } from "./placement.ts";
 
 /** On a Namespace, which a team cannot edit: permissions, separated by commas. */
@@ -20,6 +25,7 @@ export const PLAN_PERMISSIONS = {
   "service-settings": "The `annotations` and `loadBalancerIP` of Services, under `spec.kubernetes`",
   "shared-objects":
     "`imagePullSecrets` and `geographyClaim`, which can name any such object in the site namespace",
+  "external-dns": "The annotation `outlast.dev/external-dns`, which can publish another team's DNS names",
 } as const;
 export type PlanPermission = keyof typeof PLAN_PERMISSIONS;
 
@@ -52,10 +58,15 @@ function* restrictedSettings(value: unknown, path: string): Generator<RequiredPe
 }
 
 /** Reads the resource as it was applied, so that an invalid plan has a verdict too. */
-export const requiredPermissions = (resource: KubernetesObject): readonly RequiredPermission[] =>
-  usesPodNetwork(resource)
-    ? [...restrictedSettings(resource["spec"], "spec")]
-    : [{ permission: "host-network", setting: "a plan without spec.eastWest" }];
+export function requiredPermissions(resource: KubernetesObject): readonly RequiredPermission[] {
+  if (!usesPodNetwork(resource))
+    return [{ permission: "host-network", setting: "a plan without spec.eastWest" }];
+  const required = [...restrictedSettings(resource["spec"], "spec")];
+  const { externalDns } = OPERATOR_ANNOTATIONS;
+  if (resource.metadata.annotations?.[externalDns] !== undefined)
+    required.push({ permission: "external-dns", setting: `the annotation ${externalDns}` });
+  return required;
+}
 
 /** Reads the plan's status, which a team cannot write. */
 export function wasRefused(resource: KubernetesObject): boolean {

@@ -87,6 +87,8 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
 
   /** The last good state of each plan, used while the plan is invalid or its node is briefly missing. */
   const known = new Map<string, LocalPlan>();
+  /** The last permitted version of each plan. Its annotations decide what is published. */
+  const permitted = new Map<string, KubernetesObject>();
   let said: ReadonlyMap<string | null, readonly ObjectCondition[]> = new Map();
   let unknown: ConditionState | null = null;
   /** The last addresses of each application, keyed by UID. */
@@ -104,7 +106,9 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
       }
       if (resource.metadata.deletionTimestamp !== undefined) continue;
       const read = parsePlanResource(resource);
-      if ("plan" in read && (await options.permitted(resource, signal)).status === "True") {
+      const isPermitted = (await options.permitted(resource, signal)).status === "True";
+      if (isPermitted) permitted.set(key, resource);
+      if ("plan" in read && isPermitted) {
         const here =
           read.plan.eastWest !== undefined
             ? findDeclaredSite(read.plan, resource, options.site)
@@ -116,7 +120,8 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
       }
       found.set(key, known.get(key) ?? null);
     }
-    for (const key of known.keys()) if (!found.has(key)) known.delete(key);
+    for (const kept of [known, permitted])
+      for (const key of kept.keys()) if (!found.has(key)) kept.delete(key);
     return found;
   }
 
@@ -127,7 +132,7 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
     publishing.plans(
       new Map(
         [...here].flatMap(([key, plan]): (readonly [string, DnsPublication])[] => {
-          const resource = plans.all.get(key);
+          const resource = permitted.get(key);
           return plan?.site == null || resource === undefined
             ? []
             : [[key, { resource, plan: plan.plan, site: plan.site }]];

@@ -49,6 +49,9 @@ const NAMESPACE_CONCURRENCY = 4;
 /** Longer than the time limit of every operation. It ends a request whose pod can no longer be reached. */
 const RUNNING_MAX_MS = 75 * 3_600_000;
 
+/** Velero restores an object without its status, so a request that finished long ago would look new. */
+const VELERO_RESTORE_LABEL = "velero.io/restore-name";
+
 const planNameOf = ({ spec }: KubernetesObject): string =>
   String((spec as { plan?: unknown } | undefined)?.plan);
 
@@ -92,6 +95,12 @@ export function startRequestController(options: RequestControllerOptions): Async
     const running = status?.phase === "Running" ? status : null;
     const isLate = sinceMs(request.metadata.creationTimestamp) > START_DEADLINE_MS;
     const runningMs = sinceMs(running?.startTime);
+    if (running === null && request.metadata.labels?.[VELERO_RESTORE_LABEL] !== undefined)
+      return progress(
+        "Failed",
+        "Restored",
+        "Velero restored this request from a backup, so it is not carried out again. Create another if you need it",
+      );
     if (running === null && isLate) return expired(status?.message ?? "no operator was running");
     if (runningMs > RUNNING_MAX_MS)
       return progress("Unknown", "Interrupted", `no result was reported: ${status?.message}`);

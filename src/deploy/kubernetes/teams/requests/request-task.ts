@@ -4,6 +4,7 @@ import { type KubernetesClient, resourcePath } from "../../api-client.ts";
 import { apiErrorCondition } from "../../api-errors.ts";
 import type { ConditionState, KubernetesObject } from "../../kubernetes-object.ts";
 import type { SiteStorage } from "../../site/objects.ts";
+import { checkClaimOwner } from "../claim-owner.ts";
 import { type SitePlacement, usesPodNetwork } from "../placement.ts";
 import { progress, type RequestProgress, type RequestStatus } from "./request-status.ts";
 
@@ -52,6 +53,8 @@ export async function readSitePod(
       "HostNetwork",
       `plan ${plan.metadata.name} is on the host network, so its pod is in your namespace, where the operator may not act on it. Run: ${hostNetworkCommand}`,
     );
+  const owner = await checkClaimOwner(api, placement, signal);
+  if ("reason" in owner) return blocked(task, owner);
   const response = await api.get(resourcePath("Pod", placement.namespace, name), signal);
   if (response.status === 404) return { pod: null };
   if (response.status !== 200) return blocked(task, apiErrorCondition(`Pod ${name}`, response));
