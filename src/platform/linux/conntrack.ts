@@ -48,7 +48,8 @@ export function parseConntrackEntries(text: string): ConntrackEntry[] {
 export interface ConntrackFilter {
   /** The original destination, before NAT. */
   readonly serverAddress: string;
-  readonly mark?: number;
+  /** Matches if the bits of `mask` equal `value`. */
+  readonly mark?: { readonly value: number; readonly mask: number };
   readonly state?: "SYN_SENT" | "CLOSE";
 }
 
@@ -60,7 +61,7 @@ const filterArguments = ({ serverAddress, mark, state }: ConntrackFilter): strin
   "--orig-dst",
   serverAddress,
   ...(state === undefined ? [] : ["--state", state]),
-  ...(mark === undefined ? [] : ["--mark", nftMark(mark)]),
+  ...(mark === undefined ? [] : ["--mark", `${nftMark(mark.value)}/${nftMark(mark.mask)}`]),
 ];
 
 /**
@@ -77,7 +78,7 @@ export async function listConntrackEntries(
   return all.filter(
     ({ serverAddress, mark, state }) =>
       serverAddress === filter.serverAddress &&
-      (filter.mark === undefined || mark === filter.mark) &&
+      (filter.mark === undefined || (mark & filter.mark.mask) >>> 0 === filter.mark.value) &&
       (filter.state === undefined || state === filter.state),
   );
 }

@@ -258,6 +258,14 @@ async function buildNetwork(): Promise<void> {
   await wire("client", "10.78.1.2/24", "c0", "10.78.1.1/24");
   await wire("s1", "10.77.1.1/24", "g1", "10.77.1.254/24");
   await wire("s2", "10.77.2.1/24", "g2", "10.77.2.254/24");
+  // Like the AWS VPC CNI, another program sets a bit in each connection's mark, and depends on finding it again.
+  await runCommandOk(["ip", "netns", "exec", "gw", "nft", "-f", "-"], {
+    input: `table inet plugin {
+  chain marks { type filter hook prerouting priority -151; ct state new ct mark set ct mark | 0x80; }
+  chain checks { type filter hook forward priority 0; ct status dnat ct mark & 0x80 == 0 drop; }
+}
+`,
+  });
 }
 
 /** Drops packets in both directions. No error is returned, and neighbour resolution still works. */

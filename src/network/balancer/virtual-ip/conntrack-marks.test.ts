@@ -45,7 +45,7 @@ test("connections from before a restart are adopted, and no generation is used t
     conntrackMark(7, 1),
     conntrackMark(5, 2),
     conntrackMark(7, 1),
-    conntrackMark(9, 200),
+    conntrackMark(9, 100),
   ]);
   const next = nextConntrackMarks(marks, to({ london: 1 }, ["london"]));
   assert.deepEqual(

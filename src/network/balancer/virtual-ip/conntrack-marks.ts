@@ -3,7 +3,7 @@
 //    site enters the route ─► new generation ─► gets new connections ─► leaves the route, still usable: connections are kept
 //                                                                   └─► cannot serve while another can: its marks are dead
 import type { DesiredPaths } from "../data-plane.ts";
-import { markGeneration, conntrackMark, markSiteNumber } from "./ruleset.ts";
+import { markGeneration, conntrackMark, markSiteNumber, SITE_NUMBER_MAX } from "./ruleset.ts";
 
 /** How many dead marks are kept. The connections of older ones are long gone. */
 const DEAD_MAX = 256;
@@ -20,9 +20,9 @@ export interface ConntrackMarks {
 
 /** `first` offsets the site numbers, so that a site's readers and writers get different marks. */
 export function newConntrackMarks(sites: readonly string[], generation: number, first = 1): ConntrackMarks {
-  if (first + sites.length > 256)
+  if (first + sites.length > SITE_NUMBER_MAX + 1)
     throw new RangeError(
-      "connection marks support at most 255 sites, or half as many with read-only routing",
+      `connection marks support at most ${SITE_NUMBER_MAX} sites, or half as many with read-only routing`,
     );
   return { sites, first, generation, alive: {}, dead: [] };
 }

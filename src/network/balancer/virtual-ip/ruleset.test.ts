@@ -24,12 +24,12 @@ test("one transaction sends new connections to the other site and marks the fail
     "add element ip outlast_eu_west target { 0x00000202 : 10.77.2.1 }",
     "add element ip outlast_eu_west dead { 0x00000101 }",
     "flush chain ip outlast_eu_west choose",
-    "add rule ip outlast_eu_west choose ct mark set 0x00000202",
+    "add rule ip outlast_eu_west choose ct mark set ct mark & 0x00000080 | 0x00000202",
     "delete element ip outlast_eu_west target { 0x00000101 : 10.77.1.1 }",
   ]);
 });
 
-test("shares become ranges in thousandths, and every site with a weight gets at least one", () => {
+test("shares become probabilities in thousandths, and every site with a weight gets at least one", () => {
   const text = vipTableScript({
     ...before,
     shares: [
@@ -37,7 +37,7 @@ test("shares become ranges in thousandths, and every site with a weight gets at 
       { mark: FRANKFURT, weight: 1 },
     ],
   });
-  assert.match(text, /numgen random mod 1000 map { 0-749 : 0x00000101, 750-999 : 0x00000202 }/);
+  assert.match(text, /\| 0x00000101\n +numgen random mod 1000 < 250 ct mark set .* \| 0x00000202\n/);
   const tiny = vipTableScript({
     ...before,
     shares: [
@@ -45,7 +45,7 @@ test("shares become ranges in thousandths, and every site with a weight gets at 
       { mark: FRANKFURT, weight: 1 },
     ],
   });
-  assert.match(tiny, /mod 1001 map { 0-999 : 0x00000101, 1000 : 0x00000202 }/);
+  assert.match(tiny, /mod 1001 < 1 ct mark set .* \| 0x00000202\n/);
 });
 
 test("the read-only port leads to a standby, nowhere or to the writers' site, and other ports follow the writers", () => {
@@ -54,10 +54,10 @@ test("the read-only port leads to a standby, nowhere or to the writers' site, an
     assert.match(vipTableScript(after), /ip daddr 10\.79\.0\.1 tcp dport { 8080, 5434, 8443 } goto arriving/);
     return vipTableChanges(after, after).slice(1);
   };
-  const writers = "add rule ip outlast_eu_west choose ct mark set 0x00000101";
-  const readers = "add rule ip outlast_eu_west choose tcp dport 5434 ct mark set";
-  assert.deepEqual(rules([{ mark: FRANKFURT, weight: 1 }]), [writers, `${readers} 0x00000202`]);
-  assert.deepEqual(rules([]), [writers, `${readers} 0`]);
+  const writers = "add rule ip outlast_eu_west choose ct mark set ct mark & 0x00000080 | 0x00000101";
+  const readers = "add rule ip outlast_eu_west choose tcp dport 5434 ct mark set ct mark & 0x00000080";
+  assert.deepEqual(rules([{ mark: FRANKFURT, weight: 1 }]), [writers, `${readers} | 0x00000202`]);
+  assert.deepEqual(rules([]), [writers, readers]);
   assert.deepEqual(rules(null), [writers]);
 });
 
@@ -65,4 +65,5 @@ test("an invalid address, port or mark never enters a rule", () => {
   assert.throws(() => vipTableScript({ ...before, virtualAddress: "10.79.0.1; flush ruleset" }), RangeError);
   assert.throws(() => vipTableScript({ ...before, port: 70_000 }), RangeError);
   assert.throws(() => conntrackMark(0, 1), RangeError);
+  assert.throws(() => conntrackMark(1, 0x80), RangeError);
 });

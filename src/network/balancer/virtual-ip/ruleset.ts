@@ -3,8 +3,10 @@
 //    client ─► [untracked] ─► [marks: new SYN gets the mark of a site] ─► [nat: DNAT by mark] ─► [forward: dead marks reset] ─► site
 //
 // A mark is generation << 8 | site number (from 1). A site that lost the route returns with a new generation, so its
-// old connections stay dead. There is no SNAT: sites see the client's address and reply through this gateway. Only a
-// tunnel needs SNAT, because WireGuard accepts nothing but the gateway's own overlay address from it.
+// old connections stay dead. Bit 0x80 is left to the AWS VPC CNI: no rule changes or compares it.
+//
+// There is no SNAT: sites see the client's address and reply through this gateway. Only a tunnel needs SNAT, because
+// WireGuard accepts nothing but the gateway's own overlay address from it.
 import { PORTS } from "../../../core/plan/plan.ts";
 import { familyOf } from "../../../platform/protocols/ip-address.ts";
 import { nftFamily, nftAddress, nftMark, nftPort } from "../../../platform/linux/nftables.ts";
@@ -16,6 +18,12 @@ export const INJECTION_DEVICE = "poke";
 export const TEST_PACKET_PORT = 1;
 export const TEST_PACKET_COUNTER = "knocks";
 const GENERATION_MAX = 0xffffff;
+export const SITE_NUMBER_MAX = 0x7f;
+/** The virtual IP's bits of the connection mark. Earlier releases set the same ones, so their connections are adopted. */
+export const VIP_MARK_MASK = 0xffffff7f;
+const OWN_MARK = `ct mark & ${nftMark(VIP_MARK_MASK)}`;
+const CLEAR_MARK = `ct mark set ct mark & ${nftMark(~VIP_MARK_MASK >>> 0)}`;
+const setMark = (mark: number): string => `${CLEAR_MARK} | ${nftMark(mark)}`;
 
 type Shares = readonly { readonly mark: number; readonly weight: number }[];
 
@@ -39,7 +47,7 @@ export interface VipTable {
 }
 
 export function conntrackMark(generation: number, siteNumber: number): number {
-  if (generation < 1 || generation > GENERATION_MAX || siteNumber < 1 || siteNumber > 255)
+  if (generation < 1 || generation > GENERATION_MAX || siteNumber < 1 || siteNumber > SITE_NUMBER_MAX)
     throw new RangeError(`no mark for generation ${generation}, site ${siteNumber}`);
   return generation * 256 + siteNumber;
 }
@@ -51,6 +59,8 @@ export function vipTableScript(paths: VipTable): string {
   const family = nftFamily(paths.virtualAddress);
   const table = qualifiedTable(paths);
   const vip = `${family} daddr ${nftAddress(paths.virtualAddress)} tcp dport ${portsOf(paths)}`;
+  // Other software may give the same marks to its own connections.
+  const dead = `ct original ${family} daddr ${nftAddress(paths.virtualAddress)} ${OWN_MARK} @dead`;
   return `table ${table}
 delete table ${table}
 table ${table} {
@@ -70,25 +80,25 @@ table ${table} {
   }
   chain arriving {
     ct state invalid drop
-    ct mark != 0 accept
+    ${OWN_MARK} != 0 accept
     tcp flags & (fin | syn | rst | ack) == syn jump choose
     # nobody can serve, or the middle of a connection that nobody knows
-    ct mark 0 reject with tcp reset
+    ${OWN_MARK} == 0 reject with tcp reset
   }
   chain choose {
     ${chooseRules(paths).join("\n    ")}
   }
   chain translate {
     type nat hook prerouting priority dstnat; policy accept;
-    ${vip} dnat to ct mark map @target
+    ${vip} dnat to ${OWN_MARK} map @target
   }
   chain forward {
     type filter hook forward priority filter; policy accept;
     # the reset itself must pass
-    ct mark @dead tcp flags & rst == rst accept
+    ${dead} tcp flags & rst == rst accept
     # the port of a dead connection is used again before its entry is gone: this SYN is sent again, a refused one is not
-    ct mark @dead tcp flags & (fin | syn | rst | ack) == syn drop
-    ct mark @dead meta l4proto tcp reject with tcp reset
+    ${dead} tcp flags & (fin | syn | rst | ack) == syn drop
+    ${dead} meta l4proto tcp reject with tcp reset
   }
   chain knocked {
     type filter hook postrouting priority raw; policy accept;
@@ -177,24 +187,24 @@ function portsOf({ port, otherPorts = [], readers }: VipTable): string {
 /** The last matching rule wins. */
 function chooseRules({ shares, readers }: VipTable): string[] {
   return [
-    ...(shares.length === 0 ? [] : [chooseRule(shares)]),
+    ...(shares.length === 0 ? [] : shareRules(shares)),
     ...(readers === undefined || readers.shares === null
       ? []
-      : [`tcp dport ${nftPort(readers.port)} ${chooseRule(readers.shares)}`]),
+      : shareRules(readers.shares).map((rule) => `tcp dport ${nftPort(readers.port)} ${rule}`)),
   ];
 }
 
-function chooseRule(shares: Shares): string {
-  const [first, ...others] = shares;
-  if (first === undefined) return "ct mark set 0";
-  if (others.length === 0) return `ct mark set ${nftMark(first.mark)}`;
-  let from = 0;
-  const ranges = integerShares(shares).map(({ mark, share }) => {
-    const range = share === 1 ? `${from}` : `${from}-${from + share - 1}`;
-    from += share;
-    return `${range} : ${nftMark(mark)}`;
+/**
+ * Rule k overrides the earlier ones with probability share(k) / (share(1) + … + share(k)), which gives every mark its
+ * share. A map cannot be used, because nftables combines the other software's bits only with a constant.
+ */
+function shareRules(shares: Shares): string[] {
+  if (shares.length === 0) return [CLEAR_MARK];
+  let sum = 0;
+  return integerShares(shares).map(({ mark, share }, index) => {
+    sum += share;
+    return index === 0 ? setMark(mark) : `numgen random mod ${sum} < ${share} ${setMark(mark)}`;
   });
-  return `ct mark set numgen random mod ${from} map { ${ranges.join(", ")} }`;
 }
 
 /** Scales the weights to integers ≥ 1 that sum to about 1000. */

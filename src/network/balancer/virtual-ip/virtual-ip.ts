@@ -24,7 +24,7 @@ import type { Log } from "../../../platform/runtime/log.ts";
 import type { DataPlane, DesiredPaths } from "../data-plane.ts";
 import { startForwardingCheck } from "./forwarding-check.ts";
 import { startPacketInjector, type PacketInjector } from "./packet-injector.ts";
-import { vipTableChanges, removeVipTableScript, vipTableScript } from "./ruleset.ts";
+import { vipTableChanges, removeVipTableScript, VIP_MARK_MASK, vipTableScript } from "./ruleset.ts";
 import { lastMarkGeneration, newPortMarks, nextPortMarks, buildVipTable } from "./port-marks.ts";
 
 /** The monitor also reports our own changes, so the check waits until the connections have been reset. */
@@ -73,7 +73,7 @@ export async function startVirtualIp(options: VirtualIpOptions): Promise<Virtual
   let ways = newPortMarks(
     plan,
     options.generation,
-    found.map(({ mark }) => mark),
+    found.map(({ mark }) => (mark & VIP_MARK_MASK) >>> 0),
   );
   let inEffect = { ...buildVipTable(ways, table, plan, [], null), ...source };
   let serial: number | null = null;
@@ -299,7 +299,7 @@ interface ConnectionReset {
 
 async function resetConnections(reset: ConnectionReset): Promise<void> {
   const { tools, poker, clock, mark, serverAddress, signal } = reset;
-  const filter = { serverAddress, mark };
+  const filter = { serverAddress, mark: { value: mark, mask: VIP_MARK_MASK } };
   for (const [pass, pauseMs] of PASSES_MS.entries()) {
     const sequence = pass * 0x40000000;
     const connections = await listConntrackEntries(tools, filter, signal);
