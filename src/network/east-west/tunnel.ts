@@ -136,6 +136,7 @@ export async function startTunnel(options: TunnelOptions): Promise<Tunnel> {
       exchangePort: socket.port,
       peers: () => peers,
       onExit: () => onExit(),
+      onHang: () => log.warning("wireguard-go did not answer on its control socket, and was killed"),
     }),
   );
   const first = await assumeIdentity(options, device);

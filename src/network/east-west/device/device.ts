@@ -12,7 +12,7 @@ import {
 } from "./interface.ts";
 import { tunnelRemovalRules, tunnelRules } from "./rules.ts";
 import { provideTunnelTools } from "./tools.ts";
-import { startWireGuardGo, watchWireGuardGo } from "./wireguard-go.ts";
+import { killWireGuardGoIfHung, startWireGuardGo, watchWireGuardGo } from "./wireguard-go.ts";
 import { type WireGuard, type WireGuardReading, wireGuard } from "./wireguard.ts";
 
 export interface DeviceOptions {
@@ -24,6 +24,8 @@ export interface DeviceOptions {
   readonly peers: () => readonly TunnelMember[];
   /** Called when wireguard-go exits. The next `inspect` starts it again. */
   readonly onExit: () => void;
+  /** Called when wireguard-go has been killed, because it did not answer. */
+  readonly onHang: () => void;
   readonly signal: AbortSignal;
 }
 
@@ -47,10 +49,12 @@ export async function openTunnelDevice(options: DeviceOptions): Promise<TunnelDe
   const tools = await provideTunnelTools(["ip", "nft", "wg"], signal);
   const name = tunnelInterfaceName(network, self.name);
   const table = tunnelTableName(network, self.name);
-  const wg = wireGuard(tools.wg, name);
   const first = await readInterface(tools.ip, name);
   const inTurn = serialQueue();
   let isKernel = first?.isKernel ?? false;
+  const wg = wireGuard(tools.wg, name, (command) =>
+    isKernel ? command : killWireGuardGoIfHung(name, command, options.onHang),
+  );
   let label = first?.alias ?? null;
   let isShutDown = false;
   let watch: Disposable | null = null;
@@ -73,7 +77,7 @@ export async function openTunnelDevice(options: DeviceOptions): Promise<TunnelDe
   }
 
   async function repair(): Promise<boolean> {
-    if (isShutDown) return false;
+    if (isShutDown) return await repairRules();
     const found = (await readInterface(tools.ip, name)) ?? (await createInterface(tools.ip, name));
     isKernel = found.isKernel;
     const hadLostRules = await repairRules();

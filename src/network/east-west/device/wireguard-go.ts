@@ -1,12 +1,16 @@
-// Starts wireguard-go as a daemon that outlives this process, and notices when it exits.
+// Starts wireguard-go as a daemon that outlives this process, notices when it exits, and kills it if it hangs.
+import { readlink } from "node:fs/promises";
 import { connect } from "node:net";
 import { definiteError } from "../../../core/outcome.ts";
-import { systemClock as clock } from "../../../platform/runtime/clock.ts";
-import { runCommand, startProcess } from "../../../platform/runtime/process.ts";
+import { type Clock, systemClock as clock } from "../../../platform/runtime/clock.ts";
+import { listDirectory, readText } from "../../../platform/runtime/files/files.ts";
+import { runCommand, signalProcess, startProcess } from "../../../platform/runtime/process.ts";
 import { provideTunnelTools } from "./tools.ts";
 
 const START_TIMEOUT_MS = 10_000;
 const POLL_INTERVAL_MS = 20;
+/** Less than the time limit of a wg(8) command, so that the command sees the daemon exit. */
+const HANG_SECONDS = 7;
 
 const controlSocket = (name: string): string => `/var/run/wireguard/${name}.sock`;
 
@@ -53,4 +57,38 @@ export function watchWireGuardGo(name: string, onExit: () => void): Disposable {
   socket.on("error", () => undefined); // "close" follows
   socket.once("connect", () => socket.once("close", onExit)).resume();
   return { [Symbol.dispose]: () => void socket.off("close", onExit).destroy() };
+}
+
+/** An earlier process may have started the daemon. Another network namespace may have an interface of the same name. */
+async function findDaemons(name: string): Promise<number[]> {
+  // The /proc of an outer PID namespace would name other processes.
+  if ((await readlink("/proc/self")) !== String(process.pid)) return [];
+  const own = await readlink("/proc/self/ns/net");
+  const found: number[] = [];
+  for (const pid of (await listDirectory("/proc")).filter((entry) => /^\d+$/.test(entry))) {
+    // A process may have exited, or belong to another user.
+    const argv = await readText(`/proc/${pid}/cmdline`).catch(() => null);
+    if (!argv?.endsWith(`\0--foreground\0${name}\0`)) continue;
+    if ((await readlink(`/proc/${pid}/ns/net`).catch(() => null)) === own) found.push(Number(pid));
+  }
+  return found;
+}
+
+/**
+ * Waits for a request to the daemon, and kills the daemon if it does not answer, which ends the request. The seconds are
+ * counted one by one, so that a pause of the whole machine counts as one.
+ */
+export async function killWireGuardGoIfHung<T>(
+  name: string,
+  request: Promise<T>,
+  onKill: () => void,
+  timer: Pick<Clock, "sleep"> = clock,
+): Promise<T> {
+  const settled = new AbortController();
+  const settle = () => settled.abort(null);
+  void request.then(settle, settle);
+  for (let second = 0; second < HANG_SECONDS; second += 1) await timer.sleep(1_000, settled.signal);
+  for (const pid of settled.signal.aborted ? [] : await findDaemons(name))
+    if (signalProcess(pid, "SIGKILL")) onKill();
+  return await request;
 }

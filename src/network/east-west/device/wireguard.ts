@@ -61,11 +61,17 @@ export interface WireGuard {
   replaceKey(): Promise<string>;
 }
 
-export function wireGuard(wg: string, name: string): WireGuard {
-  const set = async (...words: string[]) => void (await runCommandOk([wg, "set", name, ...words], TIMEOUT));
+/** Every command is awaited through `watch`, because wg(8) waits for wireguard-go without a time limit. */
+export function wireGuard(
+  wg: string,
+  name: string,
+  watch: <T>(command: Promise<T>) => Promise<T>,
+): WireGuard {
+  const set = async (...words: string[]) =>
+    void (await watch(runCommandOk([wg, "set", name, ...words], TIMEOUT)));
   return {
     async read() {
-      const { code, stdout } = await runCommand([wg, "show", name, "dump"], TIMEOUT);
+      const { code, stdout } = await watch(runCommand([wg, "show", name, "dump"], TIMEOUT));
       return code === 0 ? parseWireGuardDump(stdout) : null;
     },
     listen: (port) => set("listen-port", String(port)),
@@ -76,7 +82,7 @@ export function wireGuard(wg: string, name: string): WireGuard {
       const base64 = (part: string) => Buffer.from(part, "base64url").toString("base64");
       // A child's standard input is a socket, which cannot be opened as /dev/stdin. cat turns it into a pipe.
       const script = 'cat | "$0" set "$1" private-key /dev/stdin';
-      await runCommandOk(["sh", "-c", script, wg, name], { ...TIMEOUT, input: `${base64(d)}\n` });
+      await watch(runCommandOk(["sh", "-c", script, wg, name], { ...TIMEOUT, input: `${base64(d)}\n` }));
       return base64(x);
     },
   };

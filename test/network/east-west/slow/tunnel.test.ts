@@ -61,6 +61,29 @@ if (await inTunnelNamespaces(import.meta.url)) {
     await until("traffic passes", WAIT_MS, () => reaches(b, A));
   });
 
+  test("a frozen wireguard-go is replaced, also by a process that did not start it", async () => {
+    await setRouterRules({});
+    await using a = await startHost();
+    await using b = await startHost();
+    const members = [memberOn(a, "a", A), memberOn(b, "b", B)];
+    const first = await launchMember(a, "a", members);
+    const peer = await launchMember(b, "b", members);
+    await peer.link("a", "up");
+    const { implementation } = await first.status();
+    if (implementation === "kernel") return;
+    await first.kill();
+    const freeze = (host: Host) =>
+      host.shell(
+        `for p in /proc/[0-9]*; do if grep -qsxz -e --foreground $p/cmdline; then kill -STOP \${p#/proc/}; fi; done`,
+      );
+    await freeze(a);
+    await freeze(b);
+    assert.equal(await reaches(b, A), false);
+    const second = await launchMember(a, "a", members);
+    await second.link("b", "up");
+    for (const member of [second, peer]) assert.match(member.output(), /wireguard-go did not answer/);
+  });
+
   test("a key rotates while a site is away, and a new or cloned volume replaces the old instance", async () => {
     await setRouterRules({});
     await using a = await startHost();
