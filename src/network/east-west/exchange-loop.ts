@@ -109,8 +109,9 @@ export function startExchangeLoop(options: ExchangeLoopOptions): ExchangeLoop {
       case "save":
         return options.save();
       case "stand-down":
-        await attempt(device.shutDown);
-        return await attempt(() => device.setLabel(interfaceLabel(state.identity, state.standing)));
+        await attempt(() => device.setLabel(interfaceLabel(state.identity, state.standing)));
+        // Last, because a later success would clear its failure, which makes the audit retry.
+        return await attempt(device.shutDown);
       default:
         return action satisfies never;
     }
