@@ -4,6 +4,7 @@ import type { TunnelLinkStatus, TunnelStatus } from "../../core/api/tunnel.ts";
 import type { WireGuardReading } from "./device/wireguard.ts";
 import { linkHealth, rotationProblem, standingProblem } from "./exchange/diagnose.ts";
 import { type Now, stampWallMs } from "./exchange/identity.ts";
+import { ROTATION_RETRY_MS, ROTATION_TIMEOUT_MS } from "./exchange/schedule.ts";
 import type { ExchangeState } from "./exchange/state.ts";
 
 const dateOf = (wallMs: number): string => new Date(wallMs).toISOString();
@@ -29,7 +30,10 @@ export function tunnelStatus(
     };
   });
   const keyCreatedMs = stampWallMs(state.identity.key);
-  const isOverdue = state.rotationBlockedBy.length > 0 && now.wallMs > keyCreatedMs + state.rotateKeysEveryMs;
+  // Only a rotation that is running or waits for its retry counts, because the wall clock may have jumped.
+  const isOverdue =
+    now.wallMs > keyCreatedMs + state.rotateKeysEveryMs + ROTATION_TIMEOUT_MS &&
+    state.keyDueMs <= now.ms + ROTATION_RETRY_MS;
   return {
     ...own,
     member: state.self.name,

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TunnelLinkStatus, TunnelPath, TunnelStatus } from "../../../src/core/api/tunnel.ts";
-import { done, type Outcome } from "../../../src/core/outcome.ts";
+import { done, orThrow, type Outcome } from "../../../src/core/outcome.ts";
 import { areLinked } from "../../../src/network/east-west/member.ts";
 import { assessEastWest } from "../../../src/network/east-west/plan/assess.ts";
 import { formatEastWestStatus } from "../../../src/network/east-west/plan/format.ts";
@@ -122,6 +122,14 @@ test("a retired member reports that, and not each of its links", () => {
 test("a member that runs with another plan is a problem", () => {
   for (const own of [{ mtu: 1420 }, { links: [] }, { address: "198.19.0.1" }])
     assert.deepEqual(summary({ paris: report("paris", {}, own) }), [false, "paris - EAST_WEST_PLAN_DIFFERS"]);
+});
+
+test("a member that still admits a machine that was removed from the plan is a problem", () => {
+  const { links } = orThrow(report("paris"));
+  const removed = links.slice(0, 1).map((link) => ({ ...link, peer: "host/stolen" }));
+  const paris = report("paris", {}, { links: [...links, ...removed] });
+  assert.deepEqual(summary({ paris }), [false, "paris - EAST_WEST_PLAN_DIFFERS"]);
+  assert.match(assess({ paris }).problems[0]?.what ?? "", /still admits host\/stolen/);
 });
 
 test("a path is judged by the plan's loss, round trip and MTU", () => {

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { seededRandom } from "../../../platform/runtime/random.ts";
 import type { TunnelMember } from "../member.ts";
+import { tunnelStatus } from "../status.ts";
 import { decideExchange } from "./decide.ts";
 import { linkHealth } from "./diagnose.ts";
 import { firstIdentity, type SavedIdentity } from "./first-identity.ts";
@@ -225,6 +226,22 @@ test("a peer blocks a rotation while its device works without its process, but n
   handle(a, { kind: "rotate" });
   run(25_000);
   assert.notEqual(a.key, key);
+});
+
+test("an overdue key stays a problem while its rotation is retried", () => {
+  const { world, start, run } = simulation(1);
+  const [a, b] = [start("a"), start("b"), start("c")];
+  run(3_000);
+  b.isProcessDown = true;
+  a.state = { ...a.state, rotateKeysEveryMs: 3_000, keyDueMs: world.ms };
+  const own = { network: "test", implementation: "kernel", mtu: 1_280, problem: null } as const;
+  const problem = () =>
+    tunnelStatus(own, a.state, null, { ms: world.ms, wallMs: 1.8e12 + world.ms, random: 0 }).problem?.code;
+  run(20_000);
+  for (let step = 0; step < 18; step += 1) {
+    run(5_000);
+    assert.equal(problem(), "TUNNEL_ROTATION_BLOCKED", `at ${world.ms} ms`);
+  }
 });
 
 test("no changed or truncated datagram is authentic, and neither is one of another tunnel", () => {

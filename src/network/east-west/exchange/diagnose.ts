@@ -102,7 +102,14 @@ export function standingProblem({ self, standing }: ExchangeState): TunnelProble
 
 export const rotationProblem = ({ self, rotationBlockedBy }: ExchangeState): TunnelProblem => ({
   code: "TUNNEL_ROTATION_BLOCKED" satisfies ErrorCode,
-  what: `the key of ${self.name} was not rotated, because traffic still arrives from ${rotationBlockedBy.join(", ")}, where the tunnel process does not answer`,
   where: `member ${self.name}`,
-  next: "start the tunnel process there, and check that it has the same secret",
+  ...(rotationBlockedBy.length === 0
+    ? {
+        what: `the key of ${self.name} is overdue, and its rotation is being retried`,
+        next: "read the tunnel's log for the cause",
+      }
+    : {
+        what: `the key of ${self.name} was not rotated, because traffic still arrives from ${rotationBlockedBy.join(", ")}, where the tunnel process does not answer`,
+        next: "start the tunnel process there, and check that it has the same secret",
+      }),
 });

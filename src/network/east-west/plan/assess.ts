@@ -86,6 +86,8 @@ function differencesFromPlan(
 ): string[] {
   const { mtu } = plan.eastWest;
   const missing = peers.filter(({ name }) => !status.links.some(({ peer }) => peer === name));
+  const planned = new Set(planMembers(plan).map(({ name }) => name));
+  const removed = status.links.map(({ peer }) => peer).filter((peer) => !planned.has(peer));
   return [
     ...(status.mtu === mtu ? [] : [`its MTU is ${status.mtu} instead of ${mtu}`]),
     ...(status.address === self.address
@@ -94,6 +96,7 @@ function differencesFromPlan(
     ...(missing.length === 0 || status.state !== "active"
       ? []
       : [`it does not list ${missing.map(({ name }) => name).join(", ")}`]),
+    ...(removed.length === 0 || status.state !== "active" ? [] : [`it still admits ${removed.join(", ")}`]),
   ];
 }
 
