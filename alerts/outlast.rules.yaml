@@ -260,6 +260,38 @@ groups:
         annotations:
           summary: Site {{ $labels.place }} has been drained for 15 minutes, and gets only the clients that no other site can serve
           next: Run 'outlast route enable SITE' when the maintenance is finished. 'outlast route' shows who drained it, and why.
+  - name: outlast-tunnel
+    rules:
+      - alert: OutlastTunnelDown
+        expr: up{job="outlast-tunnel"} == 0
+        for: 30s
+        labels: { severity: warning }
+        annotations:
+          summary: The tunnel process at {{ $labels.instance }} does not answer
+          next: Run 'outlast eastwest status', and check outlast-eastwest.service on that host. Until it runs, that member learns no new keys or addresses of its peers.
+      - alert: OutlastTunnelLinkDown
+        # Only the names of gateways and hosts contain a slash.
+        expr: outlast_tunnel_link_up{peer!~".*/.*"} == 0
+        for: 10s
+        labels: { severity: critical }
+        annotations:
+          summary: The tunnel from {{ $labels.member }} to site {{ $labels.peer }} is down, or loses large packets
+          next: Run 'outlast eastwest status' for the cause and the remedy.
+      - alert: OutlastTunnelGatewayLinkDown
+        # A plan lists gateways that may never be deployed. Nothing has been received from those.
+        expr: outlast_tunnel_link_up{peer=~"gateway/.*"} == 0 and outlast_tunnel_link_received_bytes_total > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: The tunnel from {{ $labels.member }} to {{ $labels.peer }} is down, or loses large packets
+          next: Run 'outlast eastwest status' for the cause and the remedy. Until then, that gateway's clients cannot reach this site.
+      - alert: OutlastTunnelProblem
+        expr: outlast_tunnel_healthy == 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Tunnel member {{ $labels.member }} has been replaced, has an overdue key, or cannot use its interface, secret or volume
+          next: Run 'outlast eastwest status' for the cause and the remedy.
   - name: outlast-backups
     rules:
       - alert: OutlastBackupLate

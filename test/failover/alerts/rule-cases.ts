@@ -89,6 +89,23 @@ function balancerCase(name: string, labels: string, healthy: 0 | 1, firesWithinS
   return { healthy: { [series]: healthy }, fault: { [series]: 1 - healthy }, firesWithinS };
 }
 
+const tunnelSeries = (name: string, labels = ""): string =>
+  `${name}{job="outlast-tunnel",instance="198.19.0.1:7421",member="paris"${labels}}`;
+const tunnelLink = (peer: string, isUp: 0 | 1, receivedBytes: number): Series => ({
+  [tunnelSeries("outlast_tunnel_link_up", `,peer="${peer}"`)]: isUp,
+  [tunnelSeries("outlast_tunnel_link_received_bytes_total", `,peer="${peer}"`)]: receivedBytes,
+});
+/** One gateway was never deployed, and a workstation is switched off. */
+const TUNNEL: Series = {
+  'up{job="outlast-tunnel"}': 1,
+  [tunnelSeries("outlast_tunnel_healthy")]: 1,
+  ...tunnelLink("london", 1, 900),
+  ...tunnelLink("gateway/paris/0", 1, 900),
+  ...tunnelLink("gateway/eu-west", 0, 0),
+  ...tunnelLink("host/admin", 0, 900),
+};
+const tunnel = (fault: Series, firesWithinS: number): RuleCase => ({ healthy: TUNNEL, fault, firesWithinS });
+
 /** A database file may be large; only the space in use counts. */
 const QUOTA_SERIES: Series = Object.fromEntries(
   SITES.flatMap((site) => [
@@ -231,6 +248,10 @@ export const RULE_CASES: Readonly<Record<string, readonly RuleCase[]>> = {
     balancerCase("outlast_balancer_provider_published", ',provider="route53/Z1"', 1, 122),
   ],
   OutlastSiteDrained: [balancerCase("outlast_balancer_site_drained", ',place="paris"', 0, 902)],
+  OutlastTunnelDown: [tunnel({ 'up{job="outlast-tunnel"}': 0 }, 32)],
+  OutlastTunnelLinkDown: [tunnel(tunnelLink("london", 0, 0), 12)],
+  OutlastTunnelGatewayLinkDown: [tunnel(tunnelLink("gateway/paris/0", 0, 900), 62)],
+  OutlastTunnelProblem: [tunnel({ [tunnelSeries("outlast_tunnel_healthy")]: 0 }, 62)],
   OutlastBackupLate: [backups({ outlast_backup_age_seconds: 61 }, 62)],
   OutlastNoBackup: [backups({ outlast_backups: 0 }, 302)],
   OutlastBackupNotProven: [
