@@ -1,0 +1,80 @@
+// Tests what a single message or probe may change in a link.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { decideExchange } from "./decide.ts";
+import { linkHealth } from "./diagnose.ts";
+import type { Announcement } from "./messages.ts";
+import { type ExchangeEvent, type ExchangeState, initialExchangeState, type Link } from "./state.ts";
+
+const NOW = { ms: 10_000, wallMs: 1.8e12, random: 0 };
+const SELF = { name: "a", address: "198.19.0.1", endpoint: { host: "192.0.2.1", port: 1 } };
+const PEER = { name: "b", address: "198.19.0.2", endpoint: null };
+const SOURCE = { host: "192.0.2.2", port: 2 };
+const OURS = { incarnation: 1, run: 1, key: NOW.wallMs * 1_000, publicKey: "ours" };
+const own = {
+  self: SELF,
+  identity: OURS,
+  session: "current",
+  unaccepted: null,
+  rotateKeysEveryMs: 3_600_000,
+};
+const FIRST = initialExchangeState(
+  { ...own, standing: "active", members: [SELF, PEER], known: new Map() },
+  NOW,
+);
+
+const announcement = (changes: Partial<Announcement>, isAuthentic = true): ExchangeEvent => ({
+  kind: "message",
+  isAuthentic,
+  source: SOURCE,
+  message: {
+    kind: "announcement",
+    from: "b",
+    to: "a",
+    address: PEER.address,
+    identity: { ...OURS, publicKey: "theirs" },
+    yours: OURS,
+    dialled: false,
+    others: [],
+    nonce: null,
+    echo: { session: "current", atMs: NOW.ms - 10 },
+    ...changes,
+  },
+});
+const after = (...events: ExchangeEvent[]): ExchangeState =>
+  events.reduce((state, event) => decideExchange(state, event, NOW).state, FIRST);
+const linkOf = (state: ExchangeState) => state.links.get("b") as Link;
+
+test("a message with another secret, or for another member, neither adds a peer nor retires this member", () => {
+  const retiring = { yours: { ...OURS, incarnation: 2 } };
+  assert.equal(after(announcement(retiring)).standing, "retired");
+  for (const changes of [{}, retiring])
+    for (const event of [announcement(changes, false), announcement({ ...changes, to: "c" })]) {
+      const state = after(event);
+      assert.deepEqual([state.standing, linkOf(state).identity], ["active", null]);
+    }
+});
+
+test("an address is accepted only with the answer to a recent challenge of this process", () => {
+  assert.deepEqual(linkOf(after(announcement({}))).remote, SOURCE);
+  for (const echo of [
+    null,
+    { session: "earlier", atMs: NOW.ms - 10 },
+    { session: "current", atMs: NOW.ms - 6_000 },
+  ])
+    assert.equal(linkOf(after(announcement({ echo }))).remote, null);
+});
+
+test("a link is up only while probes of the full MTU return", () => {
+  const health = (sizes: readonly boolean[], laterMs = 0) => {
+    const answers = sizes.map(
+      (isFullSize): ExchangeEvent => ({ kind: "probe-answered", peer: "b", sentMs: NOW.ms, isFullSize }),
+    );
+    const state = after(announcement({}), ...answers);
+    return linkHealth(state, linkOf(state), 1_280, NOW.ms + laterMs).state;
+  };
+  assert.deepEqual(
+    [health([]), health([false]), health([false, true]), health([false, true], 3_001)],
+    ["down", "degraded", "up", "down"],
+  );
+});
