@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { planReport } from "./plan-report.ts";
 import { isClusterCommand } from "./plugin-arguments.ts";
+import { whyAbandoned } from "./submit-request.ts";
 
 test("commands of earlier releases keep their meaning under the name kubectl outlast", () => {
   const words = (line: string) => line.split(" ").filter((word) => word !== "");
@@ -58,4 +59,11 @@ test("the status is healthy only if it is current, and both the workload and thi
   assert.equal(exitCode("True", "True", null), 5);
   assert.equal(exitCode("True", "True", NOW, 3), 5);
   assert.equal(planReport({ apiVersion: "", kind: "", metadata: { name: "shop" } }, NOW).exitCode, 5);
+});
+
+test("the wait for a request ends if the operator stops before it has finished", () => {
+  const isAbandoned = (phase: "Pending" | "Running", minutes: number) =>
+    whyAbandoned({ phase, reason: "", message: "" }, minutes * 60_000) !== null;
+  assert.ok(!isAbandoned("Pending", 10) && isAbandoned("Pending", 12));
+  assert.ok(!isAbandoned("Running", 72 * 60) && isAbandoned("Running", 76 * 60));
 });

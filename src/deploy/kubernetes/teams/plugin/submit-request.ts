@@ -4,7 +4,13 @@ import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
 import { printLine, printProgress } from "../../../../platform/runtime/print.ts";
 import type { KubernetesObject } from "../../kubernetes-object.ts";
 import { type RequestKind, requestPlural } from "../requests/request-kinds.ts";
-import { isFinished, type RequestStatus, requestStatusOf } from "../requests/request-status.ts";
+import {
+  isFinished,
+  type RequestStatus,
+  requestStatusOf,
+  RUNNING_MAX_MS,
+  START_DEADLINE_MS,
+} from "../requests/request-status.ts";
 import { type Kubectl, readPlanResource } from "./kubectl.ts";
 
 const POLL_MS = { least: 300, most: 5_000 } as const;
@@ -25,7 +31,16 @@ const unknownOutcome = (request: string, what: string, exitCode: 5 | 130 = 5): O
     exitCode,
   );
 
-/** The operator ends every request within a time limit, so this loop needs none while the operator runs. */
+/** Pure. A running operator ends every request within a time limit. Returns why none can be running, or null. */
+export function whyAbandoned(status: RequestStatus | null, waitedMs: number): string | null {
+  if (status === null)
+    return waitedMs > UNANSWERED_MS
+      ? "no operator has seen the request; one that starts within 10 minutes will carry it out"
+      : null;
+  const limitMs = UNANSWERED_MS + START_DEADLINE_MS + (status.phase === "Pending" ? 0 : RUNNING_MAX_MS);
+  return waitedMs > limitMs ? `the operator has stopped reporting on the request: ${status.message}` : null;
+}
+
 async function follow(kubectl: Kubectl, request: string, signal: AbortSignal): Promise<RequestStatus> {
   const beganMs = clock.nowMs();
   let readMs = beganMs;
@@ -47,14 +62,10 @@ async function follow(kubectl: Kubectl, request: string, signal: AbortSignal): P
     if (found === null) continue;
     readMs = clock.nowMs();
     const status = requestStatusOf(found);
-    if (status === null) {
-      if (readMs - beganMs > UNANSWERED_MS)
-        throw unknownOutcome(
-          request,
-          "no operator has seen the request; one that starts within 10 minutes will carry it out",
-        );
-    } else if (isFinished(status.phase)) return status;
-    else if (status.message !== printed) {
+    if (status !== null && isFinished(status.phase)) return status;
+    const abandoned = whyAbandoned(status, readMs - beganMs);
+    if (abandoned !== null) throw unknownOutcome(request, abandoned);
+    if (status !== null && status.message !== printed) {
       printed = status.message;
       printProgress(`${status.phase.toLowerCase()}: ${printed}`);
     }

@@ -17,6 +17,7 @@ import {
   progress,
   type RequestProgress,
   requestStatusOf,
+  RUNNING_MAX_MS,
   START_DEADLINE_MS,
 } from "./request-status.ts";
 import { blocked, type RequestContext, type RequestTask } from "./request-task.ts";
@@ -46,8 +47,6 @@ const POLL_MS = { least: 500, most: 15_000 } as const;
 const CONCURRENCY = 32;
 /** The steps of one namespace that run at once, so that it cannot occupy all of them. */
 const NAMESPACE_CONCURRENCY = 4;
-/** Longer than the time limit of every operation. It ends a request whose pod can no longer be reached. */
-const RUNNING_MAX_MS = 75 * 3_600_000;
 
 /** Velero restores an object without its status, so a request that finished long ago would look new. */
 const VELERO_RESTORE_LABEL = "velero.io/restore-name";

@@ -32,6 +32,8 @@ export type RequestProgress = Omit<RequestStatus, "startTime" | "completionTime"
 
 /** A request that could not start within this time fails, so that it cannot surprise anybody later. */
 export const START_DEADLINE_MS = 600_000;
+/** Longer than the time limit of every operation. It ends a request whose pod can no longer be reached. */
+export const RUNNING_MAX_MS = 75 * 3_600_000;
 const MESSAGE_MAX = 8_192;
 
 export const isFinished = (phase: RequestPhase | undefined): boolean =>
