@@ -251,7 +251,7 @@ spec:
       serviceAccountName: outlast-operator
       securityContext:
         runAsNonRoot: true
-        {{- with .Values.runAsUser }}
+        {{- with ternary .Values.runAsUser 65532 (hasKey .Values "createSiteNamespace") }}
         runAsUser: {{ int . }}
         {{- end }}
         seccompProfile:

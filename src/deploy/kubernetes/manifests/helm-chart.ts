@@ -99,6 +99,8 @@ export const chartValues = (version: string): Readonly<Record<string, ChartValue
 
 const RELEASE_NAMESPACE = "{{ .Release.Namespace }}";
 const IMAGE = "{{ .Values.image }}";
+/** After `helm upgrade --reuse-values` from the first chart, no newer value has its default. The pod needs this one to start. */
+const RUN_AS_USER = `ternary .Values.runAsUser ${OPERATOR_DEFAULTS.runAsUser} (hasKey .Values "createSiteNamespace")`;
 
 /** Renders objects in which a field or list item may stand for a template. Such a line is left out if its value is empty. */
 function templateOf(
@@ -136,7 +138,7 @@ const operatorTemplate = (): string =>
         option("storageClass", "storage-class"),
         templated("range .Values.arguments", "{{ . | quote }}"),
       ],
-      runAsUser: templated("with .Values.runAsUser", "{{ int . }}"),
+      runAsUser: templated(`with ${RUN_AS_USER}`, "{{ int . }}"),
       resources: field("resources"),
       tolerations: field("tolerations"),
       pod: {

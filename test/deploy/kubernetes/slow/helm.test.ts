@@ -104,6 +104,13 @@ test("the values become options that the operator accepts", async () => {
   assert.doesNotMatch(await helmOk("template", ...RELEASE, "--set=siteNamespace="), /secrets|pods\/exec/);
 });
 
+test("with the values of the first chart, as after --reuse-values, the operator still has a user", async () => {
+  const without = ["runAsUser", "createSiteNamespace", "selfService"].map((name) => `--set=${name}=null`);
+  const text = await helmOk("template", ...RELEASE, ...without);
+  assert.match(text, /runAsUser: 65532/);
+  assert.doesNotMatch(text, /aggregate-to/);
+});
+
 test("the schema rejects a misspelt or invalid value, and names it", async () => {
   for (const [value, named] of [
     ["imgae=x", /imgae/],
