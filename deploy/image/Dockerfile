@@ -7,8 +7,9 @@
 FROM docker.io/library/node:24-bookworm AS build
 WORKDIR /source
 COPY . .
-# Bundles Outlast, and downloads etcd and restic, whose checksums are pinned in the source.
-RUN sh scripts/setup && sh scripts/image --files /files >/more-packages
+# Bundles Outlast, and downloads etcd and restic, whose checksums are pinned in the source. The copied files have the
+# modes of the clone, but every user must be able to read them.
+RUN sh scripts/setup && sh scripts/image --files /files >/more-packages && chmod -R u=rwX,go=rX /files
 
 FROM docker.io/library/debian:bookworm-slim
 # Debian packages: the database, and any extensions.
