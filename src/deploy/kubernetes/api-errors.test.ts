@@ -24,3 +24,14 @@ test("each API error has a reason and a remedy", () => {
     assert.equal(verdict.status, reason === "NotApplied" ? "Unknown" : "False");
   }
 });
+
+test("the remedy for a refused claim is neither to delete it nor to restore permissions", () => {
+  const cases = [
+    [422, "spec is immutable after creation"],
+    [403, "only dynamically provisioned pvc can be resized"],
+  ] as const;
+  for (const [code, said] of cases) {
+    const { message } = apiErrorCondition("PersistentVolumeClaim a", { status: code, body: status(said) });
+    assert.match(message, /storage annotations.*Do not delete/);
+  }
+});

@@ -36,6 +36,15 @@ export function apiErrorCondition(what: string, { status, body }: KubernetesStat
       "NamespaceEnds",
       `${what}: its namespace is being deleted, so nothing can be created in it. Apply the plan in another namespace; to keep the data, set the volume's reclaim policy to Retain`,
     );
+  // The usual remedy would delete a site's data. A storage class that cannot expand volumes refuses with 403.
+  if (
+    what.startsWith("PersistentVolumeClaim ") &&
+    (status === 422 || (status === 403 && /\bresize/.test(said)))
+  )
+    return falseCondition(
+      "Refused",
+      `${what}: ${said}. Correct the plan's storage annotations or the operator's --storage. Do not delete an existing claim, because it holds the site's data`,
+    );
   if (status === 403)
     return falseCondition(
       "Forbidden",
