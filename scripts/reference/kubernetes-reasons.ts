@@ -28,7 +28,10 @@ const APPLIED: ConditionReasons = {
       "NamespaceRecreated",
       "The volume belongs to an earlier namespace of the same name. After a restore of the cluster, an administrator runs the command in the message",
     ],
-    ["ClaimNotBound ClaimElsewhere ClaimLost", "The volume is unbound, is on another node, or is gone"],
+    [
+      "ClaimNotBound ClaimElsewhere ClaimLost",
+      "The volume is unbound, is on another node, is being deleted, or is gone",
+    ],
     ["NoPodYet PodBegins", "The pod has not been created yet, or is starting"],
     ["PodRejected", "Pod Security admission, a quota or an admission policy rejects the pod"],
     ["PodNotReady", "The pod runs, but a container is not ready or the node has stopped reporting"],
@@ -117,6 +120,7 @@ const ROUTED: ConditionReasons = {
     "With `eastWest`: whether every gateway pod is ready and reaches every data site. A broken link has the reasons of `Connected`, and a pod that is not ready those of `Applied`.",
   rows: [
     ["Routed", "`PLAN-rw` and `PLAN-ro` lead to working gateways"],
+    ["RunsAsBefore", "The gateways lack a port that was added to the plan, until the site is restarted"],
     ["ServiceTaken", "A Service of that name was not created for the plan, and is left unchanged"],
   ],
 };
@@ -124,7 +128,7 @@ const ROUTED: ConditionReasons = {
 const EVICTABLE: ConditionReasons = {
   title: "Evictable",
   introduction:
-    "Whether a node drain may evict the site's pod now. A primary switches over before it stops. A pod that is not ready can always be evicted, and deleting a pod ignores the budget.",
+    "Whether a node drain may evict the site's pod now. A primary switches over before it stops. A pod that is not ready and whose agent does not respond can always be evicted, and deleting a pod ignores the budget.",
   rows: [
     ["Spare", "The workload can spare the site"],
     ["NoBudget", "`spec.kubernetes.disruptionBudget` is false"],

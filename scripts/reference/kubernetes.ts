@@ -87,8 +87,16 @@ const annotations = (): string[] => [
     ["Annotation", "Value", "Default"],
     [
       [code(OPERATOR_ANNOTATIONS.site), "With `eastWest`: this cluster's site", "The operator's `--site`"],
-      [code(OPERATOR_ANNOTATIONS.storage), "The size of the site's volume", "The operator's `--storage`"],
-      [code(OPERATOR_ANNOTATIONS.storageClass), "Its storage class", "The operator's `--storage-class`"],
+      [
+        code(OPERATOR_ANNOTATIONS.storage),
+        "The size of the site's volume, which never shrinks",
+        "The operator's `--storage`",
+      ],
+      [
+        code(OPERATOR_ANNOTATIONS.storageClass),
+        "Its storage class, which cannot change",
+        "The operator's `--storage-class`",
+      ],
       [code(OPERATOR_ANNOTATIONS.externalDns), "`delegation` or `answers`", "No `DNSEndpoint`"],
     ],
   ),
@@ -153,7 +161,7 @@ const clusterSets = (): string[] => [
 
 const conditions = (): string[] => [
   "## Conditions",
-  "A plan's `Available`, `Protected` and `PeerReady` match [`outlast status`](../how-to/monitoring.md). `Ready` means that the workload meets all its objectives. Each condition's message gives the cause and the remedy.",
+  "A plan's `Available`, `Protected` and `PeerReady` match [`outlast status`](../how-to/monitoring.md). `Ready` means that the workload meets all its objectives and, in a cluster with gateway pods, that `Routed` is true. Each condition's message gives the cause and the remedy.",
   ...CONDITION_REASONS.flatMap(({ title, introduction, rows }) => [
     `### ${title}`,
     introduction,

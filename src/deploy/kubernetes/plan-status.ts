@@ -42,10 +42,18 @@ const MIRRORED = ["Available", "Protected", "PeerReady"] as const;
 /** The maximum length of a condition's message in Kubernetes. */
 const MESSAGE_MAX = 32_768;
 
-/** A summary condition for GitOps tools and `kubectl wait --for=condition=Ready`. */
-function readyCondition({ asPromised, conditions, next }: WorkloadStatus): ConditionState {
+/**
+ * A summary condition for GitOps tools and `kubectl wait --for=condition=Ready`. `routed` is undefined if this cluster
+ * has no Service for applications.
+ */
+function readyCondition(
+  { asPromised, conditions, next }: WorkloadStatus,
+  routed: ConditionState | undefined,
+): ConditionState {
   const first = conditions.find(({ status }) => status !== "True");
   const status = READY_STATUS[`${asPromised}`];
+  if (status === "True" && routed !== undefined && routed.status !== "True")
+    return { ...routed, message: `Routed: ${routed.message}` };
   if (status === "True")
     return { status, reason: "AsPromised", message: "the workload is healthy and meets its objectives" };
   const message = [
@@ -75,7 +83,7 @@ export function buildPlanResourceStatus(of: PlanResourceStatusOptions): PlanReso
   const { workload, before, generation, now } = of;
   const verdicts: Record<string, ConditionState> = { Applied: of.applied, ...of.traffic };
   if ("conditions" in workload) {
-    verdicts["Ready"] = readyCondition(workload);
+    verdicts["Ready"] = readyCondition(workload, of.traffic["Routed"]);
     for (const { type, status, reason, message } of workload.conditions)
       verdicts[type] = { status, reason, message };
   } else for (const type of ["Ready", ...MIRRORED]) verdicts[type] = workload;

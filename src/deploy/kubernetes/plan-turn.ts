@@ -9,7 +9,7 @@ import type { NodesByAddress } from "./nodes.ts";
 import type { ObjectWriter, WriteMemory } from "./object-writer.ts";
 import type { TunnelReading } from "./site/link-conditions.ts";
 import type { SiteObjectCache } from "./site/object-cache.ts";
-import type { SiteStorage } from "./site/objects.ts";
+import type { SiteStorage } from "./site/claim.ts";
 import type { PermissionCheck } from "./teams/permission-check.ts";
 
 export interface ReconcileContext {

@@ -15,6 +15,7 @@ import { findDeclaredSite, findLocalSite, networkChangedCondition, ownershipConf
 import { buildEndpointService, clusterAddressOf, lacksEndpoints } from "./endpoint-service.ts";
 import { buildGateways } from "./gateways.ts";
 import { buildSiteObjects, podPlanText, type SiteObjects, type SiteObjectsOptions } from "./objects.ts";
+import { podPlan } from "./observed-pod.ts";
 import { runningCondition } from "./running-condition.ts";
 import { explainWithEvents } from "./warning-events.ts";
 
@@ -161,9 +162,11 @@ export async function applyLocalSite(turn: PlanTurn, plan: Plan): Promise<LocalS
   const owner = await checkClaimOwner(api, placement, signal);
   if ("reason" in owner) return { site, verdict: owner, isApplied: false };
   const of = { plan, resource, site, placement, image, storage, version, node };
-  const built = buildSiteObjects(of);
-  const objects = { ...built, claim: { ...built.claim, metadata: { ...built.claim.metadata, ...owner } } };
-  const endpoint = node === null ? buildEndpointService(of) : null;
+  const built = buildSiteObjects(of, cache.claims.get(key));
+  const { metadata } = built.claim;
+  const annotations = { ...metadata.annotations, ...owner.annotations };
+  const objects = { ...built, claim: { ...built.claim, metadata: { ...metadata, annotations } } };
+  const endpoint = node === null ? buildEndpointService(of, podPlan(of, cache.pods.get(`${key}-0`))) : null;
   const refusal =
     (node === null
       ? await copySecrets(api, { resource, placement, workload: objects.workload }, signal)

@@ -5,9 +5,15 @@
 // The gateways are in another namespace, which a selector cannot reach, so the operator writes the EndpointSlices. They
 // list gateways and never sites, so a failover changes no object.
 import { planFamily } from "../../../core/plan/site-address.ts";
-import { FIELD_MANAGER, type KubernetesObject, OPERATOR_LABELS } from "../kubernetes-object.ts";
+import {
+  type ConditionState,
+  FIELD_MANAGER,
+  falseCondition,
+  type KubernetesObject,
+  OPERATOR_LABELS,
+} from "../kubernetes-object.ts";
 import { planOwnerReferences } from "../teams/placement.ts";
-import { type GatewayPort, readerPorts, writerPorts } from "./gateways.ts";
+import { type GatewayPort, READER_PORT_NAME, readerPorts, writerPorts } from "./gateways.ts";
 import { type DeployedSite, siteMetadata } from "./objects.ts";
 import type { ObservedPod } from "./observed-pod.ts";
 
@@ -107,6 +113,33 @@ export const buildClientServices = (of: DeployedSite, gateways: readonly Observe
   Object.entries({ "-rw": writerPorts(of.plan), "-ro": readerPorts(of.plan) })
     .filter(([, ports]) => ports.length > 0)
     .map(([suffix, ports]) => buildClientService(of, suffix, ports, gateways));
+
+/**
+ * Returns the Service that an earlier plan with readers may have left, which the operator has no right to delete. Its
+ * slice must still follow the gateways, because other pods get their addresses.
+ */
+export const leftoverClientService = (
+  of: DeployedSite,
+  gateways: readonly ObservedPod[],
+): ClientService | null =>
+  readerPorts(of.plan).length > 0
+    ? null
+    : buildClientService(of, "-ro", [{ name: READER_PORT_NAME, port: of.plan.balancer.port }], gateways);
+
+/** A Service gets a new port at once, but the gateways only with the site's restart. Returns null if they have all. */
+export function missingPortCondition(
+  { plan }: DeployedSite,
+  gateways: readonly ObservedPod[],
+): ConditionState | null {
+  const missing = [...writerPorts(plan), ...readerPorts(plan)].filter(
+    ({ name }) => !gateways.some(({ ports }) => ports.has(name)),
+  );
+  if (missing.length === 0) return null;
+  return falseCondition(
+    "RunsAsBefore",
+    `no gateway pod forwards port ${missing.map(({ port }) => port).join(", ")} yet, because they have the previous plan. To replace them, run: kubectl outlast restart ${plan.name}`,
+  );
+}
 
 /** Whether the operator created this object for the plan. Other operators use the same names. */
 export const belongsToPlan = ({ metadata: { labels = {} } }: KubernetesObject, plan: string): boolean =>

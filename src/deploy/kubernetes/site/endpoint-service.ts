@@ -1,4 +1,5 @@
 // Builds the UDP Service at which other sites reach this site's tunnel, and checks it against the plan. Pure.
+import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import type { TunnelStatus } from "../../../core/api/tunnel.ts";
 import { EAST_WEST_PORT, gatewayPodMemberName } from "../../../core/plan/east-west.ts";
@@ -15,23 +16,58 @@ import { buildSiteService, type DeployedSite } from "./objects.ts";
 export const lacksEndpoints = ({ sites }: Plan): boolean =>
   sites.every(({ endpoint }) => endpoint === undefined);
 
-export function buildEndpointService(of: DeployedSite): KubernetesObject {
+export const isSameEndpoint = (site: string, one: Plan, other: Plan): boolean =>
+  isDeepStrictEqual(siteOf(one, site).endpoint, siteOf(other, site).endpoint);
+
+function servicePort(plan: Plan, site: string): { readonly port: number; readonly nodePort?: number } {
+  const { endpoint } = siteOf(plan, site);
+  if (endpoint === undefined) return { port: EAST_WEST_PORT };
+  const { port } = endpoint;
+  return siteKubernetes(plan, site).endpointService?.type === "NodePort"
+    ? { port, nodePort: port }
+    : { port };
+}
+
+/**
+ * `running` is the plan of the site's pod. If the endpoint's port has changed since, both ports lead to the one on which
+ * that pod listens, because the other clusters' pods are restarted one by one.
+ */
+export function buildEndpointService(of: DeployedSite, running: Plan = of.plan): KubernetesObject {
   const { plan, site } = of;
   const { endpoint } = siteOf(plan, site);
   const settings = siteKubernetes(plan, site).endpointService ?? {};
   const { type = endpoint !== undefined || lacksEndpoints(plan) ? "LoadBalancer" : "ClusterIP" } = settings;
-  const port = endpoint?.port ?? EAST_WEST_PORT;
-  const nodePort = type === "NodePort" && endpoint !== undefined ? { nodePort: port } : {};
+  const [wanted, current] = [servicePort(plan, site), servicePort(running, site)];
+  const ports =
+    wanted.port === current.port
+      ? [{ name: "tunnel", ...wanted }]
+      : [
+          { name: "tunnel", ...(type === "ClusterIP" ? { port: current.port } : current) },
+          { name: "next", ...wanted },
+        ];
+  // The common settings also apply to a site without an endpoint, for which the API server would reject these.
+  const {
+    loadBalancerClass: _class,
+    loadBalancerIP: _ip,
+    loadBalancerSourceRanges: _ranges,
+    ...plain
+  } = settings;
   // The default traffic policy lets every node forward, so the load balancer need not notice that the pod has moved.
-  return buildSiteService(of, "-endpoint", settings, {
+  return buildSiteService(of, "-endpoint", type === "LoadBalancer" ? settings : plain, {
     type,
     ...(familyOf(endpoint?.host ?? "") === 6 ? { ipFamilies: ["IPv6"] } : {}),
-    ports: [{ name: "tunnel", port, targetPort: port, ...nodePort, protocol: "UDP" }],
+    ports: ports.map((each) => ({ ...each, targetPort: current.port, protocol: "UDP" })),
   });
 }
 
 const serviceSchema = z.object({
-  spec: z.object({ type: z.string().default("ClusterIP"), clusterIP: z.string().optional() }).prefault({}),
+  spec: z
+    .object({
+      type: z.string().default("ClusterIP"),
+      clusterIP: z.string().optional(),
+      ports: z.array(z.object({ nodePort: z.number().optional() })).default([]),
+    })
+    .prefault({}),
   status: z
     .object({
       loadBalancer: z
@@ -60,7 +96,9 @@ function addressProblem(plan: Plan, site: string, service: KubernetesObject): Co
       "LoadBalancerPending",
       `${name} has no address yet. If this lasts, the cluster has no load balancer for UDP: set spec.kubernetes.endpointService to select one, or to use a node port`,
     );
-  const suggested = hostPort(host ?? "HOST", endpoint?.port ?? EAST_WEST_PORT);
+  // The tunnel's default port is outside the range of node ports.
+  const nodePort = spec.type === "NodePort" ? spec.ports[0]?.nodePort : undefined;
+  const suggested = hostPort(host ?? "HOST", endpoint?.port ?? nodePort ?? EAST_WEST_PORT);
   const remedy = `set the endpoint of site ${site} to "${suggested}" in every cluster's plan`;
   if (endpoint === undefined)
     return falseCondition(

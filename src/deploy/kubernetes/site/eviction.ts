@@ -49,7 +49,27 @@ export interface EvictionDecision {
   readonly condition: ConditionState;
   /** Since when the workload has been able to spare the site, or null if it cannot. */
   readonly spareSinceMs: number | null;
+  readonly budget: DisruptionBudget;
 }
+
+export interface DisruptionBudget {
+  readonly maxUnavailable: 0 | 1;
+  readonly unhealthyPodEvictionPolicy: "AlwaysAllow" | "IfHealthyBudget";
+}
+
+export const OPEN_BUDGET: DisruptionBudget = { maxUnavailable: 1, unhealthyPodEvictionPolicy: "AlwaysAllow" };
+
+/**
+ * A pod is also not ready if only its backup scheduler fails or its kubelet is silent, while its agent still votes. Such a
+ * pod is protected. One whose agent does not respond must not hold up the repair of its node.
+ */
+const closedBudget = (site: string, status: WorkloadStatus | null): DisruptionBudget => ({
+  maxUnavailable: 0,
+  unhealthyPodEvictionPolicy:
+    status?.sites.some((each) => each.site === site && each.answers) === true
+      ? "IfHealthyBudget"
+      : "AlwaysAllow",
+});
 
 export function decideEviction(
   { plan, site }: { readonly plan: Plan; readonly site: string },
@@ -60,7 +80,7 @@ export function decideEviction(
   const needed = whySiteIsNeeded(site, status);
   if (needed !== null) {
     const message = `${needed.message}, so a node drain waits. Deleting the pod overrides this`;
-    return { condition: { ...needed, message }, spareSinceMs: null };
+    return { condition: { ...needed, message }, spareSinceMs: null, budget: closedBudget(site, status) };
   }
   const spareSinceMs = before ?? nowMs;
   const waitMs = TURN_MS * plan.sites.findIndex(({ name }) => name === site);
@@ -71,21 +91,17 @@ export function decideEviction(
           `a node drain waits until the workload has been able to spare ${site} for ${waitMs / 1_000} s, so that two clusters do not evict their sites at once`,
         )
       : { status: "True", reason: "Spare", message: `the workload can spare ${site}` };
-  return { condition, spareSinceMs };
+  const budget = condition.status === "True" ? OPEN_BUDGET : closedBudget(site, status);
+  return { condition, spareSinceMs, budget };
 }
 
-/** A pod that is not ready can always be evicted, so that it does not hold up the repair of its node. */
 export const buildDisruptionBudget = (
   of: DeployedSite,
   role: PodRole,
-  maxUnavailable: 0 | 1,
+  budget: DisruptionBudget,
 ): KubernetesObject => ({
   apiVersion: "policy/v1",
   kind: "PodDisruptionBudget",
   metadata: siteMetadata(of, role, role === "gateway" ? GATEWAY_SUFFIX : ""),
-  spec: {
-    selector: { matchLabels: podSelector(of.placement, role) },
-    maxUnavailable,
-    unhealthyPodEvictionPolicy: "AlwaysAllow",
-  },
+  spec: { selector: { matchLabels: podSelector(of.placement, role) }, ...budget },
 });

@@ -38,8 +38,10 @@ export const writerPorts = ({ balancer }: Plan): GatewayPort[] => [
   ...(balancer.services ?? []).map(({ port }) => ({ name: `tcp-${port}`, port })),
 ];
 
+export const READER_PORT_NAME = "ro";
+
 export const readerPorts = ({ balancer: { readers } }: Plan): GatewayPort[] =>
-  readers === undefined ? [] : [{ name: "ro", port: readers.port }];
+  readers === undefined ? [] : [{ name: READER_PORT_NAME, port: readers.port }];
 
 /** A witness has no clients. */
 export const gatewayCount = (plan: Plan, site: string): number =>

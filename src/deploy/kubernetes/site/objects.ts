@@ -22,14 +22,9 @@ import {
   POD_ROLES,
 } from "../kubernetes-object.ts";
 import type { SitePlacement } from "../teams/placement.ts";
+import { buildClaim, type SiteStorage } from "./claim.ts";
 import { withPodPaths } from "./pod-files.ts";
 import { buildSitePod } from "./pod.ts";
-
-export interface SiteStorage {
-  readonly size: string;
-  /** Null selects the cluster's default. */
-  readonly className: string | null;
-}
 
 /** One site of an applied plan. */
 export interface DeployedSite {
@@ -160,26 +155,16 @@ export interface SiteObjects {
   readonly templateDigest: string;
 }
 
-export function buildSiteObjects(of: SiteObjectsOptions): SiteObjects {
+/** `existing` is the site's claim, if it has one. */
+export function buildSiteObjects(of: SiteObjectsOptions, existing?: KubernetesObject): SiteObjects {
   const { resource, placement, storage, node } = of;
-  const { annotations = {} } = resource.metadata;
   const metadata = siteMetadata(of, "site", "", node === null ? {} : { [OPERATOR_ANNOTATIONS.node]: node });
   const { name, namespace, labels } = metadata;
-  const className = annotations[OPERATOR_ANNOTATIONS.storageClass] ?? storage.className;
   const pod = buildSitePod({ ...of, planText: podPlanText(of), labels });
   const templateDigest = createHash("sha256").update(canonicalJson(pod)).digest("hex").slice(0, 16);
   const podAnnotations = { ...pod.metadata.annotations, [OPERATOR_ANNOTATIONS.template]: templateDigest };
   return {
-    claim: {
-      apiVersion: "v1",
-      kind: "PersistentVolumeClaim",
-      metadata: { name, namespace, labels },
-      spec: {
-        accessModes: ["ReadWriteOnce"],
-        resources: { requests: { storage: annotations[OPERATOR_ANNOTATIONS.storage] ?? storage.size } },
-        ...(className === null ? {} : { storageClassName: className }),
-      },
-    },
+    claim: buildClaim({ metadata: { name, namespace, labels }, resource, storage, existing }),
     workload: {
       apiVersion: "apps/v1",
       kind: "StatefulSet",

@@ -1,7 +1,10 @@
 // Reads from a pod what the operator needs in order to route to it and to query it. Pure.
 import { z } from "zod";
+import type { Plan } from "../../../core/plan/plan.ts";
 import { familyOf, type IpFamily } from "../../../core/plan/site-address.ts";
-import type { KubernetesObject } from "../kubernetes-object.ts";
+import { parsePlan } from "../../../plan/parse.ts";
+import { type KubernetesObject, OPERATOR_ANNOTATIONS } from "../kubernetes-object.ts";
+import { type DeployedSite, podPlanText } from "./objects.ts";
 
 const container = z.object({
   name: z.string(),
@@ -45,6 +48,14 @@ export interface ObservedPod {
   readonly running: readonly string[];
   /** Port name → number. */
   readonly ports: ReadonlyMap<string, number>;
+}
+
+/** Returns the plan that the site's pod was started with. Without a pod, that is the plan that the next one gets. */
+export function podPlan(of: DeployedSite, pod: KubernetesObject | undefined): Plan {
+  const text = pod?.metadata.annotations?.[OPERATOR_ANNOTATIONS.plan];
+  if (text === undefined || text === podPlanText(of)) return of.plan;
+  const read = parsePlan(text, "plan.yaml");
+  return "plan" in read && read.plan.sites.some(({ name }) => name === of.site) ? read.plan : of.plan;
 }
 
 export function observePod(pod: KubernetesObject, family: IpFamily): ObservedPod {

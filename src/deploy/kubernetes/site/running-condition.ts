@@ -55,6 +55,11 @@ const STARTING = ["ContainerCreating", "PodInitializing"];
 function claimCondition(claim: KubernetesObject): ConditionState | null {
   const { phase } = claimStatus.parse(claim["status"] ?? {});
   const { name, namespace = "default" } = claim.metadata;
+  if (claim.metadata.deletionTimestamp !== undefined)
+    return falseCondition(
+      "ClaimLost",
+      `PersistentVolumeClaim ${name} in namespace ${namespace} is being deleted, so the site loses its data when its pod stops, and is then reseeded. If that is not intended, have an administrator set the volume's reclaim policy to Retain now`,
+    );
   if (phase !== "Lost") return null;
   return falseCondition(
     "ClaimLost",

@@ -66,7 +66,10 @@ export function siteScheduling(of: PodOptions, node: string | null): object {
   // A node whose kubelet is unresponsive may still be serving clients. A plan can limit that with its own toleration.
   const silentNode = ["not-ready", "unreachable"]
     .map((state) => ({ key: `node.kubernetes.io/${state}`, operator: "Exists", effect: "NoExecute" }))
-    .filter(({ key }) => !tolerations.some((given) => given.key === key));
+    .filter(
+      ({ key }) =>
+        !tolerations.some((given) => given.key === key && (given.effect ?? "NoExecute") === "NoExecute"),
+    );
   return {
     affinity: node === null ? podNetworkAffinity(of) : hostNetworkAffinity(node),
     topologySpreadConstraints: [spread(ZONE, SITES)],

@@ -11,9 +11,15 @@ import type { PlanTurn } from "../plan-turn.ts";
 import { failingConnector, relayConnector } from "../relay/client.ts";
 import { RELAY_PORT } from "../relay/protocol.ts";
 import { placementKey } from "./apply-site.ts";
-import { belongsToPlan, buildClientServices, type ClientService } from "./client-services.ts";
-import { buildEndpointService, exposedCondition } from "./endpoint-service.ts";
-import { buildDisruptionBudget, decideEviction } from "./eviction.ts";
+import {
+  belongsToPlan,
+  buildClientServices,
+  type ClientService,
+  leftoverClientService,
+  missingPortCondition,
+} from "./client-services.ts";
+import { buildEndpointService, exposedCondition, isSameEndpoint } from "./endpoint-service.ts";
+import { buildDisruptionBudget, decideEviction, OPEN_BUDGET } from "./eviction.ts";
 import { GATEWAY_SUFFIX, gatewayCount } from "./gateways.ts";
 import {
   connectedCondition,
@@ -22,7 +28,7 @@ import {
   type TunnelReading,
 } from "./link-conditions.ts";
 import type { DeployedSite } from "./objects.ts";
-import { type ObservedPod, observePod } from "./observed-pod.ts";
+import { type ObservedPod, observePod, podPlan } from "./observed-pod.ts";
 import { baseName } from "./pod-files.ts";
 import { podProblem } from "./running-condition.ts";
 import { explainWithEvents } from "./warning-events.ts";
@@ -87,13 +93,29 @@ async function applyClientService(
 ): Promise<ConditionState | null> {
   const found = await writer.read(service);
   if ("reason" in found) return found;
-  if (found.stored === null) for (const each of [service, slice]) writer.markMissing(each);
+  if (found.stored === null) writer.markMissing(service);
   else if (!belongsToPlan(found.stored, plan))
     return falseCondition(
       "ServiceTaken",
       `Service ${service.metadata.name} exists, but was not created for this plan: delete it, or give the plan another name`,
     );
+  const foundSlice = await writer.read(slice);
+  if ("reason" in foundSlice) return foundSlice;
+  if (foundSlice.stored === null) writer.markMissing(slice);
   return await writer.apply(service, slice);
+}
+
+async function updateLeftover(
+  { writer }: PlanTurn,
+  plan: string,
+  leftover: ClientService | null,
+): Promise<ConditionState | null> {
+  if (leftover === null) return null;
+  const found = await writer.read(leftover.slice);
+  if ("reason" in found) return found;
+  return found.stored !== null && belongsToPlan(found.stored, plan)
+    ? await writer.apply(leftover.slice)
+    : null;
 }
 
 const askTunnel = async (
@@ -110,7 +132,10 @@ async function routeClients(turn: PlanTurn, of: DeployedSite, pods: SitePods): P
   const unknown = cluster.objectsIn(of.placement.namespace).unknown();
   if (unknown !== null) return unknown;
   const services = buildClientServices(of, pods.observedGateways);
-  const refusals = await Promise.all(services.map((each) => applyClientService(turn, of.plan.name, each)));
+  const refusals = await Promise.all([
+    ...services.map((each) => applyClientService(turn, of.plan.name, each)),
+    updateLeftover(turn, of.plan.name, leftoverClientService(of, pods.observedGateways)),
+  ]);
   const refusal = refusals.find((each) => each !== null);
   if (refusal !== undefined) return refusal;
   const readings = pods.gateways.map(async ({ name, pod }): Promise<GatewayReading> => {
@@ -127,21 +152,23 @@ async function routeClients(turn: PlanTurn, of: DeployedSite, pods: SitePods): P
     return { pod: name, problem, tunnel };
   });
   const names = services.map(({ service }) => service.metadata.name);
-  return routedCondition(of.plan, names, await Promise.all(readings));
+  const routed = routedCondition(of.plan, names, await Promise.all(readings));
+  return routed.status === "True" ? (missingPortCondition(of, pods.observedGateways) ?? routed) : routed;
 }
 
 /** Returns no condition before the Service exists. */
 export async function checkEndpoint(
-  { writer }: PlanTurn,
+  { cluster, writer }: PlanTurn,
   of: DeployedSite,
   tunnel: TunnelReading,
 ): Promise<Conditions> {
   const found = await writer.read(buildEndpointService(of));
   if ("reason" in found) return { Exposed: found };
   if (found.stored === null) return {};
-  return {
-    Exposed: exposedCondition(of.plan, of.site, found.stored, typeof tunnel === "string" ? null : tunnel),
-  };
+  const pod = cluster.objectsIn(of.placement.namespace).pods.get(`${placementKey(of.placement)}-0`);
+  // Links that were opened under an earlier plan prove nothing about a new endpoint.
+  const isEvidence = typeof tunnel !== "string" && isSameEndpoint(of.site, of.plan, podPlan(of, pod));
+  return { Exposed: exposedCondition(of.plan, of.site, found.stored, isEvidence ? tunnel : null) };
 }
 
 /** For a site in pod networking. Returns the conditions Connected, Exposed and, unless it is a witness, Routed. */
@@ -164,11 +191,15 @@ export async function protectSite(
   of: DeployedSite,
   status: WorkloadStatus | null,
 ): Promise<ConditionState> {
-  const { condition, spareSinceMs } = decideEviction(of, status, memory.spareSinceMs, cluster.clock.nowMs());
+  const {
+    condition,
+    spareSinceMs,
+    budget: own,
+  } = decideEviction(of, status, memory.spareSinceMs, cluster.clock.nowMs());
   memory.spareSinceMs = spareSinceMs;
   const budgets = [
-    buildDisruptionBudget(of, "site", condition.status === "True" ? 1 : 0),
-    ...(gatewayCount(of.plan, of.site) === 0 ? [] : [buildDisruptionBudget(of, "gateway", 1)]),
+    buildDisruptionBudget(of, "site", own),
+    ...(gatewayCount(of.plan, of.site) === 0 ? [] : [buildDisruptionBudget(of, "gateway", OPEN_BUDGET)]),
   ];
   const isWanted = siteKubernetes(of.plan, of.site).disruptionBudget ?? true;
   for (const budget of budgets) {

@@ -70,7 +70,12 @@ export function sitePlacement(resource: KubernetesObject, siteNamespace: string)
   return {
     namespace: isMoved ? siteNamespace : namespace,
     name,
-    labels: { [OPERATOR_LABELS.instance]: plan, [OPERATOR_LABELS.manager]: FIELD_MANAGER, ...selector },
+    labels: {
+      // Argo CD would prune objects without an owner if this were the name of one of its applications.
+      [OPERATOR_LABELS.instance]: isMoved ? name : plan,
+      [OPERATOR_LABELS.manager]: FIELD_MANAGER,
+      ...selector,
+    },
     selector,
     ownerReferences: isMoved ? [] : planOwnerReferences(resource),
     secrets: secretNames(name),

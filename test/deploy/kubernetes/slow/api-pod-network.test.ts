@@ -13,7 +13,9 @@ import { until } from "../../../support/until.ts";
 import { applyObject, startOperator, waitForCondition } from "../operator-scenarios.ts";
 import { startRealApiServer } from "../real-api-server.ts";
 
-const example = parse(readFileSync("examples/east-west.yaml", "utf8")) as KubernetesObject & { spec: object };
+const example = parse(readFileSync("examples/east-west.yaml", "utf8")) as KubernetesObject & {
+  spec: { sites: { endpoint: string }[] };
+};
 const planNamed = (name: string, more: object = {}): KubernetesObject => ({
   ...example,
   metadata: { name, namespace: "shop" },
@@ -92,6 +94,24 @@ test("a plan with a tunnel gets valid pods, Services that follow the gateways, a
   operator.answers(EXAMPLE_SITES.map(silentResponse));
   await waitForCondition(admin, "ledger", "Evictable", "StatusUnknown");
   assert.equal(await field(`pdb/${name}`, ".spec.maxUnavailable"), "0");
+
+  // While the pod has the previous endpoint, the Service has both ports.
+  const sites = example.spec.sites.map((site) => ({
+    ...site,
+    endpoint: site.endpoint.replace("7420", "30420"),
+  }));
+  await applyObject(
+    admin,
+    planNamed("ledger", { sites, kubernetes: { endpointService: { type: "NodePort" } } }),
+  );
+  const targets = (expected: string) =>
+    until(`the endpoint leads to ports ${expected}`, 20_000, async () =>
+      (await field(`service/${name}-endpoint`, ".spec.ports[*].targetPort")) === expected ? true : null,
+    );
+  await targets("7420 7420");
+  await kubectl(`delete pod ${name}-0 --namespace=${SITE_NAMESPACE}`);
+  await targets("30420");
+  assert.equal(await field(`service/${name}-endpoint`, ".spec.ports[*].nodePort"), "30420");
 
   // The Service follows the gateways even while the plan is refused.
   await applyObject(admin, planNamed("ledger", { objectives: [{ survive: "site", rto: "1ms", rpo: "0s" }] }));

@@ -3,7 +3,7 @@ import type { WorkloadStatus } from "../../../../failover/status/workload-status
 import { type KubernetesClient, resourcePath } from "../../api-client.ts";
 import { apiErrorCondition } from "../../api-errors.ts";
 import type { ConditionState, KubernetesObject } from "../../kubernetes-object.ts";
-import type { SiteStorage } from "../../site/objects.ts";
+import type { SiteStorage } from "../../site/claim.ts";
 import { checkClaimOwner } from "../claim-owner.ts";
 import { type SitePlacement, usesPodNetwork } from "../placement.ts";
 import { progress, type RequestProgress, type RequestStatus } from "./request-status.ts";

@@ -7,7 +7,7 @@ import type { Plan } from "../../../../core/plan/plan.ts";
 import { IMAGE_USER } from "../../../../verify/sites/kubernetes/images/outlast-image.ts";
 import { INSTALL_PATHS } from "../../../systemd/layout.ts";
 import { FIELD_MANAGER, type KubernetesObject, OPERATOR_LABELS } from "../../kubernetes-object.ts";
-import type { SiteStorage } from "../../site/objects.ts";
+import type { SiteStorage } from "../../site/claim.ts";
 import { baseName, POD_DIRECTORIES, readOnlyMount } from "../../site/pod-files.ts";
 import { planOwnerReferences, teamSecretNames } from "../placement.ts";
 import { flag } from "./pod-command.ts";

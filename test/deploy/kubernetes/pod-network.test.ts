@@ -1,0 +1,301 @@
+// Reconciles a plan with a tunnel turn by turn, in a cluster that is a map of objects. slow/api-pod-network.test.ts
+// checks that a real API server accepts them.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { parse } from "yaml";
+import type { TunnelStatus } from "../../../src/core/api/tunnel.ts";
+import { type ResourceKind, resourcePath } from "../../../src/deploy/kubernetes/api-client.ts";
+import { objectKey } from "../../../src/deploy/kubernetes/informer.ts";
+import type { KubernetesObject } from "../../../src/deploy/kubernetes/kubernetes-object.ts";
+import type { PlanResourceStatus } from "../../../src/deploy/kubernetes/plan-status.ts";
+import type { ReconcileContext } from "../../../src/deploy/kubernetes/plan-turn.ts";
+import { newPlanMemory, reconcilePlan } from "../../../src/deploy/kubernetes/reconcile.ts";
+import { SITE_NAMESPACE, siteNamespaceName } from "../../../src/deploy/kubernetes/teams/placement.ts";
+import { newTunnelSecret } from "../../../src/network/east-west/secret.ts";
+import { EXAMPLE_SITES, silentResponse, siteResponse } from "../../failover/status/example-responses.ts";
+
+type Fields = Record<string, unknown>;
+const example = parse(readFileSync("examples/east-west.yaml", "utf8")) as KubernetesObject & {
+  spec: { sites: Fields[]; balancer: Fields };
+};
+const NAME = siteNamespaceName("shop", "ledger");
+const GATEWAYS = `${NAME}-gateway`;
+const USER_DATABASES = { workload: { engine: "postgresql", version: "15", databases: "yours" } };
+const READERS = { ...USER_DATABASES, balancer: { ...example.spec.balancer, readers: {} } };
+const links = [...EXAMPLE_SITES, "gateway/london/0"].map((peer) => ({ peer, state: "up", problem: null }));
+
+/** Gives paris another endpoint, or none. */
+const endpointOfParis = (endpoint: string | undefined) => ({
+  sites: example.spec.sites.map((site) => (site["name"] === "paris" ? { ...site, endpoint } : site)),
+});
+
+const at = (value: unknown, path: string): unknown =>
+  path.split(".").reduce((inner, key) => (inner as Fields | undefined)?.[key], value);
+
+function newCluster() {
+  const objects = new Map<string, KubernetesObject>();
+  const pathOf = ({ kind, metadata }: KubernetesObject) =>
+    resourcePath(kind as ResourceKind, metadata.namespace ?? null, metadata.name);
+  const put = (object: KubernetesObject) => void objects.set(pathOf(object), object);
+  const find = (kind: string, name: string) =>
+    [...objects.values()].find((each) => each.kind === kind && each.metadata.name === name) ??
+    assert.fail(`no ${kind} ${name}`);
+  const cached = (kind: string) =>
+    new Map(
+      [...objects.values()].filter((each) => each.kind === kind).map((each) => [objectKey(each), each]),
+    );
+  const settings = { silent: [] as string[], storage: { size: "1Gi", className: null as string | null } };
+  const context = () =>
+    ({
+      api: {
+        get: async (path: string) =>
+          path.includes("/events?")
+            ? { status: 200, body: { items: [] } }
+            : { status: objects.has(path) ? 200 : 404, body: objects.get(path) },
+        async apply(object: KubernetesObject) {
+          const spec = { clusterIP: "192.0.2.200", ...(object["spec"] as object) };
+          put(object.kind === "Service" ? { ...object, spec } : object);
+          return { status: 200, body: object };
+        },
+      },
+      site: "paris",
+      siteNamespace: SITE_NAMESPACE,
+      image: "registry.test/outlast:1",
+      storage: settings.storage,
+      version: "0.2.0",
+      clock: { nowMs: () => 0, wall: () => "2026-01-01T00:00:00Z" },
+      permitted: async () => ({ status: "True", reason: "Permitted", message: "" }),
+      objectsIn: () => ({
+        claims: cached("PersistentVolumeClaim"),
+        workloads: cached("StatefulSet"),
+        pods: cached("Pod"),
+        unknown: () => null,
+      }),
+      traffic: () => ({}),
+      ask: async () =>
+        EXAMPLE_SITES.map((site) =>
+          settings.silent.includes(site) ? silentResponse(site) : siteResponse(site),
+        ),
+      askTunnel: async () => ({ problem: null, links }) as unknown as TunnelStatus,
+    }) as unknown as ReconcileContext;
+  put({
+    apiVersion: "v1",
+    kind: "Secret",
+    metadata: { name: "outlast-ledger-east-west", namespace: "shop" },
+    data: { "east-west.secret": Buffer.from(newTunnelSecret()).toString("base64") },
+  });
+  put({ apiVersion: "v1", kind: "Namespace", metadata: { name: "shop", uid: "5b1e" } });
+  const memory = newPlanMemory();
+  let resource: KubernetesObject = example;
+  let addresses = 0;
+  const turn = () => reconcilePlan(context(), resource, memory, new AbortController().signal);
+
+  async function startPod(set: string, index: number, more: Fields = {}): Promise<void> {
+    const { metadata, spec } = at(find("StatefulSet", set), "spec.template") as KubernetesObject;
+    addresses += 1;
+    const status = {
+      phase: "Running",
+      podIPs: [{ ip: `192.0.2.${addresses}` }],
+      conditions: [{ type: "Ready", status: "True" }],
+      initContainerStatuses: [{ name: "tunnel", ready: true, state: { running: {} } }],
+      ...more,
+    };
+    const name = `${set}-${index}`;
+    put({
+      apiVersion: "v1",
+      kind: "Pod",
+      metadata: { ...metadata, name, namespace: SITE_NAMESPACE },
+      spec,
+      status,
+    });
+    await turn();
+  }
+  return {
+    settings,
+    put,
+    find,
+    turn,
+    startPod,
+    remove: (kind: string, name: string) => objects.delete(pathOf(find(kind, name))),
+    field: (kind: string, name: string, path: string) => at(find(kind, name), path),
+    async apply(more: Fields = {}, annotations: Record<string, string> = {}) {
+      const spec: unknown = JSON.parse(JSON.stringify({ ...example.spec, ...more }));
+      resource = { ...example, metadata: { name: "ledger", namespace: "shop", annotations }, spec };
+      await turn();
+    },
+    async restart() {
+      await startPod(NAME, 0);
+      for (const index of [1, 0]) await startPod(GATEWAYS, index);
+    },
+    condition: (type: string) =>
+      (find("RecoveryPlan", "ledger")["status"] as PlanResourceStatus).conditions.find(
+        (each) => each.type === type,
+      ) ?? assert.fail(`no condition ${type}`),
+    /** The addresses to which a client Service sends new connections. */
+    serving: (service: string) =>
+      (find("EndpointSlice", service)["endpoints"] as Fields[])
+        .filter((each) => at(each, "conditions.ready"))
+        .map((each) => at(each, "addresses.0")),
+  };
+}
+
+async function runningCluster(more: Fields = {}) {
+  const cluster = newCluster();
+  await cluster.apply(more);
+  await cluster.restart();
+  return cluster;
+}
+
+test("the plan is not ready until its Service leads to the gateways", async () => {
+  const cluster = newCluster();
+  await cluster.apply();
+  assert.equal(cluster.condition("Available").status, "True");
+  assert.equal(cluster.condition("Ready").status, "False");
+  await cluster.restart();
+  assert.equal(cluster.condition("Ready").reason, "AsPromised");
+});
+
+test("only ready gateways get connections, and a deleted slice is restored in the next turn", async () => {
+  const cluster = await runningCluster();
+  assert.deepEqual(cluster.serving("ledger-rw"), ["192.0.2.3", "192.0.2.2"]);
+  await cluster.startPod(GATEWAYS, 0, { conditions: [] });
+  cluster.remove("EndpointSlice", "ledger-rw");
+  await cluster.turn();
+  assert.deepEqual(cluster.serving("ledger-rw"), ["192.0.2.2"]);
+});
+
+test("a Service of another owner is left alone", async () => {
+  const cluster = newCluster();
+  const foreign = { apiVersion: "v1", kind: "Service", metadata: { name: "ledger-rw", namespace: "shop" } };
+  cluster.put(foreign);
+  await cluster.apply();
+  assert.equal(cluster.condition("Routed").reason, "ServiceTaken");
+  assert.equal(cluster.find("Service", "ledger-rw"), foreign);
+});
+
+test("new readers are not reported as routed until the gateways have been replaced", async () => {
+  const cluster = await runningCluster(USER_DATABASES);
+  const before = cluster.find("StatefulSet", GATEWAYS);
+  await cluster.apply(READERS);
+  assert.equal(cluster.find("StatefulSet", GATEWAYS), before, "they change only with the site's pod");
+  assert.deepEqual(cluster.serving("ledger-ro"), []);
+  assert.equal(cluster.condition("Routed").reason, "RunsAsBefore");
+  await cluster.restart();
+  assert.equal(cluster.condition("Routed").reason, "Routed");
+  assert.equal(cluster.serving("ledger-ro").length, 2);
+  const port = (kind: string, name: string) =>
+    cluster.field(kind, name, kind === "Service" ? "spec.ports.0.port" : "ports.0.port");
+  assert.equal(port("Service", "ledger-ro"), port("Service", "ledger-rw"));
+  assert.notEqual(port("EndpointSlice", "ledger-ro"), port("EndpointSlice", "ledger-rw"));
+});
+
+test("the Service of removed readers does not keep the addresses of former gateways", async () => {
+  const cluster = await runningCluster(READERS);
+  await cluster.apply(USER_DATABASES);
+  assert.equal(cluster.serving("ledger-ro").length, 2);
+  await cluster.restart();
+  assert.deepEqual(cluster.serving("ledger-ro"), []);
+});
+
+test("a site that is needed is protected while its agent responds, even if its pod is not ready", async () => {
+  const cluster = await runningCluster();
+  const budget = async (...silent: string[]) => {
+    cluster.settings.silent = silent;
+    await cluster.turn();
+    return ["maxUnavailable", "unhealthyPodEvictionPolicy"].map((key) =>
+      cluster.field("PodDisruptionBudget", NAME, `spec.${key}`),
+    );
+  };
+  assert.deepEqual(await budget(), [1, "AlwaysAllow"]);
+  assert.deepEqual(await budget("london"), [0, "IfHealthyBudget"]);
+  assert.deepEqual(await budget("paris"), [0, "AlwaysAllow"]);
+});
+
+test("a toleration of the plan replaces the default one only if it covers NoExecute", async () => {
+  const key = "node.kubernetes.io/not-ready";
+  const cluster = newCluster();
+  const effects = async (toleration: Fields) => {
+    await cluster.apply({ kubernetes: { tolerations: [{ key, operator: "Exists", ...toleration }] } });
+    const all = cluster.field("StatefulSet", NAME, "spec.template.spec.tolerations") as Fields[];
+    return all.filter((each) => each["key"] === key).map((each) => each["effect"]);
+  };
+  assert.deepEqual(await effects({ effect: "NoSchedule" }), ["NoExecute", "NoSchedule"]);
+  assert.deepEqual(await effects({ effect: "NoExecute", tolerationSeconds: 60 }), ["NoExecute"]);
+});
+
+test("a site without an endpoint gets none of the common load balancer settings", async () => {
+  const cluster = newCluster();
+  const kubernetes = { endpointService: { loadBalancerClass: "example.test/nlb" } };
+  const settings = () =>
+    ["type", "loadBalancerClass"].map((key) => cluster.field("Service", `${NAME}-endpoint`, `spec.${key}`));
+  await cluster.apply({ kubernetes });
+  assert.deepEqual(settings(), ["LoadBalancer", "example.test/nlb"]);
+  await cluster.apply({ kubernetes, ...endpointOfParis(undefined) });
+  assert.deepEqual(settings(), ["ClusterIP", undefined]);
+});
+
+test("without an endpoint, the remedy names the node port that was allocated", async () => {
+  const cluster = newCluster();
+  await cluster.apply({
+    kubernetes: { endpointService: { type: "NodePort" } },
+    ...endpointOfParis(undefined),
+  });
+  const service = cluster.find("Service", `${NAME}-endpoint`);
+  cluster.put({ ...service, spec: { ...(service["spec"] as object), ports: [{ nodePort: 31_234 }] } });
+  await cluster.turn();
+  assert.match(cluster.condition("Exposed").message, /"HOST:31234"/);
+});
+
+test("a changed endpoint does not disconnect the running pod, and is not reported as reached", async () => {
+  const nodePort = (port: number) => ({
+    kubernetes: { endpointService: { type: "NodePort" } },
+    ...endpointOfParis(`192.0.2.10:${port}`),
+  });
+  const cluster = await runningCluster(nodePort(30_001));
+  const ports = () =>
+    (cluster.field("Service", `${NAME}-endpoint`, "spec.ports") as Fields[]).map((each) => [
+      each["nodePort"],
+      each["targetPort"],
+    ]);
+  assert.equal(cluster.condition("Exposed").reason, "Reached");
+  await cluster.apply(nodePort(30_002));
+  assert.equal(cluster.condition("Exposed").reason, "NotReached");
+  assert.deepEqual(ports(), [
+    [30_001, 30_001],
+    [30_002, 30_001],
+  ]);
+  await cluster.restart();
+  assert.deepEqual(ports(), [[30_002, 30_002]]);
+});
+
+test("a claim that is being deleted is reported while its pod still runs", async () => {
+  const cluster = await runningCluster();
+  const claim = cluster.find("PersistentVolumeClaim", NAME);
+  cluster.put({ ...claim, metadata: { ...claim.metadata, deletionTimestamp: "2026-01-01T00:00:00Z" } });
+  await cluster.turn();
+  assert.equal(cluster.condition("Applied").reason, "ClaimLost");
+});
+
+test("an existing claim keeps its class, and never shrinks", async () => {
+  const cluster = newCluster();
+  const claim = () =>
+    ["storageClassName", "resources.requests.storage"].map((path) =>
+      cluster.field("PersistentVolumeClaim", NAME, `spec.${path}`),
+    );
+  cluster.settings.storage = { size: "2Gi", className: "slow" };
+  await cluster.apply();
+  cluster.settings.storage = { size: "2100M", className: "fast" };
+  await cluster.turn();
+  assert.deepEqual(claim(), ["slow", "2Gi"]);
+  await cluster.apply({}, { "outlast.dev/storage": "1Ti" });
+  assert.deepEqual(claim(), ["slow", "1Ti"]);
+});
+
+test("Argo CD does not take an object without an owner for part of an application named like the plan", async () => {
+  const cluster = await runningCluster();
+  for (const kind of ["PersistentVolumeClaim", "StatefulSet", "Service"])
+    assert.notEqual(cluster.find(kind, NAME).metadata.labels?.["app.kubernetes.io/instance"], "ledger");
+  const { annotations = {} } = cluster.find("PersistentVolumeClaim", NAME).metadata;
+  assert.match(annotations["argocd.argoproj.io/sync-options"] ?? "", /Prune=false/);
+});
