@@ -48,7 +48,7 @@ export function apiErrorCondition(what: string, { status, body }: KubernetesStat
   if (status === 403)
     return falseCondition(
       "Forbidden",
-      `${what}: ${said}. Restore the operator's RBAC permissions: kubectl apply -f deploy/operator.yaml`,
+      `${what}: ${said}. Restore the operator's RBAC permissions: kubectl apply -f deploy/operator.yaml, and -f deploy/site-namespace.yaml for a plan with spec.eastWest`,
     );
   const conflicts = causes.filter(({ reason }) => reason === "FieldManagerConflict");
   if (conflicts.length > 0)
