@@ -151,19 +151,29 @@ export const NOT_RUN: readonly NotRun[] = [
     coveredBy: "test/deploy/kubernetes/slow/api-operator.test.ts",
     gap: "applies deploy/operator.yaml without replacing the image",
     lines: [
-      "kubectl apply --server-side -f deploy/crd.yaml",
-      "sed 's#outlast:0.1.0#registry.example.test/outlast:0.1.0#' deploy/operator.yaml | kubectl apply -f -",
       "kubectl apply -f ledger.yaml",
       "kubectl wait --for=condition=Ready recoveryplan/ledger --timeout=5m",
-      "kubectl get recoveryplans -o wide",
+    ],
+  },
+  {
+    needs: "Kubernetes",
+    coveredBy: "test/deploy/kubernetes/slow/api-teams.test.ts",
+    gap: "runs no pod, so no request succeeds, and requests no backup",
+    lines: [
+      "kubectl apply --server-side -f deploy/crd.yaml -f deploy/operator.yaml -f deploy/site-namespace.yaml",
+      "kubectl annotate namespace sales outlast.dev/allow=host-network",
+      "kubectl outlast status ledger",
+      "kubectl outlast switchover ledger --to frankfurt",
+      "kubectl outlast backup ledger",
+      "kubectl outlast restore ledger --target-time '10 minutes ago'",
     ],
   },
   {
     needs: "Helm",
-    coveredBy: "src/deploy/kubernetes/manifests/deploy-files.test.ts",
-    gap: "compares the chart with the manifests, but does not run Helm",
+    coveredBy: "test/deploy/kubernetes/slow/helm.test.ts",
+    gap: "installs the chart on an API server without nodes",
     lines: [
-      "helm install outlast deploy/chart --namespace outlast-system --create-namespace --set image=registry.example.test/outlast:0.1.0",
+      "helm install outlast deploy/chart --namespace outlast-system --create-namespace --set image=registry.example.test/outlast:0.1.0 --set site=paris",
     ],
   },
 ];
