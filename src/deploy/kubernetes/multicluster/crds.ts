@@ -1,5 +1,5 @@
 // Defines the CRDs in deploy/cluster-set-crds.yaml: Outlast's ClusterSet, and ServiceExport and ServiceImport with the
-// fields of the Multi-Cluster Services API. A cluster that already has the upstream CRDs can keep them.
+// fields of the Multi-Cluster Services API. A cluster can keep upstream CRDs that have all of these fields.
 import { z } from "zod";
 import {
   type JsonSchema,

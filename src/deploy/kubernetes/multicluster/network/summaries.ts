@@ -23,9 +23,10 @@ interface NodeObject extends KubernetesObject {
 /** Returns null for a node that cannot run the node agent. */
 export function summariseNode(object: KubernetesObject): NodeSummary | null {
   const { metadata, spec, status } = object as NodeObject;
-  const address = status?.addresses?.find(
-    (each) => each.type === "InternalIP" && isIPv4(each.address),
-  )?.address;
+  const addressOf = (type: string) =>
+    status?.addresses?.find((each) => each.type === type && isIPv4(each.address))?.address;
+  // The kubelet chooses the node agent's hostIP in the same way.
+  const address = addressOf("InternalIP") ?? addressOf("ExternalIP");
   if (address === undefined || metadata.labels?.["kubernetes.io/os"] === "windows") return null;
   return {
     name: metadata.name,

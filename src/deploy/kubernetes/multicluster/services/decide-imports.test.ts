@@ -160,7 +160,26 @@ test("an import that becomes headless loses its Service and its address", () => 
     ["ServiceImport", "EndpointSlice"],
   );
   assert.equal(cluster.imported()?.spec?.ips, undefined);
-  assert.doesNotMatch(JSON.stringify([...cluster.stored]), /"kubernetes.io\/service-name"/);
+});
+
+test("a headless import's slices have a Service name for CoreDNS, and are hidden from service proxies", () => {
+  const cluster = paris();
+  const labels = () =>
+    [...cluster.stored.values()].find(({ kind }) => kind === "EndpointSlice")?.metadata.labels;
+  cluster.settle(london({}, { type: "Headless" }));
+  assert.match(labels()?.["kubernetes.io/service-name"] ?? "", /^web-clusterset-/);
+  assert.equal(labels()?.["service.kubernetes.io/headless"], "");
+  cluster.settle(london());
+  assert.equal(labels()?.["service.kubernetes.io/headless"], undefined);
+});
+
+test("an import has the fields that the conformance suite of the API requires", () => {
+  const cluster = paris();
+  cluster.settle(london());
+  assert.partialDeepStrictEqual(cluster.imported(), {
+    spec: { sessionAffinity: "None", internalTrafficPolicy: "Cluster" },
+    status: { endpointSliceObjects: "Present" },
+  });
 });
 
 test("nothing is imported into a missing namespace, or over another controller's import", () => {

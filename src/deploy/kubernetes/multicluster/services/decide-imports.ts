@@ -171,7 +171,7 @@ function importStatus(
     (live.length === 0
       ? falseCondition("ClustersSilent", expiry)
       : trueCondition("Ready", `imported from ${someOf(live)}${silent.length === 0 ? "" : `; ${expiry}`}`));
-  const fields = { clusters: clusters.map((cluster) => ({ cluster })) };
+  const fields = { clusters: clusters.map((cluster) => ({ cluster })), endpointSliceObjects: "Present" };
   return statusIfChanged(actual, { apiVersion: MCS_API_VERSION, fields, conditions: { Ready: ready }, now });
 }
 

@@ -41,15 +41,12 @@ const portOf = ({ protocol, port, appProtocol }: ExportedPort, name: string) => 
   ...(appProtocol === undefined ? {} : { appProtocol }),
 });
 
-/** Defaults are left out, so that CRDs from before these fields accept the import. */
 const trafficFields = (service: ExportedService) => ({
   sessionAffinity: service.sessionAffinity,
   ...(service.affinityTimeoutSeconds === undefined
     ? {}
     : { sessionAffinityConfig: { clientIP: { timeoutSeconds: service.affinityTimeoutSeconds } } }),
-  ...(service.internalTrafficPolicy === "Cluster"
-    ? {}
-    : { internalTrafficPolicy: service.internalTrafficPolicy }),
+  internalTrafficPolicy: service.internalTrafficPolicy,
   ...(service.trafficDistribution === undefined ? {} : { trafficDistribution: service.trafficDistribution }),
 });
 
@@ -126,7 +123,10 @@ export function importedSlices(
           [SLICE_LABELS.manager]: MANAGER,
           [SLICE_LABELS.import]: name,
           [SLICE_LABELS.cluster]: cluster,
-          ...(merged.oldest.type === "Headless" ? {} : { [SLICE_LABELS.service]: derivedServiceName(name) }),
+          // A headless import has no such Service. Without the label, CoreDNS builds an invalid name for the reverse
+          // lookup of an endpoint, which may be one of this cluster's own pods.
+          [SLICE_LABELS.service]: derivedServiceName(name),
+          ...(merged.oldest.type === "Headless" ? { [SLICE_LABELS.headless]: "" } : {}),
         },
         ownerReferences: [owner],
       },

@@ -62,6 +62,14 @@ test("a port leads only to the clusters that offer it, under the combined Servic
   assert.doesNotMatch(JSON.stringify(slice), /nodeName/);
 });
 
+test("a port does not lead to a cluster that uses its name for another number", () => {
+  const endpoints = [{ address: "10.2.0.1", ready: true, serving: true, terminating: false }];
+  const ports = [tcp("http", 8080)];
+  const younger = exportOf("b", 2, { ports, slices: [{ name: "s", ports, endpoints }] });
+  const [slice] = importedSlices(merge(exportOf("a", 1), younger), younger, false, OWNER);
+  assert.deepEqual(slice?.["ports"], []);
+});
+
 test("every cluster derives the same valid Service from the same exports", () => {
   const port = fc.record({
     name: fc.constantFrom("a", "b", "c"),

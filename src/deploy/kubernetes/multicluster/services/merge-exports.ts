@@ -78,11 +78,8 @@ export function mergeExports(exports: readonly ClusterExport[]): MergedService |
 }
 
 /**
- * Returns the name of the cluster's own port that serves a port of the combined Service: the one with the same name,
- * or else the one with the same number. Returns null if the cluster does not offer that port.
+ * Returns the name of the cluster's own port that has the number and protocol of a port of the combined Service, or
+ * null if the cluster does not offer that port. An equal name is not enough.
  */
 export const servingPortName = (merged: ExportedPort, own: readonly ExportedPort[]): string | null =>
-  (
-    own.find(({ name, protocol }) => name === merged.name && protocol === merged.protocol) ??
-    own.find((port) => isSameSocket(port, merged))
-  )?.name ?? null;
+  own.find((port) => isSameSocket(port, merged))?.name ?? null;

@@ -9,6 +9,8 @@ export const SLICE_LABELS = {
   import: "multicluster.kubernetes.io/service-name",
   cluster: "multicluster.kubernetes.io/source-cluster",
   manager: "endpointslice.kubernetes.io/managed-by",
+  /** Service proxies ignore slices with this label. */
+  headless: "service.kubernetes.io/headless",
 } as const;
 
 /** Marks the objects that the gateway has created, which are the only ones that it changes or deletes. */
