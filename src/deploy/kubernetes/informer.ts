@@ -5,12 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import type { Log } from "../../platform/runtime/log.ts";
-import {
-  type KubernetesResponse,
-  type KubernetesClient,
-  type ResourceKind,
-  resourcePath,
-} from "./api-client.ts";
+import { type KubernetesClient, type ResourceKind, resourcePath } from "./api-client.ts";
 import { apiErrorCondition } from "./api-errors.ts";
 import type { KubernetesObject, ConditionState } from "./kubernetes-object.ts";
 
@@ -24,6 +19,8 @@ export interface Informer<T = KubernetesObject> extends AsyncDisposable {
   readonly asked: Promise<void>;
   /** Explains why no list has succeeded yet, or returns null if one has. */
   unknown(): ConditionState | null;
+  /** Like `unknown`, but also explains why a later list has failed, so that the cache is no longer updated. */
+  outdated(): ConditionState | null;
 }
 
 export interface InformerOptions<T = KubernetesObject> {
@@ -37,6 +34,8 @@ export interface InformerOptions<T = KubernetesObject> {
   readonly log: Log;
   /** The cluster need not have this kind. The cache is then empty, and no warning is logged. */
   readonly mayBeMissing?: true;
+  /** Replaces the remedies that are written for the operator. */
+  readonly explain?: typeof apiErrorCondition;
   /** Extracts what to cache of an object, or returns null to skip it. By default, the whole object is cached. */
   readonly reduce?: (object: KubernetesObject) => T | null;
   /** Called after each change to the cache. A deleted object is passed in its last state. */
@@ -72,11 +71,10 @@ export const apiBackoffMs = (failures: number, askedMs: number | null = null): n
 class ApiError extends Error {
   readonly verdict: ConditionState;
   readonly retryAfterMs: number | null;
-  constructor(what: string, answer: KubernetesResponse) {
-    const verdict = apiErrorCondition(what, answer);
+  constructor(verdict: ConditionState, retryAfterMs: number | null) {
     super(verdict.message);
     this.verdict = verdict;
-    this.retryAfterMs = answer.retryAfterMs;
+    this.retryAfterMs = retryAfterMs;
   }
 }
 
@@ -90,7 +88,7 @@ const unknownCondition = (message: string): ConditionState => ({
 });
 
 export function startInformer<T = KubernetesObject>(of: InformerOptions<T>): Informer<T> {
-  const { api, kind, clock, log, changed } = of;
+  const { api, kind, clock, log, changed, explain = apiErrorCondition } = of;
   const path = resourcePath(kind, of.namespace);
   const selector = of.selector === "" ? "" : `&labelSelector=${encodeURIComponent(of.selector)}`;
   const reduce = of.reduce ?? ((one: KubernetesObject) => one as T);
@@ -104,6 +102,14 @@ export function startInformer<T = KubernetesObject>(of: InformerOptions<T>): Inf
 
   /** The resourceVersion from which to watch, or null if a new list is needed. */
   let version: string | null = null;
+  let listFailure: ConditionState | null = null;
+  /** The failure that was last logged. */
+  let complaint = "";
+
+  function responded(): void {
+    if (complaint !== "") log.info(`the watch of ${kind}s has recovered`);
+    complaint = "";
+  }
 
   /** Returns the resourceVersion from which to watch. */
   async function list(): Promise<string> {
@@ -111,7 +117,7 @@ export function startInformer<T = KubernetesObject>(of: InformerOptions<T>): Inf
     let next = "";
     for (;;) {
       const answer = await api.get(`${path}?limit=${PAGE}${selector}${next}`, signal);
-      if (answer.status !== 200) throw new ApiError(`listing ${kind}s`, answer);
+      if (answer.status !== 200) throw new ApiError(explain(`listing ${kind}s`, answer), answer.retryAfterMs);
       const { metadata, items } = page.parse(answer.body);
       for (const item of items) {
         // The items of a list omit `apiVersion` and `kind`.
@@ -128,6 +134,7 @@ export function startInformer<T = KubernetesObject>(of: InformerOptions<T>): Inf
         all.clear();
         for (const [key, one] of found) all.set(key, one);
         for (const [, one] of [...gone, ...told]) changed(one);
+        responded();
         return metadata.resourceVersion;
       }
       next = `&continue=${encodeURIComponent(metadata.continue)}`;
@@ -143,8 +150,9 @@ export function startInformer<T = KubernetesObject>(of: InformerOptions<T>): Inf
         const { code } = failed.parse(body);
         version = null;
         if (code === 410) return;
-        throw new ApiError(`watching ${kind}s`, { status: code, body, retryAfterMs: null });
+        throw new ApiError(explain(`watching ${kind}s`, { status: code, body }), null);
       }
+      responded();
       version = versioned.parse(told.data.object).metadata.resourceVersion;
       if (told.data.type === "BOOKMARK") continue;
       const one = { ...object.parse(told.data.object), kind } as unknown as KubernetesObject;
@@ -163,15 +171,14 @@ export function startInformer<T = KubernetesObject>(of: InformerOptions<T>): Inf
 
   async function keep(): Promise<void> {
     let failures = 0;
-    let complaint = "";
     while (!signal.aborted) {
       const beganMs = clock.nowMs();
+      const mustList = version === null;
       try {
         version ??= await list();
         unknown = null;
+        listFailure = null;
         asked.resolve();
-        if (complaint !== "") log.info(`the watch of ${kind}s has recovered`);
-        complaint = "";
         await follow();
         if (clock.nowMs() - beganMs < WAIT_MS.most && version !== null)
           throw new Error("the watch closed immediately");
@@ -185,7 +192,9 @@ export function startInformer<T = KubernetesObject>(of: InformerOptions<T>): Inf
           log.warning(`cannot watch ${kind}s, using cached data: ${words}`);
           complaint = words;
         }
-        if (unknown !== null) unknown = cause instanceof ApiError ? cause.verdict : unknownCondition(words);
+        const verdict = cause instanceof ApiError ? cause.verdict : unknownCondition(words);
+        if (unknown !== null) unknown = verdict;
+        if (mustList && version === null) listFailure = verdict;
         asked.resolve();
         await clock.sleep(
           apiBackoffMs(failures, cause instanceof ApiError ? cause.retryAfterMs : null),
@@ -200,6 +209,7 @@ export function startInformer<T = KubernetesObject>(of: InformerOptions<T>): Inf
     all,
     asked: asked.promise,
     unknown: () => unknown,
+    outdated: () => unknown ?? listFailure,
     async [Symbol.asyncDispose]() {
       stop.abort();
       await kept;

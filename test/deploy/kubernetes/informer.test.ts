@@ -55,14 +55,19 @@ const list =
 const line = (type: string, object: object) => `${JSON.stringify({ type, object })}\n`;
 
 /** Plays the script to its end, and returns the notifications and the delays between retries. */
-async function play(acts: Act[]): Promise<{ told: string[]; waits: number[]; all: string[] }> {
+async function play(
+  acts: Act[],
+): Promise<{ told: string[]; waits: number[]; all: string[]; logged: number }> {
   const told: string[] = [];
   const waits: number[] = [];
   asked = [];
   const played = Promise.withResolvers<void>();
   script = [...acts, () => played.resolve()]; // the last watch stays open
   const clock = { ...systemClock, sleep: async (ms: number) => void waits.push(ms) };
-  const log = startLog("test", "test", systemClock, () => undefined);
+  let logged = 0;
+  const log = startLog("test", "test", systemClock, () => {
+    logged += 1;
+  });
   const changed = ({ metadata }: KubernetesObject) =>
     void told.push(`${metadata.name} ${metadata.generation}`);
   const kept = startInformer({ api, kind: "Pod", namespace: null, selector: "a=b", clock, log, changed });
@@ -70,7 +75,7 @@ async function play(acts: Act[]): Promise<{ told: string[]; waits: number[]; all
   const all = [...kept.all.keys()];
   assert.ok([...kept.all.values()].every(({ metadata }) => !("managedFields" in metadata)));
   await kept[Symbol.asyncDispose]();
-  return { told, waits, all };
+  return { told, waits, all, logged };
 }
 
 const versionsAsked = () =>
@@ -105,4 +110,13 @@ test("an overloaded server is retried after Retry-After, or else with backoff", 
   const ends: Act = (answer) => answer.writeHead(503).end("no JSON");
   const { waits } = await play([busy, ends, ends, ends, list("1", [])]);
   assert.deepEqual(waits, [7_000, 1_000, 2_000, 4_000]);
+});
+
+test("an outage is logged once, and its end only when the server responds again", async () => {
+  const down: Act = (answer) => answer.destroy();
+  const outage = [list("1", []), down, down, down, down];
+  assert.equal((await play(outage)).logged, 1);
+  const bookmark: Act = (answer) =>
+    answer.end(line("BOOKMARK", { metadata: { resourceVersion: "2" } }) + line("ERROR", { code: 410 }));
+  assert.equal((await play([...outage, bookmark])).logged, 2);
 });

@@ -26,6 +26,7 @@ import type { Log } from "../../../../platform/runtime/log.ts";
 import type { KubernetesClient } from "../../api-client.ts";
 import { startInformer } from "../../informer.ts";
 import { passScheduler } from "../../traffic/pass-scheduler.ts";
+import { clusterSetApiError } from "../api-error-condition.ts";
 import { describeError } from "../problem-log.ts";
 import { type ImportObject, MANAGER, SLICE_LABELS, summariseSlice } from "../services/summaries.ts";
 import { answerClusterSetQuery, buildClusterSetZone, CLUSTER_SET_ZONE, type ClusterSetZone } from "./zone.ts";
@@ -79,7 +80,7 @@ export async function runClusterSetDns(
     isChanged = true;
     scheduler.within(SETTLE_MS);
   };
-  const watching = { api, namespace: null, clock, log, changed };
+  const watching = { api, namespace: null, clock, log, changed, explain: clusterSetApiError };
   await using imports = startInformer<ImportObject>({ ...watching, kind: "ServiceImport", selector: "" });
   await using slices = startInformer({
     ...watching,

@@ -98,13 +98,13 @@ export function dnsCondition(problem: string | null, address: string | null): Co
       );
 }
 
-/** `refusals` are the API server's refusals in the latest pass, by Service. */
+/** `failure` affects all Services. `refusals` are the API server's refusals in the latest pass, by Service. */
 export function syncedCondition(
-  unknown: ConditionState | null,
+  failure: ConditionState | null,
   refusals: ReadonlyMap<string, ConditionState>,
 ): ConditionState {
   const [first] = refusals.values();
-  if (unknown !== null) return unknown;
+  if (failure !== null) return failure;
   return first === undefined
     ? trueCondition("Synced", "the imports match the known exports")
     : falseCondition(first.reason, `cannot update ${someOf([...refusals.keys()])}: ${first.message}`);

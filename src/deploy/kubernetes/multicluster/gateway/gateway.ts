@@ -186,15 +186,23 @@ async function servicesPass(gateway: Gateway, signal: AbortSignal): Promise<stri
     await writeChanges(api, suspendedExports(cache.exports.all, why, clock.wall()), signal);
     return why;
   }
-  if (cache.unknown() === null) await synchroniseServices(gateway, resource, accepted.spec, signal);
-  const fields = { active: accepted.spec, gateway: gateway.self };
-  return await writeStatus(
-    gateway,
-    resource,
-    fields,
-    { Accepted: accepted.accepted, ...observedConditions(gateway, accepted.spec) },
-    signal,
-  );
+  const { spec } = accepted;
+  const report = (failure: ConditionState | null) =>
+    writeStatus(
+      gateway,
+      resource,
+      { active: spec, gateway: gateway.self },
+      { Accepted: accepted.accepted, ...observedConditions(gateway, spec, failure) },
+      signal,
+    );
+  try {
+    if (cache.unknown() === null) await synchroniseServices(gateway, resource, spec, signal);
+  } catch (cause) {
+    // The API server may still accept the status, for example if only an admission webhook times out.
+    await report(unknownCondition("NotApplied", `cannot update the imports: ${describeError(cause)}`));
+    throw cause;
+  }
+  return await report(null);
 }
 
 async function synchroniseServices(
@@ -226,13 +234,14 @@ async function synchroniseServices(
 function observedConditions(
   { cache, clock, exchange, observed }: Gateway,
   spec: ClusterSetSpec,
+  writeFailure: ConditionState | null,
 ): Record<string, ConditionState> {
   const hasProbed = (address: string) =>
     clock.nowMs() - (exchange.probedAtMs(address) ?? Number.NEGATIVE_INFINITY) < NODE_SILENCE_MS;
   const dnsAddress =
     cache.services.all.get(`${CLUSTER_SET_NAMESPACE}/${CLUSTER_SET_COMPONENTS.dns}`)?.spec.clusterIP ?? null;
   return {
-    Synced: syncedCondition(cache.unknown(), observed.refusals),
+    Synced: syncedCondition(cache.outdated() ?? writeFailure, observed.refusals),
     Connected: connectedCondition(spec, observed.dataPath, exchange.peers(spec)),
     NodesConnected: nodesCondition([...cache.nodes.all.values()], hasProbed),
     DNSForwarded:

@@ -1,10 +1,9 @@
 // Sends decided changes to the API server.
 import { type KubernetesClient, type ResourceKind, resourcePath } from "../../api-client.ts";
-import { apiErrorCondition } from "../../api-errors.ts";
 import { objectKey } from "../../informer.ts";
 import type { ConditionState } from "../../kubernetes-object.ts";
 import type { ApiChange } from "../api-changes.ts";
-import { withOwnRemedy } from "./cluster-cache.ts";
+import { clusterSetApiError } from "../api-error-condition.ts";
 
 const CONCURRENCY = 8;
 
@@ -28,7 +27,7 @@ export async function writeChanges(
     // The object was deleted or replaced meanwhile, and its watch will report that.
     const isOutdated = kind !== "apply" && (response.status === 404 || response.status === 409);
     if (response.status < 300 || isOutdated) continue;
-    const condition = withOwnRemedy(apiErrorCondition(`${object.kind} ${objectKey(object)}`, response));
+    const condition = clusterSetApiError(`${object.kind} ${objectKey(object)}`, response);
     if (response.status === 429 || response.status > 500) throw new Error(condition.message);
     refusal ??= condition;
   }

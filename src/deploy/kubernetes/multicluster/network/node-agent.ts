@@ -6,6 +6,7 @@ import type { KubernetesClient } from "../../api-client.ts";
 import { startInformer } from "../../informer.ts";
 import { passScheduler } from "../../traffic/pass-scheduler.ts";
 import { inRanges } from "../address-ranges.ts";
+import { clusterSetApiError } from "../api-error-condition.ts";
 import {
   CLUSTER_SET_NAME,
   type ClusterSetObject,
@@ -22,7 +23,7 @@ export interface NodeAgentOptions {
   readonly api: KubernetesClient;
   readonly clock: Clock;
   readonly log: Log;
-  /** The node's InternalIP. */
+  /** The node's primary address. */
   readonly address: string;
   readonly applyLayout: ApplyVxlanLayout;
 }
@@ -43,6 +44,7 @@ export async function runNodeAgent(
     selector: "",
     clock,
     log,
+    explain: clusterSetApiError,
     changed: () => scheduler.within(0),
   });
 
