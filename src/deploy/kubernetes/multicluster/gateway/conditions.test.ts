@@ -21,7 +21,8 @@ function connected(link: Partial<TunnelLinkStatus>, peer: Partial<PeerState>): s
     isExpired: false,
     received: new Set<string>(),
     problem: null,
-    podRanges: ["10.2.0.0/16"],
+    routeProblem: null,
+    clusters: spec.clusters,
     ...peer,
   };
   const { status, reason, message } = connectedCondition(
@@ -43,8 +44,8 @@ test("a cluster is connected only if its link is up and it responds with the sam
   assert.match(connected({ peer: "rome" }, {}), /^False LinkDown/);
   assert.match(connected({}, { problem: "HTTP 503" }), /^False ExportsUnavailable: .*london: HTTP 503/);
   assert.match(
-    connected({}, { podRanges: ["10.9.0.0/16"] }),
-    /^False ConfigurationDiffers: london .*10.9.0.0\/16.*10.2.0.0\/16/,
+    connected({}, { clusters: [{ name: "london", podRanges: ["10.9.0.0/16"] }] }),
+    /^False ConfigurationDiffers: the ClusterSet of london .*10.9.0.0\/16.*10.2.0.0\/16/,
   );
 });
 

@@ -12,6 +12,7 @@ import {
 import { CLUSTER_SET_ZONE } from "../dns/zone.ts";
 import type { NodeSummary } from "../network/summaries.ts";
 import type { PeerState } from "../services/exchange.ts";
+import type { ClusterExports } from "../services/exported-services.ts";
 
 export type DataPathState =
   | { readonly kind: "starting" }
@@ -19,6 +20,16 @@ export type DataPathState =
   | { readonly kind: "running"; readonly tunnel: Pick<TunnelStatus, "problem" | "links"> };
 
 const describe = ({ code, what, next }: TunnelProblem): string => `${code}: ${what}; ${next}`;
+
+/** Describes what two clusters must agree on, or else one drops the other's packets. */
+function describePair(clusters: ClusterExports["clusters"], names: readonly [string, string]): string {
+  const members = names.map((name) => clusters.find((each) => each.name === name));
+  const [one, other] = members.map((each) => each?.routingDomain);
+  const ranges = names.map(
+    (name, at) => `${name} (${members[at]?.podRanges.toSorted().join(", ") ?? "missing"})`,
+  );
+  return `${ranges.join(" and ")} ${one !== undefined && one === other ? "in one" : "without a common"} routingDomain`;
+}
 
 export function connectedCondition(
   spec: ClusterSetSpec,
@@ -29,7 +40,7 @@ export function connectedCondition(
   if (dataPath.kind === "failed") return falseCondition("TunnelFailed", dataPath.problem);
   const { problem, links } = dataPath.tunnel;
   if (problem !== null) return falseCondition("TunnelFailed", describe(problem));
-  const problems = peersOf(spec).flatMap(({ name, podRanges }) => {
+  const problems = peersOf(spec).flatMap(({ name }) => {
     const link = links.find(({ peer }) => peer === name);
     const peer = peers.find(({ cluster }) => cluster === name);
     const expiry = peer?.isExpired === true ? ", and its endpoints have expired" : "";
@@ -50,13 +61,22 @@ export function connectedCondition(
           `cannot fetch the exports of ${name}${expiry}: ${peer?.problem ?? "no response yet"}`,
         ),
       ];
-    const [here, there] = [podRanges, peer.podRanges ?? []].map((ranges) => ranges.toSorted().join(", "));
-    return here === there
+    const [here, there] = [spec.clusters, peer.clusters ?? []].map((clusters) =>
+      describePair(clusters, [spec.localCluster, name]),
+    );
+    if (here !== there)
+      return [
+        falseCondition(
+          "ConfigurationDiffers",
+          `the ClusterSet of ${name} has ${there}, but this one has ${here}. Apply the same spec.clusters everywhere`,
+        ),
+      ];
+    return peer.routeProblem === null
       ? []
       : [
           falseCondition(
-            "ConfigurationDiffers",
-            `${name} has the podRanges ${there} in its own ClusterSet, but ${here} in this one. Apply the same spec.clusters everywhere`,
+            "DirectRouteDown",
+            `the gateway pod of ${name} cannot be reached without the tunnel${expiry}: ${peer.routeProblem}. Route the pod ranges between the two clusters and allow TCP port ${CLUSTER_SET_PORTS.exchange}, or remove their routingDomain`,
           ),
         ];
   });

@@ -81,7 +81,7 @@ export async function runGateway(options: GatewayOptions, signal: AbortSignal): 
     servicesChanged();
   };
   await using cache = startClusterCache({ ...options, topologyChanged, servicesChanged });
-  await using exchange = startExchange(clock, servicesChanged);
+  await using exchange = startExchange(clock, options.self.address, servicesChanged);
   const observed: Observed = { dataPath: { kind: "starting" }, dnsProblem: undefined, refusals: new Map() };
   const gateway: Gateway = { ...options, cache, exchange, observed };
 

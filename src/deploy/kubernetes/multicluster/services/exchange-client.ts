@@ -1,4 +1,4 @@
-// Sends the two requests that a gateway serves on its overlay address (exchange.ts).
+// Sends the two requests that a gateway serves (exchange.ts).
 import { http, type HttpResponse, requestText } from "../../../../platform/protocols/http/request.ts";
 import { withTimeout } from "../../../../platform/runtime/with-timeout.ts";
 import { CLUSTER_SET_PORTS } from "../cluster-set.ts";
@@ -23,7 +23,7 @@ const get = (address: string, path: string, options: object, signal: AbortSignal
     ),
   );
 
-/** Lets the gateway record that this node's routes work. Returns null, or why there was no response. */
+/** Checks the route to a gateway, which records a node's probe. Returns null, or why there was no response. */
 export const probeGateway = (address: string, signal: AbortSignal): Promise<string | null> =>
   get(address, EXCHANGE_PATHS.probe, {}, signal).then(
     ({ status }) => (status === 204 ? null : `HTTP ${status}`),

@@ -1,20 +1,24 @@
 // Exchanges exports with the other clusters' gateways, inside the tunnel. Each gateway serves the complete list of its
 // own exports and polls every peer for theirs, so no message can be missed and no cluster speaks for another. The
 // tunnel authenticates the overlay addresses. Silence is measured on this gateway's monotonic clock.
+//
+// Within a routing domain, the pods' traffic does not use the tunnel. Such a peer counts as heard only if its gateway
+// pod also responds at its pod address.
 import { once } from "node:events";
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { http } from "../../../../platform/protocols/http/request.ts";
 import type { Clock } from "../../../../platform/runtime/clock.ts";
+import { inRanges } from "../address-ranges.ts";
 import {
   CLUSTER_SET_PORTS,
   type ClusterSetSpec,
   durationMs,
   gatewayOverlayAddress,
-  localPodRanges,
+  isTunnelled,
   peersOf,
 } from "../cluster-set.ts";
 import type { PeerExports } from "./decide-imports.ts";
-import { EXCHANGE_PATHS, fetchExports } from "./exchange-client.ts";
+import { EXCHANGE_PATHS, fetchExports, probeGateway } from "./exchange-client.ts";
 import { type ClusterExports, type ExportedService, serviceKey, withinRanges } from "./exported-services.ts";
 import { shortHash } from "./import-objects.ts";
 
@@ -26,8 +30,10 @@ const PROBED_NODES_MAX = 20_000;
 export interface PeerState extends PeerExports {
   /** Why the latest request failed, or null if it succeeded. */
   readonly problem: string | null;
-  /** The ranges that the peer's own ClusterSet gives it, or null if it has not responded. */
-  readonly podRanges: readonly string[] | null;
+  /** Why the direct route to a peer in the same routing domain does not work, or null. */
+  readonly routeProblem: string | null;
+  /** The members in the peer's own ClusterSet, or null if it has not responded. */
+  readonly clusters: ClusterExports["clusters"] | null;
 }
 
 export interface Exchange extends AsyncDisposable {
@@ -45,13 +51,33 @@ interface Peer {
   /** The last response, or the time at which this gateway learned of the peer. */
   heardAtMs: number;
   problem: string | null;
+  /** The result of the latest probe of the direct route. */
+  routeProblem: string | null;
   /** The local exports that the peer had at its last request, and the time of that request. */
   received: ReadonlySet<string>;
   askedAtMs: number;
   isPolling: boolean;
 }
 
-export function startExchange(clock: Clock, changed: () => void): Exchange {
+const NO_RESPONSE = "no response yet";
+
+/** Anyone can reach the pod's address, so it serves nothing else. */
+const serveProbe: RequestListener = ({ url }, response) =>
+  void response.writeHead(url === EXCHANGE_PATHS.probe ? 204 : 404).end();
+
+/** Returns null if the direct route to the peer works, or why it does not. */
+async function probeDirectRoute(
+  podRanges: readonly string[],
+  { gatewayAddress }: ClusterExports,
+  signal: AbortSignal,
+): Promise<string | null> {
+  if (!inRanges(podRanges)(gatewayAddress)) return `${gatewayAddress} is outside its podRanges`;
+  const problem = await probeGateway(gatewayAddress, signal);
+  return problem === null ? null : `${gatewayAddress} does not respond (${problem})`;
+}
+
+/** `podAddress` is the gateway pod's. */
+export function startExchange(clock: Clock, podAddress: string, changed: () => void): Exchange {
   const stop = new AbortController();
   const peers = new Map<string, Peer>();
   const probes = new Map<string, number>();
@@ -62,14 +88,15 @@ export function startExchange(clock: Clock, changed: () => void): Exchange {
     readonly version: string;
     readonly keys: ReadonlySet<string>;
   } | null = null;
-  let listener: (AsyncDisposable & { readonly address: string }) | null = null;
+  const listeners = new Map<string, AsyncDisposable>();
 
   function peerNamed(cluster: string): Peer {
     const nowMs = clock.nowMs();
     const peer = peers.get(cluster) ?? {
       latest: null,
       heardAtMs: nowMs,
-      problem: "no response yet",
+      problem: NO_RESPONSE,
+      routeProblem: NO_RESPONSE,
       received: new Set<string>(),
       askedAtMs: nowMs,
       isPolling: false,
@@ -107,22 +134,35 @@ export function startExchange(clock: Clock, changed: () => void): Exchange {
     return response.writeHead(304).end();
   }
 
-  async function listen(address: string) {
+  async function listen(address: string, respond: RequestListener): Promise<AsyncDisposable> {
     const server = http.createServer(
       { requestTimeout: REQUEST_TIMEOUT_MS, headersTimeout: REQUEST_TIMEOUT_MS },
-      serve,
+      respond,
     );
     server.maxConnections = CONNECTIONS_MAX;
     server.setTimeout(REQUEST_TIMEOUT_MS);
     server.listen(CLUSTER_SET_PORTS.exchange, address);
     await once(server, "listening");
     return {
-      address,
       async [Symbol.asyncDispose]() {
         server.closeAllConnections();
         await server[Symbol.asyncDispose]();
       },
     };
+  }
+
+  /** Whether pods have a route to a peer whose tunnel works. */
+  async function isRouted(cluster: string, peer: Peer): Promise<boolean> {
+    const member = spec?.clusters.find(({ name }) => name === cluster);
+    if (spec === null || member === undefined || peer.latest === null) return false;
+    if (isTunnelled(spec, member)) {
+      peer.routeProblem = NO_RESPONSE;
+      return true;
+    }
+    const problem = await probeDirectRoute(member.podRanges, peer.latest.exports, stop.signal);
+    if (problem !== peer.routeProblem) changed();
+    peer.routeProblem = problem;
+    return problem === null;
   }
 
   /** Ends when the peer is removed from the spec. */
@@ -138,8 +178,8 @@ export function startExchange(clock: Clock, changed: () => void): Exchange {
       const problem = response.kind === "failed" ? response.problem : null;
       if (response.kind === "changed" || problem !== peer.problem) changed();
       if (response.kind === "changed") peer.latest = response;
-      if (response.kind !== "failed") peer.heardAtMs = clock.nowMs();
       peer.problem = problem;
+      if (problem === null && (await isRouted(cluster, peer))) peer.heardAtMs = clock.nowMs();
       await clock.sleep(POLL_INTERVAL_MS, stop.signal);
     }
   }
@@ -156,17 +196,28 @@ export function startExchange(clock: Clock, changed: () => void): Exchange {
         const polling = poll(name, peer).finally(() => polls.delete(polling));
         polls.add(polling);
       }
-      const address = gatewayOverlayAddress(next, next.localCluster);
-      if (listener?.address === address) return;
-      await listener?.[Symbol.asyncDispose]();
-      listener = null;
-      listener = await listen(address);
+      const wanted = new Map<string, RequestListener>([
+        [gatewayOverlayAddress(next, next.localCluster), serve],
+      ]);
+      if (peersOf(next).some((peer) => !isTunnelled(next, peer))) wanted.set(podAddress, serveProbe);
+      for (const [address, listener] of listeners)
+        if (!wanted.has(address)) {
+          listeners.delete(address);
+          await listener[Symbol.asyncDispose]();
+        }
+      for (const [address, respond] of wanted)
+        if (!listeners.has(address)) listeners.set(address, await listen(address, respond));
     },
     publish(of, services) {
       const exports: ClusterExports = {
         format: 1,
         cluster: of.localCluster,
-        podRanges: [...localPodRanges(of)],
+        clusters: of.clusters.map(({ name, podRanges, routingDomain }) => ({
+          name,
+          podRanges,
+          routingDomain,
+        })),
+        gatewayAddress: podAddress,
         services: [...services],
       };
       const body = JSON.stringify(exports);
@@ -174,8 +225,9 @@ export function startExchange(clock: Clock, changed: () => void): Exchange {
         published = { body, version: `"${shortHash(body)}"`, keys: new Set(services.map(serviceKey)) };
     },
     peers: (of) =>
-      peersOf(of).map(({ name, podRanges }) => {
-        const { latest, heardAtMs, problem, received, askedAtMs } = peerNamed(name);
+      peersOf(of).map((member) => {
+        const { name, podRanges } = member;
+        const { latest, heardAtMs, problem, routeProblem, received, askedAtMs } = peerNamed(name);
         const oldestMs = clock.nowMs() - durationMs(of, "expireAfter");
         return {
           cluster: name,
@@ -184,13 +236,14 @@ export function startExchange(clock: Clock, changed: () => void): Exchange {
           isExpired: heardAtMs < oldestMs,
           received: askedAtMs < oldestMs ? new Set() : received,
           problem,
-          podRanges: latest?.exports.podRanges ?? null,
+          routeProblem: isTunnelled(of, member) ? null : routeProblem,
+          clusters: latest?.exports.clusters ?? null,
         };
       }),
     probedAtMs: (address) => probes.get(address) ?? null,
     async [Symbol.asyncDispose]() {
       stop.abort();
-      await Promise.all([...polls, listener?.[Symbol.asyncDispose]()]);
+      await Promise.all([...polls, ...[...listeners.values()].map((each) => each[Symbol.asyncDispose]())]);
     },
   };
 }

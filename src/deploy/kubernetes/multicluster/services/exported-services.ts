@@ -58,8 +58,12 @@ const exportedService = z.object({
 export const clusterExportsSchema = z.object({
   format: z.literal(1),
   cluster: label,
-  /** The ranges that the cluster believes to be its own, so that others can detect a different ClusterSet. */
-  podRanges: z.array(z.string()),
+  /** The members in the cluster's own ClusterSet, so that others can detect a difference. */
+  clusters: z.array(
+    z.object({ name: label, podRanges: z.array(z.string()), routingDomain: label.optional() }),
+  ),
+  /** The address of the gateway pod, at which clusters in the same routing domain probe their direct route. */
+  gatewayAddress: z.ipv4(),
   services: z.array(exportedService),
 });
 

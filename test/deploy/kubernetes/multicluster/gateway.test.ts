@@ -1,0 +1,176 @@
+// Runs gateways against fake API servers, and checks that the ClusterSet is not ready while something is wrong. There
+// is no tunnel: the overlay addresses and the pod ranges are loopback addresses.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:net";
+import { test } from "node:test";
+import type { TunnelLinkStatus } from "../../../../src/core/api/tunnel.ts";
+import { kubernetesClient, resourcePath } from "../../../../src/deploy/kubernetes/api-client.ts";
+import type { KubernetesObject } from "../../../../src/deploy/kubernetes/kubernetes-object.ts";
+import {
+  CLUSTER_SET_COMPONENTS,
+  CLUSTER_SET_NAMESPACE,
+  CLUSTER_SET_PORTS,
+  type ClusterSetObject,
+} from "../../../../src/deploy/kubernetes/multicluster/cluster-set.ts";
+import { runGateway } from "../../../../src/deploy/kubernetes/multicluster/gateway/gateway.ts";
+import { type Clock, systemClock } from "../../../../src/platform/runtime/clock.ts";
+import { startLog } from "../../../../src/platform/runtime/log.ts";
+import { NET } from "../../../support/loopback.ts";
+import { until } from "../../../support/until.ts";
+import { startFakeApiServer } from "../fake-api-server.ts";
+
+const WITHIN_MS = 20_000;
+const SPEED = 20;
+const clock: Clock = {
+  ...systemClock,
+  nowMs: () => systemClock.nowMs() * SPEED,
+  sleep: (ms, signal) => systemClock.sleep(ms / SPEED, signal),
+};
+const NETS = { paris: `127.${NET}.71`, london: `127.${NET}.72` } as const;
+type Name = keyof typeof NETS;
+const member = (name: Name, more: object = {}) => ({
+  name,
+  podRanges: [`${NETS[name]}.0/24`],
+  endpoint: `${name}.example.test:7430`,
+  ...more,
+});
+const both = (more: object = {}) => [member("paris", more), member("london", more)];
+const links = Object.keys(NETS).map((peer) => ({ peer, state: "up", problem: null }) as TunnelLinkStatus);
+const forbidden = (resource: string) => ({
+  status: 403,
+  body: { message: `User "gateway" cannot list resource "${resource}"` },
+});
+
+async function startCluster(name: Name, clusters: readonly object[]) {
+  const stack = new AsyncDisposableStack();
+  const server = stack.use(await startFakeApiServer());
+  const api = stack.adopt(kubernetesClient(server.connection), (client) => client.close());
+  const stop = new AbortController();
+  const { signal } = stop;
+  const apply = (kind: string, metadata: object, more: object = {}) =>
+    api.apply({ apiVersion: "v1", kind, metadata, ...more } as KubernetesObject, signal);
+  const configure = (next: readonly object[]) =>
+    apply(
+      "ClusterSet",
+      { name: "default" },
+      { spec: { localCluster: name, network: `127.${NET}.70.0/24`, expireAfter: "5s", clusters: next } },
+    );
+  const self = { pod: "gateway", address: `${NETS[name]}.2`, nodeAddress: "192.0.2.1" };
+  await configure(clusters);
+  await apply(
+    "Pod",
+    {
+      namespace: CLUSTER_SET_NAMESPACE,
+      name: self.pod,
+      labels: { "app.kubernetes.io/name": CLUSTER_SET_COMPONENTS.gateway },
+    },
+    { spec: { nodeName: "node" }, status: { podIPs: [{ ip: self.address }] } },
+  );
+  const status = async () =>
+    ((await api.get(resourcePath("ClusterSet", null, "default"), signal)).body as ClusterSetObject).status;
+  const logged: string[] = [];
+  return {
+    server,
+    apply,
+    configure,
+    status,
+    logged,
+    /** `api` replaces the gateway's client. */
+    start(client = api) {
+      const log = startLog("test", name, clock, (line) => void logged.push(JSON.stringify(line)));
+      const dataPath = { apply: async () => ({ problem: null, links }), remove: async () => undefined };
+      const options = { api: client, clock, log, self, dataPath, checkDns: async () => null };
+      const running = runGateway(options, signal);
+      stack.defer(async () => {
+        stop.abort();
+        await running;
+      });
+    },
+    api,
+    /** `wanted` matches "Status Reason: message" of the condition Ready. */
+    async becomes(wanted: RegExp): Promise<void> {
+      let text = "";
+      await until("the condition", WITHIN_MS, async () => {
+        const ready = (await status())?.conditions?.find(({ type }) => type === "Ready");
+        text = `${ready?.status} ${ready?.reason}: ${ready?.message}`;
+        return wanted.test(text);
+      }).catch(() => assert.match(text, wanted));
+    },
+    [Symbol.asyncDispose]: () => stack.disposeAsync(),
+  };
+}
+
+test("a permission that a running gateway loses is reported with the cluster set's manifest", async () => {
+  await using paris = await startCluster("paris", [member("paris")]);
+  const revoked = Promise.withResolvers<void>();
+  paris.start({
+    ...paris.api,
+    async *follow(path, signal) {
+      if (!path.includes("/endpointslices")) return yield* paris.api.follow(path, signal);
+      await revoked.promise;
+      yield { type: "ERROR", object: { code: 410 } };
+    },
+  });
+  await paris.becomes(/^True/).finally(() => {
+    paris.server.refuse("/endpointslices", forbidden("endpointslices"));
+    revoked.resolve();
+  });
+  await paris.becomes(/^False Forbidden: Synced: .*endpointslices.*deploy\/cluster-set.yaml/);
+  await until("the warning", WITHIN_MS, () => paris.logged.some((line) => line.includes("cached data")));
+  assert.doesNotMatch(paris.logged.join("\n"), /operator/);
+});
+
+test("an import that cannot be written is reported, also if the API server only times out", async () => {
+  await using paris = await startCluster("paris", [member("paris")]);
+  paris.start();
+  await paris.becomes(/^True/);
+  paris.server.refuse("/serviceimports/web", { status: 504, body: { message: "webhook timed out" } });
+  const metadata = { namespace: "shop", name: "web", creationTimestamp: "2026-01-01T00:00:00Z" };
+  await paris.apply("Namespace", { name: "shop" });
+  await paris.apply("Service", metadata, { spec: { clusterIP: "None" } });
+  await paris.apply("ServiceExport", metadata);
+  await paris.becomes(/^Unknown NotApplied: Synced: .*shop\/web: webhook timed out/);
+  paris.server.refuse("/serviceimports/web", { status: 403, body: { message: "exceeded quota" } });
+  await paris.becomes(/^False Forbidden: Synced: .*exceeded quota.*ResourceQuota/);
+  paris.server.refuse("/serviceimports/web", null);
+  await paris.becomes(/^True/);
+});
+
+test("no spec is accepted before it has been compared with the Services' addresses", async () => {
+  await using paris = await startCluster("paris", both());
+  await paris.apply(
+    "Service",
+    { namespace: "shop", name: "web" },
+    { spec: { clusterIP: `${NETS.london}.9` } },
+  );
+  paris.server.refuse("/services", forbidden("services"));
+  paris.start();
+  await paris.becomes(/^False Forbidden/);
+  paris.server.refuse("/services", null);
+  await paris.becomes(/^False OverlappingRanges/);
+  assert.equal((await paris.status())?.active, undefined);
+});
+
+test("both clusters report a routing domain or a pod range that only one of them has", async () => {
+  await using paris = await startCluster("paris", both());
+  await using london = await startCluster("london", both({ routingDomain: "north" }));
+  const clusters = [paris, london];
+  for (const cluster of clusters) cluster.start();
+  for (const cluster of clusters) await cluster.becomes(/^False ConfigurationDiffers: .*routingDomain/);
+  await london.configure(both());
+  for (const cluster of clusters) await cluster.becomes(/^True/);
+  await london.configure([member("paris", { podRanges: [`${NETS.paris}.0/25`] }), member("london")]);
+  for (const cluster of clusters) await cluster.becomes(/^False ConfigurationDiffers: .*\.0\/25/);
+});
+
+test("within a routing domain, a cluster whose pods cannot be reached directly expires", async () => {
+  await using broken = createServer((socket) => socket.destroy());
+  await once(broken.listen(CLUSTER_SET_PORTS.exchange, `${NETS.london}.2`), "listening");
+  await using paris = await startCluster("paris", both({ routingDomain: "north" }));
+  await using london = await startCluster("london", both({ routingDomain: "north" }));
+  for (const cluster of [paris, london]) cluster.start();
+  await paris.becomes(/^False DirectRouteDown: .*london.*endpoints have expired/);
+  broken.close();
+  for (const cluster of [paris, london]) await cluster.becomes(/^True/);
+});
