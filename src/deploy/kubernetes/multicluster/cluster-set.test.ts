@@ -124,6 +124,16 @@ test("another cluster's range must not contain an address that is in use here", 
     );
 });
 
+test("within a routing domain, only a node may have an address in another cluster's range", () => {
+  const clusters = [PARIS, LONDON].map((each) => ({ ...each, routingDomain: "north" }));
+  const reasons = (["node", "pod", "Service"] as const).map(
+    (kind) =>
+      accept({ localCluster: "paris", clusters }, "10.1.0.7", [{ kind, name: "x", address: "10.2.3.4" }])
+        .accepted.reason,
+  );
+  assert.deepEqual(reasons, ["Accepted", "OverlappingRanges", "OverlappingRanges"]);
+});
+
 test("the last accepted spec stays in effect while a newer one is refused", () => {
   const first = accept(specWith({}), "10.1.0.7");
   assert.equal(first.accepted.status, "True");

@@ -14,6 +14,7 @@ import {
   type ClusterSetObject,
 } from "../../../../src/deploy/kubernetes/multicluster/cluster-set.ts";
 import { runGateway } from "../../../../src/deploy/kubernetes/multicluster/gateway/gateway.ts";
+import type { SliceObject } from "../../../../src/deploy/kubernetes/multicluster/services/summaries.ts";
 import { type Clock, systemClock } from "../../../../src/platform/runtime/clock.ts";
 import { startLog } from "../../../../src/platform/runtime/log.ts";
 import { NET } from "../../../support/loopback.ts";
@@ -56,17 +57,29 @@ async function startCluster(name: Name, clusters: readonly object[]) {
       { name: "default" },
       { spec: { localCluster: name, network: `127.${NET}.70.0/24`, expireAfter: "5s", clusters: next } },
     );
-  const self = { pod: "gateway", address: `${NETS[name]}.2`, nodeAddress: "192.0.2.1" };
+  const self = { pod: "gateway-1", address: `${NETS[name]}.2`, nodeAddress: "192.0.2.1" };
   await configure(clusters);
-  await apply(
-    "Pod",
-    {
-      namespace: CLUSTER_SET_NAMESPACE,
-      name: self.pod,
-      labels: { "app.kubernetes.io/name": CLUSTER_SET_COMPONENTS.gateway },
+  const addGatewayPod = (pod: string) =>
+    apply(
+      "Pod",
+      {
+        namespace: CLUSTER_SET_NAMESPACE,
+        name: pod,
+        labels: { "app.kubernetes.io/name": CLUSTER_SET_COMPONENTS.gateway },
+      },
+      { spec: { nodeName: "node" }, status: { podIPs: [{ ip: self.address }] } },
+    );
+  await addGatewayPod(self.pod);
+  const state = { isForwarding: false };
+  const dataPath = {
+    async apply() {
+      state.isForwarding = true;
+      return { problem: null, links };
     },
-    { spec: { nodeName: "node" }, status: { podIPs: [{ ip: self.address }] } },
-  );
+    async remove() {
+      state.isForwarding = false;
+    },
+  };
   const status = async () =>
     ((await api.get(resourcePath("ClusterSet", null, "default"), signal)).body as ClusterSetObject).status;
   const logged: string[] = [];
@@ -76,10 +89,11 @@ async function startCluster(name: Name, clusters: readonly object[]) {
     configure,
     status,
     logged,
+    state,
+    addGatewayPod,
     /** `api` replaces the gateway's client. */
     start(client = api) {
       const log = startLog("test", name, clock, (line) => void logged.push(JSON.stringify(line)));
-      const dataPath = { apply: async () => ({ problem: null, links }), remove: async () => undefined };
       const options = { api: client, clock, log, self, dataPath, checkDns: async () => null };
       const running = runGateway(options, signal);
       stack.defer(async () => {
@@ -173,4 +187,39 @@ test("within a routing domain, a cluster whose pods cannot be reached directly e
   await paris.becomes(/^False DirectRouteDown: .*london.*endpoints have expired/);
   broken.close();
   for (const cluster of [paris, london]) await cluster.becomes(/^True/);
+});
+
+test("only endpoints within the ranges that this cluster gives a peer are imported", async () => {
+  await using paris = await startCluster("paris", [
+    member("paris"),
+    member("london", { podRanges: [`${NETS.london}.0/25`] }),
+  ]);
+  await using london = await startCluster("london", both());
+  const metadata = { namespace: "shop", name: "web", creationTimestamp: "2026-01-01T00:00:00Z" };
+  const [inside, outside] = [`${NETS.london}.10`, `${NETS.london}.200`];
+  await paris.apply("Namespace", { name: "shop" });
+  await london.apply("Service", metadata, { spec: { clusterIP: "None" } });
+  await london.apply("ServiceExport", metadata);
+  await london.apply(
+    "EndpointSlice",
+    { ...metadata, labels: { "kubernetes.io/service-name": "web" } },
+    { addressType: "IPv4", endpoints: [inside, outside].map((address) => ({ addresses: [address] })) },
+  );
+  for (const cluster of [paris, london]) cluster.start();
+  const { endpoints } = await until("the imported slice", WITHIN_MS, async () => {
+    const { body } = await paris.api.get(resourcePath("EndpointSlice", null), AbortSignal.timeout(WITHIN_MS));
+    return (body as { items: SliceObject[] }).items[0] ?? null;
+  });
+  assert.deepEqual(
+    endpoints?.flatMap(({ addresses }) => addresses),
+    [inside],
+  );
+});
+
+test("a gateway stops forwarding when a newer gateway pod exists", async () => {
+  await using paris = await startCluster("paris", [member("paris")]);
+  paris.start();
+  await until("the gateway forwards", WITHIN_MS, () => paris.state.isForwarding);
+  await paris.addGatewayPod("gateway-2");
+  await until("the gateway stands by", WITHIN_MS, () => !paris.state.isForwarding);
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { clusterSetSpecSchema } from "../cluster-set.ts";
 import { summariseNode } from "./summaries.ts";
-import { gatewayLayout, nodeLayout } from "./vxlan-layout.ts";
+import { gatewayLayout, gatewayRoutes, nodeLayout } from "./vxlan-layout.ts";
 
 const GATEWAY = { pod: "gateway", address: "10.1.0.2", nodeAddress: "192.0.2.1" };
 
@@ -33,6 +33,27 @@ test("only the ranges of other routing domains are routed to the gateway, and re
     const { chains } = gatewayLayout(spec, { gateway: GATEWAY, nodes: [], pods: [] }, "tunnel");
     assert.equal(/ip saddr \{ (.*) \} drop/.exec(chains)?.[1], wanted.join(", "));
   }
+});
+
+test("an address that two pods claim is routed to the newer pod's node", () => {
+  const spec = clusterSetSpecSchema.parse({
+    localCluster: "c1",
+    clusters: [{ name: "c1", podRanges: ["10.1.0.0/16"] }],
+  });
+  const nodes = [1, 2].map((n) => ({
+    name: `node-${n}`,
+    address: `192.0.2.${n}`,
+    podRanges: [],
+    isReady: true,
+  }));
+  const pods = [2, 1].map((n) => ({
+    key: `shop/${n}`,
+    address: "10.1.0.9",
+    node: `node-${n}`,
+    createdAt: `202${n}`,
+    isGateway: false,
+  }));
+  assert.equal(gatewayRoutes(spec, { gateway: GATEWAY, nodes, pods }).get("10.1.0.9"), "192.0.2.2");
 });
 
 test("a node has the address that the kubelet gives its pods as hostIP", () => {
