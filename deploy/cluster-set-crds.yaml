@@ -84,7 +84,7 @@ spec:
                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9.]*[A-Za-z0-9])?):([1-9][0-9]{0,4})$
                       routingDomain:
                         type: string
-                        description: Clusters with the same value have routable pod networks, and their pods reach each other without the tunnel. Outlast does not verify those routes.
+                        description: Clusters with the same value have routable pod networks, and their pods reach each other without the tunnel. The gateway pods probe that route on TCP port 7431.
                         pattern: ^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$
                     required:
                       - name

@@ -156,6 +156,9 @@ const clusterSets = (): string[] => [
     "- Each cluster has one gateway pod. Its tunnel is down while that pod is replaced.",
     "- All pods can reach each other, exported or not, unless a NetworkPolicy prevents it.",
     "- Network plugins that bypass the node's routing table are unsupported.",
+    "- Within a `routingDomain`, Outlast neither encrypts traffic nor keeps the network plugin from masquerading it.",
+    "- `trafficDistribution` is imported but has no effect, because imported endpoints have no hints.",
+    "- CoreDNS adds a PTR record for each imported endpoint, local pods included. Its target may not resolve.",
   ].join("\n"),
 ];
 
