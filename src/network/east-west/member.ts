@@ -17,6 +17,8 @@ export interface TunnelMember {
   readonly endpoint: UdpEndpoint | null;
   /** Further prefixes, in CIDR notation, that are routed to this member and accepted from it. */
   readonly prefixes?: readonly string[];
+  /** The address is reachable through the tunnel only. A gateway's is also used by its local clients. */
+  readonly tunnelOnly?: boolean;
 }
 
 export const MEMBER_NAME_MAX = 128;

@@ -66,6 +66,7 @@ export async function openTunnelDevice(options: DeviceOptions): Promise<TunnelDe
       interfaceName: name,
       listenPort,
       exchangePort,
+      self: options.self,
       peers: options.peers(),
     });
     const list = () => listNftTable(tools, table, undefined, { family: "inet" });

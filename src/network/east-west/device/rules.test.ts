@@ -8,6 +8,7 @@ test("the peers' addresses are dropped on every other interface, in both directi
     interfaceName: "wg",
     listenPort: 7420,
     exchangePort: 40_000,
+    self: { name: "a", address: "198.19.0.1", endpoint: null },
     peers: [{ name: "b", address: "198.19.0.2", endpoint: null, prefixes: ["fd00::/64"] }],
   }).split(/\n */);
   assert.deepEqual(

@@ -16,6 +16,7 @@ export interface TunnelRuleSpec {
   readonly listenPort: number;
   /** The port that the exchange's socket is bound to. */
   readonly exchangePort: number;
+  readonly self: TunnelMember;
   readonly peers: readonly TunnelMember[];
 }
 
@@ -33,11 +34,13 @@ export function tunnelRules({
   interfaceName,
   listenPort,
   exchangePort,
+  self,
   peers,
 }: TunnelRuleSpec): string {
   const isExchange = `@th,64,32 0x${EXCHANGE_MAGIC.toString("hex")}`;
   const [shared, own] = [nftPort(listenPort), nftPort(exchangePort)];
   const elsewhere = `!= { "${interfaceName}", "lo" }`;
+  const address = nftAddress(self.address);
   const sources = Map.groupBy(
     peers.map(({ address }) => nftAddress(address)),
     nftFamily,
@@ -51,14 +54,15 @@ export function tunnelRules({
     chain("exchange_in", "input", 1_000, [`udp dport ${shared} ${isExchange} udp dport set ${own}`]),
     chain("exchange_out", "output", -1_000, [`udp sport ${own} ${isExchange} udp sport set ${shared}`]),
     // The fence and the databases admit peers by address, so only the tunnel may deliver those addresses.
-    chain(
-      "spoofed",
-      "prerouting",
-      -300,
-      [...sources].map(
+    chain("spoofed", "prerouting", -300, [
+      ...[...sources].map(
         ([family, list]) => `${family} saddr { ${list.join(", ")} } iifname ${elsewhere} counter drop`,
       ),
-    ),
+      // Linux accepts a local address on any interface, so a neighbour could otherwise route to it.
+      ...(self.tunnelOnly === true
+        ? [`${nftFamily(address)} daddr ${address} iifname ${elsewhere} counter drop`]
+        : []),
+    ]),
     // Without the interface's routes, overlay traffic would take the default route unencrypted.
     chain(
       "unencrypted",

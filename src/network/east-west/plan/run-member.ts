@@ -33,7 +33,7 @@ export async function runTunnelMember(
   await using _tunnel = await startTunnel({
     network: plan.name,
     self: self.name,
-    members: planMembers(plan),
+    members: planMembers(plan).map((each) => ({ ...each, tunnelOnly: each.kind !== "gateway" })),
     listenPort: options.listenPort ?? listenPortOf(self),
     mtu,
     rotateKeysEveryMs,

@@ -18,6 +18,7 @@ import {
   type RunningMember,
   SECRET_FILE,
   setRouterRules,
+  shell,
   startHost,
   WAIT_MS,
 } from "../tunnel-rig.ts";
@@ -82,6 +83,23 @@ if (await inTunnelNamespaces(import.meta.url)) {
     const second = await launchMember(a, "a", members);
     await second.link("b", "up");
     for (const member of [second, peer]) assert.match(member.output(), /wireguard-go did not answer/);
+  });
+
+  test("a neighbour cannot reach a member's address around the tunnel", async () => {
+    await setRouterRules({});
+    await using a = await startHost();
+    await using b = await startHost();
+    await using neighbour = await startHost();
+    const members = [{ ...memberOn(a, "a", A), tunnelOnly: true }, memberOn(b, "b", B)];
+    await launchMember(a, "a", members);
+    await (await launchMember(b, "b", members)).link("a", "up");
+    await shell(`ip route add ${A} via ${a.ipv4}; ip route add ${B} via ${b.ipv4}`);
+    try {
+      assert.deepEqual([await reaches(neighbour, A), await reaches(neighbour, B)], [false, true]);
+      assert.ok(await reaches(b, A));
+    } finally {
+      await shell(`ip route del ${A}; ip route del ${B}`);
+    }
   });
 
   test("a key rotates while a site is away, and a new or cloned volume replaces the old instance", async () => {
