@@ -53,6 +53,7 @@ function newCluster() {
           path.includes("/events?")
             ? { status: 200, body: { items: [] } }
             : { status: objects.has(path) ? 200 : 404, body: objects.get(path) },
+        delete: async (path: string) => ({ status: objects.delete(path) ? 200 : 404 }),
         async apply(object: KubernetesObject) {
           const spec = { clusterIP: "192.0.2.200", ...(object["spec"] as object) };
           put(object.kind === "Service" ? { ...object, spec } : object);
@@ -117,6 +118,7 @@ function newCluster() {
     find,
     turn,
     startPod,
+    has: (kind: string, name: string) => cached(kind).has(`${SITE_NAMESPACE}/${name}`),
     remove: (kind: string, name: string) => objects.delete(pathOf(find(kind, name))),
     field: (kind: string, name: string, path: string) => at(find(kind, name), path),
     async apply(more: Fields = {}, annotations: Record<string, string> = {}) {
@@ -298,4 +300,62 @@ test("Argo CD does not take an object without an owner for part of an applicatio
     assert.notEqual(cluster.find(kind, NAME).metadata.labels?.["app.kubernetes.io/instance"], "ledger");
   const { annotations = {} } = cluster.find("PersistentVolumeClaim", NAME).metadata;
   assert.match(annotations["argocd.argoproj.io/sync-options"] ?? "", /Prune=false/);
+});
+
+test("if every node is silent, the gateways that were ready keep serving; a terminating one does not", async () => {
+  const cluster = await runningCluster();
+  for (const index of [0, 1])
+    await cluster.startPod(GATEWAYS, index, {
+      conditions: [],
+      containerStatuses: [{ name: "gateway", ready: true }],
+    });
+  assert.equal(cluster.serving("ledger-rw").length, 2);
+  await cluster.restart();
+  const pod = cluster.find("Pod", `${GATEWAYS}-0`);
+  cluster.put({ ...pod, metadata: { ...pod.metadata, deletionTimestamp: "2026-01-01T00:00:00Z" } });
+  await cluster.turn();
+  assert.equal(cluster.serving("ledger-rw").length, 1);
+});
+
+test("the site's pod is never replaced by an update, and gateways reach it at its cluster IP", async () => {
+  const cluster = await runningCluster();
+  assert.equal(cluster.field("StatefulSet", NAME, "spec.updateStrategy.type"), "OnDelete");
+  const { annotations = {} } = cluster.find("Pod", `${GATEWAYS}-0`).metadata;
+  assert.equal(
+    at(JSON.parse(annotations["outlast.dev/plan"] ?? ""), "spec.sites.0.endpoint"),
+    "192.0.2.200:7420",
+  );
+});
+
+test("a site with zones excludes the nodes of other zones", async () => {
+  const sites = example.spec.sites.map((site) => ({
+    ...site,
+    zones: [{ name: `${String(site["name"])}-a` }],
+  }));
+  const cluster = await runningCluster({ sites });
+  const terms = "spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms";
+  assert.deepEqual(cluster.field("Pod", `${NAME}-0`, `${terms}.0.matchExpressions.0.values`), ["paris-a"]);
+});
+
+test("a gateway that never became ready is replaced once its template has been corrected", async () => {
+  const cluster = await runningCluster();
+  await cluster.startPod(GATEWAYS, 1, { phase: "Pending", conditions: [] });
+  for (const index of [0, 1]) {
+    const pod = cluster.find("Pod", `${GATEWAYS}-${index}`);
+    const labels = { ...pod.metadata.labels, "controller-revision-hash": "broken" };
+    cluster.put({ ...pod, metadata: { ...pod.metadata, labels } });
+  }
+  const update = async (updateRevision: string, observedGeneration: number) => {
+    const set = cluster.find("StatefulSet", GATEWAYS);
+    cluster.put({
+      ...set,
+      metadata: { ...set.metadata, generation: 2 },
+      status: { updateRevision, observedGeneration },
+    });
+    await cluster.turn();
+    return [0, 1].map((index) => cluster.has("Pod", `${GATEWAYS}-${index}`));
+  };
+  assert.deepEqual(await update("broken", 2), [true, true]);
+  assert.deepEqual(await update("earlier", 1), [true, true]);
+  assert.deepEqual(await update("corrected", 2), [true, false]);
 });

@@ -7,7 +7,7 @@ import {
   siteResponse,
 } from "../../../../test/failover/status/example-responses.ts";
 import { aggregateStatus } from "../../../strategies/status.ts";
-import { decideEviction, TURN_MS } from "./eviction.ts";
+import { decideEviction, TURN_MS, whySiteIsNeeded } from "./eviction.ts";
 
 const plan = examplePostgresPlan();
 const statusWithout = (...silent: readonly string[]) =>
@@ -28,4 +28,15 @@ test("no site may be evicted while another is silent, or while the status is unk
 test("after a recovery, the sites become evictable one after another", () => {
   assert.deepEqual(reasons(statusWithout(), 0), ["Spare", "AwaitsTurn", "AwaitsTurn"]);
   assert.deepEqual(reasons(statusWithout(), TURN_MS), ["Spare", "Spare", "AwaitsTurn"]);
+});
+
+test("no site may be evicted during an operation, and the primary only if it has a successor", () => {
+  const healthy = statusWithout();
+  const why = (change: Partial<typeof healthy>) =>
+    EXAMPLE_SITES.map((site) => whySiteIsNeeded(site, { ...healthy, ...change })?.reason);
+  const everySite = EXAMPLE_SITES.map(() => "OperationRunning");
+  assert.deepEqual(why({ phase: "taking-over" }), everySite);
+  assert.deepEqual(why({ running: { workflow: "switchover" } as typeof healthy.running }), everySite);
+  const sites = healthy.sites.map((each) => ({ ...each, canTakeOver: "no" as const }));
+  assert.deepEqual(why({ sites, conditions: [] }), ["NoStandbyReady", undefined, undefined]);
 });

@@ -2,6 +2,7 @@
 // connections that arrive at its pod address. Pure.
 //
 // They are a StatefulSet, because a member's name and overlay address must belong to one pod at a time.
+import { z } from "zod";
 import { EAST_WEST_PORT, gatewayPodMemberName } from "../../../core/plan/east-west.ts";
 import { type Plan, siteOf } from "../../../core/plan/plan.ts";
 import { planFamily } from "../../../core/plan/site-address.ts";
@@ -22,6 +23,7 @@ import {
   type PodOptions,
 } from "./containers.ts";
 import { type DeployedSite, podPlanDocument, podSelector, siteMetadata } from "./objects.ts";
+import { observePod } from "./observed-pod.ts";
 import { PLAN_VOLUME, POD_PLAN_FILE, secretVolume, withSiteEndpoint } from "./pod-files.ts";
 import { gatewayScheduling } from "./scheduling.ts";
 
@@ -122,4 +124,20 @@ export function buildGateways(options: GatewayOptions): KubernetesObject {
       },
     },
   };
+}
+
+const rollout = z.object({
+  status: z.object({ observedGeneration: z.number(), updateRevision: z.string() }),
+});
+
+/**
+ * A StatefulSet's update can wait forever for a pod that the previous template broke, and a team cannot delete that pod.
+ * It serves no clients, so the operator does.
+ */
+export function blocksRollout(plan: Plan, set: KubernetesObject, pod: KubernetesObject): boolean {
+  const status = rollout.safeParse(set).data?.status;
+  if (status === undefined || status.observedGeneration !== set.metadata.generation) return false;
+  const { isReady, areContainersReady, isTerminating } = observePod(pod, planFamily(plan));
+  const revision = pod.metadata.labels?.["controller-revision-hash"] ?? status.updateRevision;
+  return revision !== status.updateRevision && !isReady && !areContainersReady && !isTerminating;
 }

@@ -6,6 +6,8 @@ import { planFamily } from "../../../core/plan/site-address.ts";
 import type { WorkloadStatus } from "../../../failover/status/workload-status.ts";
 import { parseTunnelSecrets } from "../../../network/east-west/secret.ts";
 import type { Connector } from "../../../platform/protocols/http/client.ts";
+import { resourcePath } from "../api-client.ts";
+import { apiErrorCondition } from "../api-errors.ts";
 import { type ConditionState, falseCondition, type KubernetesObject } from "../kubernetes-object.ts";
 import type { PlanTurn } from "../plan-turn.ts";
 import { failingConnector, relayConnector } from "../relay/client.ts";
@@ -20,7 +22,7 @@ import {
 } from "./client-services.ts";
 import { buildEndpointService, exposedCondition, isSameEndpoint } from "./endpoint-service.ts";
 import { buildDisruptionBudget, decideEviction, OPEN_BUDGET } from "./eviction.ts";
-import { GATEWAY_SUFFIX, gatewayCount } from "./gateways.ts";
+import { blocksRollout, GATEWAY_SUFFIX, gatewayCount } from "./gateways.ts";
 import {
   connectedCondition,
   type GatewayReading,
@@ -118,6 +120,23 @@ async function updateLeftover(
     : null;
 }
 
+async function replaceStuckGateway(
+  { cluster, signal }: PlanTurn,
+  { plan, placement }: DeployedSite,
+  { gatewaySet, gateways }: SitePods,
+): Promise<ConditionState | null> {
+  const stuck = gateways.find(
+    ({ pod }) => gatewaySet !== null && pod !== null && blocksRollout(plan, gatewaySet, pod),
+  )?.pod;
+  if (stuck == null) return null;
+  const { name, uid = "" } = stuck.metadata;
+  const response = await cluster.api.delete(resourcePath("Pod", placement.namespace, name), signal, { uid });
+  // 404 and 409 mean that the pod has been replaced already.
+  return response.status < 300 || [404, 409].includes(response.status)
+    ? null
+    : apiErrorCondition(`deleting pod ${name}`, response);
+}
+
 const askTunnel = async (
   { cluster, signal }: PlanTurn,
   pod: ObservedPod | null | undefined,
@@ -135,6 +154,7 @@ async function routeClients(turn: PlanTurn, of: DeployedSite, pods: SitePods): P
   const refusals = await Promise.all([
     ...services.map((each) => applyClientService(turn, of.plan.name, each)),
     updateLeftover(turn, of.plan.name, leftoverClientService(of, pods.observedGateways)),
+    replaceStuckGateway(turn, of, pods),
   ]);
   const refusal = refusals.find((each) => each !== null);
   if (refusal !== undefined) return refusal;
