@@ -101,7 +101,7 @@ export const SITE_NAMESPACE_RBAC_RULES: readonly RbacRule[] = [
     "",
     "pods",
     ["get", "list", "watch", "patch", "delete"],
-    "restarts the site's pod if a team requests that",
+    "restarts the site's pod on request, and replaces a gateway that blocks an update",
   ),
   rule("", "pods/exec", ["get", "create"], "runs requested operations in the site's pod"),
 ];
