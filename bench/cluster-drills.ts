@@ -1,7 +1,9 @@
 // Runs the same drills on sites with and without Kubernetes, and compares the downtime and the time until the workload
 // is protected again. Requires root.
 //
-//   npm run -s bench -- cluster-drills [--runs 5] [--plans etcd,postgresql-synchronous,east-west]
+//   npm run -s bench -- cluster-drills [--runs 5] [--plans etcd,postgresql-synchronous]
+//   npm run -s bench -- cluster-drills --east-west   (pod networking and certificates; has a result file of its own)
+import { basename } from "node:path";
 import { parseArgs } from "node:util";
 import type { DrillStatus } from "../src/core/results/drill-result.ts";
 import { drillHeadline } from "../src/verify/evidence/text/headline.ts";
@@ -16,7 +18,8 @@ const WITHIN_MS = 7_200_000;
 const { values } = parseArgs({
   options: {
     runs: { type: "string", default: "5" },
-    plans: { type: "string", default: "etcd,postgresql-synchronous,east-west" },
+    plans: { type: "string", default: "etcd,postgresql-synchronous" },
+    "east-west": { type: "boolean", default: false },
   },
 });
 const signal = AbortSignal.timeout(WITHIN_MS);
@@ -78,11 +81,15 @@ function barsOf(name: string, on: readonly DrillStatus[], beside: readonly Drill
 }
 
 const bars: Bar[] = [];
-for (const example of values.plans.split(",")) {
+for (const example of values["east-west"] ? ["bench/plans/east-west.yaml"] : values.plans.split(",")) {
   const on = await drilled(example, true);
   const beside = await drilled(example, false);
   for (const [index, { name }] of FAULTS.entries())
-    bars.push(...barsOf(`${example}, cluster ${name}`, on[index] ?? [], beside[index] ?? []));
+    bars.push(
+      ...barsOf(`${basename(example, ".yaml")}, cluster ${name}`, on[index] ?? [], beside[index] ?? []),
+    );
 }
-await report("cluster-drills", bars, { runs: Number(values.runs) });
+await report(values["east-west"] ? "cluster-drills-east-west" : "cluster-drills", bars, {
+  runs: Number(values.runs),
+});
 process.exit();

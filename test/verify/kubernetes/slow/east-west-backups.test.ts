@@ -1,5 +1,5 @@
-// Runs user databases with backups and certificates on three managed clusters, and loses the primary's cluster under an
-// application that knows only the plan's Service.
+// Runs user databases with backups and certificates on three managed clusters, and fails the primary's cluster in three
+// ways under an application that knows only the plan's Service.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,6 +8,7 @@ import { test } from "node:test";
 import type { DrillResultList } from "../../../../src/core/results/drill-result.ts";
 import { provisionClusters } from "../../../../src/deploy/kubernetes/provision-lab-clusters.ts";
 import { SITE_NAMESPACE, siteNamespaceName } from "../../../../src/deploy/kubernetes/teams/placement.ts";
+import type { WorkloadStatus } from "../../../../src/failover/status/workload-status.ts";
 import { loadPlan } from "../../../../src/plan/load.ts";
 import { listDirectory, readText } from "../../../../src/platform/runtime/files/files.ts";
 import { runCommand } from "../../../../src/platform/runtime/process.ts";
@@ -16,10 +17,13 @@ import { openLab, provisionLab } from "../../../../src/verify/sessions/open-lab.
 import { commandOnLabHost } from "../../../../src/verify/sessions/running-lab.ts";
 import { LAB_BACKUP_ROLE_PASSWORD } from "../../../../src/verify/sites/kubernetes/backup-server.ts";
 import { LAB_PLAN_NAMESPACE } from "../../../../src/verify/sites/kubernetes/cluster.ts";
+import { deleteCluster } from "../../../../src/verify/sites/lab/faults/clusters.ts";
+import { loseSite } from "../../../../src/verify/sites/lab/faults/lose-site.ts";
+import { isolateSite } from "../../../../src/verify/sites/lab/faults/partitions.ts";
 import { until } from "../../../support/until.ts";
 import { clusterAccess, KEPT_LOGS } from "../cluster-access.ts";
 
-const WITHIN_MS = 580_000;
+const WITHIN_MS = 880_000;
 const STEP_MS = 150_000;
 const POLL_MS = 3_000;
 const SETUP = [
@@ -29,7 +33,7 @@ const SETUP = [
 ];
 const ACCESS_RULES = "host replication,postgres backup all scram-sha-256\nhost shop app all scram-sha-256";
 
-test("no write is lost with the primary's cluster, and the backups follow the failover", async (t) => {
+test("no write is lost when the primary's cluster is partitioned, lost or deleted, and the backups follow", async (t) => {
   const signal = AbortSignal.timeout(WITHIN_MS);
   const plan = await loadPlan("test/verify/kubernetes/east-west-backups.yaml");
   const clusters = await provisionClusters(plan, signal, (line) => t.diagnostic(line));
@@ -75,54 +79,58 @@ test("no write is lost with the primary's cluster, and the backups follow the fa
     await exec(name, "agent", "sh", "-c", 'echo "$1" >> "$0"', `${member}/yours/pg_hba.conf`, ACCESS_RULES);
   }
   for (const sql of SETUP) await eventually(sql, () => psql("paris", sql));
-  const areBackupsHealthy = () => exec("frankfurt", "backup", "outlast", "backup", "status");
-  await eventually("the first backup has passed its restore test", areBackupsHealthy);
+  const backup = (site: string, ...args: string[]) => exec(site, "backup", "outlast", "backup", ...args);
+  await eventually("the first backup has passed its restore test", () => backup("frankfurt", "status"));
 
-  const onClients = async (...args: string[]) =>
-    await runCommand(
-      await commandOnLabHost(lab, "clients/eu-central", [
-        "outlast",
-        "measure",
-        ...args,
-        "--evidence",
-        evidence,
-      ]),
-      {
-        signal,
-        timeoutMs: WITHIN_MS,
-      },
-    );
-  const measured = onClients(`postgres://app:app@${plan.name}-rw/shop`, "--rate", "10", "-o", "json");
-  measured.catch(() => undefined); // Thrown where it is awaited.
-  await until("the application is served", STEP_MS, async () => {
-    const [run = ""] = await listDirectory(evidence);
-    return run !== "" && (await readText(join(evidence, run, "told.jsonl"))) !== null;
-  });
-  await onClients("mark", "fault");
-  const changes = [{ kind: "lose-place", place: "paris", wipeDisks: false }] as const;
-  await lab.call("apply", {
-    id: "lost",
-    fault: "lose-site",
-    target: "paris",
-    changes,
-    deadlineMs: WITHIN_MS,
-  });
-  const lostAt = new Date().toISOString();
-  await eventually("WAL of the new primary is archived", async () => {
-    const listed = await exec("frankfurt", "backup", "outlast", "backup", "list", "-o", "json");
-    const { items } = JSON.parse(listed) as { readonly items: readonly { readonly until: string }[] };
-    assert.ok(
-      items.some((backup) => backup.until > lostAt),
-      listed,
-    );
-  });
-  await eventually("the backups are healthy again", areBackupsHealthy);
-  await onClients("mark", "end");
+  async function healthyPrimary(): Promise<string> {
+    let text = "";
+    await eventually("all sites are healthy", async () => {
+      text = await exec("london", "agent", "outlast", "status", "-o", "json");
+    });
+    return (JSON.parse(text) as { readonly status: WorkloadStatus }).status.primary ?? "";
+  }
 
-  const { stdout, stderr } = await measured;
-  assert.notEqual(stdout, "", stderr);
-  const status = (JSON.parse(stdout) as DrillResultList).items[0]?.status;
-  t.diagnostic(`recovery time ${status?.recoveryTimeMs.worst} ms, ${status?.acknowledgedWrites} writes`);
-  assert.equal(status?.lostAcknowledgedWrites, 0);
-  assert.notEqual(status.recoveryTimeMs.worst, null);
+  for (const fault of [isolateSite, loseSite, deleteCluster]) {
+    const primary = await healthyPrimary();
+    const survivor = plan.sites.find(({ name }) => name !== primary);
+    assert.ok(survivor !== undefined);
+    const runs = join(evidence, fault.kind);
+    const onClients = async (...args: string[]) => {
+      const argv = ["outlast", "measure", ...args, "--evidence", runs];
+      const command = await commandOnLabHost(lab, `clients/${survivor.region}`, argv);
+      return await runCommand(command, { signal, timeoutMs: WITHIN_MS });
+    };
+    const measured = onClients(`postgres://app:app@${plan.name}-rw/shop`, "--rate", "10", "-o", "json");
+    measured.catch(() => undefined); // Thrown where it is awaited.
+    await until("the application is served", STEP_MS, async () => {
+      const [run = ""] = await listDirectory(runs);
+      return run !== "" && (await readText(join(runs, run, "told.jsonl"))) !== null;
+    });
+    await onClients("mark", "fault");
+    const changes = fault.changes({ site: primary, peer: null, process: "" }, opened.topology);
+    const id = fault.kind;
+    await lab.call("apply", { id, fault: fault.kind, target: primary, changes, deadlineMs: WITHIN_MS });
+    const failedAt = new Date().toISOString();
+    await eventually("WAL of the new primary is archived", async () => {
+      const listed = await backup(survivor.name, "list", "-o", "json");
+      const { items } = JSON.parse(listed) as { readonly items: readonly { readonly until: string }[] };
+      assert.ok(
+        items.some(({ until: end }) => end > failedAt),
+        listed,
+      );
+    });
+    await eventually("the backups are healthy again", () => backup(survivor.name, "status"));
+    await onClients("mark", "end");
+
+    const { stdout, stderr } = await measured;
+    assert.notEqual(stdout, "", stderr);
+    const status = (JSON.parse(stdout) as DrillResultList).items[0]?.status;
+    t.diagnostic(
+      `${id}: recovery time ${status?.recoveryTimeMs.worst} ms, ${status?.acknowledgedWrites} writes`,
+    );
+    assert.equal(status?.lostAcknowledgedWrites, 0);
+    assert.notEqual(status.recoveryTimeMs.worst, null);
+    await lab.call("heal", { id, because: "the application has recovered" });
+  }
+  await healthyPrimary();
 });
