@@ -125,6 +125,35 @@ const ROUTED: ConditionReasons = {
   ],
 };
 
+const ROLES_CREATED: ConditionReasons = {
+  title: "RolesCreated",
+  introduction:
+    "With `eastWest`, PostgreSQL and `databases: yours`: whether the roles in the Secret `outlast-PLAN-roles` exist. A change to the Secret takes up to two minutes.",
+  rows: [
+    ["RolesCreated NoRoles", "Every role exists, or the Secret names none"],
+    [
+      "RoleProblem",
+      "A role is invalid, was created by somebody else, or is missing from the Secret in the primary's cluster",
+    ],
+    ["NotChecked CheckFailed", "The pod or its database does not respond"],
+  ],
+};
+
+const BACKED_UP: ConditionReasons = {
+  title: "BackedUp",
+  introduction:
+    "With `backup`: the result of `outlast backup status` in the site's pod, which runs about once a minute.",
+  rows: [
+    ["BackedUp", "The backups meet their objectives"],
+    [
+      "BackupProblem",
+      "There is no backup, the RPO objective is missed, or a restore test has failed or is overdue",
+    ],
+    ["NotChecked CheckFailed", "The pod or the repository does not respond"],
+    ["HostNetwork", "The operator cannot enter a pod on the host network. `Ready` then ignores the backups"],
+  ],
+};
+
 const EVICTABLE: ConditionReasons = {
   title: "Evictable",
   introduction:
@@ -233,6 +262,8 @@ export const CONDITION_REASONS: readonly ConditionReasons[] = [
   CONNECTED,
   EXPOSED,
   ROUTED,
+  ROLES_CREATED,
+  BACKED_UP,
   EVICTABLE,
   OFFERED,
   PUBLISHED,

@@ -75,6 +75,11 @@ function secrets(): string[] {
           "The base name of `eastWest.secretFile`; the same in every cluster",
         ],
         [code(names.dns), "`dns.providers`, `dns.cookieSecretFile`", "The base names of the files"],
+        [
+          code(names.roles),
+          "Optional, with `eastWest`, PostgreSQL and `databases: yours`",
+          "One for each database role, with its password; the same in every cluster. The user of `backup.source` may replicate, and every other role owns a database of its name. Removing a key drops nothing",
+        ],
       ],
     ),
   ];
@@ -164,7 +169,7 @@ const clusterSets = (): string[] => [
 
 const conditions = (): string[] => [
   "## Conditions",
-  "A plan's `Available`, `Protected` and `PeerReady` match [`outlast status`](../how-to/monitoring.md). `Ready` means that the workload meets all its objectives and, in a cluster with gateway pods, that `Routed` is true. Each condition's message gives the cause and the remedy.",
+  "A plan's `Available`, `Protected` and `PeerReady` match [`outlast status`](../how-to/monitoring.md). `Ready` means that the workload meets all its objectives and that `Routed`, `RolesCreated` and `BackedUp` are true where the plan has them. Each condition's message gives the cause and the remedy.",
   ...CONDITION_REASONS.flatMap(({ title, introduction, rows }) => [
     `### ${title}`,
     introduction,

@@ -42,18 +42,24 @@ const MIRRORED = ["Available", "Protected", "PeerReady"] as const;
 /** The maximum length of a condition's message in Kubernetes. */
 const MESSAGE_MAX = 32_768;
 
-/**
- * A summary condition for GitOps tools and `kubectl wait --for=condition=Ready`. `routed` is undefined if this cluster
- * has no Service for applications.
- */
+/** The conditions of this cluster that Ready requires besides a healthy workload, if the plan has them. */
+export const REQUIRED_FOR_READY = ["Routed", "RolesCreated", "BackedUp"] as const;
+
+/** A summary condition for GitOps tools and `kubectl wait --for=condition=Ready`. */
 function readyCondition(
   { asPromised, conditions, next }: WorkloadStatus,
-  routed: ConditionState | undefined,
+  local: Readonly<Record<string, ConditionState>>,
 ): ConditionState {
   const first = conditions.find(({ status }) => status !== "True");
   const status = READY_STATUS[`${asPromised}`];
-  if (status === "True" && routed !== undefined && routed.status !== "True")
-    return { ...routed, message: `Routed: ${routed.message}` };
+  // A plan on the host network could never become ready if its backups counted.
+  const unmet = REQUIRED_FOR_READY.flatMap((type) => {
+    const found = local[type];
+    if (found === undefined || found.status === "True" || found.reason === "HostNetwork") return [];
+    return [{ ...found, message: `${type}: ${found.message}` }];
+  });
+  const worst = unmet.find((each) => each.status === "False") ?? unmet[0];
+  if (status === "True" && worst !== undefined) return worst;
   if (status === "True")
     return { status, reason: "AsPromised", message: "the workload is healthy and meets its objectives" };
   const message = [
@@ -83,7 +89,7 @@ export function buildPlanResourceStatus(of: PlanResourceStatusOptions): PlanReso
   const { workload, before, generation, now } = of;
   const verdicts: Record<string, ConditionState> = { Applied: of.applied, ...of.traffic };
   if ("conditions" in workload) {
-    verdicts["Ready"] = readyCondition(workload, of.traffic["Routed"]);
+    verdicts["Ready"] = readyCondition(workload, of.traffic);
     for (const { type, status, reason, message } of workload.conditions)
       verdicts[type] = { status, reason, message };
   } else for (const type of ["Ready", ...MIRRORED]) verdicts[type] = workload;

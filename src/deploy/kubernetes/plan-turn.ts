@@ -39,6 +39,12 @@ export interface PlanMemory {
   connector: Connector;
   /** Since when the workload has been able to spare this cluster's site (site/eviction.ts). */
   spareSinceMs: number | null;
+  /** The last result of the checks in the site's pod, if all of them passed (site/checks/pod-checks.ts). */
+  podChecks: {
+    readonly generation: number;
+    readonly untilMs: number;
+    readonly conditions: Readonly<Record<string, ConditionState>>;
+  } | null;
 }
 
 export interface PlanTurn {

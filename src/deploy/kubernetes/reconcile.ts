@@ -9,6 +9,7 @@ import type { WorkloadStatus } from "../../failover/status/workload-status.ts";
 import type { KubernetesResponse } from "./api-client.ts";
 import { invalidPlanCondition } from "./site/admission.ts";
 import { applyLocalSite, type LocalSiteResult, otherPlacement, placementKey } from "./site/apply-site.ts";
+import { checkSitePod } from "./site/checks/pod-checks.ts";
 import type { DeployedSite } from "./site/objects.ts";
 import {
   checkEndpoint,
@@ -39,6 +40,7 @@ export const newPlanMemory = (): PlanMemory => ({
   writes: new Map(),
   connector: NOT_DEPLOYED,
   spareSinceMs: null,
+  podChecks: null,
 });
 
 /** Runs `act` so that its requests reach the plan's sites, through the tunnel if the plan has one. */
@@ -114,17 +116,18 @@ async function observeSite(
   const hasTunnel = deployed?.plan.eastWest !== undefined;
   memory.connector = deployed !== null && hasTunnel ? await siteConnector(turn, deployed) : NOT_DEPLOYED;
   const queried = deployed?.plan ?? plan;
-  const [workload, links] = await Promise.all([
+  const [workload, links, checks] = await Promise.all([
     queried === null ? { ...here.verdict, status: "Unknown" as const } : queryWorkloadStatus(turn, queried),
     deployed !== null && hasTunnel && mayWrite
       ? serveTunnelSite(turn, deployed)
       : wanted !== null && here.verdict.reason === "EndpointMissing"
         ? checkEndpoint(turn, wanted, "")
         : {},
+    deployed !== null && mayWrite ? checkSitePod(turn, deployed) : {},
   ]);
   if (deployed === null || !mayWrite) return { workload, conditions: links };
   const Evictable = await protectSite(turn, deployed, "conditions" in workload ? workload : null);
-  return { workload, conditions: { ...links, Evictable } };
+  return { workload, conditions: { ...links, ...checks, Evictable } };
 }
 
 const withTemplate = z.object({

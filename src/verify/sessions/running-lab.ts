@@ -10,7 +10,7 @@ import { LAB_OUTPUT_DIRECTORY } from "../lab/disks/disks.ts";
 import type { LabSupervisorClient } from "../lab/supervisor-client.ts";
 import { logNameOf } from "../lab/supervisor/host.ts";
 import { LAB_LOGS_DIRECTORY } from "../lab/supervisor/supervisor.ts";
-import { adminKubeconfigOf, adminKubectlArguments } from "../sites/kubernetes/cluster.ts";
+import { adminKubeconfigOf, adminKubectlArguments, KUBECTL_CACHE } from "../sites/kubernetes/cluster.ts";
 import { kubernetesInCache } from "../sites/kubernetes/provision.ts";
 
 const DOWN_WAIT_MS = 5_000;
@@ -92,9 +92,12 @@ export async function commandOnLabHost(
 async function kubectlCommand(supervisor: LabSupervisorClient, site: string, words: readonly string[]) {
   const isCluster = existsSync(supervisor.pathOf(adminKubeconfigOf(site)));
   const kubernetes = isCluster ? await kubernetesInCache(defaultCacheDirectory()) : null;
-  return kubernetes === null
-    ? ["kubectl", ...words]
-    : [`${kubernetes.bin}/kubectl`, ...adminKubectlArguments(site), ...words];
+  if (kubernetes === null) return ["kubectl", ...words];
+  if (words[0] !== "outlast") return [`${kubernetes.bin}/kubectl`, ...adminKubectlArguments(site), ...words];
+  // kubectl accepts no flags before a plugin's name, and this plugin need not be installed.
+  const variables = [`KUBECONFIG=${adminKubeconfigOf(site)}`, `KUBECACHEDIR=${KUBECTL_CACHE}`];
+  const onPath = ["sh", "-c", 'PATH=$0:$PATH exec "$@"', kubernetes.bin];
+  return ["env", ...variables, ...onPath, ...outlastCommand("kubectl", ...words.slice(1))];
 }
 
 export async function findLabLogs(

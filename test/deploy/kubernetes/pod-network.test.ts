@@ -45,7 +45,12 @@ function newCluster() {
     new Map(
       [...objects.values()].filter((each) => each.kind === kind).map((each) => [objectKey(each), each]),
     );
-  const settings = { silent: [] as string[], storage: { size: "1Gi", className: null as string | null } };
+  const settings = {
+    silent: [] as string[],
+    /** What a check prints, by container. */
+    printed: {} as Record<string, string>,
+    storage: { size: "1Gi", className: null as string | null },
+  };
   const context = () =>
     ({
       api: {
@@ -53,6 +58,11 @@ function newCluster() {
           path.includes("/events?")
             ? { status: 200, body: { items: [] } }
             : { status: objects.has(path) ? 200 : 404, body: objects.get(path) },
+        exec: async ({ container }: { container: string }) => ({
+          stdout: settings.printed[container],
+          stderr: "",
+          failure: null,
+        }),
         delete: async (path: string) => ({ status: objects.delete(path) ? 200 : 404 }),
         async apply(object: KubernetesObject) {
           const spec = { clusterIP: "192.0.2.200", ...(object["spec"] as object) };
@@ -358,4 +368,39 @@ test("a gateway that never became ready is replaced once its template has been c
   assert.deepEqual(await update("broken", 2), [true, true]);
   assert.deepEqual(await update("earlier", 1), [true, true]);
   assert.deepEqual(await update("corrected", 2), [true, false]);
+});
+
+test("the plan is ready only while its backups are known to meet their objectives", async () => {
+  const backup = {
+    source: "postgres://backup@ledger.example.test/postgres",
+    repository: "sftp:backup@vault.example.test:/ledger",
+    passwordFile: "/etc/outlast/backup.password",
+    every: "1d",
+  };
+  const cluster = newCluster();
+  const metadata = { name: "outlast-ledger-backup", namespace: "shop" };
+  cluster.put({ apiVersion: "v1", kind: "Secret", metadata, data: { "backup.password": "eA==" } });
+  await cluster.apply({ ...USER_DATABASES, backup });
+  await cluster.restart();
+  const ready = () => [cluster.condition("Ready").status, cluster.condition("Ready").reason];
+  assert.deepEqual(ready(), ["Unknown", "NotChecked"]);
+
+  cluster.settings.printed = { agent: "exited 0\n", backup: "exited 1\nproblem: there is no backup\n" };
+  const containerStatuses = ["agent", "backup"].map((name) => ({
+    name,
+    ready: true,
+    state: { running: {} },
+  }));
+  await cluster.startPod(NAME, 0, { containerStatuses });
+  assert.deepEqual(ready(), ["False", "BackupProblem"]);
+  assert.match(cluster.condition("Ready").message, /there is no backup/);
+  for (const [printed, expected] of [
+    ["exited 3\nno repository", ["Unknown", "CheckFailed"]],
+    ["running\n", ["Unknown", "NotChecked"]],
+    ["exited 0\n", ["True", "AsPromised"]],
+  ] as const) {
+    cluster.settings.printed["backup"] = printed;
+    await cluster.turn();
+    assert.deepEqual(ready(), expected);
+  }
 });

@@ -22,7 +22,7 @@ spec:
     passwordFile: /etc/outlast/backup.password
     every: 1d
     rpo: 30s
-    restoreTest: { every: 7d, queries: ["shop: select true"] }
+    restoreTest: { every: 7d, queries: ["postgres: select true"] }
   objectives:
     - { survive: site, rto: 5s, rpo: 0s }
   balancer:

@@ -6,7 +6,10 @@ import type { Plan } from "../../../core/plan/plan.ts";
 import { ANONYMOUS_OPERATORS, siteCertificateDirectory } from "../../../platform/certificates/holders.ts";
 import { LAB_TUNNEL_SECRET } from "../../../verify/lab/topology.ts";
 import { LAB_CERTIFICATES_BELOW } from "../../../verify/lab/lab-config.ts";
-import { BACKUP_SECRET_DIRECTORY } from "../../../verify/sites/kubernetes/backup-server.ts";
+import {
+  BACKUP_SECRET_DIRECTORY,
+  ROLES_SECRET_DIRECTORY,
+} from "../../../verify/sites/kubernetes/backup-server.ts";
 import {
   type ClusterInputs,
   type LabCluster,
@@ -74,6 +77,7 @@ function secretsOf(plan: string, site: string, files: LabSecrets["files"]): obje
   return [
     ...secretOf(ofTeam(names.eastWest), files, (path) => path === LAB_TUNNEL_SECRET),
     ...secretOf(ofTeam(names.backup), files, (path) => dirname(path) === BACKUP_SECRET_DIRECTORY),
+    ...secretOf(ofTeam(names.roles), files, (path) => dirname(path) === ROLES_SECRET_DIRECTORY),
     ...secretOf(ofTeam(names.certificates), files, certificatesIn(siteCertificateDirectory(site))),
     ...secretOf(
       { name: OPERATOR_CERTIFICATES, namespace: OPERATOR_NAMESPACE },

@@ -103,7 +103,12 @@ export const SITE_NAMESPACE_RBAC_RULES: readonly RbacRule[] = [
     ["get", "list", "watch", "patch", "delete"],
     "restarts the site's pod on request, and replaces a gateway that blocks an update",
   ),
-  rule("", "pods/exec", ["get", "create"], "runs requested operations in the site's pod"),
+  rule(
+    "",
+    "pods/exec",
+    ["get", "create"],
+    "runs requested operations in the site's pod, creates roles and checks backups",
+  ),
 ];
 
 /** Cluster-wide permissions that only sites in the site namespace need. They are granted together with that namespace. */

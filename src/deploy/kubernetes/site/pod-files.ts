@@ -16,6 +16,7 @@ export const POD_DIRECTORIES = {
   backup: `${configuration}/secrets/backup`,
   dns: `${configuration}/secrets/dns`,
   "east-west": `${configuration}/secrets/east-west`,
+  roles: `${configuration}/secrets/roles`,
   geography: `${configuration}/geography`,
 } as const;
 export type PodVolumeName = keyof typeof POD_DIRECTORIES;
@@ -32,7 +33,7 @@ export const readOnlyMount = (name: PodVolumeName) => ({
 
 export const secretVolume = (name: PodVolumeName, secretName: string): object => ({
   name,
-  secret: { secretName, defaultMode: 0o400 },
+  secret: { secretName, defaultMode: 0o400, ...(name === "roles" ? { optional: true } : {}) },
 });
 
 /** The plan is stored in the pod's annotations, so a pod keeps the plan that it started with. */

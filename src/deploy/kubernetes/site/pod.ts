@@ -5,7 +5,7 @@
 // uses the host network, and like a server, a node hosts one site of one plan (docs/adr/0011).
 import { siteKubernetes } from "../../../core/plan/kubernetes.ts";
 import { dnsProviderFiles } from "../../../core/plan/dns-provider.ts";
-import { type Plan, PORTS } from "../../../core/plan/plan.ts";
+import { hasUserDatabases, type Plan, PORTS, siteOf } from "../../../core/plan/plan.ts";
 import { siteAddress } from "../../../core/plan/site-address.ts";
 import { hostPort } from "../../../core/text/host-port.ts";
 import {
@@ -58,6 +58,13 @@ const needsDnsSecret = ({ balancer }: Plan): boolean =>
   dnsProviderFiles(balancer.dnsProviders ?? []).length > 0 ||
   balancer.dnsServer?.cookieSecretFile !== undefined;
 
+/** Whether the site's database gets its roles from a Secret (checks/create-roles.ts). */
+export const hasRolesSecret = (plan: Plan, site: string): boolean =>
+  plan.eastWest !== undefined &&
+  plan.workload.engine === "postgresql" &&
+  hasUserDatabases(plan) &&
+  siteOf(plan, site).witness !== true;
+
 const tokenVariable = ({ name }: Plan): object => ({
   name: "OUTLAST_TOKEN_FILE",
   value: `${installedDataDirectory(name)}/token`,
@@ -96,6 +103,7 @@ function agentContainer(of: SitePodOptions): object {
       mounts: [
         ...certificateMounts(plan),
         ...backupMounts(plan),
+        ...(hasRolesSecret(plan, site) ? [readOnlyMount("roles")] : []),
         { name: "shared-memory", mountPath: "/dev/shm" },
       ],
     }),
@@ -177,6 +185,7 @@ export function buildSitePod(of: SitePodOptions): PodTemplate {
         ...certificateVolumes(of),
         ...geographyVolumes(of),
         ...(plan.backup === undefined ? [] : [secretVolume("backup", secrets.backup)]),
+        ...(hasRolesSecret(plan, of.site) ? [secretVolume("roles", secrets.roles)] : []),
         ...(needsDnsSecret(plan) ? [secretVolume("dns", secrets.dns)] : []),
       ],
     },

@@ -17,6 +17,7 @@ export interface SiteSecretNames {
   readonly backup: string;
   readonly dns: string;
   readonly eastWest: string;
+  readonly roles: string;
 }
 
 export interface SitePlacement {
@@ -41,6 +42,7 @@ const secretNames = (prefix: string): SiteSecretNames => ({
   backup: `${prefix}-backup`,
   dns: `${prefix}-dns`,
   eastWest: `${prefix}-east-west`,
+  roles: `${prefix}-roles`,
 });
 
 /** The Secrets that a team creates in its plan's namespace. */

@@ -41,7 +41,7 @@ function mountedSecretKeys({ spec }: KubernetesObject): ReadonlyMap<string, Read
 }
 
 /** The tunnel's Secret comes first, because it marks the plan as having objects (orphans.ts). */
-const PURPOSES: readonly (keyof SiteSecretNames)[] = ["eastWest", "certificates", "backup", "dns"];
+const PURPOSES: readonly (keyof SiteSecretNames)[] = ["eastWest", "certificates", "backup", "dns", "roles"];
 
 export interface SecretCopyOptions {
   /** The RecoveryPlan. */
@@ -66,6 +66,7 @@ export async function copySecrets(
     if (keys === undefined) continue;
     const source = await api.get(resourcePath("Secret", namespace, name), signal);
     if (source.status !== 200 && source.status !== 404) return apiErrorCondition(`Secret ${name}`, source);
+    if (source.status === 404 && purpose === "roles") continue; // It is optional.
     const data = source.status === 404 ? null : secret.parse(source.body).data;
     const missing = [...keys].filter((key) => data?.[key] === undefined);
     if (data === null)

@@ -171,6 +171,7 @@ export const INITIAL_USER_ACCESS = [
   "local all postgres trust",
   "local all all scram-sha-256",
   "host all all all scram-sha-256",
+  "host replication all all scram-sha-256",
   "",
 ].join("\n");
 

@@ -10,8 +10,9 @@ import { type LabHost, type LabTopology, topologyOf } from "../../lab/topology.t
 
 /** The lab's files in this directory are the keys of the plan's backup Secret. */
 export const BACKUP_SECRET_DIRECTORY = "backup-secret";
-/** The password that the lab's user gives to the role `backup`. */
-export const LAB_BACKUP_ROLE_PASSWORD = "backup";
+/** The same for its Secret of roles. */
+export const ROLES_SECRET_DIRECTORY = "roles-secret";
+const ROLE = { name: "backup", password: "backup" };
 
 const SERVER = "backup-server";
 const USER = { name: "vault", id: 7401 };
@@ -119,7 +120,8 @@ exec "$server" -D -e -f ${at}/sshd.conf`;
       [`${BACKUP_SECRET_DIRECTORY}/ssh-privatekey`]: clientKey.privateKey,
       [`${BACKUP_SECRET_DIRECTORY}/known_hosts`]: `${host.address} ${hostKey.publicKey}`,
       [`${BACKUP_SECRET_DIRECTORY}/${PASSWORD}`]: `${newId()}\n`,
-      [`${BACKUP_SECRET_DIRECTORY}/pgpass`]: `*:*:*:backup:${LAB_BACKUP_ROLE_PASSWORD}\n`,
+      [`${BACKUP_SECRET_DIRECTORY}/pgpass`]: `*:*:*:${ROLE.name}:${ROLE.password}\n`,
+      [`${ROLES_SECRET_DIRECTORY}/${ROLE.name}`]: ROLE.password,
     },
     prepare: [
       `echo '${USER.name}:*:${USER.id}:${USER.id}::/:/bin/sh' >> /etc/passwd`,

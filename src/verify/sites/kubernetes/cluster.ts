@@ -36,10 +36,13 @@ const ADMINISTRATOR = "admin.conf";
 /** Returns the path of the administrator's kubeconfig for a site's cluster. */
 export const adminKubeconfigOf = (site: string): string => `${clusterConfigurationOf(site)}/${ADMINISTRATOR}`;
 
-/** kubectl's arguments for that administrator. Its cache stays on the site's disk, not in a home directory. */
+/** On the site's disk, not in a home directory. */
+export const KUBECTL_CACHE = "/var/lib/kubectl";
+
+/** kubectl's arguments for that administrator. */
 export const adminKubectlArguments = (site: string): readonly string[] => [
   `--kubeconfig=${adminKubeconfigOf(site)}`,
-  "--cache-dir=/var/lib/kubectl",
+  `--cache-dir=${KUBECTL_CACHE}`,
 ];
 
 export const labClustersOf = ({ places }: LabTopology): readonly LabCluster[] =>

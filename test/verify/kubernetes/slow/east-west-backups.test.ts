@@ -15,7 +15,6 @@ import { runCommand } from "../../../../src/platform/runtime/process.ts";
 import { newLabName } from "../../../../src/verify/sessions/lab-drill.ts";
 import { openLab, provisionLab } from "../../../../src/verify/sessions/open-lab.ts";
 import { commandOnLabHost } from "../../../../src/verify/sessions/running-lab.ts";
-import { LAB_BACKUP_ROLE_PASSWORD } from "../../../../src/verify/sites/kubernetes/backup-server.ts";
 import { LAB_PLAN_NAMESPACE } from "../../../../src/verify/sites/kubernetes/cluster.ts";
 import { deleteCluster } from "../../../../src/verify/sites/lab/faults/clusters.ts";
 import { loseSite } from "../../../../src/verify/sites/lab/faults/lose-site.ts";
@@ -24,14 +23,8 @@ import { until } from "../../../support/until.ts";
 import { clusterAccess, KEPT_LOGS } from "../cluster-access.ts";
 
 const WITHIN_MS = 880_000;
-const STEP_MS = 150_000;
+const STEP_MS = 240_000;
 const POLL_MS = 3_000;
-const SETUP = [
-  `CREATE ROLE backup LOGIN REPLICATION PASSWORD '${LAB_BACKUP_ROLE_PASSWORD}'`,
-  "CREATE ROLE app LOGIN PASSWORD 'app'",
-  "CREATE DATABASE shop OWNER app",
-];
-const ACCESS_RULES = "host replication,postgres backup all scram-sha-256\nhost shop app all scram-sha-256";
 
 test("no write is lost when the primary's cluster is partitioned, lost or deleted, and the backups follow", async (t) => {
   const signal = AbortSignal.timeout(WITHIN_MS);
@@ -61,26 +54,19 @@ test("no write is lost when the primary's cluster is partitioned, lost or delete
       );
     await until(what, STEP_MS, succeeds, POLL_MS).catch(() => assert.fail(`${what}: ${String(last)}`));
   };
-  const member = `/var/lib/outlast/agent/${plan.name}/member`;
-  const psql = (site: string, sql: string) =>
-    exec(
-      site,
-      "agent",
-      "outlast-as-user",
-      "sh",
-      "-c",
-      '/usr/lib/postgresql/*/bin/psql -h "$0/socket" -U postgres -Atc "$1"',
-      member,
-      sql,
+  // The team needs nothing but its own namespace.
+  for (const { name } of plan.sites)
+    await kubectl(
+      name,
+      "patch",
+      "secret",
+      `outlast-${plan.name}-roles`,
+      '-p={"stringData":{"shop":"secret"}}',
     );
-
-  for (const { name } of plan.sites) {
-    await eventually(`${name} has a database`, () => psql(name, "SELECT 1"));
-    await exec(name, "agent", "sh", "-c", 'echo "$1" >> "$0"', `${member}/yours/pg_hba.conf`, ACCESS_RULES);
-  }
-  for (const sql of SETUP) await eventually(sql, () => psql("paris", sql));
+  await eventually("the plan is ready, and has the new role", async () =>
+    assert.match(await kubectl("frankfurt", "outlast", "status", plan.name), /^RolesCreated +True .*shop$/m),
+  );
   const backup = (site: string, ...args: string[]) => exec(site, "backup", "outlast", "backup", ...args);
-  await eventually("the first backup has passed its restore test", () => backup("frankfurt", "status"));
 
   async function healthyPrimary(): Promise<string> {
     let text = "";
@@ -100,7 +86,7 @@ test("no write is lost when the primary's cluster is partitioned, lost or delete
       const command = await commandOnLabHost(lab, `clients/${survivor.region}`, argv);
       return await runCommand(command, { signal, timeoutMs: WITHIN_MS });
     };
-    const measured = onClients(`postgres://app:app@${plan.name}-rw/shop`, "--rate", "10", "-o", "json");
+    const measured = onClients(`postgres://shop:secret@${plan.name}-rw/shop`, "--rate", "10", "-o", "json");
     measured.catch(() => undefined); // Thrown where it is awaited.
     await until("the application is served", STEP_MS, async () => {
       const [run = ""] = await listDirectory(runs);

@@ -1,6 +1,6 @@
 // Formats a plan's status for `kubectl outlast status`, and decides its exit code. Pure.
 import type { KubernetesObject } from "../../kubernetes-object.ts";
-import { HEARTBEAT_MS, type PlanResourceStatus } from "../../plan-status.ts";
+import { HEARTBEAT_MS, type PlanResourceStatus, REQUIRED_FOR_READY } from "../../plan-status.ts";
 
 export interface PlanReport {
   readonly lines: readonly string[];
@@ -49,7 +49,8 @@ export function planReport(plan: KubernetesObject, now: string): PlanReport {
     ),
     ...(status.lastProof === undefined ? [] : ["", `last proof: ${status.lastProof}`]),
   ];
-  const states = DECISIVE.map((type) => conditions.find((each) => each.type === type)?.status);
+  const stateOf = (type: string) => conditions.find((each) => each.type === type)?.status;
+  const states = [...DECISIVE.map(stateOf), ...REQUIRED_FOR_READY.flatMap((type) => stateOf(type) ?? [])];
   if (stale !== null) return { lines, exitCode: 5 };
   return {
     lines,
