@@ -24,7 +24,7 @@ test("a retired member that could not take its interface down keeps that problem
     removePeer: succeed,
     repair: async () => false,
     replaceKey: async () => identity.publicKey,
-    [Symbol.dispose]: succeed,
+    [Symbol.dispose]: () => undefined,
   };
   const log = startLog("eastwest", "a", systemClock, () => undefined);
   const journal = startTunnelLog(log, "a", 1_280);
@@ -37,12 +37,17 @@ test("a retired member that could not take its interface down keeps that problem
       readNow(),
     ),
     device,
-    socket: { port: 1, send: succeed, onDatagram: succeed, [Symbol.dispose]: succeed },
+    socket: {
+      port: 1,
+      send: () => undefined,
+      onDatagram: () => undefined,
+      [Symbol.dispose]: () => undefined,
+    },
     probes: null,
     secrets: () => [Buffer.alloc(32)],
-    save: succeed,
+    save: () => undefined,
     attempt: (operation) => journal.attempt("wireguard", operation),
-    onChange: succeed,
+    onChange: () => undefined,
   });
   await loop.submit({
     kind: "message",
