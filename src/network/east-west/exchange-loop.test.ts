@@ -39,7 +39,7 @@ test("a retired member that could not take its interface down keeps that problem
     device,
     socket: {
       port: 1,
-      send: () => undefined,
+      send: succeed,
       onDatagram: () => undefined,
       [Symbol.dispose]: () => undefined,
     },
