@@ -275,7 +275,7 @@ groups:
         for: 10s
         labels: { severity: critical }
         annotations:
-          summary: The tunnel from {{ $labels.member }} to site {{ $labels.peer }} is down, or loses large packets
+          summary: The tunnel from {{ $labels.member }} to site {{ $labels.peer }} is down or degraded
           next: Run 'outlast eastwest status' for the cause and the remedy.
       - alert: OutlastTunnelGatewayLinkDown
         # A plan lists gateways that may never be deployed. Nothing has been received from those.
@@ -283,7 +283,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: The tunnel from {{ $labels.member }} to {{ $labels.peer }} is down, or loses large packets
+          summary: The tunnel from {{ $labels.member }} to {{ $labels.peer }} is down or degraded
           next: Run 'outlast eastwest status' for the cause and the remedy. Until then, that gateway's clients cannot reach this site.
       - alert: OutlastTunnelProblem
         expr: outlast_tunnel_healthy == 0

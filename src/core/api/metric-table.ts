@@ -197,7 +197,7 @@ export const METRICS = {
   ),
   outlast_tunnel_key_age_seconds: tunnel("Seconds since this member's WireGuard key was generated"),
   outlast_tunnel_link_up: tunnel(
-    "1 if probes of the full MTU return from the peer through the tunnel",
+    "1 if probes of the full MTU return from the peer through the tunnel, and the peer accepts this member's secret",
     "peer",
   ),
   outlast_tunnel_link_round_trip_seconds: tunnel("Round-trip time of the latest probe in seconds", "peer"),

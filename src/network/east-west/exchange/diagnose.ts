@@ -3,6 +3,7 @@ import type { TunnelLinkStatus, TunnelProblem } from "../../../core/api/tunnel.t
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import { hostPort } from "../../../core/text/host-port.ts";
 import { TUNNEL_STATUS_PORT } from "../member.ts";
+import { CHALLENGE_INTERVAL_MS, CONTACT_MS } from "./schedule.ts";
 import type { ExchangeState, Link } from "./state.ts";
 
 /** A link is down after about three lost probes. */
@@ -12,6 +13,9 @@ const REFUSAL_LIFETIME_MS = 5_000;
 type Diagnosis = readonly [code: ErrorCode, what: string, next: string];
 
 export type LinkHealth = Pick<TunnelLinkStatus, "state" | "roundTripMs" | "problem">;
+
+const recentRefusal = ({ refusal }: Link, nowMs: number): Link["refusal"] =>
+  refusal !== null && nowMs <= refusal.atMs + REFUSAL_LIFETIME_MS ? refusal : null;
 
 export function linkHealth(state: ExchangeState, link: Link, mtu: number, nowMs: number): LinkHealth {
   const { name } = link.member;
@@ -26,6 +30,11 @@ export function linkHealth(state: ExchangeState, link: Link, mtu: number, nowMs:
   if (nowMs > link.answer.atMs + ANSWER_LIFETIME_MS)
     return { state: "down", roundTripMs: null, problem: problem(whyDown(state, link, nowMs)) };
   const roundTripMs = Math.round((link.answer.atMs - link.answer.sentMs) * 100) / 100;
+  // The installed keys keep working, but the link would not survive a restart of either member. Anyone can provoke a
+  // refusal, so it counts only once the authentic answers have stopped.
+  const isExchangeSilent = nowMs > link.echo.atMs + CHALLENGE_INTERVAL_MS + CONTACT_MS;
+  if (isExchangeSilent && recentRefusal(link, nowMs) !== null)
+    return { state: "degraded", roundTripMs, problem: problem(whyDown(state, link, nowMs)) };
   if (link.fullSizeAnsweredMs >= link.answer.atMs - ANSWER_LIFETIME_MS)
     return { state: "up", roundTripMs, problem: null };
   const what = `packets of ${mtu} bytes do not pass between ${state.self.name} and ${name}, although small ones do`;
@@ -51,8 +60,7 @@ function whyDown({ self }: ExchangeState, link: Link, nowMs: number): Diagnosis 
           `${name} answers the key exchange, but no probe returns from ${address} through the tunnel`,
           `allow UDP port ${TUNNEL_STATUS_PORT} on the tunnel interface of both members, and check the link's status at ${name}`,
         ];
-  const refusal =
-    link.refusal !== null && nowMs <= link.refusal.atMs + REFUSAL_LIFETIME_MS ? link.refusal : null;
+  const refusal = recentRefusal(link, nowMs);
   if (refusal?.reason === "secret")
     return [
       "TUNNEL_SECRET_MISMATCH",

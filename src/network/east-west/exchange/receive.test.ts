@@ -78,3 +78,15 @@ test("a link is up only while probes of the full MTU return", () => {
     ["down", "degraded", "up", "down"],
   );
 });
+
+test("a working link is degraded once the peer's messages have only had another secret for a challenge interval", () => {
+  const health = (laterMs: number) => {
+    const ms = NOW.ms + laterMs;
+    const { state } = decideExchange(after(announcement({})), announcement({}, false), { ...NOW, ms });
+    const link = { ...linkOf(state), answer: { sentMs: ms, atMs: ms }, fullSizeAnsweredMs: ms };
+    const { state: name, problem } = linkHealth(state, link, 1_280, ms);
+    return [name, problem?.code];
+  };
+  assert.deepEqual(health(5_000), ["up", undefined]);
+  assert.deepEqual(health(7_000), ["degraded", "TUNNEL_SECRET_MISMATCH"]);
+});

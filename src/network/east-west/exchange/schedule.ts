@@ -5,7 +5,7 @@ import type { ExchangeState, Link } from "./state.ts";
 const NOT_DUE = Number.POSITIVE_INFINITY;
 
 const PROBE_INTERVAL_MS = 1_000;
-const CHALLENGE_INTERVAL_MS = 5_000;
+export const CHALLENGE_INTERVAL_MS = 5_000;
 const RETRY_MS = 500;
 /** After a change or the first lost probe, messages are repeated quickly for this long. */
 const EAGER_MS = 2_000;

@@ -165,11 +165,12 @@ test("blocked UDP is reported, and the other members' keys can be rotated meanwh
   );
 });
 
-test("a site that starts with a wrong secret is reported, and joins once it has the right one", async () => {
+test("a wrong secret is reported before and after a restart, and the site joins once it has the right one", async () => {
   const wrong = join(directory, "wrong.secret");
   assert.equal((await outlast("eastwest", "init", "--secret-file", wrong)).code, 0);
   // The mount is private to london. Without wireguard-go, its key is lost, and the next one must be announced.
   await shell("london", `mount --bind ${wrong} /run/outlast/east-west.secret`);
+  await eventually("london", "eastwest status", 1, /degraded[\s\S]*TUNNEL_SECRET_MISMATCH/);
   const changes = ["wireguard-go", "eastwest"].map(
     (name) => ({ kind: "kill-process", place: "london", process: name }) as const,
   );
