@@ -23,7 +23,8 @@ export const systemClock: Clock = {
         signal?.removeEventListener("abort", finish);
         resolve();
       };
-      const timer = setTimeout(finish, Math.ceil(ms)); // Node.js would truncate the fraction and fire early
+      // Node.js would truncate a fraction and fire early, and print a warning for a negative delay.
+      const timer = setTimeout(finish, Math.max(0, Math.ceil(ms)));
       signal?.addEventListener("abort", finish, { once: true });
     }),
 };
