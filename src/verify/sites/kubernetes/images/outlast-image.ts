@@ -2,7 +2,7 @@
 // databases. There are three layers, so a change to Outlast costs only a few megabytes. deploy/image/ has the entrypoint,
 // the list of packages, and a Dockerfile that builds the same image.
 import { createHash } from "node:crypto";
-import { appendFile, chmod, copyFile, cp, mkdir, readFile, writeFile } from "node:fs/promises";
+import { appendFile, chmod, copyFile, cp, mkdir, readFile, symlink, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { done, type Outcome } from "../../../../core/outcome.ts";
 import { unpackDebianPackages } from "../../../../platform/provisioning/debian-packages.ts";
@@ -51,6 +51,7 @@ async function system(folder: string, work: string, packages: readonly string[],
   if (unpacked.kind !== "done") return unpacked;
   for (const path of UNUSED_FILES) await removeTree(join(folder, path));
   await configurePackages(folder);
+  await linkClients(folder, packages);
   return done(undefined);
 }
 
@@ -66,6 +67,19 @@ async function configurePackages(folder: string): Promise<void> {
   const names = (await listDirectory(authorities)).sort();
   const bundle = await Promise.all(names.map((each) => readFile(join(authorities, each), "utf8")));
   await writeFile(join(folder, "etc/ssl/certs/ca-certificates.crt"), bundle.join("\n"));
+}
+
+/** Debian puts these on PATH with a Perl wrapper, which this image lacks. */
+const POSTGRESQL_CLIENTS = ["psql", "pg_dump", "pg_restore"];
+
+async function linkClients(folder: string, packages: readonly string[]): Promise<void> {
+  const versions = packages.flatMap((name) => /^postgresql-client-(\d+)$/.exec(name)?.[1] ?? []).map(Number);
+  if (versions.length === 0) return;
+  for (const name of POSTGRESQL_CLIENTS) {
+    const link = join(folder, "usr/bin", name);
+    await removeTree(link);
+    await symlink(`/usr/lib/postgresql/${Math.max(...versions)}/bin/${name}`, link);
+  }
 }
 
 async function install(source: string, target: string, mode: number): Promise<void> {
@@ -115,7 +129,7 @@ export async function outlastImage(
   const sources = [
     {
       name: "system",
-      of: packages,
+      of: [...packages, ...POSTGRESQL_CLIENTS],
       fill: (folder: string, work: string) => system(folder, work, packages, making.signal),
     },
     {
