@@ -48,7 +48,7 @@ const summary = ({ phase, reason }: RequestProgress) => `${phase} ${reason}`;
 function taskOf<Spec>(
   spec: Spec,
   state: RequestProgress | null,
-  { stdout = "", job = null as object | null } = {},
+  { stdout = "", job = null as object | null, found = pod as object | null } = {},
 ) {
   const executed: (readonly string[])[] = [];
   const created: KubernetesObject[] = [];
@@ -61,7 +61,7 @@ function taskOf<Spec>(
     get(path) {
       if (path.includes("/jobs/")) return respond(job);
       return respond(
-        path.includes("/pods?") ? { items: [] } : path.includes("/pods/") ? pod : { metadata: {} },
+        path.includes("/pods?") ? { items: [] } : path.includes("/pods/") ? found : { metadata: {} },
       );
     },
     async exec(_target, argv) {
@@ -127,6 +127,31 @@ test("a restart neither begins nor succeeds while the workload's health is unkno
   assert.equal(summary(await stepRestart(taskOf({}, recovering))), "Running Recovering");
   assert.equal(summary(await stepRestart(taskOf({ force: true }, null))), "Running Stopping");
   assert.equal(summary(await stepRestart(taskOf({ force: true }, recovering))), "Succeeded Succeeded");
+});
+
+test("a restart does not succeed before the cluster's Services lead to the workload again", async () => {
+  for (const [status, expected] of [
+    ["False", "Running Recovering"],
+    ["Unknown", "Running Recovering"],
+    ["True", "Succeeded Succeeded"],
+  ]) {
+    const conditions = [...plan.status.conditions, { type: "Routed", status }];
+    const task = {
+      ...taskOf({}, running("Recovering", "earlier")),
+      plan: { ...plan, status: { ...plan.status, conditions } },
+      queryWorkload: async () => ({ conditions: [] }) as never,
+    };
+    assert.equal(summary(await stepRestart(task)), expected);
+  }
+});
+
+test("without a pod, a backup waits if the plan has backups, and fails at once if it has none", async () => {
+  const task = taskOf({}, null, { found: null });
+  assert.equal(summary(await stepBackup(task)), "Pending PodNotRunning");
+  assert.equal(
+    summary(await stepBackup({ ...task, plan: { ...plan, spec: example.spec } })),
+    "Failed NoBackups",
+  );
 });
 
 test("a restore's pod has the plan's resources for backups, and no service mesh's sidecar", async () => {

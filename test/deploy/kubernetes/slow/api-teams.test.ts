@@ -108,6 +108,14 @@ test("a team's plan runs in the site namespace with copies of its Secrets, and o
     "{.status.reason} {.status.podUid}",
     new RegExp(`^Recovering ${uid}$`),
   );
+  // The new pod never starts, and another restart must be able to replace it.
+  const next = await waitFor(pod, "{.metadata.uid}", new RegExp(`^(?!${uid}).`));
+  await request("RestartRequest", "repair", { plan: "orders" });
+  await waitFor(
+    [...TEAM, "restartrequest/repair"],
+    "{.status.reason} {.status.podUid}",
+    new RegExp(`^Recovering ${next}$`),
+  );
   await waitFor(pod, "{.metadata.uid}", new RegExp(`^(?!${uid}).`));
   await kubectl([...TEAM, "delete", "rplan/orders"]);
   await waitFor([...TEAM, "restartrequest/stuck"], "{.status.phase}", /^Unknown$/);

@@ -43,10 +43,11 @@ export function planReport(plan: KubernetesObject, now: string): PlanReport {
     [name, ...facts].join("  "),
     ...(stale === null ? [] : [`warning: this may be out of date: ${stale}`]),
     "",
-    ...conditions.map(
-      ({ type, status: state, reason, message }) =>
-        `${type.padEnd(width)}  ${state.padEnd(7)}  ${state === "True" ? "" : `${reason}: `}${message}`,
-    ),
+    ...conditions.map(({ type, status: state, reason, message }) => {
+      const first = conditions.find((each) => each.message === message)?.type;
+      const text = first === type || state === "True" ? message : `see ${first}`;
+      return `${type.padEnd(width)}  ${state.padEnd(7)}  ${state === "True" ? "" : `${reason}: `}${text}`;
+    }),
     ...(status.lastProof === undefined ? [] : ["", `last proof: ${status.lastProof}`]),
   ];
   const stateOf = (type: string) => conditions.find((each) => each.type === type)?.status;

@@ -77,21 +77,29 @@ const containers = z.object({
     .prefault({}),
 });
 
+const withBackups = z.object({ spec: z.object({ backup: z.object({}) }) });
+
 /** Pure. Chooses the pod for a pending request. */
-function choosePod(pod: KubernetesObject | null, { container }: PodCommand, plan: string): RequestProgress {
+function choosePod(
+  pod: KubernetesObject | null,
+  { container }: PodCommand,
+  resource: KubernetesObject,
+): RequestProgress {
+  const plan = resource.metadata.name;
   const waiting = progress(
     "Pending",
     "PodNotRunning",
     `the ${container} container of plan ${plan} is not running in this cluster. See the plan's Applied condition, or create the request in another cluster`,
   );
-  if (pod === null || pod.metadata.deletionTimestamp !== undefined) return waiting;
+  const noBackups = progress(
+    "Failed",
+    "NoBackups",
+    `the pod of plan ${plan} takes no backups. Add spec.backup to the plan, then run: kubectl outlast restart ${plan}`,
+  );
+  if (pod === null || pod.metadata.deletionTimestamp !== undefined)
+    return container === "backup" && !withBackups.safeParse(resource).success ? noBackups : waiting;
   const { spec, status } = containers.parse(pod);
-  if (!spec.containers.some(({ name }) => name === container))
-    return progress(
-      "Failed",
-      "NoBackups",
-      `the pod of plan ${plan} takes no backups. Add spec.backup to the plan, then run: kubectl outlast restart ${plan}`,
-    );
+  if (!spec.containers.some(({ name }) => name === container)) return noBackups;
   if (!status.containerStatuses.some(({ name, state }) => name === container && state.running !== undefined))
     return waiting;
   return {
@@ -125,7 +133,7 @@ async function stepPodCommand(task: RequestTask<unknown>, command: PodCommand): 
   );
   if ("phase" in found) return found;
   const { pod } = found;
-  if (running === null) return choosePod(pod, command, plan.metadata.name);
+  if (running === null) return choosePod(pod, command, plan);
   const interrupted = (why: string) =>
     progress("Unknown", "Interrupted", `${why} before outlast ${verb} reported a result. ${check}`);
   if (pod === null || pod.metadata.uid !== running.podUid) return interrupted("the site's pod was replaced");

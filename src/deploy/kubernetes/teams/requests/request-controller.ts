@@ -21,7 +21,7 @@ import {
   START_DEADLINE_MS,
 } from "./request-status.ts";
 import { blocked, type RequestContext, type RequestTask } from "./request-task.ts";
-import { stepRestart } from "./restart.ts";
+import { isOnlyWatching, stepRestart } from "./restart.ts";
 import { stepRestore } from "./restore.ts";
 
 export interface RequestControllerOptions extends RequestContext {
@@ -106,7 +106,11 @@ export function startRequestController(options: RequestControllerOptions): Async
     const spec = REQUEST_KINDS[kind].spec.safeParse(request["spec"]);
     if (!spec.success) return progress("Failed", "Refused", `the request is invalid: ${spec.error.message}`);
     if (running === null && ahead !== null)
-      return progress("Pending", "Queued", `waiting for ${kind} ${ahead.metadata.name} to finish`);
+      return progress(
+        "Pending",
+        "Queued",
+        `waiting for ${kind} ${ahead.metadata.name} to finish: ${requestStatusOf(ahead)?.message ?? "it has not started"}`,
+      );
     const key = `${request.metadata.namespace}/${spec.data.plan}`;
     const plan = plans.all.get(key);
     if (plan === undefined) {
@@ -186,7 +190,7 @@ export function startRequestController(options: RequestControllerOptions): Async
     for (const queue of queues.values()) {
       const ranked = queue.map((request) => ({ request, rank: rankOf(request) }));
       ranked.sort((a, b) => (a.rank < b.rank ? -1 : 1));
-      const first = ranked[0]?.request ?? null;
+      const first = ranked.find(({ request }) => !isOnlyWatching(request))?.request ?? null;
       for (const { request } of ranked) {
         const { uid = "", namespace } = request.metadata;
         const waitMs = (dueMs.get(uid) ?? 0) - clock.nowMs();

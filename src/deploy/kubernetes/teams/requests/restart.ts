@@ -6,7 +6,7 @@ import { resourcePath } from "../../api-client.ts";
 import { apiErrorCondition } from "../../api-errors.ts";
 import type { ConditionState, KubernetesObject } from "../../kubernetes-object.ts";
 import type { RequestSpec } from "./request-kinds.ts";
-import { expired, progress, type RequestProgress } from "./request-status.ts";
+import { expired, progress, type RequestProgress, requestStatusOf } from "./request-status.ts";
 import { blocked, readSitePod, type RequestTask } from "./request-task.ts";
 
 type RestartTask = RequestTask<RequestSpec<"RestartRequest">>;
@@ -102,8 +102,18 @@ async function remainingWork(task: RestartTask, pod: KubernetesObject | null): P
   if (pod === null || conditionOf(pod, "Ready")?.status !== "True" || applied?.status !== "True")
     return applied?.status === "False" ? applied.message : "the new pod is not ready yet";
   // A forced restart may be one step in repairing the workload.
-  return task.spec.force === true ? null : healthProblem(await task.queryWorkload(task.plan, task.signal));
+  if (task.spec.force === true) return null;
+  const routed = conditionOf(task.plan, "Routed");
+  if (routed !== undefined && routed.status !== "True") return `Routed: ${routed.message}`;
+  return healthProblem(await task.queryWorkload(task.plan, task.signal));
 }
+
+/**
+ * Once the old pod is gone, a restart only watches, and the next may begin: it may be the repair of a new pod that cannot
+ * start. That one makes its own check that the workload can spare the site.
+ */
+export const isOnlyWatching = (request: KubernetesObject): boolean =>
+  request.kind === "RestartRequest" && requestStatusOf(request)?.reason === "Recovering";
 
 export async function stepRestart(task: RestartTask): Promise<RequestProgress> {
   const { api, running, placement, signal } = task;
