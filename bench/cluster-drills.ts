@@ -2,14 +2,14 @@
 // is protected again. Requires root.
 //
 //   npm run -s bench -- cluster-drills [--runs 5] [--plans etcd,postgresql-synchronous]
-//   npm run -s bench -- cluster-drills --east-west   (pod networking and certificates; has a result file of its own)
-import { basename } from "node:path";
+//   npm run -s bench -- cluster-drills --east-west   (pod networking, backups and certificates; has a result file of its own)
 import { parseArgs } from "node:util";
 import type { DrillStatus } from "../src/core/results/drill-result.ts";
 import { drillHeadline } from "../src/verify/evidence/text/headline.ts";
 import { isolateSite } from "../src/verify/sites/lab/faults/partitions.ts";
 import { deleteCluster } from "../src/verify/sites/lab/faults/clusters.ts";
 import { loseSite, loseSiteWithDisks } from "../src/verify/sites/lab/faults/lose-site.ts";
+import { measureFailovers } from "../test/verify/kubernetes/measured-failovers.ts";
 import { withSharedLab } from "../test/verify/kubernetes/shared-lab.ts";
 import { type Bar, medianOfAll, noneBar, report, timeBar } from "./report.ts";
 
@@ -47,6 +47,14 @@ async function drilled(example: string, onClusters: boolean): Promise<DrillStatu
   return all;
 }
 
+/** User databases have no sample application, so `outlast measure` is the client. */
+async function measured(onClusters: boolean): Promise<DrillStatus[][]> {
+  const round = FAULTS.map(({ fault, without }) => (onClusters ? fault : without));
+  const faults = Array.from({ length: Number(values.runs) }, () => round).flat();
+  const all = await measureFailovers({ onClusters, signal, progress }, faults);
+  return FAULTS.map((_, index) => all.filter((_status, at) => at % FAULTS.length === index));
+}
+
 const failedMs = (runs: readonly DrillStatus[]) => runs.map(({ rtoMs = null }) => rtoMs);
 
 const writeGapsMs = (runs: readonly DrillStatus[]) => runs.map(({ writeGapMs }) => writeGapMs?.worst ?? null);
@@ -72,7 +80,10 @@ function barsOf(name: string, on: readonly DrillStatus[], beside: readonly Drill
     ratioBar(`${name}: write gap`, gapsMs, writeGapsMs(beside)),
     timeBar(`${name}: clients fail, median`, failedMs(on), medianOfAll(failedMs(on)), null),
     timeBar(`${name}: write gap, median`, gapsMs, medianOfAll(gapsMs), null),
-    timeBar(`${name}: protected again, median`, protectedMs, medianOfAll(protectedMs), null),
+    // `outlast measure` sees only the application's side.
+    ...(values["east-west"]
+      ? []
+      : [timeBar(`${name}: protected again, median`, protectedMs, medianOfAll(protectedMs), null)]),
     noneBar(
       `${name}: acknowledged writes lost`,
       on.map(({ lostAcknowledgedWrites }) => lostAcknowledgedWrites),
@@ -81,13 +92,13 @@ function barsOf(name: string, on: readonly DrillStatus[], beside: readonly Drill
 }
 
 const bars: Bar[] = [];
-for (const example of values["east-west"] ? ["bench/plans/east-west.yaml"] : values.plans.split(",")) {
-  const on = await drilled(example, true);
-  const beside = await drilled(example, false);
+for (const example of values["east-west"] ? ["east-west"] : values.plans.split(",")) {
+  const run = (onClusters: boolean) =>
+    values["east-west"] ? measured(onClusters) : drilled(example, onClusters);
+  const beside = await run(false);
+  const on = await run(true);
   for (const [index, { name }] of FAULTS.entries())
-    bars.push(
-      ...barsOf(`${basename(example, ".yaml")}, cluster ${name}`, on[index] ?? [], beside[index] ?? []),
-    );
+    bars.push(...barsOf(`${example}, cluster ${name}`, on[index] ?? [], beside[index] ?? []));
 }
 await report(values["east-west"] ? "cluster-drills-east-west" : "cluster-drills", bars, {
   runs: Number(values.runs),

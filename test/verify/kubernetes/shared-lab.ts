@@ -8,7 +8,6 @@ import { readUserText } from "../../../src/platform/runtime/files/files.ts";
 import type { LabFault } from "../../../src/verify/sites/lab/faults/fault.ts";
 
 export interface SharedLabOptions {
-  /** The name of an example, or the path of a plan. */
   readonly example: string;
   readonly onClusters: boolean;
   readonly phasesMs: { readonly before: number; readonly hold: number; readonly after: number };
@@ -31,7 +30,7 @@ export async function withSharedLab(
   drills: (drill: RunLabDrill) => Promise<void>,
 ): Promise<void> {
   const { example, onClusters, phasesMs, evidenceRoot, signal, progress } = asked;
-  const file = example.endsWith(".yaml") ? example : `examples/${example}.yaml`;
+  const file = `examples/${example}.yaml`;
   const plan = await loadPlan(file);
   const clusters = onClusters ? { clusters: await provisionClusters(plan, signal, progress) } : {};
   const session: DrillSession = {
