@@ -275,9 +275,9 @@ export const FAILOVER_ERRORS = {
   STORE_MEMBER_DOWN: {
     exitCodes: [],
     meaning:
-      "The site's member of the consensus store (etcd) does not answer or has no quorum. If the store loses its quorum, the primary cannot renew its lease and fences itself.",
+      "The site's member of the consensus store (etcd) does not answer, has no quorum, or does not receive the log. If the store loses its quorum, the primary cannot renew its lease and fences itself.",
     remedy:
-      "Check store/member.log in the agent's data directory, and that the store's ports, listed in the message, are open between the sites.",
+      "Check store/member.log in the agent's data directory, and that the store's ports, listed in the message, are open between the sites. After a network partition, its connections can take two minutes to resume; on Linux 6.15 or later, net.ipv4.tcp_rto_max_ms=1000 prevents that.",
   },
   STORE_NOT_ANSWERING: {
     exitCodes: [3],

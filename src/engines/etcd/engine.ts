@@ -2,9 +2,11 @@
 import { join } from "node:path";
 import { type Clock, systemClock } from "../../platform/runtime/clock.ts";
 import { startEtcdClient } from "../../platform/protocols/etcd/client.ts";
+import { Cluster } from "../../platform/protocols/etcd/generated/etcdserverpb/rpc_pb.ts";
 import { listDirectory } from "../../platform/runtime/files/files.ts";
 import type { Engine } from "../contracts/engine.ts";
 import { checkEtcdAdmission } from "./cluster/admission.ts";
+import { requireCatchUp } from "./cluster/catch-up.ts";
 import { etcdEngineClient } from "./client.ts";
 import { etcdLaunch } from "./launch.ts";
 import { attachEtcd } from "./member.ts";
@@ -20,6 +22,8 @@ export interface EtcdOptions extends EtcdProvisionOptions {
   readonly ports?: EtcdPorts;
   /** New members join as learners, until one of them is made the sole voter. */
   readonly joinAsLearners?: boolean;
+  /** A follower that lags behind the log has no quorum. A workload's members are checked by commit probes instead. */
+  readonly checksCatchUp?: boolean;
   /** For tests: a small quota that is quickly reached. */
   readonly quotaBytes?: number;
 }
@@ -32,7 +36,14 @@ export function etcdEngine(options: EtcdOptions): Engine {
     launch: (installed, member, plan) => etcdLaunch(installed, member, plan, ports, quotaBytes),
     hasData: async (dataFolder) =>
       (await listDirectory(join(dataFolder, "member", "wal"))).some((name) => name.endsWith(".wal")),
-    attach: (member) => attachEtcd(member, clock, startEtcdClient(member.address, ports.client), quotaBytes),
+    attach(member) {
+      const etcd = startEtcdClient(member.address, ports.client);
+      const attached = attachEtcd(member, clock, etcd, quotaBytes);
+      const read = async (signal: AbortSignal) =>
+        (await etcd.call(Cluster.method.memberList, { linearizable: true }, { signal, readOnly: true }))
+          .kind === "done";
+      return options.checksCatchUp === true ? requireCatchUp(attached, read, clock) : attached;
+    },
     client: etcdEngineClient,
     membership: {
       peerPort: ports.peer,

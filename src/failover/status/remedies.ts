@@ -45,7 +45,7 @@ function absenceProblems({ member, recovery }: AgentStatus): SiteProblem[] {
       warningProblem(
         "STORE_MEMBER_DOWN",
         recovery.store.inContact === false
-          ? "this site's member of the consensus store (etcd) has no quorum"
+          ? "this site's member of the consensus store (etcd) has no quorum, or is behind it"
           : "this site's member of the consensus store (etcd) does not answer",
         `check that etcd runs there and is not stopped, and that ports ${PORTS.storeClient} and ${PORTS.storePeer} are open between the sites`,
       ),

@@ -87,6 +87,7 @@ async function storeParts(
   signal: AbortSignal,
 ) {
   const storeEngine = etcdEngine({
+    checksCatchUp: true,
     ...etcdProvisioningOptions(),
     progress: (line) => log.info(line),
     ports: { client: PORTS.storeClient, peer: PORTS.storePeer },

@@ -1,5 +1,6 @@
 // Builds the `ip` commands for a topology; `apply-network.ts` runs them. The builders are pure, and tests compare their
 // output. The link drivers connect the hosts (relay/relay-links.ts, netem/netem-links.ts).
+import { PROMPT_RETRANSMISSION } from "../../platform/linux/sysctl.ts";
 import { macOf, type LabHost, type LabTopology } from "./topology.ts";
 
 /** The MTU of every device inside the lab. */
@@ -73,8 +74,7 @@ function clientBatches(topology: LabTopology, place: LabHost): IpBatch[] {
 /** The kernel settings for a host's namespace, as path below /proc/sys → value. */
 export function hostKernelSettings(place: LabHost): Readonly<Record<string, string>> {
   const none = { "net/ipv6/conf/all/disable_ipv6": "1", "net/ipv6/conf/default/disable_ipv6": "1" };
-  // Cap the retransmission backoff (Linux 6.15), so that peers retry within a second after a partition heals.
-  if (place.kind === "site") return { ...none, "net/ipv4/tcp_rto_max_ms": "1000" };
+  if (place.kind === "site") return { ...none, [PROMPT_RETRANSMISSION.name]: PROMPT_RETRANSMISSION.value };
   if (place.kind !== "gateway") return none;
   return {
     ...none,

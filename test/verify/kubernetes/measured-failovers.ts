@@ -10,9 +10,10 @@ import { provisionClusters } from "../../../src/deploy/kubernetes/provision-lab-
 import { SITE_NAMESPACE, siteNamespaceName } from "../../../src/deploy/kubernetes/teams/placement.ts";
 import type { WorkloadStatus } from "../../../src/failover/status/workload-status.ts";
 import { loadPlan } from "../../../src/plan/load.ts";
+import { hasSysctl, PROMPT_RETRANSMISSION } from "../../../src/platform/linux/sysctl.ts";
 import { listDirectory, readText } from "../../../src/platform/runtime/files/files.ts";
 import { runCommand } from "../../../src/platform/runtime/process.ts";
-import { hostDiskPath } from "../../../src/verify/lab/supervisor/supervisor.ts";
+import { hostDiskPath, LAB_PLAN_FILE } from "../../../src/verify/lab/supervisor/supervisor.ts";
 import type { LabSupervisorClient } from "../../../src/verify/lab/supervisor-client.ts";
 import type { LabTopology } from "../../../src/verify/lab/topology.ts";
 import { newLabName } from "../../../src/verify/sessions/lab-drill.ts";
@@ -66,6 +67,8 @@ function clusterSites(plan: Plan, lab: LabSupervisorClient, topology: LabTopolog
     status: () => exec("london", "agent", "outlast", "status", "-o", "json"),
     async createRole() {
       assert.match(await exec("london", "agent", "psql", "--version"), /PostgreSQL/);
+      if (await hasSysctl(PROMPT_RETRANSMISSION.name))
+        assert.equal(await exec("london", "agent", "cat", `/proc/sys/${PROMPT_RETRANSMISSION.name}`), "1000");
       // The team needs nothing but its own namespace.
       for (const { name } of plan.sites)
         await kubectl(
@@ -107,7 +110,7 @@ function machineSites({ plan, places }: LabTopology<Plan>, lab: LabSupervisorCli
   }
   return {
     host: plan.balancer.virtualAddress,
-    status: () => run("london", "outlast", "status", "-o", "json"),
+    status: () => run("london", "outlast", "status", "-f", LAB_PLAN_FILE, "-o", "json"),
     async createRole(primary) {
       const host = places.find(({ name }) => name === primary);
       assert.ok(host !== undefined);
