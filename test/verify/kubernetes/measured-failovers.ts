@@ -11,13 +11,14 @@ import { SITE_NAMESPACE, siteNamespaceName } from "../../../src/deploy/kubernete
 import type { WorkloadStatus } from "../../../src/failover/status/workload-status.ts";
 import { loadPlan } from "../../../src/plan/load.ts";
 import { hasSysctl, PROMPT_RETRANSMISSION } from "../../../src/platform/linux/sysctl.ts";
+import { CERTIFICATES_VARIABLE } from "../../../src/platform/runtime/directories.ts";
 import { listDirectory, readText } from "../../../src/platform/runtime/files/files.ts";
 import { runCommand } from "../../../src/platform/runtime/process.ts";
 import { hostDiskPath, LAB_PLAN_FILE } from "../../../src/verify/lab/supervisor/supervisor.ts";
 import type { LabSupervisorClient } from "../../../src/verify/lab/supervisor-client.ts";
 import type { LabTopology } from "../../../src/verify/lab/topology.ts";
 import { newLabName } from "../../../src/verify/sessions/lab-drill.ts";
-import { openLab, provisionLab } from "../../../src/verify/sessions/open-lab.ts";
+import { LAB_CERTIFICATES, openLab, provisionLab } from "../../../src/verify/sessions/open-lab.ts";
 import { commandOnLabHost } from "../../../src/verify/sessions/running-lab.ts";
 import { LAB_PLAN_NAMESPACE } from "../../../src/verify/sites/kubernetes/cluster.ts";
 import type { LabFault } from "../../../src/verify/sites/lab/faults/fault.ts";
@@ -104,6 +105,7 @@ function machineSites({ plan, places }: LabTopology<Plan>, lab: LabSupervisorCli
   async function run(site: string, ...argv: string[]): Promise<string> {
     const { code, stdout, stderr } = await runCommand(await commandOnLabHost(lab, site, argv), {
       timeoutMs: STEP_MS,
+      env: { [CERTIFICATES_VARIABLE]: LAB_CERTIFICATES },
     });
     assert.equal(code, 0, stderr + stdout);
     return stdout;
