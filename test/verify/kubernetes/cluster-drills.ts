@@ -33,7 +33,7 @@ export async function drillOnClusters(
     drills(async (fault, otherwise) => {
       const { status } = await drill(fault, otherwise);
       t.diagnostic(
-        `${fault.kind}: recovery time ${status.recoveryTimeMs.worst} ms, redundancy restored after ${status.timeToFullRedundancyMs} ms`,
+        `${fault.kind}: recovery time ${status.recoveryTimeMs.worst} ms, write gap ${status.writeGapMs?.worst} ms, redundancy restored after ${status.timeToFullRedundancyMs} ms`,
       );
       assert.equal(status.phase, "complete");
       assert.ok((status.acknowledgedWrites ?? 0) > 50, `${status.acknowledgedWrites} acknowledged`);

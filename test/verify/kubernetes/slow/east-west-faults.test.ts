@@ -25,9 +25,10 @@ test("the Service follows a failover while no API server responds", (t) =>
 
 test("nothing is lost when the primary's node is replaced, or its pod is force-deleted but keeps running", (t) =>
   drillOnClusters("east-west", t, async (drill) => {
-    // The clients must not have to wait until the old pod stops.
+    // The clients must not have to wait until the old pod stops. Their outage begins well after the fault does, so the
+    // recovery time would miss it.
     for (const fault of [replaceNode, forceDeletePod]) {
-      const { worst } = (await drill(fault)).recoveryTimeMs;
-      assert.ok(worst !== null && worst < OVERLAP_MS, `${fault.kind}: recovered after ${worst} ms`);
+      const gapMs = (await drill(fault)).writeGapMs?.worst ?? null;
+      assert.ok(gapMs !== null && gapMs < OVERLAP_MS, `${fault.kind}: no writes for ${gapMs} ms`);
     }
   }));
