@@ -180,7 +180,8 @@ export async function measureFailovers(
     const measured = onClients(`postgres://shop:secret@${sites.host}/shop`, "--rate", "10", "-o", "json");
     measured.catch(() => undefined); // Thrown where it is awaited.
     await until("the application is served", STEP_MS, async () => {
-      const [run = ""] = await listDirectory(runs);
+      // A hidden file is the check that the directory is writable.
+      const [run = ""] = (await listDirectory(runs)).filter((name) => !name.startsWith("."));
       return run !== "" && (await readText(join(runs, run, "told.jsonl"))) !== null;
     });
     await onClients("mark", "fault");
