@@ -170,7 +170,7 @@ test("a wrong secret is reported before and after a restart, and the site joins 
   assert.equal((await outlast("eastwest", "init", "--secret-file", wrong)).code, 0);
   // The mount is private to london. Without wireguard-go, its key is lost, and the next one must be announced.
   await shell("london", `mount --bind ${wrong} /run/outlast/east-west.secret`);
-  await eventually("london", "eastwest status", 1, /degraded[\s\S]*TUNNEL_SECRET_MISMATCH/);
+  await eventually("london", "eastwest status", 1, /TUNNEL_SECRET_MISMATCH.* degraded /s);
   const changes = ["wireguard-go", "eastwest"].map(
     (name) => ({ kind: "kill-process", place: "london", process: name }) as const,
   );
@@ -181,7 +181,7 @@ test("a wrong secret is reported before and after a restart, and the site joins 
     changes,
     deadlineMs: 1_000,
   });
-  await eventually("london", "eastwest status", 1, /TUNNEL_SECRET_MISMATCH/);
+  await eventually("london", "eastwest status", 1, /TUNNEL_SECRET_MISMATCH.* down /s);
   await eventually("paris", "status", 1, /london.*TUNNEL_SECRET_MISMATCH/);
   await shell("london", "umount /run/outlast/east-west.secret");
   await healthyTunnel();
