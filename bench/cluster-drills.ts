@@ -95,8 +95,8 @@ const bars: Bar[] = [];
 for (const example of values["east-west"] ? ["east-west"] : values.plans.split(",")) {
   const run = (onClusters: boolean) =>
     values["east-west"] ? measured(onClusters) : drilled(example, onClusters);
-  const beside = await run(false);
   const on = await run(true);
+  const beside = await run(false);
   for (const [index, { name }] of FAULTS.entries())
     bars.push(...barsOf(`${example}, cluster ${name}`, on[index] ?? [], beside[index] ?? []));
 }

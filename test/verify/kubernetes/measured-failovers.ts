@@ -65,7 +65,12 @@ function clusterSites(plan: Plan, lab: LabSupervisorClient, topology: LabTopolog
   const backup = (site: string, ...args: string[]) => exec(site, "backup", "outlast", "backup", ...args);
   return {
     host: `${plan.name}-rw`,
-    status: () => exec("london", "agent", "outlast", "status", "-o", "json"),
+    async status() {
+      // After a cluster has restarted, its Service needs longer than its site.
+      for (const { name } of plan.sites)
+        await kubectl(name, "wait", "--for=condition=Routed", `recoveryplan/${plan.name}`, "--timeout=30s");
+      return await exec("london", "agent", "outlast", "status", "-o", "json");
+    },
     async createRole() {
       assert.match(await exec("london", "agent", "psql", "--version"), /PostgreSQL/);
       if (await hasSysctl(PROMPT_RETRANSMISSION.name))
@@ -178,8 +183,13 @@ export async function measureFailovers(
       return await runCommand(command, { signal, timeoutMs: 3 * STEP_MS });
     };
     const measured = onClients(`postgres://shop:secret@${sites.host}/shop`, "--rate", "10", "-o", "json");
-    measured.catch(() => undefined); // Thrown where it is awaited.
+    let ended: string | null = null;
+    measured.then(
+      ({ stderr }) => (ended = stderr),
+      (cause: unknown) => (ended = String(cause)),
+    );
     await until("the application is served", STEP_MS, async () => {
+      assert.equal(ended, null, `the application in ${survivor.name} did not start`);
       // A hidden file is the check that the directory is writable.
       const [run = ""] = (await listDirectory(runs)).filter((name) => !name.startsWith("."));
       return run !== "" && (await readText(join(runs, run, "told.jsonl"))) !== null;
