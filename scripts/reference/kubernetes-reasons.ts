@@ -90,7 +90,7 @@ const CONNECTED: ConditionReasons = {
     ["LinksUp", "Packets of the full MTU pass on every link"],
     [
       "LinkDown LinkDegraded",
-      "A link is down, or passes only small packets; the message has the tunnel's diagnosis",
+      "A link is down, loses large packets, or has a wrong secret; the message has the tunnel's diagnosis",
     ],
     ["TunnelFails", "The tunnel itself has a problem, for example because another pod has replaced it"],
     [
@@ -208,7 +208,7 @@ const CLUSTER_SET: ConditionReasons = {
     ["OverlappingRanges", "A range overlaps another one, or contains an address that this cluster uses"],
     ["PodRangeMismatch", "The gateway pod is outside the pod ranges of `localCluster`"],
     ["Starting TunnelFailed", "The tunnel is starting, or cannot be set up, for example without its Secret"],
-    ["LinkDown LinkDegraded", "No packets, or only small ones, reach another cluster"],
+    ["LinkDown LinkDegraded", "The link to another cluster is down, loses large packets, or has a wrong secret"],
     ["ExportsUnavailable", "Another cluster's gateway does not serve its exports"],
     ["ConfigurationDiffers", "Two clusters disagree about their pod ranges or their `routingDomain`"],
     ["DirectRouteDown", "A gateway pod in the same `routingDomain` cannot be reached without the tunnel"],
