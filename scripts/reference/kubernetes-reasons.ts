@@ -208,7 +208,10 @@ const CLUSTER_SET: ConditionReasons = {
     ["OverlappingRanges", "A range overlaps another one, or contains an address that this cluster uses"],
     ["PodRangeMismatch", "The gateway pod is outside the pod ranges of `localCluster`"],
     ["Starting TunnelFailed", "The tunnel is starting, or cannot be set up, for example without its Secret"],
-    ["LinkDown LinkDegraded", "The link to another cluster is down, loses large packets, or has a wrong secret"],
+    [
+      "LinkDown LinkDegraded",
+      "The link to another cluster is down, loses large packets, or has a wrong secret",
+    ],
     ["ExportsUnavailable", "Another cluster's gateway does not serve its exports"],
     ["ConfigurationDiffers", "Two clusters disagree about their pod ranges or their `routingDomain`"],
     ["DirectRouteDown", "A gateway pod in the same `routingDomain` cannot be reached without the tunnel"],
