@@ -2,7 +2,6 @@
 import { join } from "node:path";
 import { type Clock, systemClock } from "../../platform/runtime/clock.ts";
 import { startEtcdClient } from "../../platform/protocols/etcd/client.ts";
-import { Cluster } from "../../platform/protocols/etcd/generated/etcdserverpb/rpc_pb.ts";
 import { listDirectory } from "../../platform/runtime/files/files.ts";
 import type { Engine } from "../contracts/engine.ts";
 import { checkEtcdAdmission } from "./cluster/admission.ts";
@@ -10,7 +9,12 @@ import { requireCatchUp } from "./cluster/catch-up.ts";
 import { etcdEngineClient } from "./client.ts";
 import { etcdLaunch } from "./launch.ts";
 import { attachEtcd } from "./member.ts";
-import { readEtcdMembershipState, moveEtcdLeader, replaceEtcdMember } from "./cluster/membership.ts";
+import {
+  listEtcdMembers,
+  readEtcdMembershipState,
+  moveEtcdLeader,
+  replaceEtcdMember,
+} from "./cluster/membership.ts";
 import { ETCD_PORTS, type EtcdPorts } from "./ports.ts";
 import { type EtcdProvisionOptions, provisionEtcd } from "./provision/provision.ts";
 import { compactEtcd, defragmentEtcd, readEtcdSpace } from "./cluster/space.ts";
@@ -40,8 +44,7 @@ export function etcdEngine(options: EtcdOptions): Engine {
       const etcd = startEtcdClient(member.address, ports.client);
       const attached = attachEtcd(member, clock, etcd, quotaBytes);
       const read = async (signal: AbortSignal) =>
-        (await etcd.call(Cluster.method.memberList, { linearizable: true }, { signal, readOnly: true }))
-          .kind === "done";
+        (await listEtcdMembers(etcd, { signal, requireLeader: true })).kind === "done";
       return options.checksCatchUp === true ? requireCatchUp(attached, read, clock) : attached;
     },
     client: etcdEngineClient,

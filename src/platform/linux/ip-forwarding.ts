@@ -1,9 +1,8 @@
 // Enables packet forwarding in this network namespace.
 import type { IpFamily } from "../../core/plan/site-address.ts";
-import { readText } from "../runtime/files/files.ts";
 import { runCommandOk } from "../runtime/process.ts";
 import type { NetworkTools } from "./network-tools.ts";
-import { setSysctl } from "./sysctl.ts";
+import { readSysctl, setSysctl } from "./sysctl.ts";
 
 const IP_TIMEOUT_MS = 10_000;
 
@@ -18,7 +17,7 @@ export async function enableIpForwarding(tools: Pick<NetworkTools, "ip">, family
   for (const device of new Set([...stdout.matchAll(/\bdev (\S+)/g)].map(([, name]) => name))) {
     const setting = `net/ipv6/conf/${device}/accept_ra`;
     // With 0, a network manager handles the advertisements itself.
-    if ((await readText(`/proc/sys/${setting}`))?.trim() === "1") await setSysctl(setting, "2");
+    if ((await readSysctl(setting)) === "1") await setSysctl(setting, "2");
   }
   await setSysctl("net/ipv6/conf/all/forwarding", "1");
 }

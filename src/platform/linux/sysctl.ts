@@ -6,8 +6,9 @@ import { readText } from "../runtime/files/files.ts";
 /** Caps TCP's retransmission backoff, so that connections resume within a second after a partition. Needs Linux 6.15. */
 export const PROMPT_RETRANSMISSION = { name: "net/ipv4/tcp_rto_max_ms", value: "1000" } as const;
 
-export const hasSysctl = async (name: string): Promise<boolean> =>
-  (await readText(`/proc/sys/${name}`)) !== null;
+/** Returns null if this kernel has no such parameter. */
+export const readSysctl = async (name: string): Promise<string | null> =>
+  (await readText(`/proc/sys/${name}`))?.trim() ?? null;
 
 /** `name` as a path: "net/ipv4/ip_forward". A value that is already in effect needs no write access. Throws SYSCTL_FAILED. */
 export async function setSysctl(name: string, value: string): Promise<void> {

@@ -10,7 +10,7 @@ import { provisionClusters } from "../../../src/deploy/kubernetes/provision-lab-
 import { SITE_NAMESPACE, siteNamespaceName } from "../../../src/deploy/kubernetes/teams/placement.ts";
 import type { WorkloadStatus } from "../../../src/failover/status/workload-status.ts";
 import { loadPlan } from "../../../src/plan/load.ts";
-import { hasSysctl, PROMPT_RETRANSMISSION } from "../../../src/platform/linux/sysctl.ts";
+import { PROMPT_RETRANSMISSION, readSysctl } from "../../../src/platform/linux/sysctl.ts";
 import { CERTIFICATES_VARIABLE } from "../../../src/platform/runtime/directories.ts";
 import { listDirectory, readText } from "../../../src/platform/runtime/files/files.ts";
 import { runCommand } from "../../../src/platform/runtime/process.ts";
@@ -73,7 +73,7 @@ function clusterSites(plan: Plan, lab: LabSupervisorClient, topology: LabTopolog
     },
     async createRole() {
       assert.match(await exec("london", "agent", "psql", "--version"), /PostgreSQL/);
-      if (await hasSysctl(PROMPT_RETRANSMISSION.name))
+      if ((await readSysctl(PROMPT_RETRANSMISSION.name)) !== null)
         assert.equal(await exec("london", "agent", "cat", `/proc/sys/${PROMPT_RETRANSMISSION.name}`), "1000");
       // The team needs nothing but its own namespace.
       for (const { name } of plan.sites)

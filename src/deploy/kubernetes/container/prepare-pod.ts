@@ -6,7 +6,7 @@ import { enforceFenceSysctls } from "../../../failover/fence/kernel/install-rout
 import { enableIpForwarding } from "../../../platform/linux/ip-forwarding.ts";
 import { TOOLS_ON_PATH } from "../../../platform/linux/network-tools.ts";
 import { applyNftScript, nftOwnedName } from "../../../platform/linux/nftables.ts";
-import { hasSysctl, PROMPT_RETRANSMISSION, setSysctl } from "../../../platform/linux/sysctl.ts";
+import { PROMPT_RETRANSMISSION, readSysctl, setSysctl } from "../../../platform/linux/sysctl.ts";
 import { makeDirectory, removeTree } from "../../../platform/runtime/files/files.ts";
 import { runCommandOk } from "../../../platform/runtime/process.ts";
 
@@ -38,7 +38,7 @@ export async function preparePod({ fence, forwarding, tun }: PodPreparation): Pr
     await enforceFenceSysctls();
     // Until the store's connections have resumed, a failover cannot count on this site.
     const { name, value } = PROMPT_RETRANSMISSION;
-    if (await hasSysctl(name)) await setSysctl(name, value);
+    if ((await readSysctl(name)) !== null) await setSysctl(name, value);
   }
   if (forwarding !== undefined) {
     await enableIpForwarding(TOOLS_ON_PATH, forwarding);

@@ -7,7 +7,7 @@ import { startEtcdClient } from "../../../platform/protocols/etcd/client.ts";
 import { Cluster, Maintenance } from "../../../platform/protocols/etcd/generated/etcdserverpb/rpc_pb.ts";
 import type { MemberLocation } from "../../contracts/engine.ts";
 import { ETCD_PORTS, type EtcdPorts } from "../ports.ts";
-import { leaderCall } from "./membership.ts";
+import { leaderCall, listEtcdMembers } from "./membership.ts";
 
 export interface ListedVoter {
   readonly id: bigint;
@@ -43,7 +43,7 @@ export async function becomeSoleEtcdVoter(
     await using etcd = startEtcdClient(voter.address, ports.client);
     const reading = { ...bounded(), readOnly: true };
     const [list, status] = await Promise.all([
-      etcd.call(Cluster.method.memberList, { linearizable: true }, reading),
+      listEtcdMembers(etcd, reading),
       etcd.call(Maintenance.method.status, {}, reading),
     ]);
     if (list.kind !== "done" || status.kind !== "done") {

@@ -1,8 +1,7 @@
 // Installs, audits and removes the fence's policy routing, which routing.ts defines.
 import { OutlastError } from "../../../core/outcome.ts";
 import type { NetworkTools } from "../../../platform/linux/network-tools.ts";
-import { setSysctl } from "../../../platform/linux/sysctl.ts";
-import { readText } from "../../../platform/runtime/files/files.ts";
+import { readSysctl, setSysctl } from "../../../platform/linux/sysctl.ts";
 import { runCommand, runCommandOk } from "../../../platform/runtime/process.ts";
 import {
   FENCE_SYSCTLS,
@@ -38,7 +37,7 @@ export async function enforceFenceSysctls(): Promise<void> {
 
 export async function hasChangedSysctl(): Promise<boolean> {
   for (const [name, value] of Object.entries(FENCE_SYSCTLS))
-    if ((await readText(`/proc/sys/${name}`))?.trim() !== value) return true;
+    if ((await readSysctl(name)) !== value) return true;
   return false;
 }
 
