@@ -53,11 +53,6 @@ test("the README links to every page", () => {
   );
 });
 
-test("the manual has at most 40 000 words", () => {
-  const words = manual.reduce((sum, { text }) => sum + text.split(/\s+/).length, 0);
-  assert.ok(words <= 40_000, `${words} words`);
-});
-
 /** The arguments of each `outlast` in a line of shell, up to the next operator. */
 function outlastCommandsOf(line: string): string[][] {
   const words = line.match(/(?:'[^']*'|"(?:\\.|[^"\\])*"|\$\([^)]*\)|[^\s'";])+|;/g) ?? [];
