@@ -36,18 +36,18 @@ export const PLANTED_DEFECTS: Readonly<Record<string, PlantedDefect>> = {
   },
   "a hold that does not end": {
     drill: "tolerance over",
-    sabotage: without(/(update @held \{ @th,96,32) timeout \d+ms/g, "$1 timeout 1h"),
+    sabotage: without(/(update @held \{ meta mark) timeout \d+ms/g, "$1 timeout 1h"),
   },
   "a close leaves the hold": { drill: "closed in a lapse", sabotage: without(/flush set inet \S+ held/g) },
   "a fence that does not end": {
     drill: "last byte",
-    sabotage: without(/(update @lease \{ @th,96,32) timeout \d+ms/g, "$1 timeout 1h"),
+    sabotage: without(/(update @lease \{ meta mark) timeout \d+ms/g, "$1 timeout 1h"),
   },
   "a confirm needs no ticket": { drill: "late confirm", sabotage: without(/ meta mark @ticket/g) },
   "a confirm needs no ticket (thaw)": { drill: "thaw", sabotage: without(/ meta mark @ticket/g) },
   "a ticket that does not end": {
     drill: "thaw",
-    sabotage: without(/(update @ticket \{ @th,64,32) timeout \d+ms/g, "$1 timeout 1h"),
+    sabotage: without(/(update @ticket \{ meta mark) timeout \d+ms/g, "$1 timeout 1h"),
   },
   "a confirm of any epoch": {
     drill: "other epoch",

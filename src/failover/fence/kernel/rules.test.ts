@@ -37,8 +37,8 @@ table inet outlast_fence_ledger {
     return comment "/var/lib/outlast"
   }
   chain refresh {
-    udp dport 7461 @th,96,32 0x00700080 update @ticket { @th,64,32 timeout 400ms } accept
-    udp dport 7462 @th,96,32 0x00700080 meta mark set @th,64,32 meta mark @ticket update @lease { @th,96,32 timeout 600ms } update @held { @th,96,32 timeout 5550ms } accept
+    udp dport 7461 @th,96,32 0x00700080 meta mark set @th,64,32 update @ticket { meta mark timeout 400ms } accept
+    udp dport 7462 @th,96,32 0x00700080 meta mark set @th,64,32 meta mark @ticket meta mark set 0x80007000 update @lease { meta mark timeout 600ms } update @held { meta mark timeout 5550ms } accept
   }
   chain current {
     tcp dport 5432 ct mark set ct mark & 0x00000fff | 0x80007000
@@ -114,8 +114,8 @@ table inet outlast_fence_ledger {
 test("beginning an epoch flushes the previous epoch's tickets and lease in the same transaction", () => {
   assert.deepEqual(fenceChangeRules(spec, { ...closed, epoch: 7 }, { ...closed, epoch: 8 }), [
     "flush chain inet outlast_fence_ledger refresh",
-    "add rule inet outlast_fence_ledger refresh udp dport 7461 @th,96,32 0x00800080 update @ticket { @th,64,32 timeout 400ms } accept",
-    "add rule inet outlast_fence_ledger refresh udp dport 7462 @th,96,32 0x00800080 meta mark set @th,64,32 meta mark @ticket update @lease { @th,96,32 timeout 600ms } update @held { @th,96,32 timeout 5550ms } accept",
+    "add rule inet outlast_fence_ledger refresh udp dport 7461 @th,96,32 0x00800080 meta mark set @th,64,32 update @ticket { meta mark timeout 400ms } accept",
+    "add rule inet outlast_fence_ledger refresh udp dport 7462 @th,96,32 0x00800080 meta mark set @th,64,32 meta mark @ticket meta mark set 0x80008000 update @lease { meta mark timeout 600ms } update @held { meta mark timeout 5550ms } accept",
     "flush chain inet outlast_fence_ledger current",
     "add rule inet outlast_fence_ledger current tcp dport 5432 ct mark set ct mark & 0x00000fff | 0x80008000",
     "flush set inet outlast_fence_ledger ticket",

@@ -41,7 +41,7 @@ function nftMilliseconds(value: number): string {
   return `${value}ms`;
 }
 
-/** Datagram fields are little-endian, so that they are in host byte order when used as a mark. */
+/** Datagram fields are little-endian, and nft compares raw payload as big-endian. */
 const inDatagram = (value: number): string => {
   const bytes = nftMark(value).slice(2).match(/../g) ?? [];
   return `0x${bytes.reverse().join("")}`;
@@ -203,15 +203,20 @@ function addressText({ family, site, engine, peers }: FencedAddresses): AddressT
 
 /**
  * A ticket adds its nonce to @ticket, and a confirmation opens the epoch only while its nonce is there. Both are
- * refused unless they name the current epoch. The packet mark carries the nonce to the set lookup. The datagrams are
- * dropped on input.
+ * refused unless they name the current epoch. The datagrams are dropped on input.
+ *
+ * Whether nft swaps the bytes of a payload field that is used as a mark depends on its version (it does from 1.0.8, and in
+ * 1.0.6.1). So both rules read the nonce with the same statement, and the epoch enters the sets as a constant.
  */
 function refreshRules({ ports, timings }: FenceSpec, { epoch }: FenceState): string[] {
   if (epoch === null) return [];
-  const ours = `@th,96,32 ${inDatagram(epochMark(epoch))}`;
+  const mark = epochMark(epoch);
+  const nonceToMark = `@th,96,32 ${inDatagram(mark)} meta mark set @th,64,32`;
+  const add = (set: string, forMs: number) =>
+    `update @${set} { meta mark timeout ${nftMilliseconds(forMs)} }`;
   return [
-    `udp dport ${nftPort(ports.ticket)} ${ours} update @ticket { @th,64,32 timeout ${nftMilliseconds(timings.ticketMs)} } accept`,
-    `udp dport ${nftPort(ports.confirm)} ${ours} meta mark set @th,64,32 meta mark @ticket update @lease { @th,96,32 timeout ${nftMilliseconds(timings.fenceMs)} } update @held { @th,96,32 timeout ${nftMilliseconds(timings.holdMs ?? timings.fenceMs)} } accept`,
+    `udp dport ${nftPort(ports.ticket)} ${nonceToMark} ${add("ticket", timings.ticketMs)} accept`,
+    `udp dport ${nftPort(ports.confirm)} ${nonceToMark} meta mark @ticket meta mark set ${nftMark(mark)} ${add("lease", timings.fenceMs)} ${add("held", timings.holdMs ?? timings.fenceMs)} accept`,
   ];
 }
 
