@@ -96,6 +96,8 @@ export interface SealRecord {
   readonly history: LogHistory;
   /** The site must not be promoted (src/failover/state-machine/promotable.ts). The site keeps this flag current between failovers too. */
   readonly unpromotable?: true | undefined;
+  /** The site could serve only some clients, so it is promoted only as a last resort. Kept current in the same way. */
+  readonly impaired?: true | undefined;
 }
 
 export interface ControlRecord {

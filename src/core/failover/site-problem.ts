@@ -13,6 +13,12 @@ export interface SiteProblem {
   readonly remedy: string;
   /** The site and component that this site cannot reach. */
   readonly peer?: { readonly site: string; readonly part: "store" | "engine" } | undefined;
+  /**
+   * Every blocking problem excludes the site from switchovers. This field also restricts automatic failovers
+   * (src/failover/state-machine/promotable.ts): "never" excludes the site, and "last-resort" allows it only if no
+   * other site has every acknowledged write.
+   */
+  readonly promotion?: "never" | "last-resort" | undefined;
 }
 
 export const blockingProblem = (code: ErrorCode, cause: string, remedy: string): SiteProblem => ({
@@ -20,6 +26,18 @@ export const blockingProblem = (code: ErrorCode, cause: string, remedy: string):
   severity: "blocking",
   cause,
   remedy,
+});
+
+/** A problem that makes the site unsafe or useless as a primary. */
+export const unpromotableProblem = (code: ErrorCode, cause: string, remedy: string): SiteProblem => ({
+  ...blockingProblem(code, cause, remedy),
+  promotion: "never",
+});
+
+/** A problem with which the site could serve only some clients, which is still better than having no primary. */
+export const impairmentProblem = (code: ErrorCode, cause: string, remedy: string): SiteProblem => ({
+  ...blockingProblem(code, cause, remedy),
+  promotion: "last-resort",
 });
 
 export const warningProblem = (code: ErrorCode, cause: string, remedy: string): SiteProblem => ({

@@ -7,7 +7,7 @@ import type {
   SynchronousSet,
   SealRecord,
 } from "../../core/failover/epoch-records.ts";
-import { choosePrimary, isLogPrefix } from "./choose-primary.ts";
+import { choosePrimary, choosePrimaryAvoidingImpaired, isLogPrefix } from "./choose-primary.ts";
 import { SAFETY_RULES } from "./safety-rules.ts";
 
 const SITES = ["paris", "frankfurt", "london"];
@@ -158,6 +158,35 @@ test("an unpromotable site that is no voter is passed over, however much it has"
   const seals = [delayed("rome", 999), seal("frankfurt", on4(100)), seal("london", on4(99))];
   assert.deepEqual(choose(seals), { kind: "chosen", primary: "frankfurt", loss: "none" });
   assert.equal(choose([delayed("london", 100)], { handedOverAt: 100 }).kind, "wait");
+});
+
+const impaired = (site: string, upTo: number): SealRecord => ({ ...seal(site, on4(upTo)), impaired: true });
+const avoiding = (seals: readonly SealRecord[], more: Partial<EpochRecord> = {}, set = opened) => {
+  const choice = choosePrimaryAvoidingImpaired(SAFETY_RULES, { ...record, ...more }, set, seals, SITES);
+  return choice.kind === "wait" ? "wait" : `${choice.primary}, loss ${choice.loss}`;
+};
+
+test("an impaired site is passed over if another site has every acknowledged write", () => {
+  assert.equal(avoiding([impaired("frankfurt", 100), seal("london", on4(100))]), "london, loss none");
+  const ahead = [impaired("frankfurt", 101), seal("london", on4(100))];
+  assert.equal(avoiding(ahead, {}, { ...opened, standbys: ["london"] }), "london, loss none");
+  assert.equal(avoiding(ahead, { handedOverAt: 100 }), "london, loss none");
+});
+
+test("an impaired site is chosen rather than losing a write, and the required seals stay the same", () => {
+  assert.equal(avoiding([impaired("frankfurt", 101), seal("london", on4(100))]), "frankfurt, loss none");
+  assert.equal(avoiding([impaired("frankfurt", 100), impaired("london", 101)]), "london, loss none");
+  assert.equal(avoiding([impaired("frankfurt", 100)]), "wait");
+  assert.equal(avoiding([seal("london", on4(100))]), "wait");
+});
+
+test("with asynchronous replication an impaired site is chosen only if its log is the longest", () => {
+  const asynchronous = { ...opened, standbys: [], acknowledgements: 0 };
+  const accepted = { acceptedLoss: { by: "ada", reason: "why" } };
+  const chosen = (upTo: number) =>
+    avoiding([impaired("frankfurt", upTo), seal("london", on4(100))], accepted, asynchronous);
+  assert.equal(chosen(100), "london, loss unknown");
+  assert.equal(chosen(101), "frankfurt, loss unknown");
 });
 
 const log = (...parts: readonly (readonly [number, number])[]) =>

@@ -64,6 +64,28 @@ export function choosePrimary(
   return { kind: "chosen", primary: best.site, loss: complete ? "none" : "unknown" };
 }
 
+/**
+ * Like `choosePrimary`, but passes over impaired sites if another site is known to have every acknowledged write, or
+ * has as much log. Both attempts are ordinary choices, so the safety rules apply to either result.
+ */
+export function choosePrimaryAvoidingImpaired(
+  rules: SafetyRules,
+  record: EpochRecord,
+  opened: SynchronousSet,
+  seals: readonly SealRecord[],
+  preferred: readonly string[],
+): PrimaryChoice {
+  const impaired = seals.filter((seal) => seal.impaired === true).map(({ site }) => site);
+  if (impaired.length === 0) return choosePrimary(rules, record, opened, seals, preferred);
+  const excluded = seals.map(
+    (seal): SealRecord => (seal.impaired === true ? { ...seal, unpromotable: true } : seal),
+  );
+  const usable = choosePrimary(rules, record, opened, excluded, preferred);
+  if (usable.kind === "chosen" && usable.loss === "none") return usable;
+  const impairedLast = [...preferred.filter((site) => !impaired.includes(site)), ...impaired];
+  return choosePrimary(rules, record, opened, seals, impairedLast);
+}
+
 interface SiteLogEnd {
   readonly site: string;
   readonly upTo: number;

@@ -4,6 +4,7 @@ import type { EpochRecord, LeaseRecord, SynchronousSet } from "../../core/failov
 import { newWorkflow } from "./workflows/advance.ts";
 import { decideFailover, mayOpenFence } from "./decide.ts";
 import { DEFAULT_LEASE_TIMINGS, leaseTimingsOf } from "../../core/failover/lease-timings.ts";
+import { LAST_RESORT_WAIT_MS } from "./next-swap.ts";
 import { SAFETY_RULES } from "./safety-rules.ts";
 import {
   type MemberReport,
@@ -687,4 +688,40 @@ test("with two data sites, the survivor opens alone if the plan continues, and w
   assert.deepEqual(does(asked("continue", [])), [
     { epoch: 2, primary: "london", standbys: [], acknowledgements: 0 },
   ]);
+});
+
+const storedSeal = (name: string, flags: object, sealedEpoch = 2): ClusterView["seals"] => ({
+  [name]: { value: { site: name, epoch: sealedEpoch, history: standby.history, ...flags }, revision: 7 },
+});
+
+test("a site publishes the flag that its problems call for, and keeps an impairment until it has checked again", () => {
+  const published = (member: Partial<MemberReport>, stored: object) =>
+    swapsAfter(site("london", { ...standby, ...member }), [
+      [0, view({ seals: storedSeal("london", stored, 1) })],
+    ]).map(({ write }) => [write.seal?.unpromotable, write.seal?.impaired]);
+  assert.deepEqual(published({ promotionLimit: "unpromotable" }, {}), [[true, undefined]]);
+  assert.deepEqual(published({ promotionLimit: "impaired" }, {}), [[undefined, true]]);
+  assert.deepEqual(published({ promotionLimit: "unchecked" }, { impaired: true }), []);
+  assert.deepEqual(published({}, { impaired: true }), [[undefined, undefined]]);
+});
+
+test("a failover waits a while for a usable site before it promotes an impaired one", () => {
+  const impaired = { impaired: true };
+  const london = site("london", { ...standby, sealedEpoch: 2, promotionLimit: "impaired" });
+  const standbys = { ...storedSeal("london", impaired), ...storedSeal("frankfurt", impaired) };
+  const sealing = (seals: ClusterView["seals"]) =>
+    view({
+      lease: { epoch: 2, holder: "london" },
+      epoch: { epoch: 2, phase: "sealing", coordinator: "london", primary: null },
+      seals,
+    });
+  const named = (atMs: number, seals: ClusterView["seals"]) =>
+    swapsAfter(london, [
+      [0, sealing(standbys)],
+      [atMs, sealing(seals)],
+    ]).map(({ write }) => write.epoch?.primary);
+  assert.deepEqual(named(LAST_RESORT_WAIT_MS - 1, standbys), []);
+  assert.deepEqual(named(LAST_RESORT_WAIT_MS, standbys), ["london"]);
+  assert.deepEqual(named(1, { ...standbys, ...storedSeal("paris", {}) }), ["paris"]);
+  assert.deepEqual(named(1, { ...standbys, ...storedSeal("paris", impaired, 1) }), ["london"]);
 });

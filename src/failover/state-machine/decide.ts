@@ -174,7 +174,11 @@ function actOnView(
   nowMs: number,
   justRead: boolean,
 ): FailoverDecision {
-  const led = syncLeaseHolding(checkQuorumCoverage(rules, state), view, nowMs);
+  const led = syncLeaseHolding(
+    checkQuorumCoverage(rules, recordImpairedSeal(state, view, nowMs)),
+    view,
+    nowMs,
+  );
   const moved = reconcileMember(rules, led.state, view);
   const quiet = nextSwap(rules, moved.state, nowMs, justRead);
   return decision(quiet.state, [...led.actions, ...moved.actions, ...quiet.actions]);
@@ -239,6 +243,14 @@ function recordLeaseSighting(rules: SafetyRules, state: FailoverState, nowMs: nu
     hasty = false;
   }
   return { ...state, sighting, wait, hasty };
+}
+
+function recordImpairedSeal(state: FailoverState, view: ClusterView, nowMs: number): FailoverState {
+  const record = view.epoch?.value;
+  if (record?.phase !== "sealing" || state.impairedSeal?.epoch === record.epoch) return state;
+  return currentSeals(view).some(({ impaired }) => impaired === true)
+    ? { ...state, impairedSeal: { epoch: record.epoch, seenAtMs: nowMs } }
+    : state;
 }
 
 /**

@@ -7,7 +7,8 @@ import type {
   SynchronousSet,
   SealRecord,
 } from "../../core/failover/epoch-records.ts";
-import { choosePrimary } from "./choose-primary.ts";
+import { choosePrimaryAvoidingImpaired } from "./choose-primary.ts";
+import { isImpaired, promotableSites } from "./promotable.ts";
 import type { SafetyRules } from "./safety-rules.ts";
 import type { FailoverDecision, FailoverState } from "./site-state.ts";
 import {
@@ -127,7 +128,7 @@ export function startFailover(
 }
 
 const BY_PHASE: Readonly<Record<EpochRecord["phase"], (current: SwapContext) => ProposedSwap | null>> = {
-  opened: (current) => releaseLease(current) ?? takeLease(current) ?? publishUnpromotableFlag(current),
+  opened: (current) => releaseLease(current) ?? takeLease(current) ?? publishPromotionFlags(current),
   sealing: (current) => publishSeal(current) ?? namePrimary(current) ?? restartFailover(current),
   named: (current) => publishSeal(current) ?? openEpoch(current) ?? restartFailover(current),
 };
@@ -211,23 +212,29 @@ function handoverPosition(
   return upTo === undefined ? {} : { handedOverAt: upTo };
 }
 
-/** The last primary has no delayed data to protect, so a delay in its settings does not keep it from serving again. */
-function unpromotableFlag({
-  state: { site, settings, member },
-  opened,
-}: SwapContext): Pick<SealRecord, "unpromotable"> {
+type PromotionFlags = Pick<SealRecord, "unpromotable" | "impaired">;
+
+function promotionFlags({ state: { site, settings, member }, view, opened }: SwapContext): PromotionFlags {
+  const { promotionLimit } = member;
+  // The last primary has no delayed data to protect, so a delay in its settings does not keep it from serving again.
   const delayed = member.delayed === true && opened.primary !== site;
-  return delayed || !settings.sites.includes(site) ? { unpromotable: true } : {};
+  const unpromotable = delayed || promotionLimit === "unpromotable" || !settings.sites.includes(site);
+  // A restarted agent keeps the flag until it has checked the site again.
+  const impaired = promotionLimit === "unchecked" ? isImpaired(site, view) : promotionLimit === "impaired";
+  return { ...(unpromotable ? { unpromotable } : {}), ...(impaired ? { impaired } : {}) };
 }
 
-/** Between failovers the flag tells the primary to keep this site out of the synchronous set. The rest of the record stays as it is. */
-function publishUnpromotableFlag(current: SwapContext): ProposedSwap | null {
+const haveSameFlags = (stored: PromotionFlags | undefined, flags: PromotionFlags): boolean =>
+  stored?.unpromotable === flags.unpromotable && stored?.impaired === flags.impaired;
+
+/** Between failovers the flags tell the primary to keep this site out of the synchronous set. The rest of the record stays as it is. */
+function publishPromotionFlags(current: SwapContext): ProposedSwap | null {
   const { site, member } = current.state;
   const stored = current.view.seals[site]?.value;
-  const flag = unpromotableFlag(current);
-  if (member.role === "down" || stored?.unpromotable === flag.unpromotable) return null;
+  const flags = promotionFlags(current);
+  if (member.role === "down" || haveSameFlags(stored, flags)) return null;
   const { epoch = 0, history = [] } = stored ?? {};
-  return { purpose: "seal", write: { seal: { site, epoch, history, ...flag } } };
+  return { purpose: "seal", write: { seal: { site, epoch, history, ...flags } } };
 }
 
 function publishSeal(current: SwapContext): ProposedSwap | null {
@@ -240,17 +247,28 @@ function publishSeal(current: SwapContext): ProposedSwap | null {
     site,
     epoch: record.epoch,
     history: member.history,
-    ...unpromotableFlag(current),
+    ...promotionFlags(current),
   };
   const stored = view.seals[site]?.value;
   // A failover may be waiting for a delayed standby to have its delay removed or to report the end of its WAL.
-  const improved =
-    stored?.unpromotable !== seal.unpromotable || (stored?.history.length === 0 && seal.history.length > 0);
+  const improved = !haveSameFlags(stored, seal) || (stored?.history.length === 0 && seal.history.length > 0);
   if (stored?.epoch === record.epoch && !(record.phase === "sealing" && improved)) return null;
   return { purpose: "seal", write: { seal } };
 }
 
-function namePrimary({ rules, state, view, record, opened }: SwapContext): ProposedSwap | null {
+/** How long a failover waits for a better site, such as a primary that is restarting, before it promotes an impaired one. */
+export const LAST_RESORT_WAIT_MS = 10_000;
+
+function awaitsUnimpairedSite({ state, view, record, nowMs }: SwapContext): boolean {
+  const since = state.impairedSeal;
+  if (since?.epoch === record.epoch && nowMs - since.seenAtMs >= LAST_RESORT_WAIT_MS) return false;
+  return promotableSites(state.settings.sites, view).some(
+    (site) => !isImpaired(site, view) && view.seals[site]?.value.epoch !== record.epoch,
+  );
+}
+
+function namePrimary(current: SwapContext): ProposedSwap | null {
+  const { rules, state, view, record, opened } = current;
   if (record.coordinator !== state.site) return null;
   const { sites } = state.settings;
   const sealed = view.seals[state.site]?.value.epoch === record.epoch;
@@ -266,8 +284,9 @@ function namePrimary({ rules, state, view, record, opened }: SwapContext): Propo
     ...(record.after === null ? [record.coordinator] : []),
     ...sites,
   ];
-  const choice = choosePrimary(rules, record, opened, currentSeals(view), preferred);
+  const choice = choosePrimaryAvoidingImpaired(rules, record, opened, currentSeals(view), preferred);
   if (choice.kind === "wait") return null;
+  if (isImpaired(choice.primary, view) && awaitsUnimpairedSite(current)) return null;
   return {
     purpose: "name",
     write: {

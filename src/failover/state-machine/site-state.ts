@@ -7,6 +7,7 @@ import type {
   LeaseRecord,
 } from "../../core/failover/epoch-records.ts";
 import type { LeaseHolder, LeaseHolderAction, RenewalResponse } from "./lease-holder.ts";
+import type { PromotionLimit } from "./promotable.ts";
 import type { LeaseSighting } from "./safety-rules.ts";
 import type { Versioned, FailoverSwap, ClusterView, SwapPurpose } from "./cluster-view.ts";
 
@@ -45,6 +46,8 @@ export interface MemberReport {
   readonly copiesFrom?: string | undefined;
   /** A standby that replays with a delay; `history` includes what it has not replayed yet. */
   readonly delayed?: true;
+  /** Absent if none of the site's problems restricts a failover. */
+  readonly promotionLimit?: PromotionLimit;
   /** With the role "down": the member is running and responded recently, so it is only slow or replaying. */
   readonly busy?: true;
 }
@@ -58,6 +61,8 @@ export interface FailoverState {
   readonly sighting: (LeaseSighting & { readonly quietFromMs: number }) | null;
   /** The lease that must expire before the current epoch may open, and when this agent's wait began. */
   readonly wait: { readonly leaseRevision: number; readonly sinceMs: number } | null;
+  /** When this agent first saw an impaired site's seal in that epoch. The wait for a better site starts then. */
+  readonly impairedSeal?: { readonly epoch: number; readonly seenAtMs: number };
   readonly holder: LeaseHolder;
   /** The swap in flight. There is at most one, not counting renewals. */
   readonly swap: { readonly nonce: number; readonly purpose: SwapPurpose; readonly sentAtMs: number } | null;

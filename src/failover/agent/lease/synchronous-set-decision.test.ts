@@ -168,3 +168,15 @@ test("a standby that is slow to replay counts only if it is needed", () => {
   assert.deepEqual(wanted(["c"]), ["b"]);
   assert.deepEqual(wanted(["b", "c"]), ["b", "c"]);
 });
+
+test("an impaired standby is synchronous only if commits would otherwise block or become asynchronous", () => {
+  const opened = { epoch: 2, primary: "a", standbys: ["b", "c"], acknowledgements: 1 };
+  const both = view([standby("b", 1_000), standby("c", 1_000)], ["b", "c"]);
+  const voters = (change: Partial<SynchronousSetState>) =>
+    desiredVoters(state({ opened, view: both, whenReplicaLost: "continue", ...change })).voters;
+  assert.deepEqual(voters({ impaired: ["b"] }), ["c"]);
+  assert.deepEqual(voters({ impaired: ["b"], slowToReplay: ["c"] }), ["c"]);
+  assert.deepEqual(voters({ impaired: ["b", "c"] }), ["b", "c"]);
+  const stalled = { c: { flushed: 0, sinceMs: -STANDBY_STALLED_MS } };
+  assert.deepEqual(voters({ impaired: ["b"], progress: stalled }), ["b"]);
+});

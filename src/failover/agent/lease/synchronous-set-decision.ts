@@ -45,6 +45,8 @@ export interface SynchronousSetState {
   readonly sites: readonly string[];
   /** Standbys whose replay is far behind the WAL that they have received. A failover would have to wait for such a voter. */
   readonly slowToReplay: readonly string[];
+  /** Standbys that are promoted only as a last resort. Such a voter could hold the only copy of a commit. */
+  readonly impaired?: readonly string[];
   /** A standby that lags by more than this is not added, because commits would wait for it to catch up. */
   readonly keepsUp: number;
   /** The primary's position when all WAL senders had loaded the current names, or null if they have not yet. */
@@ -57,7 +59,7 @@ export interface SynchronousSetState {
 /**
  * Returns the desired synchronous set: the standbys that keep up. If there are fewer than k, the current members stay,
  * because blocking is better than losing data. With `whenReplicaLost: continue` the set shrinks instead, possibly to
- * none. A standby that is slow to replay is included only if it is needed.
+ * none. A standby that is slow to replay or impaired is included only if it is needed.
  */
 export function desiredVoters({
   opened,
@@ -67,6 +69,7 @@ export function desiredVoters({
   whenReplicaLost,
   sites,
   slowToReplay,
+  impaired = [],
   keepsUp,
   nowMs,
 }: SynchronousSetState): QuorumVoters {
@@ -79,9 +82,10 @@ export function desiredVoters({
     // A partitioned standby shows as "streaming" for several seconds, and would otherwise be added again.
     return moves && standby !== undefined && view.flushed - standby.flushed <= keepsUp;
   });
-  const quick = kept.filter((site) => !slowToReplay.includes(site));
-  if (quick.length >= acknowledgements) return { voters: quick, acknowledgements };
-  if (kept.length >= acknowledgements) return { voters: kept, acknowledgements };
+  const usable = kept.filter((site) => !impaired.includes(site));
+  const quick = usable.filter((site) => !slowToReplay.includes(site));
+  const voters = [quick, usable, kept].find(({ length }) => length >= acknowledgements);
+  if (voters !== undefined) return { voters, acknowledgements };
   if (whenReplicaLost === "continue") return { voters: kept, acknowledgements: kept.length };
   return { voters: [...new Set([...opened.standbys, ...kept])], acknowledgements };
 }

@@ -1,6 +1,6 @@
 // Performs the steps of synchronous-set-decision.ts on the primary, observing the engine again after each.
 import type { SynchronousSet } from "../../../core/failover/epoch-records.ts";
-import { promotableSites } from "../../state-machine/promotable.ts";
+import { isImpaired, promotableSites } from "../../state-machine/promotable.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { newId } from "../../../platform/runtime/random.ts";
@@ -119,6 +119,7 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
       slowToReplay: plan.candidates.filter(
         (name) => replayBacklogMs(backlogs.get(name), nowMs) > REPLAY_BACKLOG_MAX_MS,
       ),
+      impaired: plan.candidates.filter((name) => isImpaired(name, store)),
       keepsUp: options.keepsUp,
       namesSeenAt: seen?.at ?? null,
       unsettled: (store?.revision ?? 0) < settledAt,

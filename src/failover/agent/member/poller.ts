@@ -6,6 +6,7 @@ import type { Clock } from "../../../platform/runtime/clock.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
+import type { ProblemBoard } from "../readiness/problem-board.ts";
 import type { DataMember } from "./data-member.ts";
 import { memberReport } from "./report.ts";
 import type { AgentMetadataFile } from "./metadata.ts";
@@ -13,6 +14,7 @@ import type { AgentMetadataFile } from "./metadata.ts";
 export interface MemberPollerOptions {
   readonly member: DataMember;
   readonly memory: AgentMetadataFile;
+  readonly problems: Pick<ProblemBoard, "promotionLimit">;
   readonly clock: Clock;
   readonly state: () => FailoverState;
   readonly tell: (event: FailoverEvent) => void;
@@ -84,7 +86,9 @@ export function startMemberPoller(options: MemberPollerOptions): MemberPoller {
       const report = memberReport(observed, remembered, process, around);
       if (report.role !== "down") upAtMs = askedAtMs;
       const busy = report.role === "down" && member.process() !== null && askedAtMs - upAtMs < BUSY_MS;
-      tell({ kind: "member", member: busy ? { ...report, busy } : report });
+      const promotionLimit = options.problems.promotionLimit();
+      const flags = { ...(busy ? { busy } : {}), ...(promotionLimit === null ? {} : { promotionLimit }) };
+      tell({ kind: "member", member: { ...report, ...flags } });
       next.resolve();
       if (!over) next = Promise.withResolvers();
     });

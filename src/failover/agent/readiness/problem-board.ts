@@ -1,15 +1,22 @@
 // Collects the problems that the parts of an agent find on their site, for the agent's status. Each change is logged once.
 import type { SiteProblem } from "../../../core/failover/site-problem.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
+import { type PromotionLimit, promotionLimitOf } from "../../state-machine/promotable.ts";
 
 export interface ProblemBoard {
   /** Replaces everything that `source` has reported before. An empty list clears it. */
   report(source: string, problems: readonly SiteProblem[]): void;
   all(): readonly SiteProblem[];
+  /** Declares that `source` checks for impairments, so that the site is not taken to have none before its first report. */
+  expect(source: string): void;
+  /** How the current problems restrict a failover to this site, or null if they do not. */
+  promotionLimit(): PromotionLimit | null;
 }
 
 export function newProblemBoard(log: Pick<Log, "info" | "warning">): ProblemBoard {
   const bySource = new Map<string, readonly SiteProblem[]>();
+  const expected: string[] = [];
+  const all = () => [...bySource.values()].flat();
   const lacks = (problems: readonly SiteProblem[]) => (problem: SiteProblem) =>
     !problems.some(({ code, severity }) => code === problem.code && severity === problem.severity);
   return {
@@ -22,6 +29,12 @@ export function newProblemBoard(log: Pick<Log, "info" | "warning">): ProblemBoar
         log.warning(`problem ${code}: ${cause}; ${remedy}`);
       for (const { code } of before.filter(lacks(problems))) log.info(`problem ${code} is resolved`);
     },
-    all: () => [...bySource.values()].flat(),
+    all,
+    expect: (source) => void expected.push(source),
+    promotionLimit: () =>
+      promotionLimitOf(
+        all(),
+        expected.every((source) => bySource.has(source)),
+      ),
   };
 }

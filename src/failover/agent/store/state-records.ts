@@ -54,6 +54,7 @@ const sealSchema = z.object({
   epoch: wholeNumber,
   history: z.array(z.object({ branch: wholeNumber, upTo: z.number().nonnegative() })),
   unpromotable: z.literal(true).optional(),
+  impaired: z.literal(true).optional(),
 });
 
 const generationSchema = z.object({ generation: wholeNumber });
