@@ -64,7 +64,12 @@ export interface LaunchSpec {
 }
 
 export interface EngineProcess {
-  provision(version: string | null, signal: AbortSignal): Promise<Outcome<EngineInstallation>>;
+  /** If `version` is null, an engine may choose one that suits the member's data in `dataFolder`. */
+  provision(
+    version: string | null,
+    signal: AbortSignal,
+    dataFolder?: string,
+  ): Promise<Outcome<EngineInstallation>>;
   /** Derives the command line, files and ports from the plan. Pure. */
   launch(installed: EngineInstallation, member: MemberSpec, plan: Plan): LaunchSpec;
   /** Whether a member has ever started from this directory. */

@@ -4,7 +4,7 @@ import { type Clock, systemClock } from "../../platform/runtime/clock.ts";
 import { startEtcdClient } from "../../platform/protocols/etcd/client.ts";
 import { listDirectory } from "../../platform/runtime/files/files.ts";
 import type { Engine } from "../contracts/engine.ts";
-import { checkEtcdAdmission } from "./cluster/admission.ts";
+import { checkEtcdAdmission, readEtcdDataVersion } from "./cluster/admission.ts";
 import { requireCatchUp } from "./cluster/catch-up.ts";
 import { etcdEngineClient } from "./client.ts";
 import { etcdLaunch } from "./launch.ts";
@@ -36,7 +36,13 @@ export function etcdEngine(options: EtcdOptions): Engine {
   const { clock = systemClock, ports = ETCD_PORTS, joinAsLearners = false, quotaBytes } = options;
   return {
     kind: "etcd",
-    provision: (version, signal) => provisionEtcd(version, signal, options),
+    provision: async (version, signal, dataFolder) =>
+      provisionEtcd(
+        version,
+        signal,
+        options,
+        dataFolder === undefined ? null : await readEtcdDataVersion(dataFolder),
+      ),
     launch: (installed, member, plan) => etcdLaunch(installed, member, plan, ports, quotaBytes),
     hasData: async (dataFolder) =>
       (await listDirectory(join(dataFolder, "member", "wal"))).some((name) => name.endsWith(".wal")),

@@ -1,6 +1,7 @@
 // Wires up a failover agent with its consensus store, its kernel fence and the binaries that they need.
 import { type FailoverAgent, startFailoverAgent } from "../../failover/agent/failover-agent.ts";
 import type { FailoverAgentOptions } from "../../failover/agent/loop/options.ts";
+import { storeMemberDirectory } from "../../failover/agent/store/local-member.ts";
 import { startWitnessAgent, type WitnessAgentOptions } from "../../failover/agent/witness-agent.ts";
 import { type Outcome, OutlastError } from "../../core/outcome.ts";
 import { hasSingleVoter, PORTS, type Plan, type FailoverStrategy } from "../../core/plan/plan.ts";
@@ -83,7 +84,7 @@ export function requireProvisioned<T>(outcome: Outcome<T>): T {
 }
 
 async function storeParts(
-  { plan, log, clock }: Pick<WitnessAgentOptions, "plan" | "log" | "clock">,
+  { plan, dataFolder, log, clock }: Pick<WitnessAgentOptions, "plan" | "dataFolder" | "log" | "clock">,
   signal: AbortSignal,
 ) {
   const storeEngine = etcdEngine({
@@ -95,7 +96,9 @@ async function storeParts(
   });
   return {
     storeEngine,
-    storeInstalled: requireProvisioned(await storeEngine.provision(null, signal)),
+    storeInstalled: requireProvisioned(
+      await storeEngine.provision(null, signal, storeMemberDirectory(dataFolder)),
+    ),
     openStore: (address: string) =>
       openEtcdStore(address, PORTS.storeClient, { clock, root: `outlast/${plan.name}/` }),
   };

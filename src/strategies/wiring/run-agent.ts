@@ -123,9 +123,10 @@ async function startSite(
     progress: (line) => log.info(line),
   });
   const provision = async () => {
-    const version = await versionForData(engine, join(dataFolder, "member"), plan.workload.version);
+    const member = join(dataFolder, "member");
+    const version = await versionForData(engine, member, plan.workload.version);
     return requireProvisioned(
-      version.kind === "done" ? await engine.provision(version.value, signal) : version,
+      version.kind === "done" ? await engine.provision(version.value, signal, member) : version,
     );
   };
   const installed = options.engine ?? (await provision());

@@ -8,7 +8,6 @@ import { shellQuote } from "../../../core/text/shell-quote.ts";
 import { provideEtcdutl } from "../provision/etcdutl.ts";
 import { ETCD_QUOTA_BYTES } from "../launch.ts";
 import { provisionEtcd } from "../provision/provision.ts";
-import { SUPPORTED_ETCD_VERSIONS } from "../provision/sources.ts";
 import { type KeyRange, prefixRange } from "../target/keys.ts";
 import { sameSeries } from "../cluster/versions.ts";
 import { withParentDeathSignal } from "../../../platform/linux/parent-death-signal.ts";
@@ -66,10 +65,9 @@ export async function unpackEtcdSnapshot(
 ): Promise<string> {
   const { choice, folder, repository, signal, steps = UNRECORDED_STEPS } = task;
   const { version, snapshot } = choice.backup;
-  // Use the backup's release series. If that series is no longer supported, a later one can read the snapshot.
-  const fitting =
-    SUPPORTED_ETCD_VERSIONS.find((each) => sameSeries(each, version)) ?? SUPPORTED_ETCD_VERSIONS.at(-1);
-  const installed = orThrow(await provisionEtcd(fitting ?? null, signal, task));
+  // etcd 3.4 has no etcdutl, and 3.5 reads its snapshots.
+  const writtenBy = sameSeries(version, "3.4") ? "3.5.0" : version;
+  const installed = orThrow(await provisionEtcd(null, signal, task, writtenBy));
   const etcd = installed.programs["etcd"] ?? "etcd";
   if (steps.inPlace() !== null) return etcd;
   const etcdutl = await provideEtcdutl(installed.version, signal, task);

@@ -20,6 +20,19 @@ const versionResponse = z.object({ etcdserver: z.string(), etcdcluster: z.string
 const recordOf = ({ dataFolder }: Pick<MemberSpec, "dataFolder">): string =>
   join(dataFolder, "member", "started-by");
 
+/** The version that last started this data; null if there is no data, or an early release of Outlast started it. */
+export const readEtcdDataVersion = async (dataFolder: string): Promise<string | null> =>
+  (await readText(recordOf({ dataFolder })))?.trim() || null;
+
+async function recordVersion(dataFolder: string, version: string): Promise<void> {
+  try {
+    await mkdir(join(dataFolder, "member"), { recursive: true, mode: 0o700 });
+    await writeFileAtomic(recordOf({ dataFolder }), `${version}\n`);
+  } catch {
+    // A full disk must not block a member that may only need to start. The next start records the version.
+  }
+}
+
 /** Returns null if the member may start, after recording the version in its data directory. */
 export async function checkEtcdAdmission(
   installed: Pick<EngineInstallation, "version">,
@@ -29,9 +42,12 @@ export async function checkEtcdAdmission(
   ports: EtcdPorts = ETCD_PORTS,
 ): Promise<Failure | null> {
   const { version } = installed;
-  const data = (await readText(recordOf(member)))?.trim() ?? null;
+  const data = await readEtcdDataVersion(member.dataFolder);
   // If the series is unchanged, start immediately without waiting for other members.
-  if (sameSeries(version, data)) return null;
+  if (sameSeries(version, data)) {
+    if (version !== data) await recordVersion(member.dataFolder, version);
+    return null;
+  }
   const running = await Promise.all(
     member.members
       .filter(({ name }) => name !== member.name)
@@ -45,12 +61,7 @@ export async function checkEtcdAdmission(
   ];
   const refusal = versionRefusal({ site: member.name, version, data, others });
   if (refusal !== null) return refusal;
-  try {
-    await mkdir(join(member.dataFolder, "member"), { recursive: true, mode: 0o700 });
-    await writeFileAtomic(recordOf(member), `${version}\n`);
-  } catch {
-    // A full disk must not block a member that may only need to start. The next start records the version.
-  }
+  await recordVersion(member.dataFolder, version);
   return null;
 }
 

@@ -37,6 +37,8 @@ test("a binary older than the data is refused, unless the cluster version has no
 test("data can be upgraded by one minor version, but not by two", () => {
   assert.equal(refusal("3.5.35", "3.4.23"), null);
   assert.equal(refusal("3.6.16", "3.4.23"), "ENGINE_SKIPS_VERSION");
+  assert.equal(refusal("3.6.16", "3.5.16"), "ENGINE_SKIPS_VERSION");
+  assert.equal(refusal("3.6.16", "3.5.26"), null);
 });
 
 test("an unknown or unparsable version never blocks a start", () => {

@@ -3,6 +3,7 @@
 // version.
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import type { Failure } from "../../../core/outcome.ts";
+import { compareVersions } from "../../../core/text/version-number.ts";
 
 export interface SiteVersion {
   readonly site: string;
@@ -32,6 +33,19 @@ const seriesOf = (minor: number): string => `${Math.floor(minor / 1_000)}.${mino
 export const sameSeries = (one: string, other: string | null): boolean =>
   other !== null && minorOf(one) === minorOf(other);
 
+/**
+ * Earlier 3.5 releases leave removed members and promoted learners in the database, where 3.6 reads them. The upgraded member
+ * then fails to start, or counts the wrong quorum (etcd.io/blog/2025/zombie_members_upgrade).
+ */
+const OLDEST_BEFORE_3_6 = "3.5.26";
+
+const needsPatchFirst = (data: string, version: string): boolean =>
+  sameSeries(data, "3.5") && sameSeries(version, "3.6") && compareVersions(data, OLDEST_BEFORE_3_6) < 0;
+
+/** Whether `version` is of the series after that of `data`, and etcd supports this upgrade. */
+export const canUpgradeData = (data: string, version: string): boolean =>
+  minorOf(version) === (minorOf(data) ?? Number.NaN) + 1 && !needsPatchFirst(data, version);
+
 /** Sorts by site, so that every site prints the same message. */
 const formatVersions = (all: readonly Pick<SiteVersion, "site" | "version">[]): string =>
   all
@@ -39,8 +53,7 @@ const formatVersions = (all: readonly Pick<SiteVersion, "site" | "version">[]): 
     .map(({ site, version }) => `${site} runs ${version}`)
     .join(", ");
 
-const VERSION_HINT =
-  "put that etcd binary on the site's PATH, or let 'outlast agent' download or build it (docs/reference/support.md)";
+const VERSION_HINT = "put that etcd binary on the site's PATH (docs/reference/requirements.md)";
 
 /**
  * Returns why this binary must not start at the site, or null if it may. An unparsable version never blocks a start.
@@ -82,6 +95,12 @@ export function versionRefusal({ site, version, data, others }: ObservedVersions
       "ENGINE_SKIPS_VERSION",
       `${site} has etcd ${version}, but its data was last written by ${data}, and etcd upgrades cannot skip a minor version`,
       `start ${site} with etcd ${seriesOf(before + 1)} first: ${VERSION_HINT}`,
+    );
+  if (data !== null && needsPatchFirst(data, version))
+    return refuse(
+      "ENGINE_SKIPS_VERSION",
+      `${site} has etcd ${version}, but its data was last written by ${data}, and an upgrade to 3.6 must start from ${OLDEST_BEFORE_3_6} or later`,
+      `start ${site} with etcd ${OLDEST_BEFORE_3_6} or a later 3.5 first: ${VERSION_HINT}`,
     );
   return null;
 }

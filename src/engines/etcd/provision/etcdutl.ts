@@ -1,22 +1,27 @@
-// Provides etcdutl, which creates a member's data directory from a snapshot. Its sources are those of etcd: cache, PATH, release, Go module.
+// Provides etcdutl, which creates a member's data directory from a snapshot. Its sources are those of etcd, and any release of the
+// server's series will do.
 import { join } from "node:path";
 import { findCachedSoftware, requireFromSources } from "../../../platform/provisioning/sources.ts";
-import { findExecutable } from "../../../platform/runtime/process.ts";
-import type { EtcdProvisionOptions } from "./provision.ts";
-import { etcdSources, readEtcdVersion } from "./sources.ts";
 import { sameSeries } from "../cluster/versions.ts";
+import { findInstalledEtcd } from "./installed.ts";
+import type { EtcdProvisionOptions } from "./provision.ts";
+import { etcdSources, SUPPORTED_ETCD_VERSIONS } from "./sources.ts";
 
-/** Returns the path of the binary. `version` is that of the etcd that will use the directory. Throws TOOLS_MISSING. */
+/** Returns the path of the binary. `serverVersion` is that of the etcd that will use the directory. Throws TOOLS_MISSING. */
 export async function provideEtcdutl(
-  version: string,
+  serverVersion: string,
   signal: AbortSignal,
   options: EtcdProvisionOptions,
 ): Promise<string> {
-  const { progress, find = findExecutable } = options;
+  const version = SUPPORTED_ETCD_VERSIONS.find((each) => sameSeries(each, serverVersion)) ?? serverVersion;
   const sources = etcdSources("etcdutl", version, options);
-  const onPath = (await findCachedSoftware(sources)) === null ? await find("etcdutl") : null;
-  if (onPath !== null && sameSeries(version, await readEtcdVersion("etcdutl", onPath, signal))) return onPath;
+  const cached = await findCachedSoftware([...sources, ...etcdSources("etcdutl", serverVersion, options)]);
+  if (cached !== null) return join(cached.folder, "bin", "etcdutl");
+  const { binaries } = await findInstalledEtcd("etcdutl", signal, options);
+  const installed = binaries.find((each) => sameSeries(version, each.version));
+  if (installed !== undefined) return installed.path;
   const next = `put etcdutl from the etcd ${version} release on PATH, or install Go 1.26 or newer`;
-  const { folder } = await requireFromSources(`etcdutl ${version}`, sources, { signal, progress }, next);
+  const provisioning = { signal, progress: options.progress };
+  const { folder } = await requireFromSources(`etcdutl ${version}`, sources, provisioning, next);
   return join(folder, "bin", "etcdutl");
 }

@@ -1,7 +1,7 @@
-// Provides etcd. Versions take precedence over sources: each supported version is tried in the cache, on PATH, as a release and as a Go
-// build before the next older one. The distribution's 3.4 is used only if no supported version is available and the plan names none.
+// Provides etcd. A binary on this machine is preferred to a download: the one in Outlast's package, a cached one, or the one on
+// PATH. choose-binary.ts decides among them. Otherwise a pinned version is downloaded or built. For a new member, etcd 3.4 is the
+// last resort. A version that the plan names must match exactly.
 import { join } from "node:path";
-import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import { done, type Outcome } from "../../../core/outcome.ts";
 import {
   type CachedSoftware,
@@ -9,70 +9,123 @@ import {
   installFromSources,
   type SoftwareSource,
 } from "../../../platform/provisioning/sources.ts";
-import { findExecutable } from "../../../platform/runtime/process.ts";
 import type { EngineInstallation } from "../../contracts/engine.ts";
-import {
-  debianEtcdSource,
-  type EtcdSourceOptions,
-  etcdSources,
-  SUPPORTED_ETCD_VERSIONS,
-  readEtcdVersion,
-} from "./sources.ts";
 import { definiteFailure } from "../../shared/failures.ts";
+import { sameSeries } from "../cluster/versions.ts";
+import {
+  ACCEPTED_ETCD_RANGE,
+  etcdDataProblem,
+  etcdVersionProblem,
+  rankEtcdBinaries,
+} from "./choose-binary.ts";
+import { findInstalledEtcd, type InstalledEtcdOptions } from "./installed.ts";
+import { debianEtcdSource, type EtcdSourceOptions, etcdSources, SUPPORTED_ETCD_VERSIONS } from "./sources.ts";
 
-export interface EtcdProvisionOptions extends EtcdSourceOptions {
+export interface EtcdProvisionOptions extends EtcdSourceOptions, InstalledEtcdOptions {
   /** Receives one line of progress for the user. */
   readonly progress: (line: string) => void;
 }
 
 const VERSION = /^\d+\.\d+\.\d+$/;
+const LAST_RESORT_SERIES = "3.4";
 
+/** `dataVersion` is the version that last used the data which this etcd will open, if that is known. */
 export async function provisionEtcd(
   version: string | null,
   signal: AbortSignal,
   options: EtcdProvisionOptions,
+  dataVersion: string | null = null,
 ): Promise<Outcome<EngineInstallation>> {
   if (version !== null && !VERSION.test(version))
-    return provisionFailure("ENGINE_VERSION_UNKNOWN", `"${version}" is not a valid version number`, version);
-  const { cacheFolder, progress, find = findExecutable } = options;
+    return definiteFailure(
+      "ENGINE_VERSION_UNKNOWN",
+      `etcd ${version} is not available: "${version}" is not a valid version number`,
+      "spec.workload.version",
+      `specify a release, such as ${SUPPORTED_ETCD_VERSIONS[0]}`,
+    );
   const reasons: string[] = [];
-  const install = async (label: string, sources: readonly SoftwareSource[]) => {
-    const installed = await installFromSources(`etcd ${label}`, sources, { signal, progress });
-    if (installed.kind === "done") return done(installation(installed.value, installed.value.source));
-    if (installed.kind !== "unavailable") return installed;
-    reasons.push(...installed.reasons.map((reason) => `${label} ${reason}`));
-    return null;
+  const problemOf = (found: string): string | null => {
+    if (version !== null) return found === version ? null : `version ${found}`;
+    return etcdVersionProblem(found) ?? etcdDataProblem(found, dataVersion);
   };
-  for (const wanted of version === null ? SUPPORTED_ETCD_VERSIONS : [version]) {
-    const sources = etcdSources("etcd", wanted, options);
-    const cached = await findCachedSoftware(sources);
-    if (cached !== null) return done(installation(cached, `cache (${cached.source})`));
-    const onPath = await find("etcd");
-    if (onPath !== null && (await readEtcdVersion("etcd", onPath, signal)) === wanted)
-      return done({ engine: "etcd", version: wanted, programs: { etcd: onPath }, source: "PATH" });
+  const isUsable = ({ version: found, source }: EngineInstallation): boolean => {
+    const problem = problemOf(found);
+    if (problem !== null) reasons.push(`${source}: ${problem}`);
+    return problem === null;
+  };
+  const install = async (label: string, sources: readonly SoftwareSource[]) => {
+    const result = await installFromSources(`etcd ${label}`, sources, { signal, progress: options.progress });
+    if (result.kind === "unavailable") {
+      reasons.push(...result.reasons.map((reason) => `${label} ${reason}`));
+      return null;
+    }
+    if (result.kind !== "done") return result;
+    const installed = installationIn(result.value, result.value.source);
+    return isUsable(installed) ? done(installed) : null;
+  };
+
+  const pinned = version === null ? SUPPORTED_ETCD_VERSIONS : [version];
+  const downloads = pinned.map((each) => ({ version: each, sources: etcdSources("etcd", each, options) }));
+  const debian = version === null ? [debianEtcdSource(options.cacheFolder)] : [];
+  const local = await findLocalEtcd([...downloads.map(({ sources }) => sources), debian], signal, options);
+  reasons.push(...local.problems);
+  const [best] = rankEtcdBinaries(local.binaries.filter(isUsable), dataVersion);
+  const isLastResort =
+    version === null && dataVersion === null && sameSeries(LAST_RESORT_SERIES, best?.version ?? null);
+  if (best !== undefined && !isLastResort) return done(best);
+
+  const fitting = downloads.flatMap((each) =>
+    problemOf(each.version) === null ? [{ ...each, source: "" }] : [],
+  );
+  for (const { version: wanted, sources } of rankEtcdBinaries(fitting, dataVersion)) {
     const installed = await install(wanted, sources);
     if (installed !== null) return installed;
   }
-  const fallback = version === null ? await install("3.4", [debianEtcdSource(cacheFolder)]) : null;
-  return fallback ?? provisionFailure("ENGINE_NOT_AVAILABLE", reasons.join("; "), version);
+  if (best !== undefined) return done(best);
+  const fallback = version === null ? await install("of the distribution", debian) : null;
+  return fallback ?? notAvailable(version, dataVersion, reasons);
 }
 
-function installation({ folder, version }: CachedSoftware, source: string): EngineInstallation {
-  const old = version.startsWith("3.4.")
-    ? `, ${version} with pre-vote enabled, because no supported version is available`
-    : "";
+/** `cached` lists the sources of each cache directory to look in. */
+async function findLocalEtcd(
+  cached: readonly (readonly SoftwareSource[])[],
+  signal: AbortSignal,
+  options: EtcdProvisionOptions,
+): Promise<{ readonly binaries: readonly EngineInstallation[]; readonly problems: readonly string[] }> {
+  const inCache = (await Promise.all(cached.map(findCachedSoftware))).filter((each) => each !== null);
+  const installed = await findInstalledEtcd("etcd", signal, options);
   return {
-    engine: "etcd",
-    version,
-    programs: { etcd: join(folder, "bin", "etcd") },
-    source: `${source}${old}`,
+    binaries: [
+      ...installed.binaries.map(({ path, version, source }) => ({
+        engine: "etcd" as const,
+        version,
+        programs: { etcd: path },
+        source,
+      })),
+      ...inCache.map((each) => installationIn(each, `cache (${each.source})`)),
+    ],
+    problems: installed.problems,
   };
 }
 
-const provisionFailure = (code: ErrorCode, why: string, version: string | null): Outcome<never> =>
-  definiteFailure(
-    code,
-    `etcd ${version ?? SUPPORTED_ETCD_VERSIONS.join(" or ")} is not available: ${why}`,
-    "cache, PATH, pinned release, Go module build",
-    `put etcd ${version ?? SUPPORTED_ETCD_VERSIONS[0]} on PATH, or install Go 1.26 or newer with access to its module proxy`,
+const installationIn = ({ folder, version }: CachedSoftware, source: string): EngineInstallation => ({
+  engine: "etcd",
+  version,
+  programs: { etcd: join(folder, "bin", "etcd") },
+  source,
+});
+
+function notAvailable(
+  version: string | null,
+  data: string | null,
+  reasons: readonly string[],
+): Outcome<never> {
+  const forData = SUPPORTED_ETCD_VERSIONS.findLast((each) => etcdDataProblem(each, data) === null) ?? data;
+  const wanted = version ?? (data === null ? ACCEPTED_ETCD_RANGE : forData);
+  return definiteFailure(
+    "ENGINE_NOT_AVAILABLE",
+    `${version === null ? "no suitable etcd is" : `etcd ${version} is not`} available: ${[...new Set(reasons)].join("; ")}`,
+    "Outlast's package, cache, PATH, pinned release, Go module build",
+    `put etcd on PATH (${wanted}), or install Go 1.26 or newer with access to its module proxy`,
   );
+}

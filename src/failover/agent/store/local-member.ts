@@ -41,6 +41,8 @@ const isSteadyState = (view: ClusterView | null): boolean =>
   view?.epoch?.value.phase === "opened" && view.control?.value.workflow == null;
 
 export const storeDirectory = (dataFolder: string): string => join(dataFolder, "store");
+export const storeMemberDirectory = (dataFolder: string): string =>
+  join(storeDirectory(dataFolder), "member");
 
 export async function startStoreMember(options: StoreMemberOptions): Promise<StoreMember> {
   const { plan, engine, installed, site, members, clock, log } = options;
@@ -48,7 +50,12 @@ export async function startStoreMember(options: StoreMemberOptions): Promise<Sto
   await makeDirectory(dataFolder);
   const self = members.find(({ name }) => name === site);
   if (self === undefined) throw new RangeError(`no site ${site}`);
-  const spec: MemberSpec = { ...self, dataFolder: join(dataFolder, "member"), members, cluster: "existing" };
+  const spec: MemberSpec = {
+    ...self,
+    dataFolder: storeMemberDirectory(options.dataFolder),
+    members,
+    cluster: "existing",
+  };
   // etcd identifies a cluster by its members' addresses and this name. A site may bootstrap a store several times with
   // the same members, so each bootstrap gets a unique name. Otherwise a member of the old store would mistake the new
   // one for its own.

@@ -1,0 +1,44 @@
+// Decides which etcd runs a member if the plan names no version. Pure.
+//
+//   without data   the newest accepted binary
+//   with data      the next series from PATH, because the operator installed it; else the data's own series; else the next
+//                  series from the package or the cache. Never an older series, and never an unsupported upgrade.
+import { compareVersions } from "../../../core/text/version-number.ts";
+import { canUpgradeData, sameSeries } from "../cluster/versions.ts";
+
+/**
+ * The oldest accepted release of each series. For 3.4 and 3.5 these are the minimums that etcd recommends for production
+ * (CHANGELOG/README.md in its repository): earlier releases can lose committed writes in a crash.
+ */
+const OLDEST_ACCEPTED = ["3.4.22", "3.5.6", "3.6.0"] as const;
+
+export const ACCEPTED_ETCD_RANGE = "3.5.6 or a later 3.5, or 3.6";
+
+/** Returns why Outlast does not choose this version by itself, or null if it does. */
+export function etcdVersionProblem(version: string): string | null {
+  if (!/^\d+\.\d+\.\d+$/.test(version)) return `version ${version} is not a release`;
+  const oldest = OLDEST_ACCEPTED.find((each) => sameSeries(each, version));
+  if (oldest === undefined)
+    return `version ${version} is too ${compareVersions(version, OLDEST_ACCEPTED[0]) < 0 ? "old" : "new"} (accepted: ${ACCEPTED_ETCD_RANGE})`;
+  return compareVersions(version, oldest) < 0
+    ? `version ${version} can lose committed writes in a crash (minimum: ${oldest})`
+    : null;
+}
+
+/** Returns why this version must not run on data that `data` last used, or null if it may. */
+export function etcdDataProblem(version: string, data: string | null): string | null {
+  if (data === null || sameSeries(version, data) || canUpgradeData(data, version)) return null;
+  return `version ${version} cannot take over data of etcd ${data}`;
+}
+
+/** Orders usable binaries, the best first. Of equal versions, the earlier one in `binaries` comes first. */
+export function rankEtcdBinaries<Binary extends { readonly version: string; readonly source: string }>(
+  binaries: readonly Binary[],
+  data: string | null,
+): Binary[] {
+  const rank = ({ version, source }: Binary): number => {
+    if (data === null || sameSeries(version, data)) return 1;
+    return source === "PATH" ? 0 : 2;
+  };
+  return binaries.toSorted((a, b) => rank(a) - rank(b) || compareVersions(b.version, a.version));
+}
