@@ -28,6 +28,10 @@ export interface EngineDriverOptions {
   readonly progress: (line: string) => void;
   /** A mirror of the release tarballs, or "off". Only etcd uses it. */
   readonly releases?: string | undefined;
+  /** Looks up a program on PATH. */
+  readonly find?: (name: string) => Promise<string | null>;
+  /** If false, an engine with `isPackaged` downloads nothing. */
+  readonly packages?: boolean;
   /** The program's definition, if the plan's engine is "program". */
   readonly program?: ProgramSpec | undefined;
 }
@@ -50,6 +54,8 @@ interface RunFacts {
   readonly levels?: () => Promise<ConsistencyLevelsOf>;
   /** The Debian packages that Outlast's image needs for this engine. If absent, a Kubernetes lab cannot run it. */
   readonly imagePackages?: (series: string) => readonly string[];
+  /** Present if the binaries come from the distribution, which has only some versions. `outlast install` checks for the plan's. */
+  readonly isPackaged?: true;
   /** Present if the driver does not support sites with IPv6 addresses. Such a plan is refused. */
   readonly ipv4Only?: true;
 }
@@ -194,6 +200,7 @@ const PRODUCTS = {
       version: /^1[5-8](?:\.\d{1,2})?$/,
       versions: 'such as "15" or "15.18", 15 to 18',
       process: "postgres",
+      isPackaged: true,
       acknowledgementsMax: null,
       changesWaiting: true,
       yoursAt: 5432,
@@ -264,6 +271,7 @@ const PRODUCTS = {
       version: /^(?:10\.11|11\.4|11\.8)(?:\.\d{1,2})?$/,
       versions: 'such as "10.11" or "10.11.19"; 10.11, 11.4 or 11.8',
       process: "mariadbd",
+      isPackaged: true,
       acknowledgementsMax: 1, // semi-synchronous replication waits for any one replica
       changesWaiting: false, // commits that it releases count as unacknowledged, which raises an alarm
       membersAt: 3307,

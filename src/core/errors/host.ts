@@ -217,8 +217,10 @@ export const HOST_ERRORS = {
   },
   SERVICE_FAILED: {
     exitCodes: [3],
-    meaning: "A systemd service exited immediately after 'outlast install' started it.",
-    remedy: "Find the cause with 'journalctl -u SERVICE', fix it, and run 'outlast install' again.",
+    meaning:
+      "A systemd service exited after 'outlast install' started it, keeps restarting, or did not become ready within 20 minutes.",
+    remedy:
+      "The message quotes the service's last output, and 'journalctl -u SERVICE' has the rest. Fix the cause, and run 'outlast install' again.",
   },
   SETUP_BUSY: {
     exitCodes: [3],

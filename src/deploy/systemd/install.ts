@@ -1,20 +1,25 @@
 // Installs a site or gateway on this machine: plans the changes, describes them, and applies them.
 import { resolve } from "node:path";
 import { stat } from "node:fs/promises";
-import { definiteError, usageError, type OutlastError } from "../../core/outcome.ts";
+import { usageError, type OutlastError } from "../../core/outcome.ts";
 import { hasSingleVoter, hasWorkload, type Plan, type RoutingPlan, siteOf } from "../../core/plan/plan.ts";
 import { addressedSites } from "../../core/plan/site-address.ts";
 import { textTable } from "../../core/text/text-table.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { LAUNCHER_FILE } from "../../platform/runtime/directories.ts";
 import { readUserText } from "../../platform/runtime/files/files.ts";
+import { executableDirectories, interruptSignal } from "../../platform/runtime/process.ts";
 import { checkExistingData } from "../../strategies/wiring/check-existing-data.ts";
+import { ensureServicesRun } from "./await-services.ts";
+import { checkEngineAvailable } from "./engine-availability.ts";
 import { type InstallChange, nextInstallRecord, planInstall } from "./changes.ts";
 import { describeInstallChange } from "./describe-changes.ts";
 import { desiredInstall, type DesiredInstall } from "./desired-state.ts";
 import { requiredFirewallRules } from "./firewall.ts";
 import type { InstallRecord } from "./install-record.ts";
 import {
+  AGENT_SERVICE,
+  INSTALL_PATHS,
   installedBalancerDirectory,
   installedDataDirectory,
   type InstallTarget,
@@ -23,6 +28,7 @@ import {
 } from "./layout.ts";
 import {
   applyInstallChange,
+  directoryHasContent,
   inspectMachine,
   saveInstallRecord,
   accountIds,
@@ -30,8 +36,8 @@ import {
   loadInstallRecord,
 } from "./machine.ts";
 import { checkInstallPrerequisites, installTargetAddress, missingAddressMessage } from "./prerequisites.ts";
-import { daemonReload, enableService, startService } from "./systemctl.ts";
-import { nodeDirectoryForService } from "./units.ts";
+import { daemonReload, enableService } from "./systemctl.ts";
+import { nodeDirectoryForService, type ServiceCommand, servicePath } from "./units.ts";
 import { strategyOf } from "../../strategies/table.ts";
 import { memberDirectoryOf } from "../../engines/postgresql/adoption/adopt.ts";
 import { readAdoptionRecord } from "../../engines/postgresql/adoption/record.ts";
@@ -108,6 +114,11 @@ export async function installOnThisMachine(
   });
   const found = await inspectMachine(wanted);
   const changes = planInstall(wanted, found);
+  const signal = interruptSignal();
+  if (hasData && options.dryRun !== true) {
+    const agent = { dataFolder, cacheFolder: INSTALL_PATHS.cache, path: await agentPath(program) };
+    await checkEngineAvailable(full, { ...agent, progress: print }, signal);
+  }
   const is = `${place.kind === "region" ? "the gateway of" : place.kind} ${place.name} of ${plan.name}`;
   if (changes.length === 0) print(`This machine is ${is}; nothing needs to change.`);
   else {
@@ -124,31 +135,32 @@ export async function installOnThisMachine(
   }
   if (changes.length > 0) {
     await saveInstallRecord(nextInstallRecord(wanted, changes, found.record));
-    await applyChanges(changes);
-    print("Done.");
+    await applyChanges(changes, found.services !== null);
   }
+  if (found.services !== null) {
+    // The tunnel starts first, so that its failure is reported as its own.
+    const names = wanted.units.map(({ name }) => name);
+    for (const isTunnel of [true, false])
+      await ensureServicesRun(
+        names.filter((name) => (name === TUNNEL_SERVICE) === isTunnel),
+        { clock, signal, print },
+      );
+  }
+  if (changes.length > 0) print("Done.");
   printNextSteps(wanted, changes, found.services !== null, print);
 }
 
-async function applyChanges(changes: readonly InstallChange[]): Promise<void> {
+/** Starts no service. */
+async function applyChanges(changes: readonly InstallChange[], hasSystemd: boolean): Promise<void> {
   for (const change of changes) await applyInstallChange(change);
-  if (!changes.some((change) => change.do === "file" || change.do === "enable" || change.do === "start"))
-    return;
-  const services = changes.flatMap((change) => ("service" in change ? [change] : []));
-  if (services.length > 0) await daemonReload();
-  // The tunnel starts first, so that its failure is reported as its own.
-  const isTunnel = ({ service }: (typeof services)[number]) => Number(service === TUNNEL_SERVICE);
-  for (const { do: what, service } of services.toSorted((a, b) => isTunnel(b) - isTunnel(a))) {
-    if (what === "enable") await enableService(service);
-    else if ((await startService(service, clock)) === "failed")
-      throw definiteError(
-        "SERVICE_FAILED",
-        3,
-        `${service} exited immediately after it was started`,
-        service,
-        `see 'journalctl -u ${service}' for the cause; systemd restarts the service unless the plan is invalid`,
-      );
-  }
+  if (hasSystemd) await daemonReload();
+  for (const change of changes) if (change.do === "enable") await enableService(change.service);
+}
+
+/** A drop-in file may set the agent's PATH, so in that case every directory that this command searches counts too. */
+async function agentPath({ nodeFolder }: ServiceCommand): Promise<readonly string[]> {
+  const hasDropIn = await directoryHasContent(`${INSTALL_PATHS.units}/${AGENT_SERVICE}.d`);
+  return [...servicePath(nodeFolder), ...(hasDropIn ? executableDirectories() : [])];
 }
 
 function printNextSteps(

@@ -1,13 +1,11 @@
 // Queries and controls services through systemctl. If systemd is not running, systemctl is not called.
 import { fileSize } from "../../platform/runtime/files/files.ts";
 import { runCommand, runCommandOk } from "../../platform/runtime/process.ts";
-import type { Clock } from "../../platform/runtime/clock.ts";
 import type { ServiceStates } from "./changes.ts";
+import type { ServiceStatus } from "./service-start.ts";
 
 /** The same test as sd_booted(3). */
 const BOOTED = "/run/systemd/system";
-const START_WAIT_MS = 5_000;
-const POLL_MS = 200;
 /** Allows an agent to shut its database down cleanly. */
 const STOP_TIMEOUT_MS = 180_000;
 
@@ -35,18 +33,45 @@ export const enableService = async (name: string): Promise<void> => {
   await runCommandOk(["systemctl", "enable", "--quiet", name]);
 };
 
-/** Waits a few seconds for the outcome. A first start may take longer, because it may download the engine. */
-export async function startService(name: string, clock: Clock): Promise<"runs" | "starts" | "failed"> {
+/** Does not wait, and does nothing if the service is running. */
+export const startService = async (name: string): Promise<void> => {
   await runCommandOk(["systemctl", "start", "--no-block", name]);
-  const untilMs = clock.nowMs() + START_WAIT_MS;
-  for (;;) {
-    const state = await querySystemctl("is-active", name);
-    if (state === "active") return "runs";
-    if (state === "failed" || (await querySystemctl("show", "--value", "-p", "NRestarts", name)) !== "0")
-      return "failed";
-    if (clock.nowMs() > untilMs) return "starts";
-    await clock.sleep(POLL_MS);
-  }
+};
+
+export async function readServiceStatus(name: string): Promise<ServiceStatus> {
+  const properties = "--property=ActiveState,SubState,InvocationID,Job";
+  const { stdout } = await runCommandOk(["systemctl", "show", properties, name]);
+  const property = (key: string) => new RegExp(`^${key}=(.*)$`, "m").exec(stdout)?.[1] ?? "";
+  return {
+    activeState: property("ActiveState"),
+    subState: property("SubState"),
+    invocationId: property("InvocationID"),
+    hasJob: property("Job") !== "",
+  };
+}
+
+/**
+ * Returns the last lines that one attempt of a service wrote. If it wrote none, for example because systemd could not execute it,
+ * returns the unit's last lines, which include systemd's own.
+ */
+export async function readServiceLog(
+  name: string,
+  invocation: string | null,
+  count: number,
+): Promise<string[]> {
+  await runCommand(["journalctl", "--sync"]); // If this fails, the last lines may be missing.
+  const read = async (filter: string) => {
+    const { stdout } = await runCommand([
+      "journalctl",
+      "--quiet",
+      "--output=cat",
+      `--lines=${count}`,
+      filter,
+    ]);
+    return stdout.split("\n").filter((line) => line !== "");
+  };
+  const own = invocation === null ? [] : await read(`_SYSTEMD_INVOCATION_ID=${invocation}`);
+  return own.length > 0 ? own : await read(`--unit=${name}`);
 }
 
 export const stopService = async (name: string): Promise<void> => {

@@ -5,6 +5,7 @@
 import { dirname } from "node:path";
 import { defaultTunnelDirectory } from "../../network/east-west/plan/local-member.ts";
 import {
+  AGENT_SERVICE,
   installedBackupDirectory,
   INSTALL_PATHS,
   type InstallTarget,
@@ -43,6 +44,9 @@ export interface SystemdUnitOptions {
 
 /** The default PATH of a systemd service. */
 const SERVICE_PATH = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
+
+export const servicePath = (nodeFolder: string | null): readonly string[] =>
+  nodeFolder === null ? SERVICE_PATH : [...SERVICE_PATH, nodeFolder];
 
 /** Escapes a command-line argument for systemd: it is quoted if necessary, and `%` and `$` are literal. */
 export function escapeUnitArgument(word: string): string {
@@ -144,7 +148,7 @@ function unitText({ program, dataFolder, hasTunnel }: SystemdUnitOptions, servic
     ...(nodeFolder === null
       ? []
       : [
-          `Environment=${escapeUnitArgument(`PATH=${[...SERVICE_PATH, nodeFolder].join(":")}`).replaceAll("$$", "$")}`,
+          `Environment=${escapeUnitArgument(`PATH=${servicePath(nodeFolder).join(":")}`).replaceAll("$$", "$")}`,
         ]),
     "UMask=0077",
     ...own,
@@ -263,7 +267,7 @@ function workloadUnits(of: SystemdUnitOptions): readonly SystemdUnit[] {
     own: [`Environment=PGPASSFILE=${INSTALL_PATHS.backupPasswords}`, "PrivateTmp=yes", "RestartSec=30"],
   });
   return [
-    { name: "outlast-agent.service", text: agent },
+    { name: AGENT_SERVICE, text: agent },
     dnsServer,
     ...(hasBackups ? [{ name: BACKUP_SERVICE, text: backups }] : []),
   ];

@@ -32,9 +32,10 @@ const MARIADB: EngineBinaries = {
       ? null
       : `${version} can lose acknowledged writes during crash recovery (MDEV-33465); use ${seriesOf(version)}.${least} or later`;
   },
-  installed: () => [["/usr/sbin", "/usr/bin"]],
+  installed: () => [["/usr/sbin", "/usr/libexec", "/usr/bin"]], // Red Hat keeps the server in libexec,
   around: (folder) => [folder, `${folder}/../bin`, `${folder}/../scripts`],
   packages: () => ["mariadb-server-core", "mariadb-client-core", "mariadb-client"],
+  rpmPackages: () => "mariadb-server",
   without: null,
   unpacked: () => ["usr/sbin", "usr/bin"],
   distributions: { "debian 12": "10.11", "debian 13": "11.8", "ubuntu 24.04": "10.11" },

@@ -32,6 +32,7 @@ const POSTGRESQL: EngineBinaries = {
   further: ["pg_receivewal", "pg_combinebackup"], // for backups
   says: /^postgres \(PostgreSQL\) (\d+(?:\.\d+)?)/m,
   series: ["18", "17", "16", "15"],
+  olderSeries: ["14", "13", "12", "11", "10"],
   seriesOf: (version) => version.split(".")[0] ?? version,
   isVersion: /^\d{2}(?:\.\d{1,2})?$/,
   installed: (series) => [
@@ -40,6 +41,7 @@ const POSTGRESQL: EngineBinaries = {
   ],
   around: (folder) => [folder],
   packages: (series) => [`postgresql-${series}`, `postgresql-client-${series}`],
+  rpmPackages: (series) => `postgresql${series}-server postgresql${series}-contrib`,
   without: /^libllvm|^libz3-/, // needed only for JIT, which is disabled (src/engines/postgresql/launch.ts); saves 30 MB or more
   unpacked: (series) => [`usr/lib/postgresql/${series}/bin`],
   distributions: { "debian 12": "15", "debian 13": "17", "ubuntu 24.04": "16" },
