@@ -24,6 +24,11 @@ const messages = (text: string, ...changes: readonly (readonly [string, string])
     .join("\n");
 };
 
+const withVersion = (version: string): [string, string] => [
+  "replicas: 3",
+  `replicas: 3\n    version: "${version}"`,
+];
+
 test("all examples are valid and survive a round trip", () => {
   for (const [text, acknowledgements] of [
     [synchronous, 1],
@@ -83,10 +88,10 @@ test("engine, version and strategy must be compatible", () => {
       messages(synchronous, ["mode: synchronous", "mode: sync"]),
       /expected one of "synchronous", "asynchronous"/,
     ],
-    [messages(synchronous, ['version: "15"', 'version: "14"']), /"15" or "15\.18", 15 to 18, got "14"/],
-    [messages(synchronous, ['version: "15"', 'version: "15.1.2"']), /got "15\.1\.2"/],
+    [messages(synchronous, withVersion("14")), /"15" or "15\.18", 15 to 18, got "14"/],
+    [messages(synchronous, withVersion("15.1.2")), /got "15\.1\.2"/],
     [
-      messages(synchronous, ['version: "15"', 'version: "15"\n    heartbeat: 100ms']),
+      messages(synchronous, ["replicas: 3", "replicas: 3\n    heartbeat: 100ms"]),
       /spec\.workload\.heartbeat: postgresql holds no leader elections/,
     ],
     [messages(synchronous, ["trigger: automatic", "triger: automatic"]), /did you mean "trigger"/],
@@ -108,10 +113,7 @@ test("MariaDB waits for at most one standby, and only supported versions are acc
     messages(mariadb, ["acknowledgements: 1", "acknowledgements: 2"]),
     /spec\.strategy\.acknowledgements: mariadb can wait for an acknowledgement from at most 1 site/,
   );
-  assert.match(
-    messages(mariadb, ['version: "10.11"', 'version: "10.6"']),
-    /10\.11, 11\.4 or 11\.8, got "10\.6"/,
-  );
+  assert.match(messages(mariadb, withVersion("10.6")), /10\.11, 11\.4 or 11\.8, got "10\.6"/);
   assert.equal(
     messages(
       mariadb,

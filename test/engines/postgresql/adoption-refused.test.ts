@@ -27,6 +27,7 @@ import {
   runCommandOk,
   startProcess,
 } from "../../../src/platform/runtime/process.ts";
+import { LOCAL_SERIES } from "./local-series.ts";
 
 const PORT = 54_329;
 const PLAN = `apiVersion: outlast.dev/v1alpha1
@@ -41,7 +42,7 @@ spec:
     - { between: [paris, rome], roundTrip: 1ms }
     - { between: [paris, oslo], roundTrip: 1ms }
     - { between: [rome, oslo], roundTrip: 1ms }
-  workload: { engine: postgresql, version: "15", databases: yours }
+  workload: { engine: postgresql, version: "${LOCAL_SERIES}", databases: yours }
   strategy: { kind: transaction-replication, mode: synchronous, candidates: [paris, rome, oslo] }
   objectives: [{ survive: site, recoveryTime: 5s, recoveryPoint: 0s }]
   balancer: { hostname: shop.example.test, dns: { ttl: 1s } }
@@ -90,7 +91,7 @@ describe("adoption checks", { skip: !hasUser && "as root, where there is a user 
 
   before(async () => {
     const places = { cacheFolder: defaultCacheDirectory(), progress: () => undefined };
-    const installed = orThrow(await provisionPostgresql("15", AbortSignal.timeout(60_000), places));
+    const installed = orThrow(await provisionPostgresql(null, AbortSignal.timeout(60_000), places));
     bin = join(installed.programs["postgres"] ?? "", "..");
     chmodSync(folder, 0o755);
     mkdirSync(join(folder, "server"));
@@ -118,7 +119,7 @@ describe("adoption checks", { skip: !hasUser && "as root, where there is a user 
   test("data of another major version", async () => {
     writeFileSync(join(data, "PG_VERSION"), "14\n");
     await refused("paris", /DATA_OF_OTHER_VERSION/);
-    writeFileSync(join(data, "PG_VERSION"), "15\n");
+    writeFileSync(join(data, "PG_VERSION"), `${LOCAL_SERIES}\n`);
   });
 
   test("a backup that was never started, a point-in-time recovery, and a standby without a primary", async () => {

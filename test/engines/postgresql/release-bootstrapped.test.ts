@@ -12,6 +12,7 @@ import { shellQuote } from "../../../src/core/text/shell-quote.ts";
 import { bootstrapPostgresql } from "../../../src/engines/postgresql/data/initialise.ts";
 import { provisionPostgresql } from "../../../src/engines/postgresql/provision/provision.ts";
 import { findExecutable, outlastCommand, runCommand } from "../../../src/platform/runtime/process.ts";
+import { LOCAL_SERIES } from "./local-series.ts";
 
 const PLAN = `apiVersion: outlast.dev/v1alpha1
 kind: RecoveryPlan
@@ -25,7 +26,7 @@ spec:
     - { between: [paris, rome], roundTrip: 1ms }
     - { between: [paris, oslo], roundTrip: 1ms }
     - { between: [rome, oslo], roundTrip: 1ms }
-  workload: { engine: postgresql, version: "15", databases: yours }
+  workload: { engine: postgresql, version: "${LOCAL_SERIES}", databases: yours }
   strategy: { kind: transaction-replication, mode: synchronous, candidates: [paris, rome, oslo] }
   objectives: [{ survive: site, recoveryTime: 5s, recoveryPoint: 0s }]
   balancer: { hostname: shop.example.test, dns: { ttl: 1s } }
@@ -41,7 +42,7 @@ eval "$@"`;
 const isDebian =
   process.getuid?.() === 0 &&
   (await findExecutable("pg_createcluster")) !== null &&
-  existsSync("/usr/lib/postgresql/15/bin/postgres");
+  existsSync(`/usr/lib/postgresql/${LOCAL_SERIES}/bin/postgres`);
 
 /** Bootstraps a server as the last primary. Its scripts have $TOP, $MEMBER, $YOURS, and the commands `release` and `ask`. */
 async function bootstrapped(top: string) {
@@ -52,7 +53,7 @@ async function bootstrapped(top: string) {
   mkdirSync(agent, { mode: 0o700 });
   writeFileSync(join(folder, "plan.yaml"), PLAN);
   const places = { cacheFolder: defaultCacheDirectory(), progress: () => undefined };
-  const installed = orThrow(await provisionPostgresql("15", AbortSignal.timeout(60_000), places));
+  const installed = orThrow(await provisionPostgresql(null, AbortSignal.timeout(60_000), places));
   const site = { name: "paris", address: "127.0.0.1" };
   const member = { ...site, dataFolder, members: [site], cluster: "new" as const, yours: true };
   orThrow(await bootstrapPostgresql(installed, member, AbortSignal.timeout(120_000)));
@@ -119,7 +120,7 @@ echo "ssl_ca_file = '../yours/tls/ca.crt'" >>../data/postgresql.auto.conf
 echo 'staff daemon postgres' >lists/maps
 echo 'anna @nested' >lists/admins && echo bert >lists/nested
 echo 'hostssl all @lists/admins 10.0.0.0/8 cert' >>pg_hba.conf
-unshare --user --map-user=1 --map-group=1 /usr/lib/postgresql/15/bin/postgres --single -D ../data postgres >/dev/null <<END
+unshare --user --map-user=1 --map-group=1 /usr/lib/postgresql/${LOCAL_SERIES}/bin/postgres --single -D ../data postgres >/dev/null <<END
 CREATE TABLESPACE outside LOCATION '$TOP/disk/space'
 CREATE TABLESPACE inside LOCATION '$MEMBER/space'
 CREATE TABLE a TABLESPACE outside AS SELECT 3 AS n
@@ -134,7 +135,7 @@ const DELIVERED = `SELECT current_setting('ssl'), current_setting('work_mem'), c
   (SELECT user_name FROM pg_hba_file_rules WHERE type = 'hostssl'), current_setting('ssl_ca_file') LIKE '%/etc/ca.crt'`;
 
 describe("a server that Outlast has bootstrapped", {
-  skip: !isDebian && "as root on Debian with PostgreSQL 15",
+  skip: !isDebian && "as root on Debian with PostgreSQL installed",
 }, () => {
   const top = mkdtempSync(join(tmpdir(), "outlast-founded-"));
   chmodSync(top, 0o755);
@@ -145,10 +146,10 @@ describe("a server that Outlast has bootstrapped", {
     const said = await typed(`release --dry-run >/dev/null
 test -e $MEMBER/data/PG_VERSION
 release --yes
-pg_ctlcluster 15 web_shop start
+pg_ctlcluster ${LOCAL_SERIES} web_shop start
 ask "SELECT current_setting('data_directory'), current_setting('port'), count(*) FROM pg_roles WHERE rolname = 'outlast'"
 runuser -u daemon -- psql -U postgres -c 'SELECT 1' 2>&1 | grep -o 'Peer authentication failed'`);
-    assert.match(said, /Start the server: pg_ctlcluster 15 web_shop start/);
+    assert.match(said, new RegExp(`Start the server: pg_ctlcluster ${LOCAL_SERIES} web_shop start`));
     assert.match(said, new RegExp(`^${agent}-released\\|5432\\|0$`, "m"));
     assert.match(said, /^Peer authentication failed$/m);
   });
@@ -162,7 +163,7 @@ test ! -e $MEMBER
 start=$(sed -n 's/.*Start the server.*: \\(pg_ctl.*\\)/\\1/p' $TOP/said)
 case $start in
 pg_ctlcluster*) $start;;
-*) runuser -u postgres -- sh -c "/usr/lib/postgresql/15/bin/$start" >/dev/null;;
+*) runuser -u postgres -- sh -c "/usr/lib/postgresql/${LOCAL_SERIES}/bin/$start" >/dev/null;;
 esac
 ask "${DELIVERED}"`);
       assert.match(said, /^on\|7MB\|9s\|7\|staff\|\{anna,bert\}\|t$/m);
@@ -177,7 +178,7 @@ echo 'host all all nonsense' >>$YOURS/pg_hba.conf
 release --yes 2>&1 || echo "exit $?"
 sed -i /nonsense/d $YOURS/pg_hba.conf
 release --yes
-pg_ctlcluster 15 web_shop start
+pg_ctlcluster ${LOCAL_SERIES} web_shop start
 ask "SELECT 'it runs'"`);
     assert.match(
       said,

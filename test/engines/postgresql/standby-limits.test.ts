@@ -22,12 +22,13 @@ import {
 } from "../cluster.ts";
 import { loadLocalEngine } from "../local-engine.ts";
 import { engineWithFetched, newerVersionsUnavailable } from "./newer-versions.ts";
+import { LOCAL_SERIES } from "./local-series.ts";
 
 const within = (ms: number) => AbortSignal.timeout(ms);
 const BYTE_ORDER_MARK = "\uFEFF";
 
 const VERSIONS = [
-  { version: "15", engine: () => loadLocalEngine("postgresql"), skip: false },
+  { version: LOCAL_SERIES, engine: () => loadLocalEngine("postgresql"), skip: false },
   { version: "18", engine: async () => engineWithFetched(18), skip: newerVersionsUnavailable },
 ] as const;
 

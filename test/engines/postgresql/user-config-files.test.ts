@@ -32,7 +32,7 @@ describe("files that the user's settings reference", () => {
 
   before(async () => {
     const driver = await loadLocalEngine("postgresql");
-    const installed = expectDone(await driver.provision("15", within(280_000)));
+    const installed = expectDone(await driver.provision(null, within(280_000)));
     cluster = await startTestCluster(driver, installed, [`127.${NET}.45.1`, `127.${NET}.45.2`], {
       yours: true,
     });

@@ -23,7 +23,7 @@ const SOCKET = "/run/postgresql";
 const ROWS = 131_072;
 
 const places = { cacheFolder: defaultCacheDirectory(), progress: logProgress };
-const installed = orThrow(await provisionPostgresql("15", AbortSignal.timeout(60_000), places));
+const installed = orThrow(await provisionPostgresql(null, AbortSignal.timeout(60_000), places));
 const bin = join(installed.programs["postgres"] ?? "", "..");
 const asOwner = (...argv: readonly string[]): string =>
   shellQuoted(...(apart ? ["runuser", "-u", "postgres", "--", ...argv] : asUnprivilegedUser(argv)));

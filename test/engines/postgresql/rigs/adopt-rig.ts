@@ -22,6 +22,7 @@ import {
 } from "../../../support/rig/sites.ts";
 import { shellQuoted, startSiteShell } from "../../../support/rig/site-shell.ts";
 import { until } from "../../../support/until.ts";
+import { LOCAL_SERIES } from "../local-series.ts";
 
 const [, folder = "", users = ""] = process.argv.slice(2);
 /** Whether users other than root are available. */
@@ -31,7 +32,7 @@ const SOCKET = "/run/postgresql";
 const plan = join(folder, "plan.yaml");
 
 const installed = orThrow(
-  await provisionPostgresql("15", AbortSignal.timeout(60_000), {
+  await provisionPostgresql(null, AbortSignal.timeout(60_000), {
     cacheFolder: defaultCacheDirectory(),
     progress: logProgress,
   }),
@@ -50,7 +51,7 @@ const outlast = (verb: string, site: RigSiteName, ...words: readonly string[]): 
 type Adopted = "paris" | "frankfurt";
 const DATABASES = ["shop", "books"] as const;
 const PLACES: Readonly<Record<Adopted, string>> = {
-  paris: debian ? "/var/lib/postgresql/15/main" : join(folder, "servers", "paris"),
+  paris: debian ? `/var/lib/postgresql/${LOCAL_SERIES}/main` : join(folder, "servers", "paris"),
   frankfurt: join(folder, "servers", "frankfurt"),
 };
 /** The first server's WAL directory. */
@@ -108,7 +109,7 @@ async function drill(agents: RigAgents): Promise<unknown> {
     ok(
       site,
       debian && site === "paris"
-        ? "pg_ctlcluster 15 main start"
+        ? `pg_ctlcluster ${LOCAL_SERIES} main start`
         : `${pgCtl(site, "start")} || { tail ${join(folder, "servers", `${site}.log`)}; exit 1; }`,
     );
   const streams = (site: RigSiteName, name: string) =>
@@ -137,9 +138,9 @@ async function drill(agents: RigAgents): Promise<unknown> {
   for (const site of RIG_SITES)
     await ok(site, `mkdir -p ${SOCKET} && mount -t tmpfs -o mode=1777 tmpfs ${SOCKET}`);
   if (debian) {
-    await ok("paris", `pg_createcluster 15 main -p 5432 -- --waldir=${LOG}`);
-    await appendFile("/etc/postgresql/15/main/conf.d/own.conf", SETTINGS);
-    await writeFile("/etc/postgresql/15/main/pg_hba.conf", ACCESS);
+    await ok("paris", `pg_createcluster ${LOCAL_SERIES} main -p 5432 -- --waldir=${LOG}`);
+    await appendFile(`/etc/postgresql/${LOCAL_SERIES}/main/conf.d/own.conf`, SETTINGS);
+    await writeFile(`/etc/postgresql/${LOCAL_SERIES}/main/pg_hba.conf`, ACCESS);
   } else {
     await ok(
       "paris",

@@ -21,7 +21,7 @@ export async function startPgbackrestRig(signal: AbortSignal, settings: (root: s
   const root = await mkdtemp(join(tmpdir(), "outlast-pgbackrest-"));
   const wanted = { cacheFolder: defaultCacheDirectory(), signal, progress: () => undefined };
   const program = await providePgbackrest(wanted);
-  const { programs } = orThrow(await provisionPostgresql("15", signal, wanted));
+  const { programs } = orThrow(await provisionPostgresql(null, signal, wanted));
   const bin = (programs["postgres"] ?? "").replace(/postgres$/, "");
   const [data, config] = [join(root, "data"), join(root, "pgbackrest.conf")];
   await mkdir(join(root, "log"));

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { mkdir, readFile, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { findExecutable } from "../../../../src/platform/runtime/process.ts";
+import { findExecutable, outlastCommand, runCommand } from "../../../../src/platform/runtime/process.ts";
+import { withoutProgram } from "../../../support/without-program.ts";
 import { commandsOf, type PgbackrestRig, STANZA, startPgbackrestRig } from "./rig.ts";
 
 let rig: PgbackrestRig;
@@ -46,7 +47,10 @@ test("without pgbackrest and a package manager, the error says what to install",
   const bin = join(rig.root, "bin");
   await mkdir(bin);
   await symlink((await findExecutable("sh")) ?? "", join(bin, "sh"));
-  const env = { PATH: bin, OUTLAST_CACHE: join(rig.root, "cache") };
-  const { stderr } = await rig.outlast(["backup", "list", ...STANZA], env);
+  const { stderr } = await runCommand([
+    ...(await withoutProgram("pgbackrest")),
+    ...["env", `PATH=${bin}`, `OUTLAST_CACHE=${join(rig.root, "cache")}`],
+    ...outlastCommand("backup", "list", ...STANZA),
+  ]);
   assert.match(stderr, /TOOLS_MISSING pgbackrest is missing[^]*apt-get install pgbackrest/);
 });
