@@ -7,6 +7,7 @@ import { chmodSync, mkdtempSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { userNamespaceProblem } from "../src/platform/linux/user-namespaces.ts";
 import { testFiles } from "./test-files.ts";
 import { testProgress } from "./test-progress.ts";
 import { filesOf, grouped, isTier, TIERS } from "./test-tiers.ts";
@@ -32,6 +33,18 @@ const files = filesOf(tier);
 const unmatched = patterns.filter((pattern) => !files.some((file) => file.includes(pattern)));
 if (unmatched.length > 0) refuse(`no test file of the tier "${tier}" matches --only ${unmatched.join(",")}`);
 const wanted = files.filter((file) => patterns.some((pattern) => file.includes(pattern)));
+
+// Without user namespaces, hundreds of tests would fail with messages that do not name the cause.
+const forbidden = tier === "pure" ? null : await userNamespaceProblem("unshare", AbortSignal.timeout(60_000));
+if (forbidden !== null) {
+  process.stderr.write(
+    `${forbidden.code} ${forbidden.what}\nat: ${forbidden.where}\ndo: ${forbidden.next}\n`,
+  );
+  if (values.only === "") {
+    process.stderr.write("No test was run. 'npm run check' runs the tests that need no namespaces.\n");
+    process.exit(3);
+  }
+}
 
 /** Holds fixtures that several test files share. The first file that needs one creates it. */
 const shared = mkdtempSync(join(tmpdir(), "outlast-tests-"));

@@ -82,11 +82,11 @@ export const HOST_ERRORS = {
     remedy: "Use an x64 or arm64 machine.",
   },
   NAMESPACES_FORBIDDEN: {
-    exitCodes: [1],
+    exitCodes: [1, 3],
     meaning:
-      "The lab cannot create user, mount, process and network namespaces. AppArmor, a sysctl setting or a container runtime usually forbids them.",
+      "The lab cannot create user, mount, process and network namespaces, or has no capabilities in them. The cause is AppArmor (Ubuntu 24.04 and later), a sysctl setting, a container runtime or a chroot.",
     remedy:
-      "Apply the setting that the message shows, run the command with sudo, or start the container with `--privileged`.",
+      "Apply the sysctl setting that the message shows, start the container with `--privileged`, or leave the chroot. Running the command with sudo helps only under AppArmor's restriction.",
   },
   NODE_TOO_OLD: {
     exitCodes: [3],

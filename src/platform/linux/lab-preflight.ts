@@ -5,12 +5,13 @@ import { arch, platform, tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ErrorCode } from "../../core/errors/catalogue.ts";
 import type { Failure } from "../../core/outcome.ts";
-import { makeDirectory, readText, removeTree } from "../runtime/files/files.ts";
+import { makeDirectory, removeTree } from "../runtime/files/files.ts";
 import { fileFailure } from "../provisioning/atomic-install.ts";
 import { newId } from "../runtime/random.ts";
 import { runCommand } from "../runtime/process.ts";
 import { findDroppingChains, forwardingBlocked } from "./forward-policy.ts";
 import { LAB_TOOLS, provideSystemTools } from "../provisioning/system-tools.ts";
+import { LAB_NAMESPACES, userNamespaceProblem } from "./user-namespaces.ts";
 
 export interface LabPreflight {
   /** Descriptions of the checks that passed. */
@@ -156,22 +157,23 @@ async function checkNamespaces(
   paths: Readonly<Record<string, string>>,
   signal: AbortSignal,
 ): Promise<LabPreflight> {
-  const argv = [
-    paths["unshare"] ?? "unshare",
-    "--user",
-    "--map-root-user",
-    "--net",
-    "--mount",
-    "--pid",
-  ].concat(
-    ["--fork", "--kill-child", "--mount-proc", "--", "sh", "-c", CHECK_SCRIPT, "sh"],
-    [paths["ip"] ?? "ip", paths["nft"] ?? "nft", NFT_CHECK_SCRIPT],
-  );
-  const tried = await runCommand(argv, { signal, timeoutMs: 20_000 });
-  const lines = tried.stdout.split("\n");
-  if (!lines.some((line) => /^(ok|no) /.test(line)))
-    return { works: [], missing: [await explainForbidden(tried.stderr.trim())] };
-  return parsePreflightOutput(lines);
+  const unshare = paths["unshare"] ?? "unshare";
+  const forbidden = await userNamespaceProblem(unshare, signal);
+  if (forbidden !== null) return { works: [], missing: [forbidden] };
+  const script = [
+    "sh",
+    "-c",
+    CHECK_SCRIPT,
+    "sh",
+    paths["ip"] ?? "ip",
+    paths["nft"] ?? "nft",
+    NFT_CHECK_SCRIPT,
+  ];
+  const { stdout } = await runCommand([unshare, ...LAB_NAMESPACES.split(" "), "--", ...script], {
+    signal,
+    timeoutMs: 20_000,
+  });
+  return parsePreflightOutput(stdout.split("\n"));
 }
 
 /** Classifies the test's output. A step without a line counts as failed. Pure. */
@@ -193,38 +195,4 @@ export function parsePreflightOutput(lines: readonly string[]): LabPreflight {
     }
   }
   return { works, missing: found };
-}
-
-export interface NamespaceLimits {
-  readonly apparmorRestricts: boolean;
-  readonly maxUserNamespaces: number | null;
-  readonly cloneForbidden: boolean;
-}
-
-async function explainForbidden(words: string): Promise<Failure> {
-  const value = async (path: string) => (await readText(path).catch(() => null))?.trim() ?? null;
-  const most = await value("/proc/sys/user/max_user_namespaces");
-  return namespacesForbidden(words, {
-    apparmorRestricts: (await value("/proc/sys/kernel/apparmor_restrict_unprivileged_userns")) === "1",
-    maxUserNamespaces: most === null ? null : Number(most),
-    cloneForbidden: (await value("/proc/sys/kernel/unprivileged_userns_clone")) === "0",
-  });
-}
-
-/** Explains why namespaces cannot be created on this machine, with every applicable remedy. Pure. */
-export function namespacesForbidden(words: string, limits: NamespaceLimits): Failure {
-  const out: string[] = [];
-  if (limits.apparmorRestricts)
-    out.push(
-      "AppArmor restricts user namespaces (Ubuntu 24.04 and later): 'sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0'",
-    );
-  if (limits.cloneForbidden) out.push("'sudo sysctl kernel.unprivileged_userns_clone=1'");
-  if (limits.maxUserNamespaces === 0) out.push("'sudo sysctl user.max_user_namespaces=10000'");
-  out.push("run the command with sudo", "in a container: start it with --privileged");
-  return missing(
-    "NAMESPACES_FORBIDDEN",
-    `cannot create namespaces on this machine${words === "" ? "" : `: ${words.replaceAll(/\s+/g, " ")}`}`,
-    "unshare --user --map-root-user --net --mount --pid",
-    out.join("; or "),
-  );
 }

@@ -19,6 +19,7 @@ import {
 } from "../../platform/provisioning/system-tools.ts";
 import { TUNNEL_TOOLS } from "../../network/east-west/device/tools.ts";
 import { isRealRoot } from "../../platform/linux/real-root.ts";
+import { requireUserNamespaces } from "../../platform/linux/user-namespaces.ts";
 import { formatPlan } from "../../plan/format.ts";
 import { systemClock } from "../../platform/runtime/clock.ts";
 import { readText } from "../../platform/runtime/files/files.ts";
@@ -107,6 +108,7 @@ export async function provisionLab(
   const facts = engineFacts(plan.workload.engine);
   const memberMb = ("memoryMb" in facts ? facts.memoryMb : undefined) ?? 0;
   await refuseTooLittleMemory(plan, { product: plan.workload.engine, memberMb }, dataBytes);
+  await requireUserNamespaces(defaultCacheDirectory(), signal, printProgress);
   const wiring = { cacheFolder: defaultCacheDirectory(), progress: printProgress };
   const engine = await createPlanEngine(plan, wiring);
   const { host } = strategyOf(plan);

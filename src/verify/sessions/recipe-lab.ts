@@ -5,6 +5,7 @@ import type { RecipeSoftware } from "../../core/plan/recipe.ts";
 import type { DrillResult } from "../../core/results/drill-result.ts";
 import { provisionRecipe } from "../../engines/recipe/provision.ts";
 import { clientUrl } from "../../engines/recipe/render.ts";
+import { requireUserNamespaces } from "../../platform/linux/user-namespaces.ts";
 import {
   provideSystemTools,
   type SystemTools,
@@ -47,7 +48,7 @@ export interface RecipeSession {
   readonly live: (moment: DrillProgress) => void;
 }
 
-/** Throws MEMORY_TOO_LITTLE or the failing provider's error. Progress goes to standard error. */
+/** Throws MEMORY_TOO_LITTLE, NAMESPACES_FORBIDDEN or the failing provider's error. Progress goes to standard error. */
 export async function provisionRecipeLab(
   plan: RecipePlan,
   links: LinkDriverKind,
@@ -59,6 +60,7 @@ export async function provisionRecipeLab(
     memberMb: Math.ceil(recipe.memoryBytes / 2 ** 20),
   });
   const cacheFolder = defaultCacheDirectory();
+  await requireUserNamespaces(cacheFolder, signal, printProgress);
   const [tools, software] = await Promise.all([
     provideSystemTools([...RECIPE_LAB_TOOLS, ...DRIVER_TOOLS[links]], cacheFolder, signal, printProgress),
     provisionRecipe(recipe, { cacheFolder, progress: printProgress, signal }),

@@ -49,7 +49,9 @@ test("without pgbackrest and a package manager, the error says what to install",
   await symlink((await findExecutable("sh")) ?? "", join(bin, "sh"));
   const { stderr } = await runCommand([
     ...(await withoutProgram("pgbackrest")),
-    ...["env", `PATH=${bin}`, `OUTLAST_CACHE=${join(rig.root, "cache")}`],
+    "env",
+    `PATH=${bin}`,
+    `OUTLAST_CACHE=${join(rig.root, "cache")}`,
     ...outlastCommand("backup", "list", ...STANZA),
   ]);
   assert.match(stderr, /TOOLS_MISSING pgbackrest is missing[^]*apt-get install pgbackrest/);
