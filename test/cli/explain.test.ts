@@ -9,7 +9,8 @@ const sources = globSync([
   "src/**/*.ts",
   "bin/*",
   "deploy/image/outlast*",
-  "scripts/{setup,build,deb,image,deb.ts,image.ts,debian/prerm}",
+  "scripts/{setup,build,deb,image,deb.ts,image.ts}",
+  "scripts/packaging/*",
 ])
   .filter((file) => !file.endsWith(".test.ts") && !file.startsWith("src/core/errors/"))
   .map((file) => ({ file, text: readFileSync(file, "utf8") }));

@@ -19,16 +19,20 @@ export interface GoBuild {
   readonly output: string;
   readonly timeoutMs: number;
   readonly tags?: string;
+  /** The target's GOARCH. The default is this machine's. */
+  readonly architecture?: string;
   readonly linkerFlags?: readonly string[];
 }
 
 export async function buildGoProgram(build: GoBuild, { work, signal }: StagedInstall): Promise<void> {
-  const { recipe, output, timeoutMs, tags, linkerFlags = [] } = build;
+  const { recipe, output, timeoutMs, tags, architecture, linkerFlags = [] } = build;
   const go = (await findExecutable("go")) ?? "go";
   const cwd = join(work, "recipe");
   await mkdir(cwd);
   const GOFLAGS = "files" in recipe ? "-mod=readonly" : "-mod=mod";
-  const options = { cwd, signal, timeoutMs, env: { GOFLAGS, CGO_ENABLED: "0", GOGC: "400", GOWORK: "off" } };
+  const target = architecture === undefined ? {} : { GOARCH: architecture };
+  const env = { GOFLAGS, CGO_ENABLED: "0", GOGC: "400", GOWORK: "off", ...target };
+  const options = { cwd, signal, timeoutMs, env };
   if ("files" in recipe) for (const file of recipe.files) await copyFile(file, join(cwd, basename(file)));
   else {
     await writeFile(join(cwd, "go.mod"), "module outlast.dev/recipe\n\ngo 1.24\n");

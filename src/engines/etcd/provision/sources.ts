@@ -49,6 +49,8 @@ export interface EtcdSourceOptions {
   readonly cacheFolder: string;
   /** The URL of a mirror of the release tarballs, or "off". The default is GitHub. */
   readonly releases?: string | undefined;
+  /** The architecture of the binary, as Go names it. The default is this machine's. */
+  readonly architecture?: string;
   /** For tests: the checksums of other releases. */
   readonly checksums?: ReleaseChecksums;
   /** For tests: looks up a program on PATH. */
@@ -62,12 +64,19 @@ export function etcdSources(
   options: EtcdSourceOptions,
 ): SoftwareSource[] {
   const { releases = RELEASE_BASE, checksums = RELEASE_CHECKSUMS, find = findExecutable } = options;
-  const folder = join(options.cacheFolder, "engines", `${program}-${version}`);
-  const sha256 = checksums[version]?.[MACHINE];
+  const { architecture = MACHINE } = options;
+  const isNative = architecture === MACHINE;
+  const folder = join(
+    options.cacheFolder,
+    "engines",
+    `${program}-${version}${isNative ? "" : `-${architecture}`}`,
+  );
+  const sha256 = checksums[version]?.[architecture];
   const verified = (fill: (staging: StagedInstall) => Promise<void>) => async (staging: StagedInstall) => {
     const path = join(staging.work, "bin", program);
     await mkdir(join(staging.work, "bin"));
     await fill(staging);
+    if (!isNative) return version; // The binary cannot run here; the pinned checksums determine its version.
     const reported = await readEtcdVersion(program, path, staging.signal);
     if (reported !== version)
       throw unusableSoftware(`the binary reports version ${reported ?? "unknown"}`, path);
@@ -79,10 +88,10 @@ export function etcdSources(
       folder,
       whySkipped: () => {
         if (releases === "off") return "disabled by OUTLAST_ETCD_RELEASES";
-        return sha256 === undefined ? `no checksum is pinned for ${version} linux-${MACHINE}` : null;
+        return sha256 === undefined ? `no checksum is pinned for ${version} linux-${architecture}` : null;
       },
       install: verified(async ({ work, signal }) => {
-        const name = `etcd-v${version}-linux-${MACHINE}`;
+        const name = `etcd-v${version}-linux-${architecture}`;
         const file = join(work, "release.tar.gz");
         const url = `${releases.replace(/\/+$/, "")}/v${version}/${name}.tar.gz`;
         orThrow(await downloadVerified({ url, sha256: sha256 ?? "", file, maxBytes: 200e6, signal }));
@@ -97,13 +106,18 @@ export function etcdSources(
       name: GO_MODULE,
       folder,
       whySkipped: () => goToolchainProblem(find),
-      install: verified((staging) => fromGoModule(program, version, staging)),
+      install: verified((staging) => fromGoModule(program, version, architecture, staging)),
     },
   ];
 }
 
 /** Supported versions have a pinned go.mod and go.sum. Go resolves the modules of any other version. */
-async function fromGoModule(program: EtcdProgram, version: string, staging: StagedInstall): Promise<void> {
+async function fromGoModule(
+  program: EtcdProgram,
+  version: string,
+  architecture: string,
+  staging: StagedInstall,
+): Promise<void> {
   const files = ["go.mod", "go.sum"].map((file) =>
     fileURLToPath(new URL(`./recipes/${version}/${file}`, import.meta.url)),
   );
@@ -111,6 +125,7 @@ async function fromGoModule(program: EtcdProgram, version: string, staging: Stag
     package: PROGRAMS[program].goPackage,
     recipe: SUPPORTED_ETCD_VERSIONS.some((each) => each === version) ? { files } : { version },
     output: join(staging.work, "bin", program),
+    architecture,
     timeoutMs: BUILD_TIMEOUT_MS,
   };
   try {

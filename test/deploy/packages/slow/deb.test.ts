@@ -5,6 +5,7 @@ import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import { readEtcdVersion, SUPPORTED_ETCD_VERSIONS } from "../../../../src/engines/etcd/provision/sources.ts";
 import { findExecutable, runCommand, runCommandOk } from "../../../../src/platform/runtime/process.ts";
 
 const ORDINARY_ID = "23456";
@@ -15,16 +16,20 @@ let file: string;
 before(async () => {
   folder = mkdtempSync(join(tmpdir(), "outlast-deb-test-"));
   chmodSync(folder, 0o755);
-  const built = await runCommandOk(["sh", "scripts/deb", "--out", folder, machine], {
-    env: { DPKG_DEB_COMPRESSOR_TYPE: "gzip", DPKG_DEB_COMPRESSOR_LEVEL: "1" },
-    timeoutMs: 600_000,
-  });
+  await runCommandOk(["sh", "scripts/setup"]); // The bundle of this clone keeps its usual modes.
+  const built = await runCommandOk(
+    ["sh", "-c", 'umask 077 && sh scripts/deb "$@"', "sh", "--out", folder, machine],
+    {
+      env: { DPKG_DEB_COMPRESSOR_TYPE: "gzip", DPKG_DEB_COMPRESSOR_LEVEL: "1" },
+      timeoutMs: 600_000,
+    },
+  );
   file = built.stdout.trim().split("\n").at(-1) ?? "";
   await runCommandOk(["dpkg-deb", "--extract", file, join(folder, "root")]);
 });
 after(() => rmSync(folder, { recursive: true, force: true }));
 
-test("the package has the program, its Node.js and the licences, all owned by root, and no service", async () => {
+test("the package has the program, Node.js, etcd and the licences, all owned by root and readable by everyone, and no service", async () => {
   const { stdout } = await runCommandOk(["dpkg-deb", "--contents", file]);
   const lines = stdout.trim().split("\n");
   const paths = lines.map((line) => line.split(/\s+/)[5] ?? "");
@@ -33,16 +38,32 @@ test("the package has the program, its Node.js and the licences, all owned by ro
     "./usr/lib/outlast/dist/cli/main.js",
     "./usr/lib/outlast/dist/licences.txt",
     "./usr/lib/outlast/dist/sbom.cdx.json",
+    "./usr/lib/outlast/libexec/etcd",
+    "./usr/lib/outlast/libexec/etcdutl",
     "./usr/share/doc/outlast/copyright",
+    "./usr/share/doc/outlast/etcd-licence.txt",
     "./usr/share/doc/outlast/nodejs-licence.txt",
     "./usr/share/man/man1/outlast.1.gz",
   ])
     assert.ok(paths.includes(path), path);
-  assert.ok(lines.every((line) => line.includes(" root/root ")));
+  assert.deepEqual(
+    lines.filter((line) => !/^(drwxr-xr-x|-rwxr-xr-x|-rw-r--r--|lrwxrwxrwx) root\/root /.test(line)),
+    [],
+  );
   assert.deepEqual(
     paths.filter((path) => path.startsWith("./etc/") || path.endsWith(".service")),
     [],
   );
+});
+
+test("etcd has the pinned version, and so has its licence file", async () => {
+  const [pinned] = SUPPORTED_ETCD_VERSIONS;
+  for (const program of ["etcd", "etcdutl"] as const) {
+    const path = join(folder, "root/usr/lib/outlast/libexec", program);
+    assert.equal(await readEtcdVersion(program, path, AbortSignal.timeout(30_000)), pinned);
+  }
+  const licence = readFileSync(join(folder, "root/usr/share/doc/outlast/etcd-licence.txt"), "utf8");
+  assert.ok(licence.startsWith(`etcd ${pinned} `), "run scripts/generate-etcd-licence.ts");
 });
 
 test("no maintainer script touches a service or data", async () => {
