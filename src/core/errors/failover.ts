@@ -95,9 +95,9 @@ export const FAILOVER_ERRORS = {
   FENCE_CHANGED: {
     exitCodes: [3],
     meaning:
-      "Another process changed the fence's nftables rules, or a sysctl that the agent cannot restore. The agent stops the database and exits, because it can no longer prevent split brain.",
+      "Another process changed the fence's nftables rules, or a sysctl that the fence needs. The agent installs the fence again, and reports a warning for ten minutes. If it cannot, it stops the database and exits, because it can no longer prevent split brain.",
     remedy:
-      "Check 'nft list ruleset', and keep firewall tools from changing Outlast's table. Then start the agent again. If a pod's sysctl has changed, delete the pod.",
+      "Keep firewall tools from changing Outlast's tables, and remove them from any saved ruleset. If the agent has exited, start it again. If a pod's sysctl has changed, delete the pod.",
   },
   FENCE_CONFIRM_REFUSED: {
     exitCodes: [],
@@ -115,9 +115,9 @@ export const FAILOVER_ERRORS = {
   FENCE_MISSING: {
     exitCodes: [3],
     meaning:
-      "The fence's nftables rules or policy routing were removed, for example by 'nft flush ruleset' during a firewall reload. The agent stops the database and exits.",
+      "The fence's nftables rules or policy routing were removed, for example by 'nft flush ruleset' during a firewall reload. Clients were cut off until the agent installed the fence again. If it cannot do that, it stops the database and exits.",
     remedy:
-      "Find out what removed the rules or routes ('nft monitor', 'ip monitor rule') and keep it from doing so. Then start the agent again.",
+      "Find out what removed the rules or routes ('nft monitor', 'ip monitor rule') and keep it from doing so. If the agent has exited, start it again.",
   },
   FENCE_ROUTING_TAKEN: {
     exitCodes: [3],
@@ -125,6 +125,13 @@ export const FAILOVER_ERRORS = {
       "Another process changed the policy routing while the agent was installing the fence, so the agent cannot start.",
     remedy:
       "Find the process with 'ip monitor rule', and keep it from changing the fence's rules. Then start the agent again.",
+  },
+  FENCE_TEST_FAILED: {
+    exitCodes: [1, 3],
+    meaning:
+      "A test with real packets on loopback did not show that an open fence passes a connection and a lapsed one stops it. Outlast does not install or adopt on such a host, and a running site cannot be promoted. The agent repeats the test every 5 s.",
+    remedy:
+      "Check that the firewall accepts loopback traffic, that nftables has a supported version, and that the kernel has the modules nf_tables, nft_ct, nft_nat, nft_chain_nat and nft_reject_inet. 'outlast check --preflight' repeats the test.",
   },
   FENCE_TICKET_REFUSED: {
     exitCodes: [],
@@ -138,6 +145,13 @@ export const FAILOVER_ERRORS = {
     meaning:
       "The agent cannot check or change its fence, for example because nft or ip no longer runs. The site cannot be promoted.",
     remedy: "Fix the error in the message. If nft or ip fails, reinstall nftables and iproute2.",
+  },
+  FIREWALL_BYPASSED: {
+    exitCodes: [1, 3],
+    meaning:
+      "The host's firewall accepts every connection that NAT has translated, as firewalld does, and Outlast could not copy its input rules to apply them before its own NAT. The database's ports may be open to machines that the firewall refuses.",
+    remedy:
+      "Fix the error in the message, or remove the firewall's input rule that accepts 'ct status dnat'. For firewalld, set FirewallBackend=nftables.",
   },
   HEALTH_PORT_UNAVAILABLE: {
     exitCodes: [],

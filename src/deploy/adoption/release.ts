@@ -170,7 +170,7 @@ export async function releaseServer(
         );
   if (start !== null) await verify(start.settings, dirname(start.settings));
   for (const line of notes) print(line);
-  await removeSiteFence(plan.name, defaultCacheDirectory(), signal);
+  await removeSiteFence(plan.name, agentData, defaultCacheDirectory(), signal);
   const aside = await archiveAgentState(agentData);
   await removeMemberDirectory(dataFolder);
   if (aside !== null) print(`This site's consensus store was moved to ${aside} and can be deleted.`);

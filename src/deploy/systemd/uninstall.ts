@@ -4,6 +4,7 @@ import { definiteError } from "../../core/outcome.ts";
 import { readAdoptionRecord } from "../../engines/postgresql/adoption/record.ts";
 import { removeSiteFence } from "../../failover/fence/remove-site-fence.ts";
 import { removeTunnel } from "../../network/east-west/tunnel.ts";
+import { restoreEarlierSysctls } from "../../platform/linux/earlier-sysctls.ts";
 import { listDirectory, readText, removeTree } from "../../platform/runtime/files/files.ts";
 import { isProcessRunning, parseProcessIdentity } from "../../platform/runtime/process-identity.ts";
 import { interruptSignal, runCommand } from "../../platform/runtime/process.ts";
@@ -12,7 +13,7 @@ import { loadVolumeMode } from "../../storage/volumes/member/modes.ts";
 import { createEngine } from "../../strategies/wiring/engine-drivers.ts";
 import { describeUninstallStep } from "./describe-changes.ts";
 import type { InstallRecord } from "./install-record.ts";
-import { INSTALL_PATHS, tunnelMemberName } from "./layout.ts";
+import { installedBalancerDirectory, INSTALL_PATHS, tunnelMemberName } from "./layout.ts";
 import {
   directoryHasContent,
   emptyDirectory,
@@ -133,7 +134,7 @@ async function unmountVolume(dataFolder: string): Promise<void> {
 
 async function performRemoval(
   removal: UninstallStep,
-  { workload, place, engine, mountsDisk }: InstallRecord,
+  { workload, place, engine, mountsDisk, dataFolder }: InstallRecord,
   print: (line: string) => void,
 ): Promise<void> {
   switch (removal.do) {
@@ -142,8 +143,9 @@ async function performRemoval(
     case "unmount":
       return await unmountVolume(removal.path);
     case "fence":
-      if (place.kind === "site") await removeSiteFence(workload, INSTALL_PATHS.cache, interruptSignal());
-      return;
+      return dataFolder === null
+        ? await restoreEarlierSysctls(installedBalancerDirectory(workload)) // a gateway
+        : await removeSiteFence(workload, dataFolder, INSTALL_PATHS.cache, interruptSignal());
     case "tunnel":
       return await removeTunnel(workload, tunnelMemberName(place), interruptSignal());
     case "file":

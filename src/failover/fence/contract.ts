@@ -6,7 +6,7 @@
 //
 // Other sites rely on the fence closing within P + F of the last renewal being sent. The driver enforces that bound
 // without help from the calling process, which may freeze at any point.
-import type { Outcome } from "../../core/outcome.ts";
+import type { Failure, Outcome } from "../../core/outcome.ts";
 import type { LeaseTimings } from "../../core/failover/epoch-records.ts";
 
 /** P and F of the lease, in ms. */
@@ -41,11 +41,17 @@ export interface Fence extends AsyncDisposable {
   /** Blocks read-only connections immediately. Must be called before the local member is promoted. */
   endReads(signal?: AbortSignal): Promise<Outcome>;
 
-  /** A check cheap enough for every renewal. If it fails with FENCE_MISSING, the caller must stop the engine. */
+  /** A check cheap enough for every renewal. After FENCE_MISSING or FENCE_CHANGED, the caller must `repair`. */
   check(): Promise<Outcome>;
   /**
    * Compares the whole fence with what was installed (FENCE_MISSING, FENCE_CHANGED), and verifies that it can be
    * changed.
    */
   audit(signal?: AbortSignal): Promise<Outcome>;
+  /** Installs the fence again, closed until the next renewal. If that fails, the caller must stop the engine. */
+  repair(signal?: AbortSignal): Promise<Outcome>;
+  /** Shows with real packets, without touching this fence, that a fence opens and closes on this host. */
+  selfTest(signal: AbortSignal): Promise<Outcome>;
+  /** FIREWALL_BYPASSED if the fence's ports may be open to machines that the host's firewall refuses, or null. */
+  firewallProblem(): Failure | null;
 }

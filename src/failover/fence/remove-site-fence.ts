@@ -16,6 +16,7 @@ import { findExecutable } from "../../platform/runtime/process.ts";
  */
 export async function removeSiteFence(
   workload: string,
+  dataDirectory: string,
   cacheFolder: string,
   signal: AbortSignal,
 ): Promise<void> {
@@ -35,7 +36,7 @@ export async function removeSiteFence(
       timings: DEFAULT_LEASE_TIMINGS,
       engineUser: null,
     });
-    await removeKernelFence(tools, spec, signal);
+    await removeKernelFence(tools, { ...spec, dataDirectory }, signal);
   }
   await removePartition(tools, workload);
 }

@@ -169,30 +169,3 @@ async function startNftShell(tools: NetworkTools): Promise<NftShell> {
     stop: (graceMs) => child.stop(graceMs),
   };
 }
-
-export interface NftMonitor extends AsyncDisposable {
-  /** Resolves when the monitor process exits. */
-  readonly ended: Promise<void>;
-}
-
-/** Calls `onDestroy` when any process, including this one, removes any part of the table. */
-export async function startNftMonitor(
-  tools: NetworkTools,
-  table: string,
-  onDestroy: () => void,
-): Promise<NftMonitor> {
-  const child = await startProcess([tools.nft, "monitor", "destroy"], {
-    stdio: ["ignore", "pipe", "ignore"],
-  });
-  const pattern = new RegExp(`\\bip6? ${table}\\b`);
-  let rest = "";
-  child.process.stdout?.setEncoding("utf8").on("data", (piece: string) => {
-    const lines = (rest + piece).split("\n");
-    rest = (lines.pop() ?? "").slice(-4_096);
-    if (lines.some((line) => pattern.test(line))) onDestroy();
-  });
-  return {
-    ended: child.exited.then(() => undefined),
-    [Symbol.asyncDispose]: () => child.stop(500),
-  };
-}

@@ -1,6 +1,7 @@
 // Drills of the fence beside other software's kernel settings, and beside what an earlier release left in the kernel.
 import { AWS_VPC_CNI_MARKS, CILIUM_ROUTING, moveLocalRule } from "./network-plugins.ts";
 import {
+  eventually,
   type FenceDrill,
   type FenceStage,
   openConnection,
@@ -13,6 +14,7 @@ import { ENGINE, SITE, SPEC } from "./topology.ts";
 
 const { ports } = SPEC;
 const shell = async ({ inSite }: FenceStage, script: string) => (await inSite("sh", "-c", script)).stdout;
+const SYSCTL_FILES = "/proc/sys/net/ipv4/ip_early_demux /proc/sys/net/netfilter/nf_conntrack_tcp_loose";
 const RULES = "ip -4 -details rule show; ip -6 -details rule show";
 
 async function servesEverybody(stage: FenceStage, name: string): Promise<boolean> {
@@ -136,12 +138,38 @@ add rule inet aws late ct mark & 0x100 == 0x100 meta mark & 0x100 == 0x100 tcp d
     return { held, before, replicates, error, serves, replaced };
   },
 
+  /** A reload that restores a saved ruleset brings back an old epoch's rules. */
+  "saved ruleset": async (stage) => {
+    const { agent, epoch } = stage;
+    await agent.ask({ act: "begin", epoch });
+    await shell(stage, "{ echo flush ruleset; nft list ruleset; } >/run/saved.nft");
+    await openFence(stage, epoch + 1);
+    const serves = await servesEverybody(stage, "saved");
+    await shell(stage, "nft -f /run/saved.nft");
+    const noticed = await eventually(
+      async () => (await agent.ask({ act: "check" })).code === "FENCE_CHANGED",
+    );
+    await agent.ask({ act: "repair" });
+    const repaired = await eventually(() => servesEverybody(stage, "repaired"));
+    return { held: serves && noticed && repaired, serves, noticed, repaired };
+  },
+
+  /** Removing the fence restores the values from before its first installation. */
+  "sysctls restored": async (stage) => {
+    const write = (values: string) =>
+      `set -- ${values}; for file in ${SYSCTL_FILES}; do echo $1 >$file; shift; done`;
+    await reinstall(stage, write("0 1"));
+    await stage.agent.ask({ act: "exit" });
+    await stage.agent.ask({ act: "install", plant: "" });
+    const values = await reinstall(stage, `cat ${SYSCTL_FILES}; ${write("1 1")}`);
+    return { held: values === "0\n1\n", values };
+  },
+
   /** `sysctl --system` on a server does not stop the database. */
   "sysctl reset": async (stage) => {
-    const files = "/proc/sys/net/ipv4/ip_early_demux /proc/sys/net/netfilter/nf_conntrack_tcp_loose";
-    await shell(stage, `echo 1 | tee ${files}`);
+    await shell(stage, `echo 1 | tee ${SYSCTL_FILES}`);
     const { kind } = await stage.agent.ask({ act: "audit" });
-    const values = await shell(stage, `cat ${files}`);
+    const values = await shell(stage, `cat ${SYSCTL_FILES}`);
     return { held: kind === "done" && values === "0\n0\n", kind, values };
   },
 };

@@ -5,6 +5,7 @@ import { ENGINE, PEER, SITE, SPEC, TIMINGS } from "./topology.ts";
 import type { FenceEvidence } from "./evidence.ts";
 import { COEXISTENCE_DRILLS } from "./coexistence-drills.ts";
 import {
+  eventually,
   type FenceDrill,
   type FenceDrillResult,
   type FenceStage,
@@ -24,12 +25,6 @@ const { ports } = SPEC;
 async function waitForLapse(stage: FenceStage): Promise<void> {
   await stopRenewing(stage);
   await clock.sleep(TIMINGS.fenceMs + SLACK_MS);
-}
-
-async function eventually(holds: () => Promise<boolean>): Promise<boolean> {
-  for (const untilMs = clock.nowMs() + 20_000; clock.nowMs() < untilMs; await clock.sleep(50))
-    if (await holds()) return true;
-  return false;
 }
 
 /** Checks that the existing connection is reset and a new one is refused. */

@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
 import { type ManagedProcess, runCommandOk, startProcess } from "../../../src/platform/runtime/process.ts";
 import { FENCE_DRILLS, HOLD_MS_BY_DRILL } from "./drills.ts";
+import { FIREWALL_DRILLS } from "./firewall-drills.ts";
 import type { FenceStage, RigProcess, RoleReply } from "./stage.ts";
 import { PLANTED_DEFECTS } from "./planted-defects.ts";
 import { runAgentRole, runClientRole, runEngineRole } from "./roles.ts";
@@ -90,7 +91,7 @@ async function main(): Promise<void> {
   let engineRole: RigProcess | null = null; // started once the fence has added its address
   let epoch = 0;
   const carryOut = async (drillName: string, plantName: string) => {
-    const drill = FENCE_DRILLS[drillName];
+    const drill = FENCE_DRILLS[drillName] ?? FIREWALL_DRILLS[drillName];
     if (drill === undefined) throw new RangeError(`no drill ${drillName}`);
     await agentRole.ask({ act: "install", plant: plantName, holdMs: HOLD_MS_BY_DRILL[drillName] });
     engineRole ??= await startRole("site", "engine");
@@ -113,8 +114,8 @@ async function main(): Promise<void> {
     return result;
   };
   const results: Record<string, unknown> = {};
-  if (kind === "kept")
-    for (const name of Object.keys(FENCE_DRILLS)) {
+  if (kind !== "planted")
+    for (const name of Object.keys(kind === "kept" ? FENCE_DRILLS : FIREWALL_DRILLS)) {
       if (wanted(name)) results[name] = await carryOut(name, "");
     }
   else

@@ -27,7 +27,16 @@ describe("a planted defect is detected", () => {
 });
 
 if (process.getuid?.() === 0)
-  describe("as root, where users can be distinguished", () => {
+  describe("as root, where users can be distinguished and headers rewritten", () => {
+    test("a host firewall's rules apply as written, and a reload leaves the fence working", async () => {
+      const seen = await runFenceRig({ kind: "firewalls", userNamespace: false, only: "^nftables" });
+      assert.deepEqual(
+        Object.values(seen).map(({ held }) => held),
+        [true, true],
+        JSON.stringify(seen),
+      );
+    });
+
     test("another user cannot refresh the fence, connect for replication, or reach the engine directly", async () => {
       const only = "another user";
       const seen = await runFenceRig({ kind: "kept", userNamespace: false, only });

@@ -24,6 +24,11 @@ export const PLANTED_DEFECTS: Readonly<Record<string, PlantedDefect>> = {
         .replaceAll("goto holding", "accept")
         .replaceAll('counter name "refused" reject with tcp reset', "accept"),
   },
+  /** What the rules of earlier releases do with nftables 1.0.8 and later. */
+  "the lease gets a byte-swapped mark": {
+    drill: "lapse",
+    sabotage: without(/(@ticket meta mark set 0x)(..)(..)(..)(..)/g, "$1$5$4$3$2"),
+  },
   "answers pass while clients are held": {
     drill: "lapse",
     sabotage: without(/@lease (update @seen)/g, "@held $1"),

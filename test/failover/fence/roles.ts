@@ -7,6 +7,7 @@ import { startKernelFence } from "../../../src/failover/fence/kernel/fence.ts";
 import type { Outcome, OutlastError } from "../../../src/core/outcome.ts";
 import { TOOLS_ON_PATH } from "../../../src/platform/linux/network-tools.ts";
 import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
+import { makeDirectory } from "../../../src/platform/runtime/files/files.ts";
 import { measureTimerDelay } from "../../support/timer-delay.ts";
 import { PLANTED_DEFECTS } from "./planted-defects.ts";
 import { ENGINE, SPEC } from "./topology.ts";
@@ -78,6 +79,7 @@ export async function runAgentRole(): Promise<void> {
       code: outcome.kind === "done" ? "" : outcome.failure.code,
       atMs: clock.nowMs(),
     });
+  const dataDirectory = await makeDirectory("/run/agent"); // the rig has its own /run
   let nonce = 0;
   /** The epoch that is being renewed continuously, or null. */
   let holding: number | null = null;
@@ -99,7 +101,12 @@ export async function runAgentRole(): Promise<void> {
       const { sabotage } = PLANTED_DEFECTS[plant] ?? {};
       const how = sabotage === undefined ? {} : { sabotage };
       const timings = { ...SPEC.timings, holdMs: holdMs ?? SPEC.timings.holdMs };
-      installed = await startKernelFence({ spec: { ...SPEC, timings }, tools: TOOLS_ON_PATH, clock, ...how });
+      installed = await startKernelFence({
+        spec: { ...SPEC, timings, dataDirectory },
+        tools: TOOLS_ON_PATH,
+        clock,
+        ...how,
+      });
       reply({});
       continue;
     }
@@ -154,6 +161,12 @@ export async function runAgentRole(): Promise<void> {
       case "audit":
         told(await fence.audit());
         break;
+      case "repair":
+        told(await fence.repair());
+        break;
+      case "self-test":
+        told(await fence.selfTest(AbortSignal.timeout(60_000)));
+        break;
       case "observe":
         reply(await observeFence());
         break;
@@ -163,7 +176,7 @@ export async function runAgentRole(): Promise<void> {
         break;
       case "remove":
         await fence[Symbol.asyncDispose]();
-        await removeKernelFence(TOOLS_ON_PATH, SPEC, AbortSignal.timeout(30_000));
+        await removeKernelFence(TOOLS_ON_PATH, { ...SPEC, dataDirectory }, AbortSignal.timeout(30_000));
         reply({});
         break;
       default:

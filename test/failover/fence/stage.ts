@@ -1,4 +1,5 @@
 // What a drill of the fence works with: the processes of fence-rig.ts, and the steps that most drills take.
+import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
 import { SITE } from "./topology.ts";
 
 export type RoleReply = Record<string, unknown>;
@@ -53,3 +54,9 @@ export const works = async (
   const { connected } = await role.ask(openConnection(name, port, host));
   return connected === true && (await role.ask(request(name))).answered === true;
 };
+
+export async function eventually(holds: () => Promise<boolean>): Promise<boolean> {
+  for (const untilMs = clock.nowMs() + 20_000; clock.nowMs() < untilMs; await clock.sleep(50))
+    if (await holds()) return true;
+  return false;
+}

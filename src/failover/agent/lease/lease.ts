@@ -1,7 +1,7 @@
 // Wires together the lease and what depends on it. Clients may write while the lease is renewed and the lag is
 // acceptable, and may read from a standby that follows the primary. The synchronous set is maintained here too.
 import { hasUserDatabases, type Plan, READERS_LAG_MAX_MS } from "../../../core/plan/plan.ts";
-import { OutlastError } from "../../../core/outcome.ts";
+import type { OutlastError } from "../../../core/outcome.ts";
 import { fenceHoldMs, leaseWaitMs } from "../../../core/failover/lease-timings.ts";
 import { FINE_LOG_SAMPLES_MAX, LOG_SAMPLES_MAX } from "../../state-machine/data-loss/primary-log.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
@@ -16,11 +16,7 @@ import type { NonceSource } from "./nonces.ts";
 import { maintainSynchronousSet } from "./synchronous-set.ts";
 import { type ReadGate, startReadGate } from "./read-gate.ts";
 import { startWriteGate } from "./write-gate.ts";
-import type { Fence } from "../../fence/contract.ts";
-import type { Clock } from "../../../platform/runtime/clock.ts";
-import type { Log } from "../../../platform/runtime/log.ts";
-import type { DataMember } from "../member/data-member.ts";
-import type { ProblemBoard } from "../readiness/problem-board.ts";
+import { startFenceMonitor } from "./fence-monitor.ts";
 
 export interface LeaseServicesOptions extends AgentContext {
   /** The full plan, for the database ownership and the RPO objective. */
@@ -101,10 +97,14 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
     log,
     signal,
   });
+  const fenceMonitor = startFenceMonitor({ ...options, onBeyondRepair: options.onFenceGone });
   return {
     perform(action, ...more) {
       const phase = decisions.state().view?.epoch?.value.phase;
-      if (action.do !== "renew" || mayRenewLease(phase, problems)) holding.perform(action, ...more);
+      // A serving primary keeps its lease, because a failover is not safe from a fence that may not close.
+      const mayRenew = () =>
+        mayRenewLease(phase, problems) && (phase === "opened" || fenceMonitor.isProven());
+      if (action.do !== "renew" || mayRenew()) holding.perform(action, ...more);
     },
     confirmed: holding.confirmed,
     close: () => holding.perform({ do: "close", epoch: 0 }, 0),
@@ -120,58 +120,8 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
         // The ledger's readers use its front-end instead.
         hasUserDatabases(wholePlan) ? readers.run() : null,
         maintainSynchronousSet({ ...options, author: authors.quorum, lapsed: lapses.lapsed }),
-        startFenceMonitor({ fence, member, problems, clock, log, signal, onMissing: options.onFenceGone }),
+        fenceMonitor.run(),
         nonces.keepAhead(decisions.state, problems, clock, signal),
       ]),
   };
-}
-
-// Checks that the fence is still as it was installed and that the agent can still change it. If rules are missing or changed, the engine is
-// stopped and the agent exits, because safety rests on them. Any other failure is reported as a problem of the site.
-
-interface FenceMonitorOptions {
-  readonly fence: Pick<Fence, "check" | "audit">;
-  readonly member: Pick<DataMember, "stop">;
-  readonly problems: Pick<ProblemBoard, "report">;
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly signal: AbortSignal;
-  readonly onMissing: (error: OutlastError) => void;
-}
-
-const CHECK_MS = 300;
-/** About every 5 s. An audit starts two processes, which costs an idle agent as much as ten renewals. */
-const CHECKS_PER_AUDIT = 16;
-const FATAL_CODES = new Set(["FENCE_MISSING", "FENCE_CHANGED"]);
-const STOP_GRACE_MS = 500;
-
-async function startFenceMonitor(options: FenceMonitorOptions): Promise<void> {
-  const { fence, member, problems, clock, log, signal, onMissing } = options;
-  for (let turn = 1; !signal.aborted; turn += 1) {
-    const audits = turn % CHECKS_PER_AUDIT === 0;
-    const seen = audits ? await fence.audit(signal) : await fence.check();
-    if (signal.aborted) return;
-    if (seen.kind === "failed" && FATAL_CODES.has(seen.failure.code)) {
-      log.error(`${seen.failure.code}: ${seen.failure.what}; stopping the database`);
-      await member.stop(STOP_GRACE_MS);
-      onMissing(new OutlastError(seen.failure));
-      return;
-    }
-    problems.report(
-      audits ? "fence audit" : "fence check",
-      seen.kind === "done"
-        ? []
-        : [
-            {
-              code: "FENCE_UNUSABLE",
-              severity: "blocking",
-              cause: `the agent cannot operate the fence: ${seen.failure.what} (${seen.failure.where})`,
-              remedy: audits
-                ? "reinstall nftables and iproute2, so that root can run nft and ip"
-                : seen.failure.next,
-            },
-          ],
-    );
-    await coalescedSleep(clock, CHECK_MS, signal);
-  }
 }

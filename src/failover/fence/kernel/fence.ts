@@ -4,31 +4,33 @@
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import { done, OutlastError, type Outcome, type Failure } from "../../../core/outcome.ts";
 import type { NetworkTools } from "../../../platform/linux/network-tools.ts";
-import {
-  applyNftScript,
-  listNftTable,
-  type NftSession,
-  startNftSession,
-} from "../../../platform/linux/nftables.ts";
+import { startFirewallCopies } from "../../../platform/linux/host-firewall/firewall-copies.ts";
+import { listNftTable, type NftSession, startNftSession } from "../../../platform/linux/nftables.ts";
+import { watchNftables } from "../../../platform/linux/nftables-watch.ts";
+import type { Log } from "../../../platform/runtime/log.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
 import type { Fence } from "../contract.ts";
 import { claimNamespace } from "./claim.ts";
+import { openFenceDatagrams } from "./datagrams.ts";
+import { FIREWALL_COPY_OWNER, installFenceRules } from "./install-rules.ts";
 import { epochMark, readsMark } from "./marks.ts";
 import {
   auditFenceRouting,
   enforceFenceSysctls,
   hasChangedSysctl,
   installFenceRouting,
+  recordFenceSysctls,
 } from "./install-routing.ts";
-import { fenceChangeRules, fenceRules, fenceTable, readRefreshRules, fenceProbeRules } from "./rules.ts";
+import { fenceChangeRules, fencedPorts, fenceTable, readRefreshRules, fenceProbeRules } from "./rules.ts";
+import { testFence } from "./self-test.ts";
 import type { FenceSpec, FenceState } from "./spec.ts";
-import { createSocket, type SocketOptions } from "node:dgram";
 
 export interface KernelFenceOptions {
   readonly spec: FenceSpec;
   readonly tools: NetworkTools;
   readonly clock: Clock;
+  readonly log?: Log;
   readonly signal?: AbortSignal;
   /** For positive controls only: rewrites every nft command, to plant a defect that the drill must detect. */
   readonly sabotage?: (commands: string) => string;
@@ -45,14 +47,34 @@ const PRINTED_AFTER_MS = 1_000;
  * FENCE_ROUTING_TAKEN, the engine is unreachable.
  */
 export async function startKernelFence(options: KernelFenceOptions): Promise<Fence> {
-  const { spec, tools, clock, sabotage = (commands) => commands } = options;
+  const { spec, tools, clock, log, sabotage = (commands) => commands } = options;
   const table = fenceTable(spec);
   let state: FenceState = { epoch: null, reads: null };
   await using stack = new AsyncDisposableStack();
   stack.use(await claimNamespace(tools, spec, options.signal));
-  await applyNftScript(tools, sabotage(fenceRules(spec, state)), options.signal);
-  await enforceFenceSysctls();
-  await installFenceRouting(tools, spec, options.signal);
+  const siteAddresses = spec.addresses.map(({ site }) => site);
+  const translated = { owner: FIREWALL_COPY_OWNER, addresses: siteAddresses, ports: fencedPorts(spec) };
+  const firewall = stack.use(await startFirewallCopies(tools, translated, clock));
+  async function install(signal?: AbortSignal): Promise<void> {
+    await installFenceRules(tools, spec, state, { sabotage, signal });
+    await recordFenceSysctls(spec, log); // conntrack's sysctls exist only once the rules have loaded its module
+    await enforceFenceSysctls();
+    await installFenceRouting(tools, spec, signal);
+  }
+  await install(options.signal);
+  /** A firewall reload may replace the table with a saved one, which only an audit can tell from ours. */
+  let wasTableDeleted = false;
+  stack.use(
+    watchNftables({
+      tools,
+      clock,
+      ...(log && { log }),
+      onChange(change) {
+        firewall.notice(change);
+        if (change?.table === table && change.isWholeTable && change.isDeletion) wasTableDeleted = true;
+      },
+    }),
+  );
 
   const datagrams = stack.use(openFenceDatagrams());
   const session: NftSession = stack.use(await startNftSession(tools));
@@ -98,9 +120,37 @@ export async function startKernelFence(options: KernelFenceOptions): Promise<Fen
   const missing = (): Outcome =>
     failedOutcome({
       code: "FENCE_MISSING",
-      what: "the fence's nftables rules have been removed, so the database is unreachable",
+      what: "the fence's nftables rules were removed",
       where: `nftables table inet ${table}`,
-      next: "stop the database, find out what flushed the nftables rules, then start the agent again",
+      next: "keep the firewall from running 'flush ruleset' when it reloads",
+    });
+
+  const audit: Fence["audit"] = (signal) =>
+    oneAtATime(async () => {
+      wasTableDeleted = false;
+      const now = await listNftTable(tools, table, signal, { family: "inet", elements: false });
+      if (now === null) return missing();
+      const faults = await auditFenceRouting(tools, spec, signal);
+      if (faults.length > 0)
+        return failedOutcome({
+          code: "FENCE_MISSING",
+          what: `the fence's policy routing is missing or changed, so packets may bypass the fence: ${faults.join("; ")}`,
+          where: "ip rule, ip route show table local",
+          next: "find out what changed the routing ('ip monitor rule'), and keep it from doing so",
+        });
+      const sysctls = await auditSysctls();
+      if (sysctls.kind !== "done") return sysctls;
+      expected ??= now; // if listing failed after a change
+      if (now === expected) {
+        await transact(fenceProbeRules(spec), signal);
+        return done(undefined);
+      }
+      return failedOutcome({
+        code: "FENCE_CHANGED",
+        what: "another process changed the fence's nftables rules",
+        where: `nftables table inet ${table}`,
+        next: "keep firewall tools from changing this table, and from restoring a saved copy of it",
+      });
     });
 
   const owned = stack.move();
@@ -143,36 +193,22 @@ export async function startKernelFence(options: KernelFenceOptions): Promise<Fen
     },
     endReads: async (signal) => (state.reads === null ? done(undefined) : change({ reads: null }, signal)),
     check: async () => {
+      if (wasTableDeleted) return await audit();
       const sent = await datagrams.send(spec.ports.confirm, 0, currentMark());
       if (sent === "passed") return missing();
       return sent === "refused" ? done(undefined) : notSent(sent.error, table);
     },
-    audit: (signal) =>
+    audit,
+    repair: (signal) =>
       oneAtATime(async () => {
-        const now = await listNftTable(tools, table, signal, { family: "inet", elements: false });
-        if (now === null) return missing();
-        const faults = await auditFenceRouting(tools, spec, signal);
-        if (faults.length > 0)
-          return failedOutcome({
-            code: "FENCE_MISSING",
-            what: `the fence's policy routing is missing or changed, so packets may bypass the fence: ${faults.join("; ")}`,
-            where: "ip rule, ip route show table local",
-            next: "stop the database, find out what changed the routing ('ip monitor rule'), then start the agent again",
-          });
-        const sysctls = await auditSysctls();
-        if (sysctls.kind !== "done") return sysctls;
-        expected ??= now; // if listing failed after a change
-        if (now === expected) {
-          await transact(fenceProbeRules(spec), signal);
-          return done(undefined);
-        }
-        return failedOutcome({
-          code: "FENCE_CHANGED",
-          what: "another process changed the fence's nftables rules",
-          where: `nftables table inet ${table}`,
-          next: "stop the database, check 'nft list ruleset', then start the agent again",
-        });
+        await firewall.update();
+        await install(signal);
+        changes += 1; // discards a pending listing
+        expected = await printed();
+        return done(undefined);
       }),
+    selfTest: (signal) => testFence({ tools, clock, siteAddresses, signal }),
+    firewallProblem: firewall.problem,
     [Symbol.asyncDispose]: async () => {
       await queue(async () => undefined); // wait for queued changes
       // No renewal will follow, so clients are not held. If this fails, the kernel's timers close the fence and end the hold.
@@ -256,41 +292,6 @@ function unfencedTraffic({ users, addresses, ports }: FenceSpec): string[] {
   if (!addresses.some(({ family }) => family === "ip"))
     always.push("IPv4 is not fenced: the database must not listen on an IPv4 address.");
   return always;
-}
-
-// Sends tickets and confirmations as loopback datagrams, which no process receives. Output rules turn valid ones into
-// set elements and drop the rest, which the sender sees as EPERM.
-
-interface FenceDatagrams extends AsyncDisposable {
-  /** "passed" means only that no rule refused the datagram. If the rules are missing, everything passes. */
-  send(port: number, nonce: number, epoch: number): Promise<"passed" | "refused" | { readonly error: Error }>;
-}
-
-/** Encodes the nonce and the epoch's mark, both little-endian. The rules read them at fixed offsets. */
-function encodeFenceDatagram(nonce: number, epoch: number): Buffer {
-  const bytes = Buffer.alloc(8);
-  bytes.writeUInt32LE(nonce, 0);
-  bytes.writeUInt32LE(epoch, 4);
-  return bytes;
-}
-
-function openFenceDatagrams(): FenceDatagrams {
-  // Skip the name lookup, because several datagrams a second go to one fixed address.
-  const lookup = (host: string, _: unknown, found: (error: null, address: string, family: 4) => void) =>
-    found(null, host, 4);
-  const socket = createSocket({ type: "udp4", lookup } as SocketOptions);
-  socket.unref();
-  socket.on("error", () => undefined); // each send's callback reports its error
-  return {
-    send: (port, nonce, epoch) =>
-      new Promise((resolve) => {
-        socket.send(encodeFenceDatagram(nonce, epoch), port, "127.0.0.1", (error) => {
-          if (error === null) return resolve("passed");
-          resolve((error as NodeJS.ErrnoException).code === "EPERM" ? "refused" : { error });
-        });
-      }),
-    [Symbol.asyncDispose]: () => new Promise((resolve) => socket.close(() => resolve())),
-  };
 }
 
 const failedOutcome = (failure: Omit<Failure, "definite">): Outcome => ({

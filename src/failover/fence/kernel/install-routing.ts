@@ -1,9 +1,13 @@
 // Installs, audits and removes the fence's policy routing, which routing.ts defines.
 import { OutlastError } from "../../../core/outcome.ts";
+import { readSysctls, recordEarlierSysctls } from "../../../platform/linux/earlier-sysctls.ts";
 import type { NetworkTools } from "../../../platform/linux/network-tools.ts";
 import { readSysctl, setSysctl } from "../../../platform/linux/sysctl.ts";
+import { localAddresses } from "../../../platform/runtime/local-addresses.ts";
+import type { Log } from "../../../platform/runtime/log.ts";
 import { runCommand, runCommandOk } from "../../../platform/runtime/process.ts";
 import {
+  DEFAULT_SYSCTLS,
   FENCE_SYSCTLS,
   type FenceRouting,
   routingDifferences,
@@ -25,6 +29,14 @@ async function runIpCommands(
   const input = `${commands.join("\n")}\n`;
   const options = { input, timeoutMs: IP_TIMEOUT_MS, ...(signal === undefined ? {} : { signal }) };
   return (await (force ? runCommand : runCommandOk)(argv, options)).stdout;
+}
+
+/** If the engine's address exists and nothing is recorded, an earlier release has already changed the values. */
+export async function recordFenceSysctls({ dataDirectory, addresses }: FenceSpec, log?: Log): Promise<void> {
+  if (dataDirectory === undefined) return;
+  const isInstalled = addresses.some(({ engine }) => localAddresses().includes(engine));
+  const earlier = isInstalled ? DEFAULT_SYSCTLS : await readSysctls(Object.keys(FENCE_SYSCTLS));
+  await recordEarlierSysctls(dataDirectory, earlier, log);
 }
 
 /**

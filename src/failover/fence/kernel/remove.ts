@@ -1,10 +1,12 @@
 // Removes a fence permanently, even if its agent has exited. Another workload's fence on this machine keeps working.
 import type { NetworkTools } from "../../../platform/linux/network-tools.ts";
 import { applyNftScript } from "../../../platform/linux/nftables.ts";
-import { setSysctl } from "../../../platform/linux/sysctl.ts";
+import { restoreEarlierSysctls } from "../../../platform/linux/earlier-sysctls.ts";
+import { removeFirewallCopies } from "../../../platform/linux/host-firewall/firewall-copies.ts";
 import { runCommandOk } from "../../../platform/runtime/process.ts";
-import { FENCE_SYSCTLS } from "./routing.ts";
+import { DEFAULT_SYSCTLS } from "./routing.ts";
 import { removeFenceRouting } from "./install-routing.ts";
+import { FIREWALL_COPY_OWNER } from "./install-rules.ts";
 import { fenceTable, fenceRemovalRules } from "./rules.ts";
 import type { FenceSpec } from "./spec.ts";
 
@@ -34,5 +36,6 @@ export async function removeKernelFence(
   const alone = (await listOtherFences(tools, fenceTable(spec), signal)).length === 0;
   if (alone) await removeFenceRouting(tools, spec, signal);
   await applyNftScript(tools, fenceRemovalRules(spec), signal);
-  if (alone) for (const name of Object.keys(FENCE_SYSCTLS)) await setSysctl(name, "1"); // the kernel's default
+  await removeFirewallCopies(tools, FIREWALL_COPY_OWNER, signal);
+  if (alone) await restoreEarlierSysctls(spec.dataDirectory, DEFAULT_SYSCTLS);
 }

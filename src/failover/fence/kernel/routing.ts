@@ -145,6 +145,12 @@ export function routingDifferences(routing: FenceRouting, printed: string): stri
   ];
 }
 
+/** The kernel's defaults of FENCE_SYSCTLS. */
+export const DEFAULT_SYSCTLS = {
+  "net/netfilter/nf_conntrack_tcp_loose": "1",
+  "net/ipv4/ip_early_demux": "1",
+} as const satisfies Record<keyof typeof FENCE_SYSCTLS, string>;
+
 export const FENCE_SYSCTLS = {
   // Stops conntrack from picking up a forgotten connection in mid-stream.
   "net/netfilter/nf_conntrack_tcp_loose": "0",

@@ -88,9 +88,16 @@ table inet outlast_fence_ledger {
     ct mark & 0xfffff000 @readers update @seen { ct mark & 0xfffff000 timeout 1h } counter name "from_engine_passed" accept
     counter name "withheld" drop
   }
+  chain untranslate {
+    type filter hook input priority -1000000; policy accept;
+    ip daddr 169.254.77.1 tcp dport 5432 ct original ip daddr 10.77.1.1 ct original proto-dst 5432 ip daddr set 10.77.1.1 tcp dport set 5432
+    ip daddr 169.254.77.1 tcp dport 5432 ct original ip daddr 10.77.1.1 ct original proto-dst 5434 ip daddr set 10.77.1.1 tcp dport set 5434
+    ip daddr 169.254.77.1 tcp dport 5432 ct original ip daddr 10.77.1.1 ct original proto-dst 5433 ip daddr set 10.77.1.1 tcp dport set 5433
+  }
   chain entering {
-    type filter hook input priority filter; policy accept;
-    udp dport { 7461, 7462 } drop
+    type filter hook input priority 1000000; policy accept;
+    ip daddr 127.0.0.1 udp dport { 7461, 7462 } drop
+    ip daddr 10.77.1.1 tcp dport { 5432, 5434, 5433 } ct reply ip saddr 169.254.77.1 ip daddr set 169.254.77.1 tcp dport set 5432
     ip daddr 169.254.77.1 tcp dport 5432 jump to_engine
   }
   chain passing {
@@ -101,8 +108,8 @@ table inet outlast_fence_ledger {
   }
   chain leaving {
     type filter hook output priority filter; policy accept;
-    oifname "lo" meta skuid 990 udp dport { 7461, 7462 } jump refresh
-    udp dport { 7461, 7462 } counter name "refused" drop
+    oifname "lo" meta skuid 990 ip daddr 127.0.0.1 udp dport { 7461, 7462 } jump refresh
+    ip daddr 127.0.0.1 udp dport { 7461, 7462 } counter name "refused" drop
     ip saddr 169.254.77.1 tcp sport 5432 jump from_engine
     ip daddr { 10.77.2.1, 10.77.3.1 } tcp dport 5433 meta skuid != { 990, 991 } counter name "refused" reject with tcp reset
   }

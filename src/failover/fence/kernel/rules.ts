@@ -1,6 +1,7 @@
 // Generates a fence's nftables rules. docs/explanation/failover.md#fencing describes the design.
 //
 //   client ─► site:readWrite ─► arriving: packet mark (routing), connection mark (epoch) at SYN ─► translate ─► engine
+//   on input: untranslate ─► the host's firewall ─► entering: translate again ─► to_engine
 //   engine ─► from_engine: only while the connection's mark is in @lease ─► client
 //   agent ─► datagrams ─► refresh: ticket, then confirm ─► @lease, and for longer @held
 //   a packet whose mark is only in @held is dropped, so TCP retransmits it; any other is answered with a reset
@@ -17,7 +18,22 @@ import {
 } from "./marks.ts";
 import type { FencedAddresses, FenceSpec, FenceState } from "./spec.ts";
 
-export const fenceTable = (spec: Pick<FenceSpec, "owner">): string => nftOwnedName(`fence_${spec.owner}`);
+export const fenceTable = (spec: Pick<FenceSpec, "owner" | "isScratch">): string =>
+  nftOwnedName(`${spec.isScratch === true ? "scratch" : "fence"}_${spec.owner}`);
+
+/** The ports on the site's address that lead to the engine. */
+export const fencedPorts = ({ ports }: Pick<FenceSpec, "ports">): number[] => [
+  ports.readWrite,
+  ports.readOnly,
+  ports.replication,
+];
+
+/** Tickets and confirmations are sent here. */
+export const DATAGRAM_ADDRESS = "127.0.0.1";
+
+/** On the input hook, these come before and after the chains of any firewall. */
+const BEFORE_FIREWALLS = -1_000_000;
+const AFTER_FIREWALLS = 1_000_000;
 
 /** Only a bare SYN starts a connection, so one that conntrack has forgotten cannot be marked again. */
 const NEW_CONNECTION = "ct state new tcp flags & (fin|syn|rst|ack) == syn";
@@ -54,8 +70,8 @@ const block = (name: string, lines: readonly string[]): string =>
 export function fenceRules(spec: FenceSpec, state: FenceState): string {
   const table = fenceTable(spec);
   const { ports, users } = spec;
-  const control = `udp dport { ${nftPort(ports.ticket)}, ${nftPort(ports.confirm)} }`;
-  const doors = `{ ${[ports.readWrite, ports.readOnly, ports.replication].map(nftPort).join(", ")} }`;
+  const control = `ip daddr ${DATAGRAM_ADDRESS} udp dport { ${nftPort(ports.ticket)}, ${nftPort(ports.confirm)} }`;
+  const doors = `{ ${fencedPorts(spec).map(nftPort).join(", ")} }`;
   const enginePort = nftPort(ports.engine);
   const replication = nftPort(ports.replication);
   const each = (make: (of: AddressText) => readonly string[]): string[] =>
@@ -68,6 +84,8 @@ export function fenceRules(spec: FenceSpec, state: FenceState): string {
   const translate = each(({ family, site, engine }) => [
     `${family} daddr ${site} tcp dport ${doors} dnat ${family} to ${hostPort(engine, enginePort)}`,
   ]);
+  const rewrites = (make: (of: AddressText) => readonly string[]): string[] =>
+    spec.cannotRewriteHeaders === true ? [] : each(make);
   const replicationOut = (who: string) =>
     each(({ family, peers }) =>
       peers === ""
@@ -148,9 +166,24 @@ export function fenceRules(spec: FenceSpec, state: FenceState): string {
       `${CONNECTION_MARK} @readers update @seen { ${CONNECTION_MARK} timeout 1h } counter name "from_engine_passed" accept`,
       'counter name "withheld" drop',
     ]),
+    // The host's firewall gets the address and port that the client used, so that its rules apply as they are written.
+    block("untranslate", [
+      `type filter hook input priority ${BEFORE_FIREWALLS}; policy accept;`,
+      ...rewrites((of) =>
+        fencedPorts(spec).map((port) =>
+          steer(
+            of,
+            `ct original ${of.family} daddr ${of.site} ct original proto-dst ${port} ${of.family} daddr set ${of.site} tcp dport set ${port}`,
+          ),
+        ),
+      ),
+    ]),
     block("entering", [
-      "type filter hook input priority filter; policy accept;",
+      `type filter hook input priority ${AFTER_FIREWALLS}; policy accept;`,
       `${control} drop`,
+      ...rewrites(({ family, site, engine }) => [
+        `${family} daddr ${site} tcp dport ${doors} ct reply ${family} saddr ${engine} ${family} daddr set ${engine} tcp dport set ${enginePort}`,
+      ]),
       ...each((of) => [steer(of, "jump to_engine")]),
     ]),
     block("passing", [

@@ -17,6 +17,8 @@ export interface FencedAddresses {
 export interface FenceSpec {
   /** The workload's name, which is part of every object's name. */
   readonly owner: string;
+  /** The self-test's table has a name that no agent takes for the fence of a plan. */
+  readonly isScratch?: boolean;
   /**
    * The absolute path of the agent's directory. It is recorded in the table to distinguish two plans with the same
    * name.
@@ -36,6 +38,11 @@ export interface FenceSpec {
   };
   /** A primary also accepts clients on `readOnly`, as on `readWrite`, for readers that have no standby. */
   readonly readersAtPrimary?: boolean;
+  /**
+   * Some kernels forbid rewriting packet headers in a user namespace. The host's firewall then sees the engine's address
+   * and port in place of the site's.
+   */
+  readonly cannotRewriteHeaders?: boolean;
   /** User IDs. If they are equal, the kernel cannot tell the agent from the engine. */
   readonly users: { readonly agent: number; readonly engine: number };
   readonly timings: FenceTimings;

@@ -79,6 +79,10 @@ async function removeDevice(tools: NetworkTools): Promise<void> {
   await runCommand([tools.ip, "link", "del", INJECTION_DEVICE]); // The device need not exist.
 }
 
+const REVERSE_PATH_FILTER = "net/ipv4/conf/all/rp_filter";
+/** The machine-wide settings that the injector changes outside a pod. */
+export const INJECTION_SYSCTLS = [REVERSE_PATH_FILTER];
+
 /**
  * The virtual IP is on no interface, so reverse path filtering would drop the poke. The kernel uses the higher of the
  * `all` and device settings. In a pod, the virtual IP is the pod's own address, which is otherwise rejected as a source.
@@ -86,7 +90,7 @@ async function removeDevice(tools: NetworkTools): Promise<void> {
 async function allowForeignSource(isOwnAddress: boolean): Promise<void> {
   if (isOwnAddress) await setSysctl("net/ipv4/conf/all/accept_local", "1");
   await setSysctl(`net/ipv4/conf/${INJECTION_DEVICE}/rp_filter`, "0");
-  await setSysctl("net/ipv4/conf/all/rp_filter", "0");
+  await setSysctl(REVERSE_PATH_FILTER, "0");
 }
 
 /**

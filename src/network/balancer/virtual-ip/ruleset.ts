@@ -179,8 +179,14 @@ const elements = (items: readonly string[]): string =>
 const targetElement = ({ mark, address }: VipTable["targets"][number]): string =>
   `${nftMark(mark)} : ${nftAddress(address)}`;
 
-function portsOf({ port, otherPorts = [], readers }: VipTable): string {
-  const ports = [port, ...(readers === undefined ? [] : [readers.port]), ...otherPorts].map(nftPort);
+export const vipPorts = ({ port, otherPorts = [], readers }: VipTable): number[] => [
+  port,
+  ...(readers === undefined ? [] : [readers.port]),
+  ...otherPorts,
+];
+
+function portsOf(paths: VipTable): string {
+  const ports = vipPorts(paths).map(nftPort);
   return ports.length === 1 ? ports.join() : `{ ${ports.join(", ")} }`;
 }
 

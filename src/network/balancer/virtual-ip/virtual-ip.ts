@@ -4,9 +4,14 @@
 //    nft monitor ─► part of our table was removed ─► compare, and restore the whole table
 //
 // Updates are applied one at a time, and only the newest pending one is kept. The table is removed on shutdown.
-import { enableIpForwarding } from "../../../platform/linux/ip-forwarding.ts";
+import { readSysctls, recordEarlierSysctls } from "../../../platform/linux/earlier-sysctls.ts";
+import {
+  removeFirewallCopies,
+  startFirewallCopies,
+} from "../../../platform/linux/host-firewall/firewall-copies.ts";
+import { watchNftables } from "../../../platform/linux/nftables-watch.ts";
+import { enableIpForwarding, forwardingSysctls } from "../../../platform/linux/ip-forwarding.ts";
 import { familyOf } from "../../../platform/protocols/ip-address.ts";
-import { whenAborted } from "../../../platform/runtime/aborted.ts";
 import type { RoutingPlan } from "../../../core/plan/plan.ts";
 import { listConntrackEntries, deleteConntrackEntries } from "../../../platform/linux/conntrack.ts";
 import type { NetworkTools } from "../../../platform/linux/network-tools.ts";
@@ -14,22 +19,27 @@ import {
   nftFamily,
   applyNftScript,
   listNftTable,
-  type NftMonitor,
   nftOwnedName,
-  startNftMonitor,
   startNftSession,
 } from "../../../platform/linux/nftables.ts";
 import { type Clock, systemClock } from "../../../platform/runtime/clock.ts";
+import { makeDirectory } from "../../../platform/runtime/files/files.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import type { DataPlane, DesiredPaths } from "../data-plane.ts";
 import { startForwardingCheck } from "./forwarding-check.ts";
-import { startPacketInjector, type PacketInjector } from "./packet-injector.ts";
-import { vipTableChanges, removeVipTableScript, VIP_MARK_MASK, vipTableScript } from "./ruleset.ts";
+import { INJECTION_SYSCTLS, startPacketInjector, type PacketInjector } from "./packet-injector.ts";
+import {
+  INJECTION_DEVICE,
+  vipPorts,
+  vipTableChanges,
+  removeVipTableScript,
+  VIP_MARK_MASK,
+  vipTableScript,
+} from "./ruleset.ts";
 import { lastMarkGeneration, newPortMarks, nextPortMarks, buildVipTable } from "./port-marks.ts";
 
 /** The monitor also reports our own changes, so the check waits until the connections have been reset. */
 const CHECK_AFTER_MS = 200;
-const MONITOR_RESTART_MS = 500;
 const RETRY_MS = 500;
 
 export interface VirtualIp extends DataPlane {
@@ -47,6 +57,8 @@ export interface VirtualIpOptions {
    * Service's NAT.
    */
   readonly sourceAddress?: string;
+  /** Records the sysctls to restore at uninstall. */
+  readonly stateFolder?: string | null;
   readonly tools: NetworkTools;
   readonly log: Log;
   readonly clock?: Clock;
@@ -60,6 +72,10 @@ export async function startVirtualIp(options: VirtualIpOptions): Promise<Virtual
   const family = nftFamily(virtualAddress);
   const stopped = new AbortController();
   await using stack = new AsyncDisposableStack();
+  if (options.stateFolder != null) {
+    const names = [...(await forwardingSysctls(tools, familyOf(virtualAddress))), ...INJECTION_SYSCTLS];
+    await recordEarlierSysctls(await makeDirectory(options.stateFolder), await readSysctls(names), log);
+  }
   await enableIpForwarding(tools, familyOf(virtualAddress));
   const poker = stack.use(
     await startPacketInjector(tools, familyOf(virtualAddress), clock, {
@@ -67,7 +83,11 @@ export async function startVirtualIp(options: VirtualIpOptions): Promise<Virtual
     }),
   );
   const session = stack.use(await startNftSession(tools));
-  stack.defer(() => applyNftScript(tools, removeVipTableScript({ table, virtualAddress })));
+  const owner = `gateway_${region}`;
+  stack.defer(async () => {
+    await applyNftScript(tools, removeVipTableScript({ table, virtualAddress }));
+    await removeFirewallCopies(tools, owner);
+  });
 
   const found = await listConntrackEntries(tools, { serverAddress: virtualAddress });
   let ways = newPortMarks(
@@ -80,6 +100,12 @@ export async function startVirtualIp(options: VirtualIpOptions): Promise<Virtual
   let broken: string | null = null;
   /** nft's listing of the table as we last wrote it, or null if it has yet to be read. */
   let printed: string | null = null;
+  const translated = {
+    addresses: [virtualAddress],
+    ports: vipPorts(inEffect),
+    exceptDevice: INJECTION_DEVICE,
+  };
+  const firewall = stack.use(await startFirewallCopies(tools, { owner, ...translated }, clock));
   await applyNftScript(tools, vipTableScript(inEffect));
 
   const carryOut = async (desired: DesiredPaths) => {
@@ -127,6 +153,7 @@ export async function startVirtualIp(options: VirtualIpOptions): Promise<Virtual
       printed = now;
       return;
     }
+    await firewall.update();
     await applyNftScript(tools, vipTableScript(inEffect), stopped.signal);
     printed = await listNftTable(tools, table, stopped.signal, { family });
     log.emit({
@@ -147,7 +174,24 @@ export async function startVirtualIp(options: VirtualIpOptions): Promise<Virtual
     stopped.signal,
   );
   queue.check();
-  stack.defer(startWatch(tools, table, queue.check, stopped.signal, clock, log));
+  let due: NodeJS.Timeout | undefined;
+  stack.defer(() => clearTimeout(due));
+  stack.use(
+    watchNftables({
+      tools,
+      clock,
+      log,
+      onChange(change) {
+        firewall.notice(change);
+        if (change === null) queue.check();
+        else if (change.table === table && change.isDeletion)
+          due ??= setTimeout(() => {
+            due = undefined;
+            queue.check();
+          }, CHECK_AFTER_MS);
+      },
+    }),
+  );
   stack.defer(async () => {
     stopped.abort();
     await queue.idle();
@@ -175,45 +219,9 @@ export async function startVirtualIp(options: VirtualIpOptions): Promise<Virtual
       plane: "kernel",
       state: broken ?? `table ${table}, ${inEffect.dead.length} retired connection marks`,
       serial,
-      problem: forwarding.problem(),
+      problem: forwarding.problem() ?? firewall.problem(),
     }),
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
-  };
-}
-
-/** Keeps `nft monitor` running, and returns a function that stops it. */
-function startWatch(
-  tools: NetworkTools,
-  table: string,
-  check: () => void,
-  signal: AbortSignal,
-  clock: Clock,
-  log: Log,
-): () => Promise<void> {
-  let monitor: NftMonitor | null = null;
-  let due: NodeJS.Timeout | null = null;
-  const soon = () => {
-    due ??= setTimeout(() => {
-      due = null;
-      check();
-    }, CHECK_AFTER_MS);
-  };
-  const loop = (async () => {
-    while (!signal.aborted) {
-      try {
-        monitor = await startNftMonitor(tools, table, soon);
-        check(); // Catch changes made while no monitor was running.
-        await Promise.race([monitor.ended, whenAborted(signal)]);
-      } catch (cause) {
-        log.warning(`nft monitor: ${(cause as Error).message}`);
-      }
-      await clock.sleep(MONITOR_RESTART_MS, signal);
-    }
-  })();
-  return async () => {
-    await loop;
-    if (due !== null) clearTimeout(due);
-    await monitor?.[Symbol.asyncDispose]();
   };
 }
 

@@ -1,0 +1,121 @@
+// Checks that the fence works on this host, that it is still as it was installed, and that the agent can still change it.
+// Missing or changed rules are installed again. If that fails, the engine is stopped and the agent exits, because safety
+// rests on them. Any other failure is reported as a problem of the site.
+import {
+  blockingProblem,
+  type SiteProblem,
+  unpromotableProblem,
+  warningProblem,
+} from "../../../core/failover/site-problem.ts";
+import { type Failure, OutlastError } from "../../../core/outcome.ts";
+import type { Clock } from "../../../platform/runtime/clock.ts";
+import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
+import type { Log } from "../../../platform/runtime/log.ts";
+import type { Fence } from "../../fence/contract.ts";
+import type { DataMember } from "../member/data-member.ts";
+import type { ProblemBoard } from "../readiness/problem-board.ts";
+
+export interface FenceMonitorOptions {
+  readonly fence: Pick<Fence, "check" | "audit" | "repair" | "selfTest" | "firewallProblem">;
+  readonly member: Pick<DataMember, "stop">;
+  readonly problems: Pick<ProblemBoard, "report">;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly signal: AbortSignal;
+  readonly onBeyondRepair: (error: OutlastError) => void;
+}
+
+export interface FenceMonitor {
+  /** Whether the latest self-test has passed. Until one has, this site must not become the primary. */
+  isProven(): boolean;
+  run(): Promise<unknown>;
+}
+
+const CHECK_MS = 300;
+/** About every 5 s. An audit starts two processes, which costs an idle agent as much as ten renewals. */
+const CHECKS_PER_AUDIT = 16;
+const DAMAGE_CODES = new Set(["FENCE_MISSING", "FENCE_CHANGED"]);
+const STOP_GRACE_MS = 500;
+const SELF_TEST_RETRY_MS = 5_000;
+/** Long enough for monitoring to see it. */
+const REPAIR_REPORTED_MS = 10 * 60_000;
+
+const problemOf = ({ code, what, next }: Failure, make = blockingProblem): SiteProblem =>
+  make(code, what, next);
+
+const unusable = (failure: Failure, remedy: string): SiteProblem =>
+  blockingProblem(
+    "FENCE_UNUSABLE",
+    `the agent cannot operate the fence: ${failure.what} (${failure.where})`,
+    remedy,
+  );
+
+export function startFenceMonitor(options: FenceMonitorOptions): FenceMonitor {
+  const { fence, member, problems, clock, log, signal } = options;
+  let isProven = false;
+  let selfTestDueMs = 0;
+  let repairedAtMs: number | null = null;
+
+  async function runSelfTests(): Promise<void> {
+    while (!signal.aborted) {
+      if (clock.nowMs() >= selfTestDueMs) {
+        selfTestDueMs = Number.POSITIVE_INFINITY;
+        const tested = await fence.selfTest(signal);
+        if (signal.aborted) return;
+        isProven = tested.kind === "done";
+        problems.report(
+          "fence self-test",
+          tested.kind === "done" ? [] : [problemOf(tested.failure, unpromotableProblem)],
+        );
+        if (!isProven) selfTestDueMs = clock.nowMs() + SELF_TEST_RETRY_MS;
+      }
+      await coalescedSleep(clock, CHECK_MS, signal);
+    }
+  }
+
+  /** Returns whether the fence is in place again. */
+  async function repair(damage: Failure): Promise<boolean> {
+    const repaired = await fence.repair(signal);
+    if (signal.aborted) return false;
+    if (repaired.kind !== "done") {
+      const what = `${damage.what}, and the fence cannot be installed again: ${repaired.failure.what}`;
+      log.error(`${damage.code}: ${what}; stopping the database`);
+      await member.stop(STOP_GRACE_MS);
+      options.onBeyondRepair(
+        new OutlastError({ ...damage, what, next: `${damage.next}; then start the agent again` }),
+      );
+      return false;
+    }
+    const cause = `${damage.what}; the agent installed the fence again at ${new Date(clock.wall()).toISOString()}, and clients may have had to reconnect`;
+    problems.report("fence repair", [warningProblem(damage.code, cause, damage.next)]);
+    repairedAtMs = clock.nowMs();
+    selfTestDueMs = 0; // the cause may be an upgrade of nftables, or a new firewall
+    return true;
+  }
+
+  async function runChecks(): Promise<void> {
+    for (let turn = 1; !signal.aborted; turn += 1) {
+      const audits = turn % CHECKS_PER_AUDIT === 0;
+      const checked = audits ? await fence.audit(signal) : await fence.check();
+      if (signal.aborted) return;
+      if (checked.kind === "failed" && DAMAGE_CODES.has(checked.failure.code)) {
+        if (!(await repair(checked.failure))) return;
+      } else if (checked.kind === "done") problems.report(audits ? "fence audit" : "fence check", []);
+      else if (audits)
+        problems.report("fence audit", [
+          unusable(checked.failure, "reinstall nftables and iproute2, so that root can run nft and ip"),
+        ]);
+      else problems.report("fence check", [unusable(checked.failure, checked.failure.next)]);
+
+      const bypassed = fence.firewallProblem();
+      problems.report("host firewall", bypassed === null ? [] : [problemOf(bypassed)]);
+      if (repairedAtMs !== null && clock.nowMs() - repairedAtMs > REPAIR_REPORTED_MS) {
+        problems.report("fence repair", []);
+        repairedAtMs = null;
+      }
+      await coalescedSleep(clock, CHECK_MS, signal);
+    }
+  }
+
+  return { isProven: () => isProven, run: () => Promise.all([runChecks(), runSelfTests()]) };
+}

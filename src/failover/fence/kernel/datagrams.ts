@@ -1,0 +1,36 @@
+// Sends tickets and confirmations as loopback datagrams, which no process receives. Output rules turn valid ones into
+// set elements and drop the rest, which the sender sees as EPERM.
+import { createSocket, type SocketOptions } from "node:dgram";
+import { DATAGRAM_ADDRESS } from "./rules.ts";
+
+export interface FenceDatagrams extends AsyncDisposable {
+  /** "passed" means only that no rule refused the datagram. If the rules are missing, everything passes. */
+  send(port: number, nonce: number, epoch: number): Promise<"passed" | "refused" | { readonly error: Error }>;
+}
+
+/** Encodes the nonce and the epoch's mark, both little-endian. The rules read them at fixed offsets. */
+function encodeFenceDatagram(nonce: number, epoch: number): Buffer {
+  const bytes = Buffer.alloc(8);
+  bytes.writeUInt32LE(nonce, 0);
+  bytes.writeUInt32LE(epoch, 4);
+  return bytes;
+}
+
+export function openFenceDatagrams(): FenceDatagrams {
+  // Skip the name lookup, because several datagrams a second go to one fixed address.
+  const lookup = (host: string, _: unknown, found: (error: null, address: string, family: 4) => void) =>
+    found(null, host, 4);
+  const socket = createSocket({ type: "udp4", lookup } as SocketOptions);
+  socket.unref();
+  socket.on("error", () => undefined); // each send's callback reports its error
+  return {
+    send: (port, nonce, epoch) =>
+      new Promise((resolve) => {
+        socket.send(encodeFenceDatagram(nonce, epoch), port, DATAGRAM_ADDRESS, (error) => {
+          if (error === null) return resolve("passed");
+          resolve((error as NodeJS.ErrnoException).code === "EPERM" ? "refused" : { error });
+        });
+      }),
+    [Symbol.asyncDispose]: () => new Promise((resolve) => socket.close(() => resolve())),
+  };
+}

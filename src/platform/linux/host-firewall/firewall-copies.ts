@@ -1,0 +1,164 @@
+// Keeps the copies of the host firewall's input rules (copy-rules.ts) equal to their originals.
+import { type Failure, OutlastError } from "../../../core/outcome.ts";
+import { startAlarm } from "../../runtime/alarm.ts";
+import type { Clock } from "../../runtime/clock.ts";
+import { runCommandOk } from "../../runtime/process.ts";
+import { serialQueue } from "../../runtime/serial-queue.ts";
+import type { NetworkTools } from "../network-tools.ts";
+import { applyNftScript } from "../nftables.ts";
+import type { NftChange } from "../nftables-watch.ts";
+import {
+  firewallCopyPrefix,
+  firewallCopyRules,
+  type NftTableName,
+  parseNftTables,
+  type TranslatedPorts,
+} from "./copy-rules.ts";
+
+type Tools = Pick<NetworkTools, "nft">;
+
+export interface FirewallCopies extends AsyncDisposable {
+  /** Schedules an update if the change may matter. */
+  notice(change: NftChange | null): void;
+  /** Updates the copies now. A failure becomes the `problem`. */
+  update(): Promise<void>;
+  /** FIREWALL_BYPASSED while the copies cannot be updated, and otherwise null. */
+  problem(): Failure | null;
+}
+
+const NFT_TIMEOUT_MS = 10_000;
+const LISTING_MAX_BYTES = 64 * 1024 * 1024;
+/** A firewall applies one change in several transactions. */
+const SETTLE_MS = 100;
+/** On a host whose large ruleset keeps changing, updates use at most this share of the time. */
+const BUSY_SHARE_MAX = 0.1;
+const RETRY_MS = 3_000;
+/** A change just before the monitor subscribes is never reported. */
+const REFRESH_MS = 60_000;
+
+async function nft(tools: Tools, words: readonly string[], input: string, signal?: AbortSignal) {
+  const limits = { timeoutMs: NFT_TIMEOUT_MS, outputMaxBytes: LISTING_MAX_BYTES };
+  return (await runCommandOk([tools.nft, ...words], { ...limits, input, ...(signal && { signal }) })).stdout;
+}
+
+const deleteTable = ({ family, name }: NftTableName): string =>
+  `table ${family} ${name}\ndelete table ${family} ${name}\n`;
+
+async function listTables(tools: Tools, owner: string, signal?: AbortSignal) {
+  const tables = parseNftTables(await nft(tools, ["list", "chains"], "", signal));
+  return {
+    firewalls: tables.filter(({ name, filtersInput }) => filtersInput && !name.startsWith("outlast_")),
+    copies: tables.filter(({ name }) => name.startsWith(firewallCopyPrefix(owner))),
+  };
+}
+
+async function planCopies(tools: Tools, translated: TranslatedPorts, signal?: AbortSignal) {
+  const { firewalls, copies } = await listTables(tools, translated.owner, signal);
+  const wanted: string[] = [];
+  for (const firewall of firewalls) {
+    const printed = await nft(tools, ["-s", "list", "table", firewall.family, firewall.name], "", signal);
+    const rules = firewallCopyRules(firewall, printed, translated);
+    if (rules !== null) wanted.push(rules);
+  }
+  return { existing: copies, wanted };
+}
+
+function firewallBypassed({ ports }: TranslatedPorts, cause: unknown): Failure {
+  if (!(cause instanceof OutlastError)) throw cause;
+  return {
+    code: "FIREWALL_BYPASSED",
+    definite: true,
+    what: `the host firewall's rules cannot be applied to ports ${ports.join(", ")}, which may be open to machines that it refuses: ${cause.failure.what}`,
+    where: "the input chains in 'nft list ruleset'",
+    next: "fix the error in the message, or remove the firewall's rule that accepts 'ct status dnat' on input; for firewalld, set FirewallBackend=nftables",
+    cause,
+  };
+}
+
+/** Changes nothing. Returns FIREWALL_BYPASSED if the kernel would refuse the copies, and otherwise null. */
+export async function checkFirewallCopies(
+  tools: Tools,
+  translated: TranslatedPorts,
+  signal: AbortSignal,
+): Promise<Failure | null> {
+  try {
+    const { existing, wanted } = await planCopies(tools, translated, signal);
+    const script = [...existing.map(deleteTable), ...wanted].join("");
+    if (wanted.length > 0) await nft(tools, ["--check", "-f", "-"], script, signal);
+    return null;
+  } catch (cause) {
+    signal.throwIfAborted();
+    return firewallBypassed(translated, cause);
+  }
+}
+
+/** Throws PROGRAM_FAILED. */
+export async function removeFirewallCopies(tools: Tools, owner: string, signal?: AbortSignal): Promise<void> {
+  const { copies } = await listTables(tools, owner, signal);
+  if (copies.length > 0) await applyNftScript(tools, copies.map(deleteTable).join(""), signal);
+}
+
+/** Resolves after the first update, so that the NAT rules can follow. Disposing leaves the copies installed. */
+export async function startFirewallCopies(
+  tools: Tools,
+  translated: TranslatedPorts,
+  clock: Clock,
+): Promise<FirewallCopies> {
+  const stop = new AbortController();
+  const queue = serialQueue();
+  const alarm = startAlarm(clock);
+  let applied: string | null = null;
+  let failure: Failure | null = null;
+  let failures = 0;
+  let dueAtMs = Number.POSITIVE_INFINITY;
+  let notBeforeMs = 0;
+
+  function schedule(inMs: number): void {
+    dueAtMs = Math.min(dueAtMs, Math.max(notBeforeMs, clock.nowMs() + inMs));
+    alarm.set(dueAtMs);
+  }
+
+  async function replaceCopies(): Promise<void> {
+    const { existing, wanted } = await planCopies(tools, translated, stop.signal);
+    const rules = wanted.join("");
+    if (existing.length === wanted.length && (rules === "" || rules === applied)) return;
+    await applyNftScript(tools, existing.map(deleteTable).join("") + rules, stop.signal);
+    applied = rules;
+  }
+
+  const update = () =>
+    queue(async () => {
+      const startedAtMs = clock.nowMs();
+      dueAtMs = Number.POSITIVE_INFINITY;
+      try {
+        await replaceCopies();
+        [failure, failures] = [null, 0];
+      } catch (cause) {
+        [failure, failures] = [firewallBypassed(translated, cause), failures + 1];
+      }
+      notBeforeMs = startedAtMs + Math.min((clock.nowMs() - startedAtMs) / BUSY_SHARE_MAX, RETRY_MS);
+      schedule(failures === 0 ? REFRESH_MS : failures === 1 ? SETTLE_MS : RETRY_MS);
+    });
+
+  await update();
+  const loop = (async () => {
+    for (;;) {
+      await alarm.wait(stop.signal);
+      if (stop.signal.aborted) return;
+      await update();
+    }
+  })();
+  return {
+    notice(change) {
+      const isCopy = change?.table.startsWith(firewallCopyPrefix(translated.owner)) === true;
+      if (change === null || isCopy || !change.table.startsWith("outlast_")) schedule(SETTLE_MS);
+    },
+    update,
+    // One failure is expected if a firewall deletes its table between our two listings.
+    problem: () => (failures > 1 ? failure : null),
+    async [Symbol.asyncDispose]() {
+      stop.abort();
+      await loop;
+    },
+  };
+}

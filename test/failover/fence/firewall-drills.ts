@@ -1,0 +1,126 @@
+// Drills of the fence beside a host firewall that admits the client to the read-write port, the peer to the replication
+// port, and nothing else. They need real root, and the last two need ufw and firewalld.
+import {
+  eventually,
+  type FenceDrill,
+  type FenceStage,
+  openFence,
+  request,
+  stopRenewing,
+  works,
+} from "./stage.ts";
+import { PEER, SITE, SPEC } from "./topology.ts";
+
+/** Shell commands. */
+interface HostFirewall {
+  readonly start: string;
+  readonly reload: string;
+  readonly closeClientPort: string;
+  readonly stop: string;
+}
+
+const { readWrite, readOnly, replication } = SPEC.ports;
+const CLIENT = { ip: "10.78.1.2", ip6: "fd78::2" };
+const ALLOWED = (["ip", "ip6"] as const).flatMap((family) => [
+  { family, from: CLIENT[family], to: SITE[family], port: readWrite },
+  { family, from: PEER[family], to: SITE[family], port: replication },
+]);
+const CLIENT_RULES = ALLOWED.filter(({ port }) => port === readWrite);
+type Rule = (typeof ALLOWED)[number];
+
+function nftables(firstRule: string): HostFirewall {
+  const load = (rules: readonly Rule[], first: string) => `nft -f - <<'END'
+${first}
+table inet host {
+  chain input {
+    type filter hook input priority filter; policy drop;
+    ${firstRule}
+    iifname "lo" accept
+    meta l4proto ipv6-icmp accept
+    ct state established,related accept
+    ${rules.map(({ family, from, to, port }) => `${family} saddr ${from} ${family} daddr ${to} tcp dport ${port} accept`).join("\n")}
+  }
+}
+END`;
+  const others = ALLOWED.filter((rule) => !CLIENT_RULES.includes(rule));
+  return {
+    start: load(ALLOWED, ""),
+    reload: load(ALLOWED, "flush ruleset"),
+    closeClientPort: load(others, "delete table inet host"),
+    stop: "nft delete table inet host",
+  };
+}
+
+const ufwRule = ({ from, to, port }: Rule) => `allow proto tcp from ${from} to ${to} port ${port}`;
+const UFW: HostFirewall = {
+  start: `${ALLOWED.map((rule) => `ufw ${ufwRule(rule)}`).join(" && ")} && ufw logging off && ufw --force enable`,
+  reload: "ufw reload",
+  closeClientPort: CLIENT_RULES.map((rule) => `ufw delete ${ufwRule(rule)}`).join(" && "),
+  stop: "ufw disable",
+};
+
+const richRules = (verb: string, rules: readonly Rule[]) =>
+  rules
+    .map(
+      ({ family, from, to, port }) =>
+        `--${verb}-rich-rule='rule family=${family === "ip" ? "ipv4" : "ipv6"} source address=${from} destination address=${to} port port=${port} protocol=tcp accept'`,
+    )
+    .join(" ");
+const FIREWALLD: HostFirewall = {
+  start: `mkdir -p /run/dbus && dbus-daemon --system --fork >/dev/null 2>&1 && firewall-offline-cmd ${richRules("add", ALLOWED)} &&
+    firewalld >/dev/null 2>&1 && timeout 50 sh -c 'until firewall-cmd --state; do sleep 0.2; done'`,
+  reload: "firewall-cmd --reload",
+  closeClientPort: `firewall-cmd ${richRules("remove", CLIENT_RULES)}`,
+  stop: 'kill "$(cat /run/firewalld.pid)"',
+};
+
+const EXPECTED = { client: true, replication: true, reader: false, peerAsClient: false };
+
+async function whoGetsThrough({ agent, client, peer, epoch }: FenceStage) {
+  await agent.ask({ act: "reads", number: epoch, ms: 60_000 });
+  const results = [];
+  for (const host of [SITE.ip, SITE.ip6])
+    results.push({
+      client: await works(client, "client", readWrite, host),
+      replication: await works(peer, "replication", replication, host),
+      reader: await works(client, "reader", readOnly, host),
+      peerAsClient: await works(peer, "peer", readWrite, host),
+    });
+  return results;
+}
+
+const besideFirewall =
+  (firewall: HostFirewall): FenceDrill =>
+  async (stage) => {
+    const { agent, client, epoch } = stage;
+    const run = (script: string) => stage.inSite("sh", "-c", script);
+    const seen: Record<string, unknown> = {};
+    const becomes = (step: string, expected: typeof EXPECTED) =>
+      eventually(async () => {
+        if ((await agent.ask({ act: "check" })).kind === "failed") await agent.ask({ act: "repair" });
+        seen[step] = await whoGetsThrough(stage);
+        return JSON.stringify(seen[step]) === JSON.stringify([expected, expected]);
+      });
+    await openFence(stage);
+    await run(firewall.start);
+    const started = await becomes("started", EXPECTED);
+    const { kind: selfTest } = await agent.ask({ act: "self-test" });
+    await run(firewall.reload);
+    const reloaded = await becomes("reloaded", EXPECTED);
+    await stopRenewing(stage);
+    await openFence(stage, epoch + 1);
+    const { error: fenced } = await client.ask(request("client"));
+    await run(firewall.closeClientPort);
+    const closed = await becomes("closed", { ...EXPECTED, client: false });
+    await run(firewall.stop);
+    const stopped = await becomes("stopped", { ...EXPECTED, reader: true, peerAsClient: true });
+    const held = started && selfTest === "done" && reloaded && fenced === "ECONNRESET" && closed && stopped;
+    return { held, selfTest, fenced, ...seen };
+  };
+
+export const FIREWALL_DRILLS: Readonly<Record<string, FenceDrill>> = {
+  "nftables with a drop policy": besideFirewall(nftables("")),
+  "nftables that accepts translated connections": besideFirewall(nftables("ct status dnat accept")),
+  ufw: besideFirewall(UFW),
+  firewalld: besideFirewall(FIREWALLD),
+};
