@@ -1,5 +1,13 @@
 // Lists the ports that must be open on this machine, to whom and why, from the plan and the engine's ports. Pure.
-import { dataSites, hasWorkload, type Plan, PORTS, type RoutingPlan, siteOf } from "../../core/plan/plan.ts";
+import {
+  dataSites,
+  hasUserDatabases,
+  hasWorkload,
+  type Plan,
+  PORTS,
+  type RoutingPlan,
+  siteOf,
+} from "../../core/plan/plan.ts";
 import { addressedSites } from "../../core/plan/site-address.ts";
 import { TUNNEL_STATUS_PORT, tunnelInterfaceName } from "../../network/east-west/member.ts";
 import {
@@ -18,30 +26,37 @@ export interface FirewallRule {
   readonly why: string;
 }
 
+const FORWARDED = "forwarded (with ufw, use 'ufw route allow')";
 const OPERATORS = "machines where operators run outlast";
 
 const DNS_RULES: readonly FirewallRule[] = [
   { port: `${PORTS.dns}/udp`, from: "the clients' DNS resolvers", why: "DNS server" },
   { port: `${PORTS.dns}/tcp`, from: "the clients' DNS resolvers", why: "DNS server, large responses" },
+  { port: `${PORTS.dns}/udp`, from: OPERATORS, why: "status checks the DNS server" },
 ];
 
-function balancerOnlyRules({ sites, regions }: RoutingPlan, place: InstallTarget): readonly FirewallRule[] {
+/** DNS servers exchange drains with each other and with gateways. Gateways do not contact each other. */
+function balancerRules({ sites, regions }: RoutingPlan, place: InstallTarget): readonly FirewallRule[] {
   const port = `${PORTS.balancer}/tcp`;
-  const operators: FirewallRule = { port, from: OPERATORS, why: "status and route commands" };
-  if (place.kind === "region") return [operators];
-  const observers = [
-    ...sites.filter(({ name }) => name !== place.name),
-    ...regions.map(({ name, gateway }) => ({ name: `gateway of ${name}`, address: gateway })),
+  const isGateway = place.kind === "region";
+  const others = [
+    ...sites.filter(({ name }) => isGateway || name !== place.name),
+    ...(isGateway ? [] : regions).map(({ name, gateway }) => ({
+      name: `gateway of ${name}`,
+      address: gateway,
+    })),
   ].flatMap(({ name, address }) => (address === null ? [] : [{ name, address }]));
   return [
-    ...DNS_RULES,
-    ...(observers.length === 0 ? [] : [{ port, from: formatAddresses(observers), why: "health reports" }]),
-    operators,
+    ...(isGateway ? [] : DNS_RULES),
+    ...(others.length === 0
+      ? []
+      : [{ port, from: formatAddresses(others), why: "health reports and drains" }]),
+    { port, from: OPERATORS, why: "status and route commands" },
   ];
 }
 
 export function requiredFirewallRules(plan: RoutingPlan, place: InstallTarget): readonly FirewallRule[] {
-  if (!hasWorkload(plan)) return balancerOnlyRules(plan, place);
+  if (!hasWorkload(plan)) return balancerRules(plan, place);
   return hasEastWest(plan) ? tunnelRules(plan, place) : workloadRules(plan, place);
 }
 
@@ -78,13 +93,13 @@ function workloadRules(plan: Plan, place: InstallTarget): readonly FirewallRule[
     const { prefixes = [] } = plan.regions.find(({ name }) => name === place.name) ?? {};
     const clients = prefixes.length === 0 ? `clients of ${place.name}` : prefixes.join(", ");
     return [
-      { port, from: clients, why: `clients, at the virtual IP ${plan.balancer.virtualAddress}` },
-      ...extraPortRules(plan, clients, "at the virtual IP"),
       {
-        port: `${PORTS.balancer}/tcp`,
-        from: formatAddresses(addressedSites(plan.sites)),
-        why: "notifications that a site can serve again",
+        port,
+        from: clients,
+        why: `clients, at the virtual IP ${plan.balancer.virtualAddress}; ${FORWARDED}`,
       },
+      ...extraPortRules(plan, clients, `at the virtual IP; ${FORWARDED}`),
+      ...balancerRules(plan, place),
     ];
   }
   const own = siteOf(plan, place.name);
@@ -102,8 +117,10 @@ function workloadRules(plan: Plan, place: InstallTarget): readonly FirewallRule[
   const everywhere: FirewallRule[] = [
     { port: `${PORTS.agent}/tcp`, from: others(plan.sites), why: "agent-to-agent traffic" },
     { port: `${PORTS.agent}/tcp`, from: OPERATORS, why: "status and operator commands" },
-    ...DNS_RULES,
-    { port: `${PORTS.balancer}/tcp`, from: fromGateways, why: "health reports from gateways" },
+    ...(hasUserDatabases(plan) && gateways.length > 0
+      ? [{ port: `${PORTS.agent}/tcp`, from: fromGateways, why: "health checks" }]
+      : []),
+    ...balancerRules(plan, place),
   ];
   const { ports } = strategyOf(plan);
   const store: FirewallRule[] = ports.store.map((each) => ({

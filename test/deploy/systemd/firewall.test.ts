@@ -42,11 +42,22 @@ test("a user database is reached directly, and its port is listed once", () => {
   assert.deepEqual([only?.why, more], ["postgresql clients, at the primary", []]);
 });
 
-test("a gateway admits its clients, and notifications from returning sites", () => {
+test("a gateway admits its clients, the sites and operators", () => {
   const ports = requiredFirewallRules(planOf("etcd"), { kind: "region", name: "eu-west" });
   assert.deepEqual(
     ports.map(({ port }) => port),
-    ["8080/tcp", "7500/tcp"],
+    ["8080/tcp", "7500/tcp", "7500/tcp"],
+  );
+});
+
+test("a gateway may check a user database's agent, and all balancers may reach a DNS server", () => {
+  const plan = planOf("postgresql-yours");
+  const regions = plan.regions.map((region, at) => ({ ...region, gateway: `10.0.1.${at + 1}` }));
+  const rules = requiredFirewallRules({ ...plan, regions }, { kind: "site", name: "paris" });
+  const admits = (port: string, address: string) =>
+    rules.some((rule) => rule.port === port && rule.from.includes(`${address} (`));
+  assert.ok(
+    admits("7400/tcp", "10.0.1.1") && admits("7500/tcp", "10.0.1.1") && admits("7500/tcp", "10.0.0.2"),
   );
 });
 
