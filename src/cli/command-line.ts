@@ -3,6 +3,7 @@ import { CommanderError } from "commander";
 import { OutlastError } from "../core/outcome.ts";
 import { isClusterCommand } from "../deploy/kubernetes/teams/plugin/plugin-arguments.ts";
 import { journalLevelPrefix } from "../platform/runtime/service-manager.ts";
+import { completeSearchPath } from "../platform/runtime/standard-environment.ts";
 import { standardVerb } from "./aliases.ts";
 import { buildProgram } from "./program.ts";
 import { requireLinux } from "./require-linux.ts";
@@ -74,6 +75,7 @@ async function main(given: readonly string[], platform: NodeJS.Platform): Promis
 /** Runs one command and returns its exit code. Never rejects. */
 export async function runCommandLine(argv: readonly string[], platform = process.platform): Promise<number> {
   try {
+    if (platform === "linux") completeSearchPath();
     return await main(argv, platform);
   } catch (error) {
     return reportError(error, argv);

@@ -17,6 +17,7 @@ import { CERTIFICATE_ERRORS } from "./certificates.ts";
 import { TUNNEL_ERRORS } from "./tunnel.ts";
 import { KUBERNETES_REQUEST_ERRORS } from "./kubernetes-requests.ts";
 import { HOST_ERRORS } from "./host.ts";
+import { REQUIREMENT_ERRORS } from "./requirements.ts";
 import { VERIFY_DRILLS_ERRORS } from "./verify-drills.ts";
 import { VERIFY_LEDGER_ERRORS } from "./verify-ledger.ts";
 import { VERIFY_MEASURE_ERRORS } from "./verify-measure.ts";
@@ -43,6 +44,7 @@ export const ERROR_AREAS = [
   CERTIFICATE_ERRORS,
   TUNNEL_ERRORS,
   HOST_ERRORS,
+  REQUIREMENT_ERRORS,
   KUBERNETES_REQUEST_ERRORS,
   VERIFY_DRILLS_ERRORS,
   VERIFY_LEDGER_ERRORS,

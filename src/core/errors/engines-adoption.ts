@@ -62,8 +62,9 @@ export const ENGINES_ADOPTION_ERRORS = {
   FOLDER_CLOSED: {
     exitCodes: [4],
     meaning:
-      "The user that PostgreSQL runs as has no permission to enter the agent's data directory or one of its parents.",
-    remedy: "Choose another directory with --agent-data, for example under /var/lib.",
+      "The user that PostgreSQL or the agent runs as has no permission to enter the agent's data directory or one of its parents.",
+    remedy:
+      "Allow the user to enter it, or choose another directory, for example under /var/lib: with --agent-data for adopt, and with --data for install.",
   },
   FOLDER_OF_ROOT: {
     exitCodes: [4],

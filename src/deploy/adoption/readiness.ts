@@ -12,9 +12,10 @@ import { etcdEngine } from "../../engines/etcd/engine.ts";
 import { nearestExistingDirectory } from "../../engines/postgresql/adoption/adopt.ts";
 import { serverDirectories } from "../../engines/postgresql/checks/checks.ts";
 import { refuseOtherFence } from "../../failover/fence/kernel/claim.ts";
-import type { NetworkTools } from "../../platform/linux/network-tools.ts";
+import { findToolFailures, throwToolFailures } from "../../platform/linux/tool-versions.ts";
+import { serviceTools } from "../systemd/systemctl.ts";
 import { asUnprivilegedUser } from "../../platform/linux/unprivileged-user.ts";
-import { provideSystemTools } from "../../platform/provisioning/system-tools.ts";
+import { provideNetworkTools } from "../../platform/provisioning/network-tools.ts";
 import { acceptsConnections } from "../../platform/protocols/tcp/accepts-connections.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { printProgress } from "../../platform/runtime/print.ts";
@@ -74,14 +75,14 @@ export async function adoptionProblems(adopted: AdoptionSite, signal: AbortSigna
   adoptionResultOrThrow(
     await etcdEngine({ ...etcdProvisioningOptions(), progress: printProgress }).provision(null, signal),
   );
-  const tools = adoptionResultOrThrow(
-    await provideSystemTools(["ip", "nft", "conntrack"], defaultCacheDirectory(), signal, printProgress),
-  );
-  await refuseOtherFence(
-    tools.paths as unknown as NetworkTools,
-    { owner: plan.name, dataDirectory: agentData },
+  const tools = await provideNetworkTools({
+    cacheFolder: defaultCacheDirectory(),
     signal,
-  );
+    progress: printProgress,
+  });
+  // 'outlast install' follows, and must not find a reason to refuse once the server has stopped.
+  throwToolFailures(await findToolFailures(await serviceTools(), { signal }));
+  await refuseOtherFence(tools, { owner: plan.name, dataDirectory: agentData }, signal);
   const programs = Object.values(installed.programs).map((path) => ({
     path,
     trialRun: asUnprivilegedUser([path, "--version"], dataDirectory),

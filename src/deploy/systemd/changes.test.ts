@@ -4,6 +4,7 @@ import { OutlastError } from "../../core/outcome.ts";
 import { type MachineState, planInstall, nextInstallRecord } from "./changes.ts";
 import { installedBalancerDirectory, installedDataDirectory, INSTALL_PATHS } from "./layout.ts";
 import { type InstallRecord, parseInstallRecord, formatInstallRecord } from "./install-record.ts";
+import { NEEDRESTART_EXCLUSION } from "./needrestart.ts";
 import { planUninstall } from "./removals.ts";
 import { type DesiredInstall, desiredInstall } from "./desired-state.ts";
 
@@ -52,6 +53,21 @@ test("an empty machine gets a full installation, and a second run changes nothin
   assert.equal(changes.length, count);
   assert.deepEqual(changes[0], { do: "account", name: "outlast" });
   assert.deepEqual(planInstall(wanted, after(wanted, EMPTY)), []);
+});
+
+test("needrestart's exclusion is added and removed, and its own directories are left alone", () => {
+  const theirs = { mode: 0o700, owner: "root", isEmpty: false };
+  const found = { ...EMPTY, folders: { "/etc/needrestart": theirs, "/etc/needrestart/conf.d": theirs } };
+  const paths = (steps: readonly object[]) => JSON.stringify(steps).match(/\/etc\/needrestart[^"]*/g);
+  const file = "/etc/needrestart/conf.d/outlast.conf";
+  assert.deepEqual(paths(planInstall(wantedWith(), found)), [file]);
+  const removed = (before: MachineState) => {
+    const installed = after(wantedWith(), before);
+    const state = { ...installed, folders: installed.record.folders, withData: false, hasData: false };
+    return paths(planUninstall(installed.record, state).removals);
+  };
+  assert.deepEqual(removed(found), [file]);
+  assert.deepEqual(removed(EMPTY), [file, "/etc/needrestart/conf.d", "/etc/needrestart"]);
 });
 
 test("no service is started if systemd is not running", () => {
@@ -155,7 +171,7 @@ test("uninstall keeps an existing plan, an existing user and modified files", ()
   const edited = { ...found, files: { ...found.files, [unit]: "edited" } };
   const { removals, stays } = planUninstall(found.record, remains(edited, true));
   const paths = removals.flatMap((removal) => (removal.do === "file" ? [removal.path] : []));
-  assert.deepEqual(paths, [`${INSTALL_PATHS.units}/outlast-balancer.service`]);
+  assert.deepEqual(paths, [`${INSTALL_PATHS.units}/outlast-balancer.service`, NEEDRESTART_EXCLUSION.path]);
   assert.ok(!removals.some((removal) => removal.do === "account"));
   assert.match(stays[0] ?? "", /outlast-agent.service is kept/);
 });

@@ -145,6 +145,7 @@ function directoryChange(
 ): InstallChange[] {
   const found = folders[folder.path];
   if (found === undefined) return [{ do: "folder", folder, isNew: true }];
+  if (folder.isShared === true) return [];
   const owner = folder.owner ?? "root";
   const isOurs =
     (record?.folders.includes(folder.path) === true && found.owner === record.runsAs) ||

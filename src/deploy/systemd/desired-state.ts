@@ -4,6 +4,7 @@ import type { EngineKind } from "../../core/plan/plan.ts";
 import { defaultTunnelDirectory } from "../../network/east-west/plan/local-member.ts";
 import { installedBackupDirectory, INSTALL_PATHS, type InstallTarget } from "./layout.ts";
 import type { InstallRecord } from "./install-record.ts";
+import { NEEDRESTART_DIRECTORIES, NEEDRESTART_EXCLUSION } from "./needrestart.ts";
 import { type ServiceCommand, type SystemdUnit, buildSystemdUnits } from "./units.ts";
 
 export interface DesiredDirectory {
@@ -11,6 +12,8 @@ export interface DesiredDirectory {
   readonly mode: number;
   /** Null means root. */
   readonly owner: string | null;
+  /** The directory belongs to another program. It is created if it is missing, and otherwise left as it is. */
+  readonly isShared?: true;
 }
 
 export interface DesiredFile {
@@ -92,10 +95,18 @@ export function desiredInstall(of: DesiredInstallOptions): DesiredInstall {
       ...(hasAgent && of.hasBackups
         ? [...inState(spool), { path: spool, mode: OWNER_ONLY_MODE, owner }]
         : []),
+      // Also without needrestart, which may be installed later.
+      ...NEEDRESTART_DIRECTORIES.map((path) => ({
+        path,
+        mode: WORLD_READABLE_MODE,
+        owner: null,
+        isShared: true as const,
+      })),
     ],
     files: [
       { path: INSTALL_PATHS.plan, text: of.planText },
       ...units.map(({ name, text }) => ({ path: `${INSTALL_PATHS.units}/${name}`, text })),
+      NEEDRESTART_EXCLUSION,
     ],
     units,
   };

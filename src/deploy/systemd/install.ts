@@ -11,7 +11,7 @@ import { readUserText } from "../../platform/runtime/files/files.ts";
 import { executableDirectories, interruptSignal } from "../../platform/runtime/process.ts";
 import { checkExistingData } from "../../strategies/wiring/check-existing-data.ts";
 import { ensureServicesRun } from "./await-services.ts";
-import { checkEngineAvailable } from "./engine-availability.ts";
+import { checkSiteSoftware } from "./site-software.ts";
 import { type InstallChange, nextInstallRecord, planInstall } from "./changes.ts";
 import { describeInstallChange } from "./describe-changes.ts";
 import { desiredInstall, type DesiredInstall } from "./desired-state.ts";
@@ -35,7 +35,12 @@ import {
   accountNameForUid,
   loadInstallRecord,
 } from "./machine.ts";
-import { checkInstallPrerequisites, installTargetAddress, missingAddressMessage } from "./prerequisites.ts";
+import {
+  checkDataDirectoryAccess,
+  checkInstallPrerequisites,
+  installTargetAddress,
+  missingAddressMessage,
+} from "./prerequisites.ts";
 import { daemonReload, enableService } from "./systemctl.ts";
 import { nodeDirectoryForService, type ServiceCommand, servicePath } from "./units.ts";
 import { strategyOf } from "../../strategies/table.ts";
@@ -77,6 +82,7 @@ export async function installOnThisMachine(
   print: (line: string) => void,
 ): Promise<void> {
   installTargetAddress(plan, place);
+  const signal = interruptSignal();
   const program = { path: LAUNCHER_FILE, nodeFolder: nodeDirectoryForService(process.execPath) };
   const full = hasWorkload(plan) ? plan : null;
   if (full === null && options.data !== undefined)
@@ -93,7 +99,7 @@ export async function installOnThisMachine(
       "--user",
       "omit --user; the services of this site run as root",
     );
-  if (options.dryRun !== true) await checkInstallPrerequisites(plan, place, program, mountsDisk);
+  if (options.dryRun !== true) await checkInstallPrerequisites(plan, place, program, mountsDisk, signal);
   const dataFolder = options.data === undefined ? installedDataDirectory(plan.name) : resolve(options.data);
   if (hasData) await checkExistingData(full, dataFolder);
   const wanted = desiredInstall({
@@ -114,10 +120,17 @@ export async function installOnThisMachine(
   });
   const found = await inspectMachine(wanted);
   const changes = planInstall(wanted, found);
-  const signal = interruptSignal();
-  if (hasData && options.dryRun !== true) {
-    const agent = { dataFolder, cacheFolder: INSTALL_PATHS.cache, path: await agentPath(program) };
-    await checkEngineAvailable(full, { ...agent, progress: print }, signal);
+  if (full !== null && place.kind === "site" && options.dryRun !== true) {
+    await checkDataDirectoryAccess(wanted);
+    const hasStore = full.strategy.kind !== "distributed";
+    const software = {
+      workload: hasData ? full.workload : null,
+      hasStore,
+      hasFence: hasStore && hasData,
+      hasRestic: hasData && full.backup !== undefined && full.backup.place.kind !== "pgbackrest",
+    };
+    const services = { dataFolder, cacheFolder: INSTALL_PATHS.cache, path: await agentPath(program) };
+    await checkSiteSoftware(software, { ...services, progress: print }, signal);
   }
   const is = `${place.kind === "region" ? "the gateway of" : place.kind} ${place.name} of ${plan.name}`;
   if (changes.length === 0) print(`This machine is ${is}; nothing needs to change.`);

@@ -182,6 +182,33 @@ export const removeAccount = async (account: string): Promise<void> => {
   if ((await accountIds(account)) !== null) await runCommandOk(["userdel", account]);
 };
 
+/** The user that stands in for an account that does not exist yet, and so has no permissions of its own. */
+const NOBODY = "65534";
+
+/**
+ * Returns the closest existing parent of `path` if the account cannot enter it, and otherwise null. The directories in `managed`
+ * do not count, because install sets their permissions.
+ */
+export async function closedParentDirectory(
+  path: string,
+  account: string,
+  managed: readonly string[],
+): Promise<string | null> {
+  let parent = dirname(path);
+  while (managed.includes(parent) || (await stat(parent).catch(nullIfMissing)) === null)
+    parent = dirname(parent);
+  const ids = await accountIds(account);
+  const become =
+    ids === null
+      ? [`--reuid=${NOBODY}`, `--regid=${NOBODY}`, "--clear-groups"]
+      : [`--reuid=${ids.user}`, `--regid=${ids.group}`, "--init-groups"];
+  const { stdout } = await runCommandOk(
+    ["setpriv", ...become, "--", "sh", "-c", 'test -x "$1" || echo closed', "sh", parent],
+    { cwd: "/" },
+  );
+  return stdout === "" ? null : parent;
+}
+
 /** Returns a component of the program's path that denies access to other users, or null if they can run it. */
 export async function firstInaccessibleComponent(program: string): Promise<string | null> {
   const real = await realpath(program);

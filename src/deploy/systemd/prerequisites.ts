@@ -4,14 +4,18 @@ import { hasWorkload, type RoutingPlan } from "../../core/plan/plan.ts";
 import { requireAddress, siteAddress } from "../../core/plan/site-address.ts";
 import { hasEastWest, planMember, requireEndpoints } from "../../network/east-west/plan/plan-members.ts";
 import { localAddresses } from "../../platform/runtime/local-addresses.ts";
-import { findExecutable } from "../../platform/runtime/process.ts";
+import {
+  findToolFailures,
+  type HostToolName,
+  throwToolFailures,
+} from "../../platform/linux/tool-versions.ts";
+import type { DesiredInstall } from "./desired-state.ts";
+import { serviceTools } from "./systemctl.ts";
 import { type InstallTarget, tunnelMemberName } from "./layout.ts";
-import { checkTunnelSecret, otherEndpointMessage, tunnelPackages } from "./tunnel.ts";
-import { firstInaccessibleComponent } from "./machine.ts";
+import { checkTunnelSecret, checkWireGuard, otherEndpointMessage } from "./tunnel.ts";
+import { closedParentDirectory, firstInaccessibleComponent } from "./machine.ts";
 import type { ServiceCommand } from "./units.ts";
 import { strategyOf } from "../../strategies/table.ts";
-
-const GATEWAY_TOOLS = { ip: "iproute2", nft: "nftables", conntrack: "conntrack" } as const;
 
 /** Throws ADDRESS_MISSING (exit 2) if the plan leaves its addresses or endpoints to the lab. */
 export function installTargetAddress(plan: RoutingPlan, place: InstallTarget): string {
@@ -47,6 +51,7 @@ export async function checkInstallPrerequisites(
   place: InstallTarget,
   program: ServiceCommand,
   mountsDisk: boolean,
+  signal: AbortSignal,
 ): Promise<void> {
   if (process.getuid?.() !== 0)
     throw definiteError(
@@ -77,24 +82,38 @@ export async function checkInstallPrerequisites(
         "install Outlast in a world-readable location: use the .deb package, or npm install --global --prefix /usr/local",
       );
   }
+  const tools: HostToolName[] = [...(await serviceTools()), "glibc"];
+  if (hasEastWest(plan)) tools.push("ip", "nft", "wg");
+  // A site's agent can download its own network tools (site-software.ts).
+  if (hasWorkload(plan) && place.kind === "region") tools.push("ip", "nft", "conntrack", "kernel");
+  throwToolFailures(await findToolFailures([...new Set(tools)], { signal }));
   if (!hasWorkload(plan)) return;
   const noDisk = mountsDisk ? await strategyOf(plan).host.obstacle() : null;
   if (noDisk !== null) throw new OutlastError(noDisk.failure, 3);
   if (hasEastWest(plan)) {
     await checkTunnelSecret(plan.eastWest.secretFile);
-    await requireTools("the tunnel", await tunnelPackages());
+    await checkWireGuard();
   }
-  if (place.kind === "region") await requireTools("a gateway", GATEWAY_TOOLS); // An agent downloads its own.
 }
 
-async function requireTools(who: string, packages: Readonly<Record<string, string>>): Promise<void> {
-  for (const [name, source] of Object.entries(packages))
-    if ((await findExecutable(name)) === null)
-      throw definiteError(
-        "TOOLS_MISSING",
-        3,
-        `${who} needs ${name}, which is not installed`,
-        "PATH",
-        `run 'apt-get install ${source}', or your distribution's equivalent`,
-      );
+/** Throws FOLDER_CLOSED (exit 4), typically for a parent directory that was created with umask 077. */
+export async function checkDataDirectoryAccess({
+  dataFolder,
+  account,
+  folders,
+}: DesiredInstall): Promise<void> {
+  if (dataFolder === null || account === null) return;
+  const closed = await closedParentDirectory(
+    dataFolder,
+    account,
+    folders.map(({ path }) => path),
+  );
+  if (closed !== null)
+    throw definiteError(
+      "FOLDER_CLOSED",
+      4,
+      `the user ${account} has no permission to enter this directory or one above it, and so cannot reach ${dataFolder}`,
+      closed,
+      `allow that with 'chmod o+x' ('namei -l ${closed}' shows the permissions), or choose another directory with --data`,
+    );
 }

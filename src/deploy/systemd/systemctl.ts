@@ -1,13 +1,15 @@
 // Queries and controls services through systemctl. If systemd is not running, systemctl is not called.
+import type { HostToolName } from "../../platform/linux/tool-versions.ts";
 import { fileSize } from "../../platform/runtime/files/files.ts";
 import { runCommand, runCommandOk } from "../../platform/runtime/process.ts";
 import type { ServiceStates } from "./changes.ts";
 import type { ServiceStatus } from "./service-start.ts";
+import { AGENT_STOP_TIMEOUT_S } from "./units.ts";
 
 /** The same test as sd_booted(3). */
 const BOOTED = "/run/systemd/system";
-/** Allows an agent to shut its database down cleanly. */
-const STOP_TIMEOUT_MS = 180_000;
+/** Longer than systemd waits for an agent. */
+const STOP_TIMEOUT_MS = (AGENT_STOP_TIMEOUT_S + 60) * 1_000;
 
 const querySystemctl = async (...words: string[]): Promise<string> =>
   (await runCommand(["systemctl", ...words])).stdout.trim();
@@ -24,6 +26,10 @@ export async function readServiceStates(names: readonly string[]): Promise<Servi
   }
   return found;
 }
+
+/** The tools that every installation needs. */
+export const serviceTools = async (): Promise<HostToolName[]> =>
+  (await fileSize(BOOTED)) === null ? ["setpriv"] : ["systemd", "setpriv"];
 
 export const daemonReload = async (): Promise<void> => {
   await runCommandOk(["systemctl", "daemon-reload"]);

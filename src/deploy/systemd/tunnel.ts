@@ -29,13 +29,17 @@ async function hasKernelWireGuard(): Promise<boolean> {
   return (await runCommand(["modprobe", "--dry-run", "wireguard"])).code === 0;
 }
 
-/** Program → package. The tunnel runs as root, so it must not use downloads from the service user's cache. */
-export const tunnelPackages = async (): Promise<Record<string, string>> => ({
-  ip: "iproute2",
-  nft: "nftables",
-  wg: "wireguard-tools",
-  ...((await hasKernelWireGuard()) ? {} : { "wireguard-go": "wireguard-go" }),
-});
+/** The tunnel runs as root, so it must not use downloads from the service user's cache. Throws TOOLS_MISSING (exit 3). */
+export async function checkWireGuard(): Promise<void> {
+  if ((await hasKernelWireGuard()) || (await findExecutable("wireguard-go")) !== null) return;
+  throw definiteError(
+    "TOOLS_MISSING",
+    3,
+    "the tunnel needs WireGuard, but the kernel has no such module and wireguard-go is not installed",
+    "PATH",
+    "use a kernel with CONFIG_WIREGUARD, or install wireguard-go (Debian: 'apt-get install wireguard-go')",
+  );
+}
 
 /** The service has no capability to read another user's file. Throws TUNNEL_SECRET_INVALID (exit 3). */
 export async function checkTunnelSecret(path: string): Promise<void> {

@@ -109,7 +109,8 @@ interface Service {
 }
 
 const TUNNEL_DEPENDENCY = [
-  "# Not Requires=, because the tunnel's links stay up while its service restarts.",
+  "# Not Requires=, because the tunnel's links stay up while its service restarts. At shutdown, After= keeps the tunnel running",
+  "# until this service has stopped.",
   `Wants=${TUNNEL_SERVICE}`,
   `After=${TUNNEL_SERVICE}`,
 ];
@@ -125,7 +126,7 @@ function unitText({ program, dataFolder, hasTunnel }: SystemdUnitOptions, servic
     "[Unit]",
     `Description=${service.description.replaceAll("%", "%%")}`,
     "Wants=network-online.target",
-    `After=network-online.target ${FIREWALLS.map((name) => `${name}.service`).join(" ")}`,
+    `After=network.target network-online.target ${FIREWALLS.map((name) => `${name}.service`).join(" ")}`,
     ...(hasTunnel === true ? TUNNEL_DEPENDENCY : []),
     "# Restart without limit: this machine's address or the other sites may become available later.",
     "StartLimitIntervalSec=0",
@@ -161,13 +162,17 @@ function unitText({ program, dataFolder, hasTunnel }: SystemdUnitOptions, servic
   return `${lines.join("\n")}\n`;
 }
 
+export const AGENT_STOP_TIMEOUT_S = 180;
+
 const AGENT_DIRECTIVES = [
-  "# Only the agent is signalled. On 'stop' it shuts the database down cleanly. 'reload' restarts only the agent, with the binary",
-  "# and the plan that are now installed, and the new agent reattaches to the running database.",
+  "# Only the agent is signalled. On 'stop' and 'restart' it moves the primary to another site, and shuts the database down cleanly.",
+  "# 'reload' restarts only the agent, with the binary and the plan that are now installed, and the new agent reattaches to the",
+  "# running database.",
   "KillMode=process",
   "# The kill is delayed, because systemd treats a reload as failed if the main process exits before ExecReload does.",
   "ExecReload=/bin/sh -c '{ sleep 0.2; kill -KILL $MAINPID; } &'",
-  "TimeoutStopSec=120",
+  "# Up to 60 s for the switchover, and 120 s for the shutdown.",
+  `TimeoutStopSec=${AGENT_STOP_TIMEOUT_S}`,
   "# Keep the database running if the OOM killer terminates one of its backends.",
   "OOMPolicy=continue",
   "# PrivateTmp is not set, because systemd would remove the directory while the database outlives its agent.",
@@ -252,7 +257,16 @@ function workloadUnits(of: SystemdUnitOptions): readonly SystemdUnit[] {
   if (isBalancerOnly) return [dnsServer];
   const agent = unitText(of, {
     description: `Outlast agent for site ${place.name} (${workload})`,
-    command: ["agent", "-f", INSTALL_PATHS.plan, "--site", place.name, "--data", dataFolder],
+    command: [
+      "agent",
+      "-f",
+      INSTALL_PATHS.plan,
+      "--site",
+      place.name,
+      "--data",
+      dataFolder,
+      "--switchover-on-stop",
+    ],
     user: account,
     capabilities: ["CAP_NET_ADMIN", ...(mountsDisk ? ["CAP_SYS_ADMIN", ...ROOT_ENGINE_CAPABILITIES] : [])],
     own: AGENT_DIRECTIVES,

@@ -1,5 +1,6 @@
 // Describes the sources of MariaDB and its tools (../shared/provision-binaries.ts).
 import type { Outcome } from "../../core/outcome.ts";
+import { tooOldMessage } from "../../core/outside-tools.ts";
 import type { EngineInstallation } from "../contracts/engine.ts";
 import {
   type EngineBinaries,
@@ -10,15 +11,9 @@ import {
 const BINARIES = ["mariadbd", "mariadb", "mariadb-dump", "mariadb-binlog", "mariadb-install-db"] as const;
 export type MariadbBinaryName = (typeof BINARIES)[number];
 
-/**
- * The minimum patch release of each series. Earlier ones truncate a primary's binlog in crash recovery, which can lose
- * acknowledged writes (MDEV-33465).
- */
-const VERSION_MIN: Readonly<Record<string, number>> = { "10.11": 9, "11.4": 3, "11.8": 0 };
-
 const seriesOf = (version: string): string => version.split(".").slice(0, 2).join(".");
 
-const MARIADB: EngineBinaries = {
+export const MARIADB: EngineBinaries = {
   engine: "mariadb",
   title: "MariaDB",
   programs: BINARIES,
@@ -26,12 +21,7 @@ const MARIADB: EngineBinaries = {
   series: ["11.8", "11.4", "10.11"],
   seriesOf,
   isVersion: /^1\d\.\d{1,2}(?:\.\d{1,2})?$/,
-  unfit: (version) => {
-    const least = VERSION_MIN[seriesOf(version)] ?? 0;
-    return Number(version.split(".")[2]) >= least
-      ? null
-      : `${version} can lose acknowledged writes during crash recovery (MDEV-33465); use ${seriesOf(version)}.${least} or later`;
-  },
+  unfit: (version) => tooOldMessage("mariadb", version),
   installed: () => [["/usr/sbin", "/usr/libexec", "/usr/bin"]], // Red Hat keeps the server in libexec,
   around: (folder) => [folder, `${folder}/../bin`, `${folder}/../scripts`],
   packages: () => ["mariadb-server-core", "mariadb-client-core", "mariadb-client"],

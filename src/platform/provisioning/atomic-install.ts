@@ -1,10 +1,11 @@
 // Installs a directory atomically, by building it under a temporary name and renaming it. If two processes want the
 // same directory, one builds it while the other waits. Leftovers of a crashed build are removed by the next one.
-import { mkdir, readdir, rename, rm } from "node:fs/promises";
+import { mkdir, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { done, type Failure, type Outcome } from "../../core/outcome.ts";
 import { makeDirectory, readText, removeTree } from "../runtime/files/files.ts";
 import { withFileLock } from "../runtime/files/file-lock.ts";
+import { isExecutableFile } from "../runtime/process.ts";
 import { newId } from "../runtime/random.ts";
 
 /** The file that marks a directory as complete. The builder writes it last. */
@@ -45,6 +46,7 @@ export async function installAtomically({
       const work = join(parent, `${prefix}${newId().slice(0, 8)}`);
       try {
         await mkdir(work);
+        if (!(await allowsExecution(work))) return notExecutable(parent);
         const outcome = await build(work);
         if (outcome.kind !== "done") return outcome;
         const stamp = await readInstallStamp(work);
@@ -61,6 +63,26 @@ export async function installAtomically({
     return { kind: "failed", failure: fileFailure(cause, folder) };
   }
 }
+
+/** access(2) denies execution on a file system that is mounted with noexec, even to root. */
+async function allowsExecution(directory: string): Promise<boolean> {
+  const file = join(directory, "executable");
+  await writeFile(file, "", { mode: 0o700 });
+  const isAllowed = await isExecutableFile(file);
+  await rm(file);
+  return isAllowed;
+}
+
+const notExecutable = (where: string): Outcome<never> => ({
+  kind: "failed",
+  failure: {
+    code: "CACHE_NOT_EXECUTABLE",
+    definite: true,
+    what: "downloaded programs cannot run, because the cache is on a file system that is mounted with noexec",
+    where,
+    next: "install the program with the system's package manager, or set OUTLAST_CACHE to a directory that allows execution",
+  },
+});
 
 const interrupted = (where: string): Outcome<never> => ({
   kind: "failed",

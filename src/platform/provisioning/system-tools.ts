@@ -233,7 +233,7 @@ function missingTools(
     definite: true,
     what: `${missing.join(", ")} ${missing.length === 1 ? "is" : "are"} missing: ${cause.what}`,
     where: cause.where,
-    next: `install the packages, for example with 'apt-get install ${names}' or 'dnf install ${names.replace("conntrack", "conntrack-tools")}'`,
+    next: `install the packages, for example with 'apt-get install ${names}' or 'dnf install ${names.replace("conntrack", "conntrack-tools").replace("iproute2", "iproute")}'`,
     cause: new OutlastError(cause),
   };
 }

@@ -29,7 +29,8 @@ function readProc(path: string): string | null {
     return readKernel(path);
   } catch (cause) {
     const code = (cause as NodeJS.ErrnoException).code;
-    if (code === "ENOENT" || code === "ESRCH" || code === "EACCES") return null; // exited, or not visible to this user
+    // The process has exited, or is hidden from this user. With hidepid=1, the error is EPERM.
+    if (["ENOENT", "ESRCH", "EACCES", "EPERM"].includes(code ?? "")) return null;
     throw cause;
   }
 }

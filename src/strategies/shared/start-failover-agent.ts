@@ -9,8 +9,7 @@ import { etcdEngine } from "../../engines/etcd/engine.ts";
 import { buildFenceSpec } from "../../failover/fence/build-spec.ts";
 import type { Fence } from "../../failover/fence/contract.ts";
 import { startKernelFence } from "../../failover/fence/kernel/fence.ts";
-import type { NetworkTools } from "../../platform/linux/network-tools.ts";
-import { provideSystemTools } from "../../platform/provisioning/system-tools.ts";
+import { provideNetworkTools } from "../../platform/provisioning/network-tools.ts";
 import type { SafetyRules } from "../../failover/state-machine/safety-rules.ts";
 import { openEtcdStore } from "../../failover/store/etcd/store.ts";
 import { defaultCacheDirectory, etcdProvisioningOptions } from "../../platform/runtime/directories.ts";
@@ -47,10 +46,9 @@ export async function wireFailoverAgent(
   const { rules, sabotage, fence = (same) => same } = planted;
   const { log, clock } = given;
   const progress = (line: string) => log.info(line);
+  const warn = (message: string) => log.warning(message);
+  const tools = await provideNetworkTools({ cacheFolder: defaultCacheDirectory(), signal, progress, warn });
   const store = await storeParts(given, signal);
-  const tools = requireProvisioned(
-    await provideSystemTools(["ip", "nft", "conntrack"], defaultCacheDirectory(), signal, progress),
-  );
   return await startFailoverAgent({
     ...given,
     ...store,
@@ -59,7 +57,7 @@ export async function wireFailoverAgent(
       fence(
         await startKernelFence({
           spec: { ...buildFenceSpec(place), dataDirectory: given.dataFolder },
-          tools: tools.paths as unknown as NetworkTools,
+          tools,
           clock,
           signal,
           ...(sabotage === undefined ? {} : { sabotage }),

@@ -67,8 +67,8 @@ test("a new member takes the newest accepted etcd on the server", async () => {
 });
 
 test("a version outside the range is named, with the reason", async () => {
-  assert.match(await chosen({ path: "3.5.2" }), /PATH: version 3\.5\.2 can lose .*minimum: 3\.5\.6/);
-  assert.match(await chosen({ path: "3.3.25" }), /PATH: version 3\.3\.25 is too old \(accepted: 3\.5\.6/);
+  assert.match(await chosen({ path: "3.5.2" }), /PATH: etcd 3\.5\.2 is too old: the minimum is 3\.5\.6/);
+  assert.match(await chosen({ path: "3.3.25" }), /PATH: etcd 3\.3\.25 is too old: the minimum is 3\.4\.22/);
   assert.match(await chosen({ path: "3.7.3" }), /PATH: version 3\.7\.3 is too new/);
   assert.match(await chosen({ path: "3.6.0-rc.1" }), /PATH: version 3\.6\.0-rc\.1 is not a release/);
   assert.match(await chosen({ path: "" }), /PATH: \S+ reports no version/);

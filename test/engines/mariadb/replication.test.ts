@@ -313,10 +313,11 @@ describe("provisioning MariaDB", () => {
       const outcome = await provide(series, version);
       assert.ok(outcome.kind === "failed");
       assert.ok(
-        outcome.failure.what.includes(`${version} can lose acknowledged writes`),
+        outcome.failure.what.includes(
+          `${version} is too old: the minimum is ${least} (older releases can lose`,
+        ),
         outcome.failure.what,
       );
-      assert.ok(outcome.failure.what.includes(`use ${least} or later`));
       await fake(join(root, least), least, WHOLE);
       assert.equal((await provide(series, least)).kind, "done");
       const cached = join(root, "cache", "engines", `mariadb-${series}`);

@@ -23,6 +23,8 @@ import {
   parseQueryOption,
   type RecoveryTargetOptions,
 } from "../../../storage/backup/restore/recovery-target.ts";
+import { isRealRoot } from "../../../platform/linux/real-root.ts";
+import { useStandardUmask } from "../../../platform/runtime/standard-environment.ts";
 import { printRestoreResult } from "../../../storage/backup/output/restore-messages.ts";
 import { outputOption } from "../../options/shared.ts";
 
@@ -100,6 +102,7 @@ const confirmOver = (name: string | true, signal: AbortSignal): InPlaceConfirmat
 });
 
 async function restore(options: Options): Promise<void> {
+  if (isRealRoot()) useStandardUmask();
   const signal = interruptSignal();
   const target = recoveryTargetFlag(options);
   const delivery = deliveryOf(options, target);

@@ -4,6 +4,7 @@ import { adoptServer, type AdoptServerOptions } from "../../../deploy/adoption/a
 import { loadAddressedPlan } from "../../../plan/load.ts";
 import { printLine } from "../../../platform/runtime/print.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
+import { useStandardUmask } from "../../../platform/runtime/standard-environment.ts";
 import { confirmChange } from "../../confirm.ts";
 import { certificatesOption, planOption } from "../../options/shared.ts";
 
@@ -18,6 +19,7 @@ export function build(): Command {
     .option("--dry-run", "show what would change, without changing anything")
     .option("--yes", "do not ask for confirmation")
     .action(async (options: AdoptServerOptions & { readonly yes?: boolean }) => {
+      useStandardUmask();
       const signal = interruptSignal();
       const confirm = () => confirmChange(options.yes === true, "adopt", signal);
       await adoptServer(

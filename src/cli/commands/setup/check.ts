@@ -2,7 +2,7 @@
 import { Command } from "commander";
 import { type OutlastError, usageError } from "../../../core/outcome.ts";
 import { loopDeviceProblem } from "../../../platform/linux/loop-devices.ts";
-import { runLabPreflight } from "../../../platform/linux/lab-preflight.ts";
+import { type LabPreflight, runLabPreflight } from "../../../platform/linux/lab-preflight.ts";
 import { printLine, printProgress } from "../../../platform/runtime/print.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
 import { fileSize } from "../../../platform/runtime/files/files.ts";
@@ -18,11 +18,14 @@ function printFeature(feature: string, available: string, problem: OutlastError 
 }
 
 async function checkMachine(): Promise<void> {
-  const { works, missing, asGateway } = await runLabPreflight(
-    defaultCacheDirectory(),
-    interruptSignal(),
-    printProgress,
-  );
+  const signal = interruptSignal();
+  const versions = await (await import("../../../deploy/preflight-versions.ts")).reportToolVersions(signal);
+  for (const line of versions.lines) printLine(line);
+  // The lab's checks run these tools, so they would only fail less clearly.
+  const { works, missing, asGateway }: LabPreflight =
+    versions.failures.length > 0
+      ? { works: [], missing: versions.failures }
+      : await runLabPreflight(defaultCacheDirectory(), signal, printProgress);
   for (const words of works) printLine(`ok ${words}`);
   for (const { code, what, where, next } of missing)
     printLine(`missing ${code} ${what}\n  at: ${where}\n  do: ${next}`);
@@ -61,7 +64,7 @@ export function build(): Command {
     .addOption(outputOption(["text", "json", "sarif"]))
     .option("--strict", "exit with code 1 if the plan has a warning")
     .addOption(evidenceOption())
-    .option("--preflight", "check that this machine can run a lab")
+    .option("--preflight", "check the versions of outside tools, and that this machine can run a lab")
     .option(
       "--pair <url...>",
       "check that two PostgreSQL databases can replicate active/active (docs/how-to/active-active.md)",

@@ -9,6 +9,7 @@ import type { InstallTarget } from "../../../deploy/systemd/layout.ts";
 import { planMember, requireEastWest } from "../../../network/east-west/plan/plan-members.ts";
 import { loadAddressedRoutingPlan } from "../../../plan/load.ts";
 import { printLine } from "../../../platform/runtime/print.ts";
+import { useStandardUmask } from "../../../platform/runtime/standard-environment.ts";
 import { planOption } from "../../options/shared.ts";
 
 interface Options extends InstallOptions {
@@ -65,6 +66,7 @@ export function build(): Command {
     )
     .option("--dry-run", "show what would change, without changing anything")
     .action(async (options: Options) => {
+      useStandardUmask();
       const plan = await loadAddressedRoutingPlan(options.file);
       await installOnThisMachine(plan, selectInstallTarget(plan, options), options, printLine);
     });

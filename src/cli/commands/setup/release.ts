@@ -5,6 +5,7 @@ import { releaseServer, type ReleaseServerOptions } from "../../../deploy/adopti
 import { loadPlan } from "../../../plan/load.ts";
 import { printLine } from "../../../platform/runtime/print.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
+import { useStandardUmask } from "../../../platform/runtime/standard-environment.ts";
 import { confirmChange } from "../../confirm.ts";
 import { planOption } from "../../options/shared.ts";
 
@@ -20,6 +21,7 @@ export function build(): Command {
     .option("--dry-run", "show what would change, without changing anything")
     .option("--yes", "do not ask for confirmation")
     .action(async (options: ReleaseServerOptions & { readonly file: string; readonly yes?: boolean }) => {
+      useStandardUmask();
       const signal = interruptSignal();
       const confirm = () => confirmChange(options.yes === true, "release", signal);
       await releaseServer(await loadPlan(options.file), options, { print: printLine, confirm }, signal);

@@ -3,26 +3,18 @@
 //   without data   the newest accepted binary
 //   with data      the next series from PATH, because the operator installed it; else the data's own series; else the next
 //                  series from the package or the cache. Never an older series, and never an unsupported upgrade.
+import { judgeToolVersion, tooOldMessage } from "../../../core/outside-tools.ts";
 import { compareVersions } from "../../../core/text/version-number.ts";
 import { canUpgradeData, sameSeries } from "../cluster/versions.ts";
-
-/**
- * The oldest accepted release of each series. For 3.4 and 3.5 these are the minimums that etcd recommends for production
- * (CHANGELOG/README.md in its repository): earlier releases can lose committed writes in a crash.
- */
-const OLDEST_ACCEPTED = ["3.4.22", "3.5.6", "3.6.0"] as const;
 
 export const ACCEPTED_ETCD_RANGE = "3.5.6 or a later 3.5, or 3.6";
 
 /** Returns why Outlast does not choose this version by itself, or null if it does. */
 export function etcdVersionProblem(version: string): string | null {
   if (!/^\d+\.\d+\.\d+$/.test(version)) return `version ${version} is not a release`;
-  const oldest = OLDEST_ACCEPTED.find((each) => sameSeries(each, version));
-  if (oldest === undefined)
-    return `version ${version} is too ${compareVersions(version, OLDEST_ACCEPTED[0]) < 0 ? "old" : "new"} (accepted: ${ACCEPTED_ETCD_RANGE})`;
-  return compareVersions(version, oldest) < 0
-    ? `version ${version} can lose committed writes in a crash (minimum: ${oldest})`
-    : null;
+  if (judgeToolVersion("etcd", version).kind === "newer than tested")
+    return `version ${version} is too new (accepted: ${ACCEPTED_ETCD_RANGE})`;
+  return tooOldMessage("etcd", version);
 }
 
 /** Returns why this version must not run on data that `data` last used, or null if it may. */

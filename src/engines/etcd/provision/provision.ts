@@ -24,6 +24,8 @@ import { debianEtcdSource, type EtcdSourceOptions, etcdSources, SUPPORTED_ETCD_V
 export interface EtcdProvisionOptions extends EtcdSourceOptions, InstalledEtcdOptions {
   /** Receives one line of progress for the user. */
   readonly progress: (line: string) => void;
+  /** If false, nothing is downloaded or built. */
+  readonly packages?: boolean;
 }
 
 const VERSION = /^\d+\.\d+\.\d+$/;
@@ -54,6 +56,7 @@ export async function provisionEtcd(
     return problem === null;
   };
   const install = async (label: string, sources: readonly SoftwareSource[]) => {
+    if (options.packages === false) return null;
     const result = await installFromSources(`etcd ${label}`, sources, { signal, progress: options.progress });
     if (result.kind === "unavailable") {
       reasons.push(...result.reasons.map((reason) => `${label} ${reason}`));

@@ -25,7 +25,7 @@ export const POSTGRESQL_BINARIES = [
 ] as const;
 export type PostgresqlBinaryName = (typeof POSTGRESQL_BINARIES)[number];
 
-const POSTGRESQL: EngineBinaries = {
+export const POSTGRESQL: EngineBinaries = {
   engine: "postgresql",
   title: "PostgreSQL",
   programs: POSTGRESQL_BINARIES,

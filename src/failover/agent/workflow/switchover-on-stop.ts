@@ -1,5 +1,5 @@
-// Moves the primary to another site before its agent stops, so that an evicted pod costs a switchover instead of a
-// failover. The agent requests it from itself, which needs neither credentials nor an API server.
+// Moves the primary to another site before its agent stops, so that a restarted service, a reboot or an evicted pod costs
+// a switchover instead of a failover. The agent requests it from itself, which needs neither credentials nor an API server.
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import type { WorkflowHandlers } from "../api/server.ts";
@@ -15,7 +15,7 @@ export interface SwitchoverOnStopOptions {
 /** A refusal may pass, for example when another workflow ends. */
 const RETRY_FOR_MS = 10_000;
 const RETRY_EVERY_MS = 1_000;
-/** Half of a pod's grace period, which leaves the rest for the database's shutdown. */
+/** Half of a pod's grace period, and a third of the unit's stop timeout, which leaves the rest for the database's shutdown. */
 const SWITCHOVER_MAX_MS = 60_000;
 const POLL_MS = 100;
 

@@ -1,9 +1,11 @@
 // Provides restic. From 0.17 on, restic restores on several cores, in less than half the time, so a current version is preferred to the
-// older one that many distributions have. The distribution's version is the fallback, and is fully supported.
+// older one that many distributions have. The distribution's version is the fallback, and is supported from 0.14.
 import { chmod, rename, writeFile } from "node:fs/promises";
 import { arch } from "node:os";
 import { dirname, join } from "node:path";
 import { orThrow, OutlastError } from "../../../core/outcome.ts";
+import { findToolFailures, throwToolFailures } from "../../../platform/linux/tool-versions.ts";
+import { readInstallStamp } from "../../../platform/provisioning/atomic-install.ts";
 import { provideSystemTools } from "../../../platform/provisioning/system-tools.ts";
 import {
   CONDA_FORGE,
@@ -46,7 +48,7 @@ export interface ResticProvisioning extends ProvisioningContext {
   readonly find?: (name: string) => Promise<string | null>;
 }
 
-/** Returns the path of the binary. Throws TOOLS_MISSING. */
+/** Returns the path of the binary. Throws TOOLS_MISSING, TOOL_TOO_OLD or TOOL_VERSION_UNKNOWN. */
 export async function provideRestic(wanted: ResticProvisioning): Promise<string> {
   const { cacheFolder, signal, progress, find = findExecutable } = wanted;
   const onPath = await find("restic");
@@ -55,8 +57,21 @@ export async function provideRestic(wanted: ResticProvisioning): Promise<string>
   const newer = await providePinnedRestic(wanted);
   if (newer !== null) return newer;
   const { paths } = orThrow(await provideSystemTools(["restic"], cacheFolder, signal, progress, find));
+  throwToolFailures(await findToolFailures(["restic"], { signal, paths }));
   return paths["restic"] ?? "restic";
 }
+
+/** Whether `provideRestic` will succeed without a download. Runs nothing from the cache. */
+export async function isResticAtHand({
+  cacheFolder,
+  signal,
+  find = findExecutable,
+}: ResticProvisioning): Promise<boolean> {
+  if ((await readInstallStamp(pinnedDirectory(cacheFolder))) !== null) return true;
+  return (await findToolFailures(["restic"], { signal, find })).length === 0;
+}
+
+const pinnedDirectory = (cacheFolder: string): string => join(cacheFolder, "tools", `restic-${VERSION}`);
 
 /** Whether the output of `restic version` names 0.17 or later. */
 export function hasParallelRestore(said: string): boolean {
@@ -67,7 +82,7 @@ export function hasParallelRestore(said: string): boolean {
 /** Returns the path of the pinned version, or null if it is not available. */
 export async function providePinnedRestic(wanted: ResticProvisioning): Promise<string | null> {
   const { cacheFolder, progress, mayBuild = false, releases = RELEASES, find = findExecutable } = wanted;
-  const folder = join(cacheFolder, "tools", `restic-${VERSION}`);
+  const folder = pinnedDirectory(cacheFolder);
   const program = join(folder, "restic");
   const source = (
     name: string,

@@ -6,16 +6,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { OutlastError } from "../../../src/core/outcome.ts";
-import { checkEngineAvailable } from "../../../src/deploy/systemd/engine-availability.ts";
+import { checkSiteSoftware } from "../../../src/deploy/systemd/site-software.ts";
 import { POSTGRESQL_BINARIES } from "../../../src/engines/postgresql/provision/provision.ts";
-import { loadPlan } from "../../../src/plan/load.ts";
 import { removeTree } from "../../../src/platform/runtime/files/files.ts";
 
 const root = await mkdtemp(join(tmpdir(), "outlast-availability-"));
 after(() => removeTree(root));
 await writeFile(join(root, "apt.conf"), 'Dir::Etc::sourcelist "/dev/null"; Dir::Etc::sourceparts "-";\n');
 process.env["APT_CONFIG"] = join(root, "apt.conf");
-const { workload } = await loadPlan("examples/postgresql-synchronous.yaml");
 
 const SERVERS = {
   postgresql: {
@@ -46,8 +44,8 @@ async function refusal(
     path: [bin, "/usr/bin"],
   };
   try {
-    const plan = { workload: { ...workload, engine, version } };
-    await checkEngineAvailable(plan, { ...agent, progress: () => undefined }, AbortSignal.timeout(60_000));
+    const software = { workload: { engine, version }, hasStore: false, hasFence: false, hasRestic: false };
+    await checkSiteSoftware(software, { ...agent, progress: () => undefined }, AbortSignal.timeout(60_000));
     return null;
   } catch (cause) {
     assert.ok(cause instanceof OutlastError, String(cause));

@@ -1,0 +1,60 @@
+// Checks, before `outlast install` changes anything, that a site's services will find or can download their software.
+//
+// The services' cache belongs to their user, who may not exist yet, and root must not run programs from it. Whatever is missing is
+// therefore downloaded on trial into a directory beside the cache, which is then removed.
+import { mkdtemp } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import type { EngineKind, Plan } from "../../core/plan/plan.ts";
+import { versionForData } from "../../engines/shared/data-version.ts";
+import { engineFacts } from "../../engines/table.ts";
+import { storeMemberDirectory } from "../../failover/agent/store/local-member.ts";
+import { provideNetworkTools } from "../../platform/provisioning/network-tools.ts";
+import { resticReleases } from "../../platform/runtime/directories.ts";
+import { removeTree } from "../../platform/runtime/files/files.ts";
+import { findExecutable } from "../../platform/runtime/process.ts";
+import { isResticAtHand, provideRestic } from "../../storage/backup/repository/restic-binary.ts";
+import { requireProvisioned } from "../../strategies/shared/start-failover-agent.ts";
+import { createEngine } from "../../strategies/wiring/engine-drivers.ts";
+
+export interface SiteSoftware {
+  /** Null at a witness. */
+  readonly workload: Pick<Plan["workload"], "engine" | "version"> | null;
+  readonly hasStore: boolean;
+  readonly hasFence: boolean;
+  readonly hasRestic: boolean;
+}
+
+export interface ServiceSurroundings {
+  readonly dataFolder: string;
+  readonly cacheFolder: string;
+  /** The directories on the services' PATH. */
+  readonly path: readonly string[];
+  readonly progress: (line: string) => void;
+}
+
+/** Throws OutlastError (exit 3). */
+export async function checkSiteSoftware(
+  { workload, hasStore, hasFence, hasRestic }: SiteSoftware,
+  { dataFolder, cacheFolder, path, progress }: ServiceSurroundings,
+  signal: AbortSignal,
+): Promise<void> {
+  const scratch = await mkdtemp(join(dirname(cacheFolder), "outlast-trial-"));
+  const own = { cacheFolder, signal, progress, find: (name: string) => findExecutable(name, path) };
+  const trial = { ...own, cacheFolder: scratch };
+  const checkEngine = async (kind: EngineKind, wanted: string | null, member: string) => {
+    const engine = await createEngine(kind, { ...own, packages: false });
+    const version = requireProvisioned(await versionForData(engine, member, wanted));
+    if ((await engine.provision(version, signal, member)).kind === "done") return;
+    requireProvisioned(await (await createEngine(kind, trial)).provision(version, signal, member));
+  };
+  try {
+    if (hasFence) await provideNetworkTools(trial);
+    if (workload !== null && engineFacts(workload.engine).isPackaged === true)
+      await checkEngine(workload.engine, workload.version, join(dataFolder, "member"));
+    if (hasStore) await checkEngine("etcd", null, storeMemberDirectory(dataFolder));
+    if (hasRestic && !(await isResticAtHand(own)))
+      await provideRestic({ ...trial, releases: resticReleases() });
+  } finally {
+    await removeTree(scratch);
+  }
+}
