@@ -13,12 +13,13 @@ const workflow = (ended: WorkflowResponse["ended"]): WorkflowResponse => ({
 });
 
 /** Refuses the first requests, and ends the workflow at `doneAtMs`. */
-async function stop({ isPrimary = true, refusals = 0, doneAtMs = 500 }) {
+async function stop({ isPrimary = true, paused = false, refusals = 0, doneAtMs = 500 }) {
   let [nowMs, requests] = [0, 0];
   const logged: string[] = [];
   await switchOverOnStop({
     site: "paris",
     isPrimary: () => isPrimary,
+    decisions: { state: () => ({ view: { control: { value: { paused } } } }) },
     workflows: {
       begin: async () => ((requests += 1) <= refusals ? { refused: "no standby" } : workflow(null)),
       read: async () => workflow(nowMs >= doneAtMs ? "done" : null),
@@ -33,6 +34,10 @@ test("only the primary switches over, and it waits for the end", async () => {
   assert.deepEqual(await stop({ isPrimary: false }), [0, 0]);
   assert.deepEqual(await stop({}), [1, 500, "info"]);
   assert.deepEqual(await stop({ refusals: 2 }), [3, 2_100, "info"]);
+});
+
+test("a paused workload is not switched over", async () => {
+  assert.deepEqual(await stop({ paused: true }), [0, 0, "warning"]);
 });
 
 test("the agent stops even if the switchover is always refused or never ends", async () => {

@@ -4,9 +4,14 @@ import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import type { WorkflowHandlers } from "../api/server.ts";
 
+interface PauseView {
+  readonly control: { readonly value: { readonly paused: boolean } } | null;
+}
+
 export interface SwitchoverOnStopOptions {
   readonly site: string;
   readonly isPrimary: () => boolean;
+  readonly decisions: { state(): { readonly view: PauseView | null } };
   readonly workflows: Pick<WorkflowHandlers, "begin" | "read">;
   readonly clock: Pick<Clock, "nowMs" | "sleep">;
   readonly log: Pick<Log, "info" | "warning">;
@@ -33,11 +38,16 @@ async function attempt(options: SwitchoverOnStopOptions, untilMs: number): Promi
   return workflow.ended === "done" ? null : (workflow.endedBecause ?? workflow.ended);
 }
 
-/** Does nothing at a site that is not the primary. A switchover that fails is logged, and the agent stops anyway. */
+/**
+ * Does nothing at a site that is not the primary, or while the workload is paused. A switchover that fails is logged, and the
+ * agent stops anyway.
+ */
 export async function switchOverOnStop(options: SwitchoverOnStopOptions): Promise<void> {
-  const { isPrimary, clock, log } = options;
+  const { isPrimary, decisions, clock, log } = options;
   const beganMs = clock.nowMs();
   while (isPrimary()) {
+    if (decisions.state().view?.control?.value.paused === true)
+      return log.warning("stopping without a switchover: the workload is paused");
     const problem = await attempt(options, beganMs + SWITCHOVER_MAX_MS);
     if (problem === null) return log.info("switched over before stopping");
     if (clock.nowMs() - beganMs >= RETRY_FOR_MS)
