@@ -94,9 +94,9 @@ test("check --preflight compares each version with the tested range, and fails f
 });
 
 test("the manual lists every tool with its minimum and its tested range", async () => {
-  const page = await readFile("docs/reference/requirements.md", "utf8");
+  const page = await readFile("docs/how-to/operate.md", "utf8");
   for (const [name, { title, minimum }] of Object.entries(OUTSIDE_TOOLS)) {
     const row = `| ${title} | ${minimum.join(", ")} | ${formatTestedRange(name as OutsideToolName)} |`;
-    assert.ok(page.includes(row), `docs/reference/requirements.md lacks the row ${row}`);
+    assert.ok(page.includes(row), `docs/how-to/operate.md lacks the row ${row}`);
   }
 });
