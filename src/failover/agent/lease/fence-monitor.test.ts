@@ -1,0 +1,94 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import type { ErrorCode } from "../../../core/errors/catalogue.ts";
+import { done, type Outcome } from "../../../core/outcome.ts";
+import { systemClock } from "../../../platform/runtime/clock.ts";
+import { startLog } from "../../../platform/runtime/log.ts";
+import { newProblemBoard } from "../readiness/problem-board.ts";
+import { startFenceMonitor } from "./fence-monitor.ts";
+
+const failure = (code: ErrorCode) => ({ code, definite: true, what: code, where: "", next: "" });
+const failed = (code: ErrorCode): Outcome => ({ kind: "failed", failure: failure(code) });
+const OK = done(undefined);
+
+/** Monitors a fence whose answers the test sets. Time passes only while the monitor sleeps. */
+function monitored(initial: { selfTest?: Outcome; repair?: Outcome } = {}) {
+  const host = { check: OK, selfTest: OK, repair: OK, isBypassed: false, ...initial };
+  const events: string[] = [];
+  let nowMs = 0;
+  const clock = {
+    ...systemClock,
+    nowMs: () => nowMs,
+    sleep: async (ms: number) => void (nowMs += await setImmediate(ms)),
+  };
+  const log = startLog("agent", "paris", clock, () => undefined);
+  const problems = newProblemBoard(log);
+  const stop = new AbortController();
+  const monitor = startFenceMonitor({
+    fence: {
+      check: async () => host.check,
+      audit: async () => host.check,
+      async repair() {
+        events.push("repair");
+        if (host.repair === OK) host.check = OK;
+        return host.repair;
+      },
+      async selfTest() {
+        events.push("self-test");
+        return host.selfTest;
+      },
+      firewallProblem: () => (host.isBypassed ? failure("FIREWALL_BYPASSED") : null),
+    },
+    member: { stop: async () => void events.push("stop") },
+    onBeyondRepair: (error) => events.push(`exit ${error.failure.code}`),
+    ...{ problems, clock, log, signal: stop.signal },
+  });
+  const wasProvenAtStart = monitor.isProven();
+  const running = monitor.run();
+  return {
+    ...{ host, events, monitor, wasProvenAtStart },
+    async problemsAfter(ms: number) {
+      for (const untilMs = nowMs + ms; nowMs < untilMs; ) await setImmediate();
+      return problems.all().map(({ code, severity, promotion }) => `${code} ${promotion ?? severity}`);
+    },
+    async [Symbol.asyncDispose]() {
+      stop.abort();
+      await running;
+    },
+  };
+}
+
+test("a site is never promoted until its self-test passes", async () => {
+  await using site = monitored({ selfTest: failed("FENCE_TEST_FAILED") });
+  assert.deepEqual(await site.problemsAfter(1_000), ["FENCE_TEST_FAILED never"]);
+  assert.deepEqual([site.wasProvenAtStart, site.monitor.isProven()], [false, false]);
+  site.host.selfTest = OK;
+  assert.deepEqual(await site.problemsAfter(60_000), []);
+  assert.deepEqual([site.monitor.isProven(), site.events], [true, ["self-test", "self-test"]]);
+});
+
+test("a flushed fence is installed and tested again, and reported for ten minutes", async () => {
+  await using site = monitored();
+  await site.problemsAfter(1_000);
+  site.host.check = failed("FENCE_MISSING");
+  assert.deepEqual(await site.problemsAfter(590_000), ["FENCE_MISSING warning"]);
+  assert.deepEqual(await site.problemsAfter(20_000), []);
+  assert.deepEqual(site.events, ["self-test", "repair", "self-test"]);
+});
+
+test("if the fence cannot be installed again, the database is stopped and the agent exits", async () => {
+  await using site = monitored({ repair: failed("SYSCTL_FAILED") });
+  await site.problemsAfter(1_000);
+  site.host.check = failed("FENCE_CHANGED");
+  await site.problemsAfter(10_000);
+  assert.deepEqual(site.events, ["self-test", "repair", "stop", "exit FENCE_CHANGED"]);
+});
+
+test("a bypassed firewall fails the status for as long as it lasts", async () => {
+  await using site = monitored();
+  site.host.isBypassed = true;
+  assert.deepEqual(await site.problemsAfter(1_000), ["FIREWALL_BYPASSED blocking"]);
+  site.host.isBypassed = false;
+  assert.deepEqual(await site.problemsAfter(1_000), []);
+});
