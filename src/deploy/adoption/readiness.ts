@@ -11,6 +11,7 @@ import type { EngineInstallation } from "../../engines/contracts/engine.ts";
 import { etcdEngine } from "../../engines/etcd/engine.ts";
 import { nearestExistingDirectory } from "../../engines/postgresql/adoption/adopt.ts";
 import { serverDirectories } from "../../engines/postgresql/checks/checks.ts";
+import { requireWorkingFence } from "../../failover/fence/check-host.ts";
 import { refuseOtherFence } from "../../failover/fence/kernel/claim.ts";
 import { findToolFailures, throwToolFailures } from "../../platform/linux/tool-versions.ts";
 import { serviceTools } from "../systemd/systemctl.ts";
@@ -69,7 +70,7 @@ async function peerProblems(
   return found.flat().map((problem) => ({ ...problem, severity: "blocking" }));
 }
 
-/** Also installs the store's and the fence's binaries. Throws OutlastError if one is unavailable, or if another plan uses this server. */
+/** Also installs the store's and the fence's binaries. Throws OutlastError if one is unavailable, if the fence does not work, or if another plan uses this server. */
 export async function adoptionProblems(adopted: AdoptionSite, signal: AbortSignal): Promise<SiteProblem[]> {
   const { plan, installed, dataDirectory, agentData } = adopted;
   adoptionResultOrThrow(
@@ -83,6 +84,7 @@ export async function adoptionProblems(adopted: AdoptionSite, signal: AbortSigna
   // 'outlast install' follows, and must not find a reason to refuse once the server has stopped.
   throwToolFailures(await findToolFailures(await serviceTools(), { signal }));
   await refuseOtherFence(tools, { owner: plan.name, dataDirectory: agentData }, signal);
+  await requireWorkingFence(tools, siteAddress(plan, adopted.site), signal);
   const programs = Object.values(installed.programs).map((path) => ({
     path,
     trialRun: asUnprivilegedUser([path, "--version"], dataDirectory),

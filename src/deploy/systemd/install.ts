@@ -126,7 +126,7 @@ export async function installOnThisMachine(
     const software = {
       workload: hasData ? full.workload : null,
       hasStore,
-      hasFence: hasStore && hasData,
+      fencedAddress: hasStore && hasData ? installTargetAddress(plan, place) : null,
       hasRestic: hasData && full.backup !== undefined && full.backup.place.kind !== "pgbackrest",
     };
     const services = { dataFolder, cacheFolder: INSTALL_PATHS.cache, path: await agentPath(program) };

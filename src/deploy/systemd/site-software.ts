@@ -1,4 +1,5 @@
-// Checks, before `outlast install` changes anything, that a site's services will find or can download their software.
+// Checks, before `outlast install` changes anything, that a site's services will find or can download their software, and
+// that its fence works.
 //
 // The services' cache belongs to their user, who may not exist yet, and root must not run programs from it. Whatever is missing is
 // therefore downloaded on trial into a directory beside the cache, which is then removed.
@@ -8,6 +9,7 @@ import type { EngineKind, Plan } from "../../core/plan/plan.ts";
 import { versionForData } from "../../engines/shared/data-version.ts";
 import { engineFacts } from "../../engines/table.ts";
 import { storeMemberDirectory } from "../../failover/agent/store/local-member.ts";
+import { requireWorkingFence } from "../../failover/fence/check-host.ts";
 import { provideNetworkTools } from "../../platform/provisioning/network-tools.ts";
 import { resticReleases } from "../../platform/runtime/directories.ts";
 import { removeTree } from "../../platform/runtime/files/files.ts";
@@ -20,7 +22,8 @@ export interface SiteSoftware {
   /** Null at a witness. */
   readonly workload: Pick<Plan["workload"], "engine" | "version"> | null;
   readonly hasStore: boolean;
-  readonly hasFence: boolean;
+  /** The address behind which the site fences its database, or null if it has no fence. */
+  readonly fencedAddress: string | null;
   readonly hasRestic: boolean;
 }
 
@@ -34,7 +37,7 @@ export interface ServiceSurroundings {
 
 /** Throws OutlastError (exit 3). */
 export async function checkSiteSoftware(
-  { workload, hasStore, hasFence, hasRestic }: SiteSoftware,
+  { workload, hasStore, fencedAddress, hasRestic }: SiteSoftware,
   { dataFolder, cacheFolder, path, progress }: ServiceSurroundings,
   signal: AbortSignal,
 ): Promise<void> {
@@ -48,7 +51,8 @@ export async function checkSiteSoftware(
     requireProvisioned(await (await createEngine(kind, trial)).provision(version, signal, member));
   };
   try {
-    if (hasFence) await provideNetworkTools(trial);
+    if (fencedAddress !== null)
+      await requireWorkingFence(await provideNetworkTools(trial), fencedAddress, signal);
     if (workload !== null && engineFacts(workload.engine).isPackaged === true)
       await checkEngine(workload.engine, workload.version, join(dataFolder, "member"));
     if (hasStore) await checkEngine("etcd", null, storeMemberDirectory(dataFolder));

@@ -59,6 +59,7 @@ export async function wireFailoverAgent(
           spec: { ...buildFenceSpec(place), dataDirectory: given.dataFolder },
           tools,
           clock,
+          log,
           signal,
           ...(sabotage === undefined ? {} : { sabotage }),
         }),

@@ -44,7 +44,12 @@ async function refusal(
     path: [bin, "/usr/bin"],
   };
   try {
-    const software = { workload: { engine, version }, hasStore: false, hasFence: false, hasRestic: false };
+    const software = {
+      workload: { engine, version },
+      hasStore: false,
+      fencedAddress: null,
+      hasRestic: false,
+    };
     await checkSiteSoftware(software, { ...agent, progress: () => undefined }, AbortSignal.timeout(60_000));
     return null;
   } catch (cause) {

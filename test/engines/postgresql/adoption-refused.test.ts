@@ -27,6 +27,7 @@ import {
   runCommandOk,
   startProcess,
 } from "../../../src/platform/runtime/process.ts";
+import { privateNamespaces } from "../../support/private-namespaces.ts";
 import { LOCAL_SERIES } from "./local-series.ts";
 
 const PORT = 54_329;
@@ -208,6 +209,21 @@ describe("adoption checks", { skip: !hasUser && "as root, where there is a user 
     await using other = createServer((socket) => socket.destroy());
     await new Promise<void>((resolve) => other.listen(PORTS.storePeer, "127.0.0.1", resolve));
     await refused("paris", new RegExp(`PORT_IN_USE .*127.0.0.1:${PORTS.storePeer}`));
+  });
+
+  test("a host on which the fence does not open", async () => {
+    const chain = "chain input { type filter hook input priority 0; tcp dport 7465 reject with tcp reset; }";
+    const script = `ip link set lo up && nft 'table inet host { ${chain}; }' && exec "$@"`;
+    const { env } = await privateNamespaces();
+    const behindFirewall = (...words: string[]) =>
+      runCommand(["unshare", "--net", "sh", "-c", script, "sh", ...outlastCommand(...words)], { env });
+    const site = ["-f", plan, "--site", "paris", "--data", data, "--agent-data", join(folder, "agent")];
+    const { code, stderr } = await behindFirewall("adopt", ...site, "--yes");
+    assert.match(stderr, /FENCE_TEST_FAILED .*did not pass while it was open/);
+    assert.deepEqual([code, readdirSync(folder).includes("agent")], [3, false]);
+    const preflight = await behindFirewall("check", "--preflight");
+    assert.match(preflight.stdout, /missing FENCE_TEST_FAILED/);
+    assert.equal(preflight.code, 1);
   });
 
   test("an agent's directory on a disk that is read-only or full", async () => {

@@ -1,10 +1,10 @@
 // `outlast check`: explains a plan (-f), or checks that this machine can run a lab (--preflight).
 import { Command } from "commander";
-import { type OutlastError, usageError } from "../../../core/outcome.ts";
+import { type Failure, type OutlastError, usageError } from "../../../core/outcome.ts";
 import { loopDeviceProblem } from "../../../platform/linux/loop-devices.ts";
 import { type LabPreflight, runLabPreflight } from "../../../platform/linux/lab-preflight.ts";
 import { printLine, printProgress } from "../../../platform/runtime/print.ts";
-import { interruptSignal } from "../../../platform/runtime/process.ts";
+import { findExecutable, interruptSignal, runCommand } from "../../../platform/runtime/process.ts";
 import { fileSize } from "../../../platform/runtime/files/files.ts";
 import { btrfsDiskObstacle } from "../../../storage/volumes/asynchronous/disk.ts";
 import { volumeMountObstacle } from "../../../storage/volumes/mount.ts";
@@ -12,9 +12,28 @@ import { defaultCacheDirectory } from "../../../platform/runtime/directories.ts"
 import { evidenceOption, givenOptions, outputOption } from "../../options/shared.ts";
 import type { CheckPlanOptions } from "../../../verify/sessions/check-plan.ts";
 
+const printMissing = ({ code, what, where, next }: Failure): void =>
+  printLine(`missing ${code} ${what}\n  at: ${where}\n  do: ${next}`);
+
 function printFeature(feature: string, available: string, problem: OutlastError | null): void {
   if (problem === null) printLine(`ok ${available}`);
   else printLine(`${feature} are unavailable: ${problem.failure.what}\n  do: ${problem.failure.next}`);
+}
+
+/** Returns false if this host cannot fence a site. A lab does not depend on that, because it has its own namespaces. */
+async function checkFence(signal: AbortSignal): Promise<boolean> {
+  const nft = await findExecutable("nft");
+  if (nft === null || (await runCommand([nft, "list", "tables"], { signal })).code !== 0) {
+    printLine(
+      "note, if this machine is to be a site: the fence was not tested, because that needs root and nftables",
+    );
+    return true;
+  }
+  const { findFenceObstacle } = await import("../../../failover/fence/check-host.ts");
+  const obstacle = await findFenceObstacle({ nft }, "127.0.0.1", signal);
+  if (obstacle === null) printLine("ok an open fence passes a connection, and a lapsed one stops it");
+  else printMissing(obstacle);
+  return obstacle === null;
 }
 
 async function checkMachine(): Promise<void> {
@@ -27,8 +46,8 @@ async function checkMachine(): Promise<void> {
       ? { works: [], missing: versions.failures }
       : await runLabPreflight(defaultCacheDirectory(), signal, printProgress);
   for (const words of works) printLine(`ok ${words}`);
-  for (const { code, what, where, next } of missing)
-    printLine(`missing ${code} ${what}\n  at: ${where}\n  do: ${next}`);
+  for (const failure of missing) printMissing(failure);
+  if (versions.failures.length === 0 && !(await checkFence(signal))) process.exitCode = 1;
   printFeature("power-loss drills", "disks for power-loss drills", await loopDeviceProblem());
   printFeature(
     "synchronous volumes",

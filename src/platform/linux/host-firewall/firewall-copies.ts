@@ -63,12 +63,12 @@ async function planCopies(tools: Tools, translated: TranslatedPorts, signal?: Ab
   return { existing: copies, wanted };
 }
 
-function firewallBypassed({ ports }: TranslatedPorts, cause: unknown): Failure {
+function firewallBypassed(cause: unknown): Failure {
   if (!(cause instanceof OutlastError)) throw cause;
   return {
     code: "FIREWALL_BYPASSED",
     definite: true,
-    what: `the host firewall's rules cannot be applied to ports ${ports.join(", ")}, which may be open to machines that it refuses: ${cause.failure.what}`,
+    what: `the host firewall's rules cannot be applied to Outlast's ports, which may be open to machines that it refuses: ${cause.failure.what}`,
     where: "the input chains in 'nft list ruleset'",
     next: "fix the error in the message, or remove the firewall's rule that accepts 'ct status dnat' on input; for firewalld, set FirewallBackend=nftables",
     cause,
@@ -88,7 +88,7 @@ export async function checkFirewallCopies(
     return null;
   } catch (cause) {
     signal.throwIfAborted();
-    return firewallBypassed(translated, cause);
+    return firewallBypassed(cause);
   }
 }
 
@@ -134,7 +134,7 @@ export async function startFirewallCopies(
         await replaceCopies();
         [failure, failures] = [null, 0];
       } catch (cause) {
-        [failure, failures] = [firewallBypassed(translated, cause), failures + 1];
+        [failure, failures] = [firewallBypassed(cause), failures + 1];
       }
       notBeforeMs = startedAtMs + Math.min((clock.nowMs() - startedAtMs) / BUSY_SHARE_MAX, RETRY_MS);
       schedule(failures === 0 ? REFRESH_MS : failures === 1 ? SETTLE_MS : RETRY_MS);
