@@ -10,13 +10,17 @@ import { runCommand, runCommandOk } from "../../src/platform/runtime/process.ts"
 
 export const FIRST_RELEASE = "5e3f597";
 export const SECOND_RELEASE = "d88d707";
+export const THIRD_RELEASE = "fd6f9ec4";
+/** The releases whose commands and routes are run beside the current ones. */
 export const RELEASES = [FIRST_RELEASE, SECOND_RELEASE] as const;
 export type Release = (typeof RELEASES)[number];
+export const RECORDED_RELEASES = [...RELEASES, THIRD_RELEASE] as const;
+type RecordedRelease = (typeof RECORDED_RELEASES)[number];
 /** npm fetches a hundred packages. */
 const SETUP_MAX_MS = 590_000;
 
 /** Returns the path of a file that was recorded from `release`. */
-export const recorded = (release: Release, ...path: readonly string[]): string =>
+export const recorded = (release: RecordedRelease, ...path: readonly string[]): string =>
   join(import.meta.dirname, release, ...path);
 
 /** Returns the command line that starts the release built in `directory`. */

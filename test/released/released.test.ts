@@ -12,7 +12,13 @@ import { VERBS } from "../../src/cli/verbs.ts";
 import { ERROR_CATALOGUE } from "../../src/core/errors/catalogue.ts";
 import { loadPlan } from "../../src/plan/load.ts";
 import { outlastCommand, runCommandOk } from "../../src/platform/runtime/process.ts";
-import { FIRST_RELEASE, recorded, RELEASES, SECOND_RELEASE } from "./earlier-release.ts";
+import {
+  FIRST_RELEASE,
+  recorded,
+  RECORDED_RELEASES,
+  SECOND_RELEASE,
+  THIRD_RELEASE,
+} from "./earlier-release.ts";
 
 interface Entry {
   /** As it is written: `-f, --file <plan>`, `scenario`, `drill`. */
@@ -107,7 +113,7 @@ test("a flag, a value and an argument that are gone are noticed", async () => {
   ]);
 });
 
-for (const release of RELEASES) {
+for (const release of RECORDED_RELEASES) {
   test(`every command of ${release} takes the arguments, flags and values that it took`, async () => {
     const gone: string[] = [];
     const pages = globSync("help/*.txt", { cwd: recorded(release) }).map((file) => basename(file, ".txt"));
@@ -166,22 +172,25 @@ for (const release of RELEASES) {
   });
 }
 
-function namesIn(file: string): string[] {
-  const names = readFileSync(recorded(SECOND_RELEASE, file), "utf8").trim().split("\n");
-  assert.ok(names.length > 40);
-  return names;
+for (const release of [SECOND_RELEASE, THIRD_RELEASE] as const) {
+  const namesIn = (file: string): string[] => {
+    const names = readFileSync(recorded(release, file), "utf8").trim().split("\n");
+    assert.ok(names.length > 40);
+    return names;
+  };
+
+  test(`every metric of ${release} is still defined`, () => {
+    assert.deepEqual(
+      namesIn("metrics.txt").filter((name) => !Object.hasOwn(METRICS, name)),
+      [],
+    );
+  });
+
+  test(`every error code of ${release} is in the catalogue`, () => {
+    // EPROTO is an errno name that the recording picked up. Outlast never reported it as its own code.
+    assert.deepEqual(
+      namesIn("error-codes.txt").filter((code) => !ERROR_CATALOGUE.has(code) && code !== "EPROTO"),
+      [],
+    );
+  });
 }
-
-test(`every metric of ${SECOND_RELEASE} is still defined`, () => {
-  assert.deepEqual(
-    namesIn("metrics.txt").filter((name) => !Object.hasOwn(METRICS, name)),
-    [],
-  );
-});
-
-test(`every error code of ${SECOND_RELEASE} is in the catalogue`, () => {
-  assert.deepEqual(
-    namesIn("error-codes.txt").filter((code) => !ERROR_CATALOGUE.has(code)),
-    ["EPROTO"], // an errno name that the recording picked up; Outlast never reported it as its own code
-  );
-});
