@@ -60,6 +60,9 @@ export const RUN_BY = {
   "test/engines/postgresql/slow/upgrade.test.ts": {
     operate: ["Minor upgrade", "Stop the cluster", "Run pg_upgrade", "Start the new version", "Roll back"],
   },
+  "test/deploy/systemd/slow/upgrade-debian.test.ts": {
+    operate: ["Upgrade a standby", "Switch over and rebuild indexes"],
+  },
   "test/docs/security-guide.test.ts": {
     security: ["Enable TLS", "Users and roles", "Renew certificates", "Revoke a certificate"],
   },

@@ -1,12 +1,14 @@
-# Boots a test server: becomes systemd as PID 1, in its own namespaces, on a copy-on-write overlay of this machine's files.
-#   sh boot-server.sh NAME ADDRESS LOWER WORK      LOWER: a layer of additional installed files
+# Boots a test server: becomes systemd as PID 1, in its own namespaces, on a copy-on-write overlay of a Debian release.
+#   sh boot-server.sh NAME ADDRESS LOWERDIR DISK SHARED SETUP
+# DISK keeps the server's changes across reboots. SHARED is mounted at /mnt/shared. SETUP is a script that runs before systemd.
 set -e
-name=$1 address=$2 lower=$3 work=$4
-mount -t tmpfs tmpfs "$work"
-mkdir "$work/upper" "$work/overlay" "$work/root"
-cp -a "$lower" "$work/beside" # overlay layers must not be nested
-root=$work/root
-mount -t overlay overlay -o "lowerdir=$work/beside:/,upperdir=$work/upper,workdir=$work/overlay" "$root"
+umask 022
+name=$1 address=$2 lower=$3 disk=$4 shared=$5 setup=$6
+root=$disk/root
+mkdir -p "$disk/upper" "$disk/overlay" "$root"
+mount -t overlay overlay -o "lowerdir=$lower,upperdir=$disk/upper,workdir=$disk/overlay" "$root"
+mkdir -p "$root/mnt/shared"
+mount --bind "$shared" "$root/mnt/shared"
 mount -t proc proc "$root/proc"
 mount -t sysfs sysfs "$root/sys"
 for folder in run tmp dev; do mount -t tmpfs tmpfs "$root/$folder"; done
@@ -26,17 +28,21 @@ mount -t tmpfs tmpfs "$root/dev/shm"
 ln -s /proc/self/fd "$root/dev/fd"
 mount -t cgroup2 cgroup "$root/sys/fs/cgroup"
 
-# Start from a clean machine: only systemd's own services, and none of the host's Outlast files.
-rm -rf "$root"/etc/systemd/system/*.wants "$root/usr/sbin/policy-rc.d" "$root/etc/machine-id"
-mkdir -p "$root/root/.cache"
-mount -t tmpfs tmpfs "$root/root/.cache"
-rm -f "$root/var/lib/man-db/auto-update" # avoids reindexing all manual pages at each installation
-systemd-id128 new >"$root/etc/machine-id"
-ln -sf /lib/systemd/system/multi-user.target "$root/etc/systemd/system/default.target"
-for unit in systemd-udevd systemd-udev-trigger systemd-networkd systemd-timesyncd systemd-modules-load systemd-sysctl systemd-logind; do
-  ln -sf /dev/null "$root/etc/systemd/system/$unit.service"
-done
-echo "$name" >"$root/etc/hostname"
+if [ ! -e "$disk/booted" ]; then
+  touch "$disk/booted"
+  # Start with systemd's own services only. A test starts the packages' databases if it needs them.
+  rm -rf "$root"/etc/systemd/system/*.wants "$root/usr/sbin/policy-rc.d" "$root/etc/machine-id"
+  tr -d - </proc/sys/kernel/random/uuid >"$root/etc/machine-id"
+  ln -sf /lib/systemd/system/multi-user.target "$root/etc/systemd/system/default.target"
+  # These would change the kernel that the servers share with this machine, or need hardware.
+  for unit in udevd udev-trigger networkd timesyncd modules-load sysctl logind binfmt; do
+    ln -sf /dev/null "$root/etc/systemd/system/systemd-$unit.service"
+  done
+  for unit in getty.target proc-sys-fs-binfmt_misc.automount; do ln -sf /dev/null "$root/etc/systemd/system/$unit"; done
+  echo "$name" >"$root/etc/hostname"
+  printf '127.0.0.1 localhost\n127.0.1.1 %s\n' "$name" >"$root/etc/hosts"
+  : >"$root/etc/resolv.conf"
+fi
 hostname "$name"
 
 ip link set lo up
@@ -47,8 +53,10 @@ ip route add default dev eth0
 cd "$root"
 mkdir -p old
 pivot_root . old
+PATH=/usr/sbin:/usr/bin:/sbin:/bin
 umount -l /old
 rmdir /old
 mount --make-rshared / # as on a real machine, so that mounts propagate between services
 exec env -i container=outlast-test PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin \
-  /lib/systemd/systemd --system --show-status=no --log-target=journal </dev/null
+  sh -ec "$setup
+exec /lib/systemd/systemd --system --show-status=no --log-target=journal" </dev/null

@@ -43,8 +43,21 @@ export function manualCommands(text: string): readonly ManualCommand[] {
 
 export const manualPlans = (text: string): readonly string[] => blocksOf(text, "yaml");
 
-export function readServersPage(): ManualPage {
-  const text = readFileSync("docs/tutorials/postgresql-on-three-servers.md", "utf8");
+/** Reads a page as a reader with another major version of PostgreSQL does, who replaces the one in its plan. */
+export function readPageFor(path: string, postgresqlVersion: string): string {
+  const text = readFileSync(path, "utf8");
+  const written = /engine: postgresql, version: "(\d+)"/.exec(text)?.[1];
+  if (written === undefined) throw new Error(`${path} has no plan with a PostgreSQL version`);
+  return text.replaceAll(new RegExp(`(?<![\\w.])${written}(?![\\w.])`, "g"), postgresqlVersion);
+}
+
+export const SERVERS_TUTORIAL = "docs/tutorials/postgresql-on-three-servers.md";
+
+export function readServersPage(postgresqlVersion?: string): ManualPage {
+  const text =
+    postgresqlVersion === undefined
+      ? readFileSync(SERVERS_TUTORIAL, "utf8")
+      : readPageFor(SERVERS_TUTORIAL, postgresqlVersion);
   const typed = manualCommands(text);
   const [first = "", added = ""] = manualPlans(text);
   const plan = parse(first) as PlanParts;
@@ -58,4 +71,10 @@ export function readServersPage(): ManualPage {
     },
   };
   return { typed, plans: [first, stringify(together)] };
+}
+
+/** Maps the name of each site in a plan to its address. */
+export function siteAddresses(plan: string): Readonly<Record<string, string>> {
+  const { spec } = parse(plan) as { spec: { sites: { name: string; address: string }[] } };
+  return Object.fromEntries(spec.sites.map(({ name, address }) => [name, address]));
 }

@@ -6,13 +6,19 @@ import type { EmulatedServer, ServerNetwork } from "./emulated-servers.ts";
 
 /** How long `outlast status` is repeated until it reports healthy. */
 const HEALTHY_TIMEOUT_MS = 90_000;
-const COMMAND_TIMEOUT_MS = 120_000;
+const COMMAND_TIMEOUT_MS = 240_000;
 
 export interface ManualPageSession extends AsyncDisposable {
   /** Returns the command's output. A non-zero exit code fails the test. */
-  type(server: string, command: string): Promise<string>;
+  type(server: string, command: string, timeoutMs?: number): Promise<string>;
   /** Returns the command's stdout and stderr, whatever its exit code. */
   try(server: string, command: string): Promise<string>;
+  /** Like `type`, on every running server at once. */
+  each(command: string): Promise<readonly string[]>;
+  boot(name: string, address: string): Promise<void>;
+  /** Cuts a server's power, and discards its disk. */
+  lose(name: string): Promise<void>;
+  server(name: string): EmulatedServer;
   /** Runs the commands of a section, optionally filtered by `wanted`. */
   section(
     typed: readonly ManualCommand[],
@@ -23,41 +29,59 @@ export interface ManualPageSession extends AsyncDisposable {
 
 export async function startManualPageSession(
   wire: ServerNetwork,
-  layer: string,
   addresses: Readonly<Record<string, string>>,
+  /** Returns the script that runs on a server before systemd. */
+  setupOf: (name: string) => string = () => "",
 ): Promise<ManualPageSession> {
-  await using stack = new AsyncDisposableStack();
+  const stack = new AsyncDisposableStack();
   const servers = new Map<string, EmulatedServer>();
-  for (const [name, address] of Object.entries(addresses))
-    servers.set(name, stack.use(await wire.startServer(name, address, layer)));
-  const ask = async (name: string, command: string) => {
-    const server = servers.get(name);
-    assert.ok(server !== undefined, `there is no server ${name}`);
-    return await server.type(command, COMMAND_TIMEOUT_MS);
+  /** Each server's `export` commands, which stay in effect as in an open shell. */
+  const exported = new Map<string, string>();
+  const boot = async (name: string, address: string) => {
+    servers.set(name, stack.use(await wire.startServer(name, address, setupOf(name))));
+    exported.set(name, "");
   };
-  const type = async (name: string, command: string) => {
+  const server = (name: string) => servers.get(name) ?? assert.fail(`there is no server ${name}`);
+  const ask = (name: string, command: string, timeoutMs = COMMAND_TIMEOUT_MS) => {
+    const earlier = exported.get(name) ?? "";
+    if (command.startsWith("export ")) exported.set(name, `${earlier}${command}; `);
+    return server(name).type(`${earlier}${command}`, timeoutMs);
+  };
+  const type = async (name: string, command: string, timeoutMs?: number) => {
     const untilMs = clock.nowMs() + HEALTHY_TIMEOUT_MS;
     for (;;) {
-      const { code, stdout, stderr } = await ask(name, command);
+      const { code, stdout, stderr } = await ask(name, command, timeoutMs);
       if (code === 0) return stdout;
       // On a slow machine another site may have more WAL than the target. The error then tells the user to retry.
       const again =
         command.startsWith("outlast status") || /ANOTHER_SERVES|has not caught up in time/.test(stderr);
       if (!again || clock.nowMs() > untilMs)
-        assert.fail(`${name}# ${command}\n${stdout}${stderr}exit code ${code}\n${await lastWords(name)}`);
+        assert.fail(`${name}# ${command}\n${stdout}${stderr}exit code ${code}\n${await recentLogs(name)}`);
       await clock.sleep(500);
     }
   };
-  const lastWords = async (name: string) =>
+  const recentLogs = async (name: string) =>
     (
       await ask(
         name,
         "journalctl -u outlast-agent -n 30 -o cat; tail -n 20 /var/lib/outlast/agent/*/member.log",
       )
     ).stdout;
-  const all = stack.move();
+  try {
+    for (const [name, address] of Object.entries(addresses)) await boot(name, address);
+  } catch (cause) {
+    await stack.disposeAsync();
+    throw cause;
+  }
   return {
     type,
+    boot,
+    server,
+    async lose(name) {
+      await server(name)[Symbol.asyncDispose]();
+      servers.delete(name);
+    },
+    each: (command) => Promise.all([...servers.keys()].map((name) => type(name, command))),
     try: async (name, command) => {
       const { stdout, stderr } = await ask(name, command);
       return `${stdout}${stderr}`;
@@ -65,12 +89,18 @@ export async function startManualPageSession(
     async section(typed, heading, wanted = () => true) {
       const lines = typed.filter((line) => line.heading === heading && wanted(line));
       assert.ok(lines.length > 0, `the page has no commands under ${heading}`);
-      for (const { server, command } of lines) {
-        const on = server === "each" ? [...servers.keys()] : [server];
+      for (const { server: target, command } of lines) {
+        const on = target === "each" ? [...servers.keys()] : [target];
         await Promise.all(on.map((name) => type(name, command)));
       }
-      process.stdout.write(`${(clock.nowMs() / 1_000).toFixed(0)} s: ${heading}\n`);
+      logStep(heading);
     },
-    [Symbol.asyncDispose]: () => all.disposeAsync(),
+    [Symbol.asyncDispose]: () => stack.disposeAsync(),
   };
 }
+
+/** Returns the command that writes a file. `text` ends in a newline. */
+export const writeCommand = (path: string, text: string): string => `cat >${path} <<'END'\n${text}END`;
+
+export const logStep = (step: string): void =>
+  void process.stdout.write(`${process.uptime().toFixed(0)} s: ${step}\n`);

@@ -1,27 +1,16 @@
 // Runs the commands of docs/how-to/adopt.md on servers with their own systemd: adopts and releases plain PostgreSQL,
 // and adopts a Patroni cluster.
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync } from "node:fs";
-import { join } from "node:path";
-import { test } from "node:test";
-import { parse } from "yaml";
-import { rerunInPrivateNamespaces } from "../../../support/rerun-in-namespaces.ts";
-import { removePreparedServers, prepareServers } from "../prepare-servers.ts";
-import { manualPlans, manualCommands } from "../manual-page.ts";
-import { startServerNetwork, type ServerNetwork } from "../emulated-servers.ts";
+import { readFileSync } from "node:fs";
+import { type ServerLab, testOnServers } from "../test-on-servers.ts";
+import { manualPlans, manualCommands, siteAddresses } from "../manual-page.ts";
 import { type ManualPageSession, startManualPageSession } from "../run-manual-page.ts";
-
-/** For work on this test: names a directory prepared by an earlier run, which is reused and kept. */
-const FOLDER = "OUTLAST_TEST_ADOPTED_SERVERS";
-const isKept = process.env[FOLDER] !== undefined;
-const isRoot = process.getuid?.() === 0;
 
 const text = readFileSync("docs/how-to/adopt.md", "utf8");
 const typed = manualCommands(text);
 const [plan = ""] = manualPlans(text);
-const { spec } = parse(plan) as { spec: { sites: { name: string; address: string }[] } };
-const addresses = Object.fromEntries(spec.sites.map(({ name, address }) => [name, address]));
-const [PRIMARY = ""] = spec.sites.map(({ address }) => address);
+const addresses = siteAddresses(plan);
+const [PRIMARY = ""] = Object.values(addresses);
 
 const DATA = "/var/lib/postgresql/15/main";
 const psql = (words: string, database = "postgres") =>
@@ -29,9 +18,9 @@ const psql = (words: string, database = "postgres") =>
 const COUNT = psql("SELECT count(*) FROM notes", "shop");
 const FILE = "stat -c %i $(find /var/lib/postgresql/15/main -name PG_VERSION -not -path '*/base/*')";
 
-/** Sets up the page's prerequisites: each server has the plan, and none of this machine's databases. */
-async function begin(wire: ServerNetwork): Promise<ManualPageSession> {
-  const page = await startManualPageSession(wire, join(process.env[FOLDER] ?? "", "layer"), addresses);
+/** Sets up the page's prerequisites: each server has the plan, and no cluster. */
+async function begin({ network }: ServerLab): Promise<ManualPageSession> {
+  const page = await startManualPageSession(network, addresses);
   const own = `rm -rf /etc/postgresql/* /var/lib/postgresql/*; cat >shop.yaml <<'END'\n${plan}END`;
   await Promise.all(Object.keys(addresses).map((name) => page.type(name, own)));
   return page;
@@ -63,8 +52,8 @@ async function plainServers(page: ManualPageSession): Promise<void> {
   );
 }
 
-async function fromPlainServers(): Promise<void> {
-  await using page = await begin(await wired());
+async function fromPlainServers(lab: ServerLab): Promise<void> {
+  await using page = await begin(lab);
   await plainServers(page);
   const before = await Promise.all(["paris", "frankfurt"].map((name) => page.type(name, FILE)));
   await page.section(typed, "Adopt a primary and its standby");
@@ -123,8 +112,8 @@ async function patroniServers(page: ManualPageSession): Promise<void> {
   await page.type("paris", FILLED);
 }
 
-async function fromPatroni(): Promise<void> {
-  await using page = await begin(await wired());
+async function fromPatroni(lab: ServerLab): Promise<void> {
+  await using page = await begin(lab);
   await patroniServers(page);
   const before = await Promise.all(["paris", "frankfurt"].map((name) => page.type(name, FILE)));
   const PLAIN = "Adopt a primary and its standby";
@@ -145,21 +134,12 @@ async function fromPatroni(): Promise<void> {
   assert.equal(await page.type("paris", slots), "0\n");
 }
 
-let wire: Promise<ServerNetwork> | null = null;
-const wired = (): Promise<ServerNetwork> =>
-  (wire ??= startServerNetwork(mkdtempSync(join(process.env[FOLDER] ?? "", "run-"))));
-
-if (!isRoot)
-  test("the commands of docs/how-to/adopt.md", { skip: "servers with a systemd need root" }, () => undefined);
-else if (
-  await rerunInPrivateNamespaces(
-    import.meta.url,
-    async () => {
-      process.env[FOLDER] ??= await prepareServers();
-    },
-    false,
-  )
-) {
-  test("three Debian servers are adopted by the page's commands, and released", fromPlainServers);
-  test("a Patroni leader and its replica are adopted by the page's commands", fromPatroni);
-} else if (!isKept) removePreparedServers(process.env[FOLDER] ?? "");
+// The page is written for Debian 12. adopt-and-recover.test.ts follows it on Debian 13.
+await testOnServers(
+  import.meta.url,
+  { release: "12", packages: ["patroni", "python3-etcd"] },
+  {
+    "three Debian servers are adopted by the page's commands, and released": fromPlainServers,
+    "a Patroni leader and its replica are adopted by the page's commands": fromPatroni,
+  },
+);

@@ -1,16 +1,8 @@
 // Installs examples/east-west.yaml on three servers and a workstation whose firewalls pass only the tunnel's UDP port.
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync } from "node:fs";
-import { join } from "node:path";
-import { test } from "node:test";
-import { rerunInPrivateNamespaces } from "../../../support/rerun-in-namespaces.ts";
-import { startServerNetwork } from "../emulated-servers.ts";
-import { prepareServers, removePreparedServers } from "../prepare-servers.ts";
+import { readFileSync } from "node:fs";
+import { type ServerLab, testOnServers } from "../test-on-servers.ts";
 import { startManualPageSession } from "../run-manual-page.ts";
-
-/** For work on this test: names a directory prepared by an earlier run, which is reused and kept. */
-const FOLDER = "OUTLAST_TEST_EAST_WEST_SERVERS";
-const isKept = process.env[FOLDER] !== undefined;
 
 const SITES = ["paris", "frankfurt", "london"];
 const ADDRESSES = {
@@ -23,15 +15,14 @@ const SECRET = "/etc/outlast/east-west.secret";
 const FIREWALL =
   "table inet closed { chain incoming { type filter hook input priority 0; udp dport 7420 accept; ct state established accept; iifname eth0 drop; }; }";
 
-async function servers(): Promise<void> {
-  const folder = process.env[FOLDER] ?? "";
-  const wire = await startServerNetwork(mkdtempSync(join(folder, "run-")));
-  await using page = await startManualPageSession(wire, join(folder, "layer"), ADDRESSES);
+async function servers({ network }: ServerLab): Promise<void> {
+  await using page = await startManualPageSession(network, ADDRESSES);
   const each = (command: (name: string) => string, names = Object.keys(ADDRESSES)) =>
     Promise.all(names.map((name) => page.type(name, command(name))));
   const status = (name: string) => page.type(name, "outlast status -f plan.yaml");
 
-  await each(() => `cat >plan.yaml <<'END'\n${readFileSync("examples/east-west.yaml", "utf8")}END`);
+  const plan = readFileSync("examples/east-west.yaml", "utf8");
+  await each(() => `cat >plan.yaml <<'END'\n${plan}END`);
   await each(() => `apt-get install --yes ./outlast_*.deb && nft '${FIREWALL}'`);
   assert.match(await page.try("paris", "outlast install --site paris -f plan.yaml"), /TUNNEL_SECRET_INVALID/);
   await page.type("admin", "outlast eastwest init -f plan.yaml");
@@ -76,14 +67,8 @@ async function servers(): Promise<void> {
   }
 }
 
-if (
-  await rerunInPrivateNamespaces(
-    import.meta.url,
-    async () => {
-      process.env[FOLDER] ??= await prepareServers();
-    },
-    false,
-  )
-)
-  test("sites and a workstation with a tunnel: installed, rotated, restarted, uninstalled", servers);
-else if (!isKept) removePreparedServers(process.env[FOLDER] ?? "");
+await testOnServers(
+  import.meta.url,
+  { packages: ["wireguard-tools", "wireguard-go"] },
+  { "sites and a workstation with a tunnel: installed, rotated, restarted, uninstalled": servers },
+);

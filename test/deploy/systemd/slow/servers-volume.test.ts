@@ -1,19 +1,13 @@
 // Tests a volume plan on servers set up by `outlast install`. The mount is visible to a restarted agent, the second
 // server takes over the volume when the first fails, and `uninstall` leaves no mount or loop device.
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { parse, stringify } from "yaml";
 import { volumeMountObstacle } from "../../../../src/storage/volumes/mount.ts";
-import { rerunInPrivateNamespaces } from "../../../support/rerun-in-namespaces.ts";
-import { removePreparedServers, prepareServers } from "../prepare-servers.ts";
-import { startServerNetwork } from "../emulated-servers.ts";
+import { type ServerLab, testOnServers } from "../test-on-servers.ts";
 import { startManualPageSession } from "../run-manual-page.ts";
 
-/** For work on this test: names a directory prepared by an earlier run, which is reused and kept. */
-const FOLDER = "OUTLAST_TEST_VOLUME_SERVERS";
-const isKept = process.env[FOLDER] !== undefined;
 const skip = (await volumeMountObstacle())?.message ?? false;
 
 const ADDRESSES: Readonly<Record<string, string>> = {
@@ -30,7 +24,11 @@ interface Document {
 function planText(): string {
   const plan = parse(readFileSync("examples/volume.yaml", "utf8")) as Document;
   const sites = plan.spec.sites.map((site) => ({ ...site, address: ADDRESSES[site.name] }));
-  return stringify({ ...plan, metadata: { name: "shop" }, spec: { ...plan.spec, sites } });
+  return stringify({
+    ...plan,
+    metadata: { name: "shop" },
+    spec: { ...plan.spec, sites },
+  });
 }
 
 /**
@@ -45,10 +43,8 @@ const loopsOf = (name: string): string =>
 const register = (name: string, more = ""): string =>
   `curl --fail --silent --retry 20 --retry-all-errors --retry-delay 1 http://${ADDRESSES[name]}:8080/v1/registers/paid${more}`;
 
-async function servers(): Promise<void> {
-  const folder = process.env[FOLDER] ?? "";
-  const wire = await startServerNetwork(mkdtempSync(join(folder, "run-")));
-  await using page = await startManualPageSession(wire, join(folder, "layer"), ADDRESSES);
+async function servers({ network }: ServerLab): Promise<void> {
+  await using page = await startManualPageSession(network, ADDRESSES);
   const each = (command: (name: string) => string, names = Object.keys(ADDRESSES)) =>
     Promise.all(names.map((name) => page.type(name, command(name))));
   const status = (name: string) => page.type(name, "outlast status -f shop.yaml");
@@ -107,14 +103,9 @@ async function servers(): Promise<void> {
 }
 
 if (skip !== false) test("a volume's sites on servers", { skip }, () => undefined);
-else if (
-  await rerunInPrivateNamespaces(
+else
+  await testOnServers(
     import.meta.url,
-    async () => {
-      process.env[FOLDER] ??= await prepareServers();
-    },
-    false,
-  )
-)
-  test("a volume's sites on servers: installed, one agent replaced, one site lost, uninstalled", servers);
-else if (!isKept) removePreparedServers(process.env[FOLDER] ?? "");
+    { packages: ["libnbd-bin", "fuse3", "e2fsprogs"] },
+    { "a volume's sites on servers: installed, one agent replaced, one site lost, uninstalled": servers },
+  );

@@ -1,0 +1,9 @@
+// Follows the three-server tutorial on Debian unstable, with its default settings.
+import { followServersTutorial } from "../servers-tutorial.ts";
+import { testOnServers } from "../test-on-servers.ts";
+
+await testOnServers(
+  import.meta.url,
+  { release: "unstable" },
+  { "the commands of the three-server tutorial": followServersTutorial },
+);
