@@ -206,6 +206,12 @@ export const ENGINES_MEMBERS_ERRORS = {
     meaning: "The command in spec.workload.program.command was not found on this machine.",
     remedy: "Install it at every site that holds data, or specify its absolute path in the plan.",
   },
+  REPLICATION_CONNECTION_FAILS: {
+    exitCodes: [],
+    meaning:
+      "A MariaDB replica cannot connect to its source, and keeps trying. The message quotes the replica's Last_IO_Error.",
+    remedy: "Check that the primary is running, and that its replication port is open to the replica's site.",
+  },
   REPLICATION_STOPPED: {
     exitCodes: [],
     meaning:

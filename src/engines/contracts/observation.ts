@@ -39,6 +39,8 @@ export interface MemberObservation {
   readonly undecided?: readonly PreparedTransaction[];
   /** On a primary whose commits may wait for standbys. */
   readonly cancelledCommits?: CancelledCommits;
+  /** On a standby: the error with which replication last failed, if the engine reports it. */
+  readonly replicationError?: ReplicationError;
   /** Which of the member's files could not be updated, and why. */
   readonly unwritten?: string;
   /** Databases whose indexes were built with a different collation version than this site has. */
@@ -62,6 +64,12 @@ export interface CancelledCommits {
   /** RFC 3339. */
   readonly since: string;
   readonly because: string | null;
+}
+
+export interface ReplicationError {
+  readonly message: string;
+  /** The engine does not retry. Otherwise the error concerns the connection, and ends when the source can be reached. */
+  readonly isPermanent: boolean;
 }
 
 /** A prepared transaction that is neither committed nor rolled back. */

@@ -67,3 +67,9 @@ test("with a password every account requires it, and remote accounts also requir
     /MASTER_PASSWORD='secret', MASTER_SSL=1, MASTER_SSL_CA='\/c\/ca\.crt', .*MASTER_SSL_VERIFY_SERVER_CERT=1/,
   );
 });
+
+test("a replica without certificates turns TLS off, which MariaDB 11.4 and later use by default", () => {
+  const source = { name: "london", address: "10.0.0.2" };
+  for (const guard of [null, { password: "secret", certificates: null }])
+    assert.match(followInitFile("paris", source, { guard }), /, MASTER_SSL=0, /);
+});

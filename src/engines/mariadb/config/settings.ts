@@ -17,7 +17,11 @@ export interface FollowOptions {
   readonly guard?: MariadbCredentials | null;
 }
 
-const encrypted = ({ certificates }: MariadbCredentials): readonly string[] =>
+/**
+ * TLS is always set explicitly. From 11.4 a replica uses it by default, and rejects the server's self-signed certificate
+ * if its account has no password.
+ */
+const tlsClauses = (certificates: MariadbCredentials["certificates"]): readonly string[] =>
   certificates === null
     ? ["MASTER_SSL=0"]
     : [
@@ -45,7 +49,7 @@ export const followStatements = (
     `MASTER_PORT=${port}`,
     `MASTER_USER=${mariadbLiteral(counts ? replicaAccount(name) : catchUpAccount(name))}`,
     `MASTER_PASSWORD=${mariadbLiteral(guard?.password ?? "")}`,
-    ...(guard === null ? [] : encrypted(guard)),
+    ...tlsClauses(guard?.certificates ?? null),
     "MASTER_USE_GTID=slave_pos",
     "MASTER_CONNECT_RETRY=1",
     "MASTER_HEARTBEAT_PERIOD=1",

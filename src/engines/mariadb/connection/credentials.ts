@@ -58,7 +58,7 @@ export const toolCredentialOptions = ({ dataFolder, passwordFile }: CredentialPa
   return [
     passwordFile === undefined ? "--no-defaults" : `--defaults-file=${passwordFile}`,
     ...(passwordFile === undefined || ownTlsIdentity() === null
-      ? []
+      ? ["--skip-ssl-verify-server-cert"] // from 11.4 the tools verify by default, but there is no CA to verify against
       : [
           `--ssl-ca=${authority}`,
           `--ssl-cert=${certificate}`,

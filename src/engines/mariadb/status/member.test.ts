@@ -161,3 +161,19 @@ test("a draining primary is not a standby, but a restarted one is", () => {
   assert.equal(seen({ readOnly: true, draining: false }).role, "follower");
   assert.equal(seen({ readOnly: true, draining: true, slave }).role, "follower");
 });
+
+test("a replica reports why it cannot connect or apply, but not an error that it has recovered from", () => {
+  const errorOf = (changed: Partial<typeof slave>) =>
+    seen({ readOnly: true, slave: { ...slave, ...changed } }).replicationError;
+  const refused = { Last_IO_Errno: 2026, Last_IO_Error: "SSL connection error" };
+  assert.deepEqual(errorOf({ ...refused, Slave_IO_Running: "Connecting" }), {
+    message: "error 2026: SSL connection error",
+    isPermanent: false,
+  });
+  assert.equal(errorOf(refused), undefined);
+  assert.equal(errorOf({ Slave_IO_Running: "No", Last_IO_Errno: 1236 })?.isPermanent, true);
+  assert.deepEqual(errorOf({ Last_SQL_Errno: 1062, Last_SQL_Error: "Duplicate entry" }), {
+    message: "error 1062: Duplicate entry",
+    isPermanent: true,
+  });
+});

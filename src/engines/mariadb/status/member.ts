@@ -267,6 +267,7 @@ export function mariadbObservation(
     leader,
     quorum: inRecovery ? streaming !== null : acknowledgement !== null && counted >= acknowledgement.count,
     alarms: alarmsOf(seen, member.yours === true),
+    ...replicationErrorOf(seen),
     replication: {
       system: seen.system,
       timeline: seen.timelines.at(-1)?.timeline ?? 0,
@@ -283,6 +284,20 @@ export function mariadbObservation(
     },
   };
 }
+
+function replicationErrorOf({ slave: stream }: MariadbStatus): Pick<MemberObservation, "replicationError"> {
+  if (stream === null) return {};
+  if (stream.Last_SQL_Errno !== 0) {
+    const message = `error ${stream.Last_SQL_Errno}: ${stream.Last_SQL_Error}`;
+    return { replicationError: { message, isPermanent: true } };
+  }
+  if (stream.Last_IO_Errno === 0 || stream.Slave_IO_Running === "Yes") return {};
+  const message = `error ${stream.Last_IO_Errno}: ${stream.Last_IO_Error}`;
+  return { replicationError: { message, isPermanent: stream.Last_IO_Errno === BINLOG_UNREADABLE } };
+}
+
+/** The source cannot send its binlog from the requested position, for example because it has purged it. */
+const BINLOG_UNREADABLE = 1236;
 
 /**
  * With user databases (`yours`), any session can cancel its own wait without affecting others. src/engines/mariadb/replication/user-database-maintenance.ts reports
@@ -302,7 +317,7 @@ function alarmsOf(seen: MariadbStatus, yours: boolean): readonly string[] {
     ...(stream !== null && stream.Last_SQL_Errno !== 0
       ? [`REPLICATION_STOPPED ${stream.Last_SQL_Errno} ${stream.Last_SQL_Error}`]
       : []),
-    ...(stream !== null && stream.Last_IO_Errno === 1236
+    ...(stream !== null && stream.Last_IO_Errno === BINLOG_UNREADABLE
       ? [`REPLICATION_STOPPED ${stream.Last_IO_Errno} ${stream.Last_IO_Error}`]
       : []),
   ];

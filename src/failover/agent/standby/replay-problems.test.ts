@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type ReplayState, replayProblems } from "./replay-problems.ts";
+import { type ReplayState, replayProblems, replicationErrorProblems } from "./replay-problems.ts";
 
 const WELL: ReplayState = {
   delayMs: 0,
@@ -48,4 +48,14 @@ test("a backlog fails the status once it exceeds the RTO objective on a standby 
   assert.equal(found({ backlogMs: 6_000, isVoter: true }), "REPLAY_BEHIND warning");
   assert.equal(found({ backlogMs: 31_000, isVoter: true }), "REPLAY_BEHIND blocking");
   assert.equal(found({ backlogMs: 31_000 }), "REPLAY_BEHIND warning");
+});
+
+test("a replica's error is quoted, and fails the status check if the engine does not retry", () => {
+  const reported = (isPermanent: boolean) =>
+    replicationErrorProblems("rome", { message: "error 2026: TLS", isPermanent }).map(
+      ({ code, severity, cause }) => [code, severity, cause.endsWith("error 2026: TLS")],
+    );
+  assert.deepEqual(reported(false), [["REPLICATION_CONNECTION_FAILS", "warning", true]]);
+  assert.deepEqual(reported(true), [["REPLICATION_STOPPED", "blocking", true]]);
+  assert.deepEqual(replicationErrorProblems("rome", undefined), []);
 });

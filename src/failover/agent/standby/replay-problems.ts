@@ -1,7 +1,7 @@
-// Reports a standby whose WAL replay is delayed, paused or far behind, with what that means for a failover (docs/how-to/operate.md).
+// Reports a standby whose WAL replay is delayed, paused, far behind or failing, with what that means for a failover (docs/how-to/operate.md).
 import type { Reading } from "../../../core/outcome.ts";
 import { type Plan, siteOf } from "../../../core/plan/plan.ts";
-import type { SiteProblem } from "../../../core/failover/site-problem.ts";
+import { blockingProblem, type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
 import type { MemberObservation } from "../../../engines/contracts/engine.ts";
 import { formatDurationMs as show } from "../../../core/text/units.ts";
 import { promotableSites } from "../../state-machine/promotable.ts";
@@ -86,6 +86,27 @@ export function replayProblems(facts: ReplayState): SiteProblem[] {
   ];
 }
 
+/** A connection error is only a warning, because the primary may be down, and the standby must then stay promotable. */
+export function replicationErrorProblems(
+  site: string,
+  error: MemberObservation["replicationError"],
+): SiteProblem[] {
+  if (error === undefined) return [];
+  return [
+    error.isPermanent
+      ? blockingProblem(
+          "REPLICATION_STOPPED",
+          `replication has stopped with ${error.message}`,
+          `remove the cause, or reseed this standby with 'outlast reinitialise --site ${site}'`,
+        )
+      : warningProblem(
+          "REPLICATION_CONNECTION_FAILS",
+          `this standby cannot connect to its source: ${error.message}`,
+          "check that the primary is running, and that its replication port is open to this site",
+        ),
+  ];
+}
+
 export interface ReplayMonitorOptions
   extends Pick<AgentContext, "site" | "plan" | "decisions" | "problems" | "clock" | "signal"> {
   readonly wholePlan: Plan;
@@ -121,7 +142,9 @@ export async function monitorReplay(options: ReplayMonitorOptions): Promise<void
   }
 
   while (!signal.aborted) {
-    problems.report("replay", problemsOf(looking.observed()));
+    const observed = looking.observed();
+    const error = observed.kind === "known" ? observed.value.replicationError : undefined;
+    problems.report("replay", [...problemsOf(observed), ...replicationErrorProblems(site, error)]);
     await looking.next();
   }
 }

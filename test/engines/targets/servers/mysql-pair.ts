@@ -22,7 +22,7 @@ export async function startMysqlPair(hosts: readonly [string, string]): Promise<
   const replica = made.use(await startMysqlServer(hosts[1], REPLICA));
   await primary.sql("CREATE USER replica@'%'", "GRANT REPLICATION SLAVE ON *.* TO replica@'%'");
   await replica.sql(
-    `CHANGE MASTER TO MASTER_HOST='${primary.host}', MASTER_PORT=${primary.port}, MASTER_USER='replica', MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=1`,
+    `CHANGE MASTER TO MASTER_HOST='${primary.host}', MASTER_PORT=${primary.port}, MASTER_USER='replica', MASTER_SSL=0, MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=1`,
     "START SLAVE",
   );
   await waitForRow(replica.socketFile, "SHOW STATUS LIKE 'Slave_running'", "ON");
