@@ -58,6 +58,8 @@ export interface MemberSpec extends MemberLocation {
 export interface LaunchSpec {
   readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string>>;
+  /** The process is a user's own program, so no variable of the agent's environment is withheld from it. */
+  readonly inheritsEnvironment?: true;
   readonly stopGraceMs: number;
   /** The signal for a clean shutdown. The default is SIGTERM. */
   readonly stopSignal?: "SIGINT";

@@ -4,6 +4,7 @@ import type { EngineInstallation, LaunchSpec, MemberSpec } from "../contracts/en
 import { type TlsIdentity, ownTlsIdentity, componentUrl } from "../../platform/certificates/tls-identity.ts";
 import { ETCD_PORTS, type EtcdPorts } from "./ports.ts";
 import { etcdTimings } from "./cluster/timings.ts";
+import { WITHOUT_PROXY } from "../../platform/runtime/child-environment.ts";
 
 export const etcdPeerUrl = (address: string, ports: EtcdPorts = ETCD_PORTS) =>
   componentUrl(address, ports.peer);
@@ -85,5 +86,5 @@ export function etcdLaunch(
   if (plan.workload.engine !== "etcd") argv.push(`--backend-batch-interval=${STORE_BATCH}`);
   if (member.unsafeNoFsync === true) argv.push("--unsafe-no-fsync=true");
   // SIGTERM can take 4.9 s (leadership is handed over first).
-  return { argv, env: {}, stopGraceMs: 6_000 };
+  return { argv, env: WITHOUT_PROXY, stopGraceMs: 6_000 };
 }

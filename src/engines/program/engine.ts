@@ -99,6 +99,7 @@ export const programLaunch = (
     ...fillPlaceholders(command, { data: dataFolder, address: listenAddress, port }),
   ],
   env: {},
+  inheritsEnvironment: true,
   stopGraceMs: 2_000,
   ...(stop === "SIGINT" ? { stopSignal: stop } : {}),
 });

@@ -43,7 +43,12 @@ async function probeByCommand(
   signal: AbortSignal,
 ): Promise<ApplicationProbeResult> {
   try {
-    const { code, signal: killed, stdout, stderr } = await runCommand(command, { signal });
+    const {
+      code,
+      signal: killed,
+      stdout,
+      stderr,
+    } = await runCommand(command, { signal, inheritsEnvironment: true });
     if (code === 0) return null;
     const words = (stderr.trim() || stdout.trim()).split("\n").at(-1)?.slice(0, MESSAGE_MAX) ?? "";
     return `the probe command exited with ${code ?? killed}${words === "" ? "" : `: ${words}`}`;

@@ -10,6 +10,7 @@ import { readdirSync, statSync } from "node:fs";
 import { access, constants, stat } from "node:fs/promises";
 import { delimiter, join } from "node:path";
 import { OutlastError } from "../../core/outcome.ts";
+import { toolEnvironment } from "./child-environment.ts";
 import { IS_BUNDLED, packageFile } from "./package-file.ts";
 
 const OUTPUT_MAX_BYTES = 4 * 1024 * 1024;
@@ -22,12 +23,26 @@ export interface CommandResult {
   readonly stderr: string;
 }
 
-export interface RunCommandOptions {
+interface EnvironmentOptions {
+  /** Added to the variables that the process inherits. */
+  readonly env?: Readonly<Record<string, string>>;
+  /** For a user's own command, which also gets the variables that are withheld from tools (child-environment.ts). */
+  readonly inheritsEnvironment?: boolean | undefined;
+}
+
+/** Outlast's own processes inherit everything: they may need a user's credentials, and they filter for their own children. */
+const childEnvironment = (
+  argv: readonly string[],
+  { env, inheritsEnvironment }: EnvironmentOptions,
+): NodeJS.ProcessEnv =>
+  inheritsEnvironment === true || argv.includes(process.execPath)
+    ? { ...process.env, ...env }
+    : toolEnvironment(process.env, env);
+
+export interface RunCommandOptions extends EnvironmentOptions {
   readonly signal?: AbortSignal;
   readonly timeoutMs?: number;
   readonly cwd?: string;
-  /** Added to this process's environment. */
-  readonly env?: Readonly<Record<string, string>>;
   readonly input?: string;
   /** The limit for each output stream, beyond which data is discarded (default: 4 MB). */
   readonly outputMaxBytes?: number;
@@ -49,7 +64,7 @@ export function runCommand(argv: readonly string[], options: RunCommandOptions =
     const child = spawn(program, args, {
       stdio: ["pipe", "pipe", "pipe", ...(options.inherit ?? [])],
       ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
-      env: { ...process.env, ...options.env },
+      env: childEnvironment(argv, options),
     }) as ChildProcessWithoutNullStreams; // the first three descriptors are pipes
     const kept = { stdout: [] as Buffer[], stderr: [] as Buffer[] };
     const size = { stdout: 0, stderr: 0 };
@@ -142,9 +157,8 @@ export interface ManagedProcess extends AsyncDisposable {
   stop(graceMs?: number, signal?: "SIGTERM" | "SIGINT"): Promise<void>;
 }
 
-export interface StartProcessOptions {
+export interface StartProcessOptions extends EnvironmentOptions {
   readonly cwd?: string;
-  readonly env?: Readonly<Record<string, string>>;
   readonly stdio?: StdioOptions;
   readonly detached?: boolean;
 }
@@ -163,7 +177,7 @@ export async function startProcess(
     stdio: options.stdio ?? ["ignore", "inherit", "inherit"],
     detached: options.detached ?? false,
     ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
-    env: { ...process.env, ...options.env },
+    env: childEnvironment(argv, options),
   });
   const exited = new Promise<ProcessExit>((resolve) => {
     child.once("exit", (code, signal) => resolve({ code, signal }));

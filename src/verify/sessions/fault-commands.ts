@@ -43,6 +43,7 @@ export function exerciseFromOptions(
     const { code, stdout, stderr } = await runCommand(["sh", "-c", command], {
       signal,
       timeoutMs: COMMAND_MAX_MS,
+      inheritsEnvironment: true,
     });
     const words = `${stdout}${stderr}`.trim().split("\n").slice(-5);
     for (const line of words) if (line !== "") say(`${name}: ${line}`);

@@ -75,6 +75,7 @@ async function exec(placeName: string, argv: readonly string[], { lab }: LabOpti
   const command = await commandOnLabHost(keeper, placeName, argv[0] === "--" ? argv.slice(1) : argv);
   const child = await startProcess(command, {
     stdio: "inherit",
+    inheritsEnvironment: true,
     env: {
       [PLAN_VARIABLE]: LAB_PLAN_FILE,
       [TOKEN_VARIABLE]: LAB_TOKEN_FILE,

@@ -209,6 +209,7 @@ async function dropSlot(
     signal,
     timeoutMs: DROPPED_WITHIN_MS,
     env: { PGCONNECT_TIMEOUT: "3" },
+    inheritsEnvironment: true, // the source is the user's server, and its password may be in PGPASSFILE
   }).catch(() => null);
   return asked?.code === 0;
 }

@@ -13,6 +13,7 @@ import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { SourceTablespace } from "./base/staged-backup.ts";
 import { isSecretOption } from "../../connection-string/dialect.ts";
 import { unsupportedOption } from "../../connection-string/option-values.ts";
+import { libpqVariables } from "../../../platform/runtime/child-environment.ts";
 
 export interface SourceServerFacts {
   /** The system identifier, which all backups and replicas of the cluster share. */
@@ -135,7 +136,7 @@ export async function openPostgresqlBackupSource({
   const session = opened.use(sessionOf(client, place, signal));
   type Row = Omit<SourceServerFacts, "version"> & { readonly version: number };
   const { version, ...facts } = await querySourceRow<Row>(session, FACTS);
-  const tool = basebackupConnection(url, reach, server);
+  const tool = basebackupConnection(url, reach, server, env);
   opened.move();
   return {
     ...session,
@@ -183,6 +184,7 @@ function basebackupConnection(
   url: TargetUrl,
   reach: LibpqConfig,
   server: LibpqEndpoint,
+  env: SourceTask["env"],
 ): BasebackupConnection {
   if (url.options.has("sslpassword"))
     throw unsupportedOption(
@@ -204,6 +206,7 @@ function basebackupConnection(
       .map(([name, value]) => `${name}='${value.replaceAll(/['\\]/g, "\\$&")}'`)
       .join(" "),
     env: {
+      ...libpqVariables(env),
       LC_ALL: "C",
       // pg_basebackup drops empty values from the string, so the variable would apply.
       PGHOSTADDR: server.address ?? "",

@@ -12,8 +12,16 @@ const OWNER_READ_ONLY = 0o400;
 
 export const isPeerTrafficEncrypted = (): boolean => ownTlsIdentity() !== null;
 
-/** libpq connection parameters. */
-export const ENCRYPTED_CONNECTION = ["sslmode=require", "channel_binding=require"] as const;
+/**
+ * libpq connection parameters. The files must be named, or libpq would verify the server against a
+ * ~/.postgresql/root.crt, and fail on an unreadable client certificate there.
+ */
+export const ENCRYPTED_CONNECTION = [
+  "sslmode=require",
+  "channel_binding=require",
+  "sslrootcert=/nonexistent",
+  "sslcert=/nonexistent",
+] as const;
 /** Overrides the user's setting, because no other site can connect without it. */
 export const ENCRYPTION_ON = "ssl = on";
 

@@ -12,6 +12,7 @@ import { isPeerTrafficEncrypted } from "./encryption.ts";
 import { classifyPostgresqlError, cancelledWaitWarning } from "./errors.ts";
 import { AGENT_ROLE } from "../layout.ts";
 import { readAgentPassword } from "./password.ts";
+import { explicitDriverOptions } from "./driver-options.ts";
 
 export interface PostgresqlPoolOptions {
   /** An address, or the directory of a Unix socket. */
@@ -91,12 +92,13 @@ export function startPostgresqlPool(to: PostgresqlPoolOptions): PostgresqlPool {
     lingerMs: to.lingerMs ?? 0,
     dial: async (socket, drop) => {
       const encrypted = to.passwordFile !== undefined && isPeerTrafficEncrypted();
+      const password = to.passwordFile === undefined ? null : await readAgentPassword(to.passwordFile);
       const client = new pg.Client({
         host: to.host,
         port: to.port,
         user: to.user,
         database: to.database,
-        password: to.passwordFile === undefined ? "" : ((await readAgentPassword(to.passwordFile)) ?? ""),
+        ...explicitDriverOptions(password ?? ""),
         ...(encrypted ? { ssl: { rejectUnauthorized: false }, enableChannelBinding: true } : { ssl: false }),
         options: to.user === AGENT_ROLE ? `${SESSION} ${UNLOGGED}` : SESSION,
         stream: () => socket,

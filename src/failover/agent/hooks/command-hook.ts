@@ -25,6 +25,7 @@ export function commandHook({ command, timeoutMs }: CommandHook, log: Pick<Log, 
   async function run(change: RoleChange, signal: AbortSignal): Promise<string | null> {
     const child = await startProcess([...command, change.event, change.newRole, change.workload], {
       env: environmentOf(change),
+      inheritsEnvironment: true,
       stdio: ["ignore", "ignore", "pipe"],
       detached: true,
     });

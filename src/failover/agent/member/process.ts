@@ -47,11 +47,17 @@ export function memberProcess({
   let logFrom = 0;
   return {
     attach: () => adoptSupervisedProcess(identityFile, clock),
-    async start({ argv, env }) {
+    async start({ argv, env, inheritsEnvironment }) {
       const out = await openProcessLog(logFile, LOG_MAX_BYTES);
       try {
         logFrom = (await out.stat()).size;
-        return await startSupervisedProcess({ argv, env, identityFile, stdio: ["ignore", out.fd, out.fd] });
+        return await startSupervisedProcess({
+          argv,
+          env,
+          inheritsEnvironment,
+          identityFile,
+          stdio: ["ignore", out.fd, out.fd],
+        });
       } finally {
         await out.close();
       }

@@ -27,6 +27,7 @@ export interface SupervisedProcess {
 export interface SuperviseOptions {
   readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string>>;
+  readonly inheritsEnvironment?: boolean | undefined;
   readonly identityFile: string;
   readonly stdio: ["ignore", number | "inherit", number | "inherit"];
 }
@@ -66,6 +67,7 @@ export async function adoptSupervisedProcess(
 export async function startSupervisedProcess(options: SuperviseOptions): Promise<SupervisedProcess> {
   const child = await startProcess(["sh", "-c", EXEC_WRAPPER, "sh", options.identityFile, ...options.argv], {
     env: options.env,
+    inheritsEnvironment: options.inheritsEnvironment,
     stdio: options.stdio,
     detached: true, // its own process group outlives the agent and gets no terminal signals
   });

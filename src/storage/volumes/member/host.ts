@@ -74,8 +74,12 @@ export async function startVolumeHost(task: VolumeHostTask, around: VolumeHostCo
     const begun = await volume.begin(epoch);
     if (begun.kind !== "done") return begun;
     const shown = begun.value;
-    const { argv, env } = task.engine;
-    const child = await startProcess(argv, { env, stdio: ["ignore", "inherit", "inherit"] });
+    const { argv, env, inheritsEnvironment } = task.engine;
+    const child = await startProcess(argv, {
+      env,
+      inheritsEnvironment,
+      stdio: ["ignore", "inherit", "inherit"],
+    });
     const stat = await readText(`/proc/${child.pid}/stat`);
     await writeFileAtomic(engineFile, `${bootId()}\n${stat ?? ""}`);
     running = { epoch, child, shown, serves: false };

@@ -72,7 +72,7 @@ export interface VolumeHostTask {
   };
   /** The file with the sites' shared secret. The agent writes it as soon as it has the secret. */
   readonly secretFile: string;
-  readonly engine: Pick<LaunchSpec, "argv" | "env" | "stopSignal">;
+  readonly engine: Pick<LaunchSpec, "argv" | "env" | "inheritsEnvironment" | "stopSignal">;
 }
 
 export interface VolumeHostContext {

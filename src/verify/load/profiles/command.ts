@@ -14,7 +14,7 @@ export async function runClientCommand(
   signal: AbortSignal,
 ): Promise<string | null> {
   try {
-    const { code, stdout } = await runCommand(command, { signal });
+    const { code, stdout } = await runCommand(command, { signal, inheritsEnvironment: true });
     return code === 0 ? stdout.trim() : null;
   } catch (cause) {
     if (cause instanceof OutlastError) return null;

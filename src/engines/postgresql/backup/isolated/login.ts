@@ -3,8 +3,9 @@ import pg from "pg";
 import { OutlastError } from "../../../../core/outcome.ts";
 import { destroyPostgresqlClient } from "../../target/connect.ts";
 import { readDatabaseNames, readLoginRoleNames } from "./shared-catalogs.ts";
+import { explicitDriverOptions } from "../../connection/driver-options.ts";
 
-/** Only part of the socket's name. It is explicit because server and client would both take it from PGPORT. */
+/** Only part of the socket's name. It is explicit because the driver would take it from PGPORT. */
 export const ISOLATED_SOCKET_PORT = 5432;
 const CONNECT_WITHIN_MS = 60_000;
 /** System error codes, such as EPIPE, contain no digit. */
@@ -52,7 +53,7 @@ export interface IsolatedSession {
 const codeOf = (cause: unknown): string => (cause as { readonly code?: string }).code ?? "";
 
 export async function connectToIsolated(connection: Connection, database: string): Promise<pg.Client> {
-  const client = new pg.Client({ ...connection, database });
+  const client = new pg.Client({ ...connection, ...explicitDriverOptions(connection.password), database });
   client.on("error", () => undefined); // the next query reports it
   await client.connect();
   return client;
