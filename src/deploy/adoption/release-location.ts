@@ -35,7 +35,7 @@ const notInstalled = (series: string, what: string) =>
     definite: true,
     what,
     where: "this machine",
-    next: `install PostgreSQL ${series} (Debian: apt-get install postgresql-${series}), then run the command again`,
+    next: `install PostgreSQL ${series} ('apt-get install postgresql-${series}' or 'dnf install postgresql${series}-server'), then run the command again`,
   });
 
 async function postgresUser(series: string): Promise<FileOwner> {
