@@ -12,6 +12,7 @@ import { readServiceStates } from "./systemctl.ts";
 import type { DesiredInstall } from "./desired-state.ts";
 
 const READABLE = 0o644;
+const TRAVERSABLE = 0o755;
 const FIND_TIMEOUT_MS = 60_000;
 const CHOWN_TIMEOUT_MS = 600_000;
 /** File systems that are not on a local disk. */
@@ -88,7 +89,11 @@ export async function applyInstallChange(change: InstallChange): Promise<void> {
       return;
     case "folder": {
       const { path, mode, owner } = change.folder;
-      if (change.isNew) await mkdir(path, { recursive: true, mode });
+      if (change.isNew) {
+        // Missing parents stay root's, so they must let the directory's owner through.
+        await mkdir(dirname(path), { recursive: true, mode: TRAVERSABLE });
+        await mkdir(path, { recursive: true, mode });
+      }
       const ids = owner === null ? { user: 0, group: 0 } : await accountIds(owner);
       if (ids === null) throw new RangeError(`user ${owner} does not exist`);
       await chown(path, ids.user, ids.group);
