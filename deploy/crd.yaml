@@ -1332,6 +1332,13 @@ spec:
                       maximum: 65535
                   required:
                     - port
+                probeFromSites:
+                  type: string
+                  description: "Whether the sites probe each other's client ports. With `auto`, a blocked probe is a problem only if a probe between the sites has got through before. With `always`, it is a problem in any case. Use `never` if you close these ports to the other sites on purpose. Gateways always probe. Default: `auto`."
+                  enum:
+                    - auto
+                    - always
+                    - never
                 hooks:
                   type: object
                   description: "Commands or webhooks that the agents run. Not available with the `distributed` strategy. Default: none."

@@ -11,6 +11,7 @@ import type { EngineKind, Plan } from "../core/plan/plan.ts";
 import type { ProgramSpec } from "../core/plan/program.ts";
 import type { AnyBackupDriver } from "./backup/contract.ts";
 import type { RowRestoreDriver } from "./backup/row-restore-contract.ts";
+import type { CreateClientProbe } from "./contracts/client-probe.ts";
 import type {
   Engine,
   LedgerInstaller,
@@ -47,6 +48,8 @@ interface RunFacts {
   readonly engine: () => Promise<(options: EngineDriverOptions) => Engine>;
   /** Loads only the client, which is all that a front-end needs. */
   readonly client: () => Promise<MakeEngineClient>;
+  /** Loads the probe of the client port. Absent if clients connect only to the front-end. */
+  readonly clientProbe?: () => Promise<CreateClientProbe>;
   /**
    * The documented behaviour during a partition. If absent, `outlast drill partition-table` has nothing to compare
    * with.
@@ -103,6 +106,7 @@ interface ElectionTimings {
 
 interface PrimaryStandbyFacts extends RunFacts {
   readonly strategy: "transaction-replication";
+  readonly clientProbe: () => Promise<CreateClientProbe>;
   /** The maximum number of standbys that a commit can wait for; null if there is no limit. */
   readonly acknowledgementsMax: number | null;
   /** Whether synchronous replication can be turned off and on again while the primary serves. */
@@ -163,6 +167,7 @@ const ETCD_SINGLE_MEMBER: PrimaryStandbyFacts = {
   promotedMs: 700,
   engine: async () => (await import("./etcd/single-member.ts")).singleMemberEtcd,
   client: async () => (await import("./etcd/client.ts")).etcdEngineClient,
+  clientProbe: async () => (await import("./etcd/client-probe.ts")).etcdClientProbe,
 };
 
 const PRODUCTS = {
@@ -177,6 +182,7 @@ const PRODUCTS = {
       timings: async () => (await import("./etcd/cluster/timings.ts")).etcdTimings,
       engine: async () => (await import("./etcd/engine.ts")).etcdEngine,
       client: async () => (await import("./etcd/client.ts")).etcdEngineClient,
+      clientProbe: ETCD_SINGLE_MEMBER.clientProbe,
       levels: async () => (await import("./etcd/levels.ts")).etcdLevels,
       imagePackages: () => [], // every image includes etcd
       onVolume: ETCD_SINGLE_MEMBER,
@@ -209,6 +215,8 @@ const PRODUCTS = {
       promotedMs: 170,
       engine: async () => (await import("./postgresql/engine.ts")).postgresqlEngine,
       client: async () => (await import("./postgresql/client.ts")).postgresqlEngineClient,
+      clientProbe: async () =>
+        (await import("./postgresql/connection/client-probe.ts")).postgresqlClientProbe,
       levels: async () => (await import("./postgresql/levels.ts")).postgresqlLevels,
       imagePackages: (series) => [`postgresql-${series}`, `postgresql-client-${series}`],
       ledgerInYours: async () => (await import("./postgresql/ledger-installer.ts")).postgresqlLedgerInstaller,
@@ -280,6 +288,7 @@ const PRODUCTS = {
       promotedMs: 1_300, // sealing takes a second of this (docs/explanation/failover.md)
       engine: async () => (await import("./mariadb/engine.ts")).mariadbEngine,
       client: async () => (await import("./mariadb/client.ts")).mariadbEngineClient,
+      clientProbe: async () => (await import("./mariadb/connection/client-probe.ts")).mariadbClientProbe,
       levels: async () => (await import("./mariadb/levels.ts")).mariadbLevels,
       ledgerInYours: async () => (await import("./mariadb/ledger-installer.ts")).mariadbLedgerInstaller,
     },
@@ -304,6 +313,7 @@ const PRODUCTS = {
       promotedMs: 300,
       engine: async () => (await import("./program/engine.ts")).programEngine,
       client: async () => (await import("./program/client.ts")).programClient,
+      clientProbe: async () => (await import("./program/client-probe.ts")).programClientProbe,
     },
   },
   mongodb: {

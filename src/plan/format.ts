@@ -155,6 +155,7 @@ function documentOf(plan: Plan) {
           }),
       ...(plan.backup === undefined ? {} : { backup: backupOf(plan.backup) }),
       ...(plan.healthPort === undefined ? {} : { health: { port: plan.healthPort } }),
+      ...(plan.probeFromSites === undefined ? {} : { probeFromSites: plan.probeFromSites }),
       ...(plan.roleChangeHook === undefined ? {} : { hooks: { onRoleChange: hookOf(plan.roleChangeHook) } }),
       ...(plan.kubernetes === undefined ? {} : { kubernetes: plan.kubernetes }),
     },

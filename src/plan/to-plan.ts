@@ -219,6 +219,9 @@ export function toPlan({ metadata, spec }: PlanDocument): Plan {
         }),
     ...(spec.backup === undefined ? {} : { backup: toBackup(spec.backup) }),
     ...(spec.health === undefined ? {} : { healthPort: spec.health.port }),
+    ...(spec.probeFromSites === undefined || spec.probeFromSites === "auto"
+      ? {}
+      : { probeFromSites: spec.probeFromSites }),
     ...toRoleChangeHook(spec),
     ...(spec.kubernetes === undefined ? {} : { kubernetes: spec.kubernetes }),
   };

@@ -2,6 +2,7 @@
 import { z } from "zod";
 import { operationResponseSchema, settingsResponseSchema } from "./operations.ts";
 import { agentSiteReportSchema, agentStatusSchema } from "./agent.ts";
+import { probeTargetsSchema } from "./client-path.ts";
 import { agentDrillResponseSchema } from "./drill.ts";
 import { workflowResponseSchema, storeRebuildResponseSchema, agentHistorySchema } from "./agent-workflows.ts";
 
@@ -37,6 +38,13 @@ export const AGENT_ROUTES = {
     summary:
       "Report that a peer site has restarted, so that stale connections to it are closed. Accepted only from that site's own address",
     responses: { 200: z.object({ ended: z.int() }), 403: refusal },
+  },
+  probes: {
+    method: "POST",
+    path: "/v1/probes",
+    summary:
+      "Report the results of probing this site's client ports from another site or a gateway, and get the ports to probe next",
+    responses: { 200: probeTargetsSchema, 400: refusal, 403: refusal },
   },
   ask: {
     method: "POST",

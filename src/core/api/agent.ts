@@ -1,6 +1,7 @@
 // The schemas of an agent's status and readiness report. agent-routes.ts lists the routes that serve them.
 import { z } from "zod";
 import type { ErrorCode } from "../errors/catalogue.ts";
+import { servedPortSchema } from "./client-path.ts";
 import { drillReservationSchema } from "./drill.ts";
 import { operationResponseSchema } from "./operations.ts";
 import { workflowResponseSchema } from "./agent-workflows.ts";
@@ -246,6 +247,14 @@ export const agentStatusSchema = z.object({
     })
     .optional(),
   frontend: z.object({ pid: z.int().nullable(), report: agentSiteReportSchema.nullable() }),
+  /** The probes of this site's client ports. Absent on a witness, and if this agent's release has no such probes. */
+  clientPath: z
+    .object({
+      ports: z.array(servedPortSchema).readonly(),
+      /** Ports that other hosts cannot reach. A failure of the site's own probe is in `recovery.readiness`. */
+      problems: z.array(siteProblem).readonly(),
+    })
+    .optional(),
   /** This site's certificate, if the plan requires one. `endsAt` is RFC 3339. */
   certificate: z.object({ endsAt: z.string() }).optional(),
   /** Present while a drill has reserved or isolated this site. */

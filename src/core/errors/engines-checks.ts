@@ -27,6 +27,20 @@ export const ENGINES_CHECKS_ERRORS = {
     remedy:
       "As a superuser on the primary, run `ALTER ROLE outlast SUPERUSER REPLICATION LOGIN`, or CREATE ROLE if the role was dropped.",
   },
+  CLIENT_PATH_BROKEN: {
+    exitCodes: [],
+    meaning:
+      "The database answers behind the fence, but the agent cannot connect to it as a client does, through the site's address and the fence. The fence does not open, or a firewall rule blocks the port even for local connections.",
+    remedy:
+      "Look in 'nft list ruleset' for a rule that blocks the port, and run 'outlast check --preflight' on the site. To restore service meanwhile, run 'outlast switchover'.",
+  },
+  CLIENT_PORT_BLOCKED: {
+    exitCodes: [],
+    meaning:
+      "A client port answers on the site itself, but not to a gateway, or not to another site although probes between the sites got through before. It causes no failover. It remains as a warning while the site does not serve the port.",
+    remedy:
+      "Open the port in the site's firewall, and in any firewall or security group in front of it. If it is closed to the other sites on purpose, set spec.probeFromSites to never and restart the agents.",
+  },
   CLOCKS_APART: {
     exitCodes: [1],
     meaning:

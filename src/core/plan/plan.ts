@@ -303,6 +303,8 @@ export interface Plan<S extends Strategy = Strategy> {
   readonly backup?: BackupSpec;
   /** The TCP port of the load balancer health endpoints at every data site. If absent, they are disabled. */
   readonly healthPort?: number;
+  /** Whether the sites probe each other's client ports. If absent, they do, and a port that never admitted them is no problem. */
+  readonly probeFromSites?: "always" | "never";
   readonly roleChangeHook?: RoleChangeHook;
   readonly kubernetes?: KubernetesSpec;
 }

@@ -1,13 +1,5 @@
 // Lists the ports that must be open on this machine, to whom and why, from the plan and the engine's ports. Pure.
-import {
-  dataSites,
-  hasUserDatabases,
-  hasWorkload,
-  type Plan,
-  PORTS,
-  type RoutingPlan,
-  siteOf,
-} from "../../core/plan/plan.ts";
+import { dataSites, hasWorkload, type Plan, PORTS, type RoutingPlan, siteOf } from "../../core/plan/plan.ts";
 import { addressedSites } from "../../core/plan/site-address.ts";
 import { TUNNEL_STATUS_PORT, tunnelInterfaceName } from "../../network/east-west/member.ts";
 import {
@@ -117,8 +109,8 @@ function workloadRules(plan: Plan, place: InstallTarget): readonly FirewallRule[
   const everywhere: FirewallRule[] = [
     { port: `${PORTS.agent}/tcp`, from: others(plan.sites), why: "agent-to-agent traffic" },
     { port: `${PORTS.agent}/tcp`, from: OPERATORS, why: "status and operator commands" },
-    ...(hasUserDatabases(plan) && gateways.length > 0
-      ? [{ port: `${PORTS.agent}/tcp`, from: fromGateways, why: "health checks" }]
+    ...(gateways.length > 0
+      ? [{ port: `${PORTS.agent}/tcp`, from: fromGateways, why: "health checks and probe results" }]
       : []),
     ...balancerRules(plan, place),
   ];

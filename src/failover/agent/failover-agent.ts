@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { hostPort } from "../../core/text/host-port.ts";
 import type { OutlastError, Reading } from "../../core/outcome.ts";
 import type { MemberObservation } from "../../engines/contracts/engine.ts";
+import { openClientPath } from "../client-path/client-path.ts";
 import { initialFailoverState, type FailoverState } from "../state-machine/site-state.ts";
 import { type FrontendSupervisor, superviseFrontend } from "./frontend.ts";
 import { startLeaseServices } from "./lease/lease.ts";
@@ -25,6 +26,7 @@ import { startFailoverHistoryRecorder } from "./store/history.ts";
 import { switchOverOnStop } from "./workflow/switchover-on-stop.ts";
 import { readAgentToken, startWorkflowServices } from "./workflow/workflows.ts";
 import { type StatusProvider, startStatusProvider } from "./loop/status-provider.ts";
+import { servedPorts } from "./loop/served-ports.ts";
 import { startDecisionLoop } from "./loop/decision-loop.ts";
 import { acquireSiteResources, type AgentContext } from "./loop/site-resources.ts";
 import {
@@ -32,6 +34,7 @@ import {
   type FailoverPlan,
   failoverPlanOf,
   requireReplication,
+  sitePortsOf,
 } from "./loop/options.ts";
 import { actionDispatcher } from "./loop/dispatch.ts";
 
@@ -73,6 +76,25 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
   const problems = newProblemBoard(log);
   const around: AgentContext = { ...held, site, plan, decisions, problems, clock, log, signal: stop.signal };
 
+  const sitePorts = sitePortsOf(options);
+  const clientPath = await openClientPath({
+    ...around,
+    plan: options.plan,
+    dataFolder,
+    engine: { port: sitePorts.ports.readWrite, passwordFile: spec.passwordFile },
+    served: () =>
+      servedPorts(options.plan, sitePorts, {
+        state: decisions.state(),
+        observed: looking.observed(),
+        pid: member.pid(),
+        confirmed: lease.confirmed(),
+        fenceMs: plan.timings.fenceMs,
+        leaseLapses: lease.lapses(),
+        takesReaders: lease.takesReaders(),
+        frontend: frontend === null ? null : { pid: frontend.pid(), report: frontend.report() },
+        nowMs: clock.nowMs(),
+      }),
+  });
   const past = startFailoverHistoryRecorder({ ...around, author: authors.past });
   const own = startLocalMember({
     ...around,
@@ -124,6 +146,7 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     options,
     own,
     readiness,
+    clientPath,
     lease,
     store,
     workflows,
@@ -141,6 +164,7 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     store.run(),
     monitorLinks({ plan: options.plan, site, peers, clock, log }, stop.signal),
     readiness.run(),
+    clientPath.run(),
     answers.run(),
     decisions.run(stop.signal),
   ];
@@ -158,6 +182,7 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
       status: answers.status,
       report: answers.report,
       returned: async () => null,
+      probed: clientPath.receive,
       drills: options.drills,
       workflows: { ...workflows.answers, ...(foundStore === undefined ? {} : { foundStore }) },
     }),

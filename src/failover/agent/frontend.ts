@@ -2,6 +2,7 @@
 // unless its binary or plan has changed: the database outlives an upgrade, and an old front-end may not understand the
 // new release's data.
 import { agentSiteReportSchema } from "../../core/api/agent.ts";
+import type { ProbeTarget } from "../../core/api/client-path.ts";
 import type { SiteHealthReport } from "../../core/routing/health.ts";
 import { done } from "../../core/outcome.ts";
 import { requestJsonBody } from "../../platform/protocols/http/client.ts";
@@ -34,6 +35,14 @@ export interface FrontendSupervisor extends AsyncDisposable {
   /** Polls the front-end once. */
   look(signal: AbortSignal): Promise<void>;
 }
+
+/** Returns the front-end's port while the front-end reports that it can commit. */
+export const frontendTargets = (
+  { pid, report }: { readonly pid: number | null; readonly report: SiteHealthReport | null },
+  port: number,
+  epoch: number,
+): ProbeTarget[] =>
+  report?.ableToCommit === true ? [{ service: "front-end", port, epoch, token: `${epoch} ${pid}` }] : [];
 
 const STOP_GRACE_MS = 300;
 const POLL_TIMEOUT_MS = 400;

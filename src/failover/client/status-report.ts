@@ -29,6 +29,7 @@ export const statusChangeKey = ({
     backups !== null && ["unknown" in backups ? backups.unknown.code : backups.amiss.length],
     [phase, epoch, primary, asPromised, status.survives, status.disagreements.length],
     [status.paused, status.running, status.failoverLoss !== null, status.lastProof, status.next],
+    status.clientPath?.checked,
     status.conditions.map((each) => [each.status, each.reason, each.message]),
     status.sites.map((each) => [
       each.answers,

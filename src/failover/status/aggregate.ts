@@ -4,6 +4,7 @@ import type { AgentStatus } from "../../core/api/agent.ts";
 import type { FailureDomain, Plan } from "../../core/plan/plan.ts";
 import { siteDifferenceAdvice } from "./advice/site-differences.ts";
 import { inDoubtTransactionAdvice } from "./advice/in-doubt-transactions.ts";
+import { blockedPortProblemsOf, clientPathDoubt, clientPathStatus } from "./client-path.ts";
 import { type CurrentEpoch, epochDisagreements, staleOpenFences } from "./current-epoch.ts";
 import {
   availableCondition,
@@ -48,8 +49,11 @@ export function buildWorkloadStatus(
     ),
   );
   const needed = objectiveTolerances(plan, survives);
+  const isServing = phase === "serving";
+  const available =
+    (isServing ? clientPathDoubt(answers) : null) ?? availableCondition(plan, answers, assessment);
   const conditions: StatusCondition[] = [
-    { type: "Available", ...availableCondition(plan, answers, assessment), lastTransitionTime: null },
+    { type: "Available", ...available, lastTransitionTime: null },
     { type: "Protected", ...protectedCondition(needed, answers, assessment), lastTransitionTime: null },
     { type: "PeerReady", ...assessment.peerReady, lastTransitionTime: null },
   ].map((each) => ({ ...each, lastTransitionTime: timeBefore(wall, each.ageMs) }) as StatusCondition);
@@ -63,6 +67,7 @@ export function buildWorkloadStatus(
     asPromised:
       staleOpenFences(answers, newest).length > 0 ? false : meetsObjectives(answers, needed, conditions),
     conditions,
+    clientPath: isServing ? clientPathStatus(answers) : null,
     survives,
     rpo: { ...assessment.rpo, objectiveMs: objectives.length === 0 ? null : Math.min(...objectives) },
     lag: lagOf(answers, newest, wall),
@@ -109,6 +114,12 @@ function domainsOf({ sites, objectives }: Plan): readonly FailureDomain[] {
   );
 }
 
+/** Blocking problems first. */
+const allProblemsOf = (answers: readonly SiteResponse[], site: string): SiteStatus["problems"] =>
+  [...siteProblemsOf(answers, site), ...blockedPortProblemsOf(answers, site)].toSorted(
+    (a, b) => Number(isBlocking(b)) - Number(isBlocking(a)),
+  );
+
 /** Returns false if any check certainly fails, true if all certainly pass, and otherwise null. */
 function meetsObjectives(
   answers: readonly SiteResponse[],
@@ -116,7 +127,7 @@ function meetsObjectives(
   conditions: readonly StatusCondition[],
 ): boolean | null {
   if (conditions.some(({ status }) => status === "False")) return false;
-  if (answers.some(({ site }) => siteProblemsOf(answers, site).some(isBlocking))) return false;
+  if (answers.some(({ site }) => allProblemsOf(answers, site).some(isBlocking))) return false;
   if (promised.some(({ promised: count, atMost }) => atMost < count)) return false;
   const sure =
     conditions.every(({ status }) => status === "True") &&
@@ -212,7 +223,7 @@ function siteStatus(
     lagMs: lag?.lagMs ?? behind?.ageMs ?? null,
     remark: status === null ? null : (remarkOf(status) ?? assessment.remark(site)),
     canTakeOver: canTakeOver(answers, site, standing?.data ?? "unknown"),
-    problems: siteProblemsOf(answers, site),
+    problems: allProblemsOf(answers, site),
     version: status === null || status.recovery?.role === "witness" ? null : status.engine.version,
     applyDelayMs: status?.recovery?.applyDelayMs ?? null,
     pendingRestart: status?.recovery?.pendingRestart ?? [],

@@ -141,6 +141,7 @@ export function statusLines(status: WorkloadStatus): string[] {
     rpoLine(status.rpo),
     ...survives.map((each) => `  ${describeFaultTolerance(each)}`),
     ...conditions.map(conditionLine),
+    ...(status.clientPath === null ? [] : [`  client path: ${status.clientPath.message}`]),
     ...(lag === null ? [] : [`  ${describeLag(lag)}`]),
     ...(status.cancelledCommits === null ? [] : [`  ${describeCancelledCommits(status.cancelledCommits)}`]),
     ...status.disagreements.map((words) => `  disagreement: ${words}`),

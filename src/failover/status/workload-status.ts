@@ -73,6 +73,19 @@ export interface CancelledCommitsStatus {
   readonly because: string | null;
 }
 
+/** How far the path of clients to the sites that can commit has been checked. The virtual IP is never part of it. */
+export interface ClientPathStatus {
+  /** "local" if a site's own probe got through, but none from another host: a firewall could then block clients. */
+  readonly checked: "outside" | "local" | "none";
+  /** The sites and gateways whose probes got through in the last 10 s. */
+  readonly reachedFrom: readonly string[];
+  /** Those whose probes fail although they should get through. */
+  readonly blockedFrom: readonly string[];
+  /** The sites that the firewall has never admitted to the client port, which is no problem. */
+  readonly notAdmitted: readonly string[];
+  readonly message: string;
+}
+
 export interface SiteStatus {
   readonly site: string;
   /** Whether the site's agent responds. */
@@ -123,6 +136,8 @@ export interface WorkloadStatus {
   /** Whether the workload is healthy and meets its objectives. Null if unknown. */
   readonly asPromised: boolean | null;
   readonly conditions: readonly StatusCondition[];
+  /** Null unless the phase is "serving". */
+  readonly clientPath: ClientPathStatus | null;
   readonly survives: readonly FaultTolerance[];
   readonly rpo: CurrentRpo;
   /** The lowest lag of any standby, or null if there is none or it is not reported. */

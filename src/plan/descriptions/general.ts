@@ -99,6 +99,10 @@ export const GENERAL_KEYS: KeyDescriptions = {
   "spec.health.port": keyDescription(
     "The port on which each data site serves `/primary`, `/replica`, `/read-only` and `/health`. Nothing else on the site may use it.",
   ),
+  "spec.probeFromSites": keyDescription(
+    "Whether the sites probe each other's client ports. With `auto`, a blocked probe is a problem only if a probe between the sites has got through before. With `always`, it is a problem in any case. Use `never` if you close these ports to the other sites on purpose. Gateways always probe.",
+    "`auto`",
+  ),
   "spec.hooks": keyDescription(
     "Commands or webhooks that the agents run. Not available with the `distributed` strategy.",
     "none",

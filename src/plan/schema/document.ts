@@ -310,6 +310,7 @@ export const planDocumentSchema = z.strictObject({
     drills: drills.optional(),
     backup: backupSchema.optional(),
     health: z.strictObject({ port }).optional(),
+    probeFromSites: oneOf(["auto", "always", "never"]).optional(),
     hooks: z.strictObject({ onRoleChange: hook }).optional(),
     kubernetes: kubernetesSchema.optional(),
   }),

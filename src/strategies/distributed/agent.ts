@@ -19,7 +19,8 @@ import {
   statusFacts,
   updateFactAges,
 } from "../../failover/agent/api/fact-ages.ts";
-import { superviseFrontend } from "../../failover/agent/frontend.ts";
+import { frontendTargets, superviseFrontend } from "../../failover/agent/frontend.ts";
+import { type ClientPath, openClientPath } from "../../failover/client-path/client-path.ts";
 import { monitorLinks } from "../../failover/agent/link-monitor.ts";
 import { startConsensusMember } from "../../failover/agent/member/consensus-member.ts";
 import { announceRestart, closePeerConnections } from "./peer-connections.ts";
@@ -64,6 +65,7 @@ export async function startDistributedAgent(options: DistributedAgentOptions): P
     because: "starting",
     epoch: null,
   });
+  let probed: ClientPath["receive"] = async () => [];
   // Bind the port first, so that two agents never supervise the same member.
   const peers = spec.members.filter(({ name }) => name !== site);
   const returned = async (name: string, address: string) => {
@@ -79,6 +81,7 @@ export async function startDistributedAgent(options: DistributedAgentOptions): P
       status: () => status(),
       report: () => report(),
       returned,
+      probed: (results) => probed(results),
       drills: options.drills,
     }),
   );
@@ -114,6 +117,13 @@ export async function startDistributedAgent(options: DistributedAgentOptions): P
   stack.defer(async () => {
     await Promise.all([member[Symbol.asyncDispose](), frontend[Symbol.asyncDispose]()]);
   });
+  const clientPath = await openClientPath({
+    ...options,
+    engine: null,
+    served: () => frontendTargets({ pid: frontend.pid(), report: frontend.report() }, plan.balancer.port, 0),
+    signal: stop.signal,
+  });
+  probed = clientPath.receive;
   report = () =>
     distributedSiteReport(
       { site, member: member.status().observed, frontend: frontend.report() },
@@ -126,7 +136,9 @@ export async function startDistributedAgent(options: DistributedAgentOptions): P
     engine: { kind: installed.engine, version: installed.version, source: installed.source },
     member: memberStatusOf(member.status()),
     frontend: { pid: frontend.pid(), report: frontend.report() },
+    clientPath: clientPath.status(),
   });
+  const probing = clientPath.run();
   const looking = (async () => {
     while (!stop.signal.aborted) {
       await Promise.all([member.look(stop.signal), frontend.look(stop.signal)]);
@@ -153,7 +165,7 @@ export async function startDistributedAgent(options: DistributedAgentOptions): P
   })();
   stack.defer(async () => {
     stop.abort();
-    await Promise.all([looking, links, room, joined]);
+    await Promise.all([looking, probing, links, room, joined]);
   });
   return stack.move();
 }

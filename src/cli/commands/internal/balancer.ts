@@ -5,7 +5,7 @@ import { Command } from "commander";
 import { usageError } from "../../../core/outcome.ts";
 import { startPodBalancer } from "../../../deploy/kubernetes/relay/pod-balancer.ts";
 import { newProblemBoard } from "../../../failover/agent/readiness/problem-board.ts";
-import { startGateway } from "../../../network/balancer/gateway.ts";
+import { startProbingGateway } from "../../../failover/client-path/probing-gateway.ts";
 import { startVirtualIp } from "../../../network/balancer/virtual-ip/virtual-ip.ts";
 import { startDnsBalancer } from "../../../network/balancer/dns-balancer.ts";
 import { hasWorkload, type RoutingPlan, siteOf } from "../../../core/plan/plan.ts";
@@ -78,7 +78,7 @@ async function runBalancer(options: Options): Promise<void> {
       ? await startPodBalancer({ ...common, site: place.name, gatewayPod, podAddresses, tools })
       : place.kind === "site"
         ? await startDnsBalancer({ ...common, site: place.name })
-        : await startGateway({
+        : await startProbingGateway({
             ...common,
             region: place.name,
             startPlane:

@@ -7,7 +7,7 @@ import { gatewayPodMemberName } from "../../../core/plan/east-west.ts";
 import { PORTS, type RoutingPlan, siteOf } from "../../../core/plan/plan.ts";
 import { familyOf, planFamily, siteAddress } from "../../../core/plan/site-address.ts";
 import { startDnsBalancer } from "../../../network/balancer/dns-balancer.ts";
-import { startGateway } from "../../../network/balancer/gateway.ts";
+import { startProbingGateway } from "../../../failover/client-path/probing-gateway.ts";
 import { startVirtualIp, type VirtualIp } from "../../../network/balancer/virtual-ip/virtual-ip.ts";
 import { TUNNEL_STATUS_PORT } from "../../../network/east-west/member.ts";
 import { planMember, requireEastWest } from "../../../network/east-west/plan/plan-members.ts";
@@ -75,11 +75,12 @@ export async function startPodBalancer(options: PodBalancerOptions): Promise<Asy
     stack.use(await startPortForward({ ...agent, host: podAddress }, agent));
   } else {
     const { region } = siteOf(plan, site);
-    const { address: overlayAddress } = planMember(plan, gatewayPodMemberName(site, gatewayPod));
+    const name = gatewayPodMemberName(site, gatewayPod);
+    const { address: overlayAddress } = planMember(plan, name);
     const common = { plan: gatewayPodPlan(plan, region, { overlayAddress, podAddress }), region, log, clock };
     const startPlane = async (generation: number) =>
       (plane = await startVirtualIp({ ...common, generation, tools, sourceAddress: overlayAddress }));
-    stack.use(await startGateway({ ...common, stateFolder, startPlane }));
+    stack.use(await startProbingGateway({ ...common, stateFolder, startPlane }, name));
   }
   stack.use(
     await startRelay({

@@ -101,7 +101,7 @@ export function startMariadbPool(options: MariadbPoolOptions): MariadbPool {
   };
 }
 
-const sslOf = ({ authority, certificate, key }: TlsIdentity) => ({
+export const sslOf = ({ authority, certificate, key }: TlsIdentity) => ({
   ca: authority,
   cert: certificate,
   key,

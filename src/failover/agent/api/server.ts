@@ -3,6 +3,7 @@ import { createHash, timingSafeEqual } from "node:crypto";
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { hostPort } from "../../../core/text/host-port.ts";
 import type { AgentStatus } from "../../../core/api/agent.ts";
+import { type ProbeReport, probeReportSchema, type ProbeTarget } from "../../../core/api/client-path.ts";
 import {
   operationRequestSchema,
   settingName,
@@ -53,6 +54,8 @@ export interface AgentHandlers {
    * Handles a peer's restart notice. Returns the number of closed connections, or null if the sender is not that peer.
    */
   returned(site: string, address: string): Promise<number | null>;
+  /** Records another host's probes of the client ports, and returns those to probe next. Absent on a witness. */
+  readonly probed?: (report: ProbeReport) => Promise<readonly ProbeTarget[]>;
   /** Present only for single-primary strategies. */
   readonly workflows?: WorkflowHandlers;
   readonly drills?: AgentDrillOptions | undefined;
@@ -100,6 +103,7 @@ export interface OperationHandlers {
 }
 
 const OPERATION_BYTES_MAX = 16 * 1_024;
+const PROBE_REPORT_BYTES_MAX = 4 * 1_024;
 const TOKEN_REQUIRED = "this request requires the agent's token (authorization: Bearer …)";
 const TWO_SITES_ONLY =
   "--lost applies only to plans with two sites: with more sites, restore the quorum of the consensus store";
@@ -198,6 +202,13 @@ export async function startAgentServer(address: string, answers: AgentHandlers):
           error: "a restart can be reported only by the restarted site, from its own address",
         })
       : send(reply, 200, { ended });
+  });
+  app.post(AGENT_ROUTES.probes.path, { bodyLimit: PROBE_REPORT_BYTES_MAX }, async (request, reply) => {
+    const refused = checkMachineAccess(requestPrincipal(request.raw));
+    if (refused !== null) return send(reply, 403, refused);
+    const report = probeReportSchema.safeParse(request.body);
+    if (!report.success) return send(reply, 400, { error: report.error.message });
+    return send(reply, 200, { targets: (await answers.probed?.(report.data)) ?? [] });
   });
   for (const { path } of [AGENT_ROUTES.ready, AGENT_ROUTES.readyz])
     app.get(path, (_request, reply) => {

@@ -47,7 +47,8 @@ const primary: Check = (health) => {
 
 const primaryForReaders: Check = (health, query) =>
   primary(health, query) ??
-  (health.primaryTakesReaders ? null : "the plan does not allow read-only clients on the primary");
+  (health.primaryTakesReaders ? null : "the plan does not allow read-only clients on the primary") ??
+  (health.report.ableToRead === false ? "the read-only port is blocked" : null);
 
 const withinLag: Check = ({ lagBytes }, query) => {
   const limit = query.get("lag");

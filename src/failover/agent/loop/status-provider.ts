@@ -4,6 +4,7 @@ import type { AgentStatus } from "../../../core/api/agent.ts";
 import type { SiteHealthReport } from "../../../core/routing/health.ts";
 import { notifyGateways } from "../../../network/balancer/notify-gateways.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
+import { type ClientPath, FENCED_SERVICES } from "../../client-path/client-path.ts";
 import { factAgesMs, type FactAges, statusFacts, updateFactAges } from "../api/fact-ages.ts";
 import type { FrontendSupervisor } from "../frontend.ts";
 import type { LeaseServices } from "../lease/lease.ts";
@@ -20,6 +21,7 @@ export interface StatusProviderOptions extends AgentContext {
   readonly options: Pick<FailoverAgentOptions, "plan" | "installed" | "storeInstalled">;
   readonly own: LocalMember;
   readonly readiness: ReadinessChecks;
+  readonly clientPath: ClientPath;
   readonly lease: LeaseServices;
   readonly store: StoreServices;
   readonly workflows: WorkflowServices;
@@ -44,7 +46,7 @@ const ANNOUNCED_WITHIN_MS = 1_000;
 const ANNOUNCE_POLL_MS = 20;
 
 export function startStatusProvider(around: StatusProviderOptions): StatusProvider {
-  const { site, plan, options, own, lease, store, workflows, frontend } = around;
+  const { site, plan, options, own, lease, store, workflows, frontend, clientPath } = around;
   const { member, memory, fence, storePlace, decisions, clock, log, signal } = around;
   let { hasData } = around;
   let lags = EMPTY_LAG_HISTORY;
@@ -76,7 +78,8 @@ export function startStatusProvider(around: StatusProviderOptions): StatusProvid
     verifiedAtMs: around.readiness.verifiedAtMs(),
     passwordRevision: around.readiness.passwordRevision(),
     leaseLapses: lease.lapses(),
-    outage: around.readiness.outage(),
+    outage: around.readiness.outage() ?? clientPath.localProblem("read-write")?.cause ?? null,
+    isReadPortBlocked: clientPath.localProblem("read-only") !== null,
     asksPerson: store.twoSites?.asksPerson() ?? null,
     frontend: frontend === null ? null : { pid: frontend.pid(), report: frontend.report() },
     nowMs: clock.nowMs(),
@@ -90,6 +93,10 @@ export function startStatusProvider(around: StatusProviderOptions): StatusProvid
       const inContact = storeMember.kind === "known" && storeMember.value.quorum;
       if (!inContact || frontend?.report() === null || turn % IDLE_POLL_FACTOR === 0)
         await Promise.all([storePlace.look(signal), frontend?.look(signal)]);
+      around.problems.report(
+        "client path",
+        FENCED_SERVICES.flatMap((service) => clientPath.localProblem(service) ?? []),
+      );
       const observed = own.looking.observed();
       lags = recordLag(
         lags,
@@ -122,7 +129,11 @@ export function startStatusProvider(around: StatusProviderOptions): StatusProvid
   }
 
   return {
-    status: () => ({ ...failoverAgentStatus(seen()), heldForMs: factAgesMs(ages, clock.nowMs()) }),
+    status: () => ({
+      ...failoverAgentStatus(seen()),
+      heldForMs: factAgesMs(ages, clock.nowMs()),
+      clientPath: clientPath.status(),
+    }),
     report,
     async announce() {
       const untilMs = clock.nowMs() + ANNOUNCED_WITHIN_MS;

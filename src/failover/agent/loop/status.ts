@@ -46,6 +46,8 @@ export interface AgentObservations {
   readonly passwordRevision: number | null;
   /** Why the engine cannot serve new clients although it responds to the agent. */
   readonly outage: string | null;
+  /** The site's own probe cannot get through the read-only port. */
+  readonly isReadPortBlocked: boolean;
   /** The operator decision that this site is waiting for, or null if there is none. */
   readonly asksPerson: string | null;
   readonly frontend: { readonly pid: number | null; readonly report: SiteHealthReport | null } | null;
@@ -85,7 +87,7 @@ export function epochStatusOf(view: ClusterView | null): NonNullable<AgentStatus
 }
 
 /** Returns the epoch for which the fence is open as far as this agent knows, or null if it is closed. */
-const openFenceEpoch = ({
+export const openFenceEpoch = ({
   confirmed,
   fenceMs,
   nowMs,
@@ -207,7 +209,11 @@ export function failoverSiteReport(seen: AgentObservations): SiteHealthReport {
     // from the old.
     epoch: frontend !== null || ableToCommit ? newest : null,
     ...(frontend === null
-      ? { ableToRead: ableToCommit || (seen.outage === null && (seen.takesReaders ?? streams)) }
+      ? {
+          ableToRead:
+            !seen.isReadPortBlocked &&
+            (ableToCommit || (seen.outage === null && (seen.takesReaders ?? streams))),
+        }
       : {}),
   });
   if (state.distrust !== null) return say(false, `cluster actions are suspended: ${state.distrust}`);

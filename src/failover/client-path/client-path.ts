@@ -1,0 +1,218 @@
+// An agent's part in checking that clients get through: it probes its own ports, judges what other hosts report about
+// them, and probes the other sites in turn (docs/adr/0060-client-path-probes.md). No result reaches the failover decisions.
+import type { AgentStatus } from "../../core/api/agent.ts";
+import type { ClientService, ProbeReport, ProbeTarget, ServedPort } from "../../core/api/client-path.ts";
+import { blockingProblem, type SiteProblem } from "../../core/failover/site-problem.ts";
+import { dataSites, hasUserDatabases, type Plan } from "../../core/plan/plan.ts";
+import { addressedSites, siteAddress } from "../../core/plan/site-address.ts";
+import { hostPort } from "../../core/text/host-port.ts";
+import type { Clock } from "../../platform/runtime/clock.ts";
+import type { Log } from "../../platform/runtime/log.ts";
+import { newProblemBoard } from "../agent/readiness/problem-board.ts";
+import { openProbeHistory } from "./history-file.ts";
+import { newLocalProbe } from "./local-probe.ts";
+import {
+  blockedPortProblems,
+  isProbeDue,
+  nextObservation,
+  type Observation,
+  outsideResults,
+  PROBE_VALID_MS,
+} from "./observations.ts";
+import { type ObserverOptions, observeSite } from "./observer.ts";
+import { loadServiceProbe } from "./service-probe.ts";
+
+export interface ClientPathOptions {
+  readonly plan: Plan;
+  readonly site: string;
+  readonly dataFolder: string;
+  /** The engine behind this site's fence, or null if clients connect only to the front-end. */
+  readonly engine: { readonly port: number; readonly passwordFile?: string | undefined } | null;
+  /** The ports on which this site means to accept clients now. */
+  readonly served: () => readonly ProbeTarget[];
+  readonly clock: Clock;
+  readonly log: Pick<Log, "info" | "warning">;
+  readonly signal: AbortSignal;
+}
+
+export interface ClientPath {
+  /** Records an observer's results, and returns the ports that it should probe next. */
+  receive(report: ProbeReport): Promise<readonly ProbeTarget[]>;
+  /** Returns null unless the site's own probe shows that the port is blocked. */
+  localProblem(service: ClientService): SiteProblem | null;
+  status(): NonNullable<AgentStatus["clientPath"]>;
+  run(): Promise<unknown>;
+}
+
+export const FENCED_SERVICES = ["read-write", "read-only"] as const;
+/** Gateways come and go, so one that no longer reports is forgotten. */
+const GATEWAY_SILENCE_MS = 30_000;
+const OBSERVATIONS_MAX = 256;
+
+const observerKey = ({ kind, name }: ProbeReport["observer"]): string => `${kind} ${name}`;
+const keyOf = (observer: ProbeReport["observer"], service: ClientService): string =>
+  `${observerKey(observer)} ${service}`;
+
+export async function openClientPath(options: ClientPathOptions): Promise<ClientPath> {
+  const { plan, site, engine, served, clock, log, signal } = options;
+  const address = siteAddress(plan, site);
+  const peers =
+    plan.probeFromSites === "never"
+      ? []
+      : addressedSites(dataSites(plan)).filter(({ name }) => name !== site);
+  const isObserver = ({ kind, name }: ProbeReport["observer"]) =>
+    kind === "gateway" || peers.some((peer) => peer.name === name);
+  const servedAs = (service: ClientService) => served().find((each) => each.service === service);
+  const probe = await loadServiceProbe(plan, { passwordFile: engine?.passwordFile });
+  const locals = new Map(
+    (engine === null ? [] : FENCED_SERVICES).map((service) => [
+      service as ClientService,
+      newLocalProbe({
+        service,
+        address,
+        enginePort: engine?.port ?? 0,
+        served: () => servedAs(service),
+        probe,
+        clock,
+        signal,
+      }),
+    ]),
+  );
+
+  const file = await openProbeHistory(options.dataFolder, log);
+  const reached = file.initial.reached.filter((each) => isObserver({ kind: "site", name: each.site }));
+  const observations = new Map<string, Observation>();
+  for (const { blocked, ...stored } of file.initial.observations.filter(({ observer }) =>
+    isObserver(observer),
+  ))
+    observations.set(keyOf(stored.observer, stored.service), {
+      ...stored,
+      epoch: blocked?.epoch ?? -1,
+      blockedBecause: blocked?.because ?? null,
+      isSuspect: false,
+      reachedAtMs: null,
+      reportedAtMs: clock.nowMs(),
+    });
+  const save = () =>
+    file.save({
+      reached,
+      observations: current().map(({ observer, service, port, isExpected, epoch, blockedBecause }) => ({
+        observer,
+        service,
+        port,
+        isExpected,
+        blocked: blockedBecause === null ? null : { epoch, because: blockedBecause },
+      })),
+    });
+
+  function current(): Observation[] {
+    for (const [key, { observer, reportedAtMs }] of observations)
+      if (observer.kind === "gateway" && clock.nowMs() - reportedAtMs > GATEWAY_SILENCE_MS)
+        observations.delete(key);
+    return [...observations.values()];
+  }
+
+  /** The ledger's clients use its front-end, and a gateway forwards readers only if the plan says so. */
+  const isProbedBy = ({ kind }: ProbeReport["observer"], service: ClientService): boolean =>
+    service === "front-end" ||
+    (hasUserDatabases(plan) &&
+      (service === "read-write" || kind === "site" || plan.balancer.readers !== undefined));
+
+  /** A failure counts only if the port was served throughout, and still answers on the site itself. */
+  async function isCredible(result: ProbeReport["results"][number]): Promise<boolean> {
+    const target = servedAs(result.service);
+    if (result.failure === null) return true;
+    if (target?.token !== result.token) return false;
+    const { kind } = await probe(address, target, signal);
+    return (kind === "reply" || kind === "connected") && servedAs(result.service)?.token === result.token;
+  }
+
+  const board = newProblemBoard(log);
+  const problems = () => blockedPortProblems(current(), served(), address);
+
+  async function receive({ observer, results }: ProbeReport): Promise<readonly ProbeTarget[]> {
+    if (!isObserver(observer)) return [];
+    for (const result of results.filter(({ service }) => isProbedBy(observer, service))) {
+      const key = keyOf(observer, result.service);
+      if (!(await isCredible(result)) || (!observations.has(key) && observations.size >= OBSERVATIONS_MAX))
+        continue;
+      // If this site was admitted while the observer was the primary, the reverse is expected too.
+      const hasReached =
+        result.hasReached ||
+        plan.probeFromSites === "always" ||
+        reached.some((each) => each.site === observer.name && each.service === result.service);
+      observations.set(
+        key,
+        nextObservation(observations.get(key), observer, { ...result, hasReached }, clock.nowMs()),
+      );
+    }
+    // A gateway's last result is kept for as long as the gateway runs.
+    for (const [key, each] of observations)
+      if (observer.kind === "gateway" && observerKey(each.observer) === observerKey(observer))
+        observations.set(key, { ...each, reportedAtMs: clock.nowMs() });
+    board.report("client ports", problems());
+    await save();
+    return served().filter(
+      ({ service, epoch }) =>
+        isProbedBy(observer, service) &&
+        (plan.probeFromSites === "always" ||
+          isProbeDue(observations.get(keyOf(observer, service)), epoch, clock.nowMs())),
+    );
+  }
+
+  /** Clients get through if another host has done so since the site's own probe began to fail. */
+  function reachedFromOutsideAtMs(service: ClientService, sinceMs: number): number | null {
+    const times = current().flatMap((each) => (each.service === service ? (each.reachedAtMs ?? []) : []));
+    const lastMs = Math.max(...times);
+    return lastMs > sinceMs && clock.nowMs() - lastMs <= PROBE_VALID_MS ? lastMs : null;
+  }
+
+  function localProblem(service: ClientService): SiteProblem | null {
+    const blocked = locals.get(service)?.result()?.blocked ?? null;
+    const port = servedAs(service)?.port;
+    if (blocked === null || port === undefined || reachedFromOutsideAtMs(service, blocked.sinceMs) !== null)
+      return null;
+    return blockingProblem(
+      "CLIENT_PATH_BROKEN",
+      `the database answers behind the fence, but a client on the site itself cannot connect to ${hostPort(address, port)} (${blocked.because})`,
+      `look in 'nft list ruleset' for a rule that blocks port ${port}, and run 'outlast check --preflight' on this site to test its fence; 'outlast switchover' moves the primary to another site`,
+    );
+  }
+
+  function servedPort(target: ProbeTarget): ServedPort {
+    const { service, port } = target;
+    const nowMs = clock.nowMs();
+    const local = locals.get(service)?.result()?.reached ?? null;
+    return {
+      service,
+      port,
+      // A front-end counts as served only while it answers the agent's polls, which use this address and port.
+      localAgeMs: service === "front-end" ? 0 : local === null ? null : Math.round(nowMs - local.atMs),
+      isHandshakeOnly: local?.isHandshakeOnly ?? false,
+      ...outsideResults(current(), target, nowMs),
+    };
+  }
+
+  const remember: ObserverOptions["remember"] = (peer, service, isReached) => {
+    if (isReached && !reached.some((each) => each.site === peer && each.service === service)) {
+      reached.push({ site: peer, service });
+      saving = save();
+    }
+    return reached.some((each) => each.service === service);
+  };
+  let saving = save();
+  const observing = { observer: { kind: "site", name: site }, probe, remember, clock, signal } as const;
+
+  return {
+    receive,
+    localProblem,
+    status: () => ({ ports: served().map(servedPort), problems: problems() }),
+    async run() {
+      await Promise.all([
+        ...[...locals.values()].map((local) => local.run()),
+        ...peers.map((peer) => observeSite(peer, observing)),
+      ]);
+      await saving;
+    },
+  };
+}

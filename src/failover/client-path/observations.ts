@@ -1,0 +1,110 @@
+// Decides what the probes of other hosts say about this site's client ports. Pure.
+//
+// A firewall need not admit the other sites to a client port, so a failing probe is a problem only if it is expected to
+// get through: it comes from a gateway, the plan requires it, or a probe between the sites has got through before.
+import type { ClientService, ProbeReport, ProbeTarget, ServedPort } from "../../core/api/client-path.ts";
+import { blockingProblem, type SiteProblem, warningProblem } from "../../core/failover/site-problem.ts";
+import { hostPort } from "../../core/text/host-port.ts";
+
+/** What one observer has seen of one port. */
+export interface Observation {
+  readonly observer: ProbeReport["observer"];
+  readonly service: ClientService;
+  readonly port: number;
+  /** The epoch of the last result. */
+  readonly epoch: number;
+  /** This observer has got through here, or an earlier probe between the sites suggests that it should. */
+  readonly isExpected: boolean;
+  /** Why the probes fail, once a second failure has confirmed the first. */
+  readonly blockedBecause: string | null;
+  /** The last result was a failure that is not confirmed yet. */
+  readonly isSuspect: boolean;
+  readonly reachedAtMs: number | null;
+  readonly reportedAtMs: number;
+}
+
+/** As long as a readiness check is valid. */
+export const PROBE_VALID_MS = 10_000;
+/** A firewall may log every refused probe, so a site that was never admitted tries again only this often. */
+const NOT_ADMITTED_RETRY_MS = 30_000;
+
+/** The caller has checked that a failure is not explained by the state of this site. */
+export function nextObservation(
+  before: Observation | undefined,
+  observer: ProbeReport["observer"],
+  { service, port, epoch, failure, hasReached }: ProbeReport["results"][number],
+  nowMs: number,
+): Observation {
+  const common = { observer, service, port, epoch, reportedAtMs: nowMs };
+  if (failure === null)
+    return { ...common, isExpected: true, blockedBecause: null, isSuspect: false, reachedAtMs: nowMs };
+  const isConfirmed =
+    before !== undefined && (before.blockedBecause !== null || (before.isSuspect && before.epoch === epoch));
+  return {
+    ...common,
+    isExpected: observer.kind === "gateway" || hasReached || before?.isExpected === true,
+    blockedBecause: isConfirmed ? failure : null,
+    isSuspect: !isConfirmed,
+    reachedAtMs: !isConfirmed && before?.epoch === epoch ? before.reachedAtMs : null,
+  };
+}
+
+export function isProbeDue(observation: Observation | undefined, epoch: number, nowMs: number): boolean {
+  if (observation === undefined || observation.isExpected || observation.blockedBecause === null) return true;
+  return observation.epoch !== epoch || nowMs - observation.reportedAtMs >= NOT_ADMITTED_RETRY_MS;
+}
+
+const nameOf = ({ observer }: Observation): string => observer.name;
+
+export function outsideResults(
+  observations: readonly Observation[],
+  { service, epoch }: ProbeTarget,
+  nowMs: number,
+): Pick<ServedPort, "reachedFrom" | "blockedFrom" | "notAdmitted"> {
+  const current = observations.filter((each) => each.service === service && each.epoch === epoch);
+  const names = (matches: (each: Observation) => boolean) => current.filter(matches).map(nameOf).toSorted();
+  return {
+    reachedFrom: names(({ reachedAtMs }) => reachedAtMs !== null && nowMs - reachedAtMs <= PROBE_VALID_MS),
+    blockedFrom: names(({ blockedBecause, isExpected }) => blockedBecause !== null && isExpected),
+    notAdmitted: names(({ blockedBecause, isExpected }) => blockedBecause !== null && !isExpected),
+  };
+}
+
+/** A port that the site no longer serves cannot be probed, so its last result remains as a warning. */
+export function blockedPortProblems(
+  observations: readonly Observation[],
+  served: readonly ProbeTarget[],
+  address: string,
+): SiteProblem[] {
+  const blocked = observations.filter(
+    ({ blockedBecause, isExpected }) => blockedBecause !== null && isExpected,
+  );
+  const isCurrent = ({ service, epoch }: Observation) =>
+    served.some((each) => each.service === service && each.epoch === epoch);
+  return [...Map.groupBy(blocked, ({ port }) => port)].map(([port, all]) => {
+    const current = all.filter(isCurrent);
+    const shown = current.length > 0 ? current : all;
+    const from = shown
+      .map((each) => `${nameOf(each)} (${each.blockedBecause})`)
+      .toSorted()
+      .join(", ");
+    const remedy = [
+      `open port ${port} in this site's firewall, and in any firewall or security group in front of it`,
+      ...(shown.some(({ observer }) => observer.kind === "site")
+        ? ["if it is closed to the other sites on purpose, set 'probeFromSites: never' in the plan's spec"]
+        : []),
+    ].join("; ");
+    const endpoint = `the client port ${hostPort(address, port)}`;
+    return current.length > 0
+      ? blockingProblem(
+          "CLIENT_PORT_BLOCKED",
+          `${endpoint} answers on the site itself, but cannot be reached from ${from}`,
+          remedy,
+        )
+      : warningProblem(
+          "CLIENT_PORT_BLOCKED",
+          `${endpoint} could not be reached from ${from} when this site last served it, and cannot be checked until it does again`,
+          remedy,
+        );
+  });
+}

@@ -1,0 +1,78 @@
+// Probes a site's client ports from another host, and reports the results to that site's agent.
+//
+//    report ─► agent responds with the ports that it serves ─► probe them ─► report ─► …
+//
+// The observer judges nothing. A site that is down or partitioned receives no report, so a failure that it does receive
+// concerns the client port alone.
+import { AGENT_ROUTES } from "../../core/api/agent-routes.ts";
+import {
+  type ClientService,
+  type ProbeReport,
+  type ProbeTarget,
+  probeTargetsSchema,
+} from "../../core/api/client-path.ts";
+import { PORTS } from "../../core/plan/plan.ts";
+import { componentUrl } from "../../platform/certificates/tls-identity.ts";
+import { requestJson, singleConnectionAgent } from "../../platform/protocols/http/client.ts";
+import type { Clock } from "../../platform/runtime/clock.ts";
+import { coalescedSleep } from "../../platform/runtime/coalesced-sleep.ts";
+import { withTimeout } from "../../platform/runtime/with-timeout.ts";
+import { PROBE_INTERVAL_MS, PROBE_RETRY_MS, PROBE_TIMEOUT_MS, type ServiceProbe } from "./service-probe.ts";
+
+export interface ObserverOptions {
+  readonly observer: ProbeReport["observer"];
+  readonly probe: ServiceProbe;
+  /** Records a result, and returns whether this observer has ever reached the service at any site. */
+  readonly remember: (site: string, service: ClientService, isReached: boolean) => boolean;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+}
+
+/** The agent repeats a failed probe itself before it responds. */
+const REPORT_TIMEOUT_MS = PROBE_TIMEOUT_MS + 1_000;
+
+const keyOf = ({ service, epoch }: ProbeTarget): string => `${service} ${epoch}`;
+
+export async function observeSite(
+  site: { readonly name: string; readonly address: string },
+  { observer, probe, remember, clock, signal }: ObserverOptions,
+): Promise<void> {
+  const url = componentUrl(site.address, PORTS.agent) + AGENT_ROUTES.probes.path;
+  const agent = singleConnectionAgent(url);
+  /** The epoch in which a probe of the service left a trace on the server. It is not repeated in that epoch. */
+  const tracedIn = new Map<ClientService, number>();
+
+  async function run(target: ProbeTarget): Promise<ProbeReport["results"]> {
+    if (tracedIn.get(target.service) === target.epoch) return [];
+    const result = await probe(site.address, target, signal);
+    if (result.kind === "inconclusive") return [];
+    const failure = result.kind === "unreachable" ? result.cause : null;
+    if (result.kind !== "unreachable" && result.leavesTrace === true)
+      tracedIn.set(target.service, target.epoch);
+    return [{ ...target, failure, hasReached: remember(site.name, target.service, failure === null) }];
+  }
+
+  /** An agent that is down, or of an earlier release, names no targets. The status then shows no check from here. */
+  const report = (results: ProbeReport["results"]): Promise<readonly ProbeTarget[]> =>
+    withTimeout(REPORT_TIMEOUT_MS, signal, (limit) =>
+      requestJson(url, limit, { observer, results }, {}, { agent }),
+    ).then(
+      ({ body }) => probeTargetsSchema.safeParse(body).data?.targets ?? [],
+      () => [],
+    );
+
+  let targets: readonly ProbeTarget[] = [];
+  let failing: readonly string[] = [];
+  while (!signal.aborted) {
+    const results = (await Promise.all(targets.map(run))).flat();
+    if (signal.aborted) break;
+    const [probed, failed] = [targets.map(keyOf), failing];
+    targets = await report(results);
+    failing = results.filter(({ failure }) => failure !== null).map(keyOf);
+    const isUrgent = targets
+      .map(keyOf)
+      .some((key) => !probed.includes(key) || (failing.includes(key) && !failed.includes(key)));
+    await coalescedSleep(clock, isUrgent ? PROBE_RETRY_MS : PROBE_INTERVAL_MS, signal);
+  }
+  agent.destroy();
+}

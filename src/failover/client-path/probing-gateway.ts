@@ -1,0 +1,33 @@
+// Runs a gateway that also probes every data site's client ports. The results go to the agents, never into the route.
+import { gatewayMemberName } from "../../core/plan/east-west.ts";
+import { dataSites, hasWorkload } from "../../core/plan/plan.ts";
+import { addressedSites } from "../../core/plan/site-address.ts";
+import { type GatewayOptions, startGateway } from "../../network/balancer/gateway.ts";
+import { systemClock } from "../../platform/runtime/clock.ts";
+import { type ObserverOptions, observeSite } from "./observer.ts";
+import { loadServiceProbe } from "./service-probe.ts";
+
+/** `name` begins with "gateway/". A plan without a workload has no agents, so its gateways send no such probes. */
+export async function startProbingGateway(
+  options: GatewayOptions,
+  name: string = gatewayMemberName(options.region),
+): Promise<AsyncDisposable> {
+  const { plan, clock = systemClock } = options;
+  await using stack = new AsyncDisposableStack();
+  stack.use(await startGateway(options));
+  if (!hasWorkload(plan)) return stack.move();
+  const stop = new AbortController();
+  const observing: ObserverOptions = {
+    observer: { kind: "gateway", name },
+    probe: await loadServiceProbe(plan, null),
+    remember: () => false, // A gateway is always expected to get through.
+    clock,
+    signal: stop.signal,
+  };
+  const loops = addressedSites(dataSites(plan)).map((site) => observeSite(site, observing));
+  stack.defer(async () => {
+    stop.abort();
+    await Promise.all(loops);
+  });
+  return stack.move();
+}

@@ -1,0 +1,98 @@
+// Summarises how far the path of clients to the sites that can commit has been checked. Pure.
+import type { ServedPort } from "../../core/api/client-path.ts";
+import { isReadinessVerified, type SiteProblem } from "../../core/failover/site-problem.ts";
+import { type ConditionVerdict, conditionVerdict, listSites } from "./conditions.ts";
+import { NOT_VERIFIED } from "./readiness.ts";
+import { agentStatusOf, siteReportOf, type SiteResponse } from "./site-response.ts";
+import type { ClientPathStatus } from "./workload-status.ts";
+
+/** These concern clients alone, so they do not affect the site's readiness for a failover. */
+export const blockedPortProblemsOf = (
+  answers: readonly SiteResponse[],
+  site: string,
+): readonly SiteProblem[] => agentStatusOf(answers, site)?.clientPath?.problems ?? [];
+
+interface SitePath
+  extends Pick<ServedPort, "reachedFrom" | "blockedFrom" | "notAdmitted" | "isHandshakeOnly"> {
+  readonly site: string;
+  /** False for an agent of an earlier release, and for one that does not respond. */
+  readonly isProbed: boolean;
+  readonly isLocallyReached: boolean;
+}
+
+const distinct = (names: readonly string[]): string[] => [...new Set(names)];
+
+function writablePaths(answers: readonly SiteResponse[]): SitePath[] {
+  return answers
+    .filter(({ site }) => siteReportOf(answers, site)?.ableToCommit === true)
+    .map(({ site }) => {
+      const all = agentStatusOf(answers, site)?.clientPath?.ports;
+      const ports = all?.filter(({ service }) => service !== "read-only") ?? [];
+      return {
+        site,
+        isProbed: all !== undefined,
+        isLocallyReached:
+          ports.length > 0 && ports.every(({ localAgeMs }) => isReadinessVerified({ ageMs: localAgeMs })),
+        isHandshakeOnly: ports.some(({ isHandshakeOnly }) => isHandshakeOnly),
+        reachedFrom: ports.flatMap(({ reachedFrom }) => reachedFrom),
+        blockedFrom: ports.flatMap(({ blockedFrom }) => blockedFrom),
+        notAdmitted: ports.flatMap(({ notAdmitted }) => notAdmitted),
+      };
+    });
+}
+
+/** Returns the condition Available if the probes do not bear out that a site serves, and otherwise null. */
+export function clientPathDoubt(answers: readonly SiteResponse[]): ConditionVerdict | null {
+  const paths = writablePaths(answers);
+  const isOpen = ({ isProbed, isLocallyReached, reachedFrom, blockedFrom }: SitePath) =>
+    !isProbed || reachedFrom.length > 0 || (isLocallyReached && blockedFrom.length === 0);
+  if (paths.length === 0 || paths.some(isOpen)) return null;
+  const sites = listSites(paths.map(({ site }) => site));
+  const blocked = distinct(paths.flatMap(({ blockedFrom }) => blockedFrom));
+  return blocked.length > 0
+    ? conditionVerdict(
+        "unknown",
+        "ClientPortBlocked",
+        `${sites} can commit, but the client port cannot be reached from ${listSites(blocked)}`,
+      )
+    : conditionVerdict(
+        "unknown",
+        NOT_VERIFIED,
+        `${sites} can commit, but no probe of the client port has had a reply recently`,
+      );
+}
+
+function describePath(path: SitePath): string {
+  const { site, isProbed, isLocallyReached, reachedFrom, blockedFrom, notAdmitted } = path;
+  if (!isProbed) return `${site} not checked, because its agent reports no probes`;
+  const depth = path.isHandshakeOnly ? " (TCP handshake only)" : "";
+  const blocked = blockedFrom.length === 0 ? "" : `, BLOCKED from ${listSites(blockedFrom)}`;
+  if (reachedFrom.length > 0) return `${site} reached from ${listSites(reachedFrom)}${depth}${blocked}`;
+  if (!isLocallyReached) return `${site} not checked recently${blocked}`;
+  if (blocked !== "") return `${site} reached only locally${depth}${blocked}`;
+  const why = notAdmitted.length === 0 ? "" : ` (its firewall does not admit ${listSites(notAdmitted)})`;
+  return `${site} checked only locally${depth}, not from another host${why}`;
+}
+
+/** Returns null if no site can commit. `checked` is that of the site that was checked least. */
+export function clientPathStatus(answers: readonly SiteResponse[]): ClientPathStatus | null {
+  const paths = writablePaths(answers);
+  if (paths.length === 0) return null;
+  // A gateway probes from its own address, whereas it forwards with the client's, which a cloud network may discard.
+  const hasGateway = paths.some(({ reachedFrom }) => reachedFrom.some((name) => name.startsWith("gateway/")));
+  const onlyLocal = paths.filter(({ reachedFrom }) => reachedFrom.length === 0);
+  return {
+    checked:
+      onlyLocal.length === 0
+        ? "outside"
+        : onlyLocal.every(({ isLocallyReached }) => isLocallyReached)
+          ? "local"
+          : "none",
+    reachedFrom: distinct(paths.flatMap(({ reachedFrom }) => reachedFrom)),
+    blockedFrom: distinct(paths.flatMap(({ blockedFrom }) => blockedFrom)),
+    notAdmitted: distinct(paths.flatMap(({ notAdmitted }) => notAdmitted)),
+    message: [...paths.map(describePath), ...(hasGateway ? ["the virtual IP is not checked"] : [])].join(
+      "; ",
+    ),
+  };
+}

@@ -1,0 +1,61 @@
+// Probes a port with a new connection, and tells a path that is blocked from a server that is only slow.
+import type { Socket } from "node:net";
+import { dialSocket } from "./dial.ts";
+
+export type PortProbeResult =
+  | {
+      /** "connected" if the protocol is unknown, so that only the TCP handshake was checked. */
+      readonly kind: "reply" | "connected";
+      /** The server may have logged or counted the probe as a failed connection, so it must not be repeated often. */
+      readonly leavesTrace?: boolean;
+    }
+  /** No TCP connection was established. */
+  | { readonly kind: "unreachable"; readonly cause: string }
+  /** The server accepted the connection but did not reply in time, or the probe could not be made. */
+  | { readonly kind: "inconclusive" };
+
+/** Never rejects, and resolves as soon as the signal aborts. */
+export type PortProbe = (address: string, port: number, signal: AbortSignal) => Promise<PortProbeResult>;
+
+const NETWORK_ERRORS: Readonly<Record<string, string>> = {
+  ECONNREFUSED: "connection refused",
+  ECONNRESET: "connection reset",
+  EHOSTUNREACH: "no route to host",
+  ENETUNREACH: "network unreachable",
+  EACCES: "administratively prohibited",
+  EPERM: "administratively prohibited",
+  ETIMEDOUT: "connection timed out",
+};
+
+/** `exchange` runs on the open connection, which is closed when it resolves or the signal aborts. */
+export const portProbe =
+  (exchange: (socket: Socket, address: string) => Promise<PortProbeResult>): PortProbe =>
+  async (address, port, signal) => {
+    let socket: Socket;
+    try {
+      socket = await dialSocket(address, port, null, null, signal);
+    } catch (error) {
+      const code = signal.aborted ? "ETIMEDOUT" : ((error as NodeJS.ErrnoException).code ?? "");
+      const cause = NETWORK_ERRORS[code];
+      // Other errors, such as a lack of file descriptors, say nothing about the path.
+      return cause === undefined ? { kind: "inconclusive" } : { kind: "unreachable", cause };
+    }
+    const close = () => void socket.destroy();
+    socket.on("error", close);
+    signal.addEventListener("abort", close, { once: true });
+    try {
+      return await exchange(socket, address);
+    } finally {
+      signal.removeEventListener("abort", close);
+      close();
+    }
+  };
+
+/** Resolves to the first bytes that the server sends, or to null if the connection closes before. */
+export const firstBytes = (socket: Socket): Promise<Buffer | null> =>
+  new Promise((resolve) => {
+    socket.once("data", resolve).once("close", () => resolve(null));
+  });
+
+/** Checks only the TCP handshake. */
+export const probeConnection: PortProbe = portProbe(async () => ({ kind: "connected" }));

@@ -1,0 +1,81 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  EXAMPLE_SITES,
+  examplePostgresPlan,
+  siteResponse,
+} from "../../test/failover/status/example-responses.ts";
+import type { ServedPort } from "../core/api/client-path.ts";
+import { blockingProblem, type SiteProblem } from "../core/failover/site-problem.ts";
+import { statusLines } from "../failover/status/status-lines.ts";
+import { workloadSamples } from "../failover/status/workload-metrics.ts";
+import { aggregateStatus } from "./status.ts";
+
+const PORT: ServedPort = {
+  service: "read-write",
+  port: 5432,
+  localAgeMs: 900,
+  isHandshakeOnly: false,
+  reachedFrom: [],
+  blockedFrom: [],
+  notAdmitted: [],
+};
+const BLOCKED = blockingProblem("CLIENT_PORT_BLOCKED", "cannot be reached", "open it");
+
+/** With null, the primary's agent is of an earlier release. */
+function statusWith(port: Partial<ServedPort> | null, problems: readonly SiteProblem[] = []) {
+  const answers = EXAMPLE_SITES.map((site) => {
+    const answer = siteResponse(site);
+    if (site !== "paris" || port === null || answer.status.kind !== "known") return answer;
+    const value = { ...answer.status.value, clientPath: { ports: [{ ...PORT, ...port }], problems } };
+    return { ...answer, status: { ...answer.status, value } };
+  });
+  const status = aggregateStatus(examplePostgresPlan(), answers, { wall: "2026-11-22T10:00:00.000Z" });
+  const [available] = status.conditions;
+  const line = statusLines(status).find((each) => each.startsWith("  client path: "));
+  return {
+    status,
+    line,
+    summary: [status.asPromised, available?.status, available?.reason, status.clientPath?.checked],
+  };
+}
+
+test("the status names the hosts from which the client port was reached", () => {
+  const { summary, line } = statusWith({ reachedFrom: ["gateway/eu-west", "london"] });
+  assert.deepEqual(summary, [true, "True", "PrimaryServes", "outside"]);
+  assert.equal(
+    line,
+    "  client path: paris reached from gateway/eu-west, london; the virtual IP is not checked",
+  );
+});
+
+test("if only the local path was checked, the status is healthy and says so", () => {
+  const { summary, line } = statusWith({ notAdmitted: ["frankfurt", "london"], isHandshakeOnly: true });
+  assert.deepEqual(summary, [true, "True", "PrimaryServes", "local"]);
+  assert.match(
+    line ?? "",
+    /only locally \(TCP handshake only\), not from another host .*not admit frankfurt, london/,
+  );
+});
+
+test("without a recent reply, availability is unknown", () => {
+  for (const localAgeMs of [null, 10_001])
+    assert.deepEqual(statusWith({ localAgeMs }).summary, [null, "Unknown", "NotVerified", "none"]);
+});
+
+test("a blocked port is a problem in the metrics too, and availability is unknown unless another probe gets through", () => {
+  const { summary, status } = statusWith({ blockedFrom: ["london"] }, [BLOCKED]);
+  assert.deepEqual(summary, [false, "Unknown", "ClientPortBlocked", "local"]);
+  assert.deepEqual(
+    workloadSamples(status, null).flatMap(({ name, labels }) =>
+      name === "outlast_site_problem" ? [labels] : [],
+    ),
+    [{ place: "paris", code: "CLIENT_PORT_BLOCKED", severity: "blocking" }],
+  );
+  const partly = statusWith({ blockedFrom: ["london"], reachedFrom: ["frankfurt"] }, [BLOCKED]);
+  assert.deepEqual(partly.summary, [false, "True", "PrimaryServes", "outside"]);
+});
+
+test("a primary of an earlier release stays available, and is shown as not checked", () => {
+  assert.deepEqual(statusWith(null).summary, [true, "True", "PrimaryServes", "none"]);
+});
