@@ -45,6 +45,11 @@ export function formatBalancerStatus(status: BalancerStatus, plan: RoutingPlan):
   );
   const planes = status.planes.flatMap(({ plane, state, serial, problem }) => [
     `  ${plane}: ${state}, serial ${serial ?? "none"}`,
+    ...(plane === "kernel"
+      ? [
+          "    forwarding is tested only within this host; on a cloud VM, also turn off the source/destination check",
+        ]
+      : []),
     ...(problem == null ? [] : [`  ${problem.code} ${problem.what}`, `    do: ${problem.next}`]),
   ]);
   return [head, ...groups, ...readers, ...drains, ...health, ...rows, ...offers, ...planes];
