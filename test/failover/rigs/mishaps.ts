@@ -23,6 +23,8 @@ export interface MishapContext {
   /** Runs a command in the site's mount and PID namespaces. Throws unless it exits with 0. */
   readonly shell: (site: RigSiteName, command: string) => Promise<void>;
   readonly outlast: (...words: string[]) => Promise<void>;
+  /** Restarts a standby's agent with or without the defect of closed-fence-agent.ts, and waits for a green status. */
+  readonly replaceAgent: (site: RigSiteName, kind: "closed fence" | "intact") => Promise<void>;
   /** Issues certificates that expired yesterday, and returns their directory. */
   readonly expiredCertificates: () => Promise<string>;
   /** Opens sessions until the server refuses one. Returns a function that closes them. */
@@ -169,7 +171,8 @@ const frozen = (pidFile: (site: RigSiteName) => string, named: RegExp): Mishap =
 });
 
 const flushed = (who: Who): Mishap => ({
-  heals: true,
+  warned: /installed the fence again .*FENCE_MISSING/,
+  primary: "stays",
   apply: async (scene) => {
     await scene.shell(scene[who], "nft flush ruleset");
     return null;
@@ -186,6 +189,30 @@ const firewalled = (port: number): Mishap => ({
     return () => shell(standby, "nft delete table ip site");
   },
 });
+
+const clientPortDropped: Mishap = {
+  named: /client port .*:5432 .*cannot be reached from .*CLIENT_PORT_BLOCKED/,
+  primary: "stays",
+  apply: async ({ shell, primary }) => {
+    const chain =
+      'chain input { type filter hook prerouting priority -300; iifname != "lo" tcp dport 5432 drop; }';
+    await shell(primary, `echo 'table inet site { ${chain}; }' | nft -f -`);
+    return () => shell(primary, "nft delete table inet site");
+  },
+};
+
+/** The defect shows only once the standby has become the primary. */
+const fenceStaysClosed: Mishap = {
+  named: /stopped, .*NOT healthy\n.*CLIENT_PATH_BROKEN[^]*Available +NO/,
+  apply: async ({ replaceAgent, outlast, standby, primary }) => {
+    await replaceAgent(standby, "closed fence");
+    await outlast("switchover", "--to", standby);
+    return async () => {
+      await outlast("switchover", "--to", primary);
+      await replaceAgent(standby, "intact");
+    };
+  },
+};
 
 const restoreRole = (verb: string, { sql, primary }: MishapContext): Remedy => {
   return (printed) =>
@@ -300,6 +327,8 @@ export const MISHAPS: Readonly<Record<string, Mishap>> = {
   "the firewall is flushed on the primary": flushed("primary"),
   "a firewall blocks replication between the standbys": firewalled(5433),
   "a firewall blocks the store between the standbys": firewalled(2480),
+  "a firewall drops the client port": clientPortDropped,
+  "the new primary's fence does not open": fenceStaysClosed,
   "a standby's certificate has expired": {
     named: /tls.crt expired/,
     apply: async ({ folder, standby, expiredCertificates }) => {

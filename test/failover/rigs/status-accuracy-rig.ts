@@ -1,7 +1,7 @@
 // Runs inside the namespaces of test/support/rig/run-rig.ts: three sites with certificates and a disk each. For each named
 // mishap, it waits for a green status, applies the mishap, reads the status 10 s later, applies the remedy if the
 // status is red, and kills the primary site. Prints one JSON line for each.
-import { cp, mkdir } from "node:fs/promises";
+import { cp, mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import pg from "pg";
 import { ensureUserCertificate } from "../../../src/platform/certificates/ensure-user-certificate.ts";
@@ -93,6 +93,9 @@ async function green(why: string): Promise<RigSiteName> {
   });
 }
 
+/** While this file exists, the site starts closed-fence-agent.ts instead of its agent. */
+const defectFileOf = (site: string) => join(folder, `${site}.closed-fence`);
+
 let commands = 0;
 async function shell(agents: RigAgents, site: RigSiteName, command: string): Promise<void> {
   const result = join(folder, `command-${(commands += 1)}`);
@@ -160,6 +163,16 @@ async function drill(agents: RigAgents, tell: (line: unknown) => void): Promise<
         const { code, stderr } = await outlast(...words);
         if (code !== 0) throw new Error(stderr);
       },
+      replaceAgent: async (site, kind) => {
+        await (kind === "intact" ? rm(defectFileOf(site)) : writeFile(defectFileOf(site), ""));
+        const pid = () => readText(join(folder, `${site}.pid`));
+        const before = await pid();
+        agents.killAgent(site);
+        await until(`a new agent at ${site}`, GREEN_WITHIN_MS, async () =>
+          (await pid()) === before ? null : true,
+        );
+        await green(`with the new agent at ${site}`);
+      },
       expiredCertificates: async () => {
         const expired = join(folder, "expired");
         await cp(certificates, expired, { recursive: true });
@@ -209,6 +222,10 @@ for (const site of RIG_SITES) {
   await runCommandOk(["mount", "-t", "tmpfs", "-o", MISHAP_DISK_OPTIONS, "tmpfs", join(folder, site)]);
 }
 await ensureUserCertificate(await issue(certificates, 100, 3), parseUserHolder("ada", ["operate"]));
-const agentCommand = (...words: string[]) =>
-  outlastCommand("agent", ...words, "--certificates", certificates);
+function agentCommand(...words: string[]): string[] {
+  const defectFile = defectFileOf(words[words.indexOf("--site") + 1] ?? "");
+  const defective = `${process.execPath} ${join(import.meta.dirname, "closed-fence-agent.ts")}`;
+  const script = `if [ -e ${defectFile} ]; then exec ${defective} "$@"; fi; exec ${outlastCommand("agent").join(" ")} "$@"`;
+  return ["sh", "-c", script, "sh", ...words, "--certificates", certificates];
+}
 await runRigDrill(folder, { frontend: false, listRole: [], change, serviced: true, agentCommand }, drill);
