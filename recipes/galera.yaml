@@ -2,7 +2,6 @@
 # proxy, so that their writes do not conflict.
 name: galera
 title: MariaDB Galera Cluster
-version: "10.11"
 description: Every commit is certified by all nodes of the primary component, so it waits until a silent node is evicted.
 memory: 250MB
 startTimeout: 120s

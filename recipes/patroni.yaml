@@ -7,7 +7,7 @@ description: The primary holds a lease in etcd. When the lease expires, Patroni 
 memory: 350MB
 startTimeout: 150s
 software:
-  debian: [postgresql-15, postgresql-client-15, etcd-server]
+  debian: [postgresql, postgresql-client, etcd-server]
   pypi: ["patroni[etcd3]==4.1.5", "psycopg[binary]==3.2.13"]
 settings:
   ttl: { default: 30, tuned: 20, description: The lifetime of the primary's lease in seconds }
@@ -52,7 +52,6 @@ files:
         listen: <<site.address>>:5432
         connect_address: <<site.address>>:5432
         data_dir: "<<data>>/postgresql"
-        bin_dir: "<<debian>>/usr/lib/postgresql/15/bin"
         pg_hba: [local all all trust, host all all all trust, host replication all all trust]
         authentication:
           superuser: { username: postgres }
@@ -64,7 +63,12 @@ files:
 processes:
   - name: patroni
     unprivileged: true
-    command: [patroni, patroni.yaml]
+    # The directory is named after the PostgreSQL version that the distribution packages.
+    command:
+      - sh
+      - -c
+      - PATRONI_POSTGRESQL_BIN_DIR=$(echo "$0"/usr/lib/postgresql/*/bin) exec patroni patroni.yaml
+      - <<debian>>
   - name: etcd
     command:
       - etcd

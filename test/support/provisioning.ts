@@ -1,5 +1,6 @@
 // Provisions what tests need through the product's own module, into the product's cache.
 import { join } from "node:path";
+import { orThrow } from "../../src/core/outcome.ts";
 import { libraryDirectories } from "../../src/platform/provisioning/debian-packages.ts";
 import {
   type UnpackedRoot,
@@ -7,9 +8,16 @@ import {
   stageDebianPackages,
 } from "../../src/platform/provisioning/debian-source.ts";
 import { requireFromSources, type SoftwareSource } from "../../src/platform/provisioning/sources.ts";
+import { provideSystemTools, type SystemToolName } from "../../src/platform/provisioning/system-tools.ts";
 import { defaultCacheDirectory } from "../../src/platform/runtime/files/cache-directory.ts";
 
 export const progress = (line: string): void => void process.stderr.write(`${line}\n`);
+
+/** Returns the path of the installed tool, or else of one in the cache. */
+export async function systemTool(name: SystemToolName, signal: AbortSignal = AbortSignal.timeout(300_000)): Promise<string> {
+  const { paths } = orThrow(await provideSystemTools([name], defaultCacheDirectory(), signal, progress));
+  return paths[name] ?? name;
+}
 
 export interface TestPackages extends UnpackedRoot {
   readonly env: { readonly LD_LIBRARY_PATH: string };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isSharedLibrary, packagesToInstall } from "./debian-packages.ts";
+import { isSharedLibrary, packagesToInstall, programPackages } from "./debian-packages.ts";
 
 test("of a dependency closure only shared libraries are unpacked, never libc", () => {
   const closure = [
@@ -31,4 +31,15 @@ Inst erlang-base (1:25.2.3+dfsg-1 Debian:12.12/oldstable [amd64])
 Conf erlang-base (1:25.2.3+dfsg-1 Debian:12.12/oldstable [amd64])
 `;
   assert.deepEqual(packagesToInstall(simulation), ["libpq5", "erlang-base"]);
+});
+
+test("programs are followed into a versioned package, or one that was split off", () => {
+  const dependencies = `postgresql
+  Depends: postgresql-17
+  Suggests: postgresql-doc
+prometheus
+  Depends: promtool
+  Depends: liblz4-1
+`;
+  assert.deepEqual(programPackages(["postgresql", "prometheus"], dependencies), ["postgresql-17", "promtool"]);
 });

@@ -45,6 +45,18 @@ export const packagesToInstall = (simulation: string): string[] =>
     upgrade === undefined || isSharedLibrary(name) ? [name] : [],
   );
 
+/** Programs that newer releases have moved out of a package, into a dependency of their own. */
+const SPLIT_FROM: Readonly<Record<string, string>> = { promtool: "prometheus" };
+
+/**
+ * Reads the output of `apt-cache depends`, and returns the dependencies that hold the packages' own programs. A
+ * metapackage such as "postgresql" has them in the distribution's version, such as "postgresql-17".
+ */
+export const programPackages = (packages: readonly string[], dependencies: string): string[] =>
+  [...dependencies.matchAll(/^ +Depends: (\S+)$/gm)].flatMap(([, name = ""]) =>
+    packages.includes(SPLIT_FROM[name] ?? /^(.+)-\d+$/.exec(name)?.[1] ?? "") ? [name] : [],
+  );
+
 async function missingLibraries(closure: string, alone: boolean, signal: AbortSignal): Promise<string[]> {
   const libraries = closure.split("\n").filter(isSharedLibrary);
   const installed = alone ? new Set<string>() : await installedPackages(libraries, signal);
@@ -98,8 +110,9 @@ export async function unpackDebianPackages(
     const dependencies = withDependencies
       ? packagesToInstall(await query("apt-get", SIMULATE_INSTALL))
       : await missingLibraries(await query("apt-cache", LIST_CLOSURE), alone, signal);
+    const programs = programPackages(packages, await query("apt-cache", ["depends"]));
     const wanted = [
-      ...new Set([...packages, ...dependencies.filter((name) => without?.test(name) !== true)]),
+      ...new Set([...packages, ...programs, ...dependencies.filter((name) => without?.test(name) !== true)]),
     ];
     const download = ["apt-get", ...options, "-q", "download", ...wanted];
     await runCommandOk(download, { signal, env, cwd: join(work, "deb"), timeoutMs: 300_000 });

@@ -18,6 +18,8 @@ interface ToolSource {
   readonly package: string;
   /** Arguments with which a working tool exits with 0. */
   readonly probe: readonly string[];
+  /** Maps a setting for `-o NAME=PATH` to a helper program, which some versions start from a fixed path. */
+  readonly helpers?: Readonly<Record<string, string>>;
 }
 
 const SYSTEM_TOOLS = {
@@ -43,7 +45,11 @@ const SYSTEM_TOOLS = {
   dig: { package: "bind9-dnsutils", probe: ["-v"] },
   // It has no version flag. A missing configuration directory means the defaults, which are valid.
   gdnsd: { package: "gdnsd", probe: ["-c", "/nonexistent", "checkconf"] },
-  sshd: { package: "openssh-server", probe: ["-V"] },
+  sshd: {
+    package: "openssh-server",
+    probe: ["-V"],
+    helpers: { SshdSessionPath: "usr/lib/openssh/sshd-session", SshdAuthPath: "usr/lib/openssh/sshd-auth" },
+  },
   pgbouncer: { package: "pgbouncer", probe: ["--version"] },
   haproxy: { package: "haproxy", probe: ["-v"] },
   restic: { package: "restic", probe: ["version"] },
@@ -184,7 +190,11 @@ async function build(
       env: { LD_LIBRARY_PATH: libraries.join(":") },
     });
     if (tried.code !== 0) return broken(name, tried.stderr.trim() || `exit code ${tried.code}`);
-    await writeWrapperScript({ name, program, libraries }, { work, final: folder });
+    const extraArguments: string[] = [];
+    for (const [setting, path] of Object.entries(source.helpers ?? {}))
+      if ((await firstExecutable([join(root, path)])) !== null)
+        extraArguments.push("-o", `${setting}=${join(folder, "root", path)}`);
+    await writeWrapperScript({ name, program, libraries, extraArguments }, { work, final: folder });
   }
   const stamp = { packages, versions: unpacked.value.versions };
   await writeFile(join(work, INSTALL_STAMP), `${JSON.stringify(stamp, null, 2)}\n`);

@@ -5,13 +5,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { OutlastError } from "../../../src/core/outcome.ts";
+import { shellQuote } from "../../../src/core/text/shell-quote.ts";
 import { removeTree } from "../../../src/platform/runtime/files/files.ts";
 import { threadPath } from "../../../src/platform/runtime/pipeline/data-paths.ts";
 import { runPipeline } from "../../../src/platform/runtime/pipeline/pipeline.ts";
 import { runCommandOk } from "../../../src/platform/runtime/process.ts";
 import { startThread } from "../../../src/platform/runtime/threads.ts";
+import { systemTool } from "../../support/provisioning.ts";
 
 const BACKUPS = new URL("../../../src/storage/backup/repository/restic-repository.ts", import.meta.url).href;
+const ZSTD = shellQuote(await systemTool("zstd"));
 let root: string;
 
 before(async () => {
@@ -38,7 +41,7 @@ const TAR = 'tar -c -C "$1" large list';
 
 test("the stored stream decompresses to the input, and a small member is returned", async () => {
   const { answer } = await pass(TAR, 'cat >"$1/kept"');
-  await runCommandOk(["sh", "-c", `cd "$1" && ${TAR} >plain && zstd -dcq kept | cmp - plain`, "sh", root]);
+  await runCommandOk(["sh", "-c", `cd "$1" && ${TAR} >plain && ${ZSTD} -dcq kept | cmp - plain`, "sh", root]);
   assert.deepEqual(answer, {
     more: false,
     bytes: Math.ceil((20e6 + 3_000) / 10_240) * 10_240,
@@ -54,7 +57,7 @@ test("a part ends only when the next one has been accepted, and each is reported
   await runCommandOk([
     "sh",
     "-c",
-    `cd "$1" && ${three} >plain && shift && zstd -dcq "$@" | cmp - plain`,
+    `cd "$1" && ${three} >plain && shift && ${ZSTD} -dcq "$@" | cmp - plain`,
     "sh",
     root,
     ...parts,

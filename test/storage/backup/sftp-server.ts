@@ -11,7 +11,7 @@ import {
   runCommandOk,
   startProcess,
 } from "../../../src/platform/runtime/process.ts";
-import { debianPackages } from "../../support/provisioning.ts";
+import { systemTool } from "../../support/provisioning.ts";
 
 const PORT = 2222;
 
@@ -26,17 +26,10 @@ export interface SftpServer extends AsyncDisposable {
   readonly knownHostsFile: string;
 }
 
-export async function provideSshd(
-  signal: AbortSignal,
-): Promise<{ program: string; env: Record<string, string> }> {
-  const own = await findExecutable("sshd");
-  if (own !== null) return { program: own, env: {} };
-  const { root, env } = await debianPackages(["openssh-server"], "tools/openssh-server", signal);
-  return { program: join(root, "usr/sbin/sshd"), env };
-}
+export const provideSshd = (signal: AbortSignal): Promise<string> => systemTool("sshd", signal);
 
 export async function startSftpServer(host: string, signal: AbortSignal): Promise<SftpServer> {
-  const { program, env } = await provideSshd(signal);
+  const program = await provideSshd(signal);
   const root = await mkdtemp(join(tmpdir(), "outlast-sftp-"));
   const file = (name: string) => join(root, name);
   for (const key of ["host", "own"])
@@ -55,7 +48,6 @@ export async function startSftpServer(host: string, signal: AbortSignal): Promis
   ];
   await writeFile(file("server"), `${settings.join("\n")}\n`);
   const server = await startProcess(asUnprivilegedUser([program, "-D", "-e", "-f", file("server")]), {
-    env,
     stdio: ["ignore", "ignore", "inherit"],
   });
   const { stdout: user } = await runCommandOk(asUnprivilegedUser(["id", "-un"]));

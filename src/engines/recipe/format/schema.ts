@@ -178,7 +178,7 @@ export const softwareSchema = z.strictObject({
   debian: filledList(matching(/^[a-z0-9][a-z0-9+.-]+$/, "the name of a Debian package"))
     .optional()
     .describe(
-      "Packages to unpack, with the dependencies that the machine lacks. No maintainer script runs. List every package whose files are used through `<<debian>>`",
+      "Packages to unpack, with the dependencies that the machine lacks. No maintainer script runs. List every package whose files are used through `<<debian>>`. A metapackage such as `postgresql` also unpacks its versioned package, such as `postgresql-17`",
     ),
   conda: filledList(
     matching(/^[a-z0-9_][\w.-]*(?:[=<>!~][\w.*=<>!,]+)?$/, 'a package such as "mongodb==8.3.7"'),

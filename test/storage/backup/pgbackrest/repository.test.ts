@@ -4,6 +4,7 @@ import { mkdir, readlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { outlastCommand, runCommand } from "../../../../src/platform/runtime/process.ts";
+import { systemTool } from "../../../support/provisioning.ts";
 import { type PgbackrestRig, ROWS, STANZA, startPgbackrestRig } from "./rig.ts";
 
 const signal = AbortSignal.timeout(280_000);
@@ -53,6 +54,7 @@ async function scheduledTest(query: string): Promise<string> {
 }
 
 before(async () => {
+  await systemTool("zstd"); // otherwise the first command reports its download
   rig = await startPgbackrestRig(
     signal,
     (root) => `repo1-cipher-type=aes-256-cbc\nrepo1-cipher-pass=secret\nrepo1-bundle=y\ncompress-type=zst
