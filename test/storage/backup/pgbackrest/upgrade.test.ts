@@ -1,10 +1,10 @@
 // A pgBackRest stanza with two clusters after `stanza-upgrade`, a backup with corrupt pages, and a machine without pgBackRest.
 import assert from "node:assert/strict";
-import { mkdir, readFile, symlink, writeFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { findExecutable, outlastCommand, runCommand } from "../../../../src/platform/runtime/process.ts";
-import { withoutProgram } from "../../../support/without-program.ts";
+import { outlastCommand, runCommand } from "../../../../src/platform/runtime/process.ts";
+import { withoutPrograms } from "../../../support/without-programs.ts";
 import { commandsOf, type PgbackrestRig, STANZA, startPgbackrestRig } from "./rig.ts";
 
 let rig: PgbackrestRig;
@@ -44,15 +44,9 @@ test("a backup with page checksum errors fails status and verify", async () => {
 });
 
 test("without pgbackrest and a package manager, the error says what to install", async () => {
-  const bin = join(rig.root, "bin");
-  await mkdir(bin);
-  await symlink((await findExecutable("sh")) ?? "", join(bin, "sh"));
-  const { stderr } = await runCommand([
-    ...(await withoutProgram("pgbackrest")),
-    "env",
-    `PATH=${bin}`,
-    `OUTLAST_CACHE=${join(rig.root, "cache")}`,
-    ...outlastCommand("backup", "list", ...STANZA),
-  ]);
+  const hidden = await withoutPrograms("pgbackrest", "apt-get");
+  const { stderr } = await runCommand([...hidden, ...outlastCommand("backup", "list", ...STANZA)], {
+    env: { OUTLAST_CACHE: join(rig.root, "cache") },
+  });
   assert.match(stderr, /TOOLS_MISSING pgbackrest is missing[^]*apt-get install pgbackrest/);
 });
