@@ -274,7 +274,8 @@ describe("adoption checks", { skip: !hasUser && "as root, where there is a user 
       join(folder, "server", "copy"),
     ];
     await using copying = await startProcess([...copy, "--max-rate=32k", "--checkpoint=fast"], { cwd: "/" });
-    const title = async () => (await runCommand(["pgrep", "-f", "sending backup"])).code === 0;
+    const title = async () =>
+      (await runCommand(["sh", "-c", "grep -qs 'sending backu[p]' /proc/[0-9]*/cmdline"])).code === 0;
     while (!(await title())) assert.equal(copying.process.exitCode, null);
     await refused("paris", /BACKUP_RUNS/);
   });
