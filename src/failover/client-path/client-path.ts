@@ -200,7 +200,9 @@ export async function openClientPath(options: ClientPathOptions): Promise<Client
     }
     return reached.some((each) => each.service === service);
   };
+  // This forgets the sites that the plan no longer lets probe.
   let saving = save();
+  await saving;
   const observing = { observer: { kind: "site", name: site }, probe, remember, clock, signal } as const;
 
   return {

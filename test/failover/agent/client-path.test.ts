@@ -1,0 +1,87 @@
+// An agent believes a failed probe only if its own port answers, and remembers the result across a restart.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { mkdtemp, readFile, writeFile } from "node:fs/promises";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import type { ProbeTarget } from "../../../src/core/api/client-path.ts";
+import type { Plan } from "../../../src/core/plan/plan.ts";
+import { type ClientPath, openClientPath } from "../../../src/failover/client-path/client-path.ts";
+import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
+import { removeTree } from "../../../src/platform/runtime/files/files.ts";
+import { exampleEtcdPlan } from "../status/example-responses.ts";
+
+const ADDRESS = "127.0.0.1";
+const TIMED_OUT = "connection timed out";
+
+async function startSite(t: TestContext) {
+  const dataFolder = await mkdtemp(join(tmpdir(), "outlast-client-path-"));
+  const frontend = createServer((_request, response) => response.end());
+  await once(frontend.listen(0, ADDRESS).unref(), "listening");
+  t.after(() => removeTree(dataFolder));
+  const target: ProbeTarget = {
+    service: "front-end",
+    port: (frontend.address() as AddressInfo).port,
+    epoch: 0,
+    token: "now",
+  };
+  const example = exampleEtcdPlan();
+  const sites = example.sites.map((site) => ({ ...site, address: ADDRESS }));
+  const log = { info: () => undefined, warning: () => undefined };
+  return {
+    frontend,
+    file: join(dataFolder, "client-path.json"),
+    startAgent: (change: Partial<Plan> = {}) =>
+      openClientPath({
+        plan: { ...example, sites, ...change },
+        site: "paris",
+        dataFolder,
+        engine: null,
+        served: () => [target],
+        clock,
+        log,
+        signal: t.signal,
+      }),
+    /** Reports london's probes in turn, and returns the codes of the agent's problems. */
+    async report(agent: ClientPath, failures: readonly (string | null)[], token = target.token) {
+      for (const failure of failures)
+        await agent.receive({
+          observer: { kind: "site", name: "london" },
+          results: [{ ...target, token, failure, hasReached: false }],
+        });
+      return agent.status().problems.map(({ code, severity }) => `${severity} ${code}`);
+    },
+  };
+}
+const BLOCKED = ["blocking CLIENT_PORT_BLOCKED"];
+
+test("an admission and a blocked port both survive a restart, until the plan says never", async (t) => {
+  const { startAgent, report } = await startSite(t);
+  assert.deepEqual(await report(await startAgent(), [null]), []);
+  assert.deepEqual(await report(await startAgent(), [TIMED_OUT, TIMED_OUT]), BLOCKED);
+  assert.deepEqual(await report(await startAgent(), []), BLOCKED);
+  assert.deepEqual(await report(await startAgent({ probeFromSites: "never" }), [TIMED_OUT, TIMED_OUT]), []);
+  assert.deepEqual(await report(await startAgent(), [TIMED_OUT, TIMED_OUT]), []);
+  assert.deepEqual(await report(await startAgent({ probeFromSites: "always" }), [TIMED_OUT]), BLOCKED);
+});
+
+test("a failure is ignored if the port was interrupted meanwhile, or does not answer locally either", async (t) => {
+  const { startAgent, report, frontend } = await startSite(t);
+  const agent = await startAgent();
+  assert.deepEqual(await report(agent, [null, TIMED_OUT, TIMED_OUT], "before a lapse"), []);
+  frontend.close();
+  assert.deepEqual(await report(agent, [TIMED_OUT, TIMED_OUT]), []);
+});
+
+test("a damaged history is replaced, and that of a later release is left unchanged", async (t) => {
+  const { startAgent, report, file } = await startSite(t);
+  await writeFile(file, "{");
+  await report(await startAgent(), [null]);
+  assert.match(await readFile(file, "utf8"), /"london"/);
+  await writeFile(file, '{"version":2}');
+  await report(await startAgent(), [null]);
+  assert.equal(await readFile(file, "utf8"), '{"version":2}');
+});
