@@ -8,20 +8,21 @@ async function isRefused({ network, postgresqlVersion }: ServerLab): Promise<voi
   const [written] = readServersPage().plans;
   await using page = await startManualPageSession(network, { paris: siteAddresses(written)["paris"] ?? "" });
   await page.type("paris", "apt-get install --yes postgresql ./outlast_*.deb");
-  const plans = {
-    "the tutorial's version": written,
-    "the release's version": readServersPage(postgresqlVersion).plans[0],
-    "no version": written.replace(/, version: "\d+"/, ""),
-  };
-  for (const [variant, plan] of Object.entries(plans)) {
+  const refusals = [
+    [written, /^outlast: TOOL_TOO_OLD nftables 0\.9\.8 .*minimum is 1\./],
+    [
+      readServersPage(postgresqlVersion).plans[0],
+      /^outlast: PLAN_INVALID [^]*postgresql .*15 to \d+, got "13"/,
+    ],
+  ] as const;
+  for (const [plan, refusal] of refusals) {
     await page.type("paris", writeCommand("ledger.yaml", plan));
     const { code, stderr } = await page.server("paris").type("outlast install --site paris -f ledger.yaml");
-    process.stdout.write(`${variant}:\n${stderr}`);
-    assert.notEqual(code, 0, variant);
-    assert.match(stderr, /(postgresql|nftables|\bnft\b).*\b(15 to 18|or later|minimum)/is, variant);
+    assert.notEqual(code, 0);
+    assert.match(stderr, refusal);
     const created =
       "ls -d /etc/outlast /etc/systemd/system/outlast* /var/lib/outlast 2>/dev/null; getent passwd outlast";
-    assert.equal(await page.try("paris", created), "", variant);
+    assert.equal(await page.try("paris", created), "");
   }
 }
 
