@@ -22,6 +22,7 @@ import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { printProgress } from "../../platform/runtime/print.ts";
 import { withTimeout } from "../../platform/runtime/with-timeout.ts";
 import { type SiteResponse, agentStatusOf } from "../../failover/status/site-response.ts";
+import { fencedSite } from "../fenced-site.ts";
 import { adoptionResultOrThrow } from "./agent-directory.ts";
 import { defaultCacheDirectory, etcdProvisioningOptions } from "../../platform/runtime/directories.ts";
 
@@ -84,7 +85,7 @@ export async function adoptionProblems(adopted: AdoptionSite, signal: AbortSigna
   // 'outlast install' follows, and must not find a reason to refuse once the server has stopped.
   throwToolFailures(await findToolFailures(await serviceTools(), { signal }));
   await refuseOtherFence(tools, { owner: plan.name, dataDirectory: agentData }, signal);
-  await requireWorkingFence(tools, siteAddress(plan, adopted.site), signal);
+  await requireWorkingFence(tools, fencedSite(plan, siteAddress(plan, adopted.site)), signal);
   const programs = Object.values(installed.programs).map((path) => ({
     path,
     trialRun: asUnprivilegedUser([path, "--version"], dataDirectory),

@@ -11,6 +11,7 @@ import { readUserText } from "../../platform/runtime/files/files.ts";
 import { executableDirectories, interruptSignal } from "../../platform/runtime/process.ts";
 import { checkExistingData } from "../../strategies/wiring/check-existing-data.ts";
 import { ensureServicesRun } from "./await-services.ts";
+import { fencedSite } from "../fenced-site.ts";
 import { checkSiteSoftware } from "./site-software.ts";
 import { type InstallChange, nextInstallRecord, planInstall } from "./changes.ts";
 import { describeInstallChange } from "./describe-changes.ts";
@@ -126,7 +127,7 @@ export async function installOnThisMachine(
     const software = {
       workload: hasData ? full.workload : null,
       hasStore,
-      fencedAddress: hasStore && hasData ? installTargetAddress(plan, place) : null,
+      fence: hasStore && hasData ? fencedSite(full, installTargetAddress(plan, place)) : null,
       hasRestic: hasData && full.backup !== undefined && full.backup.place.kind !== "pgbackrest",
     };
     const services = { dataFolder, cacheFolder: INSTALL_PATHS.cache, path: await agentPath(program) };

@@ -9,7 +9,7 @@ import type { EngineKind, Plan } from "../../core/plan/plan.ts";
 import { versionForData } from "../../engines/shared/data-version.ts";
 import { engineFacts } from "../../engines/table.ts";
 import { storeMemberDirectory } from "../../failover/agent/store/local-member.ts";
-import { requireWorkingFence } from "../../failover/fence/check-host.ts";
+import { type FencedSite, requireWorkingFence } from "../../failover/fence/check-host.ts";
 import { provideNetworkTools } from "../../platform/provisioning/network-tools.ts";
 import { resticReleases } from "../../platform/runtime/directories.ts";
 import { removeTree } from "../../platform/runtime/files/files.ts";
@@ -22,8 +22,8 @@ export interface SiteSoftware {
   /** Null at a witness. */
   readonly workload: Pick<Plan["workload"], "engine" | "version"> | null;
   readonly hasStore: boolean;
-  /** The address behind which the site fences its database, or null if it has no fence. */
-  readonly fencedAddress: string | null;
+  /** Null if the site has no fence. */
+  readonly fence: FencedSite | null;
   readonly hasRestic: boolean;
 }
 
@@ -37,7 +37,7 @@ export interface ServiceSurroundings {
 
 /** Throws OutlastError (exit 3). */
 export async function checkSiteSoftware(
-  { workload, hasStore, fencedAddress, hasRestic }: SiteSoftware,
+  { workload, hasStore, fence, hasRestic }: SiteSoftware,
   { dataFolder, cacheFolder, path, progress }: ServiceSurroundings,
   signal: AbortSignal,
 ): Promise<void> {
@@ -51,8 +51,7 @@ export async function checkSiteSoftware(
     requireProvisioned(await (await createEngine(kind, trial)).provision(version, signal, member));
   };
   try {
-    if (fencedAddress !== null)
-      await requireWorkingFence(await provideNetworkTools(trial), fencedAddress, signal);
+    if (fence !== null) await requireWorkingFence(await provideNetworkTools(trial), fence, signal);
     if (workload !== null && engineFacts(workload.engine).isPackaged === true)
       await checkEngine(workload.engine, workload.version, join(dataFolder, "member"));
     if (hasStore) await checkEngine("etcd", null, storeMemberDirectory(dataFolder));

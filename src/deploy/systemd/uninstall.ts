@@ -143,9 +143,10 @@ async function performRemoval(
     case "unmount":
       return await unmountVolume(removal.path);
     case "fence":
-      return dataFolder === null
-        ? await restoreEarlierSysctls(installedBalancerDirectory(workload)) // a gateway
-        : await removeSiteFence(workload, dataFolder, INSTALL_PATHS.cache, interruptSignal());
+      if (dataFolder !== null)
+        return await removeSiteFence(workload, dataFolder, INSTALL_PATHS.cache, interruptSignal());
+      for (const line of await restoreEarlierSysctls(installedBalancerDirectory(workload))) print(line); // a gateway
+      return;
     case "tunnel":
       return await removeTunnel(workload, tunnelMemberName(place), interruptSignal());
     case "file":

@@ -51,13 +51,29 @@ export async function recordEarlierSysctls(
     log?.warning(`cannot record the sysctls that uninstall restores: ${written.failure.what}`);
 }
 
-/** Sets the recorded values in their order, or `otherwise` if this boot has no record. Throws SYSCTL_FAILED. */
+/** Docker, Podman, libvirt and LXC enable forwarding once, when they create one of these devices. */
+const FORWARDING_DEVICE = /^\s*((?:docker|podman|cni|virbr|lxcbr|lxdbr|incusbr)[\w-]*):/m;
+
+/**
+ * Sets the recorded values in their order, or `otherwise` if this boot has no record. Returns a message for each value that it
+ * leaves because other software now depends on it. Throws SYSCTL_FAILED.
+ */
 export async function restoreEarlierSysctls(
   directory: string | undefined,
   otherwise: SysctlValues = {},
-): Promise<void> {
+): Promise<string[]> {
   const recorded = directory === undefined ? null : await readRecord(directory);
-  for (const [name, value] of Object.entries(recorded ?? otherwise))
-    if ((await readSysctl(name)) !== null) await setSysctl(name, value); // a device may be gone
+  const device = FORWARDING_DEVICE.exec((await readText("/proc/net/dev")) ?? "")?.[1];
+  const messages: string[] = [];
+  for (const [name, value] of Object.entries(recorded ?? otherwise)) {
+    const current = await readSysctl(name); // null if its device is gone
+    if (current === null || current === value) continue;
+    if (device === undefined || !/forward/.test(name)) await setSysctl(name, value);
+    else
+      messages.push(
+        `${name.replaceAll("/", ".")} was ${value}, but is left at ${current} because ${device} needs it`,
+      );
+  }
   if (directory !== undefined) await removeTree(join(directory, FILE));
+  return messages;
 }

@@ -17,12 +17,14 @@ export interface NftWatchOptions {
   readonly tools: Pick<NetworkTools, "nft">;
   readonly clock: Clock;
   readonly log?: Pick<Log, "warning">;
-  /** Includes this process's own changes. Null means that any change may have happened while no monitor was running. */
+  /** Includes this process's own changes. Null means that any change may have been missed. */
   readonly onChange: (change: NftChange | null) => void;
 }
 
 const RESTART_MIN_MS = 500;
 const RESTART_MAX_MS = 5_000;
+/** The monitor prints this, and continues, if a burst of changes overflows its socket. */
+const EVENTS_LOST = "lost some netlink events";
 const LINE_MAX_CHARACTERS = 4_096;
 
 /** Returns null for a line that reports no change to an IP table. Pure. */
@@ -32,7 +34,7 @@ export function parseNftChange(line: string): NftChange | null {
   return { table, isDeletion: verb === "delete" || verb === "destroy", isWholeTable: object === "table" };
 }
 
-/** Restarts the monitor whenever it exits, as it does if a burst of changes overflows its socket. */
+/** Restarts the monitor whenever it exits. */
 export function watchNftables({ tools, clock, log, onChange }: NftWatchOptions): AsyncDisposable {
   const stop = new AbortController();
   const stopped = whenAborted(stop.signal);
@@ -44,6 +46,7 @@ export function watchNftables({ tools, clock, log, onChange }: NftWatchOptions):
     child.process.stdout?.setEncoding("utf8").on("data", (chunk: string) => {
       const lines = (partial + chunk).split("\n");
       partial = (lines.pop() ?? "").slice(0, LINE_MAX_CHARACTERS);
+      if (lines.some((line) => line.includes(EVENTS_LOST))) onChange(null);
       for (const change of lines.map(parseNftChange)) if (change !== null) onChange(change);
     });
     onChange(null);

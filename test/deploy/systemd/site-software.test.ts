@@ -47,7 +47,7 @@ async function refusal(
     const software = {
       workload: { engine, version },
       hasStore: false,
-      fencedAddress: null,
+      fence: null,
       hasRestic: false,
     };
     await checkSiteSoftware(software, { ...agent, progress: () => undefined }, AbortSignal.timeout(60_000));

@@ -88,7 +88,7 @@ export const COEXISTENCE_DRILLS: Readonly<Record<string, FenceDrill>> = {
       "nft",
       `add counter inet aws kept; insert rule inet aws mangle151 ct state new ct mark set ct mark | 0x100 meta mark set meta mark | 0x100
 add chain inet aws late { type filter hook input priority -1; }
-add rule inet aws late ct mark & 0x100 == 0x100 meta mark & 0x100 == 0x100 tcp dport ${ports.engine} counter name kept`,
+add rule inet aws late ct mark & 0x100 == 0x100 meta mark & 0x100 == 0x100 tcp dport ${ports.readWrite}-${ports.readOnly} counter name kept`,
     );
     await agent.ask({ act: "reads", number: epoch, ms: 20_000 });
     const reads = await works(client, "marked reader", ports.readOnly);
@@ -136,6 +136,34 @@ add rule inet aws late ct mark & 0x100 == 0x100 meta mark & 0x100 == 0x100 tcp d
     const replaced = (await shell(stage, RULES)) === rules;
     const held = before && replicates === true && error === "ECONNRESET" && serves && replaced;
     return { held, before, replicates, error, serves, replaced };
+  },
+
+  /** As `CONNMARK --restore-mark` does, in a chain that runs after the fence's own at that priority. */
+  "whole packet marks are overwritten": async (stage) => {
+    await openFence(stage);
+    const chain = "type filter hook prerouting priority mangle + 1; meta mark set ct mark & 0x00ff0000";
+    await stage.inSite("nft", `table inet marks { chain restore { ${chain}; }; }`);
+    const serves = await servesEverybody(stage, "overwritten");
+    await stage.inSite("nft", "delete table inet marks");
+    return { held: serves };
+  },
+
+  /** firewalld drops all new outgoing traffic while it reloads. */
+  "loopback datagrams are dropped": async (stage) => {
+    const { agent, client, epoch, inSite } = stage;
+    const chain = "type filter hook output priority -1; meta l4proto udp drop";
+    await inSite("nft", `table inet reloading { chain output { ${chain}; }; }`);
+    await agent.ask({ act: "begin", epoch });
+    const { code: withoutTicket } = await agent.ask({ act: "confirm", epoch });
+    const renews = await eventually(async () => {
+      const ticket = await agent.ask({ act: "ticket" });
+      return ticket.kind === "done" && (await agent.ask({ act: "confirm", epoch })).kind === "done";
+    });
+    await openFence(stage);
+    const serves = await works(client, "reloading", ports.readWrite);
+    await inSite("nft", "delete table inet reloading");
+    const held = withoutTicket === "FENCE_CONFIRM_REFUSED" && renews && serves;
+    return { held, withoutTicket, renews, serves };
   },
 
   /** A reload that restores a saved ruleset brings back an old epoch's rules. */

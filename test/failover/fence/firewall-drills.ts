@@ -15,6 +15,8 @@ import { PEER, SITE, SPEC } from "./topology.ts";
 interface HostFirewall {
   readonly start: string;
   readonly reload: string;
+  /** The firewall itself admits everyone for a moment. */
+  readonly isOpenWhileReloading?: true;
   readonly closeClientPort: string;
   readonly stop: string;
 }
@@ -55,6 +57,7 @@ const ufwRule = ({ from, to, port }: Rule) => `allow proto tcp from ${from} to $
 const UFW: HostFirewall = {
   start: `${ALLOWED.map((rule) => `ufw ${ufwRule(rule)}`).join(" && ")} && ufw logging off && ufw --force enable`,
   reload: "ufw reload",
+  isOpenWhileReloading: true,
   closeClientPort: CLIENT_RULES.map((rule) => `ufw delete ${ufwRule(rule)}`).join(" && "),
   stop: "ufw disable",
 };
@@ -74,6 +77,7 @@ const FIREWALLD: HostFirewall = {
   stop: 'kill "$(cat /run/firewalld.pid)"',
 };
 
+const RELOADS = 2;
 const EXPECTED = { client: true, replication: true, reader: false, peerAsClient: false };
 
 async function whoGetsThrough({ agent, client, peer, epoch }: FenceStage) {
@@ -87,6 +91,16 @@ async function whoGetsThrough({ agent, client, peer, epoch }: FenceStage) {
       peerAsClient: await works(peer, "peer", readWrite, host),
     });
   return results;
+}
+
+/** Counts the connections that the peer gets to the client port, trying continuously. */
+async function countLeaksDuring({ inSite }: FenceStage, act: () => Promise<void>): Promise<number> {
+  const attempt = `timeout 0.2 bash -c ': </dev/tcp/${SITE.ip}/${readWrite}' 2>/dev/null && echo leak`;
+  const loop = `until [ -e /run/reloaded ]; do ${attempt}; sleep 0.05; done; rm /run/reloaded`;
+  const trying = inSite("ip", "netns", "exec", "peer", "bash", "-c", loop);
+  await act();
+  await inSite("touch", "/run/reloaded");
+  return (await trying).stdout.split("leak").length - 1;
 }
 
 const besideFirewall =
@@ -105,8 +119,14 @@ const besideFirewall =
     await run(firewall.start);
     const started = await becomes("started", EXPECTED);
     const { kind: selfTest } = await agent.ask({ act: "self-test" });
-    await run(firewall.reload);
-    const reloaded = await becomes("reloaded", EXPECTED);
+    const leaks = await countLeaksDuring(stage, async () => {
+      for (let turn = 0; turn < RELOADS; turn += 1) {
+        await run(firewall.reload);
+        await becomes("reloaded", EXPECTED);
+      }
+    });
+    const reloaded =
+      (leaks === 0 || firewall.isOpenWhileReloading === true) && (await becomes("reloaded", EXPECTED));
     await stopRenewing(stage);
     await openFence(stage, epoch + 1);
     const { error: fenced } = await client.ask(request("client"));
@@ -115,7 +135,7 @@ const besideFirewall =
     await run(firewall.stop);
     const stopped = await becomes("stopped", { ...EXPECTED, reader: true, peerAsClient: true });
     const held = started && selfTest === "done" && reloaded && fenced === "ECONNRESET" && closed && stopped;
-    return { held, selfTest, fenced, ...seen };
+    return { held, leaks, selfTest, fenced, ...seen };
   };
 
 export const FIREWALL_DRILLS: Readonly<Record<string, FenceDrill>> = {

@@ -61,6 +61,8 @@ if (await rerunInPrivateNamespaces(import.meta.url, async () => undefined))
         20_000,
         async () => (await connectFrom("10.78.1.3")) === "ECONNREFUSED",
       );
+      await shell("echo 0 >/proc/sys/net/ipv4/ip_forward");
+      await until("it forwards again", 20_000, async () => (await shell(SYSCTLS)).includes("ip_forward:1"));
       await shell(`nft flush ruleset; ${FIREWALL}`);
       await until(
         "the old rules apply",
@@ -70,4 +72,9 @@ if (await rerunInPrivateNamespaces(import.meta.url, async () => undefined))
     }
     await restoreEarlierSysctls("/run/state");
     assert.equal(await shell(`nft list ruleset; ${SYSCTLS}`), before);
+
+    await (await startVirtualIp(options))[Symbol.asyncDispose]();
+    await shell("ip link add docker0 type bridge");
+    assert.match((await restoreEarlierSysctls("/run/state")).join(), /ip_forward was 0, but is left at 1/);
+    assert.match(await shell(SYSCTLS), /ip_forward:1/);
   });

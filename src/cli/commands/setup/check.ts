@@ -20,6 +20,9 @@ function printFeature(feature: string, available: string, problem: OutlastError 
   else printLine(`${feature} are unavailable: ${problem.failure.what}\n  do: ${problem.failure.next}`);
 }
 
+/** There is no plan here, so PostgreSQL's default ports stand in. `install` checks the plan's own. */
+const SITE_WITHOUT_PLAN = { address: "127.0.0.1", ports: [5432, 5433, 5434] };
+
 /** Returns false if this host cannot fence a site. A lab does not depend on that, because it has its own namespaces. */
 async function checkFence(signal: AbortSignal): Promise<boolean> {
   const nft = await findExecutable("nft");
@@ -30,7 +33,7 @@ async function checkFence(signal: AbortSignal): Promise<boolean> {
     return true;
   }
   const { findFenceObstacle } = await import("../../../failover/fence/check-host.ts");
-  const obstacle = await findFenceObstacle({ nft }, "127.0.0.1", signal);
+  const obstacle = await findFenceObstacle({ nft }, SITE_WITHOUT_PLAN, signal);
   if (obstacle === null) printLine("ok an open fence passes a connection, and a lapsed one stops it");
   else printMissing(obstacle);
   return obstacle === null;

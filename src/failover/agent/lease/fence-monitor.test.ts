@@ -64,17 +64,26 @@ test("a site is never promoted until its self-test passes", async () => {
   assert.deepEqual(await site.problemsAfter(1_000), ["FENCE_TEST_FAILED never"]);
   assert.deepEqual([site.wasProvenAtStart, site.monitor.isProven()], [false, false]);
   site.host.selfTest = OK;
-  assert.deepEqual(await site.problemsAfter(60_000), []);
+  assert.deepEqual(await site.problemsAfter(30_000), []);
   assert.deepEqual([site.monitor.isProven(), site.events], [true, ["self-test", "self-test"]]);
+});
+
+test("a fence that stops working later is reported once a second test confirms it", async () => {
+  await using site = monitored();
+  await site.problemsAfter(1_000);
+  site.host.selfTest = failed("FENCE_TEST_FAILED");
+  assert.deepEqual([await site.problemsAfter(62_000), site.events.length], [[], 2]);
+  assert.deepEqual(await site.problemsAfter(5_000), ["FENCE_TEST_FAILED never"]);
 });
 
 test("a flushed fence is installed and tested again, and reported for ten minutes", async () => {
   await using site = monitored();
   await site.problemsAfter(1_000);
   site.host.check = failed("FENCE_MISSING");
+  await site.problemsAfter(1_000);
+  assert.deepEqual(site.events, ["self-test", "repair", "self-test"]);
   assert.deepEqual(await site.problemsAfter(590_000), ["FENCE_MISSING warning"]);
   assert.deepEqual(await site.problemsAfter(20_000), []);
-  assert.deepEqual(site.events, ["self-test", "repair", "self-test"]);
 });
 
 test("if the fence cannot be installed again, the database is stopped and the agent exits", async () => {

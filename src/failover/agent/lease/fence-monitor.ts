@@ -26,7 +26,7 @@ export interface FenceMonitorOptions {
 }
 
 export interface FenceMonitor {
-  /** Whether the latest self-test has passed. Until one has, this site must not become the primary. */
+  /** Whether the self-test passes. Until it does, this site must not become the primary. */
   isProven(): boolean;
   run(): Promise<unknown>;
 }
@@ -36,6 +36,8 @@ const CHECK_MS = 300;
 const CHECKS_PER_AUDIT = 16;
 const DAMAGE_CODES = new Set(["FENCE_MISSING", "FENCE_CHANGED"]);
 const STOP_GRACE_MS = 500;
+/** Finds a standby's fence broken by a later change to the firewall or to nftables. */
+const SELF_TEST_EVERY_MS = 60_000;
 const SELF_TEST_RETRY_MS = 5_000;
 /** Long enough for monitoring to see it. */
 const REPAIR_REPORTED_MS = 10 * 60_000;
@@ -57,17 +59,25 @@ export function startFenceMonitor(options: FenceMonitorOptions): FenceMonitor {
   let repairedAtMs: number | null = null;
 
   async function runSelfTests(): Promise<void> {
+    let failures = 0;
     while (!signal.aborted) {
       if (clock.nowMs() >= selfTestDueMs) {
         selfTestDueMs = Number.POSITIVE_INFINITY;
         const tested = await fence.selfTest(signal);
         if (signal.aborted) return;
-        isProven = tested.kind === "done";
-        problems.report(
-          "fence self-test",
-          tested.kind === "done" ? [] : [problemOf(tested.failure, unpromotableProblem)],
+        failures = tested.kind === "done" ? 0 : failures + 1;
+        selfTestDueMs = Math.min(
+          selfTestDueMs,
+          clock.nowMs() + (failures === 0 ? SELF_TEST_EVERY_MS : SELF_TEST_RETRY_MS),
         );
-        if (!isProven) selfTestDueMs = clock.nowMs() + SELF_TEST_RETRY_MS;
+        // One failure after a pass may be a firewall that was reloading, so the next test decides.
+        if (!isProven || failures !== 1) {
+          isProven = tested.kind === "done";
+          problems.report(
+            "fence self-test",
+            tested.kind === "done" ? [] : [problemOf(tested.failure, unpromotableProblem)],
+          );
+        }
       }
       await coalescedSleep(clock, CHECK_MS, signal);
     }

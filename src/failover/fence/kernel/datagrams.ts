@@ -3,9 +3,16 @@
 import { createSocket, type SocketOptions } from "node:dgram";
 import { DATAGRAM_ADDRESS } from "./rules.ts";
 
+/** RFC 863. The fence has no rule for this port. */
+const DISCARD_PORT = 9;
+
+export type DatagramResult = "passed" | "refused" | { readonly error: Error };
+
 export interface FenceDatagrams extends AsyncDisposable {
   /** "passed" means only that no rule refused the datagram. If the rules are missing, everything passes. */
-  send(port: number, nonce: number, epoch: number): Promise<"passed" | "refused" | { readonly error: Error }>;
+  send(port: number, nonce: number, epoch: number): Promise<DatagramResult>;
+  /** Whether another table drops loopback datagrams at present. A refusal then says nothing about the fence's verdict. */
+  isLoopbackBlocked(): Promise<boolean>;
 }
 
 /** Encodes the nonce and the epoch's mark, both little-endian. The rules read them at fixed offsets. */
@@ -23,14 +30,16 @@ export function openFenceDatagrams(): FenceDatagrams {
   const socket = createSocket({ type: "udp4", lookup } as SocketOptions);
   socket.unref();
   socket.on("error", () => undefined); // each send's callback reports its error
+  const send: FenceDatagrams["send"] = (port, nonce, epoch) =>
+    new Promise((resolve) => {
+      socket.send(encodeFenceDatagram(nonce, epoch), port, DATAGRAM_ADDRESS, (error) => {
+        if (error === null) return resolve("passed");
+        resolve((error as NodeJS.ErrnoException).code === "EPERM" ? "refused" : { error });
+      });
+    });
   return {
-    send: (port, nonce, epoch) =>
-      new Promise((resolve) => {
-        socket.send(encodeFenceDatagram(nonce, epoch), port, DATAGRAM_ADDRESS, (error) => {
-          if (error === null) return resolve("passed");
-          resolve((error as NodeJS.ErrnoException).code === "EPERM" ? "refused" : { error });
-        });
-      }),
+    send,
+    isLoopbackBlocked: async () => (await send(DISCARD_PORT, 0, 0)) === "refused",
     [Symbol.asyncDispose]: () => new Promise((resolve) => socket.close(() => resolve())),
   };
 }

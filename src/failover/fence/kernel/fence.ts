@@ -12,7 +12,7 @@ import type { Clock } from "../../../platform/runtime/clock.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
 import type { Fence } from "../contract.ts";
 import { claimNamespace } from "./claim.ts";
-import { openFenceDatagrams } from "./datagrams.ts";
+import { type DatagramResult, openFenceDatagrams } from "./datagrams.ts";
 import { FIREWALL_COPY_OWNER, installFenceRules } from "./install-rules.ts";
 import { epochMark, readsMark } from "./marks.ts";
 import {
@@ -117,6 +117,15 @@ export async function startKernelFence(options: KernelFenceOptions): Promise<Fen
     });
 
   const currentMark = () => (state.epoch === null ? 0 : epochMark(state.epoch));
+  /** When each ticket that may still be alive was sent. */
+  const ticketsAtMs = new Map<number, number>();
+  const isTicketAlive = (nonce: number) =>
+    clock.nowMs() - (ticketsAtMs.get(nonce) ?? Number.NEGATIVE_INFINITY) < spec.timings.ticketMs;
+  /** If a firewall's drop hides the fence's verdict, `isValid` predicts it. The kernel still decides whether clients pass. */
+  const sendRenewal = async (port: number, nonce: number, mark: number, isValid: () => boolean) => {
+    const sent = await datagrams.send(port, wireNonce(nonce), mark);
+    return sent === "refused" && (await datagrams.isLoopbackBlocked()) && isValid() ? "passed" : sent;
+  };
   const missing = (): Outcome =>
     failedOutcome({
       code: "FENCE_MISSING",
@@ -162,7 +171,9 @@ export async function startKernelFence(options: KernelFenceOptions): Promise<Fen
       return epoch === state.epoch ? done(undefined) : change({ epoch }, signal);
     },
     ticket: async (nonce) => {
-      const sent = await datagrams.send(spec.ports.ticket, wireNonce(nonce), currentMark());
+      for (const earlier of ticketsAtMs.keys()) if (!isTicketAlive(earlier)) ticketsAtMs.delete(earlier);
+      ticketsAtMs.set(nonce, clock.nowMs());
+      const sent = await sendRenewal(spec.ports.ticket, nonce, currentMark(), () => state.epoch !== null);
       return datagramOutcome(
         sent,
         "FENCE_TICKET_REFUSED",
@@ -171,7 +182,8 @@ export async function startKernelFence(options: KernelFenceOptions): Promise<Fen
       );
     },
     confirm: async (nonce, epoch) => {
-      const sent = await datagrams.send(spec.ports.confirm, wireNonce(nonce), epochMark(epoch));
+      const isValid = () => epoch === state.epoch && isTicketAlive(nonce);
+      const sent = await sendRenewal(spec.ports.confirm, nonce, epochMark(epoch), isValid);
       return datagramOutcome(
         sent,
         "FENCE_CONFIRM_REFUSED",
@@ -240,12 +252,7 @@ function wireNonce(nonce: number): number {
   return ((nonce - 1) % 0xffffffff) + 1;
 }
 
-function datagramOutcome(
-  sent: "passed" | "refused" | { readonly error: Error },
-  code: ErrorCode,
-  what: string,
-  table: string,
-): Outcome {
+function datagramOutcome(sent: DatagramResult, code: ErrorCode, what: string, table: string): Outcome {
   if (sent === "passed") return done(undefined);
   if (sent !== "refused") return notSent(sent.error, table);
   const next = "none: the agent retries with the next lease renewal";

@@ -37,8 +37,8 @@ table inet outlast_fence_ledger {
     return comment "/var/lib/outlast"
   }
   chain refresh {
-    udp dport 7461 @th,96,32 0x00700080 meta mark set @th,64,32 update @ticket { meta mark timeout 400ms } accept
-    udp dport 7462 @th,96,32 0x00700080 meta mark set @th,64,32 meta mark @ticket meta mark set 0x80007000 update @lease { meta mark timeout 600ms } update @held { meta mark timeout 5550ms } accept
+    udp dport 7461 @th,96,32 0x00700080 meta mark set @th,64,32 update @ticket { meta mark timeout 400ms } meta mark set 0 accept
+    udp dport 7462 @th,96,32 0x00700080 meta mark set @th,64,32 meta mark @ticket meta mark set 0x80007000 update @lease { meta mark timeout 600ms } update @held { meta mark timeout 5550ms } meta mark set 0 accept
   }
   chain current {
     tcp dport 5432 ct mark set ct mark & 0x00000fff | 0x80007000
@@ -50,9 +50,12 @@ table inet outlast_fence_ledger {
   chain arriving {
     type filter hook prerouting priority mangle; policy accept;
     iifname != "lo" ip daddr 169.254.77.1 counter name "refused" drop
-    icmp type destination-unreachable icmp code frag-needed ct reply ip saddr 169.254.77.1 meta mark set meta mark & 0xffffff80 | 0x00000075
-    ip daddr 10.77.1.1 tcp dport { 5432, 5434, 5433 } meta mark set meta mark & 0xffffff80 | 0x00000075
     ip daddr 10.77.1.1 tcp dport { 5432, 5434, 5433 } ct state new tcp flags & (fin|syn|rst|ack) == syn jump begins
+  }
+  chain steering {
+    type filter hook prerouting priority 1000000; policy accept;
+    icmp type destination-unreachable icmp code frag-needed ct reply ip saddr 169.254.77.1 meta mark set meta mark & 0xffffff80 | 0x00000075
+    ip daddr 169.254.77.1 tcp dport 5432 ct original ip daddr 10.77.1.1 meta mark set meta mark & 0xffffff80 | 0x00000075
   }
   chain departing {
     type filter hook output priority mangle; policy accept;
@@ -106,10 +109,13 @@ table inet outlast_fence_ledger {
     ip saddr 169.254.77.1 tcp sport 5432 jump from_engine
     ip daddr { 10.77.2.1, 10.77.3.1 } tcp dport 5433 counter name "refused" reject with tcp reset
   }
-  chain leaving {
-    type filter hook output priority filter; policy accept;
+  chain renewing {
+    type filter hook output priority -1000000; policy accept;
     oifname "lo" meta skuid 990 ip daddr 127.0.0.1 udp dport { 7461, 7462 } jump refresh
     ip daddr 127.0.0.1 udp dport { 7461, 7462 } counter name "refused" drop
+  }
+  chain leaving {
+    type filter hook output priority filter; policy accept;
     ip saddr 169.254.77.1 tcp sport 5432 jump from_engine
     ip daddr { 10.77.2.1, 10.77.3.1 } tcp dport 5433 meta skuid != { 990, 991 } counter name "refused" reject with tcp reset
   }
@@ -121,8 +127,8 @@ table inet outlast_fence_ledger {
 test("beginning an epoch flushes the previous epoch's tickets and lease in the same transaction", () => {
   assert.deepEqual(fenceChangeRules(spec, { ...closed, epoch: 7 }, { ...closed, epoch: 8 }), [
     "flush chain inet outlast_fence_ledger refresh",
-    "add rule inet outlast_fence_ledger refresh udp dport 7461 @th,96,32 0x00800080 meta mark set @th,64,32 update @ticket { meta mark timeout 400ms } accept",
-    "add rule inet outlast_fence_ledger refresh udp dport 7462 @th,96,32 0x00800080 meta mark set @th,64,32 meta mark @ticket meta mark set 0x80008000 update @lease { meta mark timeout 600ms } update @held { meta mark timeout 5550ms } accept",
+    "add rule inet outlast_fence_ledger refresh udp dport 7461 @th,96,32 0x00800080 meta mark set @th,64,32 update @ticket { meta mark timeout 400ms } meta mark set 0 accept",
+    "add rule inet outlast_fence_ledger refresh udp dport 7462 @th,96,32 0x00800080 meta mark set @th,64,32 meta mark @ticket meta mark set 0x80008000 update @lease { meta mark timeout 600ms } update @held { meta mark timeout 5550ms } meta mark set 0 accept",
     "flush chain inet outlast_fence_ledger current",
     "add rule inet outlast_fence_ledger current tcp dport 5432 ct mark set ct mark & 0x00000fff | 0x80008000",
     "flush set inet outlast_fence_ledger ticket",

@@ -1,6 +1,6 @@
 // Generates a fence's nftables rules. docs/explanation/failover.md#fencing describes the design.
 //
-//   client ─► site:readWrite ─► arriving: packet mark (routing), connection mark (epoch) at SYN ─► translate ─► engine
+//   client ─► site:readWrite ─► arriving: connection mark (epoch) at SYN ─► translate ─► steering: packet mark ─► engine
 //   on input: untranslate ─► the host's firewall ─► entering: translate again ─► to_engine
 //   engine ─► from_engine: only while the connection's mark is in @lease ─► client
 //   agent ─► datagrams ─► refresh: ticket, then confirm ─► @lease, and for longer @held
@@ -31,7 +31,7 @@ export const fencedPorts = ({ ports }: Pick<FenceSpec, "ports">): number[] => [
 /** Tickets and confirmations are sent here. */
 export const DATAGRAM_ADDRESS = "127.0.0.1";
 
-/** On the input hook, these come before and after the chains of any firewall. */
+/** On their hook, these come before and after the chains of any firewall. */
 const BEFORE_FIREWALLS = -1_000_000;
 const AFTER_FIREWALLS = 1_000_000;
 
@@ -44,6 +44,9 @@ const setMark = (key: "ct" | "meta", mask: number, mark: number): string =>
 const markConnection = (mark: number): string => setMark("ct", CONNECTION_MASK, mark);
 const MARK_FOR_ROUTING = setMark("meta", ROUTING_MASK, ROUTING_MARK);
 const CONNECTION_MARK = `ct mark & ${nftMark(CONNECTION_MASK)}`;
+
+/** Other software's rules must not act on a mark that only carried a value for us. */
+const ACCEPT_UNMARKED = "meta mark set 0 accept";
 
 /** A router's report that a packet exceeds the path MTU (RFC 1191, RFC 8201). */
 const PACKET_TOO_BIG = {
@@ -123,11 +126,17 @@ export function fenceRules(spec: FenceSpec, state: FenceState): string {
       ...each(({ family, engine }) => [
         `iifname != "lo" ${family} daddr ${engine} counter name "refused" drop`,
       ]),
-      ...each(({ family, site, engine }) => [
-        // NAT sends these to the engine's address too. Without a route, large responses would never arrive.
-        `${PACKET_TOO_BIG[family]} ct reply ${family} saddr ${engine} ${MARK_FOR_ROUTING}`,
-        `${family} daddr ${site} tcp dport ${doors} ${MARK_FOR_ROUTING}`,
+      ...each(({ family, site }) => [
         `${family} daddr ${site} tcp dport ${doors} ${NEW_CONNECTION} jump begins`,
+      ]),
+    ]),
+    // This is last, because other software overwrites whole packet marks, as `CONNMARK --restore-mark` and Tailscale do.
+    block("steering", [
+      `type filter hook prerouting priority ${AFTER_FIREWALLS}; policy accept;`,
+      ...each((of) => [
+        // NAT sends these to the engine's address too. Without a route, large responses would never arrive.
+        `${PACKET_TOO_BIG[of.family]} ct reply ${of.family} saddr ${of.engine} ${MARK_FOR_ROUTING}`,
+        steer(of, `ct original ${of.family} daddr ${of.site} ${MARK_FOR_ROUTING}`),
       ]),
     ]),
     block("departing", [
@@ -192,10 +201,14 @@ export function fenceRules(spec: FenceSpec, state: FenceState): string {
       ...each((of) => [steer(of, "jump to_engine"), back(of)]),
       ...replicationOut(""),
     ]),
-    block("leaving", [
-      "type filter hook output priority filter; policy accept;",
+    // A renewal takes effect here even if a firewall drops its datagram afterwards, as firewalld does while it reloads.
+    block("renewing", [
+      `type filter hook output priority ${BEFORE_FIREWALLS}; policy accept;`,
       `oifname "lo" meta skuid ${users.agent} ${control} jump refresh`,
       `${control} counter name "refused" drop`,
+    ]),
+    block("leaving", [
+      "type filter hook output priority filter; policy accept;",
       ...each((of) => [back(of)]),
       // The agent also queries its peers on the replication port.
       ...replicationOut(
@@ -248,8 +261,8 @@ function refreshRules({ ports, timings }: FenceSpec, { epoch }: FenceState): str
   const add = (set: string, forMs: number) =>
     `update @${set} { meta mark timeout ${nftMilliseconds(forMs)} }`;
   return [
-    `udp dport ${nftPort(ports.ticket)} ${nonceToMark} ${add("ticket", timings.ticketMs)} accept`,
-    `udp dport ${nftPort(ports.confirm)} ${nonceToMark} meta mark @ticket meta mark set ${nftMark(mark)} ${add("lease", timings.fenceMs)} ${add("held", timings.holdMs ?? timings.fenceMs)} accept`,
+    `udp dport ${nftPort(ports.ticket)} ${nonceToMark} ${add("ticket", timings.ticketMs)} ${ACCEPT_UNMARKED}`,
+    `udp dport ${nftPort(ports.confirm)} ${nonceToMark} meta mark @ticket meta mark set ${nftMark(mark)} ${add("lease", timings.fenceMs)} ${add("held", timings.holdMs ?? timings.fenceMs)} ${ACCEPT_UNMARKED}`,
   ];
 }
 

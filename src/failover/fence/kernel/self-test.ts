@@ -165,7 +165,7 @@ export async function testFence(options: FenceTestOptions): Promise<Outcome> {
       definite: true,
       what,
       where: `nftables table inet ${fenceTable(name)} (${options.tools.nft})`,
-      next: "check that the firewall accepts loopback traffic, that nftables has a supported version ('outlast check --preflight'), and that the kernel has the modules nf_tables, nft_ct, nft_nat, nft_chain_nat and nft_reject_inet",
+      next: "check that the firewall accepts loopback traffic and translated connections (firewalld needs StrictForwardPorts=no), that nftables has a supported version ('outlast check --preflight'), and that the kernel has the modules nf_tables, nft_ct, nft_nat, nft_chain_nat and nft_reject_inet",
     },
   };
 }

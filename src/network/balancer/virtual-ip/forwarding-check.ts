@@ -57,6 +57,8 @@ export interface ForwardingCheckOptions {
   readonly signal: AbortSignal;
   /** Without a route, the rules refuse every new connection, so a check would be meaningless. */
   readonly hasRoute: () => boolean;
+  /** Called after each failed check, to repair what it can. It must not reject. */
+  readonly onFailure: () => Promise<void>;
 }
 
 export function startForwardingCheck(options: ForwardingCheckOptions): ForwardingCheck {
@@ -92,6 +94,7 @@ export function startForwardingCheck(options: ForwardingCheckOptions): Forwardin
       return;
     }
     silent += 1;
+    await options.onFailure();
     if (silent < FAILED_CHECKS_MIN) return;
     const chains = await findDroppingChains(tools.nft, signal);
     const found = forwardingBlocked(chains, virtualAddress);

@@ -87,7 +87,7 @@ export const INJECTION_SYSCTLS = [REVERSE_PATH_FILTER];
  * The virtual IP is on no interface, so reverse path filtering would drop the poke. The kernel uses the higher of the
  * `all` and device settings. In a pod, the virtual IP is the pod's own address, which is otherwise rejected as a source.
  */
-async function allowForeignSource(isOwnAddress: boolean): Promise<void> {
+export async function allowForeignSource(isOwnAddress: boolean): Promise<void> {
   if (isOwnAddress) await setSysctl("net/ipv4/conf/all/accept_local", "1");
   await setSysctl(`net/ipv4/conf/${INJECTION_DEVICE}/rp_filter`, "0");
   await setSysctl(REVERSE_PATH_FILTER, "0");

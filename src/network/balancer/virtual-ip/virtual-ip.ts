@@ -27,7 +27,12 @@ import { makeDirectory } from "../../../platform/runtime/files/files.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import type { DataPlane, DesiredPaths } from "../data-plane.ts";
 import { startForwardingCheck } from "./forwarding-check.ts";
-import { INJECTION_SYSCTLS, startPacketInjector, type PacketInjector } from "./packet-injector.ts";
+import {
+  allowForeignSource,
+  INJECTION_SYSCTLS,
+  startPacketInjector,
+  type PacketInjector,
+} from "./packet-injector.ts";
 import {
   INJECTION_DEVICE,
   vipPorts,
@@ -82,6 +87,10 @@ export async function startVirtualIp(options: VirtualIpOptions): Promise<Virtual
       throughNat: sourceAddress !== undefined,
     }),
   );
+  async function applySysctls(): Promise<void> {
+    await enableIpForwarding(tools, familyOf(virtualAddress));
+    if (family === "ip") await allowForeignSource(sourceAddress !== undefined);
+  }
   const session = stack.use(await startNftSession(tools));
   const owner = `gateway_${region}`;
   stack.defer(async () => {
@@ -206,6 +215,8 @@ export async function startVirtualIp(options: VirtualIpOptions): Promise<Virtual
     log,
     signal: stopped.signal,
     hasRoute: () => inEffect.shares.length > 0,
+    // `sysctl --system` may have applied a hardened machine's own values again.
+    onFailure: () => applySysctls().catch((cause: Error) => log.warning(`virtual IP: ${cause.message}`)),
   });
   stack.defer(async () => {
     stopped.abort();

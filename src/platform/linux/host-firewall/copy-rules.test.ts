@@ -71,6 +71,11 @@ test("only a table whose input rules single out translated connections is copied
     assert.ok(!isCopied(rule), rule);
 });
 
+test("a dormant table is not copied", () => {
+  const printed = table("ct status dnat accept").replace("flags owner,persist", "flags dormant");
+  assert.equal(firewallCopyRules(source, printed, translated), null);
+});
+
 test("a table of the other address family is not copied", () => {
   const printed = table("ct status dnat accept");
   assert.equal(firewallCopyRules({ ...source, family: "ip6" }, printed, translated), null);

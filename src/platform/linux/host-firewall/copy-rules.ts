@@ -71,6 +71,7 @@ export function firewallCopyRules(
   printed: string,
   { owner, addresses, ports, exceptDevice }: TranslatedPorts,
 ): string | null {
+  if (/^\tflags .*\bdormant\b/m.test(printed)) return null;
   const objects = parseObjects(printed);
   const inputChains = objects.filter(({ lines }) => lines.some((line) => INPUT_HOOK.test(line)));
   const copied = reachableObjects(objects, inputChains);

@@ -8,6 +8,7 @@ import type { NetworkTools } from "../network-tools.ts";
 import { applyNftScript } from "../nftables.ts";
 import type { NftChange } from "../nftables-watch.ts";
 import {
+  firewallCopyName,
   firewallCopyPrefix,
   firewallCopyRules,
   type NftTableName,
@@ -33,6 +34,10 @@ const SETTLE_MS = 100;
 /** On a host whose large ruleset keeps changing, updates use at most this share of the time. */
 const BUSY_SHARE_MAX = 0.1;
 const RETRY_MS = 3_000;
+/** A firewall that reloads has no rules for a moment. Its copy must be in place when they return. */
+const KEEP_ORPHAN_MS = 5_000;
+/** firewalld has this table, which drops all new connections, while its own is incomplete. */
+const FIREWALLD_RELOADING = "firewalld_policy_drop";
 /** A change just before the monitor subscribes is never reported. */
 const REFRESH_MS = 60_000;
 
@@ -52,16 +57,38 @@ async function listTables(tools: Tools, owner: string, signal?: AbortSignal) {
   };
 }
 
+interface FirewallCopy {
+  readonly table: NftTableName;
+  readonly rules: string;
+}
+
+const isSameTable = (a: NftTableName, b: NftTableName): boolean => a.family === b.family && a.name === b.name;
+
 async function planCopies(tools: Tools, translated: TranslatedPorts, signal?: AbortSignal) {
   const { firewalls, copies } = await listTables(tools, translated.owner, signal);
-  const wanted: string[] = [];
+  const wanted: FirewallCopy[] = [];
   for (const firewall of firewalls) {
-    const printed = await nft(tools, ["-s", "list", "table", firewall.family, firewall.name], "", signal);
-    const rules = firewallCopyRules(firewall, printed, translated);
-    if (rules !== null) wanted.push(rules);
+    const copy = async (...flags: string[]) => {
+      const printed = await nft(
+        tools,
+        [...flags, "list", "table", firewall.family, firewall.name],
+        "",
+        signal,
+      );
+      return firewallCopyRules(firewall, printed, translated);
+    };
+    // Listing a large blocklist takes seconds, so set elements are read only from a table that needs a copy.
+    const rules = (await copy("-s", "-t")) === null ? null : await copy("-s");
+    if (rules !== null) wanted.push({ table: firewallCopyName(translated.owner, firewall), rules });
   }
-  return { existing: copies, wanted };
+  return {
+    existing: copies,
+    wanted,
+    isReloading: firewalls.some(({ name }) => name === FIREWALLD_RELOADING),
+  };
 }
+
+const replaceCopy = ({ table, rules }: FirewallCopy): string => deleteTable(table) + rules;
 
 function firewallBypassed(cause: unknown): Failure {
   if (!(cause instanceof OutlastError)) throw cause;
@@ -82,8 +109,8 @@ export async function checkFirewallCopies(
   signal: AbortSignal,
 ): Promise<Failure | null> {
   try {
-    const { existing, wanted } = await planCopies(tools, translated, signal);
-    const script = [...existing.map(deleteTable), ...wanted].join("");
+    const { wanted } = await planCopies(tools, translated, signal);
+    const script = wanted.map(replaceCopy).join("");
     if (wanted.length > 0) await nft(tools, ["--check", "-f", "-"], script, signal);
     return null;
   } catch (cause) {
@@ -108,6 +135,7 @@ export async function startFirewallCopies(
   const queue = serialQueue();
   const alarm = startAlarm(clock);
   let applied: string | null = null;
+  let orphanedAtMs: number | null = null;
   let failure: Failure | null = null;
   let failures = 0;
   let dueAtMs = Number.POSITIVE_INFINITY;
@@ -119,11 +147,17 @@ export async function startFirewallCopies(
   }
 
   async function replaceCopies(): Promise<void> {
-    const { existing, wanted } = await planCopies(tools, translated, stop.signal);
-    const rules = wanted.join("");
-    if (existing.length === wanted.length && (rules === "" || rules === applied)) return;
-    await applyNftScript(tools, existing.map(deleteTable).join("") + rules, stop.signal);
-    applied = rules;
+    const { existing, wanted, isReloading } = await planCopies(tools, translated, stop.signal);
+    const orphans = existing.filter((table) => !wanted.some((copy) => isSameTable(copy.table, table)));
+    orphanedAtMs = orphans.length === 0 || isReloading ? null : (orphanedAtMs ?? clock.nowMs());
+    if (isReloading && existing.length > 0) return;
+    const keepMs = orphanedAtMs === null ? 0 : orphanedAtMs + KEEP_ORPHAN_MS - clock.nowMs();
+    if (keepMs > 0) schedule(keepMs);
+    const replacements = wanted.map(replaceCopy).join("");
+    const isCurrent = replacements === applied && existing.length - orphans.length === wanted.length;
+    const script = (keepMs > 0 ? "" : orphans.map(deleteTable).join("")) + (isCurrent ? "" : replacements);
+    if (script !== "") await applyNftScript(tools, script, stop.signal);
+    applied = replacements;
   }
 
   const update = () =>

@@ -1,0 +1,10 @@
+// Derives from a plan the address and ports that a site's fence will translate. Pure.
+import type { Plan } from "../core/plan/plan.ts";
+import type { FencedSite } from "../failover/fence/check-host.ts";
+import { strategyOf } from "../strategies/table.ts";
+
+export function fencedSite(plan: Plan, address: string): FencedSite {
+  const { clients, members, readers } = strategyOf(plan).ports;
+  const readOnly = plan.balancer.readers === undefined ? readers : [plan.balancer.readers.port];
+  return { address, ports: [...new Set([...(clients === null ? [] : [clients]), ...members, ...readOnly])] };
+}
