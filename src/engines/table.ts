@@ -57,7 +57,7 @@ interface RunFacts {
   readonly levels?: () => Promise<ConsistencyLevelsOf>;
   /** The Debian packages that Outlast's image needs for this engine. If absent, a Kubernetes lab cannot run it. */
   readonly imagePackages?: (series: string) => readonly string[];
-  /** Present if the binaries come from the distribution, which has only some versions. `outlast install` checks for the plan's. */
+  /** Present if distributions package the engine, so that `outlast install` can check for a suitable version beforehand. */
   readonly isPackaged?: true;
   /** Present if the driver does not support sites with IPv6 addresses. Such a plan is refused. */
   readonly ipv4Only?: true;
@@ -184,6 +184,7 @@ const PRODUCTS = {
       client: async () => (await import("./etcd/client.ts")).etcdEngineClient,
       clientProbe: ETCD_SINGLE_MEMBER.clientProbe,
       levels: async () => (await import("./etcd/levels.ts")).etcdLevels,
+      isPackaged: true,
       imagePackages: () => [], // every image includes etcd
       onVolume: ETCD_SINGLE_MEMBER,
       overBackups: {

@@ -16,6 +16,7 @@ await writeFile(join(root, "apt.conf"), 'Dir::Etc::sourcelist "/dev/null"; Dir::
 process.env["APT_CONFIG"] = join(root, "apt.conf");
 
 const SERVERS = {
+  etcd: { programs: ["etcd"], output: (version: string) => `etcd Version: ${version}` },
   postgresql: {
     programs: POSTGRESQL_BINARIES,
     output: (version: string) => `postgres (PostgreSQL) ${version}`,
@@ -41,7 +42,7 @@ async function refusal(
   const agent = {
     dataFolder: join(server, "data"),
     cacheFolder: join(server, "cache"),
-    path: [bin, "/usr/bin"],
+    path: engine === "etcd" ? [bin] : [bin, "/usr/bin"],
   };
   try {
     const software = {
@@ -83,4 +84,12 @@ test("a version that is too old is named with the supported ones, and is not rec
   const text = (await refusal("postgresql", "13.16", "15.98")) ?? "";
   assert.match(text, /13\.16 \(supported: 15, 16, 17, 18\)/);
   assert.doesNotMatch(text, /version: "13"/);
+});
+
+test("an etcd workload's version is checked too", async () => {
+  assert.equal(await refusal("etcd", "3.5.16", "3.5.16"), null);
+  assert.match(
+    (await refusal("etcd", "3.5.16", "3.6.99")) ?? "",
+    /^etcd 3\.6\.99 is not available: PATH: version 3\.5\.16/,
+  );
 });
