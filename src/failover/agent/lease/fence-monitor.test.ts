@@ -10,7 +10,7 @@ import { startFenceMonitor } from "./fence-monitor.ts";
 
 const failure = (code: ErrorCode) => ({ code, definite: true, what: code, where: "", next: "" });
 const failed = (code: ErrorCode): Outcome => ({ kind: "failed", failure: failure(code) });
-const OK = done(undefined);
+const OK: Outcome = done(undefined);
 
 /** Monitors a fence whose answers the test sets. Time passes only while the monitor sleeps. */
 function monitored(initial: { selfTest?: Outcome; repair?: Outcome } = {}) {
