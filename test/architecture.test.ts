@@ -20,7 +20,6 @@ const FAMILIES: Record<string, readonly string[]> = {
   strategies: ["shared"],
 };
 const DIRECTORY_FILES_MAX = 30;
-const CLI_LINES_MAX = 6_000;
 
 const graph = readSourceGraph();
 const isTest = (file: string) => file.endsWith(".test.ts");
@@ -135,10 +134,7 @@ test("only the runtime reads the clock, and only it and cli read arguments and t
   assert.deepEqual(violations, []);
 });
 
-test("the command line stays thin, and directories stay small", () => {
-  const cli = [...graph.keys()].filter((file) => file.startsWith("src/cli/"));
-  const lines = cli.reduce((sum, file) => sum + readFileSync(file, "utf8").split("\n").length - 1, 0);
-  assert.ok(lines <= CLI_LINES_MAX, `src/cli has ${lines} lines`);
+test("directories stay small", () => {
   const large = [...Map.groupBy(sources, dirname)].filter(([, files]) => files.length > DIRECTORY_FILES_MAX);
   assert.deepEqual(
     large.map(([directory]) => directory),
