@@ -9,6 +9,7 @@ import type {
   ReplicationView,
 } from "../contracts/engine.ts";
 import { definiteFailure, failureOutcome } from "./failures.ts";
+import { describeMemberData } from "./stopped-member.ts";
 
 export const notPrimaryFailure = ({ name }: Pick<MemberSpec, "name">): Outcome<never> =>
   definiteFailure(
@@ -76,3 +77,12 @@ export async function pollUntilObserved<T>(
     await clock.sleep(pollIntervalMs(clock.nowMs() - sinceMs), signal);
   }
 }
+
+/** No further test commit is sent, because each one that waits keeps a connection. */
+export const commitStillWaitsFailure = (member: Pick<MemberSpec, "name" | "dataFolder">): Outcome<never> =>
+  definiteFailure(
+    "COMMITS_WAIT",
+    "an earlier test commit is still waiting for a synchronous standby",
+    describeMemberData(member),
+    "run 'outlast status' to see why no standby acknowledges it",
+  );

@@ -97,6 +97,23 @@ describe("a MariaDB primary with one standby", () => {
       await seen((value) => value.alarms.some((alarm) => alarm.startsWith("COMMITTED_UNACKNOWLEDGED")));
     }));
 
+  test("the agent's test commits do not pile up while no standby acknowledges them", async () => {
+    const commit = { kind: "commit", acknowledged: "as configured" } as const;
+    await sealed(async () => {
+      for (let sent = 0; sent < 8; sent += 1)
+        assert.notEqual((await primary.perform(commit, 300)).kind, "done");
+      const threads = await sql(
+        "SELECT ID FROM information_schema.PROCESSLIST WHERE INFO LIKE 'INSERT INTO outlast.confirm%'",
+      );
+      assert.ok(threads.length >= 1 && threads.length <= 3, `${threads.length} test commits are waiting`);
+    });
+    await until(
+      "test commits succeed again",
+      15_000,
+      async () => (await primary.perform(commit, 2_000)).kind === "done" || null,
+    );
+  });
+
   test("a write of an unchanged value also waits for a standby", async () => {
     assert.equal((await client.write("same", "1", within(2_000))).kind, "done");
     await sealed(async () => {

@@ -8,7 +8,7 @@ import {
   type ReplicationView,
 } from "../../contracts/engine.ts";
 import { definiteFailure } from "../../shared/failures.ts";
-import { actionProofOf, pollUntilObserved } from "../../shared/running-member.ts";
+import { actionProofOf, commitStillWaitsFailure, pollUntilObserved } from "../../shared/running-member.ts";
 import { describeMemberData } from "../../shared/stopped-member.ts";
 import { semiSyncStatement } from "./semi-sync.ts";
 import type { MariadbPool } from "../connection/pool.ts";
@@ -118,9 +118,19 @@ export async function livenessCommit(
   return done({ what: `the test commit on ${member.name} succeeded`, timeline: 0, position: 0 });
 }
 
+/** A waiting thread outlives its client. More than one is allowed, because a later commit can release earlier ones. */
+const WAITING_TEST_COMMITS_MAX = 3;
+const WAITING_TEST_COMMITS_SQL = `SELECT ID FROM information_schema.PROCESSLIST WHERE INFO = ${mariadbLiteral(CONFIRM_SQL)}`;
+
 /** If the commit waits for long, checks whether it and earlier commits can be released. */
 async function commitAcknowledged(context: ActionContext): Promise<Outcome<unknown>> {
-  const { connections, clock, signal } = context;
+  const { member, connections, clock, signal } = context;
+  const waiting = await connections.query({ text: WAITING_TEST_COMMITS_SQL, readOnly: true }, signal);
+  if (waiting.kind !== "done") return waiting;
+  if (waiting.value.length >= WAITING_TEST_COMMITS_MAX) {
+    const released = await releaseReceivedCommits(context);
+    return released.kind === "done" ? commitStillWaitsFailure(member) : released;
+  }
   const asked = connections.query({ text: CONFIRM_SQL }, signal);
   const ended = asked.then(() => true);
   while (!(await Promise.race([ended, clock.sleep(LONG_WAIT_MS, signal).then(() => signal.aborted)])))

@@ -24,6 +24,7 @@ import { postgresqlDrain } from "./drain.ts";
 import { discardWalPastBackup } from "../wal/discard-wal.ts";
 import { DROP_SLOTS_SQL } from "./divergence.ts";
 import { terminateWalReceiver, createDelayedFollow } from "./delayed-follow.ts";
+import { createLivenessCommit } from "./liveness-commit.ts";
 import { rewindPostgresql } from "./rewind.ts";
 import { type StandbyLimitsControl, startStandbyLimits } from "../config/standby-limits.ts";
 import { refreshAccessRules, writeManagedSettings } from "../config/managed-files.ts";
@@ -42,6 +43,7 @@ export function attachReplicatedPostgresql(
   const running = attachRunningPostgresql(member, clock, startAgentRolePool(member, CONNECTIONS_MAX));
   const upkeep = startPrimaryMaintenance(running, member, clock);
   const room = member.yours === true ? startStandbyLimits(installed, member, clock) : null;
+  const commit = createLivenessCommit(running, member);
   const follow = createDelayedFollow(installed, running, member, clock);
   const perform = async (action: ReplicationAction, signal: AbortSignal): Promise<Outcome<ActionProof>> => {
     switch (action.kind) {
@@ -73,7 +75,7 @@ export function attachReplicatedPostgresql(
       case "checkpoint":
         return await checkpoint(running, signal);
       case "commit":
-        return await commit(running, action.acknowledged, signal);
+        return await commit(action.acknowledged, signal);
       default:
         return action satisfies never;
     }
@@ -220,19 +222,4 @@ async function checkpoint(running: RunningPostgresql, signal: AbortSignal): Prom
   if (written.kind !== "done") return written;
   const seen = await running.view(signal);
   return seen.kind === "done" ? done(actionProofOf("checkpoint complete", seen.value.replication)) : seen;
-}
-
-async function commit(
-  running: RunningPostgresql,
-  acknowledged: "here" | "as configured",
-  signal: AbortSignal,
-): Promise<Outcome<ActionProof>> {
-  const level = acknowledged === "here" ? "local" : "on";
-  const reply = await running.sql(
-    `SELECT set_config('synchronous_commit', '${level}', true), pg_logical_emit_message(true, 'outlast', '')`,
-    signal,
-  );
-  return reply.kind === "done"
-    ? done({ what: "the test commit succeeded", timeline: 0, position: 0 })
-    : reply;
 }

@@ -20,6 +20,7 @@ import { volumeIdentityOf } from "./peers.ts";
 import { areFlushesWaiting, localVolumeObserver } from "./observe.ts";
 import type { VolumeSpec } from "../../../core/plan/plan.ts";
 import { definiteFailure } from "../../../engines/shared/failures.ts";
+import { commitStillWaitsFailure } from "../../../engines/shared/running-member.ts";
 
 export interface VolumeEngineOptions {
   readonly cacheFolder: string;
@@ -179,8 +180,12 @@ export function attachVolumeMember(
         next = action.acknowledgement;
         return await serve(action.acknowledgement, signal);
       case "commit": {
-        if (action.acknowledged === "as configured")
-          return await engine.perform({ kind: "commit", acknowledged: "here" }, signal);
+        if (action.acknowledged === "as configured") {
+          const host = await look(signal);
+          return host !== null && areFlushesWaiting(host)
+            ? commitStillWaitsFailure(member)
+            : await engine.perform({ kind: "commit", acknowledged: "here" }, signal);
+        }
         // A commit would wait for the peer. It is enough that the local disk accepts writes and the engine responds.
         await callVolumeHost(folder, "sync", {}, signal);
         const side = await look(signal);
