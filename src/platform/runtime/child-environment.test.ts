@@ -7,13 +7,13 @@ const environmentOf = (names: string) => Object.fromEntries(names.split(" ").map
 
 test("a tool inherits no variable that overrides its options or changes its output", () => {
   const withheld = environmentOf(
-    "PGPASSWORD PGSSLMODE PG_COLOR PSQLRC MYSQL_PWD MYSQL_HOST MARIADB_HOME ETCD_NAME ETCDCTL_API RESTIC_PASSWORD_COMMAND RESTIC_HOST LANG LANGUAGE LC_ALL TZ POSIXLY_CORRECT",
+    "PGPASSWORD PGSSLMODE PG_COLOR PSQLRC MYSQL_PWD MYSQL_HOST MARIADB_HOME ETCD_NAME ETCDCTL_API RESTIC_PASSWORD_COMMAND RESTIC_HOST LANG LANGUAGE LC_ALL POSIXLY_CORRECT",
   );
   const kept = environmentOf(
-    "PATH HOME TMPDIR https_proxy AWS_PROFILE SSH_AUTH_SOCK PGBACKREST_CONFIG RESTIC_CACERT OUTLAST_CACHE",
+    "PATH HOME TZ TMPDIR https_proxy AWS_PROFILE SSH_AUTH_SOCK PGBACKREST_CONFIG RESTIC_CACERT OUTLAST_CACHE",
   );
   assert.deepEqual(toolEnvironment({ ...withheld, ...kept }), kept);
-  assert.deepEqual(toolEnvironment(withheld, { TZ: "UTC" }), { TZ: "UTC" });
+  assert.deepEqual(toolEnvironment(withheld, { LANG: "C" }), { LANG: "C" });
 });
 
 test("a tool that connects to a user's server can be given libpq's variables", () => {

@@ -1,8 +1,8 @@
 // Decides which environment variables a child process inherits (docs/how-to/operate.md#the-agents-environment).
 //
 // Database tools and servers read variables that override the files and options which Outlast gives them, and the
-// output that Outlast parses depends on the locale and the time zone. Such variables are withheld. Without any locale
-// variable a process uses the C locale, which every host has.
+// output that Outlast parses depends on the locale. Such variables are withheld. Without any locale
+// variable a process uses the C locale, which every host has. TZ is kept, because it determines the times that MariaDB stores.
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -16,7 +16,7 @@ const WITHHELD: readonly RegExp[] = [
   /^ETCD(?:_(?!UNSUPPORTED_ARCH$)|CTL_|UTL_)/,
   // These choose another repository, key or set of snapshots. Settings such as RESTIC_CACERT are kept.
   /^RESTIC_(?:PASSWORD|REPOSITORY|KEY_HINT$|HOST$|FROM_)/,
-  /^(?:LANG$|LANGUAGE$|LC_|TZ$)/,
+  /^(?:LANG$|LANGUAGE$|LC_)/,
   // These change the options or the output of GNU tools and of the shell.
   /^(?:POSIXLY_CORRECT|TAR_OPTIONS|GZIP|BZIP2?|GREP_OPTIONS|QUOTING_STYLE|(?:DF_|DU_)?BLOCK_?SIZE|CDPATH)$/,
 ];
