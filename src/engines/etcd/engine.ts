@@ -4,7 +4,12 @@ import { type Clock, systemClock } from "../../platform/runtime/clock.ts";
 import { startEtcdClient } from "../../platform/protocols/etcd/client.ts";
 import { listDirectory } from "../../platform/runtime/files/files.ts";
 import type { Engine } from "../contracts/engine.ts";
-import { checkEtcdAdmission, readEtcdDataVersion } from "./cluster/admission.ts";
+import {
+  checkEtcdAdmission,
+  type EtcdPeer,
+  oldestRunningVersion,
+  readEtcdDataVersion,
+} from "./cluster/admission.ts";
 import { requireCatchUp } from "./cluster/catch-up.ts";
 import { etcdEngineClient } from "./client.ts";
 import { etcdLaunch } from "./launch.ts";
@@ -24,6 +29,8 @@ export interface EtcdOptions extends EtcdProvisionOptions {
   readonly clock?: Clock;
   /** The members' ports, if they differ from those of a workload's etcd. */
   readonly ports?: EtcdPorts;
+  /** The other members. A new member will get their data, so it needs a version that suits theirs. */
+  readonly peers?: readonly EtcdPeer[];
   /** New members join as learners, until one of them is made the sole voter. */
   readonly joinAsLearners?: boolean;
   /** A follower that lags behind the log has no quorum. A workload's members are checked by commit probes instead. */
@@ -41,7 +48,8 @@ export function etcdEngine(options: EtcdOptions): Engine {
         version,
         signal,
         options,
-        dataFolder === undefined ? null : await readEtcdDataVersion(dataFolder),
+        (dataFolder === undefined ? null : await readEtcdDataVersion(dataFolder)) ??
+          (await oldestRunningVersion(options.peers ?? [], signal, ports)),
       ),
     launch: (installed, member, plan) => etcdLaunch(installed, member, plan, ports, quotaBytes),
     hasData: async (dataFolder) =>

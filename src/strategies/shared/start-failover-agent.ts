@@ -5,6 +5,7 @@ import { storeMemberDirectory } from "../../failover/agent/store/local-member.ts
 import { startWitnessAgent, type WitnessAgentOptions } from "../../failover/agent/witness-agent.ts";
 import { type Outcome, OutlastError } from "../../core/outcome.ts";
 import { hasSingleVoter, PORTS, type Plan, type FailoverStrategy } from "../../core/plan/plan.ts";
+import { addressedSites } from "../../core/plan/site-address.ts";
 import { etcdEngine } from "../../engines/etcd/engine.ts";
 import { buildFenceSpec } from "../../failover/fence/build-spec.ts";
 import type { Fence } from "../../failover/fence/contract.ts";
@@ -83,7 +84,13 @@ export function requireProvisioned<T>(outcome: Outcome<T>): T {
 }
 
 async function storeParts(
-  { plan, dataFolder, log, clock }: Pick<WitnessAgentOptions, "plan" | "dataFolder" | "log" | "clock">,
+  {
+    plan,
+    site,
+    dataFolder,
+    log,
+    clock,
+  }: Pick<WitnessAgentOptions, "plan" | "site" | "dataFolder" | "log" | "clock">,
   signal: AbortSignal,
 ) {
   const storeEngine = etcdEngine({
@@ -91,6 +98,7 @@ async function storeParts(
     ...etcdProvisioningOptions(),
     progress: (line) => log.info(line),
     ports: { client: PORTS.storeClient, peer: PORTS.storePeer },
+    peers: addressedSites(plan.sites).filter(({ name }) => name !== site),
     joinAsLearners: hasSingleVoter(plan),
   });
   return {

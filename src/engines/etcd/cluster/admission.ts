@@ -5,6 +5,7 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import type { Failure } from "../../../core/outcome.ts";
+import { compareVersions } from "../../../core/text/version-number.ts";
 import { requestJsonBody } from "../../../platform/protocols/http/client.ts";
 import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { componentUrl } from "../../../platform/certificates/tls-identity.ts";
@@ -65,8 +66,20 @@ export async function checkEtcdAdmission(
   return null;
 }
 
+export type EtcdPeer = Pick<MemberSpec["members"][number], "name" | "address">;
+
+/** Returns null if none of the members responds. */
+export async function oldestRunningVersion(
+  peers: readonly EtcdPeer[],
+  signal: AbortSignal,
+  ports: EtcdPorts,
+): Promise<string | null> {
+  const running = await Promise.all(peers.map((peer) => runningVersionAt(peer, signal, ports)));
+  return running.flatMap((each) => each?.version ?? []).toSorted(compareVersions)[0] ?? null;
+}
+
 async function runningVersionAt(
-  { name, address }: MemberSpec["members"][number],
+  { name, address }: EtcdPeer,
   signal: AbortSignal,
   ports: EtcdPorts,
 ): Promise<SiteVersion | null> {

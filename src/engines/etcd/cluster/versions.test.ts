@@ -41,6 +41,11 @@ test("data can be upgraded by one minor version, but not by two", () => {
   assert.equal(refusal("3.6.16", "3.5.26"), null);
 });
 
+test("3.6 does not join members that are older than 3.5.26", () => {
+  assert.notEqual(refusal("3.6.16", null, other("london", "3.5.16", "3.5.0")), null);
+  assert.equal(refusal("3.6.16", null, other("london", "3.5.26", "3.5.0")), null);
+});
+
 test("an unknown or unparsable version never blocks a start", () => {
   assert.equal(refusal("3.6.16", null), null);
   assert.equal(refusal("3.6.16", "?", other("london", "", "not_decided")), null);

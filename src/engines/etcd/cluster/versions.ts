@@ -102,5 +102,11 @@ export function versionRefusal({ site, version, data, others }: ObservedVersions
       `${site} has etcd ${version}, but its data was last written by ${data}, and an upgrade to 3.6 must start from ${OLDEST_BEFORE_3_6} or later`,
       `start ${site} with etcd ${OLDEST_BEFORE_3_6} or a later 3.5 first: ${VERSION_HINT}`,
     );
+  if (others.some((other) => needsPatchFirst(other.version, version)))
+    return refuse(
+      "ENGINE_VERSIONS_APART",
+      `${formatVersions([{ site, version }, ...others])}: etcd 3.6 needs every other member at ${OLDEST_BEFORE_3_6} or later`,
+      `use the other sites' version at ${site}, or upgrade them first: ${VERSION_HINT}, then restart the site's agent`,
+    );
   return null;
 }
