@@ -51,11 +51,15 @@ export interface DesiredInstallOptions {
   readonly balancerFolder: string;
   readonly hasBackups: boolean;
   readonly hasTunnel?: boolean;
+  readonly hasDnf?: boolean;
   readonly cluster: InstallRecord["cluster"];
   readonly account: string;
   readonly isAdopted: boolean;
   readonly mountsDisk: boolean;
 }
+
+/** The RPM refuses its own removal too late: by then dnf is committed to removing nftables and its other dependencies. */
+export const DNF_PROTECTION = { path: "/etc/dnf/protected.d/outlast.conf", text: "outlast\n" } as const;
 
 const WORLD_READABLE_MODE = 0o755;
 const OWNER_ONLY_MODE = 0o700;
@@ -107,6 +111,7 @@ export function desiredInstall(of: DesiredInstallOptions): DesiredInstall {
       { path: INSTALL_PATHS.plan, text: of.planText },
       ...units.map(({ name, text }) => ({ path: `${INSTALL_PATHS.units}/${name}`, text })),
       NEEDRESTART_EXCLUSION,
+      ...(of.hasDnf === true ? [DNF_PROTECTION] : []),
     ],
     units,
   };

@@ -1,5 +1,5 @@
 // Installs a site or gateway on this machine: plans the changes, describes them, and applies them.
-import { resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import { stat } from "node:fs/promises";
 import { usageError, type OutlastError } from "../../core/outcome.ts";
 import { hasSingleVoter, hasWorkload, type Plan, type RoutingPlan, siteOf } from "../../core/plan/plan.ts";
@@ -7,7 +7,7 @@ import { addressedSites } from "../../core/plan/site-address.ts";
 import { textTable } from "../../core/text/text-table.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { LAUNCHER_FILE } from "../../platform/runtime/directories.ts";
-import { readUserText } from "../../platform/runtime/files/files.ts";
+import { fileSize, readUserText } from "../../platform/runtime/files/files.ts";
 import { executableDirectories, interruptSignal } from "../../platform/runtime/process.ts";
 import { checkExistingData } from "../../strategies/wiring/check-existing-data.ts";
 import { ensureServicesRun } from "./await-services.ts";
@@ -15,7 +15,7 @@ import { fencedSite } from "../fenced-site.ts";
 import { checkSiteSoftware } from "./site-software.ts";
 import { type InstallChange, nextInstallRecord, planInstall } from "./changes.ts";
 import { describeInstallChange } from "./describe-changes.ts";
-import { desiredInstall, type DesiredInstall } from "./desired-state.ts";
+import { desiredInstall, DNF_PROTECTION, type DesiredInstall } from "./desired-state.ts";
 import { requiredFirewallRules } from "./firewall.ts";
 import type { InstallRecord } from "./install-record.ts";
 import {
@@ -73,7 +73,7 @@ function describeFirewallPorts(plan: RoutingPlan, place: InstallTarget): string 
     columns,
     rows.map(({ port, from, why }) => [port, from, why]),
   );
-  return `Allow these ports in your firewall:\n${table.replace(/\n$/, "").replaceAll(/^(?=.)/gm, "  ")}`;
+  return `Allow these ports in your firewall, and all traffic on the loopback interface:\n${table.replace(/\n$/, "").replaceAll(/^(?=.)/gm, "  ")}`;
 }
 
 export async function installOnThisMachine(
@@ -116,6 +116,7 @@ export async function installOnThisMachine(
     dataFolder,
     balancerFolder: installedBalancerDirectory(plan.name),
     hasBackups: hasData && full.backup !== undefined, // A witness has no space for restore tests.
+    hasDnf: (await fileSize(dirname(DNF_PROTECTION.path))) !== null,
     hasTunnel: plan.eastWest !== undefined,
     cluster: full !== null && place.kind === "site" ? etcdClusterOf(full, place.name) : null,
   });
