@@ -55,6 +55,7 @@ test("PostgreSQL replies without a log line, also with TLS", {
   assert.deepEqual(await probe("postgresql", { agent: null }, server.port), {
     kind: "unreachable",
     cause: "connection refused",
+    isReset: true,
   });
 });
 
@@ -87,7 +88,11 @@ test("etcd replies although it requires a user", async () => {
 test("a server that accepts the connection and stays silent is neither reached nor blocked", async () => {
   const port = await listen(createServer((socket) => socket.resume().unref()));
   for (const engine of ["postgresql", "mariadb", "etcd"] as const)
-    assert.deepEqual(await probe(engine, { agent: {} }, port, 500), { kind: "inconclusive" }, engine);
+    assert.deepEqual(
+      await probe(engine, { agent: {} }, port, 500),
+      { kind: "inconclusive", wasConnected: true },
+      engine,
+    );
 });
 
 test("a program is probed as its plan says, and only a reply counts as one", async () => {

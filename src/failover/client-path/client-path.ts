@@ -40,6 +40,11 @@ export interface ClientPath {
   receive(report: ProbeReport): Promise<readonly ProbeTarget[]>;
   /** Returns null unless the site's own probe shows that the port is blocked. */
   localProblem(service: ClientService): SiteProblem | null;
+  /**
+   * The cause, if the port resets the site's own probe, as a closed fence does. If the probe is only dropped, a firewall may
+   * still admit real clients, so their route must stay.
+   */
+  refusal(service: ClientService): string | null;
   status(): NonNullable<AgentStatus["clientPath"]>;
   run(): Promise<unknown>;
 }
@@ -208,6 +213,10 @@ export async function openClientPath(options: ClientPathOptions): Promise<Client
   return {
     receive,
     localProblem,
+    refusal: (service) =>
+      locals.get(service)?.result()?.blocked?.isReset === true
+        ? (localProblem(service)?.cause ?? null)
+        : null,
     status: () => ({ ports: served().map(servedPort), problems: problems() }),
     async run() {
       await Promise.all([

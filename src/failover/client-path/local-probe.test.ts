@@ -8,7 +8,7 @@ import { type LocalResult, newLocalProbe } from "./local-probe.ts";
 const ADDRESS = "192.0.2.1";
 const REPLY: PortProbeResult = { kind: "reply" };
 const REFUSED: PortProbeResult = { kind: "unreachable", cause: "connection refused" };
-const SLOW: PortProbeResult = { kind: "inconclusive" };
+const SLOW = { kind: "inconclusive" } as const;
 
 interface Round {
   readonly path: PortProbeResult;
@@ -47,6 +47,11 @@ test("the path is blocked if it fails twice while the engine answers at its priv
   const result = await resultAfter({ path: REPLY }, { path: REFUSED }, { path: REFUSED });
   assert.deepEqual([result?.reached, result?.blocked?.because], [null, "connection refused"]);
   assert.equal((await resultAfter({ path: REFUSED }, { path: REFUSED }, { path: REPLY }))?.blocked, null);
+});
+
+test("a connection that gets through ends the alarm, even if its reply is slow", async () => {
+  const connected = { path: { ...SLOW, wasConnected: true } };
+  assert.equal(await resultAfter({ path: REFUSED }, { path: REFUSED }, connected), null);
 });
 
 for (const [name, round] of Object.entries<Round>({

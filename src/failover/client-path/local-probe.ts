@@ -22,7 +22,7 @@ export interface LocalResult {
   readonly epoch: number;
   readonly reached: { readonly atMs: number; readonly isHandshakeOnly: boolean } | null;
   /** Set once a second failure has confirmed the first. */
-  readonly blocked: { readonly sinceMs: number; readonly because: string } | null;
+  readonly blocked: { readonly sinceMs: number; readonly because: string; readonly isReset: boolean } | null;
 }
 
 export interface LocalProbe {
@@ -46,7 +46,10 @@ export function newLocalProbe(options: LocalProbeOptions): LocalProbe {
     const found = await probe(address, target, signal);
     const wasSuspect = suspectEpoch === epoch;
     suspectEpoch = null;
-    if (found.kind === "inconclusive") return BLOCKED_RETRY_MS;
+    if (found.kind === "inconclusive") {
+      if (found.wasConnected === true && result()?.blocked != null) last = null;
+      return BLOCKED_RETRY_MS;
+    }
     if (found.kind !== "unreachable") {
       last = {
         epoch,
@@ -55,13 +58,17 @@ export function newLocalProbe(options: LocalProbeOptions): LocalProbe {
       };
       return PROBE_INTERVAL_MS;
     }
-    if (result()?.blocked != null) return BLOCKED_RETRY_MS;
+    if (result()?.blocked?.isReset === (found.isReset === true)) return BLOCKED_RETRY_MS;
     // An engine that is down or overloaded fails the control too, and other checks report it.
     const control = await probe(fencedEngineAddress(address), { service, port: enginePort }, signal);
     if (control.kind === "unreachable" || control.kind === "inconclusive") return BLOCKED_RETRY_MS;
     if (served()?.token !== token) return 0;
     if (wasSuspect)
-      last = { epoch, reached: null, blocked: { sinceMs: clock.nowMs(), because: found.cause } };
+      last = {
+        epoch,
+        reached: null,
+        blocked: { sinceMs: clock.nowMs(), because: found.cause, isReset: found.isReset === true },
+      };
     else suspectEpoch = epoch;
     return 0;
   }

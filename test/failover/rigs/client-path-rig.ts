@@ -124,8 +124,11 @@ async function drill(agents: RigAgents, print: (line: ClientPathStep) => void): 
         `${FROM_SITES} tcp dport ${READ_PORT} reject`,
       );
       await expect("read-only port rejected", hasProblem("CLIENT_PORT_BLOCKED", `:${READ_PORT}`));
-      await firewall(`ct original ${IP} daddr ${SITES} meta l4proto tcp ct original proto-dst ${port} drop`);
-      await expect("blocked locally", hasProblem("CLIENT_PATH_BROKEN", `:${port}`));
+      const toClientPort = `ct original ${IP} daddr ${SITES} meta l4proto tcp ct original proto-dst ${port}`;
+      await firewall(`${toClientPort} drop`);
+      await expect("dropped locally", hasProblem("CLIENT_PATH_BROKEN", `:${port}`));
+      await firewall(`${toClientPort} tcp flags syn reject with tcp reset`);
+      await expect("refused locally", ({ conditions }) => conditions[0]?.status === "False");
     }
     await firewall();
     await expect("open again", ({ asPromised }) => asPromised === true);

@@ -28,7 +28,8 @@ for (const engine of ["postgresql", "mariadb"] as const)
     assert.deepEqual(at("open").summary, [true, "True", "outside", 200]);
     assert.deepEqual([at("dropped").asPromised, at("dropped").summary.at(-1)], [false, 200]);
     assert.equal(at("read-only port rejected").asPromised, false);
-    assert.deepEqual(at("blocked locally").summary, [false, "False", undefined, 503]);
+    assert.deepEqual(at("dropped locally").summary, [false, "Unknown", "none", 200]);
+    assert.deepEqual(at("refused locally").summary, [false, "False", undefined, 503]);
     assert.equal(at("open again").epoch, at("open").epoch);
   });
 

@@ -10,9 +10,14 @@ export type PortProbeResult =
       readonly leavesTrace?: boolean;
     }
   /** No TCP connection was established. */
-  | { readonly kind: "unreachable"; readonly cause: string }
+  | {
+      readonly kind: "unreachable";
+      readonly cause: string;
+      /** The answer was a TCP reset, as from a closed fence. Firewalls usually drop packets or answer by ICMP. */
+      readonly isReset?: boolean;
+    }
   /** The server accepted the connection but did not reply in time, or the probe could not be made. */
-  | { readonly kind: "inconclusive" };
+  | { readonly kind: "inconclusive"; readonly wasConnected?: boolean };
 
 /** Never rejects, and resolves as soon as the signal aborts. */
 export type PortProbe = (address: string, port: number, signal: AbortSignal) => Promise<PortProbeResult>;
@@ -38,13 +43,15 @@ export const portProbe =
       const code = signal.aborted ? "ETIMEDOUT" : ((error as NodeJS.ErrnoException).code ?? "");
       const cause = NETWORK_ERRORS[code];
       // Other errors, such as a lack of file descriptors, say nothing about the path.
-      return cause === undefined ? { kind: "inconclusive" } : { kind: "unreachable", cause };
+      if (cause === undefined) return { kind: "inconclusive" };
+      return { kind: "unreachable", cause, ...(/^ECONN/.test(code) && { isReset: true }) };
     }
     const close = () => void socket.destroy();
     socket.on("error", close);
     signal.addEventListener("abort", close, { once: true });
     try {
-      return await exchange(socket, address);
+      const result = await exchange(socket, address);
+      return result.kind === "inconclusive" ? { ...result, wasConnected: true } : result;
     } finally {
       signal.removeEventListener("abort", close);
       close();
