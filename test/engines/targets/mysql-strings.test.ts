@@ -28,6 +28,10 @@ const J = `jdbc:mysql://web:pw@${H}`;
 const MARIADB = `jdbc:mariadb://${H}/shop?user=web&password=pw`;
 const C = `-h${H} -uweb -ppw -Dshop`;
 const VERIFIED = "--ssl-verify-server-cert --ssl-ca=DIR/ca.pem";
+/** Without a CA, clients from 11.4 accept any certificate that the server vouches for with the password. */
+const UNTRUSTED = "--ssl-verify-server-cert --ssl-ca=DIR/client.pem";
+/** The default of clients before 11.4, and of Outlast. Later flags override it. */
+const UNVERIFIED = "--skip-ssl-verify-server-cert";
 
 const SESSION = `SELECT CONCAT_WS(' ', @@port, DATABASE(), CURRENT_USER(),
   (SELECT variable_value FROM information_schema.session_status WHERE variable_name = 'Ssl_version')) AS session`;
@@ -90,7 +94,7 @@ const CASES: readonly Case[] = [
     `${U}/shop?sslaccept=strict`,
     `${U}/shop?ssl={"rejectUnauthorized":true}`,
     `mysql+pymysql://web:pw@${H}/shop?ssl_verify_identity=true`,
-  ].map((url) => ({ url, flags: `${C} --ssl-verify-server-cert`, fails: /CERTIFICATE_NOT_TRUSTED/ })),
+  ].map((url) => ({ url, flags: `${C} ${UNTRUSTED}`, fails: /CERTIFICATE_NOT_TRUSTED/ })),
   { url: `${J}:3308/shop?connectTimeout=300`, flags: `${C} -P3308 --connect-timeout=1`, fails: /ETIMEDOUT/ },
   { url: `${J}/shop?requireSLL=true`, fails: /"requireSLL" is not known, did you mean "requireSSL"/ },
   { url: `${J}/shop?useSSL=maybe`, fails: /invalid value for useSSL: "maybe"/ },
@@ -156,7 +160,7 @@ describe("MySQL URLs compared with the mariadb client", {
       const expected =
         flags === undefined
           ? null
-          : await byClient([`--defaults-file=${home}/.my.cnf`, ...filled(flags).split(" ")], env);
+          : await byClient([`--defaults-file=${home}/.my.cnf`, UNVERIFIED, ...filled(flags).split(" ")], env);
       if (fails !== undefined) {
         assert.equal(expected, null, "the client fails");
         return await assert.rejects(byOutlast(filled(url), env), (error: Error) => {

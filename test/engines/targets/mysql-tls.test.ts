@@ -10,9 +10,11 @@ import { removeTree } from "../../../src/platform/runtime/files/files.ts";
 import { findExecutable } from "../../../src/platform/runtime/process.ts";
 import { NET } from "../../support/loopback.ts";
 import { makeCertificates } from "./servers/certificates.ts";
-import { type MysqlServer, MYSQL_PASSWORD, startMysqlServer } from "./servers/mysql-server.ts";
+import { type MysqlServer, MYSQL_PASSWORD, provisionTestMariadb, startMysqlServer } from "./servers/mysql-server.ts";
 
 const HOST = `127.${NET}.74.1`;
+/** MariaDB 10.11 reports a missing TLS as a refused login. */
+const WITHOUT_TLS = (await provisionTestMariadb()).version.startsWith("10.") ? "NOT_LET_IN" : "TLS_REQUIRED";
 
 const openssl = await findExecutable("openssl");
 
@@ -47,8 +49,8 @@ describe("MySQL with TLS", { skip: openssl === null ? "this machine has no opens
   for (const [query, wanted] of [
     ["", "done"],
     ["ssl-mode=REQUIRED", "done"],
-    ["ssl-mode=DISABLED", "NOT_LET_IN"],
-    ["skip-ssl", "NOT_LET_IN"],
+    ["ssl-mode=DISABLED", WITHOUT_TLS],
+    ["skip-ssl", WITHOUT_TLS],
     ["ssl-mode=VERIFY_CA", "CERTIFICATE_NOT_TRUSTED"],
     ["ssl-ca=FOLDER/client.pem", "CERTIFICATE_NOT_TRUSTED"],
     ["ssl-ca=FOLDER/ca.pem", "done"],

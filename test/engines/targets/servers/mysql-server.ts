@@ -139,6 +139,8 @@ export async function startMysqlServer(
     `port=${port}`,
     `socket=${socketFile}`,
     `tmpdir=${root}`,
+    // From 11.4, a server without a certificate generates one.
+    ...(settings.some((setting) => setting.startsWith("ssl-cert=")) ? [] : ["skip-ssl"]),
   ];
   const server = await startProcess(
     asUnprivilegedUser([
