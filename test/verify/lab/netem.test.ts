@@ -26,13 +26,13 @@ test("each direction is one netem qdisc on the receiver's port, in the sender's 
   ]);
   const direction = topology.links.filter(({ from, to }) => from === "frankfurt" && to === "paris");
   assert.deepEqual(netemLinkCommands(topology, direction), [
-    "qdisc replace dev vp1 parent 1:2 handle 2: netem limit 20000 delay 5000us",
+    "qdisc replace dev vp1 parent 1:2 handle 102: netem limit 20000 delay 5000us rate 0bit",
   ]);
 });
 
 test("a partition drops everything, jitter keeps the order, and loss and rate are passed unchanged", () => {
   const link = { ...PERFECT_LINK, delayMs: 5 };
-  assert.equal(netemOptions({ ...link, cut: true }), "limit 20000 delay 5000us loss 100%");
+  assert.equal(netemOptions({ ...link, cut: true }), "limit 20000 delay 5000us loss 100% rate 0bit");
   assert.equal(
     netemOptions({ ...link, jitterMs: 0.5 }),
     "limit 20000 delay 5000us 500us rate 10000000000bit",

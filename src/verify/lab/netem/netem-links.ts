@@ -1,17 +1,13 @@
-// The link driver that uses the kernel's netem (see the diagram in netem-rules.ts). It is only contract-tested: the
-// real `tc` parses its commands and its measurement is exercised, but observing delayed packets needs a kernel with
-// netem.
+// The link driver that uses the kernel's netem (see the diagram in netem-rules.ts).
 import { definiteError } from "../../../core/outcome.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { runCommand, runCommandOk } from "../../../platform/runtime/process.ts";
 import { applyIpBatches } from "../apply-network.ts";
-import { INNER_MTU } from "../network.ts";
-import { macOf, type LabTopology } from "../topology.ts";
-import { netemLinkCommands, netemPortCommands, bridgePortOf } from "./netem-rules.ts";
+import type { LabTopology } from "../topology.ts";
+import { BRIDGE_BATCH, bridgePortBatch, netemLinkCommands, netemPortCommands } from "./netem-rules.ts";
 import { startPingSampler } from "./pings.ts";
 import type { LinkDriver } from "../link-driver.ts";
 
-const BRIDGE = "segment";
 const TC_TIMEOUT_MS = 10_000;
 
 /** Throws NETEM_NOT_THERE when this kernel has no netem (or no htb or flower). */
@@ -36,29 +32,14 @@ export async function startNetemLinks(topology: LabTopology, log: Pick<Log, "err
       "run 'modprobe -a sch_netem sch_htb cls_flower' as root, or omit --links to use the relay, which needs no traffic control modules",
     );
   await runCommandOk(["tc", "qdisc", "delete", "dev", "lo", "root"]);
-  await applyIpBatches([
-    {
-      namespace: null,
-      lines: ["link set lo up", `link add ${BRIDGE} mtu ${INNER_MTU} type bridge`, `link set ${BRIDGE} up`],
-    },
-  ]);
+  await applyIpBatches([BRIDGE_BATCH]);
   let links = topology.links;
   const pings = startPingSampler(topology, () => links, log);
   const tc = (lines: readonly string[]) =>
     runCommandOk(["tc", "-batch", "-"], { input: `${lines.join("\n")}\n`, timeoutMs: TC_TIMEOUT_MS });
   return {
     async attach(place) {
-      const port = bridgePortOf(place);
-      await applyIpBatches([
-        {
-          namespace: null,
-          lines: [
-            `link add ${port} mtu ${INNER_MTU} type veth peer name eth0 netns ${place.namespace} mtu ${INNER_MTU} address ${macOf(place)}`,
-            `link set ${port} master ${BRIDGE}`,
-            `link set ${port} up`,
-          ],
-        },
-      ]);
+      await applyIpBatches([bridgePortBatch(place)]);
       // A new port has no rules. Install them before the host's interface is up, so that no packet bypasses them.
       await tc([
         ...netemPortCommands(topology, place),

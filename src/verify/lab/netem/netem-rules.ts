@@ -1,9 +1,10 @@
-// Builds the `tc` commands for netem links. Pure. Every host is attached to a bridge in the supervisor's namespace. The
+// Builds the commands for netem links. Pure. Every host is attached to a bridge in the supervisor's namespace. The
 // port that leads *to* a host has one class per source host, which holds the netem qdisc for that direction. None of
 // this is visible inside a host. See tc-netem(8), tc-htb(8) and tc-flower(8).
 //
 //    host A ── veth ──┤ bridge ├── port of B: flower src_mac A ─► class A ─► netem(A → B) ── veth ── host B
 import type { LinkSetting, LinkState } from "../link.ts";
+import { INNER_MTU, type IpBatch } from "../network.ts";
 import { macOf, type LabHost, type LabTopology } from "../topology.ts";
 
 /** The queue length per direction, the same as the relay's. */
@@ -11,8 +12,31 @@ const LIMIT_PACKETS = 20_000;
 /** htb is effectively unlimited, because netem enforces the link's bandwidth. */
 const UNLIMITED = "100gbit";
 
+/** The handles of one device must differ, and its root qdisc has the handle 1. */
+const NETEM_HANDLE_BASE = 0x100;
+
 /** The bridge port that leads to a host. */
-export const bridgePortOf = (place: LabHost): string => `vp${place.port}`;
+const bridgePortOf = (place: LabHost): string => `vp${place.port}`;
+
+const BRIDGE = "segment";
+
+export const BRIDGE_BATCH: IpBatch = {
+  namespace: null,
+  lines: ["link set lo up", `link add ${BRIDGE} mtu ${INNER_MTU} type bridge`, `link set ${BRIDGE} up`],
+};
+
+/** Gives a host its `eth0`, whose other end is a port of the bridge. */
+export function bridgePortBatch(host: LabHost): IpBatch {
+  const port = bridgePortOf(host);
+  return {
+    namespace: null,
+    lines: [
+      `link add ${port} mtu ${INNER_MTU} type veth peer name eth0 netns ${host.namespace} mtu ${INNER_MTU} address ${macOf(host)}`,
+      `link set ${port} master ${BRIDGE}`,
+      `link set ${port} up`,
+    ],
+  };
+}
 
 const onSegment = ({ places }: LabTopology): LabHost[] => places.filter((place) => place.kind !== "clients");
 
@@ -39,7 +63,8 @@ export function netemLinkCommands(topology: LabTopology, links: readonly LinkSet
     const [source, target] = [ports.get(from), ports.get(to)];
     if (source === undefined || target === undefined) throw new RangeError(`no link ${from} → ${to}`);
     const id = source.port.toString(16);
-    return `qdisc replace dev ${bridgePortOf(target)} parent 1:${id} handle ${id}: netem ${netemOptions(state)}`;
+    const handle = (NETEM_HANDLE_BASE + source.port).toString(16);
+    return `qdisc replace dev ${bridgePortOf(target)} parent 1:${id} handle ${handle}: netem ${netemOptions(state)}`;
   });
 }
 
@@ -61,9 +86,9 @@ export function netemOptions({
       ? `delay ${microseconds(delayMs)}`
       : `delay ${microseconds(delayMs)} ${microseconds(jitterMs)}`;
   const loss = cut ? " loss 100%" : lossRatio === 0 ? "" : ` loss ${Number((lossRatio * 100).toFixed(4))}%`;
-  const ordered = bandwidthBitsPerSecond ?? (jitterMs === 0 ? null : ORDERING_RATE);
-  const rate = ordered === null ? "" : ` rate ${ordered}bit`;
-  return `limit ${LIMIT_PACKETS} ${delay}${loss}${rate}`;
+  // A change without a rate would keep the previous one. 0 means unlimited.
+  const rate = bandwidthBitsPerSecond ?? (jitterMs === 0 ? 0 : ORDERING_RATE);
+  return `limit ${LIMIT_PACKETS} ${delay}${loss} rate ${rate}bit`;
 }
 
 /** Only preserves the order. At this rate a 9000-byte packet takes 7 µs. */
