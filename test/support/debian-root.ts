@@ -7,12 +7,13 @@
 //
 // Nothing in the cache changes after it is built. Remove a release's directory to get its current packages.
 import { createHash } from "node:crypto";
-import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { done, orThrow } from "../../src/core/outcome.ts";
 import { INSTALL_STAMP, installAtomically } from "../../src/platform/provisioning/atomic-install.ts";
+import { findDebianMirror } from "../../src/platform/provisioning/debian-mirror.ts";
 import { defaultCacheDirectory } from "../../src/platform/runtime/files/cache-directory.ts";
 import {
   type CommandResult,
@@ -156,7 +157,7 @@ async function bootstrap(release: DebianRelease, root: string): Promise<void> {
   await runCommandOk(["chmod", "-R", "go+rX", root]);
   const keyring = join(tools.root, "usr/share/keyrings/debian-archive-keyring.gpg");
   const options = ["--variant=minbase", "--force-check-gpg", `--keyring=${keyring}`];
-  const target = [DEBIAN_SUITES[release], root, await debianMirror()];
+  const target = [DEBIAN_SUITES[release], root, (await findDebianMirror()).archive];
   const path = [join(tools.root, "usr/sbin"), ...executableDirectories(), join(tools.root, "usr/bin")];
   const script = ["sh", "-c", `umask 022${BOOTSTRAP_SCRIPT}`, "sh", root, ...options, ...target];
   await runCommandOk([...CONTAINED, "--mount-proc", ...script], {
@@ -169,17 +170,4 @@ async function bootstrap(release: DebianRelease, root: string): Promise<void> {
     },
     timeoutMs: BUILD_TIMEOUT_MS,
   });
-}
-
-/** The archive that this machine's own release comes from, unless OUTLAST_DEBIAN_MIRROR names another. */
-async function debianMirror(): Promise<string> {
-  const chosen = process.env["OUTLAST_DEBIAN_MIRROR"];
-  if (chosen) return chosen;
-  const codename = /^VERSION_CODENAME="?(\w+)/m.exec(await readFile("/etc/os-release", "utf8"))?.[1];
-  const { stdout } = await runCommandOk(["apt-get", "update", "--print-uris"]);
-  const suites = [codename, "stable", "testing", "unstable", "sid"].join("|");
-  const mirror = new RegExp(`^'(https?://\\S+)/dists/(?:${suites})/main/binary-`, "m").exec(stdout)?.[1];
-  if (mirror === undefined)
-    throw new Error("apt has no Debian archive among its HTTP sources; set OUTLAST_DEBIAN_MIRROR to its URL");
-  return mirror;
 }

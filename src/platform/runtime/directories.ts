@@ -24,6 +24,16 @@ export const etcdReleases = (env: NodeJS.ProcessEnv = process.env): string | und
 export const resticReleases = (env: NodeJS.ProcessEnv = process.env): string | undefined =>
   env["OUTLAST_RESTIC_RELEASES"] || undefined;
 
+/** The URLs of a Debian archive and of its security archive. Undefined selects those of this machine's apt. */
+export const debianMirrorSettings = (env: NodeJS.ProcessEnv = process.env) => ({
+  archive: env["OUTLAST_DEBIAN_MIRROR"] || undefined,
+  security: env["OUTLAST_DEBIAN_SECURITY_MIRROR"] || undefined,
+});
+
+/** OUTLAST_IMAGE_APT_SOURCES is a .sources file with further repositories for the container image. */
+export const imageAptSourcesFile = (env: NodeJS.ProcessEnv = process.env): string | undefined =>
+  env["OUTLAST_IMAGE_APT_SOURCES"] || undefined;
+
 /** The options for provisioning etcd itself, whatever the plan's engine is. */
 export const etcdProvisioningOptions = () => ({
   cacheFolder: defaultCacheDirectory(),

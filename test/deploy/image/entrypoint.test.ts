@@ -5,7 +5,6 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { type TestContext, test } from "node:test";
 import { runCommand, startProcess } from "../../../src/platform/runtime/process.ts";
-import { IMAGE_USER } from "../../../src/verify/sites/kubernetes/images/outlast-image.ts";
 import { until } from "../../support/until.ts";
 
 const ENTRYPOINT = resolve("deploy/image/outlast-service");
@@ -120,10 +119,4 @@ test("a directory that cannot be created, or an unknown user, is an error, and n
     assert.equal(code, 3);
     assert.match(stderr, /^outlast: USER_NOT_SWITCHED /);
   }
-});
-
-test("the Dockerfile creates the same user as scripts/image", () => {
-  const { name, id, home } = IMAGE_USER;
-  const useradd = new RegExp(`useradd --uid ${id} --gid ${id} --home-dir ${home} .* ${name}\n`);
-  assert.match(readFileSync("deploy/image/Dockerfile", "utf8"), useradd);
 });

@@ -12,7 +12,7 @@ import { progress } from "../../support/provisioning.ts";
 import { rerunInPrivateNamespaces } from "../../support/rerun-in-namespaces.ts";
 import { type ServerNetwork, startServerNetwork } from "./emulated-servers.ts";
 
-const SERVER_PACKAGES = [
+export const SERVER_PACKAGES = [
   ...["systemd-sysv", "dbus", "nftables", "conntrack", "iproute2", "procps", "curl"],
   ...["postgresql", "etcd-server", "restic"],
 ];

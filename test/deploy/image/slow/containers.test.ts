@@ -46,7 +46,7 @@ ${Object.entries(SITES)
     - { between: [paris, london], roundTrip: 2ms }
     - { between: [frankfurt, london], roundTrip: 2ms }
   certificates: required
-  workload: { engine: postgresql, version: "15", databases: yours }
+  workload: { engine: postgresql, version: "17", databases: yours }
   strategy: { kind: transaction-replication, mode: synchronous, trigger: human }
   objectives:
     - { survive: site, rto: 1h, rpo: 0s }
@@ -55,7 +55,7 @@ ${Object.entries(SITES)
 
 const signal = AbortSignal.timeout(900_000);
 const making = { cacheFolder: defaultCacheDirectory(), signal, progress: () => undefined };
-const buildImage = () => buildImageWithPackages(["postgresql-15", "postgresql-client-15"], null, making);
+const buildImage = () => buildImageWithPackages(["postgresql-17", "postgresql-client-17"], null, making);
 
 async function runTests(): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "outlast-containers-"));
@@ -134,7 +134,7 @@ async function runTests(): Promise<void> {
     output(
       agents[site],
       "outlast-as-user",
-      "/usr/lib/postgresql/15/bin/psql",
+      "/usr/lib/postgresql/17/bin/psql",
       "-At",
       "-h",
       `${DATA}/member/socket`,

@@ -1,12 +1,12 @@
 // Builds a container image from cached layers, in the "docker save" archive format (moby's image/spec/v1.2).
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { symlink, writeFile, mkdir } from "node:fs/promises";
+import { chmod, mkdir, symlink, writeFile } from "node:fs/promises";
 import { arch } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { runCommandOk } from "../../../../platform/runtime/process.ts";
-import { done, type Outcome } from "../../../../core/outcome.ts";
+import { done, OutlastError, type Outcome } from "../../../../core/outcome.ts";
 import { removeTree } from "../../../../platform/runtime/files/files.ts";
 import { installAtomically, INSTALL_STAMP } from "../../../../platform/provisioning/atomic-install.ts";
 
@@ -30,6 +30,11 @@ export async function packImageLayer(folder: string, file: string, signal: Abort
   const hash = createHash("sha256");
   await pipeline(createReadStream(file), hash, { signal });
   return { file, sha256: hash.digest("hex") };
+}
+
+/** Removes the effects of the builder's umask from files that it copied or created. */
+export async function makeWorldReadable(folder: string): Promise<void> {
+  await runCommandOk(["chmod", "-R", "u=rwX,go=rX,a-s", folder]);
 }
 
 const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -104,8 +109,12 @@ export async function provideLayer(
     build: async (work) => {
       const root = join(work, "root");
       await mkdir(root);
-      const filled = await fill(root, join(work, "work"));
+      const filled = await fill(root, join(work, "work")).catch((cause: unknown): Outcome => {
+        if (cause instanceof OutlastError) return { kind: "failed", failure: cause.failure };
+        throw cause;
+      });
       if (filled.kind !== "done") return filled;
+      await chmod(root, 0o755);
       const { sha256 } = await packImageLayer(root, join(work, LAYER), making.signal);
       await removeTree(root);
       await removeTree(join(work, "work"));

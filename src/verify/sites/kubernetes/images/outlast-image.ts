@@ -1,13 +1,21 @@
-// Builds the image of a site's pod without a container engine: this Outlast build, its Node.js, its tools and the
-// databases. There are three layers, so a change to Outlast costs only a few megabytes. deploy/image/ has the entrypoint,
-// the list of packages, and a Dockerfile that builds the same image.
+// Builds the image of a site's pod without a container engine: Debian 13, this Outlast build, its Node.js, its tools and
+// the databases. There are three layers, so a change to Outlast costs only a few megabytes. deploy/image/ has the
+// entrypoint and the list of packages.
 import { createHash } from "node:crypto";
 import { appendFile, chmod, copyFile, cp, mkdir, readFile, symlink, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { done, type Outcome } from "../../../../core/outcome.ts";
-import { unpackDebianPackages } from "../../../../platform/provisioning/debian-packages.ts";
+import { isSharedLibrary } from "../../../../platform/provisioning/debian-packages.ts";
 import { listDirectory, removeTree } from "../../../../platform/runtime/files/files.ts";
-import { type ContainerImage, type ImageLayer, type ImageBuildContext, provideLayer } from "./image.ts";
+import { runCommandOk } from "../../../../platform/runtime/process.ts";
+import { IMAGE_SUITE, unpackDebianSystem } from "./debian-system.ts";
+import {
+  type ContainerImage,
+  type ImageLayer,
+  type ImageBuildContext,
+  makeWorldReadable,
+  provideLayer,
+} from "./image.ts";
 
 const OUTLAST_IMAGE = "localhost/outlast";
 
@@ -21,6 +29,8 @@ export interface ImageParts {
   readonly programs: readonly string[];
   /** Debian packages besides those of deploy/image/packages, such as the databases. */
   readonly packages: readonly string[];
+  /** Further apt sources, in the format of a .sources file, or "" for none. */
+  readonly aptSources: string;
 }
 
 /** The user that agents and databases run as. Volumes keep this ID, so it must never change. */
@@ -28,7 +38,9 @@ export const IMAGE_USER = { name: "outlast", id: 7400, home: "/var/lib/outlast" 
 
 /** Needed only for JIT compilation, which is disabled (engines/postgresql/launch.ts). */
 const EXCLUDED = /^libllvm|^libz3-/;
-const UNUSED_FILES = ["usr/share/doc", "usr/share/man", "usr/share/locale", "usr/share/info", "boot"];
+/** Of their dependencies, these packages need only the shared libraries. The others get Perl and data files too. */
+const NEEDS_ONLY_LIBRARIES = /^(?:postgresql(?:-client)?-\d+|restic)$/;
+const UNUSED_FILES = ["usr/share/man", "usr/share/locale", "usr/share/info", "boot"];
 
 const ENTRYPOINT = "/usr/local/bin/outlast-service";
 /** The files of deploy/image/, with their paths and modes in the image. */
@@ -37,6 +49,7 @@ const IMAGE_FILES = [
   { name: "outlast-as-user", path: "/usr/local/bin/outlast-as-user", mode: 0o755 },
   { name: "outlast-service", path: ENTRYPOINT, mode: 0o755 },
   { name: "ssh_config", path: "/etc/ssh/ssh_config.d/outlast.conf", mode: 0o644 },
+  { name: "../etcd-licence.txt", path: "/usr/share/doc/outlast/etcd-licence.txt", mode: 0o644 },
 ] as const;
 
 const imageFile = (packageFolder: string, name: string): string => join(packageFolder, "deploy/image", name);
@@ -46,10 +59,27 @@ async function systemPackages(packageFolder: string): Promise<string[]> {
   return text.replaceAll(/#.*/g, "").match(/\S+/g) ?? [];
 }
 
-async function system(folder: string, work: string, packages: readonly string[], signal: AbortSignal) {
-  const unpacked = await unpackDebianPackages(packages, folder, work, signal, undefined, EXCLUDED, true);
-  if (unpacked.kind !== "done") return unpacked;
+async function system(
+  folder: string,
+  work: string,
+  packages: readonly string[],
+  parts: ImageParts,
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const hasExtensions = parts.packages.some((name) => !NEEDS_ONLY_LIBRARIES.test(name));
+  const isNeeded = (name: string) => !EXCLUDED.test(name) && (hasExtensions || isSharedLibrary(name));
+  await unpackDebianSystem({ packages, aptSources: parts.aptSources, isNeeded }, folder, work, signal);
   for (const path of UNUSED_FILES) await removeTree(join(folder, path));
+  await runCommandOk([
+    "find",
+    join(folder, "usr/share/doc"),
+    "-type",
+    "f",
+    "!",
+    "-name",
+    "copyright",
+    "-delete",
+  ]);
   await configurePackages(folder);
   await linkClients(folder, packages);
   return done(undefined);
@@ -66,7 +96,9 @@ async function configurePackages(folder: string): Promise<void> {
   const authorities = join(folder, "usr/share/ca-certificates/mozilla");
   const names = (await listDirectory(authorities)).sort();
   const bundle = await Promise.all(names.map((each) => readFile(join(authorities, each), "utf8")));
-  await writeFile(join(folder, "etc/ssl/certs/ca-certificates.crt"), bundle.join("\n"));
+  const bundleFile = join(folder, "etc/ssl/certs/ca-certificates.crt");
+  await writeFile(bundleFile, bundle.join("\n"));
+  await chmod(bundleFile, 0o644);
 }
 
 /** Debian puts these on PATH with a Perl wrapper, which this image lacks. */
@@ -91,6 +123,7 @@ async function install(source: string, target: string, mode: number): Promise<vo
 async function programs(folder: string, { node, programs: others }: ImageParts): Promise<Outcome> {
   for (const path of [node, ...others])
     await install(path, join(folder, "usr/local/bin", basename(path)), 0o755);
+  await makeWorldReadable(folder);
   return done(undefined);
 }
 
@@ -101,13 +134,8 @@ async function outlast(folder: string, { packageFolder }: ImageParts): Promise<O
     await cp(join(packageFolder, part), join(at, part), { recursive: true });
   for (const { name, path, mode } of IMAGE_FILES)
     await install(imageFile(packageFolder, name), join(folder, path), mode);
+  await makeWorldReadable(folder);
   return done(undefined);
-}
-
-/** Writes the image's files that come from no Debian package, for the Dockerfile. */
-export async function writeOutlastFiles(folder: string, parts: ImageParts): Promise<void> {
-  await programs(folder, parts);
-  await outlast(folder, parts);
 }
 
 /** Hashes the bundle. The chunks' names are content hashes, and main.js references them (scripts/bundle.ts). */
@@ -129,8 +157,8 @@ export async function outlastImage(
   const sources = [
     {
       name: "system",
-      of: [...packages, ...POSTGRESQL_CLIENTS],
-      fill: (folder: string, work: string) => system(folder, work, packages, making.signal),
+      of: [IMAGE_SUITE, parts.aptSources, ...packages, ...POSTGRESQL_CLIENTS],
+      fill: (folder: string, work: string) => system(folder, work, packages, parts, making.signal),
     },
     {
       name: "programs",

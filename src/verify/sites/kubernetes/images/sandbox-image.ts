@@ -2,8 +2,8 @@
 import { copyFile, mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { done, type Outcome } from "../../../../core/outcome.ts";
-import { unpackDebianPackages } from "../../../../platform/provisioning/debian-packages.ts";
 import { SANDBOX_IMAGE } from "../configurations.ts";
+import { IMAGE_SUITE, unpackDebianSystem } from "./debian-system.ts";
 import { type ContainerImage, type ImageBuildContext, provideLayer } from "./image.ts";
 
 // The shell reaps any child that exits while it waits.
@@ -13,18 +13,13 @@ export async function sandboxImage(making: ImageBuildContext): Promise<Outcome<C
   const layer = await provideLayer(
     {
       name: "sandbox",
-      of: ["busybox-static"],
+      of: [IMAGE_SUITE, "busybox-static"],
       fill: async (folder, work) => {
         const root = join(work, "root");
         await mkdir(root, { recursive: true });
-        const unpacked = await unpackDebianPackages(
-          ["busybox-static"],
-          root,
-          join(work, "fetch"),
-          making.signal,
-        );
-        if (unpacked.kind !== "done") return unpacked;
-        await copyFile(join(root, "bin/busybox"), join(folder, "busybox"));
+        const request = { packages: ["busybox-static"], aptSources: "", isNeeded: () => false };
+        await unpackDebianSystem(request, root, join(work, "fetch"), making.signal);
+        await copyFile(join(root, "usr/bin/busybox"), join(folder, "busybox"));
         return done(undefined);
       },
     },
