@@ -13,6 +13,19 @@ export const ENGINES_MEMBERS_ERRORS = {
     meaning: "Outlast cannot write to the cache directory in which it installs engines and tools.",
     remedy: "Correct the directory's permissions, or set OUTLAST_CACHE to a writable directory.",
   },
+  COLLATION_VERSION_DIFFERS: {
+    exitCodes: [],
+    meaning:
+      "A database's indexes were built with another version of the C library or ICU than this site has. Queries that use them can miss rows, and unique indexes can admit duplicates.",
+    remedy:
+      "Once the primary has the version that all sites will keep, rebuild the indexes that the message names, and refresh the collation version.",
+  },
+  DATABASE_UNUSABLE: {
+    exitCodes: [],
+    meaning:
+      "A database cannot be opened or queried at this site, because the host lacks a locale, a library or a tablespace directory. A failover promotes the site only as a last resort.",
+    remedy: "Install what the message names. PostgreSQL may need `outlast restart` to see a new locale.",
+  },
   COMMITS_WAIT: {
     exitCodes: [],
     meaning:

@@ -37,7 +37,20 @@ export type PeerLogin =
   | { readonly kind: "unreachable"; readonly cause: string }
   | { readonly kind: "answered"; readonly problems: readonly SiteProblem[] };
 
+/** Checks that each database can be opened and used with the locales and libraries of this site. */
+export interface DatabaseChecks {
+  /**
+   * Opens the databases that are due, which are all of them if `process`, the engine's identity, has changed. Returns null
+   * while some database has no result and none is known to be unusable.
+   */
+  examine(process: string, signal: AbortSignal): Promise<readonly SiteProblem[] | null>;
+  /** Opens as many as time allows, whether or not they are due, and returns all known problems. */
+  examineAll(signal: AbortSignal): Promise<readonly SiteProblem[]>;
+}
+
 export interface EngineChecks {
+  /** Present if the databases are user-managed and can depend on the host. */
+  readonly databases?: DatabaseChecks;
   /** Opens a new connection to this site's engine. With `write` it also commits a write that needs disk space. */
   examine(write: boolean, signal: AbortSignal): Promise<SiteCheckResult>;
   /** Returns the PID of the process that accepts connections, or null if none is running. */

@@ -4,7 +4,12 @@ import { join } from "node:path";
 import { X509Certificate } from "node:crypto";
 import { familyOf, hostPrefix } from "../../../platform/protocols/ip-address.ts";
 import type { Outcome } from "../../../core/outcome.ts";
-import { blockingProblem, type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import {
+  blockingProblem,
+  impairmentProblem,
+  type SiteProblem,
+  warningProblem,
+} from "../../../core/failover/site-problem.ts";
 import { asUnprivilegedUser } from "../../../platform/linux/unprivileged-user.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { listDirectory, readText } from "../../../platform/runtime/files/files.ts";
@@ -31,6 +36,7 @@ import {
   serverProblems,
   walHoldersOf,
 } from "./server-facts.ts";
+import { postgresqlDatabaseChecks } from "./databases.ts";
 import { AUTO_CONF } from "../config/restore-overrides.ts";
 import { trialStart } from "../config/trial-start.ts";
 import type { PostgresqlPool } from "../connection/pool.ts";
@@ -38,6 +44,8 @@ import type { PostgresqlPool } from "../connection/pool.ts";
 const TOO_MANY_CONNECTIONS = "53300";
 const NOT_ACCEPTING = "57P03";
 const INSUFFICIENT_PRIVILEGE = "42501";
+/** For example, a library in session_preload_libraries is missing. */
+const UNDEFINED_FILE = "58P01";
 /** Class 28: invalid authorization. */
 const isLoginRefused = (code = ""): boolean => code.startsWith("28");
 
@@ -83,7 +91,7 @@ function notExamined(
       ),
     );
   return examined(
-    blockingProblem(
+    (code === UNDEFINED_FILE ? impairmentProblem : blockingProblem)(
       "NEW_CONNECTION_FAILS",
       `a new connection fails: ${failure.what}`,
       "look for the cause in PostgreSQL's log (member.log in the agent's directory)",
@@ -110,6 +118,7 @@ export function postgresqlChecks({ installed, member }: CheckedMember, clock: Cl
   /** The facts from the last examination. */
   let last: ServerFacts | null = null;
   const restartProblems = createRestartCheck(installed, member, clock);
+  const databases = member.yours === true ? postgresqlDatabaseChecks(member, clock) : null;
 
   async function examine(write: boolean, signal: AbortSignal): Promise<SiteCheckResult> {
     await using connection = startAgentRolePool(member, 1);
@@ -117,6 +126,9 @@ export function postgresqlChecks({ installed, member }: CheckedMember, clock: Cl
     if (asked.kind !== "done") return notExamined(asked, signal.aborted, write);
     const facts = serverFacts.parse(JSON.parse(String(asked.value[0]?.["facts"])));
     last = facts;
+    // Another test write would wait too, and each would keep a connection.
+    if (write && facts.isWriteProbeWaiting) return { kind: "slow" };
+    await databases?.list(connection, signal);
     const problems = serverProblems(facts, { peers, accessFile: await accessFile() });
     if (facts.usesTls) problems.push(...(await tlsProblems(connection, member, signal)));
     const ended = await connection.query({ text: END_ORPHANED_SESSIONS }, signal);
@@ -193,6 +205,7 @@ export function postgresqlChecks({ installed, member }: CheckedMember, clock: Cl
 
   return {
     examine,
+    ...(databases === null ? {} : { databases }),
     listenerPid: () => postmasterPid(member),
     standbys: {
       logIn,

@@ -41,6 +41,8 @@ export const SERVER_FACTS_SQL = `WITH written AS MATERIALIZED (SELECT * FROM pg_
   'walKeepBytes', pg_size_bytes(current_setting('wal_keep_size')),
   'walMaxBytes', pg_size_bytes(current_setting('max_wal_size')),
   'hasMd5Passwords', EXISTS (SELECT FROM pg_authid WHERE rolcanlogin AND rolpassword LIKE 'md5%'),
+  'isWriteProbeWaiting', EXISTS (SELECT FROM pg_stat_activity WHERE usename = current_user AND pid <> pg_backend_pid()
+    AND state = 'active' AND query LIKE 'SET LOCAL %write_probe%'),
   'usesTls', current_setting('ssl')::bool,
   'startup', json_build_object('memoryMb', pg_size_bytes(current_setting('shared_memory_size')) / 1048576,
     'hugePages', current_setting('huge_pages'),
@@ -66,6 +68,8 @@ export const serverFacts = z.object({
   walKeepBytes: z.number(),
   walMaxBytes: z.number(),
   hasMd5Passwords: z.boolean(),
+  /** An earlier test write is still waiting for the disk. */
+  isWriteProbeWaiting: z.boolean(),
   usesTls: z.boolean(),
   /** `settings` lists what only a start would test. It is empty if the next start will be like the last one. */
   startup: z.object({ memoryMb: z.number(), hugePages: z.string(), settings: z.string() }),

@@ -80,11 +80,20 @@ export function startAgentRolePool(member: MemberEndpoint, connectionsMax = 2): 
 }
 
 /** Connects to one specific database, without a fallback. */
-export function startDatabasePool(member: MemberEndpoint, database: string): PostgresqlPool {
-  return open(member, database, 1);
+export function startDatabasePool(
+  member: MemberEndpoint,
+  database: string,
+  settings: readonly string[] = [],
+): PostgresqlPool {
+  return open(member, database, 1, settings);
 }
 
-function open(member: MemberEndpoint, database: string, connectionsMax: number): PostgresqlPool {
+function open(
+  member: MemberEndpoint,
+  database: string,
+  connectionsMax: number,
+  settings: readonly string[] = [],
+): PostgresqlPool {
   const here = member.listenAddress !== undefined;
   const host = member.listenAddress ?? member.address;
   const port = here ? POSTGRESQL_PORTS.readWrite : (member.replicationPort ?? POSTGRESQL_PORTS.readWrite);
@@ -95,6 +104,7 @@ function open(member: MemberEndpoint, database: string, connectionsMax: number):
     database,
     where: `site ${member.name} (${hostPort(host, port)})`,
     connectionsMax,
+    settings,
     passwordFile: here ? undefined : member.passwordFile,
   });
 }

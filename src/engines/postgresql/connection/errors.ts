@@ -68,6 +68,7 @@ export interface PostgresqlServerError {
   readonly code?: string;
   /** The PostgreSQL source file that raised the error. */
   readonly file?: string;
+  readonly detail?: string;
 }
 
 export const serverErrorOf = (outcome: Outcome<unknown>): PostgresqlServerError =>

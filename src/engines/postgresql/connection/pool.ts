@@ -27,6 +27,8 @@ export interface PostgresqlPoolOptions {
   readonly passwordFile?: string | undefined;
   /** See ../../shared/connection-pool.ts. */
   readonly lingerMs?: number;
+  /** Further session settings, as "name=value". */
+  readonly settings?: readonly string[];
 }
 
 export interface PostgresqlQuery {
@@ -86,6 +88,8 @@ function trackChannelBinding({ connection }: pg.Client): () => boolean {
 }
 
 export function startPostgresqlPool(to: PostgresqlPoolOptions): PostgresqlPool {
+  const settings = (to.settings ?? []).map((setting) => `-c ${setting.replaceAll(/[\\\s]/g, "\\$&")}`);
+  const options = [SESSION, ...(to.user === AGENT_ROLE ? [UNLOGGED] : []), ...settings].join(" ");
   const pool = startConnectionPool<Connection>({
     where: to.where,
     connectionsMax: to.connectionsMax,
@@ -100,7 +104,7 @@ export function startPostgresqlPool(to: PostgresqlPoolOptions): PostgresqlPool {
         database: to.database,
         ...explicitDriverOptions(password ?? ""),
         ...(encrypted ? { ssl: { rejectUnauthorized: false }, enableChannelBinding: true } : { ssl: false }),
-        options: to.user === AGENT_ROLE ? `${SESSION} ${UNLOGGED}` : SESSION,
+        options,
         stream: () => socket,
       });
       const connection: Connection = { client, notices: [], completed: false };

@@ -3,9 +3,11 @@ import type { SiteProblem } from "../../../core/failover/site-problem.ts";
 import { ownTlsIdentity } from "../../../platform/certificates/tls-identity.ts";
 import type { AgentContext } from "../loop/site-resources.ts";
 import { type FailoverAgentOptions, requireReplication } from "../loop/options.ts";
+import { servedEpoch } from "../member/commit-probe.ts";
 import type { MemberPoller } from "../member/poller.ts";
 import { syncEnginePassword } from "../store/engine-password.ts";
 import { certificateProblems } from "./certificate.ts";
+import { newDatabaseCheck } from "./databases.ts";
 import { diskProblems } from "./disks.ts";
 import { newEngineCheck } from "./engine-check.ts";
 import { type LogIn, newPeerCheck } from "./peers.ts";
@@ -27,13 +29,20 @@ export interface ReadinessChecks {
   outage(): string | null;
   /** The store revision of the replication password that this site uses, or null if it has none. */
   passwordRevision(): number | null;
+  /** Opens this site's databases now, and returns their problems. */
+  recheckDatabases(signal: AbortSignal): Promise<readonly SiteProblem[]>;
   run(): Promise<unknown>;
 }
 
 const EVERY_MS = 3_000;
 const TRIAL_START_MS = 30_000;
 /** These do not matter on a site that is never promoted, such as a reporting replica with its own rules. */
-const PROMOTION_ONLY_CODES = ["READ_ONLY_BY_SETTING", "ACCESS_RULES_DIFFER", "WAL_SENDERS_EXHAUSTED"];
+const PROMOTION_ONLY_CODES = [
+  "READ_ONLY_BY_SETTING",
+  "ACCESS_RULES_DIFFER",
+  "WAL_SENDERS_EXHAUSTED",
+  "DATABASE_UNUSABLE",
+];
 
 export function startReadinessChecks(around: ReadinessChecksOptions): ReadinessChecks {
   const { site, plan, spec, member, options, clock } = around;
@@ -41,6 +50,9 @@ export function startReadinessChecks(around: ReadinessChecksOptions): ReadinessC
   const checks = replication.checks?.({ installed: options.installed, member: spec });
   const engine = checks === undefined ? null : newEngineCheck({ ...around, wholePlan: options.plan, checks });
   const standbys = checks?.standbys;
+  // On a volume, only the primary runs the engine.
+  const runsEngine = () => standbys !== undefined || servedEpoch(around.decisions.state()) !== null;
+  const databases = checks?.databases && newDatabaseCheck(checks.databases, { ...around, runsEngine });
   const programs = [
     ...Object.values(options.installed.programs).map((path) => ({
       path,
@@ -97,6 +109,7 @@ export function startReadinessChecks(around: ReadinessChecksOptions): ReadinessC
       subject: () => String(passwordRevision),
     })),
     ...(engine === null ? [] : [{ name: "the database", run: engine.run, subject: engine.subject }]),
+    ...(databases === undefined ? [] : [databases]),
   ];
   const applies = ({ code }: SiteProblem) =>
     plan.candidates.includes(site) || !PROMOTION_ONLY_CODES.includes(code);
@@ -111,6 +124,8 @@ export function startReadinessChecks(around: ReadinessChecksOptions): ReadinessC
     },
     passwordRevision: () => passwordRevision,
     outage: () => engine?.outage() ?? null,
+    recheckDatabases: async (signal) =>
+      runsEngine() ? ((await checks?.databases?.examineAll(signal)) ?? []) : [],
     run: () => Promise.all(running.map((check) => check.run())),
   };
 }

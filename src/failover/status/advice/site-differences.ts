@@ -34,7 +34,10 @@ function collationAdvice({ site, member, recovery }: AgentStatus): string[] {
   const told = member.observed.kind === "known" ? (member.observed.value.textOrder ?? []) : [];
   const names = (of: readonly TextOrder[]) => of.map(({ database }) => database).join(", ");
   const unable = told.filter(({ here }) => here === null);
-  const other = told.filter(({ here }) => here !== null);
+  // An agent of an earlier release does not report the problem, which names the indexes.
+  const isReported =
+    recovery?.readiness?.problems.some(({ code }) => code === "COLLATION_VERSION_DIFFERS") === true;
+  const other = isReported ? [] : told.filter(({ here }) => here !== null);
   const steps: string[] = [];
   if (unable[0] !== undefined)
     steps.push(

@@ -1,0 +1,193 @@
+// Opens each user database at this site, as a client would after a promotion (database-facts.ts).
+//
+// A connection costs the server about as much as all other checks together. A database is therefore opened when it is new
+// or altered, after a restart, and otherwise in turn, one per run.
+import type { SiteProblem } from "../../../core/failover/site-problem.ts";
+import type { Outcome } from "../../../core/outcome.ts";
+import type { Clock } from "../../../platform/runtime/clock.ts";
+import type { DatabaseChecks, MemberSpec } from "../../contracts/engine.ts";
+import { startAgentRolePool, startDatabasePool } from "../connection/agent-pool.ts";
+import { serverErrorOf } from "../connection/errors.ts";
+import type { PostgresqlPool } from "../connection/pool.ts";
+import { OUTLAST_DATABASE } from "../layout.ts";
+import {
+  compareWithCollationsSql,
+  DATABASE_FACTS_SQL,
+  DATABASE_LIST_SQL,
+  databaseFacts,
+  type DatabaseList,
+  databaseList,
+  databaseProblems,
+  tablespaceProblems,
+  unusableDatabaseProblem,
+} from "./database-facts.ts";
+
+export interface PostgresqlDatabaseChecks extends DatabaseChecks {
+  /** Updates the list of databases over a connection that is open anyway. */
+  list(connection: PostgresqlPool, signal: AbortSignal): Promise<void>;
+}
+
+interface Subject {
+  /** Changes if an earlier result no longer applies. */
+  readonly key: string;
+  /** Resolves to null if the check was inconclusive. */
+  readonly check: (signal: AbortSignal) => Promise<readonly SiteProblem[] | null>;
+}
+
+interface SubjectState {
+  readonly problems: readonly SiteProblem[] | null;
+  readonly dueAtMs: number;
+  /** Consecutive attempts that timed out. */
+  readonly timeouts: number;
+}
+
+const RECHECK_MS = { usable: 15_000, unusable: 3_000 };
+/** An attempt that waits for a lock keeps its server process, so the delay doubles with each timeout. */
+const RETRY_MS = { first: 1_000, max: 3_600_000 };
+/** No further database is opened after this time, so that the last one can finish within the run's limit. */
+const RUN_MS = 1_500;
+
+/** The database's owner controls its search_path, and the agent is a superuser. */
+const SESSION = ["search_path=pg_catalog", "role=none", "lock_timeout=1s", "jit=off"];
+/**
+ * SQLSTATEs that say nothing about the database: authorisation, recovery conflicts, resources, locks, timeouts and shutdowns. Other
+ * checks report those that persist.
+ */
+const INCONCLUSIVE = /^(?:08|25|28|40|42501|53|55P03|57)/;
+const SQL_STATE = /^(?=.*\d)[0-9A-Z]{5}$/;
+
+const isUnusable = (problems: readonly SiteProblem[] | null): boolean =>
+  problems?.some(({ severity }) => severity === "blocking") === true;
+
+function failureProblems(
+  subject: string,
+  outcome: Exclude<Outcome<unknown>, { kind: "done" }>,
+): SiteProblem[] | null {
+  const { code = "", detail } = serverErrorOf(outcome);
+  if (!SQL_STATE.test(code) || INCONCLUSIVE.test(code)) return null;
+  return [
+    unusableDatabaseProblem(
+      `${subject}: ${outcome.failure.what}${detail === undefined ? "" : ` (${detail})`}`,
+    ),
+  ];
+}
+
+export function postgresqlDatabaseChecks(member: MemberSpec, clock: Clock): PostgresqlDatabaseChecks {
+  let listed: DatabaseList | null = null;
+  let states = new Map<string, SubjectState>();
+  let checkedProcess: string | null = null;
+
+  async function checkDatabase(name: string, signal: AbortSignal): Promise<SiteProblem[] | null> {
+    await using connection = startDatabasePool(member, name, SESSION);
+    const ask = (text: string) => connection.query({ text, readOnly: true }, signal);
+    const asked = await ask(DATABASE_FACTS_SQL);
+    if (asked.kind !== "done")
+      return failureProblems(
+        `database ${name} cannot be ${asked.failure.code === "NO_CONNECTION" ? "opened" : "queried"}`,
+        asked,
+      );
+    const facts = databaseFacts.parse(JSON.parse(String(asked.value[0]?.["facts"])));
+    const compared =
+      facts.collations.length === 0 ? asked : await ask(compareWithCollationsSql(facts.collations));
+    return compared.kind === "done"
+      ? databaseProblems(name, facts)
+      : failureProblems(`database ${name} uses a collation that cannot be loaded`, compared);
+  }
+
+  async function checkPreload({ role, setting }: DatabaseList["preloads"][number], signal: AbortSignal) {
+    await using connection = startDatabasePool(member, OUTLAST_DATABASE, [setting]);
+    const asked = await connection.query({ text: "SELECT", readOnly: true }, signal);
+    return asked.kind === "done" ? [] : failureProblems(`role ${role} cannot connect with ${setting}`, asked);
+  }
+
+  const subjectsOf = ({ databases, preloads }: DatabaseList): Subject[] => [
+    ...databases.map((each) => ({
+      key: JSON.stringify(each),
+      check: (signal: AbortSignal) => checkDatabase(each.name, signal),
+    })),
+    ...preloads.map((each) => ({
+      key: JSON.stringify(each),
+      check: (signal: AbortSignal) => checkPreload(each, signal),
+    })),
+  ];
+
+  async function list(connection: PostgresqlPool, signal: AbortSignal): Promise<void> {
+    const asked = await connection.query({ text: DATABASE_LIST_SQL, readOnly: true }, signal);
+    if (asked.kind === "done") listed = databaseList.parse(JSON.parse(String(asked.value[0]?.["facts"])));
+  }
+
+  async function listAgain(signal: AbortSignal): Promise<void> {
+    await using connection = startAgentRolePool(member, 1);
+    await list(connection, signal);
+  }
+
+  async function checkSubject({ key, check }: Subject, signal: AbortSignal): Promise<void> {
+    const problems = await check(signal);
+    const before = states.get(key);
+    const timeouts = problems === null && signal.aborted ? (before?.timeouts ?? 0) + 1 : 0;
+    const waitMs =
+      problems === null
+        ? Math.min(RETRY_MS.first * 2 ** timeouts, RETRY_MS.max)
+        : RECHECK_MS[isUnusable(problems) ? "unusable" : "usable"];
+    // A database that was dropped or closed after it was listed is not a problem.
+    if (isUnusable(problems) && !isUnusable(before?.problems ?? null)) await listAgain(signal);
+    states.set(key, {
+      problems: problems ?? before?.problems ?? null,
+      dueAtMs: clock.nowMs() + waitMs,
+      timeouts,
+    });
+  }
+
+  async function checkInOrder(subjects: readonly Subject[], signal: AbortSignal): Promise<void> {
+    const untilMs = clock.nowMs() + RUN_MS;
+    for (const subject of subjects)
+      if (!signal.aborted && clock.nowMs() < untilMs) await checkSubject(subject, signal);
+  }
+
+  /** Returns the listed subjects that are due by then, the most overdue first. */
+  function dueBy(timeMs: number): Subject[] {
+    const dueAtMs = ({ key }: Subject) => states.get(key)?.dueAtMs ?? 0;
+    const subjects = listed === null ? [] : subjectsOf(listed);
+    return subjects.filter((each) => dueAtMs(each) <= timeMs).toSorted((a, b) => dueAtMs(a) - dueAtMs(b));
+  }
+
+  function findings(): { readonly problems: readonly SiteProblem[]; readonly isComplete: boolean } {
+    if (listed === null) return { problems: [], isComplete: false };
+    const keys = new Set(subjectsOf(listed).map(({ key }) => key));
+    states = new Map([...states].filter(([key]) => keys.has(key)));
+    const results = [...keys].map((key) => states.get(key)?.problems ?? null);
+    return {
+      problems: [...tablespaceProblems(listed), ...results.flatMap((problems) => problems ?? [])],
+      isComplete: !results.includes(null),
+    };
+  }
+
+  return {
+    list,
+    async examine(process, signal) {
+      if (process !== checkedProcess || listed === null) {
+        states = new Map([...states].map(([key, state]) => [key, { ...state, dueAtMs: 0, timeouts: 0 }]));
+        checkedProcess = process;
+        await listAgain(signal);
+      }
+      const isRoutine = ({ key }: Subject) => {
+        const state = states.get(key);
+        return (
+          state !== undefined && state.dueAtMs > 0 && state.problems !== null && !isUnusable(state.problems)
+        );
+      };
+      const due = dueBy(clock.nowMs());
+      await checkInOrder(
+        [...due.filter((each) => !isRoutine(each)), ...due.filter(isRoutine).slice(0, 1)],
+        signal,
+      );
+      const { problems, isComplete } = findings();
+      return isComplete || isUnusable(problems) ? problems : null;
+    },
+    async examineAll(signal) {
+      await listAgain(signal);
+      await checkInOrder(dueBy(clock.nowMs() + RECHECK_MS.usable), signal);
+      return findings().problems;
+    },
+  };
+}

@@ -1,0 +1,34 @@
+// Checks that every database can be opened at this site. A site where one cannot is impaired (state-machine/promotable.ts).
+import type { SiteProblem } from "../../../core/failover/site-problem.ts";
+import type { DatabaseChecks } from "../../../engines/contracts/engine.ts";
+import type { AgentContext } from "../loop/site-resources.ts";
+import type { ReadinessCheck } from "./recurring-check.ts";
+
+/** Reports nothing, and only marks that the databases have been opened since the agent started. */
+const FIRST_RESULT = "first check of the databases";
+
+export function newDatabaseCheck(
+  checks: DatabaseChecks,
+  {
+    member,
+    problems,
+    runsEngine,
+  }: Pick<AgentContext, "member" | "problems"> & { readonly runsEngine: () => boolean },
+): Omit<ReadinessCheck, "everyMs"> {
+  let last: readonly SiteProblem[] = [];
+  problems.expect(FIRST_RESULT);
+  return {
+    name: "the user databases",
+    subject: () => `${member.process()} ${runsEngine()}`,
+    async run(signal) {
+      const process = member.process();
+      // A restart installs no locale, so the last result holds while the engine is down.
+      if (process === null) return last;
+      // The standby of a volume cannot be checked, and a stale problem would keep it from ever running the engine again.
+      const found = runsEngine() ? await checks.examine(process, signal) : [];
+      if (found?.every(({ promotion }) => promotion === undefined) === true) problems.report(FIRST_RESULT, []);
+      last = found ?? last;
+      return found;
+    },
+  };
+}
