@@ -182,6 +182,7 @@ const IN_PAIRS = within(
     "host-names",
     "scheduled-switchover",
     "operations-obstacles",
+    "unusable-databases",
   ),
   ...within("docs/slow/", "backup-guide", "restore-guide", "operations-guides"),
   "failover/fence/",

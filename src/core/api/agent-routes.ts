@@ -4,7 +4,12 @@ import { operationResponseSchema, settingsResponseSchema } from "./operations.ts
 import { agentSiteReportSchema, agentStatusSchema } from "./agent.ts";
 import { probeTargetsSchema } from "./client-path.ts";
 import { agentDrillResponseSchema } from "./drill.ts";
-import { workflowResponseSchema, storeRebuildResponseSchema, agentHistorySchema } from "./agent-workflows.ts";
+import {
+  siteCheckResponseSchema,
+  workflowResponseSchema,
+  storeRebuildResponseSchema,
+  agentHistorySchema,
+} from "./agent-workflows.ts";
 
 /** `code` identifies the missing role or the certificate problem. Other refusals have only a message. */
 const refusal = z.object({ error: z.string(), code: z.string().optional() });
@@ -45,6 +50,13 @@ export const AGENT_ROUTES = {
     summary:
       "Report the results of probing this site's client ports from another site or a gateway, and get the ports to probe next",
     responses: { 200: probeTargetsSchema, 400: refusal, 403: refusal },
+  },
+  checkSite: {
+    method: "POST",
+    path: "/v1/peers/check",
+    summary:
+      "Before a switchover, connect to another site's replication port, or open this site's own databases. For other agents",
+    responses: { 200: siteCheckResponseSchema, 400: refusal, 403: refusal },
   },
   ask: {
     method: "POST",

@@ -40,6 +40,11 @@ export const workflowRequestSchema = z.object({
 });
 export type WorkflowRequestBody = z.infer<typeof workflowRequestSchema>;
 
+/** Requests a check over a new connection: of another site's replication port, or of the agent's own databases. */
+export const siteCheckRequestSchema = z.object({ site: z.string() });
+/** `failure` is null if the check passed. */
+export const siteCheckResponseSchema = z.object({ failure: z.string().nullable() });
+
 /** Two sites only: the operator's declaration that the other site, and with it the store's voter, is down. */
 export const storeRebuildRequestSchema = z.object({
   lost: z.string(),

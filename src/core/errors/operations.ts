@@ -80,6 +80,13 @@ export const OPERATION_ERRORS = {
       "After 'outlast failover --lost', the surviving site was not ready within 60 seconds. Its agent may still be recovering.",
     remedy: "Check 'outlast status' and the agent's log.",
   },
+  SWITCHOVER_INCOMPLETE: {
+    exitCodes: [1],
+    meaning:
+      "A switchover or failback promoted its target, but another site cannot replicate from it. If no standby can, the new primary refuses clients.",
+    remedy:
+      "Open the port in the message; the sites then finish by themselves. If that is not possible and no site serves, run 'outlast fence --site TARGET' to promote another site.",
+  },
   WORKFLOW_REFUSED: {
     exitCodes: [4],
     meaning:

@@ -8,6 +8,10 @@ import type { EngineInstallation, MemberAddress, MemberSpec } from "./process.ts
 
 export interface EngineReplication {
   readonly ports: ReplicationPorts;
+  /** The port on which sites replicate, if it is not `ports.replication`. */
+  readonly standbyPort?: number;
+  /** The primary opens connections to its standbys too, not only they to it. */
+  readonly primaryConnects?: true;
   /** Formats the contents of a `passwordFile`. */
   readonly passwordText?: (password: string) => string;
   /** The primary sets its role's password to that of the `passwordFile`, so the password can be rotated. */

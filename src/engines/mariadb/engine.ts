@@ -28,6 +28,7 @@ export function mariadbEngine(options: ProvisionOptions & { readonly clock?: Clo
     client: mariadbEngineClient,
     replication: {
       ports: MARIADB_PORTS,
+      primaryConnects: true, // to read their positions
       passwordText: mariadbPasswordFile,
       keepsUp: 2_000, // transactions
       attach: (place) => attachReplicatedMariadb(place, clock),

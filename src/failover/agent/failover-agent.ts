@@ -138,6 +138,8 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     actions,
     withoutStandbys,
     whyNoMove: own.whyNoMove,
+    engine,
+    recheckDatabases: (signal) => readiness.recheckDatabases(signal),
   });
   const frontend = frontendOf(options, spec.address);
   const readiness = startReadinessChecks({ ...around, options, looking });

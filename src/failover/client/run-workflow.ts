@@ -9,6 +9,7 @@ import {
   type WorkflowResponse,
   type WorkflowRequestBody,
 } from "../../core/api/agent-workflows.ts";
+import { hasMovedPrimary } from "../state-machine/workflows/steps.ts";
 
 const POLL_MS = 150;
 
@@ -85,6 +86,14 @@ export async function requestAndFollowWorkflow(
         await verifyNewPrimary(from, { to: asked.to, from: begun.from }, signal);
       return;
     }
+    if (now.ended !== null && hasMovedPrimary(asked.kind, told))
+      throw agentClientError(
+        "SWITCHOVER_INCOMPLETE",
+        now.endedBecause ?? now.ended,
+        `step ${told + 1}`,
+        "remove the cause, then check 'outlast status'",
+        1,
+      );
     if (now.ended !== null)
       throw agentClientError(
         "WORKFLOW_REFUSED",

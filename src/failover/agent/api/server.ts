@@ -13,6 +13,7 @@ import {
 } from "../../../core/api/operations.ts";
 import { METRICS_CONTENT_TYPE } from "../../../core/api/metrics-text.ts";
 import { addDrillRoute, type AgentDrillOptions, startDrillSlot } from "./drills.ts";
+import type { SiteCheck } from "../workflow/site-checks.ts";
 import { agentMetrics } from "./metrics.ts";
 import type { SiteHealthReport } from "../../../core/routing/health.ts";
 import { OutlastError } from "../../../core/outcome.ts";
@@ -38,6 +39,7 @@ import {
 import { AGENT_ROUTES, peerReturnedSchema } from "../../../core/api/agent-routes.ts";
 import {
   type AgentHistoryEntry,
+  siteCheckRequestSchema,
   type StoreRebuildResponse,
   type StoreRebuildRequest,
   storeRebuildRequestSchema,
@@ -65,6 +67,7 @@ export interface WorkflowHandlers {
   /** The token that mutating requests must present. */
   readonly token: string;
   readonly operations?: OperationHandlers;
+  readonly checkSite?: SiteCheck;
   /** `person` is the name in the requester's certificate, or null if it has none. */
   begin(
     asked: WorkflowRequestBody,
@@ -132,6 +135,18 @@ function authorisationFailure(
 
 const send = (reply: FastifyReply, code: number, body: unknown) =>
   reply.code(code).header("cache-control", "no-store").send(body);
+
+function addSiteCheckRoute(app: FastifyInstance, checkSite: SiteCheck): void {
+  app.post(AGENT_ROUTES.checkSite.path, async (request, reply) => {
+    const refused = checkMachineAccess(requestPrincipal(request.raw));
+    if (refused !== null) return send(reply, 403, refused);
+    const asked = siteCheckRequestSchema.safeParse(request.body);
+    const check = asked.success ? checkSite(asked.data.site) : null;
+    return check === null
+      ? send(reply, 400, { error: "the request must name a data site of the plan" })
+      : send(reply, 200, { failure: await check });
+  });
+}
 
 function addOperationRoutes(app: FastifyInstance, operations: OperationHandlers, token: string): void {
   app.post(AGENT_ROUTES.operate.path, { bodyLimit: OPERATION_BYTES_MAX }, async (request, reply) => {
@@ -221,6 +236,7 @@ export async function startAgentServer(address: string, answers: AgentHandlers):
   const { workflows } = answers;
   if (workflows !== undefined) {
     if (workflows.operations !== undefined) addOperationRoutes(app, workflows.operations, workflows.token);
+    if (workflows.checkSite !== undefined) addSiteCheckRoute(app, workflows.checkSite);
     app.post(AGENT_ROUTES.ask.path, async (request, reply) => {
       const asked = workflowRequestSchema.safeParse(request.body);
       // Authorise first, so that an unauthorised client learns nothing from validation errors.

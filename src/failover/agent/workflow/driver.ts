@@ -25,6 +25,8 @@ const SILENT_MS = 3_000;
 /** How long a site's agent must be unresponsive before another finishes its step. This allows for a restart. */
 const AGENT_DOWN_MS = 10_000;
 const DOWN_PROBE_EVERY_MS = 1_000;
+/** How long a step is observed before it is checked for an obstacle, and the interval of further checks. */
+const STUCK_CHECK_MS = 15_000;
 
 export async function driveWorkflows(
   around: StepContext & {
@@ -43,6 +45,16 @@ export async function driveWorkflows(
   let led = "";
   /** Tracks the silence of the site that the current step concerns. */
   let silence = { site: "", sinceMs: 0, askedAtMs: 0 };
+
+  let stuckCheckedAtMs = Number.NEGATIVE_INFINITY;
+
+  /** Returns a refusal if an observed step has been waiting for long and cannot finish. */
+  async function stuckOutcome(performer: StepPerformer<WorkflowStep["kind"]>, step: WorkflowStep) {
+    if (clock.nowMs() - Math.max(seen.sinceMs, stuckCheckedAtMs) < STUCK_CHECK_MS) return null;
+    const refused = (await performer.whyStuck?.(step)) ?? null;
+    stuckCheckedAtMs = clock.nowMs();
+    return refused === null ? null : { refused };
+  }
 
   function running(): VersionedWorkflow | null {
     const { view } = decisions.state();
@@ -106,8 +118,11 @@ export async function driveWorkflows(
       if (view === null) return false;
       if (action.do === "ask") {
         const isDone = performer.isDone(step, flow.value);
-        if (isDone === "not done" && performer.watches) return false;
-        action = advanceWorkflow(flow.value, { kind: "asked", isDone }, site);
+        if (isDone === "not done" && performer.watches) {
+          const result = await stuckOutcome(performer, step);
+          if (result === null || performer.isDone(step, flow.value) !== "not done") return false;
+          action = advanceWorkflow(flow.value, { kind: "performed", result }, site);
+        } else action = advanceWorkflow(flow.value, { kind: "asked", isDone }, site);
       } else if (action.do === "perform") {
         const result = await performer.perform(step, flow.value).catch(diskRefusal);
         action = advanceWorkflow(flow.value, { kind: "performed", result }, site);

@@ -36,8 +36,8 @@ export interface WorkflowRequestsOptions {
   readonly decisions: DecisionLoop;
   readonly flows: WorkflowStore;
   readonly allow: Unfence;
-  /** Returns the standbys as their agents and the primary report them now, in order of preference. */
-  readonly standbys: () => Promise<readonly SwitchoverCandidate[]>;
+  /** Returns the standbys as their agents and the primary report them now, in order of preference. `only` is the target, if known. */
+  readonly standbys: (only?: string) => Promise<readonly SwitchoverCandidate[]>;
   readonly clock: Clock;
   readonly log: Pick<Log, "emit">;
   readonly signal: AbortSignal;
@@ -157,7 +157,7 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
     asked: WorkflowRequestBody,
   ): Promise<WorkflowRequestBody | { readonly refused: string }> {
     if ((asked.kind !== "switchover" && asked.kind !== "failback") || options.withoutStandbys) return asked;
-    const standbys = await options.standbys();
+    const standbys = await options.standbys(asked.to);
     if (asked.kind === "switchover" && asked.to === undefined) {
       const to = bestSwitchoverTarget(standbys);
       return typeof to === "string" ? { ...asked, to } : to;
@@ -165,7 +165,9 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
     const target = standbys.find(({ name }) => name === asked.to);
     if (target === undefined) return asked;
     // A failback first waits for its target to catch up, which may end the target's problems.
-    const refused = promotionRefusal(asked.kind === "failback" ? { ...target, problems: [] } : target);
+    const refused = promotionRefusal(
+      asked.kind === "failback" ? { ...target, problems: [], obstacle: null } : target,
+    );
     return refused === null ? asked : { refused };
   }
 

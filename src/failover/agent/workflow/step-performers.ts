@@ -28,6 +28,8 @@ export interface StepContext {
   readonly whyNoMove: () => Promise<string | null>;
   /** Called on a drained primary. Waits briefly, and returns null if the target has caught up. */
   readonly whyBehind: (target: string) => Promise<string | null>;
+  /** Why the running sites, or only `standby`, cannot connect to `primary` for replication. Null if they can. */
+  readonly whyNoReplication: (primary: string, standby?: string) => Promise<string | null>;
   /** Returns null if no estimate is possible now. */
   readonly judgeLoss: () => Promise<LossAssessment | null>;
   /** Closes the fence until the site is unfenced. */
@@ -43,6 +45,8 @@ export interface StepContext {
 export interface StepPerformer<K extends WorkflowStepKind> {
   /** The step only observes, so its start need not be recorded. */
   readonly watches?: true;
+  /** For a step that only observes and takes long: returns why it cannot finish without an operator, or null if it can. */
+  whyStuck?(step: Extract<WorkflowStep, { kind: K }>): Promise<string | null>;
   isDone(step: Extract<WorkflowStep, { kind: K }>, flow: WorkflowRecord): StepProof | "not done" | "unknown";
   perform(step: Extract<WorkflowStep, { kind: K }>, flow: WorkflowRecord): Promise<StepOutcome>;
 }
@@ -195,21 +199,24 @@ export function stepPerformers(around: StepContext): { readonly [K in WorkflowSt
         ? null
         : `${record.primary} is the primary${describeOtherTarget(flow, record.primary)}`;
     }),
-    protect: watched((flow, state) => openedWords(flow, state)),
+    protect: { ...watched((flow, state) => openedWords(flow, state)), whyStuck: whyUnprotected },
     open: watched((flow, state) => openedWords(flow, state)),
     "switch-route": nothingToDo("load balancers reroute clients based on their health checks"),
-    reattach: watched((flow, state) => {
-      const record = epochNow(state);
-      const { member: own } = state;
-      if (record === null || record.phase !== "opened") return null;
-      if (record.primary === site) return `${site} is the primary`;
-      if (own.following !== record.epoch) return null;
-      // A failback waits until its target is a synchronous standby, which shows that it has caught up.
-      const opened = state.view?.opened?.value;
-      const counts = opened?.acknowledgements === 0 || opened?.standbys.includes(site) === true;
-      if (flow.request.kind === "failback" && flow.at === 0 && !counts) return null;
-      return `replicating from ${record.primary} in epoch ${record.epoch}${describeRejoin(memory, record.epoch)}`;
-    }),
+    reattach: {
+      whyStuck: whyDetached,
+      ...watched((flow, state) => {
+        const record = epochNow(state);
+        const { member: own } = state;
+        if (record === null || record.phase !== "opened") return null;
+        if (record.primary === site) return `${site} is the primary`;
+        if (own.following !== record.epoch) return null;
+        // A failback waits until its target is a synchronous standby, which shows that it has caught up.
+        const opened = state.view?.opened?.value;
+        const counts = opened?.acknowledgements === 0 || opened?.standbys.includes(site) === true;
+        if (flow.request.kind === "failback" && flow.at === 0 && !counts) return null;
+        return `replicating from ${record.primary} in epoch ${record.epoch}${describeRejoin(memory, record.epoch)}`;
+      }),
+    },
     "close-fence": {
       isDone: (_step, flow) =>
         memory.now().fencedBecause === describeFencing(flow) ? proof("the site is fenced") : notYet,
@@ -246,6 +253,22 @@ export function stepPerformers(around: StepContext): { readonly [K in WorkflowSt
     },
     ...reinitialiseStepPerformers({ ...around, until, watched, proof }),
   };
+
+  async function whyUnprotected(): Promise<string | null> {
+    const primary = epochNow(decisions.state())?.primary ?? null;
+    const why = primary === null ? null : await around.whyNoReplication(primary);
+    return why === null
+      ? null
+      : `${primary} was promoted, but refuses clients until a synchronous standby replicates from it: ${why}. Open that port, and ${primary} starts serving by itself; or run 'outlast fence --site ${primary}' to promote another site`;
+  }
+
+  async function whyDetached({ site: standby }: { readonly site: string }): Promise<string | null> {
+    const primary = epochNow(decisions.state())?.primary ?? null;
+    const why = primary === null ? null : await around.whyNoReplication(primary, standby);
+    return why === null
+      ? null
+      : `${primary} is the primary, but ${standby} cannot replicate from it: ${why}. Open that port, and ${standby} rejoins by itself`;
+  }
 
   function released(
     { to }: Extract<WorkflowStep, { kind: "release" }>,

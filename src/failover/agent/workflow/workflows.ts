@@ -3,11 +3,15 @@
 import { join } from "node:path";
 import type { Reading } from "../../../core/outcome.ts";
 import type { Objective, Plan } from "../../../core/plan/plan.ts";
-import type { EngineConfiguration, MemberObservation } from "../../../engines/contracts/engine.ts";
+import type { Engine, EngineConfiguration, MemberObservation } from "../../../engines/contracts/engine.ts";
 import { newWorkflow } from "../../state-machine/workflows/advance.ts";
 import { lossEvent, describeLoss } from "../../state-machine/data-loss/failover-loss.ts";
 import { failoverHistory } from "../../state-machine/workflows/history.ts";
-import { handoverRefusal } from "../../state-machine/workflows/switchover-target.ts";
+import {
+  handoverRefusal,
+  promotionRefusal,
+  type SwitchoverCandidate,
+} from "../../state-machine/workflows/switchover-target.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import {
   restrictToOwner,
@@ -21,6 +25,8 @@ import type { WorkflowHandlers } from "../api/server.ts";
 import { readClusterState } from "../operations/cluster-state.ts";
 import { startOperationRunner } from "../operations/operations.ts";
 import type { ProblemBoard } from "../readiness/problem-board.ts";
+import { createSiteCheck, type SiteChecksOptions } from "./site-checks.ts";
+import { switchoverObstacles } from "./switchover-obstacles.ts";
 import { createUnfence } from "./unfence.ts";
 import { driveWorkflows } from "./driver.ts";
 import type { DataMember } from "../member/data-member.ts";
@@ -32,7 +38,7 @@ import { waitForCatchUp } from "../lease/handover.ts";
 import { startLossMonitor } from "../lease/loss-monitor.ts";
 import type { MemberActions } from "../member/actions.ts";
 import type { AgentMetadataFile } from "../member/metadata.ts";
-import type { FailoverPlan } from "../loop/options.ts";
+import { type FailoverPlan, requireReplication } from "../loop/options.ts";
 import type { FailoverHistoryRecorder } from "../store/history.ts";
 import { fetchPeerStatus } from "../loop/peer-status.ts";
 import type { StoreClient } from "../store/client.ts";
@@ -40,7 +46,8 @@ import { startWorkflowTracker, type WorkflowTracker } from "./tracker.ts";
 import { startWorkflowRequests } from "./requests.ts";
 import type { LossAssessment } from "../../state-machine/data-loss/loss-budget.ts";
 
-export interface WorkflowServicesOptions {
+export interface WorkflowServicesOptions extends Pick<SiteChecksOptions, "spec" | "recheckDatabases"> {
+  readonly engine: Engine;
   readonly site: string;
   readonly plan: FailoverPlan;
   readonly wholePlan: Plan;
@@ -141,7 +148,24 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
     options.closeFence();
   }
 
-  const standbys = async () => (await readClusterState(options)).standbys;
+  const obstacles = switchoverObstacles({ ...options, replication: requireReplication(options.engine) });
+
+  /** Checks `only` that standby over new connections, or all if it is undefined. Cold sites do not replicate. */
+  async function standbys(only?: string): Promise<readonly SwitchoverCandidate[]> {
+    const { standbys: all, statuses: known } = await readClusterState(options);
+    if (plan.policy.hasColdSites === true) return all;
+    return await Promise.all(
+      all.map(async (site) => {
+        const isChecked = (only ?? site.name) === site.name && promotionRefusal(site) === null;
+        return isChecked ? { ...site, obstacle: await obstacles.toSwitchover(site.name, known) } : site;
+      }),
+    );
+  }
+
+  const whyNoReplication = async (primary: string, standby?: string) =>
+    plan.policy.hasColdSites === true
+      ? null
+      : await obstacles.toReplication(primary, (await readClusterState(options)).statuses, standby);
 
   async function whyBehind(target: string): Promise<string | null> {
     if (plan.policy.skipsCatchUp === true) return null;
@@ -152,7 +176,7 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
   /** The last check before the primary is drained. It also covers a failback, and a request that an earlier release has accepted. */
   async function whyNoMove(): Promise<string | null> {
     const to = decisions.state().view?.flow?.value.request.to;
-    const target = (await standbys()).find(({ name }) => name === to);
+    const target = (await standbys(to ?? undefined)).find(({ name }) => name === to);
     const unfit = target === undefined ? null : (plan.policy.handoverRefusal ?? handoverRefusal)(target);
     return unfit ?? (await options.whyNoMove());
   }
@@ -179,6 +203,7 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
     answers: {
       ...requests,
       operations: operations.answers,
+      checkSite: createSiteCheck(options),
       async past() {
         const [known, all, routine] = await Promise.all([
           past.read(signal),
@@ -204,6 +229,7 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
         tellEpochs,
         whyNoMove,
         whyBehind,
+        whyNoReplication,
       };
       await Promise.all([driveWorkflows(around), draining.run(), losses.run(), operations.run()]);
     },

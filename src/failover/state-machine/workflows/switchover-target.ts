@@ -8,6 +8,8 @@ export interface SwitchoverCandidate {
   readonly applyDelayMs?: number | undefined;
   /** Null if the site's agent does not respond. */
   readonly problems: readonly SiteProblem[] | null;
+  /** Why a check made for this switchover failed, for example because other sites cannot connect to the site. */
+  readonly obstacle?: string | null;
   readonly fenced: boolean;
   /** Null if the site does not stream from the primary. */
   readonly lagBytes: number | null;
@@ -23,11 +25,14 @@ export function promotionRefusal({
   promote,
   applyDelayMs = 0,
   problems,
+  obstacle = null,
 }: SwitchoverCandidate): string | null {
   if (applyDelayMs > 0) return `${name} is a delayed standby (it applies WAL ${applyDelayMs / 1_000} s late)`;
   if (promote === "never") return `${name} has 'promote: never' in the plan`;
   const blocking = problems?.find(({ severity }) => severity === "blocking");
-  return blocking === undefined ? null : `${name} cannot be promoted: ${blocking.cause}; ${blocking.remedy}`;
+  return blocking === undefined
+    ? obstacle
+    : `${name} cannot be promoted: ${blocking.cause}; ${blocking.remedy}`;
 }
 
 /** Explains why the site could not become the primary if it received the lease now. Returns null if it could. */

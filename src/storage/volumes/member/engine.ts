@@ -54,6 +54,8 @@ export function volumeEngine(engine: Engine, options: VolumeEngineOptions): Engi
     attach: (member) => remoteVolumeObserver(member, options.clock),
     replication: {
       ports: replication.ports,
+      standbyPort: VOLUME_PORT,
+      primaryConnects: true,
       passwordText: (password) => password,
       ...(checks === undefined
         ? {}

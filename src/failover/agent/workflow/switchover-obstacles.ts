@@ -1,0 +1,98 @@
+// Asks the agents whether a site could work as the primary now (site-checks.ts).
+import type { AgentStatus } from "../../../core/api/agent.ts";
+import { AGENT_ROUTES } from "../../../core/api/agent-routes.ts";
+import { siteCheckResponseSchema } from "../../../core/api/agent-workflows.ts";
+import { PORTS } from "../../../core/plan/plan.ts";
+import type { EngineReplication } from "../../../engines/contracts/engine.ts";
+import { componentUrl } from "../../../platform/certificates/tls-identity.ts";
+import { requestErrorMessage, requestJson } from "../../../platform/protocols/http/client.ts";
+import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
+import { type ReplicationPath, replicationPaths } from "../../state-machine/workflows/replication-paths.ts";
+import type { FailoverPlan } from "../loop/options.ts";
+import type { ClusterState } from "../operations/cluster-state.ts";
+import { SITE_CHECK_MAX_MS } from "./site-checks.ts";
+
+export interface SwitchoverObstaclesOptions {
+  readonly plan: Pick<FailoverPlan, "members">;
+  readonly replication: Pick<EngineReplication, "ports" | "standbyPort" | "primaryConnects">;
+  readonly signal: AbortSignal;
+}
+
+type Statuses = ClusterState["statuses"];
+
+export interface SwitchoverObstacles {
+  /** Why another site could not replicate from `primary`, or null if all can. `standby` restricts that to one site. */
+  toReplication(primary: string, statuses: Statuses, standby?: string): Promise<string | null>;
+  /** Like `toReplication`, and also opens the target's databases. */
+  toSwitchover(target: string, statuses: Statuses): Promise<string | null>;
+}
+
+const REQUEST_MAX_MS = SITE_CHECK_MAX_MS + 2_000;
+const NOT_FOUND = 404;
+
+const isRunning = (status: AgentStatus | string | undefined): status is AgentStatus =>
+  typeof status === "object" && status.member.observed.kind === "known";
+
+export function switchoverObstacles({
+  plan,
+  replication,
+  signal,
+}: SwitchoverObstaclesOptions): SwitchoverObstacles {
+  const port = replication.standbyPort ?? replication.ports.replication;
+
+  async function check({ from, to }: ReplicationPath, statuses: Statuses): Promise<string | null> {
+    const address = plan.members.find(({ name }) => name === from)?.address;
+    if (address === undefined) throw new RangeError(`no member ${from}`);
+    try {
+      const url = `${componentUrl(address, PORTS.agent)}${AGENT_ROUTES.checkSite.path}`;
+      const response = await withTimeout(REQUEST_MAX_MS, signal, (limit) =>
+        requestJson(url, limit, { site: to }),
+      );
+      if (response.status === NOT_FOUND) return reportedFailure(statuses.get(from), to);
+      if (response.status === 200) return siteCheckResponseSchema.parse(response.body).failure;
+      return `the agent of ${from} refused the check with status ${response.status}`;
+    } catch (cause) {
+      return `the agent of ${from} did not complete the check: ${requestErrorMessage(cause)}`;
+    }
+  }
+
+  async function toReplication(
+    primary: string,
+    statuses: Statuses,
+    standby?: string,
+  ): Promise<string | null> {
+    const running = [...statuses.keys()].filter(
+      (site) => isRunning(statuses.get(site)) && (standby === undefined || site === standby),
+    );
+    const failures = await Promise.all(
+      replicationPaths(primary, running, replication.primaryConnects === true).map(async (path) => {
+        const failure = await check(path, statuses);
+        return failure === null
+          ? []
+          : [`${path.from} cannot connect to port ${port} of ${path.to} (${failure})`];
+      }),
+    );
+    return failures.flat().join("; ") || null;
+  }
+
+  return {
+    toReplication,
+    async toSwitchover(target, statuses) {
+      if (!isRunning(statuses.get(target))) return null; // the caller's other checks cover this
+      const [databases, paths] = await Promise.all([
+        check({ from: target, to: target }, statuses),
+        toReplication(target, statuses),
+      ]);
+      if (databases !== null) return `${target} cannot be promoted: ${databases}`;
+      return paths === null
+        ? null
+        : `the other sites could not replicate from ${target}: ${paths}; open port ${port} between all sites`;
+    },
+  };
+}
+
+/** An agent of an earlier release lacks the route, so the result of its periodic check is used. */
+function reportedFailure(status: AgentStatus | string | undefined, to: string): string | null {
+  const problems = typeof status === "object" ? status.recovery?.readiness?.problems : undefined;
+  return problems?.find(({ peer }) => peer?.site === to && peer.part === "engine")?.cause ?? null;
+}

@@ -1,0 +1,22 @@
+// Lists the connections that replication needs if a given site is the primary. Pure.
+
+export interface ReplicationPath {
+  readonly from: string;
+  readonly to: string;
+}
+
+/**
+ * `running` lists the data sites whose engine answers. A site that is down is left out, because it does not prevent a
+ * switchover. With `primaryConnects`, the primary also opens connections to its standbys.
+ */
+export const replicationPaths = (
+  primary: string,
+  running: readonly string[],
+  primaryConnects: boolean,
+): ReplicationPath[] =>
+  running
+    .filter((site) => site !== primary)
+    .flatMap((site) => [
+      { from: site, to: primary },
+      ...(primaryConnects ? [{ from: primary, to: site }] : []),
+    ]);

@@ -1,0 +1,175 @@
+// Runs inside the namespaces of test/support/rig/run-rig.ts: three PostgreSQL sites, of which one lacks files that its databases
+// need. A site "lacks" a directory while an empty file system is mounted on it there. Prints one JSON line.
+import { cp, mkdir } from "node:fs/promises";
+import { join } from "node:path";
+import { outlastCommand, runCommand, runCommandOk } from "../../../src/platform/runtime/process.ts";
+import { type RigAgents, rigAgentStatus } from "../../support/rig/agents.ts";
+import { hostileEnvironment } from "../../support/rig/hostile-environment.ts";
+import { logProgress, runRigDrill } from "../../support/rig/rig-drill.ts";
+import { startSiteShell } from "../../support/rig/site-shell.ts";
+import { RIG_SITES, type RigSiteName } from "../../support/rig/sites.ts";
+import {
+  administer,
+  rigMemberDirectory,
+  USER_DATABASE_AGENTS,
+  withUserDatabases,
+} from "../../support/rig/user-databases.ts";
+import { until } from "../../support/until.ts";
+
+const [, folder = ""] = process.argv.slice(2);
+const WAIT_MS = 90_000;
+const LOCALE = "xx_XX.utf8";
+const LOCALE_DIRECTORY = `/usr/lib/locale/${LOCALE}`;
+const LIBRARIES = join(folder, "libraries");
+
+async function outlast(...words: string[]) {
+  const env = { OUTLAST_PLAN: join(folder, "plan.yaml"), OUTLAST_TOKEN_FILE: join(folder, "token") };
+  const { code, stdout, stderr } = await runCommand(outlastCommand(...words), { timeoutMs: WAIT_MS, env });
+  logProgress(`${words.join(" ")}: ${code}\n${stdout}${stderr}`);
+  return { code, output: stdout + stderr };
+}
+
+const healthyStatus = () =>
+  until(
+    "the status is green",
+    WAIT_MS,
+    async () => {
+      const status = await outlast("status", "--timeout", "3000");
+      return status.code === 0 ? status.output : null;
+    },
+    2_000,
+  );
+
+/** Waits until the site reports that many problems with the code, and returns their causes. */
+const causesAt = (site: RigSiteName, code: string, count: number) =>
+  until(`${site} reports ${count} of ${code}`, WAIT_MS, async () => {
+    const problems = (await rigAgentStatus(site))?.recovery?.readiness?.problems ?? [];
+    const causes = problems.filter((problem) => problem.code === code).map(({ cause }) => cause);
+    return causes.length === count ? causes : null;
+  });
+
+const servingSite = (except: RigSiteName) =>
+  until("another site serves", WAIT_MS, async () => {
+    const statuses = await Promise.all(RIG_SITES.filter((site) => site !== except).map(rigAgentStatus));
+    return statuses.find((status) => status?.recovery?.fenceOpenFor != null)?.site ?? null;
+  });
+
+/** Returns the tablespace's OID. */
+async function createDatabases(): Promise<string> {
+  const sql = (database: string, ...statements: string[]) =>
+    administer(folder, "paris", database, ...statements);
+  const { rows } = await sql("postgres", "SELECT setting FROM pg_config WHERE name = 'PKGLIBDIR'");
+  for (const name of ["auto_explain.so", "pg_buffercache.so"])
+    await cp(join(rows[0].setting, name), join(LIBRARIES, name));
+  const created = await sql(
+    "postgres",
+    `CREATE DATABASE shop TEMPLATE template0 LOCALE '${LOCALE}'`,
+    ...["columns", "preloading", "extended"].map((name) => `CREATE DATABASE ${name}`),
+    `ALTER DATABASE preloading SET session_preload_libraries = '${LIBRARIES}/auto_explain'`,
+    "CREATE ROLE audited LOGIN",
+    `ALTER ROLE audited SET session_preload_libraries = '${LIBRARIES}/auto_explain'`,
+    "SET allow_in_place_tablespaces = on",
+    "CREATE TABLESPACE fast LOCATION ''",
+    "SELECT oid FROM pg_tablespace WHERE spcname = 'fast'",
+  );
+  await sql(
+    "shop",
+    'CREATE TABLE items (id int PRIMARY KEY, name text UNIQUE, code text COLLATE "C" UNIQUE)',
+  );
+  await sql(
+    "columns",
+    `CREATE COLLATION local (locale = '${LOCALE}')`,
+    "CREATE TABLE people (name text COLLATE local UNIQUE, login text UNIQUE)",
+  );
+  await sql(
+    "extended",
+    `CREATE FUNCTION pages() RETURNS SETOF record AS '${LIBRARIES}/pg_buffercache', 'pg_buffercache_pages' LANGUAGE c`,
+    "ALTER EXTENSION plpgsql ADD FUNCTION pages()",
+  );
+  return String(created.rows[0].oid);
+}
+
+async function drill(agents: RigAgents) {
+  const shell = startSiteShell(agents);
+  const hide = (site: RigSiteName, ...paths: string[]) =>
+    shell.ok(site, paths.map((path) => `mount -t tmpfs tmpfs '${path}'`).join(" && "));
+  const restore = (site: RigSiteName, ...paths: string[]) => shell.ok(site, `umount ${paths.join(" ")}`);
+  if ((await agents.whole(2 * WAIT_MS)).primary !== "paris") await agents.moveTo("paris");
+
+  await hide("frankfurt", LOCALE_DIRECTORY, LIBRARIES);
+  const oid = await createDatabases();
+  const switchover = await outlast("switchover", "--to", "frankfurt");
+  const tablespace = join(rigMemberDirectory(folder, "frankfurt"), "data/pg_tblspc", oid);
+  await until(
+    "frankfurt has the tablespace",
+    WAIT_MS,
+    async () => (await shell.told("frankfurt", `ls ${tablespace}/PG_*`)).code === 0 || null,
+  );
+  await hide("frankfurt", tablespace);
+  const causes = await causesAt("frankfurt", "DATABASE_UNUSABLE", 6);
+  await restore("frankfurt", tablespace);
+  await administer(folder, "paris", "postgres", "DROP TABLESPACE fast", "CHECKPOINT"); // a restart rejects an in-place tablespace
+  const standbyStatus = await outlast("status", "--timeout", "3000");
+
+  await until("only london is synchronous", WAIT_MS, async () => {
+    const standbys = (await rigAgentStatus("paris"))?.recovery?.primaryship?.standbys;
+    return standbys?.join() === "london" || null;
+  });
+  await agents.lose("paris");
+  const promoted = await servingSite("paris");
+  await agents.comeBack("paris");
+  await restore("frankfurt", LOCALE_DIRECTORY, LIBRARIES);
+  await healthyStatus();
+
+  await hide("london", LOCALE_DIRECTORY);
+  await causesAt("london", "DATABASE_UNUSABLE", 2);
+  const primaryStatus = await outlast("status", "--timeout", "3000");
+  await restore("london", LOCALE_DIRECTORY);
+
+  await administer(
+    folder,
+    "london",
+    "columns",
+    "UPDATE pg_collation SET collversion = '1.0' WHERE collname = 'local'",
+  );
+  await administer(
+    folder,
+    "london",
+    "postgres",
+    "UPDATE pg_database SET datcollversion = '1.0' WHERE datname = 'shop'",
+  );
+  const collations = await causesAt("frankfurt", "COLLATION_VERSION_DIFFERS", 2);
+  const upgradeStatus = await healthyStatus();
+  const upgradeSwitchover = await outlast("switchover", "--to", "frankfurt");
+  return {
+    switchover,
+    causes,
+    standbyStatus,
+    promoted,
+    primaryStatus,
+    collations,
+    upgradeStatus,
+    upgradeSwitchover,
+  };
+}
+export type UnusableDatabasesResult = Awaited<ReturnType<typeof drill>>;
+
+const locales = join(folder, "locales");
+await mkdir(LIBRARIES);
+for (const name of ["C.utf8", LOCALE])
+  await cp("/usr/lib/locale/C.utf8", join(locales, name), { recursive: true });
+await runCommandOk(["mount", "--bind", locales, "/usr/lib/locale"]);
+await runRigDrill(
+  folder,
+  {
+    ...USER_DATABASE_AGENTS,
+    ...(await hostileEnvironment(folder)),
+    change: (example) => {
+      const plan = withUserDatabases(example);
+      if (plan.strategy.kind !== "transaction-replication") throw new RangeError(plan.strategy.kind);
+      const objectives = plan.objectives.map((each) => ({ ...each, recoveryTimeMs: 60_000 }));
+      return { ...plan, strategy: { ...plan.strategy, toleranceMs: 5_000 }, objectives };
+    },
+  },
+  drill,
+);
