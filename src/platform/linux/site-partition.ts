@@ -57,8 +57,8 @@ function partitionRules(site: PartitionedSite, kept: ExemptConnection, lasts: Pa
 delete table ${table}
 table ${table} {
   comment "outlast: a drill has isolated this site; the partition heals automatically"
-  set whole { type nf_proto; flags timeout; }
-  set prolonged { type nf_proto; flags timeout,dynamic; size 4; }
+  set whole { typeof meta nfproto; flags timeout; }
+  set prolonged { typeof meta nfproto; flags timeout,dynamic; size 4; }
   counter dropped { }
   chain cut {
     meta nfproto @whole meta nfproto @prolonged counter name "dropped" drop

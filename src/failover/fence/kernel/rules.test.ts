@@ -22,12 +22,12 @@ test("the complete table for a primary in epoch 7", () => {
 delete table inet outlast_fence_ledger
 table inet outlast_fence_ledger {
   comment "outlast: fence of outlast_fence_ledger"
-  set ticket { type mark; flags timeout,dynamic; size 4096; }
-  set lease { type mark; flags timeout,dynamic; size 64; }
-  set readers { type mark; flags timeout; size 64; }
-  set held { type mark; flags timeout,dynamic; size 64; }
-  set readers_held { type mark; flags timeout; size 64; }
-  set seen { type mark; flags timeout,dynamic; size 4096; }
+  set ticket { typeof meta mark; flags timeout,dynamic; size 4096; }
+  set lease { typeof meta mark; flags timeout,dynamic; size 64; }
+  set readers { typeof meta mark; flags timeout; size 64; }
+  set held { typeof meta mark; flags timeout,dynamic; size 64; }
+  set readers_held { typeof meta mark; flags timeout; size 64; }
+  set seen { typeof meta mark; flags timeout,dynamic; size 4096; }
   counter to_engine_passed { }
   counter from_engine_passed { }
   counter refused { }

@@ -100,12 +100,13 @@ export function fenceRules(spec: FenceSpec, state: FenceState): string {
   return [
     `table inet ${table}\ndelete table inet ${table}\ntable inet ${table} {\n`,
     `  comment "outlast: fence of ${table}"\n`,
-    "  set ticket { type mark; flags timeout,dynamic; size 4096; }\n",
-    "  set lease { type mark; flags timeout,dynamic; size 64; }\n",
-    "  set readers { type mark; flags timeout; size 64; }\n",
-    "  set held { type mark; flags timeout,dynamic; size 64; }\n",
-    "  set readers_held { type mark; flags timeout; size 64; }\n",
-    "  set seen { type mark; flags timeout,dynamic; size 4096; }\n",
+    // With `type` in place of `typeof`, nftables 1.1.3 creates sets on which 1.0.6 crashes, as on the node of a pod.
+    "  set ticket { typeof meta mark; flags timeout,dynamic; size 4096; }\n",
+    "  set lease { typeof meta mark; flags timeout,dynamic; size 64; }\n",
+    "  set readers { typeof meta mark; flags timeout; size 64; }\n",
+    "  set held { typeof meta mark; flags timeout,dynamic; size 64; }\n",
+    "  set readers_held { typeof meta mark; flags timeout; size 64; }\n",
+    "  set seen { typeof meta mark; flags timeout,dynamic; size 4096; }\n",
     ...["to_engine_passed", "from_engine_passed", "refused", "withheld", "dropped"].map(
       (name) => `  counter ${name} { }\n`,
     ),

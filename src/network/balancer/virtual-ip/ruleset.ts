@@ -8,7 +8,6 @@
 // There is no SNAT: sites see the client's address and reply through this gateway. Only a tunnel needs SNAT, because
 // WireGuard accepts nothing but the gateway's own overlay address from it.
 import { PORTS } from "../../../core/plan/plan.ts";
-import { familyOf } from "../../../platform/protocols/ip-address.ts";
 import { nftFamily, nftAddress, nftMark, nftPort } from "../../../platform/linux/nftables.ts";
 
 /** The loopback UDP port on which the VXLAN device receives frames from packet-injector.ts. */
@@ -64,8 +63,8 @@ export function vipTableScript(paths: VipTable): string {
   return `table ${table}
 delete table ${table}
 table ${table} {
-  set dead { type mark; size 65536; ${elements(paths.dead.map(nftMark))} }
-  map target { type mark : ipv${familyOf(paths.virtualAddress)}_addr; size 65536; ${elements(paths.targets.map(targetElement))} }
+  set dead { typeof meta mark; size 65536; ${elements(paths.dead.map(nftMark))} }
+  map target { typeof meta mark : ${family} daddr; size 65536; ${elements(paths.targets.map(targetElement))} }
   counter ${TEST_PACKET_COUNTER} { }
   chain untracked {
     type filter hook prerouting priority raw; policy accept;
