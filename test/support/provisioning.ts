@@ -14,7 +14,10 @@ import { defaultCacheDirectory } from "../../src/platform/runtime/files/cache-di
 export const progress = (line: string): void => void process.stderr.write(`${line}\n`);
 
 /** Returns the path of the installed tool, or else of one in the cache. */
-export async function systemTool(name: SystemToolName, signal: AbortSignal = AbortSignal.timeout(300_000)): Promise<string> {
+export async function systemTool(
+  name: SystemToolName,
+  signal: AbortSignal = AbortSignal.timeout(300_000),
+): Promise<string> {
   const { paths } = orThrow(await provideSystemTools([name], defaultCacheDirectory(), signal, progress));
   return paths[name] ?? name;
 }

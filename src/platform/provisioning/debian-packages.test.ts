@@ -41,5 +41,8 @@ prometheus
   Depends: promtool
   Depends: liblz4-1
 `;
-  assert.deepEqual(programPackages(["postgresql", "prometheus"], dependencies), ["postgresql-17", "promtool"]);
+  assert.deepEqual(programPackages(["postgresql", "prometheus"], dependencies), [
+    "postgresql-17",
+    "promtool",
+  ]);
 });

@@ -109,11 +109,16 @@ describe("a PostgreSQL primary with one standby", () => {
   test("the agent's test commits do not pile up while no standby acknowledges them", async () => {
     const commit = { kind: "commit", acknowledged: "as configured" } as const;
     await sealed(async () => {
-      for (let sent = 0; sent < 6; sent += 1) assert.notEqual((await primary.perform(commit, 300)).kind, "done");
+      for (let sent = 0; sent < 6; sent += 1)
+        assert.notEqual((await primary.perform(commit, 300)).kind, "done");
       await waiting();
       assert.equal((await sql("SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep'")).length, 1);
     });
-    await until("test commits succeed again", 10_000, async () => (await primary.perform(commit)).kind === "done" || null);
+    await until(
+      "test commits succeed again",
+      10_000,
+      async () => (await primary.perform(commit)).kind === "done" || null,
+    );
   });
 
   test("a cancelled wait looks committed, and is reported as unknown", () =>

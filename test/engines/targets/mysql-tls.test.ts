@@ -10,7 +10,12 @@ import { removeTree } from "../../../src/platform/runtime/files/files.ts";
 import { findExecutable } from "../../../src/platform/runtime/process.ts";
 import { NET } from "../../support/loopback.ts";
 import { makeCertificates } from "./servers/certificates.ts";
-import { type MysqlServer, MYSQL_PASSWORD, provisionTestMariadb, startMysqlServer } from "./servers/mysql-server.ts";
+import {
+  type MysqlServer,
+  MYSQL_PASSWORD,
+  provisionTestMariadb,
+  startMysqlServer,
+} from "./servers/mysql-server.ts";
 
 const HOST = `127.${NET}.74.1`;
 /** MariaDB 10.11 reports a missing TLS as a refused login. */

@@ -26,7 +26,8 @@ export function newDatabaseCheck(
       if (process === null) return last;
       // The standby of a volume cannot be checked, and a stale problem would keep it from ever running the engine again.
       const found = runsEngine() ? await checks.examine(process, signal) : [];
-      if (found?.every(({ promotion }) => promotion === undefined) === true) problems.report(FIRST_RESULT, []);
+      if (found?.every(({ promotion }) => promotion === undefined) === true)
+        problems.report(FIRST_RESULT, []);
       last = found ?? last;
       return found;
     },

@@ -11,7 +11,11 @@ import {
   routingDifferences,
   routingInstallCommands,
 } from "../../../../src/failover/fence/kernel/routing.ts";
-import { DATAGRAM_ADDRESS, fenceChangeRules, fenceRules } from "../../../../src/failover/fence/kernel/rules.ts";
+import {
+  DATAGRAM_ADDRESS,
+  fenceChangeRules,
+  fenceRules,
+} from "../../../../src/failover/fence/kernel/rules.ts";
 import type { FenceSpec } from "../../../../src/failover/fence/kernel/spec.ts";
 import { addNamespaces, connect, nft, on, sysctls, withInput } from "./scripts.ts";
 import type { VirtualMachine } from "./virtual-machine.ts";
@@ -68,7 +72,8 @@ export function fenceChecks(guest: Pick<VirtualMachine, "run">): void {
   });
 
   for (const { family, site, client } of ADDRESSES) {
-    const ask = (...script: string[]) => guest.run(on("user", "peer", "ask", site, ports.readWrite, ...script));
+    const ask = (...script: string[]) =>
+      guest.run(on("user", "peer", "ask", site, ports.readWrite, ...script));
     const reply = `engine ${client}`;
 
     test(`${family}: an open fence passes a connection, and a lapsed one stops it`, async () => {
@@ -101,7 +106,10 @@ export function fenceChecks(guest: Pick<VirtualMachine, "run">): void {
 
     test(`${family}: flushing the ruleset stops a connection`, async () => {
       await open();
-      assert.match(await ask(nft("site", "flush ruleset")), new RegExp(`^${reply}, then E(TIMEDOUT|CONNRESET)$`));
+      assert.match(
+        await ask(nft("site", "flush ruleset")),
+        new RegExp(`^${reply}, then E(TIMEDOUT|CONNRESET)$`),
+      );
       assert.equal(await ask(), "ECONNREFUSED");
     });
   }

@@ -46,7 +46,10 @@ export function tunnelChecks(guest: Pick<VirtualMachine, "run">): void {
     const spec = { name, address: self.address, mtu: 1_380, routes: routedPrefixes(peer) };
     const ports = { listenPort: LISTEN_PORT, exchangePort: EXCHANGE_PORT };
     await guest.run(
-      nft(self.name, tunnelRules({ table: "tunnel_test", interfaceName: name, ...ports, self, peers: [peer] })),
+      nft(
+        self.name,
+        tunnelRules({ table: "tunnel_test", interfaceName: name, ...ports, self, peers: [peer] }),
+      ),
       ip(self.name, ...interfaceCommands(spec, await readGuestInterface(self), [])),
       wg(self, "listen-port", LISTEN_PORT),
       newKey(self),
@@ -60,7 +63,9 @@ export function tunnelChecks(guest: Pick<VirtualMachine, "run">): void {
   async function setPeer(self: Member, peer: Member, replaces: string | null): Promise<void> {
     const publicKey = (await dump(peer)).publicKey ?? assert.fail("no key");
     const endpoint = self === EAST ? peer.endpoint : null;
-    await guest.run(wg(self, ...peerArguments({ publicKey, allowed: routedPrefixes(peer), endpoint, replaces })));
+    await guest.run(
+      wg(self, ...peerArguments({ publicKey, allowed: routedPrefixes(peer), endpoint, replaces })),
+    );
   }
 
   before(async () => {
@@ -100,7 +105,9 @@ export function tunnelChecks(guest: Pick<VirtualMachine, "run">): void {
   });
 
   test("without the interface, overlay traffic does not leave unencrypted", async () => {
-    await guest.run(ip(EAST.name, `link delete ${deviceOf(EAST)}`, `route add default via ${WEST.endpoint.host}`));
+    await guest.run(
+      ip(EAST.name, `link delete ${deviceOf(EAST)}`, `route add default via ${WEST.endpoint.host}`),
+    );
     assert.equal(await guest.run(on(EAST.name, "peer", "send", WEST.address, 9, "00")), "EPERM");
   });
 }

@@ -76,7 +76,9 @@ async function qemuCommand(release: DebianRelease) {
     ["setpriv", "--pdeathsig", "KILL", "--", join(root, "usr/bin/qemu-system-x86_64")],
     ["-L", join(root, "usr/share/qemu"), "-L", join(root, "usr/share/seabios")],
     // With -icount, the guest's clock counts its instructions, so a busy host does not make its timeouts expire.
-    "-accel tcg -icount shift=0 -m 512 -nodefaults -nic none -display none -no-reboot -serial stdio".split(" "),
+    "-accel tcg -icount shift=0 -m 512 -nodefaults -nic none -display none -no-reboot -serial stdio".split(
+      " ",
+    ),
     ["-kernel", join(layers[0], "guest/kernel"), "-initrd", join(layers[0], "guest/initramfs")],
     ["-append", "console=ttyS0 loglevel=1 panic=-1 mitigations=off cryptomgr.notests NO_COLOR=1"],
   ].flat();
