@@ -44,7 +44,7 @@ export const portProbe =
       const cause = NETWORK_ERRORS[code];
       // Other errors, such as a lack of file descriptors, say nothing about the path.
       if (cause === undefined) return { kind: "inconclusive" };
-      return { kind: "unreachable", cause, ...(/^ECONN/.test(code) && { isReset: true }) };
+      return { kind: "unreachable", cause, ...(code.startsWith("ECONN") && { isReset: true }) };
     }
     const close = () => void socket.destroy();
     socket.on("error", close);
