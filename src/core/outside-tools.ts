@@ -22,7 +22,7 @@ export const OUTSIDE_TOOLS = {
     reason: "the fence needs NAT in the inet family",
     tested: ["6.12", "7.3"],
   },
-  glibc: { title: "glibc", minimum: ["2.28"], reason: "Node.js 24 requires it", tested: ["2.36", "2.43"] },
+  glibc: { title: "glibc", minimum: ["2.28"], reason: "Node.js 24 requires it", tested: ["2.36", "2.41"] },
   systemd: {
     title: "systemd",
     minimum: ["246"],
@@ -46,7 +46,7 @@ export const OUTSIDE_TOOLS = {
     title: "util-linux",
     minimum: ["2.36"],
     reason: "unshare needs its option --map-user",
-    tested: ["2.38", "2.42"],
+    tested: ["2.38", "2.41"],
   },
   wg: {
     title: "wireguard-tools",

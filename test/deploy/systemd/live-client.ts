@@ -118,7 +118,11 @@ export async function admitsClients(host: string): Promise<boolean> {
 
 function shopClient(host: string): pg.Client {
   const client = new pg.Client({
-    ...{ host, port: 5432, user: "app", password: "app-password", database: "shop" },
+    host,
+    port: 5432,
+    user: "app",
+    password: "app-password",
+    database: "shop",
     connectionTimeoutMillis: TIMEOUT_MS,
     query_timeout: TIMEOUT_MS,
   });

@@ -13,8 +13,16 @@ import { rerunInPrivateNamespaces } from "../../support/rerun-in-namespaces.ts";
 import { type ServerNetwork, startServerNetwork } from "./emulated-servers.ts";
 
 export const SERVER_PACKAGES = [
-  ...["systemd-sysv", "dbus", "nftables", "conntrack", "iproute2", "procps", "curl"],
-  ...["postgresql", "etcd-server", "restic"],
+  "systemd-sysv",
+  "dbus",
+  "nftables",
+  "conntrack",
+  "iproute2",
+  "procps",
+  "curl",
+  "postgresql",
+  "etcd-server",
+  "restic",
 ];
 /** A directory that the test files of one run share. scripts/test.ts sets it, and removes the directory at the end. */
 const SHARED = "OUTLAST_TEST_SHARED";

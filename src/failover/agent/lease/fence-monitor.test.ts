@@ -42,12 +42,18 @@ function monitored(initial: { selfTest?: Outcome; repair?: Outcome } = {}) {
     },
     member: { stop: async () => void events.push("stop") },
     onBeyondRepair: (error) => events.push(`exit ${error.failure.code}`),
-    problems, clock, log, signal: stop.signal,
+    problems,
+    clock,
+    log,
+    signal: stop.signal,
   });
   const wasProvenAtStart = monitor.isProven();
   const running = monitor.run();
   return {
-    host, events, monitor, wasProvenAtStart,
+    host,
+    events,
+    monitor,
+    wasProvenAtStart,
     async problemsAfter(ms: number) {
       for (const untilMs = nowMs + ms; nowMs < untilMs; ) await setImmediate();
       return problems.all().map(({ code, severity, promotion }) => `${code} ${promotion ?? severity}`);
