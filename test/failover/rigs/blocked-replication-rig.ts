@@ -20,7 +20,7 @@ const block = (site: RigSiteName) =>
   nft(
     site,
     `table inet host {
-      chain pre { type filter hook prerouting priority -150; iifname "eth0" ct state new tcp dport ${port} drop; }
+      chain pre { type filter hook prerouting priority -150; iifname != "lo" ct state new tcp dport ${port} drop; }
     }`,
   );
 const unblock = (site: RigSiteName) => nft(site, "delete table inet host");
