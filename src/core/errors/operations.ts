@@ -60,7 +60,7 @@ export const OPERATION_ERRORS = {
   PRIMARY_NOT_KNOWN: {
     exitCodes: [5],
     meaning:
-      "The switchover, failback or failover finished, but the agent did not then report which site is the primary.",
+      "The switchover, failback or failover finished, but the agent did not then report which site is the primary, or the primary reported no result of its client probe within 20 s.",
     remedy: "Run 'outlast status' to find the primary.",
   },
   REASON_MISSING: {
@@ -83,7 +83,7 @@ export const OPERATION_ERRORS = {
   SWITCHOVER_INCOMPLETE: {
     exitCodes: [1],
     meaning:
-      "A switchover or failback promoted its target, but another site cannot replicate from it. If no standby can, the new primary refuses clients.",
+      "A switchover or failback promoted its target, but its client port is blocked, or another site cannot replicate from it. If no standby can, the new primary refuses clients.",
     remedy:
       "Open the port in the message; the sites then finish by themselves. If that is not possible and no site serves, run 'outlast fence --site TARGET' to promote another site.",
   },

@@ -9,6 +9,7 @@ import {
   type WorkflowResponse,
   type WorkflowRequestBody,
 } from "../../core/api/agent-workflows.ts";
+import { verifyClientPath, verifyNewPrimary } from "./verify-primary.ts";
 import { hasMovedPrimary } from "../state-machine/workflows/steps.ts";
 
 const POLL_MS = 150;
@@ -34,37 +35,7 @@ async function warnOfUnreplicatedData(
 }
 
 /**
- * Checks that the requested site became the primary, because one with more WAL may have won. `base` is the agent that
- * reported the workflow as done; others may learn of the new epoch later. Throws OutlastError (exit 1, or 5 if that
- * agent no longer responds).
- */
-async function verifyNewPrimary(
-  base: string,
-  { to, from }: { readonly to: string | undefined; readonly from: string | undefined },
-  signal: AbortSignal,
-): Promise<void> {
-  const status = agentStatusSchema.safeParse((await callAgent(base, AGENT_ROUTES.status.path, signal))?.body);
-  const primary = status.data?.recovery?.primaryship?.primary;
-  if (primary != null && (to === undefined ? primary !== from : primary === to)) return;
-  throw primary == null
-    ? agentClientError(
-        "PRIMARY_NOT_KNOWN",
-        "the operation finished, but the agent does not report which site is the primary",
-        base,
-        "see 'outlast status'",
-        5,
-      )
-    : agentClientError(
-        "ANOTHER_SERVES",
-        `the primary is ${primary}, not ${to ?? "another site"}`,
-        `site ${to ?? primary}`,
-        "the target had not caught up in time; run the command again once 'outlast status' shows that it has",
-        1,
-      );
-}
-
-/**
- * Prints each step's result as it arrives. Throws OutlastError if another site became the primary (exit 1), the
+ * Prints each step's result as it arrives. Throws OutlastError if another site became the primary or no client gets through (exit 1), the
  * token is unknown (exit 2), no agent responds (exit 3), or the request is refused (exit 4).
  */
 export async function requestAndFollowWorkflow(
@@ -82,9 +53,9 @@ export async function requestAndFollowWorkflow(
     for (const { what, by: who } of now.proofs.slice(told)) print(`${who}: ${what}`);
     told = now.proofs.length;
     if (now.ended === "done") {
-      if (asked.to !== undefined || asked.kind === "switchover")
-        await verifyNewPrimary(from, { to: asked.to, from: begun.from }, signal);
-      return;
+      if (asked.to === undefined && asked.kind !== "switchover") return;
+      const primary = await verifyNewPrimary(from, { to: asked.to, from: begun.from }, signal);
+      return await verifyClientPath({ agents, signal }, primary);
     }
     if (now.ended !== null && hasMovedPrimary(asked.kind, told))
       throw agentClientError(

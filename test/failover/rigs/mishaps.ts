@@ -206,7 +206,7 @@ const fenceStaysClosed: Mishap = {
   named: /stopped, .*NOT healthy\n.*CLIENT_PATH_BROKEN[^]*Available +NO/,
   apply: async ({ replaceAgent, outlast, standby, primary }) => {
     await replaceAgent(standby, "closed fence");
-    await outlast("switchover", "--to", standby);
+    await assert.rejects(outlast("switchover", "--to", standby), /SWITCHOVER_INCOMPLETE/);
     return async () => {
       await outlast("switchover", "--to", primary);
       await replaceAgent(standby, "intact");

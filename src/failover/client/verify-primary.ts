@@ -1,0 +1,80 @@
+// Checks, after a workflow has moved the primary, that the right site serves and that a client gets through to it.
+import { type AgentStatus, agentStatusSchema } from "../../core/api/agent.ts";
+import { AGENT_ROUTES } from "../../core/api/agent-routes.ts";
+import { systemClock as clock } from "../../platform/runtime/clock.ts";
+import { agentClientError, type AgentSession, callAgent } from "./call-agent.ts";
+
+const POLL_MS = 100;
+/** An agent needs up to two probes that time out, and their controls, to report a blocked port. */
+const PROBE_WAIT_MS = 20_000;
+
+const readStatus = async (base: string, signal: AbortSignal): Promise<AgentStatus | undefined> =>
+  agentStatusSchema.safeParse((await callAgent(base, AGENT_ROUTES.status.path, signal))?.body).data;
+
+/**
+ * Returns the primary, after checking that it is the requested site, because one with more WAL may have won. `base` is the
+ * agent that reported the workflow as done; others may learn of the new epoch later. Throws OutlastError (exit 1, or 5
+ * if that agent no longer responds).
+ */
+export async function verifyNewPrimary(
+  base: string,
+  { to, from }: { readonly to: string | undefined; readonly from: string | undefined },
+  signal: AbortSignal,
+): Promise<string> {
+  const primary = (await readStatus(base, signal))?.recovery?.primaryship?.primary;
+  if (primary != null && (to === undefined ? primary !== from : primary === to)) return primary;
+  throw primary == null
+    ? agentClientError(
+        "PRIMARY_NOT_KNOWN",
+        "the operation finished, but the agent does not report which site is the primary",
+        base,
+        "see 'outlast status'",
+        5,
+      )
+    : agentClientError(
+        "ANOTHER_SERVES",
+        `the primary is ${primary}, not ${to ?? "another site"}`,
+        `site ${to ?? primary}`,
+        "the target had not caught up in time; run the command again once 'outlast status' shows that it has",
+        1,
+      );
+}
+
+/** An agent of an earlier release has no probes, so its word that it serves is all there is. */
+const hasAdmittedProbe = ({ clientPath }: AgentStatus): boolean =>
+  clientPath === undefined ||
+  clientPath.ports.some(
+    ({ service, localAgeMs, reachedFrom }) =>
+      service === "read-write" && (localAgeMs !== null || reachedFrom.length > 0),
+  );
+
+/** Waits for the primary's first probe of its client port. Throws OutlastError (exit 1, or 5 without a result). */
+export async function verifyClientPath(
+  { agents, signal }: Pick<AgentSession, "agents" | "signal">,
+  primary: string,
+): Promise<void> {
+  const base = agents.find(([site]) => site === primary)?.[1];
+  if (base === undefined) return; // with --via, only that agent may be reachable
+  const untilMs = clock.nowMs() + PROBE_WAIT_MS;
+  while (clock.nowMs() < untilMs && !signal.aborted) {
+    const status = await readStatus(base, signal);
+    if (status !== undefined && hasAdmittedProbe(status)) return;
+    const broken = status?.recovery?.readiness?.problems.find(({ code }) => code === "CLIENT_PATH_BROKEN");
+    if (broken !== undefined)
+      throw agentClientError(
+        "SWITCHOVER_INCOMPLETE",
+        `${primary} is the primary, but ${broken.cause}`,
+        `site ${primary}`,
+        broken.remedy,
+        1,
+      );
+    await clock.sleep(POLL_MS, signal);
+  }
+  throw agentClientError(
+    "PRIMARY_NOT_KNOWN",
+    `the operation finished, but ${primary} has not shown that a client gets through`,
+    base,
+    "see 'outlast status'",
+    5,
+  );
+}
