@@ -1,6 +1,7 @@
 // The check that every user database can be used on this host, against a real server whose catalogs are edited to refer to
 // things that the host lacks.
 import assert from "node:assert/strict";
+import { chmod } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { MemberSpec } from "../../../src/engines/contracts/engine.ts";
@@ -83,6 +84,27 @@ test("a database whose locale is missing impairs the site, unless it is closed t
       /^last-resort: database shop cannot be opened: .*LC_COLLATE "xx_XX\.utf8"/,
     );
     await sql("postgres", "ALTER DATABASE shop ALLOW_CONNECTIONS false");
+    assert.equal(await problems(), "");
+  }));
+
+test("a database whose files the server may not read impairs the site", () =>
+  withShop(async () => {
+    const [{ oid } = {}] = await server.sql("SELECT oid FROM pg_database WHERE datname = 'shop'");
+    const directory = join(server.data, "base", String(oid));
+    await chmod(directory, 0);
+    const found = await problems().finally(() => chmod(directory, 0o700));
+    assert.match(found, /^last-resort: database shop cannot be opened: .*Permission denied/);
+  }));
+
+test("a login trigger does not run for the check, on a server that has them", () =>
+  withShop(async () => {
+    const [{ setting } = {}] = await server.sql("SELECT current_setting('event_triggers', true) AS setting");
+    if (setting !== null)
+      await sql(
+        "shop",
+        "CREATE FUNCTION refuse() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'not now'; END $$",
+        "CREATE EVENT TRIGGER refuse ON login EXECUTE FUNCTION refuse()",
+      );
     assert.equal(await problems(), "");
   }));
 

@@ -12,7 +12,9 @@ export const DATABASE_LIST_SQL = `SELECT json_build_object(
     FROM pg_database d WHERE datallowconn AND datconnlimit <> -2 AND datname <> '${OUTLAST_DATABASE}'),
   'preloads', (SELECT coalesce(json_agg(DISTINCT jsonb_build_object('role', rolname, 'setting', setting)), '[]')
     FROM pg_db_role_setting JOIN pg_roles r ON r.oid = setrole, unnest(setconfig) AS setting
-    WHERE rolcanlogin AND setting ~ '^(session|local)_preload_libraries='),
+    WHERE rolcanlogin AND setting ~ '^(session|local)_preload_libraries='
+      AND (setdatabase = 0 OR setdatabase IN (SELECT oid FROM pg_database WHERE datallowconn))),
+  'hasLoginTriggers', current_setting('event_triggers', true) IS NOT NULL,
   'missingTablespaces', (SELECT coalesce(json_agg(spcname ORDER BY spcname), '[]') FROM pg_tablespace t WHERE t.oid >= 16384
     AND NOT EXISTS (SELECT FROM pg_ls_dir('pg_tblspc/' || t.oid, true, false) AS entry WHERE entry ~ '^PG_'))
 )::text AS facts`;
@@ -22,6 +24,8 @@ export const databaseList = z.object({
   databases: z.array(z.object({ name: z.string(), version: z.string(), settings: z.string().nullable() })),
   /** Libraries that only the sessions of one role load. */
   preloads: z.array(z.object({ role: z.string(), setting: z.string() })),
+  /** Whether this version of the server has them. */
+  hasLoginTriggers: z.boolean(),
   missingTablespaces: z.array(z.string()),
 });
 export type DatabaseList = z.infer<typeof databaseList>;

@@ -2,7 +2,7 @@
 //
 // A connection costs the server about as much as all other checks together. A database is therefore opened when it is new
 // or altered, after a restart, and otherwise in turn, one per run.
-import type { SiteProblem } from "../../../core/failover/site-problem.ts";
+import { blockingProblem, type SiteProblem } from "../../../core/failover/site-problem.ts";
 import type { Outcome } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { DatabaseChecks, MemberSpec } from "../../contracts/engine.ts";
@@ -49,12 +49,23 @@ const RUN_MS = 1_500;
 
 /** The database's owner controls its search_path, and the agent is a superuser. */
 const SESSION = ["search_path=pg_catalog", "role=none", "lock_timeout=1s", "jit=off"];
+/** From PostgreSQL 17. A user's login trigger would run as a superuser at every check, and may refuse it. */
+const WITHOUT_LOGIN_TRIGGERS = ["event_triggers=off", "transaction_timeout=0"];
 /**
  * SQLSTATEs that say nothing about the database: authorisation, recovery conflicts, resources, locks, timeouts and shutdowns. Other
  * checks report those that persist.
  */
 const INCONCLUSIVE = /^(?:08|25|28|40|42501|53|55P03|57)/;
+/** For a superuser's login, this means that the server cannot read the database's files. */
+const PERMISSION_DENIED = "42501";
+const NO_SUCH_DATABASE = "3D000";
 const SQL_STATE = /^(?=.*\d)[0-9A-Z]{5}$/;
+
+const NOT_ALL_CHECKED = blockingProblem(
+  "CHECK_FAILED",
+  "not every database has been opened at this site yet",
+  "try again once 'outlast status' is healthy",
+);
 
 const isUnusable = (problems: readonly SiteProblem[] | null): boolean =>
   problems?.some(({ severity }) => severity === "blocking") === true;
@@ -64,7 +75,8 @@ function failureProblems(
   outcome: Exclude<Outcome<unknown>, { kind: "done" }>,
 ): SiteProblem[] | null {
   const { code = "", detail } = serverErrorOf(outcome);
-  if (!SQL_STATE.test(code) || INCONCLUSIVE.test(code)) return null;
+  const isUnreadable = code === PERMISSION_DENIED && outcome.failure.code === "NO_CONNECTION";
+  if (!SQL_STATE.test(code) || (INCONCLUSIVE.test(code) && !isUnreadable)) return null;
   return [
     unusableDatabaseProblem(
       `${subject}: ${outcome.failure.what}${detail === undefined ? "" : ` (${detail})`}`,
@@ -78,7 +90,8 @@ export function postgresqlDatabaseChecks(member: MemberSpec, clock: Clock): Post
   let checkedProcess: string | null = null;
 
   async function checkDatabase(name: string, signal: AbortSignal): Promise<SiteProblem[] | null> {
-    await using connection = startDatabasePool(member, name, SESSION);
+    const options = [...SESSION, ...(listed?.hasLoginTriggers === true ? WITHOUT_LOGIN_TRIGGERS : [])];
+    await using connection = startDatabasePool(member, name, options);
     const ask = (text: string) => connection.query({ text, readOnly: true }, signal);
     const asked = await ask(DATABASE_FACTS_SQL);
     if (asked.kind !== "done")
@@ -97,6 +110,7 @@ export function postgresqlDatabaseChecks(member: MemberSpec, clock: Clock): Post
   async function checkPreload({ role, setting }: DatabaseList["preloads"][number], signal: AbortSignal) {
     await using connection = startDatabasePool(member, OUTLAST_DATABASE, [setting]);
     const asked = await connection.query({ text: "SELECT", readOnly: true }, signal);
+    if (asked.kind !== "done" && serverErrorOf(asked).code === NO_SUCH_DATABASE) return null;
     return asked.kind === "done" ? [] : failureProblems(`role ${role} cannot connect with ${setting}`, asked);
   }
 
@@ -187,7 +201,8 @@ export function postgresqlDatabaseChecks(member: MemberSpec, clock: Clock): Post
     async examineAll(signal) {
       await listAgain(signal);
       await checkInOrder(dueBy(clock.nowMs() + RECHECK_MS.usable), signal);
-      return findings().problems;
+      const { problems, isComplete } = findings();
+      return isComplete ? problems : [...problems, NOT_ALL_CHECKED];
     },
   };
 }

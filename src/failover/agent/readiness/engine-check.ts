@@ -5,7 +5,10 @@ import {
   type SiteProblem,
 } from "../../../core/failover/site-problem.ts";
 import type { EngineChecks, WalHolder } from "../../../engines/contracts/engine.ts";
-import { bestSwitchoverTarget } from "../../state-machine/workflows/switchover-target.ts";
+import {
+  bestSwitchoverTarget,
+  ignoringSharedImpairments,
+} from "../../state-machine/workflows/switchover-target.ts";
 import { processActivity } from "../../../platform/runtime/process-identity.ts";
 import type { AgentContext } from "../loop/site-resources.ts";
 import type { MemberPoller } from "../member/poller.ts";
@@ -58,11 +61,15 @@ export function newEngineCheck(options: EngineCheckOptions): EngineCheck {
 
   async function handOver(cause: string): Promise<void> {
     const { standbys, statuses } = await readClusterState(options);
+    const own = statuses.get(options.site);
+    const ownProblems = (typeof own === "object" ? own.recovery?.readiness?.problems : undefined) ?? [];
     const to = bestSwitchoverTarget(
-      standbys.filter(({ name }) => {
-        const status = statuses.get(name);
-        return typeof status === "object" && isReadinessVerified(status.recovery?.readiness);
-      }),
+      standbys
+        .filter(({ name }) => {
+          const status = statuses.get(name);
+          return typeof status === "object" && isReadinessVerified(status.recovery?.readiness);
+        })
+        .map((standby) => ignoringSharedImpairments(standby, ownProblems)),
     );
     if (typeof to !== "string") return; // no site can take over; the status shows the problem
     log.error(`${cause}; switching over to ${to}`);

@@ -5,6 +5,7 @@ import type { FailoverState } from "../../state-machine/site-state.ts";
 import type { WorkflowStep, WorkflowStepKind } from "../../state-machine/workflows/steps.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
+import type { WantedStandbys } from "./switchover-obstacles.ts";
 import type { Unfence } from "./unfence.ts";
 import type { DataMember } from "../member/data-member.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
@@ -28,8 +29,8 @@ export interface StepContext {
   readonly whyNoMove: () => Promise<string | null>;
   /** Called on a drained primary. Waits briefly, and returns null if the target has caught up. */
   readonly whyBehind: (target: string) => Promise<string | null>;
-  /** Why the running sites, or only `standby`, cannot connect to `primary` for replication. Null if they can. */
-  readonly whyNoReplication: (primary: string, standby?: string) => Promise<string | null>;
+  /** Why the wanted sites cannot connect to `primary` for replication. Null if they can. */
+  readonly whyNoReplication: (primary: string, wanted: WantedStandbys) => Promise<string | null>;
   /** Returns null if no estimate is possible now. */
   readonly judgeLoss: () => Promise<LossAssessment | null>;
   /** Closes the fence until the site is unfenced. */
@@ -256,7 +257,8 @@ export function stepPerformers(around: StepContext): { readonly [K in WorkflowSt
 
   async function whyUnprotected(): Promise<string | null> {
     const primary = epochNow(decisions.state())?.primary ?? null;
-    const why = primary === null ? null : await around.whyNoReplication(primary);
+    const { acknowledgements } = decisions.state().settings;
+    const why = primary === null ? null : await around.whyNoReplication(primary, acknowledgements);
     return why === null
       ? null
       : `${primary} was promoted, but refuses clients until a synchronous standby replicates from it: ${why}. Open that port, and ${primary} starts serving by itself; or run 'outlast fence --site ${primary}' to promote another site`;

@@ -20,9 +20,12 @@ export interface SwitchoverObstaclesOptions {
 
 type Statuses = ClusterState["statuses"];
 
+/** One named site, or any so many. By default, every running site. */
+export type WantedStandbys = string | number;
+
 export interface SwitchoverObstacles {
-  /** Why another site could not replicate from `primary`, or null if all can. `standby` restricts that to one site. */
-  toReplication(primary: string, statuses: Statuses, standby?: string): Promise<string | null>;
+  /** Why another site could not replicate from `primary`, or null if all of `wanted` can. */
+  toReplication(primary: string, statuses: Statuses, wanted?: WantedStandbys): Promise<string | null>;
   /** Like `toReplication`, and also opens the target's databases. */
   toSwitchover(target: string, statuses: Statuses): Promise<string | null>;
 }
@@ -59,10 +62,10 @@ export function switchoverObstacles({
   async function toReplication(
     primary: string,
     statuses: Statuses,
-    standby?: string,
+    wanted?: WantedStandbys,
   ): Promise<string | null> {
     const running = [...statuses.keys()].filter(
-      (site) => isRunning(statuses.get(site)) && (standby === undefined || site === standby),
+      (site) => isRunning(statuses.get(site)) && (typeof wanted !== "string" || site === wanted),
     );
     const failures = await Promise.all(
       replicationPaths(primary, running, replication.primaryConnects === true).map(async (path) => {
@@ -72,6 +75,8 @@ export function switchoverObstacles({
           : [`${path.from} cannot connect to port ${port} of ${path.to} (${failure})`];
       }),
     );
+    if (typeof wanted === "number" && failures.filter((each) => each.length === 0).length >= wanted)
+      return null;
     return failures.flat().join("; ") || null;
   }
 

@@ -26,7 +26,7 @@ import { readClusterState } from "../operations/cluster-state.ts";
 import { startOperationRunner } from "../operations/operations.ts";
 import type { ProblemBoard } from "../readiness/problem-board.ts";
 import { createSiteCheck, type SiteChecksOptions } from "./site-checks.ts";
-import { switchoverObstacles } from "./switchover-obstacles.ts";
+import { switchoverObstacles, type WantedStandbys } from "./switchover-obstacles.ts";
 import { createUnfence } from "./unfence.ts";
 import { driveWorkflows } from "./driver.ts";
 import type { DataMember } from "../member/data-member.ts";
@@ -162,10 +162,10 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
     );
   }
 
-  const whyNoReplication = async (primary: string, standby?: string) =>
+  const whyNoReplication = async (primary: string, wanted: WantedStandbys) =>
     plan.policy.hasColdSites === true
       ? null
-      : await obstacles.toReplication(primary, (await readClusterState(options)).statuses, standby);
+      : await obstacles.toReplication(primary, (await readClusterState(options)).statuses, wanted);
 
   async function whyBehind(target: string): Promise<string | null> {
     if (plan.policy.skipsCatchUp === true) return null;

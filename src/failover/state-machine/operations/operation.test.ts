@@ -14,6 +14,7 @@ import {
 import { settingsPendingRestart, commitBlockReason, incompleteRestartReason } from "./restart-rules.ts";
 import {
   bestSwitchoverTarget,
+  ignoringSharedImpairments,
   type SwitchoverCandidate,
   handoverRefusal,
   promotionRefusal,
@@ -133,6 +134,12 @@ const problem = (severity: "blocking" | "warning") => [
 test("the best target is the eligible standby with the least lag, else the plan's preference", () => {
   assert.equal(bestSwitchoverTarget([standby("b", { lagBytes: 900 }), standby("c")]), "b");
   assert.equal(bestSwitchoverTarget([standby("b", { problems: problem("warning") }), standby("c")]), "b");
+  const unusable = [
+    { code: "DATABASE_UNUSABLE", severity: "blocking", cause: "no locale", remedy: "" },
+  ] as const;
+  const impaired = standby("b", { problems: unusable });
+  assert.equal(bestSwitchoverTarget([ignoringSharedImpairments(impaired, unusable), standby("c")]), "b");
+  assert.equal(bestSwitchoverTarget([ignoringSharedImpairments(impaired, []), standby("c")]), "c");
   assert.equal(bestSwitchoverTarget([standby("b", { lagBytes: 2 ** 24 }), standby("c")]), "c");
   for (const [unfit, cause, evenIfNamed] of [
     [{ promote: "never" }, /promote: never/, true],

@@ -47,6 +47,19 @@ export function handoverRefusal(site: SwitchoverCandidate): string | null {
 const automaticChoiceRefusal = (site: SwitchoverCandidate): string | null =>
   handoverRefusal(site) ?? (site.counted ? null : `${site.name} is not a synchronous standby yet`);
 
+/** For a primary that must hand over: a database that it cannot open either is no reason against a standby. */
+export const ignoringSharedImpairments = (
+  standby: SwitchoverCandidate,
+  primaryProblems: readonly SiteProblem[],
+): SwitchoverCandidate => ({
+  ...standby,
+  problems:
+    standby.problems?.filter(
+      ({ code, cause }) =>
+        code !== "DATABASE_UNUSABLE" || !primaryProblems.some((own) => own.cause === cause),
+    ) ?? null,
+});
+
 /** The lag of healthy standbys fluctuates under load, so lags up to this size are treated as equal. */
 const NEGLIGIBLE_LAG_BYTES = 1024 * 1024;
 
