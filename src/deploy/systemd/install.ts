@@ -124,7 +124,7 @@ export async function installOnThisMachine(
   const changes = planInstall(wanted, found);
   if (full !== null && place.kind === "site" && options.dryRun !== true) {
     await checkDataDirectoryAccess(wanted);
-    const hasStore = full.strategy.kind !== "distributed";
+    const hasStore = strategyOf(full).ports.store.length > 0;
     const software = {
       workload: hasData ? full.workload : null,
       hasStore,

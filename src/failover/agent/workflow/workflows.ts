@@ -150,10 +150,9 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
 
   const obstacles = switchoverObstacles({ ...options, replication: requireReplication(options.engine) });
 
-  /** Checks `only` that standby over new connections, or all if it is undefined. Cold sites do not replicate. */
+  /** Checks `only` that standby over new connections, or all if it is undefined. A cold site runs no engine, and is not checked. */
   async function standbys(only?: string): Promise<readonly SwitchoverCandidate[]> {
     const { standbys: all, statuses: known } = await readClusterState(options);
-    if (plan.policy.hasColdSites === true) return all;
     return await Promise.all(
       all.map(async (site) => {
         const isChecked = (only ?? site.name) === site.name && promotionRefusal(site) === null;
@@ -163,9 +162,7 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
   }
 
   const whyNoReplication = async (primary: string, wanted: WantedStandbys) =>
-    plan.policy.hasColdSites === true
-      ? null
-      : await obstacles.toReplication(primary, (await readClusterState(options)).statuses, wanted);
+    await obstacles.toReplication(primary, (await readClusterState(options)).statuses, wanted);
 
   async function whyBehind(target: string): Promise<string | null> {
     if (plan.policy.skipsCatchUp === true) return null;
