@@ -172,6 +172,12 @@ export const NOT_RUN: readonly NotRun[] = [
     ],
   },
   {
+    needs: "root",
+    coveredBy: "test/deploy/image/slow/built-image.test.ts",
+    gap: "adds other extensions, for PostgreSQL 15",
+    lines: ["sh scripts/image --out outlast.tar postgresql-17-pgvector postgresql-17-postgis-3 locales-all"],
+  },
+  {
     needs: "Helm",
     coveredBy: "test/deploy/kubernetes/slow/helm.test.ts",
     gap: "installs the chart on an API server without nodes",

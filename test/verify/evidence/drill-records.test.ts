@@ -11,10 +11,14 @@ import { analyseText } from "../../plan/analysis/plans.ts";
 /** A passing drill that an earlier release recorded. */
 const RELEASED = "test/released/d88d707/evidence";
 const ID = "20261225T214804-lose-site-842541138";
+/** Today's example, with the version that it named when the drill ran. */
+const text = (await readFile("examples/postgresql-synchronous.yaml", "utf8")).replace(
+  "engine: postgresql\n",
+  'engine: postgresql\n    version: "15"\n',
+);
 const clock = { wall: () => "2027-01-04T22:00:00.000Z" };
 
 test("a released drill applies to today's example, whose comments and key spellings differ", async () => {
-  const text = await readFile("examples/postgresql-synchronous.yaml", "utf8");
   const { explanation } = await analyseText(text, {
     evidence: await readDrillEvidence(RELEASED, clock),
   });
@@ -47,7 +51,6 @@ for (const [what, damage, because] of [
   });
 
 test("damaged evidence fails a strict check beside an intact pass, unless it is of another plan", async () => {
-  const text = await readFile("examples/postgresql-synchronous.yaml", "utf8");
   await using directory = await mkdtempDisposable(join(tmpdir(), "outlast-records-"));
   await cp(RELEASED, directory.path, { recursive: true });
   await mkdir(join(directory.path, "lost+found"));
