@@ -1,7 +1,7 @@
 // The check that every user database can be used on this host, against a real server whose catalogs are edited to refer to
 // things that the host lacks.
 import assert from "node:assert/strict";
-import { chmod } from "node:fs/promises";
+import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { MemberSpec } from "../../../src/engines/contracts/engine.ts";
@@ -91,8 +91,8 @@ test("a database whose files the server may not read impairs the site", () =>
   withShop(async () => {
     const [{ oid } = {}] = await server.sql("SELECT oid FROM pg_database WHERE datname = 'shop'");
     const directory = join(server.data, "base", String(oid));
-    await chmod(directory, 0);
-    const found = await problems().finally(() => chmod(directory, 0o700));
+    chmodSync(directory, 0);
+    const found = await problems().finally(() => chmodSync(directory, 0o700));
     assert.match(found, /^last-resort: database shop cannot be opened: .*Permission denied/);
   }));
 
