@@ -27,6 +27,8 @@ const FILES = [
   "test/strategies/transaction-replication/slow/mariadb-failover.test.ts",
 ];
 
+const GUEST_CACHE = "/var/cache/outlast";
+
 describe("MariaDB 11.8 on Debian 13", { skip: process.getuid?.() !== 0 && "needs root" }, () => {
   let root: DebianRoot;
   const binds: Record<string, string> = { "/src": REPOSITORY, "/opt/node": process.execPath };
@@ -36,14 +38,18 @@ describe("MariaDB 11.8 on Debian 13", { skip: process.getuid?.() !== 0 && "needs
     // Only etcd is shared, because unpacked Debian packages belong to this machine's release.
     await provisionRigNamespaces("etcd");
     for (const path of globSync("engines/etcd*", { cwd: defaultCacheDirectory() }))
-      binds[join("/root/.cache/outlast", path)] = join(defaultCacheDirectory(), path);
+      binds[join(GUEST_CACHE, path)] = join(defaultCacheDirectory(), path);
     assert.match((await runInDebianRoot(root, ["mariadbd", "--version"])).stdout, / 11\.8\./);
   });
 
   for (const file of FILES)
     test(file, { timeout: FILE_TIMEOUT_MS }, async () => {
       const argv = ["env", "-C", "/src", "/opt/node", "--test", "--test-reporter=spec", file];
-      const env = { OUTLAST_ETCD_RELEASES: "off", OUTLAST_RESTIC_RELEASES: "off" };
+      const env = {
+        OUTLAST_CACHE: GUEST_CACHE,
+        OUTLAST_ETCD_RELEASES: "off",
+        OUTLAST_RESTIC_RELEASES: "off",
+      };
       const run = await runInDebianRoot(root, argv, { binds, env, timeoutMs: FILE_TIMEOUT_MS });
       const output = `${run.stdout.slice(-20_000)}${run.stderr.slice(-2_000)}`;
       assert.equal(run.code, 0, output);
