@@ -206,8 +206,7 @@ export async function adoptServer(
   const { source, members } = adoption;
   const primary = members.find(({ address }) => address === source)?.name;
   if (primary !== undefined) {
-    // With epoch 0, the standby streams until the agent learns of a real epoch, and receives Outlast's role through
-    // replication.
+    // Epoch 0 marks the standby as newly adopted, so its agent does not stop its replication at the start.
     const memory = await openAgentMetadata(join(agentData, "recovery.json"));
     await memory.change(() => ({ following: { epoch: 0, source: primary } }));
   }

@@ -114,9 +114,15 @@ export type ReplicationAction =
     }
   /**
    * Running standby, or stopped: streams from `source`, or with null from none (sealed). `next` gives the synchronous
-   * standbys that a promotion would most likely use; an engine that sets them now need not set them then.
+   * standbys that a promotion would most likely use; an engine that sets them now need not set them then. `withoutLogin`
+   * is for an adopted standby, which admits the agent only after it has replicated from an adopted primary.
    */
-  | { readonly kind: "follow"; readonly source: MemberAddress | null; readonly next?: SyncStandbyConfig }
+  | {
+      readonly kind: "follow";
+      readonly source: MemberAddress | null;
+      readonly next?: SyncStandbyConfig;
+      readonly withoutLogin?: true;
+    }
   /** Running primary: sets the standbys that commits wait for. */
   | { readonly kind: "acknowledge"; readonly acknowledgement: SyncStandbyConfig }
   /**

@@ -100,15 +100,15 @@ const cacheDirectoryOf = (of: EngineBinaries, cacheFolder: string, wanted: strin
   join(cacheFolder, "engines", `${of.engine}-${wanted}`);
 
 /** The installations to inspect for these series, each as a list of directories. */
-async function searchPlaces(
+async function candidateInstallations(
   of: EngineBinaries,
   series: readonly string[],
   { find = findExecutable, installed }: Pick<ProvisionOptions, "find" | "installed">,
 ): Promise<(readonly string[])[]> {
-  const places = series.flatMap((each) => installed?.(each).map((at) => [at]) ?? of.installed(each));
+  const candidates = series.flatMap((each) => installed?.(each).map((at) => [at]) ?? of.installed(each));
   const onPath = await find(of.programs[0]);
-  if (onPath !== null) places.push(of.around(dirname(await realpath(onPath))));
-  return places.filter(([first], at) => places.findIndex((place) => place[0] === first) === at);
+  if (onPath !== null) candidates.push(of.around(dirname(await realpath(onPath))));
+  return candidates.filter(([first], at) => candidates.findIndex((other) => other[0] === first) === at);
 }
 
 async function findInstalled(
@@ -127,9 +127,9 @@ async function findInstalled(
     tried.push(`cache: ${unfit}`);
     await removeTree(folder); // cached by an earlier release; a newer version may be available
   }
-  for (const place of await searchPlaces(of, [of.seriesOf(wanted)], options)) {
-    const at = place[0] ?? "";
-    const found = await inspectDirectories(of, place, signal);
+  for (const directories of await candidateInstallations(of, [of.seriesOf(wanted)], options)) {
+    const at = directories[0] ?? "";
+    const found = await inspectDirectories(of, directories, signal);
     if (found === null) continue;
     if ("missing" in found) tried.push(`${at} lacks ${found.missing.join(", ")}`);
     else if (!matchesVersion(of, found.version, wanted)) tried.push(`${at} has version ${found.version}`);
@@ -274,8 +274,12 @@ export async function installedVersions(
   options: Pick<ProvisionOptions, "find" | "installed"> = {},
 ): Promise<string[]> {
   const versions = new Set<string>();
-  for (const place of await searchPlaces(of, [...of.series, ...(of.olderSeries ?? [])], options)) {
-    const found = await inspectDirectories(of, place, signal);
+  for (const directories of await candidateInstallations(
+    of,
+    [...of.series, ...(of.olderSeries ?? [])],
+    options,
+  )) {
+    const found = await inspectDirectories(of, directories, signal);
     if (found !== null && "version" in found) versions.add(found.version);
   }
   return [...versions];

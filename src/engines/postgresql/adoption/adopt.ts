@@ -2,21 +2,20 @@
 //
 //   write the record ─► link to the data ─► stop the server ─► disable start at boot
 //     ─► move the data into a subdirectory, if its directory cannot be replaced ─► remove overriding settings
-//     ─► create role and database (primary), or set the initial source (standby) ─► record completion
+//     ─► create role and database (primary) ─► record completion
+//
+// A standby keeps its upstream server, until its agent moves it to the plan's primary (former-upstream.ts).
 import { chmod, chown, realpath, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { fencedEngineAddress } from "../../../core/plan/site-address.ts";
 import { done, type Failure, type Outcome } from "../../../core/outcome.ts";
-import { asUnprivilegedUser } from "../../../platform/linux/unprivileged-user.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
-import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
+import { writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { foreignOwner, enginePasswordFile } from "../../../platform/runtime/files/file-owner.ts";
-import { runCommand } from "../../../platform/runtime/process.ts";
 import type { EngineInstallation, MemberSpec } from "../../contracts/engine.ts";
 import { definiteFailure } from "../../shared/failures.ts";
 import { postmasterPid } from "../data/control-data.ts";
 import { removeRestoreOverrides } from "../config/restore-overrides.ts";
-import { postgresqlBinary } from "../launch.ts";
 import { postgresqlLayout } from "../layout.ts";
 import { writeManagedSettings } from "../config/managed-files.ts";
 import { linkDataDirectory, createMemberDirectory } from "../data/data-location.ts";
@@ -34,6 +33,7 @@ import {
 import { createOutlastObjects } from "./outlast-objects.ts";
 import { type AdoptionRecord, readAdoptionRecord, writeAdoptionRecord } from "./record.ts";
 import { autoConfConflicts } from "./describe-changes.ts";
+import { removeAutoConfConflicts } from "./former-upstream.ts";
 import { stopUnmanagedServer } from "./stop-server.ts";
 
 export interface Adoption {
@@ -42,14 +42,12 @@ export interface Adoption {
   /** The agent's directory, which contains the member's. */
   readonly agentData: string;
   readonly members: MemberSpec["members"];
-  /** The source that a standby streams from until the agent chooses another; null for the initial primary. */
+  /** The address of the plan's initial primary; null for that site itself. */
   readonly source: string | null;
   readonly data: InspectedData;
   readonly server: InspectedServer;
   readonly lock: number;
 }
-
-const DROPPED_WITHIN_MS = 10_000;
 
 export const memberDirectoryOf = (agentData: string): string => join(agentData, "member");
 
@@ -70,6 +68,7 @@ const newRecord = ({ data, server }: Adoption): AdoptionRecord => ({
   access: data.isFixed ? pathInSubdirectory(data.place, server.access) : server.access,
   followed: data.standby ? server.followed : null,
   slot: data.standby ? server.slot : "",
+  keepsUpstream: data.standby && server.followed !== "",
   altered: autoConfConflicts(data.altered),
   startConf: data.debian?.startConf ?? null,
   entries: false,
@@ -142,15 +141,7 @@ export async function adoptPostgresql(
     await linkDataDirectory(dataFolder, place);
   }
   await removeRestoreOverrides(place);
-  await removeLines(join(place, "postgresql.auto.conf"), known.altered);
-  if (known.slot !== "" && (known.followed ?? "") !== "") {
-    const dropped = await dropSlot(adoption, known.followed ?? "", known.slot, signal);
-    say(
-      dropped
-        ? `dropped the replication slot ${known.slot}`
-        : `the replication slot ${known.slot} could not be dropped: drop it on the former upstream server`,
-    );
-  }
+  await removeAutoConfConflicts(place, known.keepsUpstream);
 
   const member = { name: site, dataFolder, lock };
   if (source === null) {
@@ -180,38 +171,10 @@ export async function adoptPostgresql(
       yours: true,
       passwordFile: enginePasswordFile(dataFolder),
     },
-    { source, acknowledgement: { count: 0, members: [] } },
+    { source, acknowledgement: { count: 0, members: [] }, keepsUpstream: known.keepsUpstream },
   );
   await note({ adopted: true });
   return done(undefined);
-}
-
-async function removeLines(file: string, lines: readonly string[]): Promise<void> {
-  const text = await readText(file);
-  if (text === null || lines.length === 0) return;
-  const left = text.split("\n").filter((line) => !lines.includes(line));
-  await writeFileAtomic(file, left.join("\n"));
-}
-
-/**
- * Drops the standby's old slot, which would otherwise retain WAL until the source's disk is full. Uses the standby's
- * replication connection.
- */
-async function dropSlot(
-  { installed, data }: Adoption,
-  source: string,
-  slot: string,
-  signal: AbortSignal,
-): Promise<boolean> {
-  const program = join(dirname(postgresqlBinary(installed, "postgres")), "pg_receivewal");
-  const argv = [program, "--drop-slot", `--slot=${slot}`, "--no-password", `--dbname=${source}`];
-  const asked = await runCommand(asUnprivilegedUser(argv, data.place), {
-    signal,
-    timeoutMs: DROPPED_WITHIN_MS,
-    env: { PGCONNECT_TIMEOUT: "3" },
-    inheritsEnvironment: true, // the source is the user's server, and its password may be in PGPASSFILE
-  }).catch(() => null);
-  return asked?.code === 0;
 }
 
 /** Returns the nearest existing ancestor, to check whether the engine's user can reach the agent's directory. */

@@ -44,6 +44,7 @@ export const adoptionRecordFor = ({
   access: join(place, "pg_hba.conf"),
   followed: null,
   slot: "",
+  keepsUpstream: false,
   altered: [],
   startConf: null,
   entries: true,

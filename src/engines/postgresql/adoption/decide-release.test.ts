@@ -13,6 +13,7 @@ const adopted: AdoptionRecord = {
   access: "/srv/pg/pg_hba.conf",
   followed: null,
   slot: "",
+  keepsUpstream: false,
   altered: [],
   startConf: null,
   entries: true,
@@ -99,5 +100,16 @@ test("ALTER SYSTEM settings are restored if the server has its original role", (
   assert.equal(
     restoredAutoConf("", slotted, { kind: "standby", connection: "" }),
     "primary_conninfo = 'host=a'\nprimary_slot_name = ''\n",
+  );
+});
+
+test("a standby that never left its upstream server keeps its slot, unless it is given another source", () => {
+  const altered = ["primary_conninfo = 'host=a'", "primary_slot_name = 'b'"];
+  const record = { ...wasStandby, slot: "b", keepsUpstream: true, altered };
+  const text = `${altered.join("\n")}\n`;
+  assert.equal(restoredAutoConf(text, record, { kind: "standby", connection: "" }), text);
+  assert.equal(
+    restoredAutoConf(text, record, { kind: "standby", connection: "host=c" }),
+    "primary_conninfo = 'host=c'\nprimary_slot_name = ''\n",
   );
 });

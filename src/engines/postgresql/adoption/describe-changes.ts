@@ -62,10 +62,14 @@ export function describeAdoptionChanges(changes: AdoptionChanges): string[] {
           `The role ${AGENT_ROLE} (superuser, replication) and the empty template database ${OUTLAST_DATABASE} will be created. The role can connect only from the plan's sites.`,
         ]
       : [
-          `It will replicate from the plan's primary${server.followed === "" ? "" : `, instead of using primary_conninfo "${maskConninfoPassword(server.followed)}"`}.`,
+          server.followed === ""
+            ? "It will replicate from the plan's primary."
+            : `It will keep using primary_conninfo "${maskConninfoPassword(server.followed)}" until the plan's primary has been adopted, and then replicate from that.`,
           ...(server.slot === ""
             ? []
-            : [`The replication slot ${server.slot} will be dropped on its former upstream server.`]),
+            : [
+                `Its replication slot ${server.slot} will be dropped on the plan's primary once it has caught up there.`,
+              ]),
         ]),
     ...(data.isRestoredCopy === true
       ? [
@@ -89,7 +93,7 @@ export function describeAdoptionChanges(changes: AdoptionChanges): string[] {
     ...(data.slots.length === 0
       ? []
       : [
-          `These replication slots retain WAL until a consumer connects: ${data.slots.join(", ")}. Drop the slots of standbys that join the plan: SELECT pg_drop_replication_slot(NAME)`,
+          `These replication slots retain WAL until a consumer connects: ${data.slots.join(", ")}. The agent of an adopted standby drops that standby's slot on the plan's primary. Drop any other that is no longer needed: SELECT pg_drop_replication_slot(NAME)`,
         ]),
     `The server log will be written to ${dataFolder.replace(/\/member$/, "")}/member.log, unless its settings specify another destination.`,
     compared.length > 0

@@ -51,6 +51,7 @@ async function runSingleUser(
     "exit_on_error=on",
     "log_destination=stderr",
     "synchronous_commit=local",
+    "wal_keep_size=1TB", // the checkpoints must not remove WAL that the standbys have yet to receive
   ].flatMap((setting) => ["-c", setting]);
   const argv = [
     postgresqlBinary(installed, "postgres"),

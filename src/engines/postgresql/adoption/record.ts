@@ -21,6 +21,8 @@ const record = z.object({
   followed: z.string().nullable(),
   /** The original primary_slot_name; empty if there was none. */
   slot: z.string(),
+  /** The standby has not moved to the plan's primary yet, so `slot` still exists (former-upstream.ts). */
+  keepsUpstream: z.boolean().default(false),
   /** Lines that were removed from postgresql.auto.conf. */
   altered: z.array(z.string()),
   /** Debian's original start.conf; null if there was none. */

@@ -32,6 +32,10 @@ export interface ReleaseRequest {
   readonly lock: number;
 }
 
+/** A standby that never left its upstream server goes on using its slot there. */
+const usesFormerSlot = ({ keepsUpstream }: AdoptionRecord, becomes: ReleaseRequest["becomes"]): boolean =>
+  keepsUpstream && becomes.kind === "standby" && becomes.connection === "";
+
 /** Restores the saved ALTER SYSTEM settings if they fit the server's new role. Pure. */
 export function restoredAutoConf(
   text: string,
@@ -42,16 +46,19 @@ export function restoredAutoConf(
   const was = adopted.followed === null ? "primary" : "standby";
   const follows = becomes.kind === "standby" && becomes.connection !== "";
   const before = was === becomes.kind ? adopted.altered : [];
-  // The old slot is gone, even if the server's own file names it. A standby of a new source also drops its recovery
-  // target.
+  // The old slot is usually gone, even if the server's own file names it. A standby of a new source also drops its
+  // recovery target.
+  const keepsSlot = usesFormerSlot(adopted, becomes);
   const over = follows ? /^\s*(?:primary|recovery)_/i : /^\s*primary_slot_name\b/i;
-  const kept = before.filter((line) => !over.test(line));
+  const kept = before.filter((line) => keepsSlot || !over.test(line));
   const own = [
     ...(follows ? [`primary_conninfo = ${postgresqlLiteral(becomes.connection)}`] : []),
-    ...(adopted.slot !== "" && becomes.kind === "standby" ? ["primary_slot_name = ''"] : []),
+    ...(adopted.slot !== "" && becomes.kind === "standby" && !keepsSlot ? ["primary_slot_name = ''"] : []),
   ];
   const added = [...kept, ...own, ...room];
-  const there = withoutReplicationSettings(text).split("\n");
+  const there = withoutReplicationSettings(text)
+    .split("\n")
+    .filter((line) => !(adopted.keepsUpstream && adopted.altered.includes(line)));
   const lines = [...there.filter((line) => !added.includes(line)), ...added];
   return `${lines.filter((line) => line !== "").join("\n")}\n`;
 }
@@ -74,6 +81,11 @@ export function describeRelease({
       : becomes.connection === ""
         ? "It replicates from its previous upstream server, using its own settings."
         : `It replicates using primary_conninfo "${maskConninfoPassword(becomes.connection)}".`,
+    ...(adopted.keepsUpstream && adopted.slot !== "" && !usesFormerSlot(adopted, becomes)
+      ? [
+          `Its replication slot ${adopted.slot} is no longer used, but still retains WAL. Drop it on the former upstream server: SELECT pg_drop_replication_slot('${adopted.slot}')`,
+        ]
+      : []),
     ...again.map((line) => `This ALTER SYSTEM setting is in effect again: ${maskConninfoPassword(line)}`),
     ...(startConf === null
       ? []

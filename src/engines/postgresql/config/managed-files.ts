@@ -72,7 +72,9 @@ async function writeUserDatabaseConfig(member: MemberFiles, settings: Replicatio
   const own = [
     ...replicationSettingLines(member.name, settings, member),
     ...(isPeerTrafficEncrypted() ? [ENCRYPTION_ON] : []),
-    ...((await isAdoptedServer(member.dataFolder)) ? [NO_FORMER_SLOT] : []),
+    ...(settings.keepsUpstream !== true && (await isAdoptedServer(member.dataFolder))
+      ? [NO_FORMER_SLOT]
+      : []),
     ...(settings.draining === true ? [`${DRAINING_SETTING} = 'on'`] : []),
   ];
   const certificate = await installSiteCertificate(member.dataFolder);

@@ -13,6 +13,8 @@ export interface ReplicationSettings {
   readonly acknowledgement: SyncStandbyConfig;
   /** On a primary: new application work is rejected (src/engines/postgresql/replication/drain.ts). */
   readonly draining?: boolean;
+  /** On an adopted standby: its own primary_conninfo and primary_slot_name stay in effect, instead of `source`. */
+  readonly keepsUpstream?: boolean;
 }
 
 /** Connection parameters for the agent's role. The connection is dropped if data stays unacknowledged for 5 s. */
@@ -106,10 +108,14 @@ export const withoutReplicationSettings = (text: string): string =>
 /** Returns the two replication settings, one per line. */
 export const replicationSettingLines = (
   name: string,
-  { source, acknowledgement }: ReplicationSettings,
+  { source, acknowledgement, keepsUpstream }: ReplicationSettings,
   doors: PeerAccess = {},
 ): readonly string[] => [
-  `primary_conninfo = ${postgresqlLiteral(source === null ? "" : primaryConninfo(name, source, doors))}`,
+  ...(keepsUpstream === true
+    ? []
+    : [
+        `primary_conninfo = ${postgresqlLiteral(source === null ? "" : primaryConninfo(name, source, doors))}`,
+      ]),
   `synchronous_standby_names = ${postgresqlLiteral(formatStandbyNames(acknowledgement))}`,
 ];
 

@@ -16,6 +16,7 @@ import {
 } from "../../contracts/engine.ts";
 import { notPrimaryFailure, notObservedFailure, actionProofOf } from "../../shared/running-member.ts";
 import { describeMemberData } from "../../shared/stopped-member.ts";
+import { leavingFormerUpstream } from "../adoption/former-upstream.ts";
 import { watchCancelledCommits } from "../status/cancelled-commits.ts";
 import { bytesToLsn } from "../data/control-data.ts";
 import { bootstrapPostgresql, reseedPostgresql, restorePostgresqlMember } from "../data/initialise.ts";
@@ -44,7 +45,12 @@ export function attachReplicatedPostgresql(
   const upkeep = startPrimaryMaintenance(running, member, clock);
   const room = member.yours === true ? startStandbyLimits(installed, member, clock) : null;
   const commit = createLivenessCommit(running, member);
-  const follow = createDelayedFollow(installed, running, member, clock);
+  const follow = leavingFormerUpstream(
+    installed,
+    member,
+    clock,
+    createDelayedFollow(installed, running, member, clock),
+  );
   const perform = async (action: ReplicationAction, signal: AbortSignal): Promise<Outcome<ActionProof>> => {
     switch (action.kind) {
       case "found":

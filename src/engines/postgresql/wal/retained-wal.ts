@@ -1,4 +1,8 @@
-// Determines how far back a server's WAL reaches, from the names of its segment files. No log text is read.
+// Determines how far back a server's WAL reaches, from its segment files. No log text is read.
+import { open } from "node:fs/promises";
+import { endianness } from "node:os";
+import { join } from "node:path";
+import { listDirectory } from "../../../platform/runtime/files/files.ts";
 import { done, type Outcome } from "../../../core/outcome.ts";
 import type { RecoverableReplicationError, MemberSpec } from "../../contracts/engine.ts";
 import { definiteFailure } from "../../shared/failures.ts";
@@ -15,17 +19,41 @@ export interface RetainedWal {
   readonly segmentBytes: number;
 }
 
+const startOf = (name: string, segmentBytes: number): number =>
+  Number.parseInt(name.slice(8, 16), 16) * 2 ** 32 + Number.parseInt(name.slice(16), 16) * segmentBytes;
+
 /**
  * Returns the start of the unbroken run of segments that ends at `flushed`. Recycled files have later names and do not
  * count. Pure.
  */
 export function oldestWalLsn(names: readonly string[], flushed: number, segmentBytes: number): number {
-  const startOf = (name: string) =>
-    Number.parseInt(name.slice(8, 16), 16) * 2 ** 32 + Number.parseInt(name.slice(16), 16) * segmentBytes;
-  const starts = new Set(names.filter((name) => WAL_SEGMENT_NAME.test(name)).map(startOf));
+  const segments = names.filter((name) => WAL_SEGMENT_NAME.test(name));
+  const starts = new Set(segments.map((name) => startOf(name, segmentBytes)));
   let from = flushed - (flushed % segmentBytes);
   while (starts.has(from - segmentBytes)) from -= segmentBytes;
   return from;
+}
+
+/** The offset of xlp_pageaddr, the page's own position, in a WAL page header (xlog_internal.h). */
+const PAGE_ADDRESS_AT = 8;
+
+/**
+ * Returns the start of the newest segment that contains WAL, or 0 if none does. A recycled file has a later name, but
+ * its first page still has the old position.
+ */
+export async function newestWrittenSegment(directory: string, segmentBytes: number): Promise<number> {
+  const names = (await listDirectory(directory)).filter((name) => WAL_SEGMENT_NAME.test(name));
+  for (const name of names.toSorted((a, b) => startOf(b, segmentBytes) - startOf(a, segmentBytes))) {
+    await using file = await open(join(directory, name)).catch((cause: NodeJS.ErrnoException) => {
+      if (cause.code === "ENOENT") return null; // a restartpoint has just removed it
+      throw cause;
+    });
+    const header = Buffer.alloc(8);
+    await file?.read(header, 0, header.length, PAGE_ADDRESS_AT);
+    const address = endianness() === "LE" ? header.readBigUInt64LE() : header.readBigUInt64BE();
+    if (Number(address) === startOf(name, segmentBytes)) return Number(address);
+  }
+  return 0;
 }
 
 const RETAINED_WAL_SQL = `SELECT ${FLUSHED_SQL} AS flushed, pg_size_bytes(current_setting('wal_segment_size')) AS "segmentBytes",

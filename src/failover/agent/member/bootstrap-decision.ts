@@ -13,6 +13,8 @@ export interface BootstrapInputs {
   /** The first candidate bootstraps the cluster. */
   readonly candidates: readonly string[];
   readonly hasData: boolean;
+  /** The data is an adopted standby that does not admit the agent, so the state machine requests nothing of it. */
+  readonly awaitsAgentRole?: boolean;
   /** The site stays empty until an operator requests a reseed or a restore. */
   readonly staysEmpty: boolean;
   /** Null if the store has not responded yet. */
@@ -24,7 +26,7 @@ export interface BootstrapInputs {
 export type BootstrapDecision =
   | { readonly kind: "start" }
   | { readonly kind: "found" }
-  | { readonly kind: "seed"; readonly primary: string; readonly epoch: number }
+  | { readonly kind: "seed" | "follow"; readonly primary: string; readonly epoch: number }
   | { readonly kind: "wait"; readonly because: string };
 
 const wait = (because: string): BootstrapDecision => ({ kind: "wait", because });
@@ -33,13 +35,17 @@ export function decideBootstrap({
   site,
   candidates,
   hasData,
+  awaitsAgentRole = false,
   staysEmpty,
   view,
   peers,
 }: BootstrapInputs): BootstrapDecision {
-  if (hasData) return { kind: "start" };
+  const record = view?.epoch?.value;
+  if (hasData)
+    return awaitsAgentRole && record?.primary != null && record.primary !== site
+      ? { kind: "follow", primary: record.primary, epoch: record.epoch }
+      : { kind: "start" };
   if (view === null) return wait("the consensus store has not answered yet");
-  const record = view.epoch?.value;
   if (record !== undefined) {
     if (record.primary === null) return wait(`epoch ${record.epoch} has no primary to clone from yet`);
     if (record.primary === site)

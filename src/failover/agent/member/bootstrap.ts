@@ -11,7 +11,7 @@ import { tryWriting } from "../readiness/write-failures.ts";
 import type { ProblemBoard } from "../readiness/problem-board.ts";
 import type { DataMember } from "./data-member.ts";
 import type { MemberActions } from "./actions.ts";
-import type { AgentMetadataFile } from "./metadata.ts";
+import { type AgentMetadataFile, isNewlyAdopted } from "./metadata.ts";
 import type { FailoverPlan } from "../loop/options.ts";
 import { fetchPeerData } from "../loop/peer-status.ts";
 import {
@@ -58,6 +58,7 @@ export function startMemberBootstrap(options: BootstrapOptions): MemberBootstrap
   let revision = memory.now().store?.revision ?? 0;
   let rememberedAtMs = -Infinity;
   let said: string | null = null;
+  const awaitsAgentRole = () => isNewlyAdopted(memory.now()) && state().member.role === "down";
 
   /** Makes the engine's settings match the persisted state before starting it. */
   async function reconcile(): Promise<void> {
@@ -85,12 +86,20 @@ export function startMemberBootstrap(options: BootstrapOptions): MemberBootstrap
       })),
     );
     const staysEmpty = plan.policy.hasColdSites === true && memory.now().emptiedFor === null;
-    const decision = decideBootstrap({ site, candidates, hasData, staysEmpty, view, peers });
+    const decision = decideBootstrap({
+      site,
+      candidates,
+      hasData,
+      awaitsAgentRole: awaitsAgentRole(),
+      staysEmpty,
+      view,
+      peers,
+    });
     const because = "because" in decision ? decision.because : null;
     if (because !== null && because !== said) log.info(`waiting: ${because}`);
     said = because;
     if (decision.kind === "found") actions.offer({ do: "found" });
-    else if (decision.kind === "seed")
+    else if (decision.kind === "seed" || decision.kind === "follow")
       actions.offer({ do: "follow", primary: decision.primary, epoch: decision.epoch, fits: false });
     else if (decision.kind === "start") await writeFirst(view);
   }
@@ -145,7 +154,7 @@ export function startMemberBootstrap(options: BootstrapOptions): MemberBootstrap
       await reconcile();
       actions.reconciled();
       while (!signal.aborted) {
-        const due = member.process() === null || state().view?.epoch === null;
+        const due = member.process() === null || state().view?.epoch === null || awaitsAgentRole();
         await tryWriting(problems, "the first epoch", due ? decide() : Promise.resolve());
         await coalescedSleep(clock, POLL_MS, signal);
       }

@@ -47,6 +47,9 @@ const metadataSchema = z.object({
 });
 export type AgentMetadata = z.infer<typeof metadataSchema>;
 
+/** `outlast adopt` records a standby as following epoch 0, which lasts until its agent has attached it. */
+export const isNewlyAdopted = ({ following }: AgentMetadata): boolean => following?.epoch === 0;
+
 const EMPTY: AgentMetadata = {
   sealedEpoch: 0,
   following: null,

@@ -5,6 +5,7 @@
 //                    ├► ours has diverged ─► save divergent writes ──► rewind
 //                    └► no data, or a rewind is impossible ──────────► reseed
 //   the primary has removed WAL that the standby needs ──────────────► WAL archive, or reseed (rejoin.ts)
+//   an adopted standby that does not admit the agent yet ────────────► follow without a login, or reseed
 import { join } from "node:path";
 import { OutlastError } from "../../../core/outcome.ts";
 import type {
@@ -26,7 +27,7 @@ import {
   REPLAY_TIMEOUT_MS,
 } from "../member/requests.ts";
 import type { DataMember } from "../member/data-member.ts";
-import type { AgentMetadataFile } from "../member/metadata.ts";
+import { type AgentMetadataFile, isNewlyAdopted } from "../member/metadata.ts";
 import type { Rejoin, StrandedStandby } from "./rejoin.ts";
 import { type AttachMethod, chooseAttachMethod } from "../member/report.ts";
 
@@ -116,6 +117,10 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
       await memory.change(() => ({ following: { epoch, source: primary }, attached }));
       return what;
     };
+    if (await awaitsAgentRole()) {
+      const { what, copiedBytes = null } = await reseedUnlessStreaming(source, epoch);
+      return await follows("seed", what, copiedBytes, null);
+    }
     if (fits && member.process() !== null) {
       const proof = await stream(source);
       if (!("refused" in proof)) return await follows("follow", proof.what, 0, 0);
@@ -139,6 +144,22 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
       throw cause;
     } finally {
       if (!signal.aborted) member.start(); // after a failed rewind, it runs without a source
+    }
+  }
+
+  const awaitsAgentRole = async (): Promise<boolean> =>
+    isNewlyAdopted(memory.now()) &&
+    (await member.hasData()) &&
+    (await member.observe(ask.within(REQUEST_TIMEOUT_MS))).kind === "unknown";
+
+  /** Throws NOT_YET if the adopted standby streams: it is attached as usual once it admits the agent. */
+  async function reseedUnlessStreaming(source: Source, epoch: number): Promise<ActionProof> {
+    const proof = await ask.performUnless(["WAL_REMOVED"], { kind: "follow", source, withoutLogin: true });
+    if (!("refused" in proof)) return ask.notYet(`${proof.what}, and has yet to replay the agents' role`);
+    try {
+      return await recover({ kind: "unusable", cause: proof.what }, source, epoch);
+    } finally {
+      if (!signal.aborted) member.start();
     }
   }
 

@@ -24,7 +24,9 @@ import { shellQuoted, startSiteShell } from "../../../support/rig/site-shell.ts"
 import { until } from "../../../support/until.ts";
 import { LOCAL_SERIES } from "../local-series.ts";
 
-const [, folder = "", users = ""] = process.argv.slice(2);
+const [, folder = "", users = "", standby = "streaming"] = process.argv.slice(2);
+/** The standby loses its slot and falls behind between the two adoptions. The rig then ends after the adoption. */
+const isStranded = standby === "stranded";
 /** Whether users other than root are available. */
 const apart = users === "apart";
 const REPLICATION = "host=10.77.1.1 port=5432 user=copier password=hush";
@@ -211,7 +213,16 @@ async function drill(agents: RigAgents): Promise<unknown> {
       `install -d -g postgres -m 750 ${folder}/london/member && install -d -o postgres -g postgres -m 700 ${folder}/london/member/socket`,
     );
   logProgress(await ok("frankfurt", outlast("adopt", "frankfurt", "--data", PLACES.frankfurt, "--yes")));
+  if (isStranded) await sql("paris", "postgres", "SELECT pg_drop_replication_slot('theirs')");
+  for (let segment = 0; segment < 3; segment += 1)
+    for (const text of [`CREATE TABLE between_${segment} ()`, "SELECT pg_switch_wal()", "CHECKPOINT"])
+      await sql("paris", "postgres", text);
   await Promise.all([letAgent("frankfurt"), letAgent("london")]);
+  if (!isStranded)
+    await until("the adopted standby streams from the unadopted primary", 60_000, async () => {
+      const text = "SELECT count(*) FROM pg_stat_replication WHERE replay_lsn = pg_current_wal_lsn()";
+      return (await sql("paris", "postgres", text)) === "1" ? true : null;
+    });
   const fromMs = clock.nowMs();
   const said = join(folder, "adopting");
   await ok(
@@ -239,10 +250,14 @@ async function drill(agents: RigAgents): Promise<unknown> {
     twice: twice.out,
     same: [await same("paris"), await same("frankfurt")],
     rows: await rows("london"),
+    formerSlots: Number(
+      await sql("paris", "postgres", "SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'theirs'"),
+    ),
     starts: [await starts("paris"), await starts("frankfurt")],
     copied: [await file("paris"), await file("frankfurt")].some((each, at) => each !== before.files[at]),
   };
   logProgress(JSON.stringify(adopted));
+  if (isStranded) return { adopted };
 
   await isolateRigSite("paris");
   await until("another site serves", 30_000, async () => {

@@ -17,6 +17,7 @@ interface Told {
     readonly twice: string;
     readonly same: readonly boolean[];
     readonly rows: readonly number[];
+    readonly formerSlots: number;
     readonly starts: readonly number[];
     readonly copied: boolean;
   };
@@ -42,18 +43,28 @@ interface Told {
 
 const isRoot = process.getuid?.() === 0;
 
+async function adopt(standby: "streaming" | "stranded"): Promise<Told> {
+  const args = [isRoot ? "apart" : "one", standby];
+  const [line] = await runRig<Told>(
+    "test/engines/postgresql/rigs/adopt-rig.ts",
+    args,
+    280_000,
+    undefined,
+    !isRoot,
+  );
+  return line ?? assert.fail("the rig printed nothing");
+}
+
+test("an adopted standby whose WAL the primary has removed is reseeded", async () => {
+  const { adopted } = await adopt("stranded");
+  assert.equal(adopted.copied, true);
+  assert.deepEqual(adopted.same, [true, true]);
+});
+
 describe("adopting an existing server", () => {
   let told: Told;
   before(async () => {
-    const [line] = await runRig<Told>(
-      "test/engines/postgresql/rigs/adopt-rig.ts",
-      [isRoot ? "apart" : "one"],
-      280_000,
-      undefined,
-      !isRoot,
-    );
-    assert.ok(line !== undefined);
-    told = line;
+    told = await adopt("streaming");
   });
 
   test("nothing is changed without confirmation", () => {
@@ -77,6 +88,7 @@ describe("adopting an existing server", () => {
     assert.deepEqual(adopted.same, [true, true]);
     assert.deepEqual(adopted.starts, [1, 1]);
     assert.equal(adopted.copied, false);
+    assert.equal(adopted.formerSlots, 0);
     assert.deepEqual(adopted.rows, [1000, 1000]);
   });
 
