@@ -4,8 +4,13 @@ import { userInfo } from "node:os";
 import { Command, Option } from "commander";
 import type { OperationRequestBody } from "../core/api/operations.ts";
 import { rejectUnknownSites } from "../core/plan/known-sites.ts";
-import type { Plan } from "../core/plan/plan.ts";
-import { agentClientError, type AgentSession, agentsToContact } from "../failover/client/call-agent.ts";
+import { dataSites, type Plan } from "../core/plan/plan.ts";
+import {
+  agentClientError,
+  type AgentSession,
+  agentsToContact,
+  agentUrl,
+} from "../failover/client/call-agent.ts";
 import { requestAndFollowOperation } from "../failover/client/run-operation.ts";
 import { requestAndFollowWorkflow } from "../failover/client/run-workflow.ts";
 import { loadPlan } from "../plan/load.ts";
@@ -38,7 +43,7 @@ export const agentCommand = (name: string, description: string): Command =>
       ).env(TOKEN_VARIABLE),
     )
     .addOption(certificatesOption())
-    .option("--via <site>", "contact only this site's agent");
+    .option("--via <site>", "send the request to this site's agent only");
 
 export const withRequesterOptions = (command: Command): Command =>
   command
@@ -90,7 +95,17 @@ async function openAgentSession(
 ): Promise<AgentSession> {
   const token = await readTokenFile(tokenFile);
   const requester = { by: operatorName(by), ...(reason === undefined ? {} : { reason }) };
-  return { agents: agentsToContact(plan, via, preferred), token, requester, signal, print: printLine };
+  const allAgents = dataSites(plan).flatMap((site) =>
+    site.address == null ? [] : [[site.name, agentUrl(site)] as const],
+  );
+  return {
+    agents: agentsToContact(plan, via, preferred),
+    allAgents,
+    token,
+    requester,
+    signal,
+    print: printLine,
+  };
 }
 
 export async function runWorkflowRequest(

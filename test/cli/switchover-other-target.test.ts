@@ -1,4 +1,4 @@
-// Tests how the CLI reports a finished switchover when the new primary is not the requested site.
+// Tests how the CLI reports a finished switchover if another site became the primary, or no client gets through.
 import assert from "node:assert/strict";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
@@ -14,13 +14,28 @@ const addresses = ["paris", "frankfurt", "london"].map(
   (name, at) => [name, `127.${NET}.52.${at + 1}`] as const,
 );
 const told = siteResponse("paris").status;
-const status = told.kind === "known" ? told.value : assert.fail();
+const healthy = told.kind === "known" ? told.value : assert.fail();
+const problem = {
+  code: "CLIENT_PATH_BROKEN",
+  severity: "blocking",
+  cause: "no client gets in",
+  remedy: "open the port",
+};
+const blocked = {
+  ...healthy,
+  clientPath: { ports: [], problems: [] },
+  recovery: { ...healthy.recovery, readiness: { ageMs: 0, problems: [problem] } },
+};
+/** What the agent of paris reports; null if it drops the connection. */
+let primaryStatus: object | null = healthy;
 const ended = { id: "7-a", kind: "switchover", step: null, proofs: [], ended: "done", endedBecause: null };
 
 let folder = "";
-const servers = addresses.map(([, address]) => ({
+const servers = addresses.map(([name, address]) => ({
   address,
   server: createServer((request, answer) => {
+    const status = name === "paris" ? primaryStatus : healthy;
+    if (status === null) return void answer.destroy();
     answer.statusCode = request.method === "POST" ? 202 : 200;
     answer.end(JSON.stringify(request.url === "/v1/status" ? status : ended));
   }),
@@ -43,9 +58,9 @@ after(async () => {
   await rm(folder, { recursive: true });
 });
 
-const switchover = (to: string) => {
+const switchover = (to: string, ...more: string[]) => {
   const words = ["-f", join(folder, "plan.yaml"), "--token-file", join(folder, "token"), "--to", to];
-  return runCommand(outlastCommand("switchover", ...words), { timeoutMs: 30_000 });
+  return runCommand(outlastCommand("switchover", ...words, ...more), { timeoutMs: 30_000 });
 };
 
 test("a switchover fails if a site other than the target becomes the primary", async () => {
@@ -53,4 +68,15 @@ test("a switchover fails if a site other than the target becomes the primary", a
   const { code, stderr } = await switchover("london");
   assert.match(stderr, /^outlast: ANOTHER_SERVES the primary is paris, not london$/m);
   assert.equal(code, 1);
+});
+
+test("with --via, the new primary's client port is checked too, or a warning says that it was not", async () => {
+  primaryStatus = blocked;
+  const checked = await switchover("paris", "--via", "london");
+  assert.match(checked.stderr, /SWITCHOVER_INCOMPLETE paris is the primary, but no client gets in/);
+  assert.equal(checked.code, 1);
+  primaryStatus = null;
+  const unchecked = await switchover("paris", "--via", "london");
+  assert.match(unchecked.stderr, /warning: .* its client port was not checked/);
+  assert.equal(unchecked.code, 0);
 });

@@ -8,6 +8,8 @@ export const workflowResponseSchema = z.object({
   proofs: z.array(z.object({ what: z.string(), by: z.string() })),
   ended: z.enum(["done", "cancelled", "refused"]).nullable(),
   endedBecause: z.string().nullable(),
+  /** The workflow has promoted a site, whatever its later steps do. Absent in earlier releases. */
+  hasPromoted: z.boolean().optional(),
   /** The requester. */
   by: z.string().optional(),
   /** Switchover only: the primary when it began. */

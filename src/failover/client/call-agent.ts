@@ -132,6 +132,8 @@ export async function submitToAnyAgent(
 export interface AgentSession {
   /** Each site with the base URL of its agent, in the order in which they are tried. */
   readonly agents: readonly (readonly [string, string])[];
+  /** Also those that `--via` leaves out, which may be unreachable from here. */
+  readonly allAgents: readonly (readonly [string, string])[];
   readonly token: string | null;
   readonly requester: { readonly by: string; readonly reason?: string };
   readonly signal: AbortSignal;

@@ -10,7 +10,6 @@ import {
   type WorkflowRequestBody,
 } from "../../core/api/agent-workflows.ts";
 import { verifyClientPath, verifyNewPrimary } from "./verify-primary.ts";
-import { hasMovedPrimary } from "../state-machine/workflows/steps.ts";
 
 const POLL_MS = 150;
 
@@ -39,7 +38,7 @@ async function warnOfUnreplicatedData(
  * token is unknown (exit 2), no agent responds (exit 3), or the request is refused (exit 4).
  */
 export async function requestAndFollowWorkflow(
-  { agents, token, requester, signal, print }: AgentSession,
+  { agents, allAgents, token, requester, signal, print }: AgentSession,
   asked: Omit<WorkflowRequestBody, "by" | "reason">,
 ): Promise<void> {
   const request = { token, asked: { ...asked, ...requester } };
@@ -55,9 +54,9 @@ export async function requestAndFollowWorkflow(
     if (now.ended === "done") {
       if (asked.to === undefined && asked.kind !== "switchover") return;
       const primary = await verifyNewPrimary(from, { to: asked.to, from: begun.from }, signal);
-      return await verifyClientPath({ agents, signal }, primary);
+      return await verifyClientPath({ agents, allAgents, signal }, primary);
     }
-    if (now.ended !== null && hasMovedPrimary(asked.kind, told))
+    if (now.ended !== null && now.hasPromoted === true)
       throw agentClientError(
         "SWITCHOVER_INCOMPLETE",
         now.endedBecause ?? now.ended,

@@ -2,14 +2,25 @@
 import { type AgentStatus, agentStatusSchema } from "../../core/api/agent.ts";
 import { AGENT_ROUTES } from "../../core/api/agent-routes.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
+import { printProgress } from "../../platform/runtime/print.ts";
 import { agentClientError, type AgentSession, callAgent } from "./call-agent.ts";
 
 const POLL_MS = 100;
 /** An agent needs up to two probes that time out, and their controls, to report a blocked port. */
 const PROBE_WAIT_MS = 20_000;
 
-const readStatus = async (base: string, signal: AbortSignal): Promise<AgentStatus | undefined> =>
-  agentStatusSchema.safeParse((await callAgent(base, AGENT_ROUTES.status.path, signal))?.body).data;
+async function readStatus(base: string, signal: AbortSignal): Promise<AgentStatus | undefined> {
+  const response = await callAgent(base, AGENT_ROUTES.status.path, signal);
+  if (signal.aborted)
+    throw agentClientError(
+      "INTERRUPTED",
+      "interrupted after the operation had finished, before the new primary was checked",
+      base,
+      "see 'outlast status'",
+      130,
+    );
+  return agentStatusSchema.safeParse(response?.body).data;
+}
 
 /**
  * Returns the primary, after checking that it is the requested site, because one with more WAL may have won. `base` is the
@@ -48,16 +59,23 @@ const hasAdmittedProbe = ({ clientPath }: AgentStatus): boolean =>
       service === "read-write" && (localAgeMs !== null || reachedFrom.length > 0),
   );
 
-/** Waits for the primary's first probe of its client port. Throws OutlastError (exit 1, or 5 without a result). */
+/**
+ * Waits for the primary's first probe of its client port. Throws OutlastError (exit 1, or 5 without a result). If `--via`
+ * names another site and the primary's agent is unreachable from here, it only warns.
+ */
 export async function verifyClientPath(
-  { agents, signal }: Pick<AgentSession, "agents" | "signal">,
+  { agents, allAgents, signal }: Pick<AgentSession, "agents" | "allAgents" | "signal">,
   primary: string,
 ): Promise<void> {
-  const base = agents.find(([site]) => site === primary)?.[1];
-  if (base === undefined) return; // with --via, only that agent may be reachable
+  const base = allAgents.find(([site]) => site === primary)?.[1];
+  const isExpectedToAnswer = agents.some(([site]) => site === primary);
   const untilMs = clock.nowMs() + PROBE_WAIT_MS;
-  while (clock.nowMs() < untilMs && !signal.aborted) {
-    const status = await readStatus(base, signal);
+  while (clock.nowMs() < untilMs) {
+    const status = base === undefined ? undefined : await readStatus(base, signal);
+    if (status === undefined && !isExpectedToAnswer)
+      return printProgress(
+        `warning: the agent of ${primary} does not respond from here, so its client port was not checked; run 'outlast status' on one of the sites`,
+      );
     if (status !== undefined && hasAdmittedProbe(status)) return;
     const broken = status?.recovery?.readiness?.problems.find(({ code }) => code === "CLIENT_PATH_BROKEN");
     if (broken !== undefined)
@@ -73,7 +91,7 @@ export async function verifyClientPath(
   throw agentClientError(
     "PRIMARY_NOT_KNOWN",
     `the operation finished, but ${primary} has not shown that a client gets through`,
-    base,
+    `site ${primary}`,
     "see 'outlast status'",
     5,
   );

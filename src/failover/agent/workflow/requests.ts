@@ -5,7 +5,7 @@ import {
   type WorkflowRecord,
 } from "../../state-machine/workflows/advance.ts";
 import type { ClusterView } from "../../state-machine/cluster-view.ts";
-import type { WorkflowRequest } from "../../state-machine/workflows/steps.ts";
+import { hasPromoted, type WorkflowRequest } from "../../state-machine/workflows/steps.ts";
 import type { WorkflowHandlers } from "../api/server.ts";
 import { reseedRefusal } from "../../state-machine/workflows/reseed-rules.ts";
 import { leaseTimeoutAtMs } from "../../state-machine/next-swap.ts";
@@ -52,6 +52,7 @@ export const workflowResponseOf = (record: WorkflowRecord): WorkflowResponse => 
   proofs: [...record.proofs],
   ended: record.ended,
   endedBecause: record.endedBecause,
+  hasPromoted: hasPromoted(record.request, record.at),
   by: record.requestedBy,
   ...(record.request.kind === "switchover" ? { from: record.request.from } : {}),
 });

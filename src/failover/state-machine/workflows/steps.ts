@@ -103,9 +103,8 @@ const STEPS: Readonly<Record<WorkflowKind, (request: WorkflowRequest) => readonl
 export const workflowSteps = (request: WorkflowRequest): readonly WorkflowStep[] =>
   STEPS[request.kind](request);
 
-/** Whether a switchover or failback that has completed this many steps has moved the primary. False for other workflows. */
-export function hasMovedPrimary(kind: WorkflowKind, completedSteps: number): boolean {
-  if (kind !== "switchover" && kind !== "failback") return false;
-  const steps = workflowSteps({ kind, from: "source", to: "target", coordinator: "target" });
-  return steps.slice(0, completedSteps).some((step) => step.kind === "promote");
-}
+/** Whether a workflow that has completed this many steps has promoted a site. */
+export const hasPromoted = (request: WorkflowRequest, completedSteps: number): boolean =>
+  workflowSteps(request)
+    .slice(0, completedSteps)
+    .some((step) => step.kind === "promote");
