@@ -53,3 +53,12 @@ test("clients without an outage have an RTO of 0", () => {
     },
   );
 });
+
+test("a pause between the requests of a rare kind does not prolong the outage", () => {
+  const rare = [2.5 * S, 9 * S];
+  const operations = history((at) => at >= FAULT && at < 3 * S).map((operation) =>
+    rare.includes(operation.invoked) ? { ...operation, op: "read" as const } : operation,
+  );
+  const { ms } = worstRecovery(clientStreamsOf(toOperationColumns(operations), FAULT, 1_000, null));
+  assert.equal(inTenths(ms), 1_000);
+});

@@ -159,7 +159,12 @@ export function clientStreamsOf(
   const lastAt = latestOf(columns, rowsOf(columns, clients), 0);
   const recoveryTimeMs = (samples: RequestSamples): number | null => {
     const at = findRecovery(samples, faultAt, endAt, NS_WINDOW, AVAILABILITY_DEFAULTS.successRatio);
-    return at === null ? null : (at - faultAt) / NS_PER_MS;
+    if (at === null) return null;
+    // The load is open loop, so a pause of a whole window in one kind of operation is chance, and no part of the outage.
+    const next = samples.at.findIndex((time) => time >= at);
+    const followsPause = (samples.at[next] as number) >= at + NS_WINDOW - 1;
+    const endedAt = followsPause ? (samples.at[next - 1] ?? faultAt) + 1 : at;
+    return (Math.min(at, Math.max(faultAt, endedAt)) - faultAt) / NS_PER_MS;
   };
   /** Whether any request scheduled since `sinceNs` succeeded before the heal. */
   const servedBefore = (rows: Uint32Array, sinceNs: number, beforeNs: number): boolean =>

@@ -70,6 +70,16 @@ test("asynchronous: exactly the acknowledged writes that only the old primary ha
   const originMs = Number(BigInt(String(history.header.meta?.["monotonicOriginNs"]))) / 1e6;
   const ownEnd = Number(clock.nowNs()) / 1e6 - performance.now() + toldMs + own - originMs;
   const late = result.status.environment?.generatorLatenessMs?.p999 ?? 0;
-  const apart = Math.abs(marked + measured - ownEnd);
-  assert.ok(apart <= 100 + late, `the ends of the outage are ${apart.toFixed(0)} ms apart, lateness ${late}`);
+  const toleranceMs = 100 + late;
+  // Requests are scheduled at random, so the outage ended between Outlast's last failure and its next request.
+  const endMs = marked + measured;
+  const nextMs = Math.min(
+    ...history.operations
+      .flatMap(({ profile, scheduled }) => (profile === "new-connection" ? [(scheduled ?? 0) / 1e6] : []))
+      .filter((atMs) => atMs > endMs),
+  );
+  assert.ok(
+    endMs - toleranceMs <= ownEnd && ownEnd <= nextMs + toleranceMs,
+    `the outage ended between ${endMs} and ${nextMs} ms, but at ${ownEnd} ms for the other client; lateness ${late}`,
+  );
 });
