@@ -76,7 +76,14 @@ test("a dump of an earlier release restores with its grants on routines and its 
     "--hex-blob",
   ];
   const dump = mariadbBinary(await provisionTestMariadb(), "mariadb-dump");
-  const argv = [dump, "--no-defaults", `--socket=${server.socketFile}`, "--user=root", ...options];
+  const argv = [
+    dump,
+    "--no-defaults",
+    `--socket=${server.socketFile}`,
+    "--skip-ssl",
+    "--user=root",
+    ...options,
+  ];
   const kept = await rig.repository.keepStream(
     { argv },
     { id: "old", file: "copy.sql" },

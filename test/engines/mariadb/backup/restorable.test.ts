@@ -119,7 +119,7 @@ test("the recovery point of a replica stands still while replication is stopped"
     "SET sql_log_bin = 0",
     ...BACKUP_ACCOUNT,
     `SET GLOBAL gtid_slave_pos = '${String(end?.["gtid"])}'`,
-    `CHANGE MASTER TO MASTER_HOST='${server.host}', MASTER_USER='backup', MASTER_PASSWORD='pw', MASTER_USE_GTID=slave_pos`,
+    `CHANGE MASTER TO MASTER_HOST='${server.host}', MASTER_USER='backup', MASTER_PASSWORD='pw', MASTER_SSL=0, MASTER_USE_GTID=slave_pos`,
     "START SLAVE",
   );
   const writtenMs = Date.parse(clock.wall());
