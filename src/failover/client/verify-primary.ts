@@ -68,7 +68,7 @@ export async function verifyClientPath(
   primary: string,
 ): Promise<void> {
   const base = allAgents.find(([site]) => site === primary)?.[1];
-  const isExpectedToAnswer = agents.some(([site]) => site === primary);
+  let isExpectedToAnswer = agents.some(([site]) => site === primary);
   const untilMs = clock.nowMs() + PROBE_WAIT_MS;
   while (clock.nowMs() < untilMs) {
     const status = base === undefined ? undefined : await readStatus(base, signal);
@@ -76,6 +76,7 @@ export async function verifyClientPath(
       return printProgress(
         `warning: the agent of ${primary} does not respond from here, so its client port was not checked; run 'outlast status' on one of the sites`,
       );
+    isExpectedToAnswer = true;
     if (status !== undefined && hasAdmittedProbe(status)) return;
     const broken = status?.recovery?.readiness?.problems.find(({ code }) => code === "CLIENT_PATH_BROKEN");
     if (broken !== undefined)

@@ -69,6 +69,7 @@ const newRecord = ({ data, server }: Adoption): AdoptionRecord => ({
   followed: data.standby ? server.followed : null,
   slot: data.standby ? server.slot : "",
   keepsUpstream: data.standby && server.followed !== "",
+  slotRemains: false,
   altered: autoConfConflicts(data.altered),
   startConf: data.debian?.startConf ?? null,
   entries: false,
@@ -127,7 +128,7 @@ export async function adoptPostgresql(
     known = { ...known, ...news };
     await writeAdoptionRecord(dataFolder, known);
   };
-  await note({});
+  await note({ slotRemains: known.slot !== "" && known.followed !== "" });
   await linkDataDirectory(dataFolder, data.place);
 
   const stopped = await stopUnmanagedServer(dataFolder, data.debian, clock, signal);

@@ -45,6 +45,7 @@ export const adoptionRecordFor = ({
   followed: null,
   slot: "",
   keepsUpstream: false,
+  slotRemains: false,
   altered: [],
   startConf: null,
   entries: true,

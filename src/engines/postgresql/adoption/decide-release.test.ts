@@ -14,6 +14,7 @@ const adopted: AdoptionRecord = {
   followed: null,
   slot: "",
   keepsUpstream: false,
+  slotRemains: false,
   altered: [],
   startConf: null,
   entries: true,

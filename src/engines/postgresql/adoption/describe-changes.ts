@@ -68,7 +68,7 @@ export function describeAdoptionChanges(changes: AdoptionChanges): string[] {
           ...(server.slot === ""
             ? []
             : [
-                `Its replication slot ${server.slot} will be dropped on the plan's primary once it has caught up there.`,
+                `Its replication slot ${server.slot} will be dropped on its former upstream server once it has caught up with the plan's primary.`,
               ]),
         ]),
     ...(data.isRestoredCopy === true
@@ -93,7 +93,7 @@ export function describeAdoptionChanges(changes: AdoptionChanges): string[] {
     ...(data.slots.length === 0
       ? []
       : [
-          `These replication slots retain WAL until a consumer connects: ${data.slots.join(", ")}. The agent of an adopted standby drops that standby's slot on the plan's primary. Drop any other that is no longer needed: SELECT pg_drop_replication_slot(NAME)`,
+          `These replication slots retain WAL until a consumer connects: ${data.slots.join(", ")}. The agent of an adopted standby drops that standby's slot. Drop any other that is no longer needed: SELECT pg_drop_replication_slot(NAME)`,
         ]),
     `The server log will be written to ${dataFolder.replace(/\/member$/, "")}/member.log, unless its settings specify another destination.`,
     compared.length > 0

@@ -1,32 +1,42 @@
 // Moves an adopted standby from its former upstream server to the plan's primary. The standby keeps streaming from the
 // former until the primary has been adopted too, so it misses no WAL however long that takes:
 //
-//   the primary admits the agents' role ─► point the standby at it ─► the standby has caught up ─► drop its former slot
+//   the primary admits the agents' role ─► compare the histories ─► point the standby at it ─► it receives the role
 //
-// The standby receives the agents' role only through replication, so none of these steps logs in to it.
+// The standby admits the agent only after the last step. former-slot.ts then drops its former slot.
 import { join } from "node:path";
 import { done, type Outcome } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { signalProcess } from "../../../platform/runtime/process.ts";
-import type { ActionProof, EngineInstallation, MemberAddress, MemberSpec } from "../../contracts/engine.ts";
+import type {
+  ActionProof,
+  EngineInstallation,
+  MemberAddress,
+  MemberSpec,
+  RecoverableReplicationError,
+} from "../../contracts/engine.ts";
 import { definiteFailure } from "../../shared/failures.ts";
 import { describeMemberData } from "../../shared/stopped-member.ts";
+import { trackSustainedCondition } from "../../shared/sustained-condition.ts";
 import { writeManagedSettings } from "../config/managed-files.ts";
 import { AUTO_CONF } from "../config/restore-overrides.ts";
 import { postgresqlPeerOptions } from "../connection/agent-pool.ts";
-import { postmasterPid, readControlData } from "../data/control-data.ts";
-import { AGENT_ROLE, postgresqlLayout } from "../layout.ts";
-import { postgresqlLiteral } from "../literal.ts";
-import type { FollowAction } from "../replication/follow.ts";
+import { serverErrorOf } from "../connection/errors.ts";
+import { bytesToLsn, postmasterPid, readControlData } from "../data/control-data.ts";
+import { postgresqlLayout } from "../layout.ts";
 import { attachRunningPostgresql, type RunningPostgresql } from "../replication/running-member.ts";
+import type { QuickStatus } from "../status/quick-status.ts";
+import { readStandbyTimelines } from "../wal/abandoned-timeline.ts";
+import { isPrefixOfBranch, timelineBranchAt } from "../wal/timeline-history.ts";
 import { newestWrittenSegment, readRetainedWal, walRemovedFailure } from "../wal/retained-wal.ts";
 import { autoConfConflicts } from "./describe-changes.ts";
-import { readAdoptionRecord, writeAdoptionRecord } from "./record.ts";
-
-type Follow = (action: FollowAction, signal: AbortSignal) => Promise<Outcome<ActionProof>>;
+import { hasCaughtUpSql } from "./former-slot.ts";
+import { changeAdoptionRecord, readRecordIfPermitted } from "./record.ts";
 
 const CAUGHT_UP_WITHIN_MS = 2_000;
+/** A standby that lacks WAL is given up only after it has received none for this long. */
+const STALLED_AFTER_MS = 10_000;
 const UPSTREAM_SETTING = /^\s*primary_(?:conninfo|slot_name)\b/i;
 
 /** Removes the ALTER SYSTEM settings that would override Outlast's, except the upstream's if `keepsUpstream`. */
@@ -38,106 +48,124 @@ export async function removeAutoConfConflicts(data: string, keepsUpstream: boole
   if (removed.length > 0) await writeFileAtomic(file, left.join("\n"));
 }
 
-/** Adds the move from a former upstream server to `follow`. */
-export function leavingFormerUpstream(
+export interface FormerUpstream {
+  /**
+   * Removes the former upstream server from the settings, if they still name it. With a `source`, the member is pointed
+   * there instead. It does not reload them.
+   */
+  leave(source?: MemberAddress | null): Promise<void>;
+  /** Returns once the standby has caught up. Fails with HAS_MORE if it has diverged, and with WAL_REMOVED if it is stuck. */
+  followWithoutLogin(source: MemberAddress, signal: AbortSignal): Promise<Outcome<ActionProof>>;
+}
+
+export function createFormerUpstream(
   installed: EngineInstallation,
   member: MemberSpec,
+  running: RunningPostgresql,
   clock: Clock,
-  follow: Follow,
-): Follow {
+): FormerUpstream {
   const { dataFolder } = member;
   const { data } = postgresqlLayout(dataFolder);
-  let mayKeepUpstream = member.yours === true;
+  const where = describeMemberData(member);
   const notYet = (what: string) =>
-    definiteFailure("NOT_YET", what, describeMemberData(member), "no action is needed: the agent retries");
-  const connectTo = (source: MemberAddress) =>
-    attachRunningPostgresql(postgresqlPeerOptions(source, member), clock);
+    definiteFailure("NOT_YET", what, where, "no action is needed: the agent retries");
+  let mayKeepUpstream = member.yours === true;
+  const hasStalled = trackSustainedCondition(clock, STALLED_AFTER_MS);
+  let lastSegment: number | null = null;
 
-  /** The former connection may have the same application_name, but has another role. */
-  const senderSql = `SELECT FROM pg_stat_replication
-    WHERE application_name = ${postgresqlLiteral(member.name)} AND usename = '${AGENT_ROLE}'`;
-
-  async function hasCaughtUp(primary: RunningPostgresql, signal: AbortSignal): Promise<boolean> {
-    const limit = AbortSignal.any([signal, AbortSignal.timeout(CAUGHT_UP_WITHIN_MS)]);
-    await primary.signSeen(`EXISTS (${senderSql} AND state = 'streaming')`, limit);
-    return !limit.aborted;
+  async function keepsUpstream(): Promise<boolean> {
+    mayKeepUpstream &&= (await readRecordIfPermitted(dataFolder))?.keepsUpstream === true;
+    return mayKeepUpstream;
   }
 
-  /** The slot would otherwise retain WAL until the primary's disk is full. Fails while the former connection holds it. */
-  async function dropFormerSlot(primary: RunningPostgresql, signal: AbortSignal): Promise<Outcome<unknown>> {
-    const record = await readAdoptionRecord(dataFolder);
-    if (record?.keepsUpstream !== true) return done(null);
-    const dropped = await primary.sql(
-      `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots
-      WHERE slot_name = ${postgresqlLiteral(record.slot)} AND slot_type = 'physical'`,
-      signal,
-    );
-    if (dropped.kind === "done") await writeAdoptionRecord(dataFolder, { ...record, keepsUpstream: false });
-    return dropped;
+  const pointAt = (source: MemberAddress | null) =>
+    writeManagedSettings(member, {
+      source: source?.address ?? null,
+      acknowledgement: { count: 0, members: [] },
+    });
+
+  async function leave(source?: MemberAddress | null): Promise<void> {
+    if (!(await keepsUpstream())) return;
+    await removeAutoConfConflicts(data, false);
+    if (source !== undefined) await pointAt(source);
+    await changeAdoptionRecord(dataFolder, { keepsUpstream: false });
   }
 
-  /** Explains why the standby has not caught up. */
-  async function diagnose(
-    primary: RunningPostgresql,
+  async function compareHistories(
+    theirs: QuickStatus,
     source: string,
     signal: AbortSignal,
-  ): Promise<Outcome<never>> {
-    // The primary's WAL is listed first: a standby that is catching up only moves ahead of that list.
+  ): Promise<Outcome> {
+    const control = await readControlData(installed, member, signal);
+    if (control.kind !== "done") return control;
+    const { system, checkpoint, minRecoveryPoint = 0 } = control.value;
+    if (system !== theirs.system)
+      return definiteFailure(
+        "OTHER_CLUSTER",
+        `this site's data has the system identifier ${system}, but ${source} has ${theirs.system}`,
+        where,
+        "check where this data directory came from; nothing was changed",
+      );
+    const applied = Math.max(minRecoveryPoint, checkpoint + 1);
+    const { has } = await readStandbyTimelines(member);
+    if (isPrefixOfBranch(timelineBranchAt(has, applied), applied, theirs)) return done(undefined);
+    return definiteFailure(
+      "HAS_MORE" satisfies RecoverableReplicationError,
+      `this adopted standby has replayed WAL up to ${bytesToLsn(applied)} that is not in the history of ${source}`,
+      where,
+      "reinitialise this site",
+    );
+  }
+
+  /** Returns null if the source has the WAL that the standby needs. */
+  async function findMissingWal(primary: RunningPostgresql, source: string, signal: AbortSignal) {
+    // The source's WAL is listed first, so a standby that is catching up can only move ahead of that list.
     const retained = await readRetainedWal(primary, signal);
-    if (retained.kind !== "done") return retained;
+    if (retained.kind !== "done") return { failure: retained, isStalled: false };
     const { from, segmentBytes } = retained.value;
     const newest = await newestWrittenSegment(join(data, "pg_wal"), segmentBytes);
-    if (newest >= from) return notYet(`this adopted standby has not caught up with ${source} yet`);
-    const dropped = await dropFormerSlot(primary, signal);
-    return dropped.kind === "done" ? walRemovedFailure(member, source, newest, from) : dropped;
+    const isStalled = hasStalled(newest < from && newest === lastSegment);
+    lastSegment = newest;
+    if (newest >= from) return null;
+    const failure = isStalled
+      ? walRemovedFailure(member, source, newest, from)
+      : notYet(`this adopted standby needs WAL from before ${bytesToLsn(from)}, which ${source} has removed`);
+    return { failure, isStalled };
   }
+
+  /** A standby that is only starting may have the role, and can then catch up from the WAL archive. */
+  const isLoginRefused = async (signal: AbortSignal): Promise<boolean> =>
+    serverErrorOf(await running.sql("SELECT 1", signal)).code?.startsWith("28") === true;
 
   async function followWithoutLogin(
     source: MemberAddress,
     signal: AbortSignal,
   ): Promise<Outcome<ActionProof>> {
-    await using primary = connectTo(source);
+    await using primary = attachRunningPostgresql(postgresqlPeerOptions(source, member), clock);
     const theirs = await primary.glance(signal);
     if (theirs.kind !== "done") return theirs;
-    const own = await readControlData(installed, member, signal);
-    if (own.kind !== "done") return own;
-    if (own.value.system !== theirs.value.system)
-      return definiteFailure(
-        "OTHER_CLUSTER",
-        `this site's data has the system identifier ${own.value.system}, but ${source.name} has ${theirs.value.system}`,
-        describeMemberData(member),
-        "check where this data directory came from; nothing was changed",
-      );
-    await removeAutoConfConflicts(data, false);
-    await writeManagedSettings(member, {
-      source: source.address,
-      acknowledgement: { count: 0, members: [] },
-    });
+    const compared = await compareHistories(theirs.value, source.name, signal);
+    if (compared.kind !== "done") return compared;
+    if (await keepsUpstream()) {
+      // In a cascade, the former upstream server may still be sending WAL that the primary has removed.
+      const missing = await findMissingWal(primary, source.name, signal);
+      if (missing?.isStalled === false) return missing.failure;
+      lastSegment = null;
+    }
+    await leave(source);
+    await pointAt(source); // the primary may have changed since
     const pid = await postmasterPid(member);
     if (pid === null) return notYet("the server is not running");
     signalProcess(pid, "SIGHUP");
-    if (!(await hasCaughtUp(primary, signal))) return await diagnose(primary, source.name, signal);
-    const dropped = await dropFormerSlot(primary, signal);
-    if (dropped.kind !== "done") return dropped;
+    const limit = AbortSignal.any([signal, AbortSignal.timeout(CAUGHT_UP_WITHIN_MS)]);
+    await primary.signSeen(hasCaughtUpSql(member.name), limit);
     const { timeline, flushed } = theirs.value;
-    return done({ what: `replicates from ${source.name}`, timeline, position: flushed });
+    if (!limit.aborted) return done({ what: `replicates from ${source.name}`, timeline, position: flushed });
+    const missing = await findMissingWal(primary, source.name, signal);
+    return missing === null || (missing.isStalled && !(await isLoginRefused(signal)))
+      ? notYet(`this adopted standby has not caught up with ${source.name} yet`)
+      : missing.failure;
   }
 
-  return async (action, signal) => {
-    const { source } = action;
-    if (action.withoutLogin === true && source !== null) return await followWithoutLogin(source, signal);
-    mayKeepUpstream &&= (await readAdoptionRecord(dataFolder))?.keepsUpstream === true;
-    if (!mayKeepUpstream) return await follow(action, signal);
-    // The role came first, for example over the former connection.
-    await removeAutoConfConflicts(data, false);
-    const followed = await follow(action, signal);
-    if (source === null || followed.kind === "unknown") return followed;
-    if (followed.kind === "failed" && followed.failure.code !== "WAL_REMOVED") return followed;
-    if (followed.kind === "done" && (await postmasterPid(member)) === null) return followed;
-    await using primary = connectTo(source);
-    if (followed.kind === "done" && !(await hasCaughtUp(primary, signal)))
-      return notYet(`this adopted standby has not caught up with ${source.name} yet`);
-    const dropped = await dropFormerSlot(primary, signal);
-    return dropped.kind === "done" ? followed : dropped;
-  };
+  return { leave, followWithoutLogin };
 }

@@ -1,8 +1,10 @@
 // Records the changes made to an adopted server in one file in the member's directory. The record is on disk before the
 // first change, so that an interrupted adoption can resume and a release can undo everything.
-import { stat } from "node:fs/promises";
+import { lchown, stat } from "node:fs/promises";
+import { dirname } from "node:path";
 import { z } from "zod";
 import { definiteError } from "../../../core/outcome.ts";
+import { foreignOwner } from "../../../platform/runtime/files/file-owner.ts";
 import { OWNER_ONLY, readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { adoptionRecordFile } from "../layout.ts";
 
@@ -21,8 +23,10 @@ const record = z.object({
   followed: z.string().nullable(),
   /** The original primary_slot_name; empty if there was none. */
   slot: z.string(),
-  /** The standby has not moved to the plan's primary yet, so `slot` still exists (former-upstream.ts). */
+  /** The standby still uses `followed` and `slot` (former-upstream.ts). */
   keepsUpstream: z.boolean().default(false),
+  /** `slot` has yet to be dropped (former-slot.ts). */
+  slotRemains: z.boolean().default(false),
   /** Lines that were removed from postgresql.auto.conf. */
   altered: z.array(z.string()),
   /** Debian's original start.conf; null if there was none. */
@@ -78,6 +82,28 @@ async function refuseForeign({ place, home, startConf }: AdoptionRecord, file: s
   );
 }
 
-/** The file is private, because `followed` may contain a password. */
-export const writeAdoptionRecord = (dataFolder: string, adopted: AdoptionRecord): Promise<void> =>
-  writeFileAtomic(adoptionRecordFile(dataFolder), `${JSON.stringify(adopted, null, 2)}\n`, OWNER_ONLY);
+/**
+ * For the agent, which needs only `keepsUpstream` and `slotRemains`. An earlier release set neither, and may have left the
+ * record readable by root alone.
+ */
+export const readRecordIfPermitted = (dataFolder: string): Promise<AdoptionRecord | null> =>
+  readAdoptionRecord(dataFolder).catch((cause: NodeJS.ErrnoException) => {
+    if (cause.code === "EACCES") return null;
+    throw cause;
+  });
+
+/** The file is private to the agent's user, because `followed` may contain a password. */
+export async function writeAdoptionRecord(dataFolder: string, adopted: AdoptionRecord): Promise<void> {
+  const file = adoptionRecordFile(dataFolder);
+  await writeFileAtomic(file, `${JSON.stringify(adopted, null, 2)}\n`, OWNER_ONLY);
+  const [agent, engine] = await Promise.all([foreignOwner(dirname(dataFolder)), foreignOwner(adopted.place)]);
+  if (agent !== null && agent.uid === engine?.uid) await lchown(file, agent.uid, agent.gid);
+}
+
+export async function changeAdoptionRecord(
+  dataFolder: string,
+  change: Partial<AdoptionRecord>,
+): Promise<void> {
+  const adopted = await readAdoptionRecord(dataFolder);
+  if (adopted !== null) await writeAdoptionRecord(dataFolder, { ...adopted, ...change });
+}

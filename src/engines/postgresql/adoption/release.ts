@@ -81,7 +81,7 @@ export function describeRelease({
       : becomes.connection === ""
         ? "It replicates from its previous upstream server, using its own settings."
         : `It replicates using primary_conninfo "${maskConninfoPassword(becomes.connection)}".`,
-    ...(adopted.keepsUpstream && adopted.slot !== "" && !usesFormerSlot(adopted, becomes)
+    ...(adopted.slotRemains && !usesFormerSlot(adopted, becomes)
       ? [
           `Its replication slot ${adopted.slot} is no longer used, but still retains WAL. Drop it on the former upstream server: SELECT pg_drop_replication_slot('${adopted.slot}')`,
         ]

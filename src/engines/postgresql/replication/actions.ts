@@ -16,7 +16,8 @@ import {
 } from "../../contracts/engine.ts";
 import { notPrimaryFailure, notObservedFailure, actionProofOf } from "../../shared/running-member.ts";
 import { describeMemberData } from "../../shared/stopped-member.ts";
-import { leavingFormerUpstream } from "../adoption/former-upstream.ts";
+import { startFormerSlotCleanup } from "../adoption/former-slot.ts";
+import { createFormerUpstream } from "../adoption/former-upstream.ts";
 import { watchCancelledCommits } from "../status/cancelled-commits.ts";
 import { bytesToLsn } from "../data/control-data.ts";
 import { bootstrapPostgresql, reseedPostgresql, restorePostgresqlMember } from "../data/initialise.ts";
@@ -45,12 +46,9 @@ export function attachReplicatedPostgresql(
   const upkeep = startPrimaryMaintenance(running, member, clock);
   const room = member.yours === true ? startStandbyLimits(installed, member, clock) : null;
   const commit = createLivenessCommit(running, member);
-  const follow = leavingFormerUpstream(
-    installed,
-    member,
-    clock,
-    createDelayedFollow(installed, running, member, clock),
-  );
+  const follow = createDelayedFollow(installed, running, member, clock);
+  const formerUpstream = createFormerUpstream(installed, member, running, clock);
+  const formerSlot = startFormerSlotCleanup(installed, member, running, clock);
   const perform = async (action: ReplicationAction, signal: AbortSignal): Promise<Outcome<ActionProof>> => {
     switch (action.kind) {
       case "found":
@@ -60,11 +58,16 @@ export function attachReplicatedPostgresql(
       case "reseed": {
         const cloned = await reseedPostgresql(installed, member, action, signal);
         if (cloned.kind === "done" && member.applyDelayMs !== undefined) await discardWalPastBackup(member);
+        if (cloned.kind === "done") await formerUpstream.leave();
         return cloned;
       }
       case "rewind":
+        await formerUpstream.leave();
         return await rewindPostgresql(installed, member, action, clock, signal);
       case "follow":
+        if (action.withoutLogin === true && action.source !== null)
+          return await formerUpstream.followWithoutLogin(action.source, signal);
+        await formerUpstream.leave(action.source);
         return await follow(action, signal);
       case "stop":
         return await stopPostgresql(installed, member, clock, signal);
@@ -123,6 +126,7 @@ export function attachReplicatedPostgresql(
     drain: postgresqlDrain(running, member, clock),
     ...(room === null ? {} : { outgrown: room.outgrown, askForRoom: room.ask }),
     [Symbol.asyncDispose]: async () => {
+      await formerSlot[Symbol.asyncDispose]();
       await cancelled[Symbol.asyncDispose]();
       await running[Symbol.asyncDispose]();
     },

@@ -154,8 +154,17 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
 
   /** Throws NOT_YET if the adopted standby streams: it is attached as usual once it admits the agent. */
   async function reseedUnlessStreaming(source: Source, epoch: number): Promise<ActionProof> {
-    const proof = await ask.performUnless(["WAL_REMOVED"], { kind: "follow", source, withoutLogin: true });
+    const proof = await ask.performUnless(["WAL_REMOVED", "HAS_MORE"], {
+      kind: "follow",
+      source,
+      withoutLogin: true,
+    });
     if (!("refused" in proof)) return ask.notYet(`${proof.what}, and has yet to replay the agents' role`);
+    if (proof.refused === "HAS_MORE") {
+      // Saving divergent writes for a rewind needs a login, so the operator decides.
+      rejoin.stopped(proof.what);
+      return ask.notYet(proof.what);
+    }
     try {
       return await recover({ kind: "unusable", cause: proof.what }, source, epoch);
     } finally {
@@ -202,7 +211,8 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     // Persist this before any data arrives, so that a clone of this epoch never follows an older one.
     await memory.change((known) => ({
       sealedEpoch: Math.max(known.sealedEpoch, epoch),
-      following: { epoch, source: source.name },
+      // If the agent dies during the clone, an adopted standby's old data must still be recognised.
+      following: isNewlyAdopted(known) ? known.following : { epoch, source: source.name },
     }));
     const copied = await arriving(source.name, (arrives) =>
       ask.perform({ kind: "reseed", source, arrives }, CLONE_TIMEOUT_MS, cancel),

@@ -27,6 +27,8 @@ import { LOCAL_SERIES } from "../local-series.ts";
 const [, folder = "", users = "", standby = "streaming"] = process.argv.slice(2);
 /** The standby loses its slot and falls behind between the two adoptions. The rig then ends after the adoption. */
 const isStranded = standby === "stranded";
+/** The standby was once promoted by mistake, and has writes of its own. The rig then ends after the adoption too. */
+const isDiverged = standby === "diverged";
 /** Whether users other than root are available. */
 const apart = users === "apart";
 const REPLICATION = "host=10.77.1.1 port=5432 user=copier password=hush";
@@ -207,6 +209,13 @@ async function drill(agents: RigAgents): Promise<unknown> {
   };
   logProgress(JSON.stringify(undone));
 
+  if (isDiverged) {
+    await ok("frankfurt", pgCtl("frankfurt", "promote"));
+    await sql("frankfurt", "shop", "DELETE FROM notes");
+    await ok("frankfurt", pgCtl("frankfurt", "stop"));
+    await write("standby.signal", "");
+    await startServer("frankfurt");
+  }
   if (apart)
     await ok(
       "london",
@@ -218,7 +227,7 @@ async function drill(agents: RigAgents): Promise<unknown> {
     for (const text of [`CREATE TABLE between_${segment} ()`, "SELECT pg_switch_wal()", "CHECKPOINT"])
       await sql("paris", "postgres", text);
   await Promise.all([letAgent("frankfurt"), letAgent("london")]);
-  if (!isStranded)
+  if (!isStranded && !isDiverged)
     await until("the adopted standby streams from the unadopted primary", 60_000, async () => {
       const text = "SELECT count(*) FROM pg_stat_replication WHERE replay_lsn = pg_current_wal_lsn()";
       return (await sql("paris", "postgres", text)) === "1" ? true : null;
@@ -241,7 +250,25 @@ async function drill(agents: RigAgents): Promise<unknown> {
   );
   const twice = await told("paris", adopting);
   const awayMs = Math.round(clock.nowMs() - fromMs);
+  if (isDiverged) {
+    await until("the divergence is reported", 30_000, async () => {
+      const problems = (await agents.status("frankfurt"))?.recovery?.readiness?.problems ?? [];
+      return problems.find(({ code }) => code === "REPLICATION_STOPPED") ?? null;
+    });
+    const { code, stderr } = await agents.ask(
+      null,
+      "reinitialise",
+      "frankfurt",
+      "--reason",
+      "it has diverged",
+    );
+    if (code !== 0) throw new Error(stderr);
+  }
   const first = await agents.whole(90_000);
+  await until("the standby's former slot is dropped", 30_000, async () => {
+    const text = "SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'theirs'";
+    return (await sql("paris", "postgres", text)) === "0" ? true : null;
+  });
   const same = async (site: RigSiteName) =>
     (await found(site)) === before.found && String(await rows(site)) === "1000,1000";
   const adopted = {
@@ -250,14 +277,11 @@ async function drill(agents: RigAgents): Promise<unknown> {
     twice: twice.out,
     same: [await same("paris"), await same("frankfurt")],
     rows: await rows("london"),
-    formerSlots: Number(
-      await sql("paris", "postgres", "SELECT count(*) FROM pg_replication_slots WHERE slot_name = 'theirs'"),
-    ),
     starts: [await starts("paris"), await starts("frankfurt")],
     copied: [await file("paris"), await file("frankfurt")].some((each, at) => each !== before.files[at]),
   };
   logProgress(JSON.stringify(adopted));
-  if (isStranded) return { adopted };
+  if (isStranded || isDiverged) return { adopted };
 
   await isolateRigSite("paris");
   await until("another site serves", 30_000, async () => {

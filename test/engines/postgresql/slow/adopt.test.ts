@@ -17,7 +17,6 @@ interface Told {
     readonly twice: string;
     readonly same: readonly boolean[];
     readonly rows: readonly number[];
-    readonly formerSlots: number;
     readonly starts: readonly number[];
     readonly copied: boolean;
   };
@@ -43,7 +42,7 @@ interface Told {
 
 const isRoot = process.getuid?.() === 0;
 
-async function adopt(standby: "streaming" | "stranded"): Promise<Told> {
+async function adopt(standby: "streaming" | "stranded" | "diverged"): Promise<Told> {
   const args = [isRoot ? "apart" : "one", standby];
   const [line] = await runRig<Told>(
     "test/engines/postgresql/rigs/adopt-rig.ts",
@@ -57,6 +56,12 @@ async function adopt(standby: "streaming" | "stranded"): Promise<Told> {
 
 test("an adopted standby whose WAL the primary has removed is reseeded", async () => {
   const { adopted } = await adopt("stranded");
+  assert.equal(adopted.copied, true);
+  assert.deepEqual(adopted.same, [true, true]);
+});
+
+test("an adopted standby that has diverged is reported, and the printed remedy reseeds it", async () => {
+  const { adopted } = await adopt("diverged");
   assert.equal(adopted.copied, true);
   assert.deepEqual(adopted.same, [true, true]);
 });
@@ -88,7 +93,6 @@ describe("adopting an existing server", () => {
     assert.deepEqual(adopted.same, [true, true]);
     assert.deepEqual(adopted.starts, [1, 1]);
     assert.equal(adopted.copied, false);
-    assert.equal(adopted.formerSlots, 0);
     assert.deepEqual(adopted.rows, [1000, 1000]);
   });
 
