@@ -1,6 +1,6 @@
 // Runs fence-rig.ts in temporary namespaces that are destroyed when it exits.
 import { fileURLToPath } from "node:url";
-import { runCommandOk } from "../../../src/platform/runtime/process.ts";
+import { runCommand } from "../../../src/platform/runtime/process.ts";
 import { type DebianRoot, runInDebianRoot } from "../../support/debian-root.ts";
 import { privateNamespaces } from "../../support/private-namespaces.ts";
 import type { FenceDrillResult } from "./stage.ts";
@@ -21,8 +21,9 @@ export interface FenceRun {
 export async function runFenceRig({ kind, userNamespace, only = "" }: FenceRun): Promise<FenceDrillResults> {
   const { env, unshare } = await privateNamespaces(userNamespace);
   const argv = [...unshare, process.execPath, RIG, "main", only, kind];
-  const finished = await runCommandOk(argv, { env, timeoutMs: 240_000 });
-  return JSON.parse(finished.stdout) as FenceDrillResults;
+  const { code, stdout, stderr } = await runCommand(argv, { env, timeoutMs: 240_000 });
+  if (code !== 0) throw new Error(`the rig failed: ${stderr.slice(-3_000)}`);
+  return JSON.parse(stdout) as FenceDrillResults;
 }
 
 /** Runs the rig as real root, with that release's tools. */

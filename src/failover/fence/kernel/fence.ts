@@ -59,7 +59,7 @@ export async function startKernelFence(options: KernelFenceOptions): Promise<Fen
     await installFenceRules(tools, spec, state, { sabotage, signal });
     await recordFenceSysctls(spec, log); // conntrack's sysctls exist only once the rules have loaded its module
     await enforceFenceSysctls();
-    await installFenceRouting(tools, spec, signal);
+    await installFenceRouting(tools, spec, clock, signal);
   }
   await install(options.signal);
   /** A firewall reload may replace the table with a saved one, which only an audit can tell from ours. */

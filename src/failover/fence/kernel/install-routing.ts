@@ -3,6 +3,7 @@ import { OutlastError } from "../../../core/outcome.ts";
 import { readSysctls, recordEarlierSysctls } from "../../../platform/linux/earlier-sysctls.ts";
 import type { NetworkTools } from "../../../platform/linux/network-tools.ts";
 import { readSysctl, setSysctl } from "../../../platform/linux/sysctl.ts";
+import type { Clock } from "../../../platform/runtime/clock.ts";
 import { localAddresses } from "../../../platform/runtime/local-addresses.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { runCommand, runCommandOk } from "../../../platform/runtime/process.ts";
@@ -10,6 +11,7 @@ import {
   DEFAULT_SYSCTLS,
   FENCE_SYSCTLS,
   type FenceRouting,
+  hasEngineRoute,
   routingDifferences,
   routingInstallCommands,
   routingRemovalCommands,
@@ -17,6 +19,7 @@ import {
 import type { FenceSpec } from "./spec.ts";
 
 const IP_TIMEOUT_MS = 10_000;
+const ROUTE_POLL_MS = 20;
 
 /** Runs `ip` commands for one address family in one process. With `force`, it continues after a failure. */
 async function runIpCommands(
@@ -53,15 +56,32 @@ export async function hasChangedSysctl(): Promise<boolean> {
   return false;
 }
 
+/** The kernel adds an IPv6 address's route from a work queue, even with `nodad`, so it may appear after `ip` has exited. */
+async function waitForEngineRoute(
+  tools: NetworkTools,
+  routing: FenceRouting,
+  clock: Clock,
+  signal?: AbortSignal,
+): Promise<void> {
+  const untilMs = clock.nowMs() + IP_TIMEOUT_MS;
+  while (clock.nowMs() < untilMs) {
+    const printed = await runIpCommands(tools, routing, ["route show table local"], { signal });
+    if (hasEngineRoute(routing, printed)) return;
+    await clock.sleep(ROUTE_POLL_MS, signal);
+  }
+}
+
 /** Replaces the rules of an earlier release without a gap. Throws FENCE_ROUTING_TAKEN or PROGRAM_FAILED. */
 export async function installFenceRouting(
   tools: NetworkTools,
   spec: FenceSpec,
+  clock: Clock,
   signal?: AbortSignal,
 ): Promise<void> {
   for (const routing of spec.addresses) {
     const printed = await runIpCommands(tools, routing, ["rule show"], { signal });
     await runIpCommands(tools, routing, routingInstallCommands(routing, printed), { signal });
+    if (routing.family === "ip6") await waitForEngineRoute(tools, routing, clock, signal);
   }
   const faults = await auditFenceRouting(tools, spec, signal);
   if (faults.length > 0)

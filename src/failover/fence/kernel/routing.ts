@@ -122,6 +122,10 @@ export function routingRemovalCommands(routing: FenceRouting, printed: string): 
   ];
 }
 
+/** `printed` holds the output of `ip route show table local`. */
+export const hasEngineRoute = (routing: FenceRouting, printed: string): boolean =>
+  printed.split("\n").some((line) => line.startsWith(`local ${engineOf(routing)} dev lo `));
+
 /**
  * Describes each difference from the installed routing. `printed` also holds the output of `ip route show table local`.
  */
@@ -135,13 +139,11 @@ export function routingDifferences(routing: FenceRouting, printed: string): stri
     .slice(0, Math.max(0, ...positions))
     .filter(isLocalRule)
     .map(({ priority }) => `rule ${priority} looks up local addresses before the fence's rules`);
-  const engine = engineOf(routing);
-  const hasRoute = printed.split("\n").some((line) => line.startsWith(`local ${engine} dev lo `));
   return [
     ...gone,
     ...inFront,
     ...(rules.some(isLocalRule) ? [] : [`the rule '${LOOKUP_LOCAL}'`]),
-    ...(hasRoute ? [] : [`the route to ${engine}`]),
+    ...(hasEngineRoute(routing, printed) ? [] : [`the route to ${engineOf(routing)}`]),
   ];
 }
 
