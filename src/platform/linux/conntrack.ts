@@ -73,7 +73,10 @@ export async function listConntrackEntries(
   filter: ConntrackFilter,
   signal?: AbortSignal,
 ): Promise<ConntrackEntry[]> {
-  const shown = await readText("/proc/self/net/nf_conntrack");
+  const shown = await readText("/proc/self/net/nf_conntrack").catch((cause: NodeJS.ErrnoException) => {
+    if (cause.code === "EACCES") return null; // Only root may read the file, whereas conntrack needs just CAP_NET_ADMIN.
+    throw cause;
+  });
   const all = parseConntrackEntries(shown ?? (await readConntrackTable(tools, filter, signal)));
   return all.filter(
     ({ serverAddress, mark, state }) =>
