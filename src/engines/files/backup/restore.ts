@@ -1,4 +1,4 @@
-// Restores a directory with every attribute that restic stores. Owners and device files need root.
+// Restores a directory with every attribute that restic stores. Some of them need root.
 import { join, matchesGlob } from "node:path";
 import { OutlastError } from "../../../core/outcome.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
@@ -9,6 +9,10 @@ import { invalidQueryError } from "../../backup/validation-query.ts";
 import { UNRECORDED_STEPS } from "../../backup/restore-directory.ts";
 import { moveRestoredUp, removeDefaultAcl } from "./move-up.ts";
 import { walkDirectoryTree } from "./walk.ts";
+
+/** restic ignores permission errors without root, and an ACL can make a file read-only before its other attributes are set. */
+const WITHOUT_ROOT =
+  "warning: without root, the restore omits owners, device files, privileged extended attributes, and the extended attributes of read-only files that have an ACL; restore as root to get them";
 
 export async function restoreFiles(task: RestoreTask): Promise<RestoreResult> {
   const { folder, queries, steps = UNRECORDED_STEPS } = task;
@@ -23,6 +27,7 @@ export async function restoreFiles(task: RestoreTask): Promise<RestoreResult> {
   if (steps.inPlace()?.stage === "arrived")
     await steps.beginAnew("it was interrupted while moving files into place");
   if (steps.inPlace()?.stage !== "whole") await fetchFiles(task);
+  if (process.getuid?.() !== 0 && task.onTrial !== true) task.progress(WITHOUT_ROOT);
   const counts = queries.map(() => 0);
   let [files, bytes] = [0, 0];
   for await (const { name, stats } of walkDirectoryTree(folder)) {

@@ -106,7 +106,7 @@ test("owners, links, timestamps and unusual names are restored", async () => {
   assert.ok(Math.abs(is.mtimeMs - was.mtimeMs) < 1);
   assert.deepEqual(answers, ["2", "2", "0"]);
   assert.equal(holds, "5 files");
-  assert.deepEqual(said, []);
+  assert.match(said.join("\n"), process.getuid?.() === 0 ? /^$/ : /^warning: without root.*$/);
 });
 
 test("extended attributes, ACLs, special modes and special files are restored, also for the top directory", async () => {
@@ -125,7 +125,8 @@ test("extended attributes, ACLs, special modes and special files are restored, a
     fi
     "$setfattr" -n user.note -v 0x00ff0a . setuid shared
     "$setfacl" -m u:4242:r-x . shared setuid; "$setfacl" -d -m g:4343:rwx . shared
-    chmod 6755 setuid; chmod 3775 shared; chmod 555 read-only; chmod 2555 .
+    chmod 6755 setuid; chmod 3775 shared; chmod 555 read-only; chmod 2755 .
+    if [ $(id -u) = 0 ]; then chmod u-w .; fi
     touch -m -d @1000000000.123456789 . plain shared; touch -a -d @1100000000.987654321 plain`,
   );
   await shell(into, '"$setfacl" -d -m u:999:rwx .');
