@@ -114,7 +114,7 @@ export async function submitToAnyAgent(
   if (strangers.length > 0)
     throw agentClientError(
       "TOKEN_UNKNOWN",
-      "every agent that responded rejected the token",
+      ["every agent that responded rejected the token", ...silent].join("; "),
       `agents of ${strangers.join(", ")}`,
       "use the file 'token' in the data directory of one of these agents, or the --token-file that they were started with",
       2,
