@@ -20,7 +20,8 @@ async function createMirror(root: string): Promise<string> {
   await writeFile(join(contents, "info/files"), "bin/tool\n");
   await writeFile(join(contents, "bin/tool"), "contents");
   const name = "tool-1-0.tar.bz2";
-  await runCommandOk(["tar", "-cjf", join(channel, name), "-C", contents, "info", "bin"]);
+  // micromamba detects the format from the content, and a minimal Debian has no bzip2.
+  await runCommandOk(["tar", "-cf", join(channel, name), "-C", contents, "info", "bin"]);
   const archive = await readFile(join(channel, name));
   const sha256 = createHash("sha256").update(archive).digest("hex");
   const packages = { [name]: { ...index, sha256, size: archive.length } };

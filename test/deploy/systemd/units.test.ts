@@ -31,7 +31,8 @@ async function analyzer(): Promise<Analyzer> {
   if (here !== null) return { program: here, libraries: [] };
   const unpacked = await debianPackages(["systemd"], "tools/systemd");
   const { root } = unpacked;
-  const libraries = [join(root, "usr/lib/systemd"), join(root, "lib/systemd"), ...unpacked.libraries];
+  const parents = [join(root, "usr/lib"), join(root, "lib"), ...unpacked.libraries];
+  const libraries = [...parents.map((parent) => join(parent, "systemd")), ...unpacked.libraries];
   return { program: join(root, "usr/bin/systemd-analyze"), libraries };
 }
 

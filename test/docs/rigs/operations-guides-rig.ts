@@ -262,6 +262,10 @@ const store: Chapter = async (agents, { follow }) => {
     GUIDE_WAIT_MS,
     async () => (await fenced()).length === RIG_SITES.length || null,
   );
+  await until("every database has started", GUIDE_WAIT_MS, async () => {
+    const statuses = await everywhere(agents.status);
+    return statuses.every((each) => each?.recovery?.logEpoch != null) || null;
+  });
   await follow("failover", "After restoring the consensus store", { ...atParis, observe: fenced });
   await agents.whole(GUIDE_WAIT_MS);
 };

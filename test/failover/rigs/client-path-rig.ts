@@ -126,7 +126,12 @@ async function drill(agents: RigAgents, print: (line: ClientPathStep) => void): 
       await expect("read-only port rejected", hasProblem("CLIENT_PORT_BLOCKED", `:${READ_PORT}`));
       const toClientPort = `ct original ${IP} daddr ${SITES} meta l4proto tcp ct original proto-dst ${port}`;
       await firewall(`${toClientPort} drop`);
-      await expect("dropped locally", hasProblem("CLIENT_PATH_BROKEN", `:${port}`));
+      // The local probe and those from outside notice at different times.
+      await expect(
+        "dropped locally",
+        (status) =>
+          hasProblem("CLIENT_PATH_BROKEN", `:${port}`)(status) && status.clientPath?.reachedFrom.length === 0,
+      );
       await firewall(`${toClientPort} tcp flags syn reject with tcp reset`);
       await expect("refused locally", ({ conditions }) => conditions[0]?.status === "False");
     }

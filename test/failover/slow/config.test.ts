@@ -63,7 +63,7 @@ describe("settings on all sites", () => {
 
   test("reload names the file and line that PostgreSQL rejects", () => {
     assert.match(seen("reload bad value", 4).output, /yours\/postgresql\.conf line 4: .*temp_buffers/);
-    assert.match(seen("reload bad rule", 4).output, /yours\/pg_hba\.conf line 6: /);
+    assert.match(seen("reload bad rule", 4).output, /yours\/pg_hba\.conf line 7: /);
     const values = settingValuesOf(seen("reload one", 0), "work_mem");
     assert.equal(values.filter((value) => value === "6MB").length, 1);
   });

@@ -58,7 +58,10 @@ spec:
 
 /** The same sites without a workload and without gateways, so that the DNS servers check them. */
 const withoutWorkload = (text: string): string =>
-  text.replace(/ {2}workload:.*(?= {2}balancer:)/s, "").replaceAll(/gateway: [\d.]+, /g, "");
+  text
+    .replace(/ {2}workload:.*(?= {2}balancer:)/s, "")
+    .replaceAll(/gateway: [\d.]+, /g, "")
+    .replace("  balancer:\n", "$&    port: 8080\n");
 
 export interface DrainRig extends AsyncDisposable {
   readonly plan: RoutingPlan;

@@ -26,11 +26,21 @@ import {
   type CommandResult,
   outlastCommand,
   runCommand,
+  runCommandOk,
   startProcess,
 } from "../../../src/platform/runtime/process.ts";
 import { NET } from "../../support/loopback.ts";
+import { rerunInPrivateNamespaces } from "../../support/rerun-in-namespaces.ts";
 import { until } from "../../support/until.ts";
 import { authorizedClient, unauthorizedClients, type TlsTestClient, requestStatusAs } from "./tls-clients.ts";
+
+async function provisionEtcd() {
+  const driver = etcdEngine({ ...etcdProvisioningOptions(), progress: () => undefined });
+  return orThrow(await driver.provision(null, AbortSignal.timeout(280_000)));
+}
+// Without root, the DNS servers can listen on port 53 only in a namespace of their own.
+if (!(await rerunInPrivateNamespaces(import.meta.url, provisionEtcd))) process.exit();
+await runCommandOk(["ip", "link", "set", "lo", "up"]);
 
 const root = await mkdtemp(join(tmpdir(), "outlast-secure-agents-"));
 const certificates = join(root, "certificates");
@@ -73,8 +83,7 @@ before(async () => {
   await ensureUserCertificate(making, parseUserHolder("linus", ["look"]));
   await revokeCertificates(folders, lost.name, now);
   await writeFile(planFile, formatPlan(plan));
-  const driver = etcdEngine({ ...etcdProvisioningOptions(), progress: () => undefined });
-  engine = JSON.stringify(orThrow(await driver.provision(null, AbortSignal.timeout(280_000))));
+  engine = JSON.stringify(await provisionEtcd());
 });
 after(async () => {
   await Promise.all(children.map((child) => child.stop(6_000)));

@@ -1,5 +1,6 @@
 // Tests how the services are installed, restarted and stopped, under Debian 13's systemd and needrestart. Paris is a hardened server.
 import assert from "node:assert/strict";
+import { until } from "../../../support/until.ts";
 import { type ManualPageSession, startManualPageSession, writeCommand } from "../run-manual-page.ts";
 import { type ServerLab, testOnServers } from "../test-on-servers.ts";
 
@@ -103,7 +104,10 @@ async function runServices({ network, postgresqlVersion }: ServerLab): Promise<v
   assert.equal(await healthyPrimary(), "paris");
   await survivesNeedrestart(page);
 
+  const agentPid = () => page.type("paris", "systemctl show --value -p MainPID outlast-agent");
+  const reloadedPid = await agentPid();
   await page.type("paris", "systemctl reload outlast-agent");
+  await until("the agent is replaced", 30_000, async () => (await agentPid()) !== reloadedPid || null);
   assert.equal(await healthyPrimary(), "paris", "a reload moves nothing");
 
   const withToken = (command: string) =>
