@@ -62,7 +62,11 @@ async function complaints(of: readonly SystemdUnit[]): Promise<string> {
     return join(folder, name);
   });
   const env = libraries.length === 0 ? {} : { LD_LIBRARY_PATH: libraries.join(":") };
-  const { stdout, stderr } = await runCommand([program, "verify", "--man=no", ...files], { env });
+  // systemd-analyze 257 creates /run/systemd, which needs root on a machine that systemd does not run.
+  const script = 'mount -t tmpfs tmpfs /run && exec "$@"';
+  const withOwnRun = ["unshare", "--map-root-user", "--mount", "sh", "-c", script, "sh"];
+  const argv = [...withOwnRun, program, "verify", "--man=no", ...files];
+  const { stdout, stderr } = await runCommand(argv, { env });
   return `${stdout}${stderr}`
     .split("\n")
     .filter((line) => line.includes("outlast-"))

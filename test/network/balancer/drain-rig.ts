@@ -58,10 +58,7 @@ spec:
 
 /** The same sites without a workload and without gateways, so that the DNS servers check them. */
 const withoutWorkload = (text: string): string =>
-  text
-    .replace(/ {2}workload:.*(?= {2}balancer:)/s, "")
-    .replaceAll(/gateway: [\d.]+, /g, "")
-    .replace("  balancer:\n", "$&    port: 8080\n");
+  text.replace(/ {2}workload:.*(?= {2}balancer:)/s, "").replaceAll(/gateway: [\d.]+, /g, "");
 
 export interface DrainRig extends AsyncDisposable {
   readonly plan: RoutingPlan;

@@ -209,7 +209,7 @@ test("a balancer of an earlier release makes a drain fail its check", async () =
 });
 
 test("a refusal is not final if another server may have accepted the request", async () => {
-  await using rig = await startDrainRig("policy: latency", { balancerOnly: true });
+  await using rig = await startDrainRig("port: 8080", { balancerOnly: true });
   for (const site of ["frankfurt", "london"]) assert.equal(await order(rig, "drain", site), "0");
   const status = await fetchBalancerStatus(selectBalancers(rig.plan, "paris"));
   await rig.stop("frankfurt");

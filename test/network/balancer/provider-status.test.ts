@@ -78,7 +78,7 @@ test("a workload is not healthy while a provider is failing or unverified", () =
 });
 
 test("a balancer alone is healthy only if every provider is published, and an explanation names the provider", async () => {
-  await using rig = await startDrainRig(PROVIDER, { balancerOnly: true });
+  await using rig = await startDrainRig(`${PROVIDER}\n    port: 8080`, { balancerOnly: true });
   const plane = dnsProviderName(rig.plan.balancer.dnsProviders![0]!);
   const health = async (planes: (serial: number) => BalancerStatus["planes"]) => {
     const replies = await callBalancers(
