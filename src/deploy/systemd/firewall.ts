@@ -145,6 +145,11 @@ function workloadRules(plan: Plan, place: InstallTarget): readonly FirewallRule[
       why: isReachedItself ? `${kind} clients, at the primary` : "front-end and its health check",
     },
     ...extraPortRules(plan, "clients", "also through gateways"),
+    ...(plan.probeFromSites === "never" ? [] : probedPorts(plan)).map((each) => ({
+      port: `${each}/tcp`,
+      from: others(dataSites(plan)),
+      why: "probes of the client port",
+    })),
     ...(plan.healthPort === undefined
       ? []
       : [
@@ -158,6 +163,9 @@ function workloadRules(plan: Plan, place: InstallTarget): readonly FirewallRule[
     ...everywhere,
   ];
 }
+
+const probedPorts = ({ balancer: { port, readers } }: Plan): number[] =>
+  readers === undefined ? [port] : [port, readers.port];
 
 /** Returns the read-only port and the services' ports. */
 function extraPortRules(

@@ -36,10 +36,16 @@ test("sites that replicate a volume reach its port, but not each other's databas
   assert.ok(!ports.some(({ port }) => port === "5433/tcp"));
 });
 
-test("a user database is reached directly, and its port is listed once", () => {
-  const ports = requiredFirewallRules(planOf("postgresql-yours"), { kind: "site", name: "paris" });
-  const [only, ...more] = ports.filter(({ port }) => port === "5432/tcp");
-  assert.deepEqual([only?.why, more], ["postgresql clients, at the primary", []]);
+test("a user database is reached directly, by clients and by the other sites' probes", () => {
+  const plan = planOf("postgresql-yours");
+  const rules = (of: Plan) =>
+    requiredFirewallRules(of, { kind: "site", name: "paris" }).filter(({ port }) => port === "5432/tcp");
+  const [clients, probes, ...more] = rules(plan);
+  assert.deepEqual(
+    [clients?.why, probes?.from, more],
+    ["postgresql clients, at the primary", "10.0.0.2 (frankfurt), 10.0.0.3 (london)", []],
+  );
+  assert.deepEqual(rules({ ...plan, probeFromSites: "never" }), [clients]);
 });
 
 test("a gateway admits its clients, the sites and operators", () => {
