@@ -23,17 +23,19 @@ after(() => rmSync(folder, { recursive: true, force: true }));
 
 interface Analyzer {
   readonly program: string;
-  readonly libraries: readonly string[];
+  readonly env: Readonly<Record<string, string>>;
 }
 
 async function analyzer(): Promise<Analyzer> {
   const here = await findExecutable("systemd-analyze");
-  if (here !== null) return { program: here, libraries: [] };
+  if (here !== null) return { program: here, env: {} };
   const unpacked = await debianPackages(["systemd"], "tools/systemd");
   const { root } = unpacked;
   const parents = [join(root, "usr/lib"), join(root, "lib"), ...unpacked.libraries];
   const libraries = [...parents.map((parent) => join(parent, "systemd")), ...unpacked.libraries];
-  return { program: join(root, "usr/bin/systemd-analyze"), libraries };
+  const unitPath = ["usr/lib", "lib"].map((parent) => `${join(root, parent, "systemd/system")}:`).join("");
+  const env = { LD_LIBRARY_PATH: libraries.join(":"), SYSTEMD_UNIT_PATH: `${folder}:${unitPath}` };
+  return { program: join(root, "usr/bin/systemd-analyze"), env };
 }
 
 const units = (
@@ -56,12 +58,11 @@ const units = (
   });
 
 async function complaints(of: readonly SystemdUnit[]): Promise<string> {
-  const { program, libraries } = await analyzer();
+  const { program, env } = await analyzer();
   const files = of.map(({ name, text }) => {
     writeFileSync(join(folder, name), text);
     return join(folder, name);
   });
-  const env = libraries.length === 0 ? {} : { LD_LIBRARY_PATH: libraries.join(":") };
   // systemd-analyze 257 creates /run/systemd, which needs root on a machine that systemd does not run.
   const script = 'mount -t tmpfs tmpfs /run && exec "$@"';
   const withOwnRun = ["unshare", "--map-root-user", "--mount", "sh", "-c", script, "sh"];

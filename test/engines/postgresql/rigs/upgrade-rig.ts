@@ -155,7 +155,14 @@ function change(given: Plan): Plan {
     silenceMs: 4_000,
   };
   const objectives = given.objectives.map((each) => ({ ...each, recoveryTimeMs: 60_000 }));
-  return withUserDatabases({ ...given, name: "shop", strategy: { ...strategy, lease }, objectives });
+  const workload = { ...given.workload, version: "15" };
+  return withUserDatabases({
+    ...given,
+    name: "shop",
+    workload,
+    strategy: { ...strategy, lease },
+    objectives,
+  });
 }
 
 await chmod(folder, 0o755);
