@@ -94,7 +94,7 @@ export const ENGINES_ADOPTION_ERRORS = {
     meaning:
       "The server already has a role or database named outlast, which Outlast needs to create for itself.",
     remedy:
-      "Run `outlast release` to undo the partial adoption, start the server, rename the role or database, then adopt it again.",
+      "Rename the role or database, then adopt the server again. If `outlast adopt` has already stopped the server, first run `outlast release` to undo the partial adoption, and start the server.",
   },
   NOBODY_TO_FOLLOW: {
     exitCodes: [4],

@@ -25,6 +25,7 @@ import {
   type InspectedData,
   inspectServer,
 } from "../../engines/postgresql/adoption/inspect-server.ts";
+import { checkNamesWhileRunning } from "../../engines/postgresql/adoption/outlast-objects.ts";
 import { readAdoptionRecord } from "../../engines/postgresql/adoption/record.ts";
 import { findStartProblems } from "../../engines/postgresql/adoption/start-check.ts";
 import { versionForData } from "../../engines/shared/data-version.ts";
@@ -100,6 +101,8 @@ async function prepareAdoption(
     site,
     print,
   );
+  if (isFirstCandidate(plan, site) && data.running && before?.entries !== true)
+    adoptionResultOrThrow(await checkNamesWhileRunning(installed, data.place, signal));
   const first = members.find(({ name }) => isFirstCandidate(plan, name));
   const source = isFirstCandidate(plan, site) ? null : (first?.address ?? null);
   return {

@@ -32,7 +32,7 @@ import { isPrefixOfBranch, timelineBranchAt } from "../wal/timeline-history.ts";
 import { newestWrittenSegment, readRetainedWal, walRemovedFailure } from "../wal/retained-wal.ts";
 import { autoConfConflicts } from "./describe-changes.ts";
 import { hasCaughtUpSql } from "./former-slot.ts";
-import { changeAdoptionRecord, readRecordIfPermitted } from "./record.ts";
+import { changeAdoptionRecord, keepsFormerUpstream } from "./record.ts";
 
 const CAUGHT_UP_WITHIN_MS = 2_000;
 /** A standby that lacks WAL is given up only after it has received none for this long. */
@@ -74,7 +74,7 @@ export function createFormerUpstream(
   let lastSegment: number | null = null;
 
   async function keepsUpstream(): Promise<boolean> {
-    mayKeepUpstream &&= (await readRecordIfPermitted(dataFolder))?.keepsUpstream === true;
+    mayKeepUpstream &&= await keepsFormerUpstream(dataFolder);
     return mayKeepUpstream;
   }
 

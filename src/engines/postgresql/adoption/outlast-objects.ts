@@ -1,6 +1,10 @@
 // Creates and removes Outlast's role and template database in a server. It uses single-user mode on the stopped server,
 // so no login is needed.
+import { dirname, join } from "node:path";
 import { done, type Outcome } from "../../../core/outcome.ts";
+import { asUnprivilegedUser } from "../../../platform/linux/unprivileged-user.ts";
+import { readText } from "../../../platform/runtime/files/files.ts";
+import { runCommand } from "../../../platform/runtime/process.ts";
 import type { EngineInstallation, MemberSpec } from "../../contracts/engine.ts";
 import { definiteFailure } from "../../shared/failures.ts";
 import { runPostgresTool } from "../data/initialise.ts";
@@ -17,6 +21,7 @@ export interface StoppedServer {
   readonly settings: string;
 }
 
+const LOGIN_TIMEOUT_MS = 10_000;
 const EXISTING_SQL = `SELECT (SELECT count(*) FROM pg_roles WHERE rolname = '${AGENT_ROLE}') || ' '
   || (SELECT count(*) FROM pg_database WHERE datname = '${OUTLAST_DATABASE}') || ' '
   || (SELECT count(*) FROM pg_database WHERE ${NEWEST_EPOCH_SQL} > 0 AND datname = '${OUTLAST_DATABASE}') AS found`;
@@ -79,6 +84,42 @@ async function findExisting(stopped: StoppedServer, signal: AbortSignal) {
   );
 }
 
+const nameTaken = ({ role }: OutlastObjects, place: string, first = "") =>
+  definiteFailure(
+    "NAME_TAKEN",
+    `a ${role ? "role" : "database"} named ${AGENT_ROLE} already exists`,
+    place,
+    `${first}rename the ${role ? "role" : "database"}, then run this command again`,
+  );
+
+/**
+ * Finds a taken name while the server still runs. If its owner cannot log in on the Unix socket without a password, this
+ * passes, and `createOutlastObjects` checks after the stop.
+ */
+export async function checkNamesWhileRunning(
+  installed: EngineInstallation,
+  place: string,
+  signal: AbortSignal,
+): Promise<Outcome> {
+  const [port = "", socket = ""] = ((await readText(join(place, "postmaster.pid"))) ?? "")
+    .split("\n")
+    .slice(3);
+  if (socket === "") return done(undefined);
+  const psql = [
+    join(dirname(postgresqlBinary(installed, "postgres")), "psql"),
+    "-XAtw",
+    "-h",
+    socket,
+    "-p",
+    port,
+  ];
+  const argv = asUnprivilegedUser([...psql, "-d", "template1", "-c", EXISTING_SQL], place);
+  const { stdout } = await runCommand(argv, { signal, timeoutMs: LOGIN_TIMEOUT_MS, cwd: "/" });
+  const found = parseOutlastObjects(`found = "${stdout.trim()}"`);
+  const isTaken = found !== null && !found.served && (found.role || found.database);
+  return isTaken ? nameTaken(found, place) : done(undefined);
+}
+
 /**
  * `before` is called once the names are known to be available. If `ours`, existing objects come from an interrupted
  * adoption.
@@ -98,11 +139,10 @@ export async function createOutlastObjects(
     return gone.kind === "done" ? await createOutlastObjects(stopped, false, before, signal) : gone;
   }
   if (!ours && (role || database))
-    return definiteFailure(
-      "NAME_TAKEN",
-      `a ${role ? "role" : "database"} named ${AGENT_ROLE} already exists`,
+    return nameTaken(
+      found.value,
       stopped.place,
-      `run 'outlast release' to undo the partial adoption, start the server, rename the ${role ? "role" : "database"}, then run this command again`,
+      `run 'outlast release --site ${stopped.member.name}' with the same plan to undo the partial adoption, start the server, `,
     );
   await before();
   const missing = [...(role ? [] : [CREATE_AGENT_ROLE]), ...(database ? [] : [CREATE_OUTLAST_DATABASE])];

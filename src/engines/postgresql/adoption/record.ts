@@ -92,6 +92,9 @@ export const readRecordIfPermitted = (dataFolder: string): Promise<AdoptionRecor
     throw cause;
   });
 
+export const keepsFormerUpstream = async (dataFolder: string): Promise<boolean> =>
+  (await readRecordIfPermitted(dataFolder))?.keepsUpstream === true;
+
 /** The file is private to the agent's user, because `followed` may contain a password. */
 export async function writeAdoptionRecord(dataFolder: string, adopted: AdoptionRecord): Promise<void> {
   const file = adoptionRecordFile(dataFolder);

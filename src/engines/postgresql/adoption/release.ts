@@ -73,14 +73,21 @@ export function describeRelease({
   const [place, settings, access] = [adopted.place, adopted.settings, adopted.access].map((path) =>
     home === null ? path : pathOutsideSubdirectory(home, path),
   );
+  // Debian's tools move the configuration of a server that Outlast bootstrapped, so the command names it at the end.
+  const configuredBy = adopted.founded ? "" : `, configured by ${settings} and ${access}`;
   const again = becomes.kind === "primary" && adopted.followed === null ? altered : [];
   return [
-    `PostgreSQL in ${place} is no longer part of the plan: it is now an unmanaged ${becomes.kind === "primary" ? "server" : "standby"}, configured by ${settings} and ${access}.`,
+    `PostgreSQL in ${place} is no longer part of the plan: it is now an unmanaged ${becomes.kind === "primary" ? "server" : "standby"}${configuredBy}.`,
+    becomes.kind === "primary" && !adopted.entries && adopted.followed === null
+      ? "The adoption had not created any role or database, so none has been removed."
+      : becomes.kind === "primary"
+        ? `Outlast's role ${AGENT_ROLE}, its database ${OUTLAST_DATABASE} and its replication slots have been removed.`
+        : becomes.connection === ""
+          ? "It is set to replicate from its previous upstream server, using its own settings."
+          : `It is set to replicate using primary_conninfo "${maskConninfoPassword(becomes.connection)}".`,
     becomes.kind === "primary"
-      ? `Outlast's role ${AGENT_ROLE}, its database ${OUTLAST_DATABASE} and its replication slots have been removed.`
-      : becomes.connection === ""
-        ? "It replicates from its previous upstream server, using its own settings."
-        : `It replicates using primary_conninfo "${maskConninfoPassword(becomes.connection)}".`,
+      ? "Outlast no longer makes commits wait for a standby, and no longer retains WAL for one. If you need either, check synchronous_standby_names and your replication slots."
+      : "That connection has not been tested, and the upstream server's own pg_hba.conf must admit it. After starting this server, check that pg_stat_replication on the upstream server lists it.",
     ...(adopted.slotRemains && !usesFormerSlot(adopted, becomes)
       ? [
           `Its replication slot ${adopted.slot} is no longer used, but still retains WAL. Drop it on the former upstream server: SELECT pg_drop_replication_slot('${adopted.slot}')`,

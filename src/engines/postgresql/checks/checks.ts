@@ -22,6 +22,7 @@ import type {
   PeerLogin,
   EngineInstallation,
 } from "../../contracts/engine.ts";
+import { keepsFormerUpstream } from "../adoption/record.ts";
 import { postgresqlPeerOptions, startAgentRolePool } from "../connection/agent-pool.ts";
 import { postmasterPid } from "../data/control-data.ts";
 import { serverErrorOf, type PostgresqlServerError } from "../connection/errors.ts";
@@ -56,6 +57,12 @@ WHERE backend_type = 'client backend' AND datname = '${OUTLAST_DATABASE}' AND us
 const PEER_FACTS = `SELECT pg_is_in_recovery() AS standby, ${ACCESS_RULES_SQL}::text AS rules`;
 
 const RESTORE_ROLE = `as a superuser on the primary, run ALTER ROLE ${AGENT_ROLE} SUPERUSER REPLICATION LOGIN (CREATE ROLE, if it was dropped)`;
+
+const AWAITS_ADOPTED_PRIMARY = blockingProblem(
+  "AGENT_ROLE_UNUSABLE",
+  `this adopted standby has not received the role ${AGENT_ROLE} from the primary yet`,
+  "run 'outlast adopt' on the primary, which creates the role, and start its agent; do not create the role yourself",
+);
 
 const examined = (problem: SiteProblem): SiteCheckResult => ({
   kind: "examined",
@@ -123,7 +130,12 @@ export function postgresqlChecks({ installed, member }: CheckedMember, clock: Cl
   async function examine(write: boolean, signal: AbortSignal): Promise<SiteCheckResult> {
     await using connection = startAgentRolePool(member, 1);
     const asked = await connection.query({ text: SERVER_FACTS_SQL, readOnly: true }, signal);
-    if (asked.kind !== "done") return notExamined(asked, signal.aborted, write);
+    if (asked.kind !== "done") {
+      const isRefused = isLoginRefused(serverErrorOf(asked).code);
+      if (isRefused && (await keepsFormerUpstream(member.dataFolder)))
+        return examined(AWAITS_ADOPTED_PRIMARY);
+      return notExamined(asked, signal.aborted, write);
+    }
     const facts = serverFacts.parse(JSON.parse(String(asked.value[0]?.["facts"])));
     last = facts;
     // Another test write would wait too, and each would keep a connection.

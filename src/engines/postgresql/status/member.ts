@@ -1,6 +1,7 @@
 // Observes a running PostgreSQL member, whether or not Outlast manages it. Its one query is served from memory, so it
 // also works on a standby that has lost its source and on a primary whose commits are all waiting.
 import { z } from "zod";
+import { keepsFormerUpstream } from "../adoption/record.ts";
 import { done, type Outcome, type Reading } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
@@ -109,6 +110,13 @@ const OBSERVE = `SELECT json_build_object(
     WHERE sourcefile LIKE '%postgresql.auto.conf' AND name IN ('primary_conninfo', 'synchronous_standby_names')) END
 )::text AS seen FROM (SELECT ${TIMELINE_SQL} AS timeline) AS own`;
 
+/** An adopted standby needs its own primary_conninfo until the primary has been adopted. */
+async function unexpectedOverrides(names: string[], dataFolder: string | undefined): Promise<string[]> {
+  const others = names.filter((name) => name !== "primary_conninfo");
+  if (others.length === names.length || dataFolder === undefined) return names;
+  return (await keepsFormerUpstream(dataFolder)) ? others : names;
+}
+
 const statusRow = z.object({
   system: z.string(),
   version: z.string().optional(),
@@ -181,7 +189,8 @@ export async function queryStatus<T>(
 }
 
 export function attachPostgresql(
-  member: Pick<MemberSpec, "name" | "address" | "listenAddress" | "replicationPort" | "members" | "yours">,
+  member: Pick<MemberSpec, "name" | "address" | "listenAddress" | "replicationPort" | "members" | "yours"> &
+    Partial<Pick<MemberSpec, "dataFolder">>,
   clock: Clock,
   connections: PostgresqlAgentPool = startAgentRolePool(member),
 ): ObservedMember & AsyncDisposable {
@@ -195,7 +204,11 @@ export function attachPostgresql(
       const query = { name: "observe", text: OBSERVE, values: [asks], readOnly: true };
       const seen = await queryStatus(connections, query, statusRow, signal);
       if ("reason" in seen) return { kind: "unknown", reason: seen.reason, sinceMs };
-      if (seen.data.altered !== null) altered = { settings: seen.data.altered, atMs: sinceMs };
+      if (seen.data.altered !== null)
+        altered = {
+          settings: await unexpectedOverrides(seen.data.altered, member.dataFolder),
+          atMs: sinceMs,
+        };
       const epochs = await withTimeout(OBSERVE_TIMEOUT_MS, signal, (limit) =>
         readRecordedEpochs(seen.data, connections, limit),
       );

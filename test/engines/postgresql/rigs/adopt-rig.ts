@@ -197,6 +197,9 @@ async function drill(agents: RigAgents): Promise<unknown> {
   logProgress(JSON.stringify(refusals, null, 1));
   const adopting = outlast("adopt", "paris", "--data", PLACES.paris, "--yes");
   await sql("paris", "postgres", "CREATE ROLE outlast");
+  const whileRunning = await told("paris", adopting);
+  await sql("paris", "postgres", "SELECT"); // The server still runs.
+  await ok("paris", pgCtl("paris", "stop"));
   const taken = await told("paris", adopting);
   logProgress(await ok("paris", outlast("release", "paris", "--yes")));
   await startServer("paris");
@@ -204,6 +207,7 @@ async function drill(agents: RigAgents): Promise<unknown> {
   await streams("paris", "walreceiver");
   const undone = {
     code: taken.code,
+    whileRunning: whileRunning.out,
     said: taken.out.split("\n").at(-3),
     found: (await found("paris")) === before.found,
   };
@@ -231,6 +235,11 @@ async function drill(agents: RigAgents): Promise<unknown> {
     await until("the adopted standby streams from the unadopted primary", 60_000, async () => {
       const text = "SELECT count(*) FROM pg_stat_replication WHERE replay_lsn = pg_current_wal_lsn()";
       return (await sql("paris", "postgres", text)) === "1" ? true : null;
+    });
+  if (!isStranded && !isDiverged)
+    await until("status tells the operator to adopt the primary", 30_000, async () => {
+      const problems = (await agents.status("frankfurt"))?.recovery?.readiness?.problems ?? [];
+      return problems.find(({ remedy }) => remedy.includes("'outlast adopt' on the primary")) ?? null;
     });
   const fromMs = clock.nowMs();
   const said = join(folder, "adopting");

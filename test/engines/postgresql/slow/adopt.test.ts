@@ -11,7 +11,12 @@ interface Told {
   /** null if Debian's PostgreSQL tools are not in use. */
   readonly copy: { readonly rows: number; readonly user: string } | null;
   readonly refusals: Readonly<Record<"dry" | "unasked" | "elsewhere", Said>>;
-  readonly undone: { readonly code: number; readonly said: string; readonly found: boolean };
+  readonly undone: {
+    readonly code: number;
+    readonly said: string;
+    readonly whileRunning: string;
+    readonly found: boolean;
+  };
   readonly adopted: {
     readonly primary: string;
     readonly twice: string;
@@ -84,6 +89,7 @@ describe("adopting an existing server", () => {
   test("an existing role of the same name stops the adoption, which is rolled back and keeps the role", () => {
     assert.deepEqual([told.undone.code, told.undone.found], [4, true]);
     assert.match(told.undone.said, /NAME_TAKEN/);
+    assert.match(told.undone.whileRunning, /NAME_TAKEN/);
   });
 
   test("the server is the primary after one restart, its standby follows without a clone, and an empty site is cloned", () => {
