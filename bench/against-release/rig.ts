@@ -4,8 +4,8 @@ import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import pg from "pg";
 import { systemClock as clock } from "../../src/platform/runtime/clock.ts";
-import { outlastCommand, startProcess } from "../../src/platform/runtime/process.ts";
-import { programIn } from "../../test/released/earlier-release.ts";
+import { startProcess } from "../../src/platform/runtime/process.ts";
+import { commandOfBuild } from "../../test/released/earlier-release.ts";
 import type { RigAgents } from "../../test/support/rig/agents.ts";
 import { runRigDrill } from "../../test/support/rig/rig-drill.ts";
 import { RIG_ADDRESS, RIG_SITES, rigAddressOf, type RigSiteName } from "../../test/support/rig/sites.ts";
@@ -33,11 +33,7 @@ const WRITE_INTERVAL_MS = 20;
 /** The unit of /proc/PID/stat (USER_HZ). */
 const TICKS_PER_SECOND = 100;
 
-/** An agent's command line is `outlastCommand`'s, so that both builds run with the same Node.js options. */
-function command(...words: string[]): string[] {
-  const own = outlastCommand(...words);
-  return build === "" ? own : own.with(-words.length - 1, programIn(build).at(-1) ?? "");
-}
+const command = (...words: string[]): string[] => commandOfBuild(build === "" ? null : build, ...words);
 
 async function agentTicks(site: RigSiteName): Promise<number> {
   for (const pid of (await readdir("/proc")).filter((name) => /^\d+$/.test(name))) {

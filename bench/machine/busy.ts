@@ -13,13 +13,15 @@ const KERNEL_THREADS = 2;
 /** These only count violations, which load cannot hide. */
 const UNTIMED = [
   "backup-histories",
-  "backup-histories-mariadb",
+  "failover-histories",
   "promotion-kills",
   "safety",
   "volume-cuts",
   "volume-kills",
 ];
-export const isTimed = (bench: string): boolean => !UNTIMED.includes(bench);
+/** The name of a result may continue with the benchmark's variant, as in "backup-histories-15". */
+export const isTimed = (bench: string): boolean =>
+  !UNTIMED.some((name) => `${bench}-`.startsWith(`${name}-`));
 
 export interface ProcessTimes {
   readonly parent: number;

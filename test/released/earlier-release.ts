@@ -6,7 +6,7 @@ import { pathToFileURL } from "node:url";
 import { defaultCacheDirectory } from "../../src/platform/runtime/directories.ts";
 import { makeDirectory, removeTree } from "../../src/platform/runtime/files/files.ts";
 import { withFileLock } from "../../src/platform/runtime/files/file-lock.ts";
-import { runCommand, runCommandOk } from "../../src/platform/runtime/process.ts";
+import { outlastCommand, runCommand, runCommandOk } from "../../src/platform/runtime/process.ts";
 
 export const FIRST_RELEASE = "5e3f597";
 export const SECOND_RELEASE = "d88d707";
@@ -29,6 +29,12 @@ export const programIn = (directory: string): string[] => [
   "--disable-warning=ExperimentalWarning",
   join(directory, "dist/cli/main.js"),
 ];
+
+/** Like `outlastCommand`, with the same Node.js options, for the release built in `build`. Null means this clone. */
+export function commandOfBuild(build: string | null, ...args: readonly string[]): string[] {
+  const own = outlastCommand(...args);
+  return build === null ? own : own.with(-args.length - 1, programIn(build).at(-1) ?? "");
+}
 
 /** Imports a module from the release's own sources. */
 export async function importFrom<Module>(release: Release, path: string): Promise<Module> {

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import type { Plan } from "../../../src/core/plan/plan.ts";
 import type { WorkloadStatus } from "../../../src/failover/status/workload-status.ts";
 import { writeFileAtomic } from "../../../src/platform/runtime/files/files.ts";
-import { type CommandResult, outlastCommand, runCommand } from "../../../src/platform/runtime/process.ts";
+import { type CommandResult, runCommand } from "../../../src/platform/runtime/process.ts";
 import { newId } from "../../../src/platform/runtime/random.ts";
-import { programIn } from "../../released/earlier-release.ts";
+import { commandOfBuild } from "../../released/earlier-release.ts";
 import { type RigAgents, startRigAgents } from "../../support/rig/agents.ts";
 import { shellQuoted, type SiteShell, startSiteShell } from "../../support/rig/site-shell.ts";
 import { RIG_SITES, type RigSiteName } from "../../support/rig/sites.ts";
@@ -59,10 +59,7 @@ export async function startCluster(
   folder: string,
   { example, change, build }: ClusterOptions,
 ): Promise<Cluster> {
-  const command = (...words: readonly string[]) => {
-    const own = outlastCommand(...words);
-    return build === null ? own : own.with(-words.length - 1, programIn(build).at(-1) ?? "");
-  };
+  const command = (...words: readonly string[]) => commandOfBuild(build, ...words);
   const newBootId = (site: RigSiteName) => writeFile(join(folder, `${site}.boot`), `${newId()}\n`);
   const setClockOffset: Cluster["setClockOffset"] = (site, offsetMs) =>
     writeFileAtomic(join(folder, `${site}.clock`), String(offsetMs));

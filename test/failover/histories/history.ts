@@ -1,5 +1,6 @@
 // The model-based test of failover on user data: drives real agents through the history that a seed stands for (steps.ts), and checks the
 // cluster after every step (checks.ts). The seed fixes the steps and the data; timing differs from run to run. Needs root.
+import { cloneOnDebian } from "../../support/clone-on-debian.ts";
 import { runRig } from "../../support/rig/run-rig.ts";
 import { describeStep, STEPS_PER_HISTORY, stepsOf } from "./steps.ts";
 import { type WorkloadName, WORKLOADS } from "./workloads/table.ts";
@@ -30,10 +31,11 @@ export interface HistoryOutcome {
 export type HistoryResult = HistoryOptions & HistoryOutcome;
 
 const STEP_MAX_MS = 600_000;
+const limitMsOf = ({ steps = STEPS_PER_HISTORY }: HistoryOptions): number => (1 + steps) * STEP_MAX_MS;
 
 export async function runHistory(options: HistoryOptions): Promise<HistoryResult> {
   await WORKLOADS[options.workload].provision(options.version ?? null);
-  const limitMs = (1 + (options.steps ?? STEPS_PER_HISTORY)) * STEP_MAX_MS;
+  const limitMs = limitMsOf(options);
   try {
     const rig = "test/failover/histories/history-rig.ts";
     const [outcome] = await runRig<HistoryOutcome>(rig, [JSON.stringify(options)], limitMs, undefined, false);
@@ -42,6 +44,17 @@ export async function runHistory(options: HistoryOptions): Promise<HistoryResult
   } catch (cause) {
     return { ...options, failure: { kind: "error", what: String(cause), logs: "" }, counts: null, trace: [] };
   }
+}
+
+const PRINT_HISTORY = `const { runHistory } = await import("./test/failover/histories/history.ts");
+console.log(JSON.stringify(await runHistory(JSON.parse(process.argv[1]))));`;
+
+export async function runHistoryOnDebian13(options: HistoryOptions): Promise<HistoryResult> {
+  const clone = await cloneOnDebian("13");
+  const args = ["--input-type=module", "--eval", PRINT_HISTORY, JSON.stringify(options)];
+  const { code, stdout, stderr } = await clone.runNode(args, limitMsOf(options) + STEP_MAX_MS);
+  if (code !== 0) throw new Error(`the history could not start on Debian 13: ${stderr}`);
+  return JSON.parse(stdout) as HistoryResult;
 }
 
 export const describeFailure = ({ workload, seed, steps, failure, trace }: HistoryResult): string =>
