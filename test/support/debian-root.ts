@@ -144,13 +144,20 @@ printf '#!/bin/sh\\nexit 101\\n' >"$root/usr/sbin/policy-rc.d"
 chmod 755 "$root" "$root/usr/sbin/policy-rc.d"
 `;
 
+/** A root that uses this machine's apt source also follows its policy on expired indexes, which a snapshot mirror needs. */
+async function inheritedAptSettings(): Promise<string> {
+  if (process.env["OUTLAST_DEBIAN_MIRROR"] !== undefined) return "";
+  return (await runCommandOk(["apt-config", "dump", "Acquire::Check-Valid-Until"])).stdout;
+}
+
 async function bootstrap(release: DebianRelease, root: string): Promise<void> {
   // The archive's current keyring is used, because an installed one may predate the release.
   const tools = await debianPackages(
     ["debootstrap", "debian-archive-keyring", "gpgv", "wget"],
     "tools/debootstrap",
   );
-  for (const [path, text] of Object.entries(BASE_FILES)) {
+  const files = { ...BASE_FILES, "etc/apt/apt.conf.d/91inherited": await inheritedAptSettings() };
+  for (const [path, text] of Object.entries(files)) {
     await mkdir(dirname(join(root, path)), { recursive: true });
     await writeFile(join(root, path), text);
   }
