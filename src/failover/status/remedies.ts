@@ -36,8 +36,11 @@ function settingProblems({ member: { observed } }: AgentStatus): SiteProblem[] {
   return problems;
 }
 
+/** A primary that answers too slowly may still renew its lease, and a failover without a reason is then refused. */
+const FORCE_FAILOVER = "; if it cannot be repaired, run 'outlast failover --reason TEXT'";
+
 /** These are warnings because the conditions already count the site as missing. */
-function absenceProblems({ member, recovery }: AgentStatus): SiteProblem[] {
+function absenceProblems({ site, member, recovery }: AgentStatus): SiteProblem[] {
   if (recovery === undefined) return [];
   const problems: SiteProblem[] = [];
   if (recovery.store.inContact !== true)
@@ -56,7 +59,7 @@ function absenceProblems({ member, recovery }: AgentStatus): SiteProblem[] {
       warningProblem(
         "DATABASE_DOWN",
         `the database does not answer (${member.observed.reason})`,
-        "correct what member.log in the agent's directory reports; if this is the primary and it cannot be repaired, run 'outlast failover'",
+        `correct what member.log in the agent's directory reports${recovery.primaryship?.primary === site ? FORCE_FAILOVER : ""}`,
       ),
     );
   return problems;
