@@ -19,6 +19,7 @@ import { rigAddressOf, type RigSiteName } from "../../../support/rig/sites.ts";
 import { administer, rigMemberDirectory, withUserDatabases } from "../../../support/rig/user-databases.ts";
 import { type Workload, WRITE_MAX_MS } from "../workload.ts";
 import { cancelledCommitHazard } from "./cancelled-commit.ts";
+import { subscriptionHazard } from "./subscription.ts";
 
 const PASSWORD = "secret";
 const STATEMENT_MAX_MS = 90_000;
@@ -106,7 +107,7 @@ export const POSTGRESQL_WORKLOAD: Workload = {
   profile: {
     standbys: ["standby", "third"],
     changes: ["dml", "ddl", ...Object.keys(CHANGES)],
-    hazards: ["logical slot", "cancelled commit"],
+    hazards: ["logical slot", "cancelled commit", "subscription"],
     lags: ["applier", "network"],
   },
   example: "postgresql-synchronous",
@@ -123,9 +124,9 @@ export const POSTGRESQL_WORKLOAD: Workload = {
   changePlan: withUserDatabases,
   async open(cluster, primary, random) {
     const { folder, agents } = cluster;
-    const locally = (site: RigSiteName, text: string) =>
+    const locally = (site: RigSiteName, text: string, database = "shop") =>
       query(
-        { host: join(rigMemberDirectory(folder, site), "socket"), user: "postgres" },
+        { host: join(rigMemberDirectory(folder, site), "socket"), user: "postgres", database },
         text,
         STATEMENT_MAX_MS,
       );
@@ -178,6 +179,8 @@ export const POSTGRESQL_WORKLOAD: Workload = {
         };
       },
       async addHazard(site, kind) {
+        if (kind === "subscription")
+          return await subscriptionHazard(cluster, site, (each, sql) => locally(each, sql, "postgres"));
         if (kind === "cancelled commit")
           return cancelledCommitHazard(
             cluster,
