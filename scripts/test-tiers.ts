@@ -51,6 +51,13 @@ const GATE = {
   measurement: ["verify/measure/slow/postgresql-pair-failover", "verify/drills/slow/positive-controls"],
   recipes: ["docs/slow/recipe-guide"],
   safety: within("failover/slow/", "safety", "simulation"),
+  "failover on user data": within(
+    "failover/histories/slow/",
+    "mariadb",
+    "postgresql",
+    "volume-synchronous",
+    "volume-asynchronous",
+  ),
 };
 
 const PURE_DIRECTORIES = within(
@@ -148,6 +155,7 @@ const IN_PAIRS = within(
     "mariadb-failover",
     "replication-lag",
   ),
+  "failover/histories/slow/",
   "engines/postgresql/slow/",
   "engines/mariadb/slow/",
   // Not the upgrade: earlier releases refuse a switchover if another test's writes delay their drain by 3 s.
