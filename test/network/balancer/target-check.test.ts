@@ -9,7 +9,7 @@ import { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { gzipSync } from "node:zlib";
+import { brotliCompressSync, deflateRawSync, gzipSync, zstdCompressSync } from "node:zlib";
 import { isDeepStrictEqual } from "node:util";
 import { decode, encode } from "dns-packet";
 import { OutlastError } from "../../../src/core/outcome.ts";
@@ -106,7 +106,9 @@ test("the expected text is found in a stream of events, but not beyond the limit
 
 test("a response that a client would reject fails the check, also after the expected text", async () => {
   const head = "HTTP/1.1 200 OK\r\nconnection: close\r\n";
-  const gzip = (body: Buffer) => Buffer.concat([Buffer.from(`${head}content-encoding: gzip\r\n\r\n`), body]);
+  const encoded = (as: string, body: Buffer) =>
+    Buffer.concat([Buffer.from(`${head}content-encoding: ${as}\r\n\r\n`), body]);
+  const gzip = (body: Buffer) => encoded("gzip", body);
   const responses = {
     short: `${head}content-length: 1000\r\n\r\nok`,
     "short-and-long": `${head}content-length: 200000\r\n\r\nok${" ".repeat(100_000)}`,
@@ -114,6 +116,13 @@ test("a response that a client would reject fails the check, also after the expe
     "bad-chunk": `${head}transfer-encoding: chunked\r\n\r\n2\r\nok\r\nzz\r\n`,
     "not-gzip": gzip(Buffer.from("ok")),
     "cut-gzip": gzip(gzipSync("ok").subarray(0, -4)),
+    "not-zstd": encoded("zstd", Buffer.from("ok")),
+    "gzip-only-once": encoded("gzip, gzip", gzipSync("ok")),
+    "short-events": `${head}content-type: text/event-stream\r\ncontent-length: 9\r\n\r\nok`,
+    "passes-zstd": encoded("zstd", zstdCompressSync("ok")),
+    "passes-two-encodings": encoded("gzip, br", brotliCompressSync(gzipSync("ok"))),
+    "passes-raw-deflate": encoded("deflate", deflateRawSync("ok")),
+    "passes-large-gzip": gzip(gzipSync("ok".repeat(BODY_READ_BYTES), { level: 0 })),
     "passes-gzip": gzip(gzipSync("ok")),
     "passes-large": `${head}content-length: ${9 * BODY_READ_BYTES}\r\n\r\nok${" ".repeat(2 * BODY_READ_BYTES)}`,
   };
@@ -125,6 +134,13 @@ test("a response that a client would reject fails the check, also after the expe
         name.startsWith("passes") ? /^up: / : /^down: /,
         name,
       );
+});
+
+test("an empty body passes in any encoding", async () => {
+  await using _server = await serve((_request, response) =>
+    response.writeHead(204, { "content-encoding": "gzip" }).end(),
+  );
+  assert.equal(await verdict(get()), "up: HTTP 204");
 });
 
 test("a server that stalls fails the check when it is aborted, and its connection is closed", async () => {

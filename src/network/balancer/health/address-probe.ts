@@ -6,9 +6,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
-import { pipeline, type Transform } from "node:stream";
 import type { SecureContext } from "node:tls";
-import { createBrotliDecompress, createUnzip } from "node:zlib";
 import { z } from "zod";
 import { siteHealthReportSchema } from "../../../core/api/balancer.ts";
 import type { HealthCheck, HttpHealthCheck } from "../../../core/plan/plan.ts";
@@ -18,6 +16,7 @@ import { openHttpResponse } from "../../../platform/protocols/http/request.ts";
 import { familyOf } from "../../../platform/protocols/ip-address.ts";
 import { dialSocket } from "../../../platform/protocols/tcp/dial.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
+import { decodeBody } from "./decode-body.ts";
 
 /** The expected text must be within this many bytes of the body's start. */
 export const BODY_SEARCH_BYTES = 64 * 1024;
@@ -117,6 +116,7 @@ async function hasRoute(address: string, port: number): Promise<boolean> {
   const socket = createSocket(familyOf(address) === 6 ? "udp6" : "udp4");
   const connected = once(socket, "connect").then(
     () => true,
+    // oxlint-disable-next-line outlast/no-discarded-error -- The caller reports the error of its own connection.
     () => false,
   );
   socket.connect(port, address);
@@ -153,28 +153,17 @@ async function judgeResponse(
     : { passed: true, because: `${because}, but errorRatio is not a number from 0 to 1`, errorRatio: 1 };
 }
 
-const DECODERS = new Map<string, () => Transform>([
-  ["gzip", createUnzip],
-  ["x-gzip", createUnzip],
-  ["deflate", createUnzip],
-  ["br", createBrotliDecompress],
-]);
-
 /**
  * Returns the first BODY_SEARCH_BYTES of the body. Throws if it is cut short or cannot be decoded within
  * BODY_READ_BYTES. A stream of events has no end, so it is read only until `text` has occurred.
  */
 async function readBodyStart(response: IncomingMessage, text: string | undefined): Promise<Buffer> {
   const { "content-type": type = "", "content-encoding": encoding = "" } = response.headers;
-  const isEndless = /^text\/event-stream\b/i.test(type);
+  const isEndless = /^text\/event-stream\b/i.test(type) && response.headers["content-length"] === undefined;
   if (isEndless && text === undefined) return Buffer.alloc(0);
-  const decoder = DECODERS.get(encoding.toLowerCase());
-  // The decoder is destroyed with the error of either stream, which the loop below then throws.
-  const body: AsyncIterable<Buffer> =
-    decoder === undefined ? response : pipeline(response, decoder(), () => undefined);
   let start = Buffer.alloc(0);
   let bytes = 0;
-  for await (const chunk of body) {
+  for await (const chunk of decodeBody(response, encoding)) {
     if (bytes < BODY_SEARCH_BYTES)
       start = Buffer.concat([start, chunk.subarray(0, BODY_SEARCH_BYTES - bytes)]);
     bytes += chunk.length;
