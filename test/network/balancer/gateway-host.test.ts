@@ -2,6 +2,7 @@
 //
 //    client 10.78.1.2 and 10.78.1.3 ── 10.78.1.1 gateway (this process) 10.77.1.254 ── 10.77.1.1 site
 import assert from "node:assert/strict";
+import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { exampleBalancerPlan } from "../../../src/network/balancer/plan-example.ts";
 import { startVirtualIp } from "../../../src/network/balancer/virtual-ip/virtual-ip.ts";
@@ -37,18 +38,19 @@ async function connectFrom(localAddress: string): Promise<string> {
   ).stdout.trim();
 }
 
-if (await rerunInPrivateNamespaces(import.meta.url, async () => undefined))
+const example = exampleBalancerPlan();
+const plan = {
+  ...example,
+  balancer: { ...example.balancer, virtualAddress: "10.79.0.1" },
+  sites: example.sites.slice(0, 1).map((site) => ({ ...site, address: "10.77.1.1" })),
+};
+const log = startLog("balancer", "gateway/eu-west", clock, () => undefined);
+const options = { plan, region: "eu-west", generation: 0, stateFolder: "/run/state", tools, log };
+
+if (await rerunInPrivateNamespaces(import.meta.url, async () => undefined)) {
   await test("a gateway follows the firewall's input rules, and leaves the host as it found it", async () => {
     await shell(`${NETWORK}; ${FIREWALL}`);
     const before = await shell(`nft list ruleset; ${SYSCTLS}`);
-    const example = exampleBalancerPlan();
-    const plan = {
-      ...example,
-      balancer: { ...example.balancer, virtualAddress: "10.79.0.1" },
-      sites: example.sites.slice(0, 1).map((site) => ({ ...site, address: "10.77.1.1" })),
-    };
-    const log = startLog("balancer", "gateway/eu-west", clock, () => undefined);
-    const options = { plan, region: "eu-west", generation: 0, stateFolder: "/run/state", tools, log };
     await (await startVirtualIp(options))[Symbol.asyncDispose](); // a restart must not record its own values
     {
       await using gateway = await startVirtualIp(options);
@@ -78,3 +80,21 @@ if (await rerunInPrivateNamespaces(import.meta.url, async () => undefined))
     assert.match((await restoreEarlierSysctls("/run/state")).join(), /ip_forward was 0, but is left at 1/);
     assert.match(await shell(SYSCTLS), /ip_forward:1/);
   });
+
+  await test("a gateway that cannot restore its rules reports that, and restores them once nft works", async () => {
+    const script =
+      '#!/bin/sh\nif [ -e /run/nft-fails ]; then echo out of memory >&2; exit 1; fi\nexec nft "$@"\n';
+    await writeFile("/run/nft", script, { mode: 0o755 });
+    await using gateway = await startVirtualIp({ ...options, tools: { ...tools, nft: "/run/nft" } });
+    await gateway.apply({ serial: 1, weights: { paris: 1 }, usable: ["paris"] });
+    assert.equal(await connectFrom("10.78.1.2"), "ECONNREFUSED");
+    await shell("touch /run/nft-fails; nft flush ruleset");
+    await until("the repair fails", 20_000, async () => gateway.state().state.includes("out of memory"));
+    const { problem } = gateway.state();
+    await shell("rm /run/nft-fails");
+    await until("the rules are back", 20_000, async () =>
+      (await shell("nft list ruleset")).includes("10.77.1.1"),
+    );
+    assert.equal(problem?.code, "FORWARDING_BLOCKED");
+  });
+}

@@ -42,6 +42,7 @@ import {
   vipTableScript,
 } from "./ruleset.ts";
 import { lastMarkGeneration, newPortMarks, nextPortMarks, buildVipTable } from "./port-marks.ts";
+import type { Failure } from "../../../core/outcome.ts";
 
 /** The monitor also reports our own changes, so the check waits until the connections have been reset. */
 const CHECK_AFTER_MS = 200;
@@ -229,11 +230,21 @@ export async function startVirtualIp(options: VirtualIpOptions): Promise<Virtual
       plane: "kernel",
       state: broken ?? `table ${table}, ${inEffect.dead.length} retired connection marks`,
       serial,
-      problem: forwarding.problem() ?? firewall.problem(),
+      problem:
+        broken === null ? (forwarding.problem() ?? firewall.problem()) : rulesNotApplied(table, broken),
     }),
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
   };
 }
+
+/** The previous rules may still forward packets, to a site that has lost the route. */
+const rulesNotApplied = (table: string, cause: string): Failure => ({
+  code: "FORWARDING_BLOCKED",
+  definite: true,
+  what: `the rules of the virtual IP cannot be updated: ${cause}`,
+  where: `table ${table}`,
+  next: "check that nft works on this gateway; the update is retried automatically",
+});
 
 interface Queue {
   put(desired: DesiredPaths): Promise<void>;
@@ -243,7 +254,7 @@ interface Queue {
 
 /**
  * Runs one task at a time, with at most one update and one check pending. A failed update is retried until a newer one
- * arrives.
+ * arrives, and a failed check until it succeeds, because no further event may announce the damage.
  */
 function newQueue(
   onSettled: (failure: Error | null) => void,
@@ -267,6 +278,7 @@ function newQueue(
         onSettled(cause as Error);
         await pause();
         wish ??= next;
+        checkWanted ||= next === null;
       }
     }
   };
