@@ -22,3 +22,12 @@ test("a half-open probe tells an open port from a closed one, and the server acc
   const refused = { kind: "unreachable", cause: "connection refused", isReset: true };
   assert.deepEqual(await probeHalfOpen("127.0.0.1", port, t.signal), refused);
 });
+
+test("a probe that cannot run gives Perl's error", async (t) => {
+  process.env["PERL5OPT"] = "-MNoSuchModule";
+  t.after(() => delete process.env["PERL5OPT"]);
+  const server = createServer();
+  await once(server.listen(0, "127.0.0.1").unref(), "listening");
+  const result = await probeHalfOpen("127.0.0.1", (server.address() as AddressInfo).port, t.signal);
+  assert.match(JSON.stringify(result), /"inconclusive".*NoSuchModule/);
+});

@@ -99,6 +99,8 @@ const siteProblem = z.object({
   severity: z.enum(["blocking", "warning"]),
   cause: z.string(),
   remedy: z.string(),
+  /** Set on a warning if a check could not run. */
+  unverified: z.literal(true).optional(),
   /** The site and component that this site cannot reach. */
   peer: z.object({ site: z.string(), part: z.enum(["store", "engine"]) }).optional(),
 });

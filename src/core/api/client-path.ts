@@ -23,6 +23,9 @@ const printable = z.string().regex(/^[ -~]+$/);
 export const GATEWAY_PROBLEM_CODES = ["FORWARDING_BLOCKED", "FIREWALL_BYPASSED"] as const;
 export const PROBLEM_TEXT_MAX = 700;
 
+export const printableProblemText = (text: string): string =>
+  text.replaceAll(/[^ -~]+/g, " ").slice(0, PROBLEM_TEXT_MAX);
+
 export const probeReportSchema = z.object({
   observer: z.object({ kind: z.enum(["site", "gateway"]), name: printable.max(253) }),
   /** The results for the targets of the previous response. Inconclusive probes are left out. */
@@ -44,6 +47,8 @@ export const probeReportSchema = z.object({
       remedy: printable.max(PROBLEM_TEXT_MAX),
     })
     .optional(),
+  /** Why one of the observer's own checks could not run. Agents of earlier releases ignore it. */
+  checkError: printable.max(PROBLEM_TEXT_MAX).optional(),
 });
 export type ProbeReport = z.infer<typeof probeReportSchema>;
 export type ProbeResult = ProbeReport["results"][number];

@@ -31,6 +31,8 @@ import {
 } from "./observations.ts";
 import { type ObserverOptions, observeSite } from "./observer.ts";
 import { loadServiceProbe, PROBE_INTERVAL_MS } from "./service-probe.ts";
+import { OutlastError } from "../../core/outcome.ts";
+import { newCheckErrors } from "./check-errors.ts";
 
 export interface ClientPathOptions {
   readonly plan: Plan;
@@ -152,10 +154,26 @@ export async function openClientPath(options: ClientPathOptions): Promise<Client
     return answers && find()?.token === result.token ? result : null;
   }
 
+  const checkErrors = newCheckErrors(clock);
+
+  async function hasRefused(sourceAddress: string): Promise<boolean | null> {
+    try {
+      const isRefused = (await standby?.hasRefused(sourceAddress)) ?? null;
+      checkErrors.note("fence", null);
+      return isRefused;
+    } catch (error) {
+      if (!(error instanceof OutlastError)) throw error;
+      checkErrors.note("fence", {
+        cause: `cannot check whether probes reach this standby's fence: ${error.failure.what}`,
+        isTimeout: error.failure.code === "PROGRAM_TIMED_OUT",
+      });
+      return null;
+    }
+  }
+
   /** A firewall can refuse a connection just as the fence does, so only the fence knows whether the probe got through. */
   async function verifyFenced(result: ProbeResult, sourceAddress: string): Promise<ProbeResult | null> {
-    const hasArrived =
-      result.failure === CONNECTION_REFUSED && ((await standby?.hasRefused(sourceAddress)) ?? null);
+    const hasArrived = result.failure === CONNECTION_REFUSED && (await hasRefused(sourceAddress));
     if (hasArrived === null || standby?.writePort()?.token !== result.token) return null;
     return hasArrived ? { ...result, failure: null } : result;
   }
@@ -172,6 +190,7 @@ export async function openClientPath(options: ClientPathOptions): Promise<Client
     const takesWrites = served().some(({ service }) => service !== "read-only");
     return [
       ...blockedPortProblems(ofPorts, served(), address),
+      ...checkErrors.problems(),
       ...(takesWrites ? [...gatewayProblems.values()].map(({ problem }) => problem) : []),
     ];
   }
@@ -192,9 +211,13 @@ export async function openClientPath(options: ClientPathOptions): Promise<Client
   }
 
   async function receive(report: ProbeReport, sourceAddress: string): Promise<readonly ProbeTarget[]> {
-    const { observer, results } = report;
+    const { observer, results, checkError } = report;
     if (!isObserver(observer)) return [];
     noteGatewayProblem(report);
+    checkErrors.note(
+      observerKey(observer),
+      checkError === undefined ? null : { cause: `on ${observer.name}, ${checkError}` },
+    );
     for (const reported of results.filter(({ service }) => isProbedBy(observer, service))) {
       const key = keyOf(observer, reported.service);
       const result = await (reported.isFenced === true

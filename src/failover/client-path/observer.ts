@@ -11,6 +11,7 @@ import {
   type ProbeResult,
   type ProbeTarget,
   probeTargetsSchema,
+  printableProblemText,
 } from "../../core/api/client-path.ts";
 import { PORTS } from "../../core/plan/plan.ts";
 import { componentUrl } from "../../platform/certificates/tls-identity.ts";
@@ -31,7 +32,8 @@ export interface ObserverOptions {
   readonly probe: ServiceProbe;
   /** Records a result, and returns whether this observer has ever reached the service at any site. */
   readonly remember: (site: string, service: ClientService, isReached: boolean) => boolean;
-  readonly problem?: () => ProbeReport["problem"];
+  /** What a gateway has found out about its virtual IP. */
+  readonly findings?: () => Pick<ProbeReport, "problem" | "checkError">;
   readonly clock: Clock;
   readonly signal: AbortSignal;
 }
@@ -46,12 +48,14 @@ const isUnexpected = ({ failure, isFenced }: ProbeResult): boolean =>
 
 export async function observeSite(
   site: { readonly name: string; readonly address: string },
-  { observer, probe, remember, problem, clock, signal }: ObserverOptions,
+  { observer, probe, remember, findings, clock, signal }: ObserverOptions,
 ): Promise<void> {
   const url = componentUrl(site.address, PORTS.agent) + AGENT_ROUTES.probes.path;
   const agent = singleConnectionAgent(url);
   /** The epoch in which a probe of the service left a trace on the server. Later ones in that epoch are half-open. */
   const tracedIn = new Map<ClientService, number>();
+  /** Why a probe of the current round could not be made. */
+  let checkError: string | undefined;
 
   async function probeTarget(target: ProbeTarget): Promise<PortProbeResult> {
     const { service, port, epoch, isFenced } = target;
@@ -69,7 +73,11 @@ export async function observeSite(
 
   async function run(target: ProbeTarget): Promise<ProbeReport["results"]> {
     const result = await probeTarget(target);
-    if (result.kind === "inconclusive") return [];
+    if (result.kind === "inconclusive") {
+      if (result.error !== undefined)
+        checkError = printableProblemText(`the probe of port ${target.port} cannot run: ${result.error}`);
+      return [];
+    }
     const failure = result.kind === "unreachable" ? result.cause : null;
     if (result.kind !== "unreachable" && result.leavesTrace === true)
       tracedIn.set(target.service, target.epoch);
@@ -79,15 +87,17 @@ export async function observeSite(
   /** An agent that is down, or of an earlier release, names no targets. The status then shows no check from here. */
   const report = (results: ProbeReport["results"]): Promise<readonly ProbeTarget[]> =>
     withTimeout(REPORT_TIMEOUT_MS, signal, (limit) =>
-      requestJson(url, limit, { observer, results, problem: problem?.() }, {}, { agent }),
+      requestJson(url, limit, { observer, results, checkError, ...findings?.() }, {}, { agent }),
     ).then(
       ({ body }) => probeTargetsSchema.safeParse(body).data?.targets ?? [],
+      // oxlint-disable-next-line outlast/no-discarded-error -- Only that agent could put the error into the status.
       () => [],
     );
 
   let targets: readonly ProbeTarget[] = [];
   let failing: readonly string[] = [];
   while (!signal.aborted) {
+    checkError = undefined;
     const results = (await Promise.all(targets.map(run))).flat();
     if (signal.aborted) break;
     const [probed, failed] = [targets.map(keyOf), failing];

@@ -1,5 +1,5 @@
 // Runs a gateway that also probes every data site's client ports. The results go to the agents, never into the route.
-import { GATEWAY_PROBLEM_CODES, PROBLEM_TEXT_MAX, type ProbeReport } from "../../core/api/client-path.ts";
+import { GATEWAY_PROBLEM_CODES, printableProblemText, type ProbeReport } from "../../core/api/client-path.ts";
 import { gatewayMemberName } from "../../core/plan/east-west.ts";
 import { dataSites, hasWorkload } from "../../core/plan/plan.ts";
 import { addressedSites } from "../../core/plan/site-address.ts";
@@ -8,12 +8,15 @@ import { systemClock } from "../../platform/runtime/clock.ts";
 import { type ObserverOptions, observeSite } from "./observer.ts";
 import { loadServiceProbe } from "./service-probe.ts";
 
-const printable = (text: string): string => text.replaceAll(/[^ -~]+/g, " ").slice(0, PROBLEM_TEXT_MAX);
-
-function reportedProblem(problem: ReturnType<Gateway["problem"]>): ProbeReport["problem"] {
-  const code = GATEWAY_PROBLEM_CODES.find((each) => each === problem?.code);
-  if (problem == null || problem.definite === false || code === undefined) return undefined;
-  return { code, cause: printable(problem.what), remedy: printable(problem.next) };
+export function gatewayFindings(
+  problem: ReturnType<Gateway["problem"]>,
+): Pick<ProbeReport, "problem" | "checkError"> {
+  if (problem == null) return {};
+  const code = GATEWAY_PROBLEM_CODES.find((each) => each === problem.code);
+  const cause = printableProblemText(problem.what);
+  return problem.definite === false || code === undefined
+    ? { checkError: cause }
+    : { problem: { code, cause, remedy: printableProblemText(problem.next) } };
 }
 
 /** `name` begins with "gateway/". A plan without a workload has no agents, so its gateways send no such probes. */
@@ -30,7 +33,7 @@ export async function startProbingGateway(
     observer: { kind: "gateway", name },
     probe: await loadServiceProbe(plan, null),
     remember: () => false, // A gateway is always expected to get through.
-    problem: () => reportedProblem(gateway.problem()),
+    findings: () => gatewayFindings(gateway.problem()),
     clock,
     signal: stop.signal,
   };

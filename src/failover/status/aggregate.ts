@@ -139,6 +139,7 @@ function meetsObjectives(
   if (answers.some(({ site }) => allProblemsOf(answers, site).some(isBlocking))) return false;
   if (promised.some(({ promised: count, atMost }) => atMost < count)) return false;
   const sure =
+    !answers.some(({ site }) => allProblemsOf(answers, site).some(({ unverified }) => unverified)) &&
     conditions.every(({ status }) => status === "True") &&
     promised.every(({ promised: count, now }) => now >= count);
   return sure ? true : null;

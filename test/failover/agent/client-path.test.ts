@@ -7,12 +7,19 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import type { ProbeTarget } from "../../../src/core/api/client-path.ts";
+import { type ProbeTarget, probeReportSchema } from "../../../src/core/api/client-path.ts";
 import type { Plan } from "../../../src/core/plan/plan.ts";
-import { type ClientPath, openClientPath } from "../../../src/failover/client-path/client-path.ts";
+import {
+  type ClientPath,
+  type ClientPathOptions,
+  openClientPath,
+} from "../../../src/failover/client-path/client-path.ts";
 import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
 import { removeTree } from "../../../src/platform/runtime/files/files.ts";
 import { exampleEtcdPlan } from "../status/example-responses.ts";
+import { definiteError } from "../../../src/core/outcome.ts";
+import { agentStatusSchema } from "../../../src/core/api/agent.ts";
+import { gatewayFindings } from "../../../src/failover/client-path/probing-gateway.ts";
 
 const ADDRESS = "127.0.0.1";
 const TIMED_OUT = "connection timed out";
@@ -34,7 +41,7 @@ async function startSite(t: TestContext) {
   return {
     frontend,
     file: join(dataFolder, "client-path.json"),
-    startAgent: (change: Partial<Plan> = {}) =>
+    startAgent: (change: Partial<Plan> = {}, more: Partial<ClientPathOptions> = {}) =>
       openClientPath({
         plan: { ...example, sites, ...change },
         site: "paris",
@@ -44,6 +51,7 @@ async function startSite(t: TestContext) {
         clock,
         log,
         signal: t.signal,
+        ...more,
       }),
     /** Reports london's probes in turn, and returns the codes of the agent's problems. */
     async report(agent: ClientPath, failures: readonly (string | null)[], token = target.token) {
@@ -100,4 +108,37 @@ test("a gateway's problem with its virtual IP is the site's problem, until the g
   );
   await agent.receive({ ...report, results: [] }, ADDRESS);
   assert.deepEqual(agent.status().problems, []);
+});
+
+test("a check that repeatedly cannot run is a problem with its cause, until it is no longer attempted", async (t) => {
+  let nowMs = 0;
+  const target = { service: "front-end", port: 1, epoch: 0, token: "now", isFenced: true } as const;
+  const standby = {
+    hasRefused: () => Promise.reject(definiteError("PROGRAM_FAILED", 3, "no such set", "nft", "")),
+    writePort: () => target,
+    problems: { report: () => undefined },
+  };
+  const agent = await (await startSite(t)).startAgent(
+    {},
+    { standby, clock: { ...clock, nowMs: () => nowMs } },
+  );
+  const report = probeReportSchema.parse({
+    observer: { kind: "gateway", name: "gateway/eu-west" },
+    results: [{ ...target, failure: "connection refused", hasReached: false }],
+    ...gatewayFindings({ code: "CHECK_FAILED", definite: false, what: "no\ncounter", where: "", next: "" }),
+  });
+  const problems = () =>
+    agentStatusSchema.shape.clientPath
+      .parse(agent.status())
+      ?.problems.map(({ code, unverified, cause }) => [code, unverified, cause]);
+  await agent.receive(report, ADDRESS);
+  assert.deepEqual(problems(), []);
+  nowMs += 3_000;
+  await agent.receive(report, ADDRESS);
+  assert.deepEqual(problems(), [
+    ["CHECK_FAILED", true, "on gateway/eu-west, no counter"],
+    ["CHECK_FAILED", true, "cannot check whether probes reach this standby's fence: no such set"],
+  ]);
+  nowMs += 11_000;
+  assert.deepEqual(problems(), []);
 });

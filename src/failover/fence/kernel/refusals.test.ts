@@ -41,6 +41,11 @@ test("after a slow listing, the answer is unknown for a while, and nft is not ru
   assert.deepEqual([await hasRefused("10.0.0.1"), await runs()], [false, 2]);
 });
 
-test("if nft fails, the answer is unknown", async (t) => {
-  assert.equal(await (await startReader(t, 1)).hasRefused("10.0.0.2"), null);
+test("if nft fails, its error reaches the caller, also during the back-off", async (t) => {
+  const { hasRefused, time, runs } = await startReader(t, 1);
+  const slow = hasRefused("10.0.0.2");
+  time.nowMs += 2_000;
+  await assert.rejects(slow, /exited with code 1/);
+  await assert.rejects(hasRefused("10.0.0.2"), /exited with code 1/);
+  assert.equal(await runs(), 1);
 });

@@ -3,7 +3,7 @@
 import type { NetworkTools } from "../../../platform/linux/network-tools.ts";
 import { nftAddress, nftFamily } from "../../../platform/linux/nftables.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
-import { runCommand } from "../../../platform/runtime/process.ts";
+import { runCommandOk } from "../../../platform/runtime/process.ts";
 import { refusalSet } from "./rules.ts";
 
 /** One listing serves every observer for this long, because it costs a process. */
@@ -12,34 +12,35 @@ const TRUSTED_MS = 9_000;
 const LISTING_MAX_MS = 1_500;
 const BACK_OFF_MS = 30_000;
 
-/** Resolves to null if the set cannot be read in time. */
+/** Resolves to null if no listing is recent enough. Rejects with nft's failure, also while backing off after a timeout. */
 export type HasRefused = (address: string) => Promise<boolean | null>;
 
 export function newRefusalReader(tools: Pick<NetworkTools, "nft">, table: string, clock: Clock): HasRefused {
   let listed = { addresses: new Set<string>(), atMs: Number.NEGATIVE_INFINITY };
-  let listing: Promise<boolean> | null = null;
+  let listing: Promise<void> | null = null;
   let notBeforeMs = 0;
+  let failure: Error | null = null;
 
-  async function list(set: string): Promise<boolean> {
+  async function list(set: string): Promise<void> {
     const atMs = clock.nowMs();
     const argv = [tools.nft, "list", "set", "inet", table, set];
-    // oxlint-disable-next-line outlast/no-discarded-error -- The fence's audit reports a missing table or a failing nft.
-    const ran = await runCommand(argv, { timeoutMs: LISTING_MAX_MS }).catch(() => null);
+    const ran = await runCommandOk(argv, { timeoutMs: LISTING_MAX_MS }).catch((cause: Error) => cause);
     if (clock.nowMs() - atMs >= LISTING_MAX_MS) notBeforeMs = clock.nowMs() + BACK_OFF_MS;
-    if (ran?.code !== 0) return false;
-    listed = { addresses: new Set(ran.stdout.split(/[\s,]+/)), atMs };
-    return true;
+    failure = ran instanceof Error ? ran : null;
+    if (!(ran instanceof Error)) listed = { addresses: new Set(ran.stdout.split(/[\s,]+/)), atMs };
   }
 
   return async (address) => {
     const askedAtMs = clock.nowMs();
     const isListed = () => listed.addresses.has(nftAddress(address));
     if (isListed() && askedAtMs - listed.atMs <= TRUSTED_MS) return true;
-    if (askedAtMs < notBeforeMs) return null;
-    listing ??= list(refusalSet(nftFamily(address))).finally(() => {
-      listing = null;
-    });
-    if (!(await listing)) return null;
+    if (askedAtMs >= notBeforeMs)
+      listing ??= list(refusalSet(nftFamily(address))).finally(() => {
+        listing = null;
+      });
+    if (listing === null && failure === null) return null;
+    await listing;
+    if (failure !== null) throw failure;
     // A listing that began before the question may be older than the probe.
     return isListed() || (listed.atMs >= askedAtMs ? false : null);
   };

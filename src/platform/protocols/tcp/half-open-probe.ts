@@ -2,7 +2,7 @@
 // and a reset then ends the connection before the server can accept it. HAProxy's TCP checks work the same way.
 // Node.js cannot set that option, so Perl does.
 import { getSystemErrorName } from "node:util";
-import { findExecutable, runCommand } from "../../runtime/process.ts";
+import { findExecutable, runCommandOk } from "../../runtime/process.ts";
 import { connectionFailure, type PortProbe } from "./port-probe.ts";
 
 /** Prints the errno of the connection attempt, or 0. Option 9 of IPPROTO_TCP is TCP_DEFER_ACCEPT. */
@@ -18,11 +18,12 @@ const CONNECT_TIMEOUT_SECONDS = 2;
 /** Inconclusive if Perl is missing or fails. */
 export const probeHalfOpen: PortProbe = async (address, port, signal) => {
   const perl = process.platform === "linux" ? await findExecutable("perl") : null;
-  if (perl === null) return { kind: "inconclusive" };
+  if (perl === null) return { kind: "inconclusive", error: "perl is not installed" };
   const argv = [perl, "-e", PROGRAM, "--", address, String(port), String(CONNECT_TIMEOUT_SECONDS)];
-  // oxlint-disable-next-line outlast/no-discarded-error -- A probe that could not run says nothing about the path, and the status then shows no check from this host.
-  const ran = await runCommand(argv, { signal }).catch(() => null);
-  if (ran?.code !== 0 || !/^\d+$/.test(ran.stdout)) return { kind: "inconclusive" };
+  const ran = await runCommandOk(argv, { signal }).catch((cause: Error) => cause);
+  if (ran instanceof Error) return { kind: "inconclusive", error: ran.message };
+  if (!/^\d+$/.test(ran.stdout))
+    return { kind: "inconclusive", error: `perl printed ${JSON.stringify(ran.stdout)}` };
   if (ran.stdout === "0") return { kind: "connected" };
   const code = getSystemErrorName(-Number(ran.stdout));
   return connectionFailure(code === "EINTR" ? "ETIMEDOUT" : code);

@@ -16,8 +16,8 @@ export type PortProbeResult =
       /** The answer was a TCP reset, as from a closed fence. Firewalls usually drop packets or answer by ICMP. */
       readonly isReset?: boolean;
     }
-  /** The server accepted the connection but did not reply in time, or the probe could not be made. */
-  | { readonly kind: "inconclusive"; readonly wasConnected?: boolean };
+  /** The server accepted the connection but did not reply in time, or the probe could not be made because of `error`. */
+  | { readonly kind: "inconclusive"; readonly wasConnected?: boolean; readonly error?: string };
 
 /** Never rejects, and resolves as soon as the signal aborts. */
 export type PortProbe = (address: string, port: number, signal: AbortSignal) => Promise<PortProbeResult>;
@@ -37,7 +37,7 @@ const NETWORK_ERRORS: Readonly<Record<string, string>> = {
 /** Other errors than those of the network, such as a lack of file descriptors, say nothing about the path. */
 export function connectionFailure(code: string): PortProbeResult {
   const cause = NETWORK_ERRORS[code];
-  if (cause === undefined) return { kind: "inconclusive" };
+  if (cause === undefined) return { kind: "inconclusive", error: `connect failed with ${code}` };
   return { kind: "unreachable", cause, ...(code.startsWith("ECONN") && { isReset: true }) };
 }
 
