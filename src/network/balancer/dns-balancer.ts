@@ -52,6 +52,8 @@ export interface DnsBalancerOptions {
   readonly clock?: Clock;
   /** The address on which DNS is served. The default is the site's. */
   readonly dnsHost?: string;
+  /** Set on Kubernetes, where the operators advertise applications. */
+  readonly expectsOffers?: boolean;
   readonly dnsPort?: number;
   readonly controlPort?: number;
 }
@@ -91,6 +93,8 @@ export async function startDnsBalancer(options: DnsBalancerOptions): Promise<Dns
   let passing = NO_UNCACHEABLE_REGIONS;
   let withheld = "";
   let zone = buildZone(plan, site, answering, readers, passing, applications, clients.current());
+  const awaitsApplications = () => options.expectsOffers === true && offers.isIncomplete();
+  zone = { ...zone, awaitsApplications: awaitsApplications() };
   /** The serial of the route that every worker serves. */
   let servedSerial = answering?.serial ?? null;
   const { usesSubnets } = zone;
@@ -142,6 +146,7 @@ export async function startDnsBalancer(options: DnsBalancerOptions): Promise<Dns
       sameReaderSites(reading, readers) &&
       sameUncacheableRegions(passingNow, passing) &&
       led === applications &&
+      awaitsApplications() === zone.awaitsApplications &&
       clients.current() === zone.clients
     )
       return;
@@ -152,7 +157,11 @@ export async function startDnsBalancer(options: DnsBalancerOptions): Promise<Dns
     withheld = failedAddressesKey(verdicts);
     const before = clock.nowMs();
     zone = buildZone(plan, site, route, readers, passing, applications, clients.current());
-    zone = { ...zone, siteTargets: withoutFailedAddresses(zone.siteTargets, verdicts) };
+    zone = {
+      ...zone,
+      siteTargets: withoutFailedAddresses(zone.siteTargets, verdicts),
+      awaitsApplications: awaitsApplications(),
+    };
     const isNewRoute = changed && route !== null;
     void dns.apply(zone).then(() => {
       servedSerial = route?.serial ?? null;

@@ -27,6 +27,8 @@ export interface OfferStore {
   put(offer: ApplicationOffer): "new" | "same" | "refused";
   known(): ReadonlyMap<string, ReceivedOffer>;
   applications(): ReadonlyMap<string, readonly OfferedApplication[]>;
+  /** True after a start without saved offers, until every site has sent one or has had the time to. */
+  isIncomplete(): boolean;
   /** Failures are logged, never thrown. The offers stay in effect. */
   save(): Promise<void>;
 }
@@ -75,7 +77,10 @@ export async function openOfferStore(options: {
           });
   }
 
+  const completeAtMs = clock.nowMs() + (offers.size === 0 ? SENDER_TIMEOUT_MS : 0);
+
   return {
+    isIncomplete: () => offers.size < sites.size && clock.nowMs() < completeAtMs,
     put(offer) {
       if (!sites.has(offer.site)) return "refused";
       const last = offers.get(offer.site);

@@ -77,7 +77,11 @@ async function runBalancer(options: Options): Promise<void> {
     podAddresses !== undefined
       ? await startPodBalancer({ ...common, site: place.name, gatewayPod, podAddresses, tools })
       : place.kind === "site"
-        ? await startDnsBalancer({ ...common, site: place.name })
+        ? await startDnsBalancer({
+            ...common,
+            site: place.name,
+            expectsOffers: "KUBERNETES_SERVICE_HOST" in process.env,
+          })
         : await startProbingGateway({
             ...common,
             region: place.name,

@@ -70,7 +70,7 @@ export async function startPodBalancer(options: PodBalancerOptions): Promise<Asy
   let plane: VirtualIp | null = null;
   if (gatewayPod === null) {
     const dnsHost = ANY_ADDRESS[planFamily(plan)];
-    stack.use(await startDnsBalancer({ plan, site, dnsHost, stateFolder, log, clock }));
+    stack.use(await startDnsBalancer({ plan, site, dnsHost, expectsOffers: true, stateFolder, log, clock }));
     const agent = { host: siteAddress(plan, site), port: PORTS.agent };
     stack.use(await startPortForward({ ...agent, host: podAddress }, agent));
   } else {

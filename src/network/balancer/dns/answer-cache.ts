@@ -73,9 +73,9 @@ export function newDnsAnswerCache(zone: DnsZone): DnsAnswerCache {
   const compute = (query: DnsQuery, client: DnsClient, key: number): CachedDnsAnswer => {
     const question = decodeQuestion(query);
     const answer = answerDnsQuery(zone, question, client.class);
-    if (answer.rcode === RCODE.NXDOMAIN)
-      return (missingName ??= { encoded: encode(answer, null), dependsOnClient: false });
     const isRouted = zone.applications.has(question.name) || workloadNames.includes(question.name);
+    if (answer.rcode === RCODE.NXDOMAIN || (answer.rcode === RCODE.SERVFAIL && !isRouted))
+      return (missingName ??= { encoded: encode(answer, null), dependsOnClient: false });
     const entry: Entry = {
       encoded: encode(answer, question.name),
       // Resolvers cache a negative answer for all their clients, whatever its scope (RFC 7871 §7.4).

@@ -45,6 +45,7 @@ export function answerDnsQuery(zone: DnsZone, query: DnsQuestion, asker: DnsClie
   // The records depend on the client, so there is no zone to transfer.
   if (type === DNS_TYPE.AXFR || type === DNS_TYPE.IXFR) return respond(RCODE.REFUSED);
   const found = lookUp(zone, name, asker);
+  if (found === null && zone.awaitsApplications === true) return respond(RCODE.SERVFAIL);
   if (found === null) return respond(RCODE.NXDOMAIN, { authoritative: true, authorities: [zone.soa] });
   const { records, extendedError, soa, unknownTypes } = found;
   if (unknownTypes === "all" || unknownTypes.includes(type))

@@ -52,6 +52,8 @@ export interface DnsZone {
   readonly readers: ReaderSites;
   readonly passing: UncacheableRegions;
   readonly applications: RoutedApplications;
+  /** Clusters may have applications that this server has yet to learn of, so no name is known not to exist. */
+  readonly awaitsApplications?: boolean;
   readonly clients: ClientMap;
   /** Whether a query's client subnet locates the client. */
   readonly usesSubnets: boolean;
