@@ -329,21 +329,21 @@ groups:
   - name: outlast-problems
     rules:
       - alert: OutlastProblem
-        expr: outlast_problem{severity="failing"} == 1 unless on (instance, place, code) outlast_site_problem
+        expr: outlast_problem{severity="failing"} == 1 unless on (workload, place, code) outlast_site_problem{severity="blocking"}
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "The status of the {{ $labels.subject }} is failing: {{ $labels.code }}"
           next: Run 'outlast status' or 'outlast backup status'; it prints the cause and the remedy.
       - alert: OutlastCheckNotRun
-        expr: outlast_problem{severity="unknown"} == 1 unless on (instance, place, code) outlast_site_problem
+        expr: outlast_problem{severity="unknown"} == 1 unless on (workload, place, code) outlast_site_problem
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "The status of the {{ $labels.subject }} is unknown, because a check cannot run: {{ $labels.code }}"
           next: Run 'outlast status' or 'outlast backup status'; it prints the cause and the remedy.
       - alert: OutlastWarning
-        expr: outlast_problem{severity="warning"} == 1 unless on (instance, place, code) outlast_site_problem
+        expr: outlast_problem{severity="warning"} == 1 unless on (workload, place, code) outlast_site_problem
         for: 30m
         labels: { severity: warning }
         annotations:

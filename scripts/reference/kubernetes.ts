@@ -169,7 +169,7 @@ const clusterSets = (): string[] => [
 
 const conditions = (): string[] => [
   "## Conditions",
-  "A plan's `Available`, `Protected` and `PeerReady` match [`outlast status`](../how-to/monitoring.md). `Ready` means that the workload meets all its objectives and that `Routed`, `RolesCreated` and `BackedUp` are true where the plan has them. Each condition's message gives the cause and the remedy.",
+  "A plan's `Available`, `Protected` and `PeerReady` match [`outlast status`](../how-to/monitoring.md). `Ready` means that the workload meets all its objectives and that `Connected`, `Routed`, `RolesCreated` and `BackedUp` are true where the plan has them. Each condition's message gives the cause and the remedy.",
   ...CONDITION_REASONS.flatMap(({ title, introduction, rows }) => [
     `### ${title}`,
     introduction,

@@ -7,7 +7,7 @@ import { table } from "./markdown.ts";
 const EXPORTERS = {
   status: [
     "Problems",
-    "`outlast status --listen` and `outlast backup status --listen` both serve this metric.",
+    "`outlast status --listen` and `outlast backup status --listen` serve the complete lists. The other endpoints serve the problems that their own process knows of.",
   ],
   agent: ["Agent", "Each agent serves these at `GET /metrics`. All have the label `site`."],
   workload: ["Workload", "`outlast status --listen` serves these at `GET /metrics`."],

@@ -113,7 +113,14 @@ export const balancerStatusSchema = z.object({
       serial: z.number().int().nullable(),
       /** Why clients are not served although the route is in effect. */
       problem: z
-        .object({ code: z.string(), what: z.string(), where: z.string(), next: z.string() })
+        .object({
+          code: z.string(),
+          what: z.string(),
+          where: z.string(),
+          next: z.string(),
+          /** False if a check could not run. */
+          definite: z.boolean().optional(),
+        })
         .nullish(),
     }),
   ),

@@ -51,7 +51,7 @@ export const FAILOVER_ERRORS = {
   CHECK_FAILED: {
     exitCodes: [],
     meaning:
-      "A readiness check, or the check of a server's pg_hba.conf before adoption, could not be completed. The message names the check and the underlying error.",
+      "A readiness check, a check of the client path or the backups, or the check of a server's pg_hba.conf before adoption, could not be completed. The message names the check and the underlying error.",
     remedy: "Fix the error in the message. If the check timed out, reduce the load on the site.",
   },
   DATABASE_DOWN: {

@@ -97,7 +97,7 @@ export const PLAN_AND_BALANCER_ERRORS = {
   FORWARDING_BLOCKED: {
     exitCodes: [],
     meaning:
-      "A gateway does not forward client packets that are sent to the virtual IP. The usual cause is a firewall's forward chain with a drop policy, such as the one that Docker installs.",
+      "A gateway does not forward client packets that are sent to the virtual IP. The usual cause is a firewall's forward chain with a drop policy, such as the one that Docker installs. The gateway may also be unable to update its own rules.",
     remedy:
       "Add the accept rule that the message shows, and make it persistent. If no chain is named, inspect `nft list ruleset` and the routes to the sites.",
   },

@@ -1,5 +1,6 @@
 // A problem that an agent has found on its site, with the cause and the remedy that `outlast status` prints.
 import type { ErrorCode } from "../errors/catalogue.ts";
+import { failing, type Problem, unverified, warning } from "../problem.ts";
 
 export interface SiteProblem {
   /** Stable, for programs and alert labels. */
@@ -48,6 +49,12 @@ export const warningProblem = (code: ErrorCode, cause: string, remedy: string): 
   cause,
   remedy,
 });
+
+/** Converts a site's problem to an entry of the list of problems. */
+export function problemAtSite(place: string, problem: SiteProblem): Problem {
+  const make = problem.severity === "blocking" ? failing : problem.unverified === true ? unverified : warning;
+  return { ...make(problem.code, problem.cause, problem.remedy), place };
+}
 
 /** A readiness check that is older than this no longer counts as verification. */
 const READINESS_VALID_MS = 10_000;

@@ -21,6 +21,7 @@ import { fetchDnsAnswers, sendOffer } from "./dns-server-client.ts";
 import { runOperator } from "./operator.ts";
 import type { TunnelReading } from "./site/link-conditions.ts";
 import type { PlanPermission } from "./teams/permissions.ts";
+import { queryBalancerFindings } from "../../network/balancer/status/workload-findings.ts";
 
 export interface OperatorProcessOptions extends CertificatesOption, ApiServerAccess {
   readonly site?: string;
@@ -88,6 +89,8 @@ export async function runOperatorProcess(
         log,
         ask,
         askTunnel,
+        askBalancers: (plan, until) =>
+          asPlan(plan, () => queryBalancerFindings(plan, { timeoutMs: STATUS_TIMEOUT_MS, signal: until })),
         tell: (plan, of, offer, until) => asPlan(plan, () => sendOffer(plan, of, offer, until)),
         askNames: (plan, of, until) => asPlan(plan, () => fetchDnsAnswers(plan, of, until)),
       },

@@ -45,7 +45,7 @@ const MIRRORED = ["Available", "Protected", "PeerReady"] as const;
 const MESSAGE_MAX = 32_768;
 
 /** The conditions of this cluster that Ready requires besides a healthy workload, if the plan has them. */
-export const REQUIRED_FOR_READY = ["Routed", "RolesCreated", "BackedUp"] as const;
+export const REQUIRED_FOR_READY = ["Connected", "Routed", "RolesCreated", "BackedUp"] as const;
 
 /** A summary condition for GitOps tools and `kubectl wait --for=condition=Ready`. */
 function readyCondition(
@@ -69,8 +69,8 @@ function readyCondition(
   const message = [
     first === undefined ? "the workload does not meet its objectives" : `${first.type}: ${first.message}`,
     ...problems
-      .filter(({ severity, place }) => severity !== "warning" && place !== null)
-      .map(({ code, place, cause }) => `${place}: ${cause} (${code})`),
+      .filter(({ severity }) => severity !== "warning")
+      .map(({ code, place, cause }) => (place === null ? code : `${place}: ${cause} (${code})`)),
     ...next,
   ];
   return { status, reason: first?.reason ?? "NotAsPromised", message: message.join("; ") };

@@ -11,6 +11,7 @@ import type { TunnelReading } from "./site/link-conditions.ts";
 import type { SiteObjectCache } from "./site/object-cache.ts";
 import type { SiteStorage } from "./site/claim.ts";
 import type { PermissionCheck } from "./teams/permission-check.ts";
+import type { ExternalFindings } from "../../failover/status/external-problems.ts";
 
 export interface ReconcileContext {
   readonly api: KubernetesClient;
@@ -29,6 +30,8 @@ export interface ReconcileContext {
   readonly traffic: (key: string) => Readonly<Record<string, ConditionState>>;
   /** Queries the agents. Throws OutlastError if no query can even be attempted. */
   readonly ask: (plan: Plan, signal: AbortSignal) => Promise<readonly SiteResponse[]>;
+  /** Queries the DNS servers. Returns an error message if no query can even be attempted. */
+  readonly askBalancers: (plan: Plan, signal: AbortSignal) => Promise<ExternalFindings | string>;
   /** Queries the tunnel of the pod at this address. Never rejects. */
   readonly askTunnel: (address: string, signal: AbortSignal) => Promise<TunnelReading>;
 }

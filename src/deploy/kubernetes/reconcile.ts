@@ -33,6 +33,7 @@ import { failingConnector } from "./relay/client.ts";
 import { checkClaimOwner } from "./teams/claim-owner.ts";
 import { sitePlacement } from "./teams/placement.ts";
 import { aggregateStatus } from "../../strategies/status.ts";
+import { type ExternalFindings, withExternalProblems } from "../../failover/status/external-problems.ts";
 
 const NOT_DEPLOYED = failingConnector("this cluster runs no site of the plan");
 
@@ -100,6 +101,16 @@ interface SiteObservation {
   readonly conditions: Conditions;
 }
 
+function withBalancerFindings(
+  workload: SiteObservation["workload"],
+  findings: ExternalFindings | string | null,
+): SiteObservation["workload"] {
+  if (findings === null || !("conditions" in workload)) return workload;
+  return typeof findings === "string"
+    ? { status: "Unknown", reason: "CheckFailed", message: `cannot query the DNS servers: ${findings}` }
+    : withExternalProblems(workload, findings);
+}
+
 /** `plan` is null if the resource is invalid or not permitted. */
 async function observeSite(
   turn: PlanTurn,
@@ -116,7 +127,7 @@ async function observeSite(
   const hasTunnel = deployed?.plan.eastWest !== undefined;
   memory.connector = deployed !== null && hasTunnel ? await siteConnector(turn, deployed) : NOT_DEPLOYED;
   const queried = deployed?.plan ?? plan;
-  const [workload, links, checks] = await Promise.all([
+  const [ofAgents, links, checks, ofBalancers] = await Promise.all([
     queried === null ? { ...here.verdict, status: "Unknown" as const } : queryWorkloadStatus(turn, queried),
     deployed !== null && hasTunnel && mayWrite
       ? serveTunnelSite(turn, deployed)
@@ -124,9 +135,14 @@ async function observeSite(
         ? checkEndpoint(turn, wanted, "")
         : {},
     deployed !== null && mayWrite ? checkSitePod(turn, deployed) : {},
+    // Without providers, the DNS servers have only warnings, which affect no condition.
+    queried?.balancer.dnsProviders === undefined
+      ? null
+      : reachSites(queried, memory, () => cluster.askBalancers(queried, turn.signal)),
   ]);
+  const workload = withBalancerFindings(ofAgents, ofBalancers);
   if (deployed === null || !mayWrite) return { workload, conditions: links };
-  const Evictable = await protectSite(turn, deployed, "conditions" in workload ? workload : null);
+  const Evictable = await protectSite(turn, deployed, "conditions" in ofAgents ? ofAgents : null);
   return { workload, conditions: { ...links, ...checks, Evictable } };
 }
 

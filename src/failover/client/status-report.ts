@@ -10,9 +10,20 @@ import { isBeingVerified } from "../status/readiness.ts";
 
 export interface StatusReport {
   readonly status: WorkloadStatus;
-  /** Null if the plan has no backups, or the repository has not responded yet. */
+  /** Null if the plan has no backups. */
   readonly backups: PlanBackupStatus | null;
 }
+
+/** Stands for the backups in `--watch` and `--listen` until the repository's first response. */
+export const BACKUPS_NOT_READ: PlanBackupStatus = {
+  unknown: {
+    code: "CHECK_FAILED",
+    definite: false,
+    what: "the first check of the backups has not finished yet",
+    where: "spec.backup",
+    next: "if this lasts, run 'outlast backup status'",
+  },
+};
 
 const ofBackups = ({ backups }: StatusReport): readonly Problem[] =>
   backups === null ? [] : backupProblems(backups);

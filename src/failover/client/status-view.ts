@@ -28,7 +28,7 @@ const documentOf = (kind: string, { name, ...status }: { readonly name: string }
 
 export const workloadView = ({ status, backups }: StatusReport): StatusView => ({
   text: [
-    ...statusLines(status),
+    ...statusLines(status, reportProblems({ status, backups })),
     ...(backups === null ? [] : formatPlanBackupStatus(backups, status.name)),
   ].join("\n"),
   document: documentOf("WorkloadStatus", status, {

@@ -3,6 +3,7 @@ import { failing, isHealthy, type Problem, unverified, warning, worstFirst } fro
 import type { ErrorCode } from "../../core/errors/catalogue.ts";
 import { meetsFaultTolerance } from "./aggregate.ts";
 import type { StatusCondition, WorkloadStatus } from "./workload-status.ts";
+import { problemAtSite } from "../../core/failover/site-problem.ts";
 
 const CONDITION_PROBLEMS = {
   Available: ["WORKLOAD_UNAVAILABLE", "correct the problems that 'outlast status' lists for the primary"],
@@ -19,11 +20,12 @@ const ofConditions = (conditions: readonly StatusCondition[]): Problem[] =>
 /** A silent agent leaves the health known if the other sites meet every objective without it. */
 const ofSites = ({ sites, asPromised }: WorkloadStatus): Problem[] =>
   sites.flatMap(({ site: place, problems }) =>
-    problems.map(({ code, severity, cause, remedy, unverified: isUnverified }) => {
-      const isUnknown = isUnverified === true || (code === "AGENT_SILENT" && asPromised !== true);
-      const make = severity === "blocking" ? failing : isUnknown ? unverified : warning;
-      return { ...make(code, cause, remedy), place };
-    }),
+    problems.map((problem) =>
+      problemAtSite(
+        place,
+        problem.code === "AGENT_SILENT" && asPromised !== true ? { ...problem, unverified: true } : problem,
+      ),
+    ),
   );
 
 const ofObjectives = ({ survives }: WorkloadStatus): Problem[] =>

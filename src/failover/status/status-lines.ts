@@ -8,6 +8,8 @@ import type {
   FaultTolerance,
   WorkloadStatus,
 } from "./workload-status.ts";
+import { isHealthy, type Problem } from "../../core/problem.ts";
+import { workloadProblems } from "./problems.ts";
 
 const MARKS = { True: "yes", False: "NO", Unknown: "unknown" } as const;
 
@@ -82,6 +84,14 @@ function problemLines(sites: readonly SiteStatus[], severity: SiteProblem["sever
   );
 }
 
+/** The lines of conditions and objectives describe their problems without the codes that alerts name. */
+function codesLine(problems: readonly Problem[]): string[] {
+  const codes = new Set(
+    problems.filter(({ place }) => place === null).map(({ severity, code }) => `${code} (${severity})`),
+  );
+  return codes.size === 0 ? [] : [`  problem codes: ${[...codes].join(", ")}`];
+}
+
 /** `showsVersion` is set if the sites run different versions, as during an upgrade. */
 function siteLine(status: SiteStatus, showsVersion: boolean): string {
   const { site, answers, role, because, epoch, lagBytes, lagMs, data, vote, remark } = status;
@@ -125,13 +135,18 @@ function describeLag({ standby, bytes, ms, lastSyncTime, copies }: ReplicationLa
   return `latest replicated snapshot: on ${standby}, ${formatAge(ms)} old; ${late}${every}`;
 }
 
-export function statusLines(status: WorkloadStatus): string[] {
-  const { name, phase, primary, epoch, asPromised, conditions, survives, lag, sites, running } = status;
+/** `problems` may include those of the backups, which the first line must not call healthy. */
+export function statusLines(
+  status: WorkloadStatus,
+  problems: readonly Problem[] = workloadProblems(status),
+): string[] {
+  const { name, phase, primary, epoch, conditions, survives, lag, sites, running } = status;
+  const healthy = isHealthy(problems);
   const head = [
     `${name}: ${PHASES[phase]}`,
     ...(primary === null ? [] : [`primary ${primary}`]),
     ...(epoch === null ? [] : [`epoch ${epoch}`]),
-    asPromised === null ? "health unknown" : asPromised ? "healthy" : "NOT healthy",
+    healthy === null ? "health unknown" : healthy ? "healthy" : "NOT healthy",
     ...(status.paused === true ? ["paused"] : []),
   ].join(", ");
   const versions = new Set(sites.flatMap(({ version }) => version ?? []));
@@ -146,6 +161,7 @@ export function statusLines(status: WorkloadStatus): string[] {
     ...(status.cancelledCommits === null ? [] : [`  ${describeCancelledCommits(status.cancelledCommits)}`]),
     ...status.disagreements.map((words) => `  disagreement: ${words}`),
     ...problemLines(sites, "warning"),
+    ...codesLine(problems),
     ...status.next.map((words) => `  next: ${words}`),
     ...(status.failoverLoss === null ? [] : [`  data loss in a failover now: ${status.failoverLoss}`]),
     ...(running === null

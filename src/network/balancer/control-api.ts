@@ -191,7 +191,13 @@ export async function startBalancerApi(options: BalancerApiOptions): Promise<Bal
     handler: (_request, reply) =>
       reply
         .type(METRICS_CONTENT_TYPE)
-        .send(formatMetrics([...statusMetrics(status()), ...options.drains.replica.metrics(), ...metrics()])),
+        .send(
+          formatMetrics([
+            ...statusMetrics(options.drains.plan, status()),
+            ...options.drains.replica.metrics(),
+            ...metrics(),
+          ]),
+        ),
   });
   server.route({ ...at(BALANCER_ROUTES.live), handler: () => ({ live: true }) });
   try {

@@ -2,8 +2,12 @@
 import type { BalancerStatus } from "../../core/api/balancer.ts";
 import type { MetricSample } from "../../core/api/metrics-text.ts";
 import { isRouteHeld } from "./routing/decide-route.ts";
+import type { RoutingPlan } from "../../core/plan/plan.ts";
+import { problemSamples } from "../../core/problem.ts";
+import { localBalancerProblems } from "./status/assess.ts";
 
-export function statusMetrics({ route, rows, health }: BalancerStatus): MetricSample[] {
+export function statusMetrics(plan: RoutingPlan, status: BalancerStatus): MetricSample[] {
+  const { route, rows, health } = status;
   const routed = (route?.groups ?? []).flatMap((group): MetricSample[] => {
     const { region, weights } = group;
     const total = Object.values(weights).reduce((sum, weight) => sum + weight, 0);
@@ -33,5 +37,10 @@ export function statusMetrics({ route, rows, health }: BalancerStatus): MetricSa
     },
     { name: "outlast_balancer_return_share_ratio", labels: { place }, value: returnShare ?? null },
   ]);
-  return [...routed, ...ages, ...measured];
+  return [
+    ...routed,
+    ...ages,
+    ...measured,
+    ...problemSamples("balancer", localBalancerProblems(plan, status)),
+  ];
 }

@@ -6,6 +6,8 @@ import { linkHealth, rotationProblem, standingProblem } from "./exchange/diagnos
 import { type Now, stampWallMs } from "./exchange/identity.ts";
 import { ROTATION_RETRY_MS, ROTATION_TIMEOUT_MS } from "./exchange/schedule.ts";
 import type { ExchangeState } from "./exchange/state.ts";
+import { problemSamples } from "../../core/problem.ts";
+import { reportedTunnelProblems } from "./problems.ts";
 
 const dateOf = (wallMs: number): string => new Date(wallMs).toISOString();
 
@@ -47,9 +49,14 @@ export function tunnelStatus(
   };
 }
 
+/** Only the names of gateways and hosts contain a slash. A gateway may never be deployed, and a host may be switched off. */
+const isExpected = ({ peer, publicKey }: TunnelLinkStatus): boolean =>
+  !peer.includes("/") || (peer.startsWith("gateway/") && publicKey !== null);
+
 export const tunnelMetrics = (status: TunnelStatus, wallMs: number): MetricSample[] =>
   (
     [
+      ...problemSamples("tunnel", reportedTunnelProblems(status, isExpected)),
       { name: "outlast_tunnel_active", value: status.state === "active" },
       { name: "outlast_tunnel_healthy", value: status.problem === null },
       {

@@ -1,5 +1,6 @@
 // A fake API server with the features that the operator uses: list, watch and server-side apply. It has no schema, so
 // it accepts objects that a real server rejects. slow/ runs the same scenarios against a real server.
+import { randomUUID } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
@@ -73,7 +74,7 @@ export async function startFakeApiServer(): Promise<FakeApiServer> {
     version += 1;
     const isSame = JSON.stringify(old?.["spec"]) === JSON.stringify(next["spec"]);
     const generation = Number(old?.metadata["generation"] ?? 0) + (isSame ? 0 : 1);
-    const uid = old?.metadata["uid"] ?? `uid-${version}`;
+    const uid = old?.metadata["uid"] ?? randomUUID(); // The operator caches plans by UID, across servers.
     const kept = {
       ...next,
       metadata: { ...next.metadata, generation, uid, resourceVersion: String(version) },

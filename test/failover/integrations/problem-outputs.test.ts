@@ -1,11 +1,12 @@
 // Takes every code of the error catalogue as a problem of a site, of the backups and of a balancer, and checks that it
-// arrives at every output. test/failover/alerts checks that the metric fires an alert, whatever its code.
+// arrives at every output. test/failover/alerts checks that the metric fires an alert, whatever its code, and
+// test/network/east-west/plan-status.test.ts covers the tunnel.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatMetrics } from "../../../src/core/api/metrics-text.ts";
 import { ERROR_CATALOGUE } from "../../../src/core/errors/catalogue.ts";
 import { externalCode } from "../../../src/core/outcome.ts";
-import { PROBLEM_SEVERITIES, type Problem } from "../../../src/core/problem.ts";
+import { PROBLEM_SEVERITIES, type Problem, problemSamples } from "../../../src/core/problem.ts";
 import { buildPlanResourceStatus } from "../../../src/deploy/kubernetes/plan-status.ts";
 import { reportProblemSamples, statusExitCode } from "../../../src/failover/client/status-report.ts";
 import { balancerView, workloadView } from "../../../src/failover/client/status-view.ts";
@@ -20,6 +21,12 @@ import {
 import { backupStatus, withProblems } from "../../../src/storage/backup/catalogue/status.ts";
 import { aggregateStatus } from "../../../src/strategies/status.ts";
 import { EXAMPLE_SITES, examplePostgresPlan, siteResponse } from "../status/example-responses.ts";
+import type { ConditionState } from "../../../src/deploy/kubernetes/kubernetes-object.ts";
+import { backupCheck } from "../../../src/deploy/kubernetes/site/checks/pod-checks.ts";
+import { assessBalancers } from "../../../src/network/balancer/status/assess.ts";
+import { balancerStatusSchema } from "../../../src/core/api/balancer.ts";
+import { statusMetrics } from "../../../src/network/balancer/status-metrics.ts";
+import { workloadProblems } from "../../../src/failover/status/problems.ts";
 
 const at = "2026-11-22T10:00:00.000Z";
 const checked = { readiness: { ageMs: 100, problems: [] } };
@@ -36,6 +43,8 @@ const NO_BACKUPS = backupStatus(
   0,
 );
 const EXIT_CODES = { failing: 1, unknown: 5, warning: 0 };
+const HEADLINES = { failing: /not healthy/i, unknown: /health unknown/, warning: /, healthy/ };
+const CONDITIONS = { failing: "False", unknown: "Unknown", warning: "True" };
 const BADGES = { failing: "✕ Failing", unknown: "? Unknown", warning: "! Warning" };
 
 const PROBLEMS = [...ERROR_CATALOGUE.keys()].flatMap((code) =>
@@ -73,7 +82,8 @@ function assertArrives(
   const { text, document, exitCode, metrics, page } = outputs;
   const { problems } = (document as { status: { problems: Problem[] } }).status;
   const arrived = {
-    text: text.includes(`(${code})`),
+    headline: HEADLINES[severity].test(text.split("\n")[0] ?? ""),
+    text: text.includes(`(${code})`) || text.includes(`${code} (${severity})`),
     json: problems.some((each) => each.code === code && each.severity === severity),
     exitCode: exitCode === EXIT_CODES[severity],
     metrics: metrics.includes(`code="${code}",severity="${severity}"`),
@@ -84,6 +94,21 @@ function assertArrives(
     [],
     `${code} ${severity}`,
   );
+}
+
+function readyOf(workload: WorkloadStatus, traffic: Record<string, ConditionState> = {}) {
+  const applied = { status: "True", reason: "Applied", message: "" } as const;
+  const options = {
+    generation: 1,
+    site: "paris",
+    version: "0",
+    applied,
+    traffic,
+    workload,
+    before: [],
+    now: at,
+  };
+  return buildPlanResourceStatus(options).conditions.find(({ type }) => type === "Ready");
 }
 
 test("a healthy workload has no problem in any output", () => {
@@ -99,37 +124,36 @@ test("every problem of a site arrives at every output, and at the condition Read
       warnings: severity === "warning" ? [problem] : [],
     });
     assertArrives(problem, outputsOf(status, []));
-    const applied = { status: "True", reason: "Applied", message: "" } as const;
-    const ready = buildPlanResourceStatus({
-      generation: 1,
-      site: "paris",
-      version: "0",
-      applied,
-      traffic: {},
-      workload: status,
-      before: [],
-      now: at,
-    }).conditions.find(({ type }) => type === "Ready");
-    assert.equal(ready?.status, { failing: "False", unknown: "Unknown", warning: "True" }[severity]);
+    const ready = readyOf(status);
+    assert.equal(ready?.status, CONDITIONS[severity]);
     assert.equal(ready.message.includes(`(${code})`), severity !== "warning");
   }
 });
 
 test("every problem of the backups arrives at every output", () => {
-  for (const problem of PROBLEMS) assertArrives(problem, outputsOf(HEALTHY, [problem]));
+  for (const problem of PROBLEMS) {
+    const outputs = outputsOf(HEALTHY, [problem]);
+    assertArrives(problem, outputs);
+    const BackedUp = backupCheck({ plan: examplePostgresPlan() }).condition(outputs.exitCode, outputs.text);
+    assert.equal(readyOf(HEALTHY, { BackedUp })?.status, CONDITIONS[problem.severity]);
+  }
 });
 
 test("every problem of a balancer arrives at every output", () => {
+  const plan = examplePostgresPlan();
   for (const problem of PROBLEMS.filter(({ severity }) => severity !== "warning")) {
     const definite = problem.severity === "failing";
-    const status = {
-      name: "shop",
-      healthy: definite ? false : null,
-      sites: [],
-      balancers: [],
-      routes: [],
-      problems: [{ ...problem, definite }],
-    };
+    const status = assessBalancers(plan, [], [{ ...problem, definite }]);
+    const found = { code: problem.code, what: "", where: "", next: "", definite };
+    const own = balancerStatusSchema.parse({
+      place: "london",
+      route: null,
+      routeFrom: "",
+      health: [],
+      rows: [],
+      planes: [{ plane: "kernel", state: "", serial: null, problem: found }],
+    });
+    assert.deepEqual(statusMetrics(plan, own), problemSamples("balancer", [problem]));
     assertArrives(problem, {
       ...balancerView(status),
       exitCode: balancerStatusExitCode(status),
@@ -144,4 +168,46 @@ test("a failed drill is the last verification, although a failover came later", 
   const status = statusWith({ summary: "drill: missed", failed: true });
   assert.equal(status.lastProof, "drill: missed");
   assertArrives({ code: "LAST_DRILL_FAILED", severity: "warning" }, outputsOf(status, []));
+});
+
+test("the problems that the status derives itself arrive at every output", () => {
+  const conditions = HEALTHY.conditions.map((each) => ({ ...each, status: "False" as const }));
+  const changes: Partial<WorkloadStatus>[] = [
+    { conditions },
+    { survives: HEALTHY.survives.map((each) => ({ ...each, now: 0, atMost: 0 })) },
+    { asPromised: null },
+    { paused: true, disagreements: ["epochs differ"], next: ["fail back"] },
+  ];
+  for (const status of changes.map((change) => ({ ...HEALTHY, ...change }))) {
+    assert.notDeepEqual(workloadProblems(status), []);
+    for (const problem of workloadProblems(status)) {
+      assertArrives(problem, outputsOf(status, []));
+      assert.equal(readyOf(status)?.message.includes(problem.code), problem.severity !== "warning");
+    }
+  }
+});
+
+test("a check that an agent could not run makes the health unknown", () => {
+  const problem = {
+    code: "CHECK_FAILED",
+    severity: "warning",
+    unverified: true,
+    cause: "",
+    remedy: "",
+  } as const;
+  const answers = EXAMPLE_SITES.map((name) =>
+    siteResponse(name, { readiness: { ageMs: 100, problems: [problem] } }),
+  );
+  const status = aggregateStatus(examplePostgresPlan(), answers, { wall: at });
+  assert.equal(status.asPromised, null);
+  assertArrives({ ...problem, severity: "unknown" }, outputsOf(status, []));
+});
+
+test("a broken tunnel is shown although no agent answers, and keeps a plan from being ready", () => {
+  const problem = { place: "paris", code: "TUNNEL_RETIRED", definite: true, cause: "", remedy: "" } as const;
+  const silent = aggregateStatus(examplePostgresPlan(), [], { wall: at });
+  const status = withExternalProblems(silent, { problems: [problem], warnings: [] });
+  assertArrives({ ...problem, severity: "failing" }, outputsOf(status, []));
+  const Connected = { status: "False", reason: "LinkDegraded", message: "" } as const;
+  assert.equal(readyOf(HEALTHY, { Connected })?.status, "False");
 });

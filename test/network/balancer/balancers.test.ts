@@ -2,6 +2,7 @@
 // row → route → DNS answer; virtual-ip.test.ts covers the virtual IP.
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
+import { Resolver } from "node:dns/promises";
 import { mkdtemp } from "node:fs/promises";
 import { createServer, type Server } from "node:http";
 import { tmpdir } from "node:os";
@@ -221,6 +222,8 @@ test("a restarted DNS server answers from the last good route before any health 
     const status = await statusOf(`127.${NET}.3.1`);
     assert.equal(status.route?.held, true);
     assert.match(status.routeFrom, /^saved at/);
+    const metrics = await fetch(`http://127.${NET}.3.1:${CONTROL_PORT}/metrics`);
+    assert.match(await metrics.text(), /^outlast_problem.*code="NO_ROUTE"/m);
   } finally {
     await removeTree(folder);
   }
@@ -250,4 +253,24 @@ test("an invalid report, a report from an unknown region and an unknown path are
   assert.equal(none.status, 503);
   const { error } = (await none.json()) as { error: { code: string; definite: boolean } };
   assert.deepEqual([error.code, error.definite], ["NO_ROUTE", true]);
+});
+
+test("a new DNS server on Kubernetes denies no name until the clusters have had time to advertise theirs", async () => {
+  let skippedMs = 0;
+  await using server = await startDnsBalancer({
+    plan,
+    site: "london",
+    stateFolder: null,
+    log: recorder("london").log,
+    clock: { ...clock, nowMs: () => clock.nowMs() + skippedMs },
+    expectsOffers: true,
+    dnsPort: 0,
+    controlPort: CONTROL_PORT,
+  });
+  const resolver = new Resolver({ tries: 1 });
+  resolver.setServers([`127.${NET}.3.1:${server.dnsPort}`]);
+  const ask = () => resolver.resolve4("shop.example.test").catch(({ code }: NodeJS.ErrnoException) => code);
+  assert.equal(await ask(), "ESERVFAIL");
+  skippedMs = 60_000;
+  await until("the name is denied", 10_000, async () => (await ask()) === "ENOTFOUND");
 });

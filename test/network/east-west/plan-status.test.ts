@@ -13,6 +13,11 @@ import {
 } from "../../../src/network/east-west/plan/plan-members.ts";
 import { pathProblems, plannedPath } from "../../../src/network/east-west/plan/verify.ts";
 import { loadPlan } from "../../../src/plan/load.ts";
+import { formatMetrics } from "../../../src/core/api/metrics-text.ts";
+import { ERROR_CATALOGUE } from "../../../src/core/errors/catalogue.ts";
+import { problemsExitCode } from "../../../src/core/problem.ts";
+import { tunnelMetrics } from "../../../src/network/east-west/status.ts";
+import { connectedCondition } from "../../../src/deploy/kubernetes/site/link-conditions.ts";
 
 const plan = requireEastWest(await loadPlan("examples/east-west.yaml"));
 const SITES = ["paris", "frankfurt", "london"];
@@ -149,4 +154,28 @@ test("a path is judged by the plan's loss, round trip and MTU", () => {
   assert.match(judge({ received: 0, roundTripMs: null, largestPacketBytes: null }), /^EAST_WEST_PROBES_LOST/);
   assert.match(judge({ largestPacketBytes: 1360 }), /^TUNNEL_MTU_EXCEEDED: set spec\.eastWest\.mtu to 1360/);
   assert.match(judge({ largestPacketBytes: 1200 }), /^TUNNEL_MTU_EXCEEDED: raise the MTU .* by 80 bytes/);
+});
+
+test("a site that this machine cannot query is listed, and not only counted as unknown", () => {
+  const { problems } = assessEastWest(plan, new Map([["paris", report("paris")]]));
+  assert.deepEqual(
+    problems.map(({ place, severity }) => `${place} ${severity}`),
+    ["frankfurt unknown", "london unknown"],
+  );
+});
+
+test("every problem of a member or a link arrives at the text, exit code, metrics and condition", () => {
+  const metricsOf = (own: TunnelStatus) => formatMetrics(tunnelMetrics(own, 0));
+  assert.doesNotMatch(metricsOf(orThrow(report("paris", { "host/admin": LOST }))), /outlast_problem/);
+  for (const code of ERROR_CATALOGUE.keys())
+    for (const paris of [
+      report("paris", {}, { problem: problem(code) }),
+      report("paris", { london: { ...LOST, problem: problem(code) } }),
+    ]) {
+      const status = assess({ paris });
+      assert.deepEqual([status.healthy, problemsExitCode(status.problems)], [false, 1]);
+      assert.ok(formatEastWestStatus(status).includes(`(${code})`));
+      assert.ok(metricsOf(orThrow(paris)).includes(`subject="tunnel",code="${code}",severity="failing"`));
+      assert.ok(connectedCondition(plan, "paris", orThrow(paris)).message.includes(code));
+    }
 });

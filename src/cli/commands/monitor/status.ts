@@ -4,6 +4,7 @@ import { Command } from "commander";
 import { usageError } from "../../../core/outcome.ts";
 import { hasWorkload, type RoutingPlan } from "../../../core/plan/plan.ts";
 import {
+  BACKUPS_NOT_READ,
   reportProblemSamples,
   statusExitCode,
   waitForVerifiedStatus,
@@ -124,7 +125,10 @@ async function show(options: Options): Promise<void> {
   if (listen !== undefined || watch === true) {
     await using _identified = reloadTlsIdentity(plan, options, null, RELOADING);
     const backups = pollBackupStatus(readBackups, clock);
-    const report = async () => ({ status: await look(), backups: backups() });
+    const report = async () => ({
+      status: await look(),
+      backups: readBackups === null ? null : (backups() ?? BACKUPS_NOT_READ),
+    });
     if (listen === undefined)
       return await watchStatus(async () => workloadView(await report()), output, signal);
     await using page = await startLiveStatusPage({ plan, look, timeoutMs, clock, warn: printProgress });

@@ -2,7 +2,7 @@
 // docs/how-to/east-west.md.
 import { Command } from "commander";
 import { DEFAULT_SECRET_FILE } from "../../../core/plan/east-west.ts";
-import { assessEastWest, exitCodeOfHealth } from "../../../network/east-west/plan/assess.ts";
+import { assessEastWest } from "../../../network/east-west/plan/assess.ts";
 import { ensureTunnelSecret } from "../../../network/east-west/plan/create-secret.ts";
 import { formatEastWestStatus, formatEastWestVerification } from "../../../network/east-west/plan/format.ts";
 import { requireEastWest } from "../../../network/east-west/plan/plan-members.ts";
@@ -15,6 +15,7 @@ import { printJson, printLine, printProgress } from "../../../platform/runtime/p
 import { interruptSignal } from "../../../platform/runtime/process.ts";
 import { collect, numberBetween, parsePort } from "../../options/parsers.ts";
 import { hiddenOption, outputOption, planOption } from "../../options/shared.ts";
+import { problemsExitCode } from "../../../core/problem.ts";
 
 interface QueryOptions {
   readonly file: string;
@@ -51,7 +52,7 @@ async function status(options: QueryOptions): Promise<void> {
   const found = assessEastWest(plan, reports);
   if (options.output === "json") printJson(found);
   else process.stdout.write(formatEastWestStatus(found));
-  process.exitCode = signal.aborted ? 130 : exitCodeOfHealth(found.healthy);
+  process.exitCode = signal.aborted ? 130 : problemsExitCode(found.problems);
 }
 
 async function verify(options: QueryOptions): Promise<void> {
@@ -59,7 +60,7 @@ async function verify(options: QueryOptions): Promise<void> {
   const found = await verifyEastWest(plan, reports, signal);
   if (options.output === "json") printJson(found);
   else process.stdout.write(formatEastWestVerification(found));
-  process.exitCode = signal.aborted ? 130 : exitCodeOfHealth(found.passed);
+  process.exitCode = signal.aborted ? 130 : problemsExitCode(found.problems);
 }
 
 const SECRET_FILE = [

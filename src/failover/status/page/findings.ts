@@ -56,8 +56,14 @@ export function pageFindings(snapshot: StatusPageSnapshot): readonly PageFinding
     return [{ severity: "unknown", title: "Status is out of date", detail }];
   }
   const detail = status.sites.map(({ site, because }) => `${site}: ${because}`).join("; ");
-  const own: PageFinding[] = status.sites.every(({ answers }) => !answers)
-    ? [{ severity: "unknown", title: "No agent answers", detail }]
-    : workloadProblems(status).map((problem) => findingOf(problem, workloadTitle(problem)));
+  const isSilent = status.sites.every(({ answers }) => !answers);
+  // One finding stands for all that follows from the silence, but the tunnel or a balancer may know its cause.
+  const listed = workloadProblems(status).filter(
+    ({ place, code }) => !isSilent || (place !== null && code !== "AGENT_SILENT"),
+  );
+  const own: PageFinding[] = [
+    ...(isSilent ? [{ severity: "unknown", title: "No agent answers", detail } as const] : []),
+    ...listed.map((problem) => findingOf(problem, workloadTitle(problem))),
+  ];
   return worstFirst([...own, ...ofBackups(snapshot)]);
 }

@@ -4,11 +4,8 @@
 // and answers a query with the plan's targets, and all have this plan and the same route. A known problem takes
 // precedence over an unknown state.
 import type { BalancerStatus } from "../../../core/api/balancer.ts";
-import type { ErrorCode } from "../../../core/errors/catalogue.ts";
-import { externalCode } from "../../../core/outcome.ts";
-import { failing, isHealthy, type Problem, unverified, worstFirst } from "../../../core/problem.ts";
-import { dnsProviderName } from "../../../core/plan/dns-provider.ts";
-import { PORTS, type RoutingPlan } from "../../../core/plan/plan.ts";
+import { isHealthy, worstFirst } from "../../../core/problem.ts";
+import { PORTS, type RoutingPlan, hasWorkload } from "../../../core/plan/plan.ts";
 import { siteTargets } from "../../../core/plan/site-address.ts";
 import type { ReachabilityRow, SiteHealth } from "../../../core/routing/health.ts";
 import type { RouteGroup } from "../../../core/routing/route.ts";
@@ -18,9 +15,11 @@ import { sitesReportedDrained, drainWarning } from "../drains/format-drains.ts";
 import { isSiteUp, judgeSites, senderOf } from "../health/observers.ts";
 import { applicableResults, probeSubjects } from "../health/probe-subject.ts";
 import { providerProblems } from "../providers/provider-status.ts";
-import { isRouteHeld } from "../routing/decide-route.ts";
 import { eligibleSites } from "../routing/policy.ts";
 import { planDifference } from "./settings.ts";
+import type { SiteTunnelProblem } from "../../east-west/plan/query.ts";
+import { type BalancerProblem, balancerProblem } from "./balancer-problem.ts";
+import { lacksRoute, ownBalancerProblems } from "./own-problems.ts";
 
 export type DnsProbeResult =
   | { readonly kind: "answered"; readonly targets: readonly string[] }
@@ -30,12 +29,6 @@ export interface BalancerObservation {
   readonly reply: BalancerReply<BalancerStatus>;
   /** Null for a gateway. */
   readonly dns: DnsProbeResult | null;
-}
-
-export interface BalancerProblem extends Problem {
-  readonly place: string;
-  /** False if the severity is "unknown". */
-  readonly definite: boolean;
 }
 
 export interface BalancerOnlyStatus {
@@ -58,19 +51,13 @@ export interface BalancerOnlyStatus {
   readonly problems: readonly BalancerProblem[];
 }
 
-const problemOf =
-  (definite: boolean) =>
-  (code: ErrorCode, place: string, cause: string, remedy: string): BalancerProblem => ({
-    ...(definite ? failing : unverified)(code, cause, remedy),
-    place,
-    definite,
-  });
-const problem = problemOf(true);
-const doubt = problemOf(false);
+const problem = balancerProblem(true);
+const doubt = balancerProblem(false);
 
 export function assessBalancers(
   plan: RoutingPlan,
   observations: readonly BalancerObservation[],
+  tunnelProblems: readonly SiteTunnelProblem[] = [],
 ): BalancerOnlyStatus {
   const servers = observations.flatMap(({ reply }) =>
     reply.kind === "answered" && reply.balancer.kind === "dns" ? [reply.value] : [],
@@ -88,7 +75,10 @@ export function assessBalancers(
     ...observations.flatMap((each) => unlistedTargetProblems(plan, each)),
     ...observations
       .flatMap(({ reply }) => (reply.kind === "answered" ? providerProblems(plan, reply) : []))
-      .map(({ code, place, definite, cause, remedy }) => problemOf(definite)(code, place, cause, remedy)),
+      .concat(tunnelProblems)
+      .map(({ code, place, definite, cause, remedy }) =>
+        balancerProblem(definite)(code, place, cause, remedy),
+      ),
     ...routeProblems(servers),
   ]);
   return {
@@ -108,6 +98,16 @@ export function assessBalancers(
     routes: servers.find(({ route }) => route !== null)?.route?.groups ?? [],
     problems,
   };
+}
+
+/** The part of the list that one balancer can serve as metrics. A workload's sites are judged by their agents. */
+export function localBalancerProblems(plan: RoutingPlan, status: BalancerStatus): BalancerProblem[] {
+  const rows = hasWorkload(plan) ? [] : applicableResults(probeSubjects(plan), newestRows([status]));
+  const verdicts = rows.length === 0 ? [] : judgeSites(eligibleSites(plan), rows);
+  return [
+    ...verdicts.flatMap((verdict) => siteProblems(verdict, rows)),
+    ...ownBalancerProblems(plan, status),
+  ];
 }
 
 /** Returns each observer's newest fresh report. */
@@ -195,13 +195,12 @@ function balancerProblems(
   const missedBy = servers
     .filter(({ rows }) => !rows.some(({ row, fresh }) => fresh && senderOf(row) === place))
     .map((server) => server.place);
-  const providers = (plan.balancer.dnsProviders ?? []).map(dnsProviderName);
   const service = `check outlast-balancer.service on ${address}`;
   if (reply.kind === "failed") {
     const cause = `the balancer does not respond: ${reply.because}`;
     // Its reports show whether it has stopped, or is only unreachable from here.
     return [
-      problemOf(missedBy.length > 0)(
+      balancerProblem(missedBy.length > 0)(
         "BALANCER_SILENT",
         place,
         cause,
@@ -227,18 +226,14 @@ function balancerProblems(
     ...(dns === null || dns.kind === "answered"
       ? []
       : [
-          problemOf(dns.kind === "failed")(
+          balancerProblem(dns.kind === "failed")(
             "DNS_ANSWER_WRONG",
             place,
             `a DNS query for the host name failed: ${dns.because}`,
             `see 'outlast route --from ${place}', and check that UDP port ${PORTS.dns} is open`,
           ),
         ]),
-    ...reply.value.planes.flatMap(({ plane, problem: found }) =>
-      found == null || providers.includes(plane)
-        ? []
-        : [problem(externalCode(found.code), place, found.what, found.next)],
-    ),
+    ...ownBalancerProblems(plan, reply.value),
   ];
 }
 
@@ -271,15 +266,9 @@ function routeProblems(servers: readonly BalancerStatus[]): BalancerProblem[] {
     );
   const reference = servers.find(({ route }) => route !== null);
   return servers.flatMap((server) => {
-    const { place, route } = server;
+    const { place } = server;
     const see = `see 'outlast route --from ${place}'`;
-    if (route === null) return [problem("NO_ROUTE", place, "the DNS server has no route", see)];
-    const stuck = route.groups.filter(
-      (group) => isRouteHeld(group) || Object.keys(group.weights).length === 0,
-    );
-    if (route.held || stuck.length > 0)
-      return [problem("NO_ROUTE", place, "the DNS server knows no site that is up for some clients", see)];
-    return reference === undefined || weightsOf(server) === weightsOf(reference)
+    return lacksRoute(server) || reference === undefined || weightsOf(server) === weightsOf(reference)
       ? []
       : [
           doubt(

@@ -6,6 +6,7 @@ import { PORTS, type RoutingPlan } from "../../../core/plan/plan.ts";
 import { hostPort } from "../../../core/text/host-port.ts";
 import { callBalancer, planBalancers } from "../balancer-client.ts";
 import { assessBalancers, type BalancerOnlyStatus, type DnsProbeResult } from "./assess.ts";
+import { queryTunnelProblems } from "../../east-west/plan/query.ts";
 
 export interface BalancerQueryOptions {
   readonly timeoutMs: number;
@@ -28,7 +29,8 @@ export async function queryBalancerOnlyStatus(
     ]);
     return { reply, dns };
   });
-  return assessBalancers(plan, await Promise.all(observations));
+  const tunnelProblems = await queryTunnelProblems(plan, { timeoutMs, signal });
+  return assessBalancers(plan, await Promise.all(observations), tunnelProblems);
 }
 
 async function queryName(

@@ -1,10 +1,11 @@
-// Asks a workload's DNS servers what its agents cannot know: the state of DNS providers, drains, and outdated plans.
+// Asks a workload's DNS servers what its agents cannot know: their routes, DNS providers, drains and outdated plans.
 import { BALANCER_ROUTES, balancerStatusSchema } from "../../../core/api/balancer.ts";
 import type { RoutingPlan } from "../../../core/plan/plan.ts";
 import { callBalancer, planBalancers } from "../balancer-client.ts";
 import { sitesReportedDrained, drainWarning } from "../drains/format-drains.ts";
 import { type ProviderProblem, providerProblems } from "../providers/provider-status.ts";
 import { planDifference } from "./settings.ts";
+import { ownBalancerProblems } from "./own-problems.ts";
 
 export interface BalancerFindings {
   readonly problems: readonly ProviderProblem[];
@@ -26,6 +27,7 @@ export async function queryBalancerFindings(
   return {
     problems: replies.flatMap((reply) => providerProblems(plan, reply)),
     warnings: [
+      ...servers.flatMap((server) => ownBalancerProblems(plan, server)),
       ...sitesReportedDrained(servers).map(
         (place) => ({ place, code: "SITE_DRAINED", ...drainWarning(place) }) as const,
       ),

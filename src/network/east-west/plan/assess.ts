@@ -3,10 +3,12 @@
 // A site is always expected to run. Any other member is expected once it has an endpoint or has joined, because a plan
 // lists gateways and gateway pods that may never be deployed. A host may be switched off, so only a host that answers
 // counts.
-import type { TunnelLinkStatus, TunnelProblem, TunnelStatus } from "../../../core/api/tunnel.ts";
-import type { ExitCode, Outcome } from "../../../core/outcome.ts";
+import type { TunnelLinkStatus, TunnelStatus } from "../../../core/api/tunnel.ts";
+import type { Outcome } from "../../../core/outcome.ts";
 import { areLinked } from "../member.ts";
 import { type EastWestPlan, type PlanMember, planMembers } from "./plan-members.ts";
+import { isHealthy, worstFirst } from "../../../core/problem.ts";
+import { type EastWestProblem, eastWestProblem, reportedTunnelProblems } from "../problems.ts";
 
 /** By member name. A member that was not queried is absent. */
 export type MemberReports = ReadonlyMap<string, Outcome<TunnelStatus>>;
@@ -22,15 +24,6 @@ export interface EastWestLinkStatus extends Pick<TunnelLinkStatus, "roundTripMs"
   readonly between: readonly [string, string];
   /** The worse of the two ends' reports, or "unknown" if neither has reported. */
   readonly state: TunnelLinkStatus["state"] | "unknown";
-}
-
-export interface EastWestProblem extends Omit<TunnelProblem, "where"> {
-  /** The member that has reported the problem, or that did not answer. */
-  readonly member: string;
-  /** The other end, for a problem of a link. */
-  readonly peer: string | null;
-  /** If false, the problem only leaves something unverified. */
-  readonly definite: boolean;
 }
 
 export interface EastWestStatus {
@@ -100,6 +93,13 @@ function differencesFromPlan(
   ];
 }
 
+const notQueried = (member: string, peer: string | null): EastWestProblem =>
+  eastWestProblem("unknown", [member, peer], {
+    code: "TUNNEL_UNAVAILABLE",
+    what: `the state of ${peer === null ? "the member" : `its link to ${peer}`} cannot be queried from this machine`,
+    next: "run 'outlast eastwest status' on that member",
+  });
+
 function memberProblems(
   plan: EastWestPlan,
   self: PlanMember,
@@ -107,13 +107,8 @@ function memberProblems(
   expected: readonly PlanMember[],
 ): EastWestProblem[] {
   const report = reports.get(self.name);
-  const found = (
-    { code, what, next }: Omit<TunnelProblem, "where">,
-    peer: string | null,
-    definite = true,
-  ): EastWestProblem => ({ member: self.name, peer, definite, code, what, next });
-  if (report === undefined) return [];
-  if (report.kind !== "done") return [found(report.failure, null, false)];
+  if (report === undefined) return self.kind === "site" ? [notQueried(self.name, null)] : [];
+  if (report.kind !== "done") return [eastWestProblem("unknown", [self.name, null], report.failure)];
   const status = report.value;
   const peers = expected.filter((peer) => areLinked(self, peer));
   const differences = differencesFromPlan(plan, self, status, peers);
@@ -122,14 +117,9 @@ function memberProblems(
     what: `the tunnel runs with another plan: ${differences.join("; ")}`,
     next: "give every member the same plan, and restart the tunnel, which keeps its links up",
   };
-  // The links of a retired member are all down for that one reason.
-  const links = status.state === "active" ? status.links : [];
   return [
-    ...(status.problem === null ? [] : [found(status.problem, null)]),
-    ...(differences.length === 0 ? [] : [found(outdated, null)]),
-    ...links.flatMap(({ peer, problem }) =>
-      problem !== null && peers.some(({ name }) => name === peer) ? [found(problem, peer)] : [],
-    ),
+    ...reportedTunnelProblems(status, ({ peer }) => peers.some(({ name }) => name === peer)),
+    ...(differences.length === 0 ? [] : [eastWestProblem("failing", [self.name, null], outdated)]),
   ];
 }
 
@@ -144,17 +134,10 @@ export function assessEastWest(plan: EastWestPlan, reports: MemberReports): East
     return { ...member, state, implementation, keyCreatedAt };
   });
   const links = linkedPairs(expected).map(([one, other]) => assessLink(reports, one.name, other.name));
-  const problems = expected.flatMap((member) => memberProblems(plan, member, reports, expected));
-  const isBroken =
-    problems.some(({ definite }) => definite) ||
-    links.some(({ state }) => state === "down" || state === "degraded") ||
-    members.some(({ state }) => state === "retired" || state === "superseded");
-  const isVerified =
-    problems.length === 0 &&
-    links.every(({ state }) => state === "up") &&
-    members.every(({ kind, state }) => kind !== "site" || state === "active");
-  return { name: plan.name, healthy: isBroken ? false : isVerified ? true : null, members, links, problems };
+  const found = expected.flatMap((member) => memberProblems(plan, member, reports, expected));
+  const unexplained = links.filter(
+    ({ between, state }) => state === "unknown" && !found.some(({ member }) => between.includes(member)),
+  );
+  const problems = worstFirst([...found, ...unexplained.map(({ between }) => notQueried(...between))]);
+  return { name: plan.name, healthy: isHealthy(problems), members, links, problems };
 }
-
-export const exitCodeOfHealth = (healthy: boolean | null): ExitCode =>
-  healthy === null ? 5 : healthy ? 0 : 1;

@@ -2,8 +2,9 @@
 import { hostPort } from "../../../core/text/host-port.ts";
 import { formatDuration } from "../../../core/text/quantities.ts";
 import { textTable } from "../../../core/text/text-table.ts";
-import type { EastWestProblem, EastWestStatus } from "./assess.ts";
+import type { EastWestStatus } from "./assess.ts";
 import type { EastWestVerification } from "./verify.ts";
+import type { EastWestProblem } from "../problems.ts";
 
 const table = (titles: readonly string[], rows: readonly (readonly string[])[]): string =>
   textTable(
@@ -18,7 +19,7 @@ const durationOf = (ms: number | null): string => (ms === null ? "-" : formatDur
 function problemSection(problems: readonly EastWestProblem[]): string[] {
   const alike = Map.groupBy(problems, ({ code, what, next }) => `${what} (${code})\n  remedy: ${next}\n`);
   const lines = [...alike].map(([text, found]) => {
-    const label = found.some(({ definite }) => definite) ? "PROBLEM" : "warning";
+    const label = found.some(({ definite }) => definite) ? "PROBLEM" : "unknown";
     return `${label} on ${[...new Set(found.map(({ member }) => member))].join(", ")}: ${text}`;
   });
   return lines.length === 0 ? [] : [lines.join("")];

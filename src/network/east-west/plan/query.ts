@@ -1,7 +1,7 @@
 // Collects the reports of a plan's tunnel members, through this machine's own membership.
 import type { TunnelStatus } from "../../../core/api/tunnel.ts";
-import { externalCode, type Outcome, OutlastError } from "../../../core/outcome.ts";
-import type { Plan } from "../../../core/plan/plan.ts";
+import { type Outcome, OutlastError } from "../../../core/outcome.ts";
+import type { RoutingPlan } from "../../../core/plan/plan.ts";
 import type { SiteProblem } from "../../../core/failover/site-problem.ts";
 import { areLinked } from "../member.ts";
 import { fetchTunnelStatus } from "../tunnel-client.ts";
@@ -74,7 +74,7 @@ export interface SiteTunnelProblem extends Pick<SiteProblem, "code" | "cause" | 
 
 /** Never rejects. Sends no request if the plan has no tunnel. */
 export async function queryTunnelProblems(
-  plan: Plan,
+  plan: RoutingPlan,
   options: TunnelQueryOptions,
 ): Promise<SiteTunnelProblem[]> {
   if (!hasEastWest(plan)) return [];
@@ -92,7 +92,7 @@ export async function queryTunnelProblems(
     return places.map((place) => ({
       place,
       definite: definite && isOfSite,
-      code: externalCode(code),
+      code,
       cause,
       remedy: next,
     }));

@@ -5,14 +5,10 @@ import { clientRoundTripMs, linkBetween, type SiteLink } from "../../../core/pla
 import { formatDuration } from "../../../core/text/quantities.ts";
 import { formatRatio } from "../../../core/text/units.ts";
 import { measureTunnelPath } from "../tunnel-client.ts";
-import {
-  assessEastWest,
-  type EastWestProblem,
-  expectedMembers,
-  linkedPairs,
-  type MemberReports,
-} from "./assess.ts";
+import { assessEastWest, expectedMembers, linkedPairs, type MemberReports } from "./assess.ts";
 import type { EastWestPlan, PlanMember } from "./plan-members.ts";
+import { isHealthy, worstFirst } from "../../../core/problem.ts";
+import { type EastWestProblem, eastWestProblem } from "../problems.ts";
 
 export type PlannedPath = Pick<SiteLink, "roundTripMs" | "jitterMs" | "lossRatio">;
 
@@ -55,7 +51,7 @@ export function pathProblems(
   planned: PlannedPath | null,
 ): EastWestProblem[] {
   const problem = (code: string, what: string, next: string): EastWestProblem[] => [
-    { member, peer, definite: true, code, what, next },
+    eastWestProblem("failing", [member, peer], { code, what, next }),
   ];
   const { sent, received, roundTripMs, largestPacketBytes, mtu } = path;
   const lost = `${sent - received} of ${sent} probes to ${peer} were lost`;
@@ -97,6 +93,12 @@ export function pathProblems(
   ];
 }
 
+const NO_ACTIVE_END = {
+  code: "TUNNEL_UNAVAILABLE",
+  what: "a link was not measured, because neither of its ends answers as an active member",
+  next: "run 'outlast eastwest verify' on that member",
+};
+
 /** `reports` decide which members are expected, and which of them can measure. */
 export async function verifyEastWest(
   plan: EastWestPlan,
@@ -131,27 +133,14 @@ export async function verifyEastWest(
       const problems = pathProblems(between, outcome.value, planned);
       return { link: { ...link, measured: outcome.value, passed: problems.length === 0 }, problems };
     }
-    const problems = (outcome === undefined ? [] : [outcome.failure]).map(
-      ({ code, what, next }): EastWestProblem => ({
-        member: from.name,
-        peer: to.name,
-        definite: false,
-        code,
-        what,
-        next,
-      }),
-    );
+    const failure = outcome?.failure ?? NO_ACTIVE_END;
+    const problems = [eastWestProblem("unknown", between, failure)];
     return { link: { ...link, measured: null, passed: null }, problems };
   });
   const links = results.map(({ link }) => link);
   const measured = results.flatMap(({ problems }) => problems);
-  const all = [status.healthy, ...links.map(({ passed }) => passed)];
-  return {
-    name: plan.name,
-    passed: all.includes(false) ? false : all.includes(null) ? null : true,
-    links,
-    problems: mergeProblems(status.problems, measured, links),
-  };
+  const problems = worstFirst(mergeProblems(status.problems, measured, links));
+  return { name: plan.name, passed: isHealthy(problems), links, problems };
 }
 
 /** A member's diagnosis explains a silent link better than lost probes do, and a measured MTU is better than a suspected one. */
@@ -165,7 +154,9 @@ function mergeProblems(
   const isExplained = (problem: EastWestProblem) =>
     links.some(
       ({ between, measured: path }) =>
-        path?.received === 0 && isOn(between, problem) && diagnosed.some((each) => isOn(between, each)),
+        path?.received === 0 &&
+        isOn(between, problem) &&
+        diagnosed.some((each) => each.definite && isOn(between, each)),
     );
   return [
     ...diagnosed.filter(

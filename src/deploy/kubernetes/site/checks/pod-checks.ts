@@ -27,7 +27,7 @@ interface PodCheck extends PeriodicCommand {
 
 const unknown = (reason: string, message: string): ConditionState => ({ status: "Unknown", reason, message });
 
-const backupCheck = ({ plan }: DeployedSite): PodCheck => ({
+export const backupCheck = ({ plan }: Pick<DeployedSite, "plan">): PodCheck => ({
   type: "BackedUp",
   container: "backup",
   name: "backups",

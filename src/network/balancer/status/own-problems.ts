@@ -1,0 +1,40 @@
+// Lists the problems that one balancer can tell from its own status, without asking its peers. Pure.
+import type { BalancerStatus } from "../../../core/api/balancer.ts";
+import { externalCode } from "../../../core/outcome.ts";
+import { dnsProviderName } from "../../../core/plan/dns-provider.ts";
+import { hasWorkload, type RoutingPlan } from "../../../core/plan/plan.ts";
+import { isRouteHeld } from "../routing/decide-route.ts";
+import { type BalancerProblem, balancerProblem } from "./balancer-problem.ts";
+
+export const lacksRoute = ({ route }: BalancerStatus): boolean =>
+  route === null ||
+  route.held ||
+  route.groups.some((group) => isRouteHeld(group) || Object.keys(group.weights).length === 0);
+
+/** A workload's DNS servers are unused until a gateway reports, and clients with a multi-host URL need none. */
+const isUnused = (plan: RoutingPlan, { route, rows, health }: BalancerStatus): boolean =>
+  hasWorkload(plan) &&
+  rows.length + health.length === 0 &&
+  (route?.groups ?? []).every(({ weights }) => Object.keys(weights).length === 0);
+
+/** DNS providers are left to ../providers/provider-status.ts. */
+export function ownBalancerProblems(plan: RoutingPlan, status: BalancerStatus): BalancerProblem[] {
+  const { place, route, planes } = status;
+  const providers = (plan.balancer.dnsProviders ?? []).map(dnsProviderName);
+  const ofPlanes = planes.flatMap(({ plane, problem }) =>
+    problem == null || providers.includes(plane)
+      ? []
+      : balancerProblem(problem.definite !== false)(
+          externalCode(problem.code),
+          place,
+          problem.what,
+          problem.next,
+        ),
+  );
+  if (!lacksRoute(status) || isUnused(plan, status)) return ofPlanes;
+  const cause = `the balancer ${route === null ? "has no route" : "knows no site that is up for some clients"}`;
+  return [
+    ...ofPlanes,
+    balancerProblem(true)("NO_ROUTE", place, cause, `see 'outlast route --from ${place}'`),
+  ];
+}
