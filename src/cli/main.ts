@@ -9,6 +9,7 @@ const compiled = join(defaultCacheDirectory(), "compiled");
 // Create the directory here, because Node would retry forever on a file system that rejects mkdir with ENOENT.
 const made = await makeDirectory(compiled).then(
   () => true,
+  // oxlint-disable-next-line outlast/no-discarded-error -- Without the cache, the command only starts more slowly.
   () => false,
 );
 if (made) enableCompileCache(compiled); // Reports failure in its result, and does not throw.

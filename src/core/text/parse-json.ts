@@ -2,7 +2,8 @@
 export function parseJsonOrNull(text: string): unknown {
   try {
     return JSON.parse(text);
-  } catch {
+  } catch (cause) {
+    if (!(cause instanceof SyntaxError)) throw cause;
     return null;
   }
 }

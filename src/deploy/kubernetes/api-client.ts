@@ -205,7 +205,8 @@ export function kubernetesClient({ server, authority, token }: KubernetesConnect
 function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
-  } catch {
+  } catch (cause) {
+    if (!(cause instanceof SyntaxError)) throw cause;
     return { message: text.slice(0, 500) };
   }
 }

@@ -5,6 +5,7 @@ import type { IncomingMessage } from "node:http";
 import { addAbortSignal, type Duplex } from "node:stream";
 import { z } from "zod";
 import { type HttpRequestOptions, https } from "../../platform/protocols/http/request.ts";
+import { parseJsonOrNull } from "../../core/text/parse-json.ts";
 
 export interface ExecOutput {
   readonly stdout: string;
@@ -48,12 +49,8 @@ export function parseExecStream(bytes: Buffer): ExecOutput | null {
   const messages = [...messagesOf(bytes)];
   const textOf = (channel: number): string =>
     Buffer.concat(messages.filter(([first]) => first === channel).map((each) => each.subarray(1))).toString();
-  let result: z.infer<typeof status>;
-  try {
-    result = status.parse(JSON.parse(textOf(CHANNELS.status)));
-  } catch {
-    return null;
-  }
+  const result = status.safeParse(parseJsonOrNull(textOf(CHANNELS.status))).data;
+  if (result === undefined) return null;
   const failure = result.status === "Success" ? null : result.message;
   return { stdout: textOf(CHANNELS.stdout), stderr: textOf(CHANNELS.stderr), failure };
 }

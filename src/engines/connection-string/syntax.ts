@@ -57,7 +57,8 @@ export function parseTargetPort(text: string): number | null {
 function decoded(text: string): string {
   try {
     return decodeURIComponent(text);
-  } catch {
+  } catch (cause) {
+    if (!(cause instanceof URIError)) throw cause;
     return text;
   }
 }

@@ -16,8 +16,7 @@ import type {
 } from "../contracts/engine.ts";
 import { standaloneReplication } from "../shared/standalone-member.ts";
 import { programClient } from "./client.ts";
-import { access, constants } from "node:fs/promises";
-import { findExecutable } from "../../platform/runtime/process.ts";
+import { findExecutable, isExecutableFile } from "../../platform/runtime/process.ts";
 import { definiteFailure } from "../shared/failures.ts";
 
 /** Reserved at every site, in addition to the plan's client port. No traffic is routed to them. */
@@ -104,18 +103,16 @@ export const programLaunch = (
   ...(stop === "SIGINT" ? { stopSignal: stop } : {}),
 });
 
-const canRun = (path: string): Promise<boolean> =>
-  access(path, constants.X_OK).then(
-    () => true,
-    () => false,
-  );
-
 /** Locates the user's program. It is never downloaded. */
 export async function provisionProgram({
   command,
 }: Pick<ProgramSpec, "command">): Promise<Outcome<EngineInstallation>> {
   const [name = ""] = command;
-  const path = name.includes("/") ? ((await canRun(name)) ? name : null) : await findExecutable(name);
+  const path = name.includes("/")
+    ? (await isExecutableFile(name))
+      ? name
+      : null
+    : await findExecutable(name);
   if (path !== null)
     return done({ engine: "program", version: name, programs: { program: path }, source: path });
   return definiteFailure(

@@ -41,7 +41,8 @@ function valuesAt(text: string, path: string): readonly unknown[] | null {
   let document: unknown;
   try {
     document = JSON.parse(text);
-  } catch {
+  } catch (cause) {
+    if (!(cause instanceof SyntaxError)) throw cause;
     return null;
   }
   return path

@@ -182,7 +182,8 @@ export function missingResponse(
 export function parseJsonAs<T>(schema: z.ZodType<T>, text: string): T | null {
   try {
     return schema.safeParse(JSON.parse(text)).data ?? null;
-  } catch {
+  } catch (cause) {
+    if (!(cause instanceof SyntaxError)) throw cause;
     return null; // not JSON
   }
 }

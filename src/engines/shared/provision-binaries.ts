@@ -2,7 +2,7 @@
 // installed versions, PATH, and the distribution's packages, unpacked without root. A version is a series ("15",
 // "10.11"), an exact release ("15.18"), or null for the newest series on this machine, or else the distribution's. Only
 // complete installations are used.
-import { access, constants, realpath } from "node:fs/promises";
+import { realpath } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { done, type Outcome, OutlastError } from "../../core/outcome.ts";
 import type { EngineKind } from "../../core/plan/plan.ts";
@@ -17,7 +17,7 @@ import {
 } from "../../platform/provisioning/sources.ts";
 import { removeTree } from "../../platform/runtime/files/files.ts";
 import { readInstallStamp } from "../../platform/provisioning/atomic-install.ts";
-import { findExecutable, runCommand } from "../../platform/runtime/process.ts";
+import { findExecutable, runCommand, isExecutableFile } from "../../platform/runtime/process.ts";
 import type { EngineInstallation } from "../contracts/engine.ts";
 import { definiteFailure } from "./failures.ts";
 
@@ -175,12 +175,6 @@ interface FoundBinaries {
   readonly programs: Readonly<Record<string, string>>;
 }
 
-const canRun = (path: string): Promise<boolean> =>
-  access(path, constants.X_OK).then(
-    () => true,
-    () => false,
-  );
-
 /** Returns the binaries in these directories, or the missing ones if some are absent, or null if there is no server. */
 async function inspectDirectories(
   of: EngineBinaries,
@@ -207,7 +201,7 @@ async function inspectDirectories(
 }
 
 async function firstDirectoryWith(folders: readonly string[], name: string): Promise<string | null> {
-  for (const folder of folders) if (await canRun(join(folder, name))) return join(folder, name);
+  for (const folder of folders) if (await isExecutableFile(join(folder, name))) return join(folder, name);
   return null;
 }
 

@@ -2,13 +2,13 @@
 // machine's Debian repositories into the cache, without root. The returned paths are directly executable. Later calls
 // need only a few file lookups and no network.
 import { createHash } from "node:crypto";
-import { access, constants, mkdir, writeFile } from "node:fs/promises";
+import { mkdir, writeFile } from "node:fs/promises";
 import { arch } from "node:os";
 import { dirname, join } from "node:path";
 import { done, type Failure, OutlastError, type Outcome } from "../../core/outcome.ts";
 import { readText } from "../runtime/files/files.ts";
 import { installAtomically, INSTALL_STAMP } from "./atomic-install.ts";
-import { findExecutable, runCommand } from "../runtime/process.ts";
+import { findExecutable, runCommand, isExecutableFile } from "../runtime/process.ts";
 import { writeWrapperScript } from "./debian-source.ts";
 import { isFatalInstallFailure } from "./sources.ts";
 import { libraryDirectories, unpackDebianPackages } from "./debian-packages.ts";
@@ -211,11 +211,7 @@ async function cacheKey(packages: readonly string[]): Promise<string> {
 
 async function firstExecutable(paths: readonly string[]): Promise<string | null> {
   for (const path of paths) {
-    const can = await access(path, constants.X_OK).then(
-      () => true,
-      () => false,
-    );
-    if (can) return path;
+    if (await isExecutableFile(path)) return path;
   }
   return null;
 }

@@ -233,6 +233,7 @@ export const isExecutableFile = (path: string): Promise<boolean> =>
     .then(() => stat(path))
     .then(
       (found) => found.isFile(),
+      // oxlint-disable-next-line outlast/no-discarded-error -- Like a shell, a search passes over a directory that cannot be read.
       () => false,
     );
 

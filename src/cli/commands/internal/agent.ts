@@ -10,6 +10,7 @@ import { startLog } from "../../../platform/runtime/log.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
 import { certificatesOption, hiddenOption } from "../../options/shared.ts";
 import { type AgentSettings, runSiteAgent } from "../../../strategies/wiring/run-agent.ts";
+import { parseJsonOrNull } from "../../../core/text/parse-json.ts";
 
 const INSTALLATION = z.object({
   engine: z.enum(ENGINE_KINDS),
@@ -19,11 +20,9 @@ const INSTALLATION = z.object({
 });
 
 function installation(text: string): EngineInstallation {
-  try {
-    return INSTALLATION.parse(JSON.parse(text));
-  } catch {
-    throw new InvalidArgumentError("expected an installation as JSON");
-  }
+  const { data } = INSTALLATION.safeParse(parseJsonOrNull(text));
+  if (data === undefined) throw new InvalidArgumentError("expected an installation as JSON");
+  return data;
 }
 
 async function runAgent(options: AgentSettings): Promise<void> {

@@ -49,6 +49,7 @@ export async function startWireGuardGo(
 const exitReason = (argv: readonly string[]): Promise<string> =>
   runCommand(argv, { timeoutMs: 1_000, env: { LOG_LEVEL: "error" } }).then(
     ({ code, stdout }) => stdout.trim().split("\n").at(-1) || `exit code ${code}`,
+    // oxlint-disable-next-line outlast/no-discarded-error -- The second attempt ran until its time limit, which this message says.
     () => "it exited, but not on a second attempt",
   );
 

@@ -80,7 +80,8 @@ function grpcEndFromTrailers(trailers: IncomingHttpHeaders): GrpcCallEnd {
 function percentDecode(text: string): string {
   try {
     return decodeURIComponent(text);
-  } catch {
+  } catch (cause) {
+    if (!(cause instanceof URIError)) throw cause;
     return text;
   }
 }

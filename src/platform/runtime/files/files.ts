@@ -96,7 +96,7 @@ export async function makeDirectory(path: string, mode?: number): Promise<string
     if (code === "EEXIST" && (await stat(path)).isDirectory()) return path;
     if (code !== "ENOENT") throw cause;
     // Another caller may have created the parent since, so the second attempt is made either way.
-    if (!(await exists(dirname(path)))) await makeDirectory(dirname(path), mode);
+    if ((await statOrNull(dirname(path))) === null) await makeDirectory(dirname(path), mode);
     await mkdir(path, mode).catch(async (again: NodeJS.ErrnoException) => {
       if (again.code !== "EEXIST") throw again; // EEXIST: another process created it concurrently
     });
@@ -117,12 +117,6 @@ export async function makeOwnedDirectory(owner: FileOwner | null, path: string):
     await folder.close();
   }
 }
-
-const exists = (path: string): Promise<boolean> =>
-  stat(path).then(
-    () => true,
-    () => false,
-  );
 
 async function statOrNull(path: string) {
   try {

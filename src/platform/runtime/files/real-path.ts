@@ -6,5 +6,6 @@ import { isAbsolute, relative } from "node:path";
 export const withoutSymbolicLinks = (path: string): Promise<string> =>
   Promise.all([realpath("."), realpath(path)]).then(
     ([directory, real]) => (isAbsolute(path) ? real : relative(directory, real)),
+    // oxlint-disable-next-line outlast/no-discarded-error -- Opening the path reports the error.
     () => path,
   );

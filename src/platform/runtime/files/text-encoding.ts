@@ -41,7 +41,8 @@ export async function* transcodeToUtf8(
     if (decoder === null) return chunk;
     try {
       return Buffer.from(decoder.decode(chunk, { stream }));
-    } catch {
+    } catch (cause) {
+      if (!(cause instanceof TypeError)) throw cause;
       return refuse(`the ${decoder.encoding.toUpperCase()} text is invalid or truncated`);
     }
   };
