@@ -12,7 +12,11 @@ import { withExternalProblems } from "../../../src/failover/status/external-prob
 import { callBalancers, planBalancers } from "../../../src/network/balancer/balancer-client.ts";
 import { requestExplanation } from "../../../src/network/balancer/explain/request-explanation.ts";
 import { exampleBalancerPlan } from "../../../src/network/balancer/plan-example.ts";
-import { queryBalancerFindings } from "../../../src/network/balancer/status/workload-findings.ts";
+import {
+  balancerFindings,
+  queryBalancerFindings,
+} from "../../../src/network/balancer/status/workload-findings.ts";
+import { lacksRoute } from "../../../src/network/balancer/status/own-problems.ts";
 import { assessBalancers } from "../../../src/network/balancer/status/assess.ts";
 import { outlastCommand, runCommand } from "../../../src/platform/runtime/process.ts";
 import { aggregateStatus } from "../../../src/strategies/status.ts";
@@ -61,6 +65,32 @@ test("the status of a workload warns of a drained site, and of DNS servers that 
     text,
     /warning on paris, frankfurt, london: .* in spec\.balancer\.policy\b.*BALANCER_PLAN_DIFFERS/,
   );
+});
+
+test("a workload fails if no DNS server has a route, and warns of a single one that is silent or has none", async () => {
+  await using rig = await startDrainRig();
+  await rig.stop("london");
+  const servers = planBalancers(rig.plan).filter(({ kind }) => kind === "dns");
+  const replies = await until("two servers have a route", WAIT_MS, async () => {
+    const all = await callBalancers(servers, BALANCER_ROUTES.status.path, balancerStatusSchema);
+    return all.filter((reply) => reply.kind === "answered" && !lacksRoute(reply.value)).length === 2 && all;
+  });
+  const findingsWithoutRouteAt = (...sites: string[]) => {
+    const { problems, warnings } = balancerFindings(
+      rig.plan,
+      replies.map((reply) =>
+        reply.kind === "answered" && sites.includes(reply.balancer.place)
+          ? { ...reply, value: { ...reply.value, route: null } }
+          : reply,
+      ),
+    );
+    return [problems, warnings].map((list) => list.map(({ place, code }) => `${place} ${code}`));
+  };
+  assert.deepEqual(findingsWithoutRouteAt("paris"), [[], ["paris NO_ROUTE", "london BALANCER_SILENT"]]);
+  assert.deepEqual(findingsWithoutRouteAt("paris", "frankfurt"), [
+    ["paris NO_ROUTE", "frankfurt NO_ROUTE"],
+    ["london BALANCER_SILENT"],
+  ]);
 });
 
 test("a workload is not healthy while a provider is failing or unverified", () => {
