@@ -9,6 +9,7 @@ import { test } from "node:test";
 import { orThrow } from "../../../src/core/outcome.ts";
 import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
 import { beginVolumeEpoch } from "../../../src/storage/volumes/synchronous/begin-epoch.ts";
+import { diskWatchdog } from "../../../src/storage/volumes/synchronous/disk-watchdog.ts";
 import { EXTENT_BYTES } from "../../../src/storage/volumes/synchronous/write-intent-bitmap.ts";
 import { type SyncPrimary, startSyncPrimary } from "../../../src/storage/volumes/synchronous/primary.ts";
 import {
@@ -53,7 +54,15 @@ async function pair(
   const side = undo.use(await openSyncReplicaFiles(folders.here, TEST_VOLUME));
   orThrow(await beginVolumeEpoch(side, 1, true));
   const dial = async () => connect({ host: HOST, port: between.port });
-  const primary = undo.use(startSyncPrimary({ ...task, side: changed(side), epoch: 1, dial }));
+  const primary = undo.use(
+    startSyncPrimary({
+      ...task,
+      side: changed(side),
+      epoch: 1,
+      dial,
+      watchdog: diskWatchdog(task.silenceMs),
+    }),
+  );
   const until = async (link: ReturnType<SyncPrimary["link"]>) => {
     for (const endMs = clock.nowMs() + 20_000; primary.link() !== link; await clock.sleep(5))
       if (clock.nowMs() > endMs) assert.fail(`never ${link}`);

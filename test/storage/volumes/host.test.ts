@@ -134,6 +134,13 @@ test("an asynchronous secondary that has become read-only is mounted again", { s
   await promote(1);
 });
 
+test("an asynchronous replica whose image was deleted is a blocking problem", { skip }, async () => {
+  await using undo = new AsyncDisposableStack();
+  const { volume, problems } = await site(undo, true);
+  rmSync(join(volume, "image"));
+  assert.equal(await problems(), "blocking DISK_ERROR");
+});
+
 test("an asynchronous secondary reports a seal that its disk holds up", { skip }, async () => {
   await using undo = new AsyncDisposableStack();
   const disk = await hangingDisk(undo);

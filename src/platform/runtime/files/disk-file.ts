@@ -5,7 +5,7 @@
 // write or sync, every call therefore fails with the same error, until the cache has been discarded.
 import { constants } from "node:fs";
 import { fstatSync, ftruncateSync, readSync, writeSync } from "node:fs";
-import { open } from "node:fs/promises";
+import { type FileHandle, open } from "node:fs/promises";
 import { runCommandOk } from "../process.ts";
 import { OWNER_ONLY } from "./files.ts";
 
@@ -23,11 +23,17 @@ export interface DiskFile extends AsyncDisposable {
    * `suspect` offsets are rewritten from the cache.
    */
   discardCache(suspect?: readonly number[]): Promise<void>;
+  /** Returns an error if the file was deleted, replaced or truncated since it was opened. Every sync then fails. */
+  loss(): Error | null;
+  /** Opens the path again after a loss, and extends the file with zeros to its former size. */
+  reopen(): Promise<void>;
 }
 
 /** The part of a file around a suspect offset that is checked for unreadable blocks. */
 const WINDOW_BYTES = 16 * 2 ** 20;
 const BLOCK_BYTES = 4096;
+
+export const lostFileError = (path: string): Error => new Error(`${path} was deleted or truncated`);
 
 /** Returns null if the disk cannot read these bytes. */
 export function readUnlessDamaged(
@@ -48,8 +54,16 @@ export function readUnlessDamaged(
 const evict = (path: string, offset: number) =>
   runCommandOk(["dd", `if=${path}`, "iflag=nocache,skip_bytes", `skip=${offset}`, "count=0", "status=none"]);
 
+async function openWithSize(path: string, bytes: number): Promise<FileHandle> {
+  await using undo = new AsyncDisposableStack();
+  const file = undo.use(await open(path, constants.O_RDWR | constants.O_CREAT, OWNER_ONLY));
+  if (fstatSync(file.fd).size < bytes) ftruncateSync(file.fd, bytes);
+  undo.move();
+  return file;
+}
+
 /**
- * Opens or creates the file. An empty file is extended to `bytes`, unless that is null. `onFailure` is called before
+ * Opens or creates the file. A shorter file is extended to `bytes`, unless that is null. `onFailure` is called before
  * any caller sees the error of a write or sync.
  */
 export async function openDiskFile(
@@ -57,9 +71,8 @@ export async function openDiskFile(
   bytes: number | null,
   onFailure: (cause: Error) => void = () => undefined,
 ): Promise<DiskFile> {
-  const file = await open(path, constants.O_RDWR | constants.O_CREAT, OWNER_ONLY);
-  const { fd } = file;
-  if (bytes !== null && fstatSync(fd).size === 0) ftruncateSync(fd, bytes);
+  let file = await openWithSize(path, bytes ?? 0);
+  let { fd } = file;
   const length = fstatSync(fd).size;
   let running: Promise<void> | null = null;
   let next: Promise<void> | null = null;
@@ -72,9 +85,15 @@ export async function openDiskFile(
   const throwIfFailed = () => {
     if (failure !== null) fail(failure);
   };
+  const loss = () => {
+    if (file.fd < 0) return null; // closed
+    const { nlink, size } = fstatSync(fd);
+    return nlink === 0 || size < length ? lostFileError(path) : null;
+  };
   const datasync = async () => {
     throwIfFailed();
     await file.datasync().catch(fail);
+    failure ??= loss();
     throwIfFailed();
   };
   const start = () => {
@@ -134,6 +153,13 @@ export async function openDiskFile(
       for (const offset of [...windows].toSorted((a, b) => b - a)) await rewriteUnreadable(offset);
       await evict(path, 0);
       failure = null;
+    },
+    loss,
+    async reopen() {
+      const lost = file;
+      file = await openWithSize(path, length);
+      fd = file.fd;
+      await lost.close();
     },
     async [Symbol.asyncDispose]() {
       await file.close();

@@ -28,6 +28,8 @@ export interface BtrfsDisk extends AsyncDisposable {
   /** Mounts the subvolume `live` at `at`. */
   show(at: string): Promise<void>;
   hide(at: string): Promise<void>;
+  /** Returns an error if the image was deleted or truncated. The loop device keeps a deleted one until it is unmounted. */
+  loss(): Error | null;
 }
 
 export const LIVE_SUBVOLUME = "live";
@@ -71,9 +73,14 @@ export async function openBtrfsDisk(
   const top = btrfsTopOf(folder);
   await unmount(top); // left by a killed process
   if ((await fileSize(image)) === null) await makeImage(image, bytes, make, signal);
-  else await discardImageCache(image);
+  await using undo = new AsyncDisposableStack();
+  const file = undo.use(await openDiskFile(image, null));
+  // After a write error on the host, its cache has blocks that its disk lacks, and btrfs would build on them.
+  await file.discardCache();
   await makeDirectory(top, 0o700);
   const device = await mountImage(image, top, clock, signal);
+  undo.defer(() => unmount(top));
+  const open = undo.move();
   return {
     top,
     btrfs,
@@ -84,14 +91,9 @@ export async function openBtrfsDisk(
       });
     },
     hide: unmount,
-    [Symbol.asyncDispose]: () => unmount(top),
+    loss: file.loss,
+    [Symbol.asyncDispose]: () => open.disposeAsync(),
   };
-}
-
-/** After a write error on the host, its cache has blocks that its disk lacks, and btrfs would build on them. */
-async function discardImageCache(image: string): Promise<void> {
-  await using file = await openDiskFile(image, null);
-  await file.discardCache();
 }
 
 async function makeImage(image: string, bytes: number, make: string, signal: AbortSignal): Promise<void> {

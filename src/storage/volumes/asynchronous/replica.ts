@@ -42,6 +42,10 @@ export interface AsyncReplicaStatus extends SyncReplicaStatus {
   readonly source: string | null;
   /** On the primary, the position of each connected site. */
   readonly copies: readonly { readonly site: string; readonly position: number; readonly isWhole: boolean }[];
+  /** On the primary, the sites that are not connected. */
+  readonly disconnected: readonly string[];
+  /** Set if the image file was deleted or truncated while it is mounted. */
+  readonly lostImage: string | null;
   /** Why snapshots are not being taken or received; null if replication is healthy. */
   readonly trouble: string | null;
   /** The paths of snapshots that were set aside because their record is unreadable. */
@@ -282,6 +286,8 @@ export async function serveAsyncReplica(task: AsyncReplicaTask): Promise<AsyncRe
       isSealed,
       source,
       copies,
+      disconnected: (taking?.sendings ?? []).filter((each) => !each.isLinked()).map(({ to }) => to),
+      lostImage: disk.loss()?.message ?? null,
       trouble: taking === null ? receiving.trouble() : taking.trouble(),
       unreadable,
       disk: { failure: null, state: watchdog.isStalled() ? "stalled" : "working" },

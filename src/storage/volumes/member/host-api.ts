@@ -13,9 +13,14 @@ import type { AsyncReplicaStatus } from "../asynchronous/replica.ts";
 import type { SyncReplicaStatus } from "../synchronous/replica.ts";
 import { volumeMemberLayout } from "./layout.ts";
 
-/** `source`, `copies`, `trouble` and `unreadable` are present only with asynchronous replication. */
+/** The optional fields are present only with asynchronous replication. */
 export type VolumeReplicaStatus = SyncReplicaStatus &
-  Partial<Pick<AsyncReplicaStatus, "source" | "copies" | "trouble" | "unreadable">>;
+  Partial<
+    Pick<AsyncReplicaStatus, "source" | "copies" | "disconnected" | "trouble" | "unreadable" | "lostImage">
+  >;
+
+/** `host` is present only if an agent manages the replica. */
+export type ServedReplicaStatus = VolumeReplicaStatus & { readonly host?: Pick<VolumeHostStatus, "space"> };
 
 export interface VolumeHostStatus {
   readonly standing: VolumeReplicaStatus;
@@ -28,7 +33,7 @@ export interface VolumeHostStatus {
 
 export interface VolumeHostMethods {
   /** The same call as for a manually managed volume, used by `outlast volume status`. */
-  standing: { input: Record<string, never>; output: VolumeReplicaStatus };
+  standing: { input: Record<string, never>; output: ServedReplicaStatus };
   look: { input: Record<string, never>; output: VolumeHostStatus };
   /**
    * Promotes the replica and starts the engine. Until `serve`, flushes do not wait for the peer, since no client is

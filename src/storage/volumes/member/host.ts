@@ -135,7 +135,7 @@ export async function startVolumeHost(task: VolumeHostTask, around: VolumeHostCo
   }
 
   const calls = await serveVolumeHostApi(folder, {
-    standing: async () => volume.standing(),
+    standing: async () => ({ ...volume.standing(), host: space === null ? {} : { space } }),
     async look() {
       const standing = volume.standing();
       if (running !== null && standing.role === "follows")

@@ -44,16 +44,24 @@ const unreadableSnapshotProblem = (path: string): SiteProblem =>
     `check the disk and copy any files that you need, then run: btrfs subvolume delete ${shellQuote(path)}`,
   );
 
+const lostImageProblem = (cause: string): SiteProblem =>
+  impairmentProblem(
+    "DISK_ERROR",
+    `${cause}, so this replica will not survive a restart`,
+    "if this site is the primary, switch over first; then run 'outlast reinitialise' for it",
+  );
+
 /** After a disk failure, only the last primary is still consistent, and it is promoted only as a last resort. */
 export function volumeProblems({
-  standing: { disk, unreadable = [] },
+  standing: { disk, unreadable = [], lostImage = null },
   space,
 }: Pick<VolumeHostStatus, "space"> & {
-  readonly standing: Pick<VolumeReplicaStatus, "disk" | "unreadable">;
+  readonly standing: Pick<VolumeReplicaStatus, "disk" | "unreadable" | "lostImage">;
 }): SiteProblem[] {
   const problem = disk === undefined ? null : diskProblemOf(disk);
   return [
     ...(problem === null ? [] : [impairmentProblem("DISK_ERROR", problem.cause, problem.remedy)]),
+    ...(lostImage === null ? [] : [lostImageProblem(lostImage)]),
     ...(space === undefined ? [] : spaceProblems(space)),
     ...unreadable.map(unreadableSnapshotProblem),
   ];

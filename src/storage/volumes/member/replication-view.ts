@@ -17,7 +17,7 @@ export const EXPECTED_SNAPSHOT_LAG = 2;
 export interface ObservedReplica extends Pick<VolumeHostStatus, "engine" | "acknowledgement" | "space"> {
   readonly standing: Pick<
     VolumeReplicaStatus,
-    "life" | "content" | "link" | "role" | "copies" | "trouble" | "disk" | "unreadable"
+    "life" | "content" | "link" | "role" | "copies" | "trouble" | "disk" | "unreadable" | "lostImage"
   >;
 }
 

@@ -23,7 +23,7 @@ function checkSyncPromotion(metadata: SyncReplicaMetadata, epoch: number, isNew:
       "VOLUME_BETWEEN",
       metadata.diskFailure === null
         ? "this replica is inconsistent: it lost its peer during its initial sync, or during a resync that cannot be rolled back"
-        : `this replica may be inconsistent: a write to its disk failed (${metadata.diskFailure}), and it has not been resynchronised since`,
+        : `this replica may be inconsistent: its disk failed (${metadata.diskFailure}), and it has not been resynchronised since`,
       "bring the peer back, or restore a backup",
     );
   if (metadata.content === "empty" && !isNew)

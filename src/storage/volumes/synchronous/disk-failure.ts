@@ -12,6 +12,10 @@ export function withDiskFailure(metadata: SyncReplicaMetadata, cause: string): S
   return { ...metadata, diskFailure: cause, points: [], content: isSuspect ? "between" : content };
 }
 
+/** Without its image, not even the last primary is consistent. */
+export const withLostImage = (metadata: SyncReplicaMetadata, cause: string): SyncReplicaMetadata =>
+  metadata.content === "empty" ? metadata : { ...withDiskFailure(metadata, cause), content: "between" };
+
 export interface ReplicaDiskStatus {
   /** The error of a failed write or sync; null if there has been none since the last resync or promotion. */
   readonly failure: string | null;
@@ -32,7 +36,7 @@ export function diskProblemOf({ failure, state }: ReplicaDiskStatus): DiskProble
     };
   if (failure === null) return null;
   return {
-    cause: `a write to the replica's disk failed (${failure})`,
+    cause: `the replica's disk failed (${failure})`,
     remedy: "free disk space or repair the disk; the replica is then compared with the primary in full",
   };
 }

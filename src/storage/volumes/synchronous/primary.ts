@@ -15,11 +15,13 @@ import { openReplicaConnection } from "./connection.ts";
 import type { SyncReplicaFiles } from "./replica-files.ts";
 import { type PeerRequests, peerRequestsOver } from "./requests.ts";
 import { differingChunks, extentDigests } from "./digests.ts";
+import type { DiskWatchdog } from "./disk-watchdog.ts";
 import { reportedElsewhere } from "../../../core/reported-elsewhere.ts";
 
 export interface SyncPrimaryTask {
   readonly side: SyncReplicaFiles;
   readonly epoch: number;
+  readonly watchdog: DiskWatchdog;
   /** Opens a connection to the peer. */
   readonly dial: (signal: AbortSignal) => Promise<Socket>;
   readonly silenceMs: number;
@@ -32,6 +34,7 @@ export type PeerLinkState = "away" | "comparing" | "whole";
 export interface SyncPrimary extends AsyncDisposable {
   readonly disk: NbdDisk;
   link(): PeerLinkState;
+  linkError(): string | null;
   /** Whether flushes are acknowledged without the peer (degraded mode). */
   isAlone(): boolean;
   /**
@@ -48,14 +51,16 @@ export type StandalonePolicy = "never" | "until whole" | "whenever";
 
 /** The reconnection delay. */
 const RECONNECT_MS = 100;
+const SYNC_POINT_INTERVAL_MS = 5_000;
 
 export function startSyncPrimary(task: SyncPrimaryTask): SyncPrimary {
-  const { side, epoch, silenceMs, clock, tell } = task;
+  const { side, epoch, watchdog, silenceMs, clock, tell } = task;
   const { image, extents } = side;
   const over = new AbortController();
   const deposing = Promise.withResolvers<Error>();
   let talk: PeerRequests | null = null; // set from the start of the resync on; the peer then receives every write
   let link: PeerLinkState = "away";
+  let linkError: string | null = null;
   let alone: StandalonePolicy = "never";
   let isAlone = false;
   const turn = serialQueue();
@@ -93,13 +98,15 @@ export function startSyncPrimary(task: SyncPrimaryTask): SyncPrimary {
     read: (offset, bytes) => image.read(offset, bytes),
     write(offset, data) {
       const marking = extents.mark(offset, data.length);
-      return marking === undefined ? write(offset, data) : marking.then(() => write(offset, data));
+      return marking === undefined
+        ? write(offset, data)
+        : watchdog.watch(marking).then(() => write(offset, data));
     },
     async flush() {
       const upTo = writes;
       const other = otherHasFlushed();
       other.catch(reportedElsewhere); // the error is thrown below, unless the local disk fails first
-      await image.sync();
+      await watchdog.watch(image.sync());
       if (await other) extents.bothHave(upTo);
     },
   };
@@ -119,6 +126,7 @@ export function startSyncPrimary(task: SyncPrimaryTask): SyncPrimary {
     await resyncPeer(open, side, { name, bytes, epoch, points, volume: life.volume }, () => {
       talk = open;
       link = "comparing";
+      linkError = null;
     });
     // Clients wait during `finish`, so the peer's disk first has to store the bulk of the resync.
     await open.ask("flush", "flushed");
@@ -143,6 +151,32 @@ export function startSyncPrimary(task: SyncPrimaryTask): SyncPrimary {
     changed();
   };
 
+  const recordSyncPoints = (points: string[]) => watchdog.watch(side.remember({ points })).catch(side.fail);
+
+  /**
+   * The bitmap forgets what both sites have flushed. If a replica is reverted, for example to a snapshot of its virtual
+   * machine, only its outdated sync point shows that it must be compared in full.
+   */
+  const renewSyncPoint = async (open: PeerRequests) => {
+    if (talk !== open || link !== "whole") return;
+    const point = newId();
+    // Both points are valid until the peer has answered, so that a failover in between needs no full comparison.
+    await recordSyncPoints([...side.memory().points.slice(0, 1), point]);
+    await open.ask("whole", "isWhole", encodeSyncMessage({ point, life: side.memory().life }));
+    await recordSyncPoints([point]);
+  };
+
+  const replicate = async (open: PeerRequests, disconnected: AbortSignal) => {
+    let covered = writes;
+    await becomeWhole(open);
+    while (!disconnected.aborted) {
+      await clock.sleep(SYNC_POINT_INTERVAL_MS, disconnected);
+      if (covered === writes) continue;
+      covered = writes;
+      await turn(() => renewSyncPoint(open));
+    }
+  };
+
   /** Runs one connection until it closes, and returns the reason. */
   const follow = async (socket: Socket): Promise<Error> => {
     const open = peerRequestsOver(
@@ -152,11 +186,14 @@ export function startSyncPrimary(task: SyncPrimaryTask): SyncPrimary {
     const { line } = open;
     const leave = () => line.end(new Error("this replica is stopping"));
     over.signal.addEventListener("abort", leave, { once: true });
-    becomeWhole(open).catch((cause: Error) => line.end(cause));
+    const disconnected = new AbortController();
+    replicate(open, disconnected.signal).catch((cause: Error) => line.end(cause));
     const reason = await line.ended;
     over.signal.removeEventListener("abort", leave);
     talk = null;
     link = "away";
+    linkError = reason.message;
+    disconnected.abort();
     changed();
     answerAlone().catch(side.fail);
     return reason;
@@ -164,8 +201,10 @@ export function startSyncPrimary(task: SyncPrimaryTask): SyncPrimary {
 
   const keepLinked = async () => {
     while (!over.signal.aborted) {
-      // oxlint-disable-next-line outlast/no-discarded-error -- The status shows the replica as disconnected, and the next attempt follows.
-      const socket = await task.dial(over.signal).catch(() => null);
+      const socket = await task.dial(over.signal).catch((cause: Error) => {
+        linkError = cause.message;
+        return null;
+      });
       if (socket !== null) {
         const reason = await follow(socket);
         if (reason instanceof DeposedError) {
@@ -182,6 +221,7 @@ export function startSyncPrimary(task: SyncPrimaryTask): SyncPrimary {
   return {
     disk,
     link: () => link,
+    linkError: () => linkError,
     isAlone: () => isAlone,
     deposed: deposing.promise,
     async goAlone(how) {

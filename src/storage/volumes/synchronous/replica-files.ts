@@ -1,7 +1,9 @@
 // An open replica: a directory with the image, the bitmap and the metadata. Only one process at a time can open it.
 import type { FileHandle } from "node:fs/promises";
 import { join } from "node:path";
-import { type DiskFile, openDiskFile } from "../../../platform/runtime/files/disk-file.ts";
+import { definiteError } from "../../../core/outcome.ts";
+import { fileSize } from "../../../platform/runtime/files/files.ts";
+import { type DiskFile, lostFileError, openDiskFile } from "../../../platform/runtime/files/disk-file.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
 import { lockReplicaDirectory, refuseOtherVolume, type VolumeIdentity } from "../replica-directory.ts";
 import {
@@ -10,7 +12,7 @@ import {
   EXTENT_BYTES,
   openWriteIntentBitmap,
 } from "./write-intent-bitmap.ts";
-import { withDiskFailure } from "./disk-failure.ts";
+import { withDiskFailure, withLostImage } from "./disk-failure.ts";
 import {
   INITIAL_SYNC_POINT,
   type SyncReplicaMetadata,
@@ -28,6 +30,8 @@ export interface SyncReplicaFiles extends AsyncDisposable {
   remember(change: Partial<Omit<SyncReplicaMetadata, "format" | "name" | "bytes">>): Promise<void>;
   /** Reports a failed write. Those of the image and the bitmap are reported automatically. */
   fail(cause: Error): void;
+  /** Reports a deleted or truncated image as a failure, without waiting for the next sync. */
+  checkImage(): void;
   /** Whether a write or sync has failed since the last `discardCache`. */
   hasFailed(): boolean;
   /** Makes reads return what is on disk. After a failure, first records that on disk, and then ends it. */
@@ -42,30 +46,46 @@ export const openSyncReplicaFiles = (
 ): Promise<SyncReplicaFiles> =>
   lockReplicaDirectory(folder, (lock) => openLocked(folder, facts, lock, onFailure));
 
+/** Records the loss of a file before it is created again, because its zeros would otherwise pass for data. */
+async function loadMetadata(folder: string, { name, bytes }: VolumeIdentity): Promise<SyncReplicaMetadata> {
+  const found = await readSyncMetadata(folder);
+  const image = join(folder, "image");
+  const imageBytes = (await fileSize(image)) ?? 0;
+  if (found === null && imageBytes > 0)
+    throw definiteError(
+      "VOLUME_UNREADABLE",
+      3,
+      "the directory has an image but no metadata (volume.json)",
+      folder,
+      "move the directory away: the peer then performs a full resync",
+    );
+  let metadata: SyncReplicaMetadata = found ?? {
+    format: "outlast-volume/v1",
+    name,
+    bytes,
+    epoch: 0,
+    ledEpoch: 0,
+    content: "empty",
+    points: [INITIAL_SYNC_POINT],
+    life: { volume: "", epochs: [], position: 0 },
+    isSealed: false,
+    diskFailure: null,
+  };
+  refuseOtherVolume(metadata, { name, bytes }, folder);
+  if (imageBytes < bytes) metadata = withLostImage(metadata, lostFileError(image).message);
+  const hasBitmap = ((await fileSize(join(folder, "marks"))) ?? 0) >= bitmapBytes(bytes);
+  if (!hasBitmap && metadata.content !== "empty") metadata = { ...metadata, points: [] };
+  if (metadata !== found) await writeSyncMetadata(folder, metadata);
+  return metadata;
+}
+
 async function openLocked(
   folder: string,
   { name, bytes }: VolumeIdentity,
   lock: FileHandle,
   onFailure: (cause: Error) => void,
 ): Promise<SyncReplicaFiles> {
-  let memory = await readSyncMetadata(folder);
-  if (memory === null) {
-    memory = {
-      format: "outlast-volume/v1",
-      name,
-      bytes,
-      epoch: 0,
-      ledEpoch: 0,
-      content: "empty",
-      points: [INITIAL_SYNC_POINT],
-      life: { volume: "", epochs: [], position: 0 },
-      isSealed: false,
-      diskFailure: null,
-    };
-    await writeSyncMetadata(folder, memory);
-  }
-  refuseOtherVolume(memory, { name, bytes }, folder);
-  let known = memory;
+  let known = await loadMetadata(folder, { name, bytes });
   let failure: Error | null = null;
   const fail = (cause: Error) => {
     if (failure !== null) return;
@@ -93,9 +113,19 @@ async function openLocked(
     memory: () => known,
     remember,
     fail,
+    checkImage() {
+      const loss = image.loss();
+      if (loss === null) return;
+      fail(loss);
+      known = withLostImage(known, loss.message);
+    },
     hasFailed: () => failure !== null,
     async discardCache() {
-      if (failure !== null) await remember({});
+      const [imageLoss, mapLoss] = [image.loss(), map.loss()];
+      if (imageLoss !== null) known = withLostImage(known, imageLoss.message);
+      if ((failure ?? imageLoss ?? mapLoss) !== null) await remember({ points: [] });
+      if (imageLoss !== null) await image.reopen();
+      if (mapLoss !== null) await map.reopen();
       // A primary has marked each write that it has not flushed. A secondary is repaired by its next resync.
       const suspect = known.diskFailure === null ? [] : extents.marked();
       await image.discardCache(suspect.map((extent) => extent * EXTENT_BYTES));

@@ -56,6 +56,10 @@ export interface SyncReplicaStatus extends VolumeIdentity {
   readonly isSealed: boolean;
   /** Absent if an earlier release serves the replica. */
   readonly disk?: ReplicaDiskStatus;
+  /** On a primary, why the last connection to the peer failed or ended; null while the peer is connected. */
+  readonly linkError?: string | null;
+  /** The number of NBD connections. */
+  readonly clients?: number;
 }
 
 export interface SyncReplica extends AsyncDisposable {
@@ -88,7 +92,7 @@ export async function serveSyncReplica(task: SyncReplicaTask): Promise<SyncRepli
   const over = new AbortController();
   let recovering = Promise.resolve();
   const side = await openSyncReplicaFiles(folder, task, (cause) => {
-    tell(`a write to this replica's disk failed: ${cause.message}`);
+    tell(`this replica's disk failed: ${cause.message}`);
     recovering = recover();
   });
   const watchdog = diskWatchdog(silenceMs);
@@ -98,6 +102,7 @@ export async function serveSyncReplica(task: SyncReplicaTask): Promise<SyncRepli
     readonly epoch: number;
     readonly disks: AsyncDisposable;
   } | null = null;
+  let clients = 0;
   const socket = join(folder, "disk.sock");
 
   const stopLeading = async () => {
@@ -118,6 +123,7 @@ export async function serveSyncReplica(task: SyncReplicaTask): Promise<SyncRepli
   /** Why the disk cannot be used now; null if it can. */
   const diskObstacle = () => (diskStatus().state === "working" ? null : diskProblemOf(diskStatus()));
   const diskRefusal = (): Outcome | null => {
+    side.checkImage();
     const obstacle = diskObstacle();
     return obstacle && definiteFailure("DISK_ERROR", obstacle.cause, folder, obstacle.remedy);
   };
@@ -173,15 +179,20 @@ export async function serveSyncReplica(task: SyncReplicaTask): Promise<SyncRepli
     const primary = startSyncPrimary({
       side,
       epoch,
+      watchdog,
       dial: (signal) => dialSocket(task.other.host, task.other.port, tls, null, signal),
       silenceMs,
       clock,
       tell,
     });
     await removeTree(socket); // left by a killed process
-    const disks = await startSocketServer({ path: socket }, (client) =>
-      serveNbd(client, primary.disk, (cause) => tell(`NBD client error: ${cause.message}`)),
-    );
+    const disks = await startSocketServer({ path: socket }, (client) => {
+      clients += 1;
+      client.once("close", () => {
+        clients -= 1;
+      });
+      serveNbd(client, primary.disk, (cause) => tell(`NBD client error: ${cause.message}`));
+    });
     leading = { primary, epoch, disks };
     void primary.deposed.then(() => turn(stopLeading));
     tell(`promoted to primary in epoch ${epoch}`);
@@ -231,6 +242,7 @@ export async function serveSyncReplica(task: SyncReplicaTask): Promise<SyncRepli
       return done(undefined);
     },
     standing() {
+      side.checkImage();
       const { name, bytes, epoch, content, life, isSealed } = side.memory();
       const flushedAtMs = secondary.flushedAtMs();
       return {
@@ -248,6 +260,8 @@ export async function serveSyncReplica(task: SyncReplicaTask): Promise<SyncRepli
         life,
         isSealed,
         disk: diskStatus(),
+        linkError: leading?.primary.linkError() ?? null,
+        clients,
       };
     },
     [Symbol.asyncDispose]: () => open.disposeAsync(),

@@ -140,6 +140,8 @@ export function startSyncSecondary(task: SyncSecondaryTask): SyncSecondary {
 
   const becomeWhole = async ({ point, life }: SyncPoint) => {
     await image.sync();
+    // The undo log is about to become the only copy of a former primary's unreplicated writes.
+    if (side.extents.marked().length > 0) await before?.sync();
     const [last] = side.memory().points;
     const points = last === undefined ? [point] : [point, last];
     await side.remember({ content: "whole", points, life, diskFailure: null });

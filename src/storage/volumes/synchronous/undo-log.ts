@@ -3,7 +3,7 @@
 import { rename } from "node:fs/promises";
 import { join } from "node:path";
 import { type DiskFile, openDiskFile, readUnlessDamaged } from "../../../platform/runtime/files/disk-file.ts";
-import { removeTree, fileSize } from "../../../platform/runtime/files/files.ts";
+import { removeTree, fileSize, syncDirectory } from "../../../platform/runtime/files/files.ts";
 import { bootId } from "../../../platform/runtime/process-identity.ts";
 import { RESYNC_CHUNK_BYTES } from "./digests.ts";
 import type { SyncReplicaFiles } from "./replica-files.ts";
@@ -12,6 +12,7 @@ export interface ResyncUndoLog extends AsyncDisposable {
   /** Must be called before these bytes are written. */
   keep(offset: number, bytes: number): void;
   readonly chunks: number;
+  sync(): Promise<void>;
 }
 
 /** The file begins with the boot ID, because unflushed records may have been lost if the host has restarted. */
@@ -51,6 +52,7 @@ export async function openUndoLog({ folder, image, fail, memory }: SyncReplicaFi
         kept.add(at);
       }
     },
+    sync: file.sync,
     get chunks() {
       return kept.size;
     },
@@ -95,5 +97,6 @@ export async function preserveUndoLog(folder: string, epoch: number): Promise<st
   let path = first;
   for (let next = 2; (await fileSize(path)) !== null; next += 1) path = `${first}.${next}`;
   await rename(undoLogPath(folder), path);
+  await syncDirectory(folder);
   return path;
 }

@@ -15,6 +15,8 @@ function marks() {
     async sync() {
       syncs += 1;
     },
+    loss: () => null,
+    reopen: async () => undefined,
     discardCache: async () => undefined,
     [Symbol.asyncDispose]: async () => undefined,
   };
