@@ -114,3 +114,50 @@ test("the latest snapshot is opened although the clock was set back", { skip }, 
   await ship(shipper(btrfs, { ...systemClock, wall: () => "2001-01-01T00:00:00.000Z" }));
   await assertLatestIsIntact();
 });
+
+test("a failed transfer leaves no snapshot that would fill the source", { skip }, async (t) => {
+  const { btrfs, source, first, shipper, ship } = await shipping(t);
+  const refusing = join(source.at, "btrfs");
+  writeFileSync(refusing, `#!/bin/sh\n[ "$1" != receive ] && exec ${btrfs} "$@"\n`, { mode: 0o700 });
+  await assert.rejects(ship(shipper(refusing)));
+  assert.deepEqual(readdirSync(join(source.at, "shop", SNAPSHOTS_DIRECTORY)), [first]);
+});
+
+test("another subvolume does not displace the snapshots at a destination", { skip }, async (t) => {
+  const { btrfs, source, folder, shipper, ship, assertLatestIsIntact } = await shipping(t);
+  const base = await ship();
+  const other = join(source.at, "other");
+  await runCommandOk([btrfs, "subvolume", "create", other]);
+  await assert.rejects(shipper().ship(other, { host: null, folder }, 1), /another subvolume/);
+  await assertLatestIsIntact();
+  // The right source is accepted even without a common snapshot.
+  await runCommandOk([btrfs, "subvolume", "delete", join(source.at, "shop", SNAPSHOTS_DIRECTORY, base)]);
+  await ship();
+});
+
+test("a snapshot that was made writable at the destination is not deleted", { skip }, async (t) => {
+  const { btrfs, folder, first, ship } = await shipping(t);
+  await runCommandOk([btrfs, "property", "set", "-f", "-ts", join(folder, first), "ro", "false"]);
+  writeFileSync(join(folder, first, "invoice"), "paid");
+  await assert.rejects(ship(), /made writable/);
+  assert.equal(readFileSync(join(folder, first, "invoice"), "utf8"), "paid");
+});
+
+test("a transfer that makes no progress ends with an error", { skip }, async (t) => {
+  const { btrfs, source, shipper, ship } = await shipping(t);
+  const hanging = join(source.at, "btrfs");
+  writeFileSync(hanging, `#!/bin/sh\n[ "$1" = receive ] && exec sleep 20\nexec ${btrfs} "$@"\n`, {
+    mode: 0o700,
+  });
+  const fast: Clock = { ...systemClock, sleep: (ms, signal) => systemClock.sleep(ms / 6_000, signal) };
+  await assert.rejects(ship(shipper(hanging, fast)), /no progress/);
+});
+
+test("a listing during a transfer leaves a write-back error for the transfer to see", { skip }, async (t) => {
+  const { destination, folder, first, listed } = await shipping(t);
+  writeFileSync(join(folder, "2100-01-01T00:00:00.000Z.partial"), "");
+  await destination.fail();
+  writeFileSync(join(folder, "arriving"), ORDERS);
+  assert.deepEqual(await listed(), [first]);
+  await assert.rejects(runCommandOk(["sync", "-f", folder]));
+});

@@ -5,8 +5,6 @@ import { join } from "node:path";
 import { definiteError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { listDirectory, makeDirectory } from "../../../platform/runtime/files/files.ts";
-import { copyPath } from "../../../platform/runtime/pipeline/data-paths.ts";
-import { runPipeline } from "../../../platform/runtime/pipeline/pipeline.ts";
 import { runCommand, runCommandOk } from "../../../platform/runtime/process.ts";
 import { listMounts, refuseMountsBelow, refuseNestedSubvolumes, SNAPSHOTS_DIRECTORY } from "./nested-data.ts";
 import { type SnapshotLocation, commandAtLocation, isSnapshotName } from "./location.ts";
@@ -17,6 +15,8 @@ import {
   markSnapshotPartial,
   syncSnapshots,
 } from "./partial-snapshots.ts";
+import { claimDestination } from "./btrfs-destination.ts";
+import { transferSnapshot } from "./transfer.ts";
 import { isIntactBase, recordVerifiedSnapshot } from "./verified-base.ts";
 import { nextSnapshotName } from "../asynchronous/ancestry.ts";
 import type { ShippedSnapshot } from "./contract.ts";
@@ -37,9 +37,10 @@ export const newestCommonSnapshot = (here: readonly string[], there: readonly st
 
 export async function shipBtrfsSnapshot(task: ShipSnapshotTask): Promise<ShippedSnapshot> {
   const { subvolume, to, keep, btrfs, clock, signal } = task;
-  await requireSubvolume(subvolume, btrfs.here, signal);
+  const uuid = await requireSubvolume(subvolume, btrfs.here, signal);
   refuseMountsBelow([await realpath(subvolume)], await listMounts(signal), subvolume);
   const snapshots = await makeDirectory(join(subvolume, SNAPSHOTS_DIRECTORY), 0o700);
+  await claimDestination(to, uuid, btrfs.there, signal);
   const arrived = await discardPartialSnapshots(to, btrfs.there, signal);
   await syncSnapshots(to, signal); // the base may come from an earlier release, which did not sync it
   const taken = (await listDirectory(snapshots)).filter(isSnapshotName);
@@ -51,20 +52,25 @@ export async function shipBtrfsSnapshot(task: ShipSnapshotTask): Promise<Shipped
   const name = nextSnapshotName([...taken, ...arrived].toSorted().at(-1) ?? null, clock.wall());
   const snapshot = join(snapshots, name);
   await runCommandOk([btrfs.here, "subvolume", "snapshot", "-r", subvolume, snapshot], { signal });
-  // Checked after the snapshot, so that a subvolume created just before it is noticed too.
-  await refuseNestedSubvolumes(subvolume, btrfs.here, signal).catch(async (cause: unknown) => {
-    await deleteSnapshots({ host: null, folder: snapshots }, btrfs.here, [name], signal);
+  const send = async () => {
+    // Checked after the snapshot, so that a subvolume created just before it is noticed too.
+    await refuseNestedSubvolumes(subvolume, btrfs.here, signal);
+    const parent = since === null ? [] : ["-p", join(snapshots, since)];
+    await markSnapshotPartial(to, name, signal);
+    const sent = await transferSnapshot(
+      { argv: [btrfs.here, "send", ...parent, snapshot] },
+      { argv: commandAtLocation(to, [btrfs.there, "receive", to.folder]) },
+      clock,
+      signal,
+    );
+    await commitReceivedSnapshot(to, name, signal);
+    return sent;
+  };
+  const bytes = await send().catch(async (cause: unknown) => {
+    // Each retry takes a new snapshot, so a destination that keeps failing would fill the source.
+    if (!signal.aborted) await deleteSnapshots({ host: null, folder: snapshots }, btrfs.here, [name], signal);
     throw cause;
   });
-  const parent = since === null ? [] : ["-p", join(snapshots, since)];
-  await markSnapshotPartial(to, name, signal);
-  const { bytes } = await runPipeline(
-    { argv: [btrfs.here, "send", ...parent, snapshot] },
-    { argv: commandAtLocation(to, [btrfs.there, "receive", to.folder]) },
-    copyPath(),
-    { signal },
-  );
-  await commitReceivedSnapshot(to, name, signal);
   await recordVerifiedSnapshot(to, name, signal);
   const old = (await listDirectory(snapshots)).filter((each) => each !== name);
   await deleteSnapshots({ host: null, folder: snapshots }, btrfs.here, old, signal);
@@ -78,10 +84,10 @@ export async function shipBtrfsSnapshot(task: ShipSnapshotTask): Promise<Shipped
   };
 }
 
-/** Checks that the path is a subvolume, before anything is created in it. */
-async function requireSubvolume(subvolume: string, btrfs: string, signal: AbortSignal): Promise<void> {
-  const { code, stderr } = await runCommand([btrfs, "subvolume", "show", subvolume], { signal });
-  if (code === 0) return;
+/** Checks that the path is a subvolume, before anything is created in it. Returns its UUID. */
+async function requireSubvolume(subvolume: string, btrfs: string, signal: AbortSignal): Promise<string> {
+  const { code, stdout, stderr } = await runCommand([btrfs, "subvolume", "show", subvolume], { signal });
+  if (code === 0) return /^\s*UUID:\s*(\S+)/m.exec(stdout)?.[1] ?? "-";
   throw definiteError(
     "NO_SUBVOLUME",
     4,

@@ -20,8 +20,10 @@ export function btrfsShipper(
       return await shipBtrfsSnapshot({ subvolume: from, to, keep, btrfs, clock, signal });
     },
     async moments(place) {
-      const { whole } = await listSnapshotsAt(place, await at(place), signal);
-      await syncSnapshots(place, signal); // earlier releases neither marked nor synced a snapshot
+      const { whole, marked } = await listSnapshotsAt(place, await at(place), signal);
+      // Earlier releases neither marked nor synced a snapshot. A running transfer has synced those, and must be the one
+      // to see its own write-back errors, which Linux reports only once.
+      if (marked.length === 0) await syncSnapshots(place, signal);
       return whole;
     },
     async open(copies, moment, path) {

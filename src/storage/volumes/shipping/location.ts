@@ -100,3 +100,23 @@ export async function listSnapshotsAt(
     });
   }
 }
+
+/** Reads a one-line file in the directory. Returns "" if it does not exist. */
+export async function readRecordAt(
+  location: SnapshotLocation,
+  file: string,
+  signal: AbortSignal,
+): Promise<string> {
+  const argv = ["sh", "-c", '[ ! -e "$1" ] || cat "$1"', "sh", `${location.folder}/${file}`];
+  return (await runCommandOk(commandAtLocation(location, argv), { signal })).stdout.trim();
+}
+
+export async function writeRecordAt(
+  location: SnapshotLocation,
+  file: string,
+  line: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const argv = ["sh", "-c", 'echo "$1" >"$2"', "sh", line, `${location.folder}/${file}`];
+  await runCommandOk(commandAtLocation(location, argv), { signal });
+}

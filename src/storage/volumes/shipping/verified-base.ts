@@ -1,7 +1,7 @@
 // Decides whether a snapshot at the destination can be the base of an incremental transfer. Earlier releases did not
 // sync what they shipped, so after a power failure their snapshots can have empty files, which every later one inherits.
-import { runCommand, runCommandOk } from "../../../platform/runtime/process.ts";
-import { commandAtLocation, type SnapshotLocation } from "./location.ts";
+import { runCommandOk } from "../../../platform/runtime/process.ts";
+import { commandAtLocation, readRecordAt, type SnapshotLocation, writeRecordAt } from "./location.ts";
 
 /** Names the newest snapshot that was synced and sent in full or from a verified base. Losing it costs one comparison. */
 const VERIFIED_FILE = ".outlast-verified";
@@ -10,14 +10,14 @@ const DIGEST = 'cd "$1" && find . -type f -exec sha256sum {} + | LC_ALL=C sort |
 /** A comparison reads the whole snapshot. */
 const DIGEST_TIMEOUT_MS = 7 * 24 * 3_600_000;
 
-export async function recordVerifiedSnapshot(
+export const recordVerifiedSnapshot = (
   to: SnapshotLocation,
   name: string,
   signal: AbortSignal,
-): Promise<void> {
-  const argv = ["sh", "-c", 'echo "$1" >"$2"', "sh", name, `${to.folder}/${VERIFIED_FILE}`];
-  await runCommandOk(commandAtLocation(to, argv), { signal });
-}
+): Promise<void> => writeRecordAt(to, VERIFIED_FILE, name, signal);
+
+export const readVerifiedSnapshot = (to: SnapshotLocation, signal: AbortSignal): Promise<string> =>
+  readRecordAt(to, VERIFIED_FILE, signal);
 
 /** Compares the contents of all files at both locations, unless the snapshot is recorded as verified. */
 export async function isIntactBase(
@@ -26,10 +26,7 @@ export async function isIntactBase(
   name: string,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const recorded = await runCommand(commandAtLocation(to, ["cat", `${to.folder}/${VERIFIED_FILE}`]), {
-    signal,
-  });
-  if (recorded.stdout.trim() === name) return true;
+  if ((await readVerifiedSnapshot(to, signal)) === name) return true;
   const digestAt = async (location: SnapshotLocation) => {
     const argv = commandAtLocation(location, ["sh", "-c", DIGEST, "sh", `${location.folder}/${name}`]);
     return (await runCommandOk(argv, { signal, timeoutMs: DIGEST_TIMEOUT_MS })).stdout;

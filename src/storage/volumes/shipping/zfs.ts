@@ -4,12 +4,11 @@
 import { createHash } from "node:crypto";
 import { OutlastError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
-import { copyPath } from "../../../platform/runtime/pipeline/data-paths.ts";
-import { runPipeline } from "../../../platform/runtime/pipeline/pipeline.ts";
 import { runCommand, runCommandOk } from "../../../platform/runtime/process.ts";
 import { type SnapshotShipper, shippingError } from "./contract.ts";
 import { listMounts, type MountEntry, refuseMountsBelow } from "./nested-data.ts";
 import { type SnapshotLocation, formatSnapshotLocation, commandAtLocation } from "./location.ts";
+import { transferSnapshot } from "./transfer.ts";
 
 const COMPLETE_PROPERTY = "outlast:whole";
 /**
@@ -135,7 +134,7 @@ export function zfsShipper(clock: Clock, signal: AbortSignal): SnapshotShipper {
     const sending = { argv: argv(local(from), "send", ...since, `${from}@${name}`) };
     try {
       const receiving = { argv: argv(to, "receive", "-u", to.folder) };
-      return (await runPipeline(sending, receiving, copyPath(), { signal })).bytes;
+      return await transferSnapshot(sending, receiving, clock, signal);
     } catch (cause) {
       if (!(cause instanceof OutlastError) || !/been modified|most recent snapshot/.test(cause.failure.what))
         throw cause;
