@@ -5,8 +5,9 @@ export const VOLUME_ERRORS = {
   BOTH_CHANGED: {
     exitCodes: [4],
     meaning:
-      "The target ZFS dataset was modified after its latest snapshot, so an incremental transfer would discard those changes.",
-    remedy: "Ship to a new dataset. Destroy the old one when its changes are no longer needed.",
+      "The target ZFS dataset was modified after its latest snapshot, or a btrfs snapshot at the destination was made writable. A transfer would discard those changes.",
+    remedy:
+      "Ship to a new dataset. Destroy the old one when its changes are no longer needed. On btrfs, move the snapshot out of the directory.",
   },
   COPIES_NOT_REACHED: {
     exitCodes: [3],
@@ -100,7 +101,7 @@ export const VOLUME_ERRORS = {
   NOT_EMPTY: {
     exitCodes: [4],
     meaning:
-      "The path or dataset to be created already exists, or the target dataset is not a replica of the source.",
+      "The path or dataset to be created already exists, or the destination is not a replica of the source.",
     remedy: "Choose a path or dataset that does not exist yet. Nothing was overwritten.",
   },
   NO_BTRFS: {
@@ -167,7 +168,7 @@ export const VOLUME_ERRORS = {
   VOLUME_BETWEEN: {
     exitCodes: [3],
     meaning:
-      "The replica is inconsistent and cannot be promoted. It lost its peer during a resync and has restarted since.",
+      "The replica is inconsistent and cannot be promoted. Its resync has not finished, its disk has failed, or its image was deleted or truncated.",
     remedy: "Bring the peer back so that the resync can finish, or restore a backup.",
   },
   VOLUME_EMPTY: {
@@ -190,7 +191,7 @@ export const VOLUME_ERRORS = {
   },
   VOLUME_IN_USE: {
     exitCodes: [3],
-    meaning: "Another process has the volume's directory open.",
+    meaning: "Another process has the volume's directory open, or has mounted the volume.",
     remedy: "Stop that process first, or let it keep running the volume.",
   },
   VOLUME_NOT_ALONE: {
@@ -232,7 +233,7 @@ export const VOLUME_ERRORS = {
   VOLUME_UNREADABLE: {
     exitCodes: [3],
     meaning:
-      "The volume's metadata file or a snapshot's record is corrupt, or was written by a newer release of Outlast.",
+      "The volume's metadata file or a snapshot's record is missing or corrupt, or was written by a newer release of Outlast.",
     remedy:
       "Run the release that wrote it. If the file is corrupt, move the directory away, and the replica is resynchronised in full from the primary. A snapshot with a corrupt record is preserved until you delete it.",
   },

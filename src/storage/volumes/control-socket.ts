@@ -2,10 +2,11 @@
 import { join } from "node:path";
 import type { Outcome } from "../../core/outcome.ts";
 import { serveSocketRpc, callSocketRpc } from "../../platform/protocols/rpc/socket-rpc.ts";
-import type { SyncReplicaStatus, SyncReplica } from "./synchronous/replica.ts";
+import type { ServedReplicaStatus } from "./member/host-api.ts";
+import type { SyncReplica } from "./synchronous/replica.ts";
 
 export interface VolumeControlMethods {
-  standing: { input: Record<string, never>; output: SyncReplicaStatus };
+  standing: { input: Record<string, never>; output: ServedReplicaStatus };
   lead: { input: { epoch: number; isNew: boolean }; output: Outcome };
   follow: { input: Record<string, never>; output: null };
   goAlone: { input: Record<string, never>; output: Outcome };

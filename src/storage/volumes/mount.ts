@@ -1,5 +1,6 @@
 // Mounts a volume that is served on an NBD socket. nbdfuse exposes it as a file, and a loop device turns that into a
 // block device. Requires root. The kernel's own NBD client would save a step, but few kernels include it.
+import { realpath } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { loopDeviceProblem } from "../../platform/linux/loop-devices.ts";
 import { isRealRoot } from "../../platform/linux/real-root.ts";
@@ -13,6 +14,7 @@ import {
   runCommandOk,
   startProcess,
 } from "../../platform/runtime/process.ts";
+import { listMounts } from "./shipping/nested-data.ts";
 
 export interface VolumeMountTask {
   readonly socket: string;
@@ -94,15 +96,28 @@ export async function attachVolume(task: VolumeMountTask): Promise<AttachedVolum
     return {
       device,
       lost: fuse.exited.then(() => undefined),
-      hasAborted: async () =>
-        /^(emergency_ro|shutdown)$/m.test(
-          (await readText(`/proc/fs/ext4/${basename(device)}/options`)) ?? "",
-        ),
+      hasAborted: () => hasExt4Aborted(device),
       [Symbol.asyncDispose]: () => attached.disposeAsync(),
     };
   } finally {
     await undo.disposeAsync();
   }
+}
+
+export const hasExt4Aborted = async (device: string): Promise<boolean> =>
+  /^(emergency_ro|shutdown)$/m.test((await readText(`/proc/fs/ext4/${basename(device)}/options`)) ?? "");
+
+export interface VolumeMount {
+  readonly device: string;
+  /** Null if the device is not mounted in this mount namespace. */
+  readonly at: string | null;
+}
+
+/** Returns null if the replica in `folder` is not attached. */
+export async function findVolumeMount(folder: string, signal: AbortSignal): Promise<VolumeMount | null> {
+  const [device] = await devicesOf(join(await realpath(folder), "shown", "nbd"));
+  if (device === undefined) return null;
+  return { device, at: (await listMounts(signal)).find(({ source }) => source === device)?.target ?? null };
 }
 
 export interface MountedImage extends AsyncDisposable {
@@ -151,6 +166,10 @@ async function unmountAll(shown: string, at: string): Promise<void> {
   await runCommand(["umount", "--lazy", shown]);
 }
 
+/** With `--raw`, losetup prints spaces and bytes outside ASCII as `\xNN`. */
+const unescapeRaw = (text: string): string =>
+  text.replaceAll(/(?:\\x[0-9a-f]{2})+/g, (run) => Buffer.from(run.replaceAll("\\x", ""), "hex").toString());
+
 /** Compares names only, because accessing a file whose FUSE server was killed fails. */
 async function devicesOf(file: string): Promise<string[]> {
   const { stdout } = await runCommand([
@@ -162,8 +181,8 @@ async function devicesOf(file: string): Promise<string[]> {
     "NAME,BACK-FILE",
   ]);
   return stdout.split("\n").flatMap((line) => {
-    const [device = "", ...name] = line.split(" ");
-    return name.join(" ") === file ? [device] : [];
+    const [device = "", name = ""] = line.split(" ");
+    return unescapeRaw(name) === file ? [device] : [];
   });
 }
 

@@ -38,9 +38,9 @@ async function failOverSynchronousVolume(page: Page, root: string): Promise<void
     await paris.type(serve);
     for (const site of ["paris", "rome"])
       await until(`${site} to serve`, 60_000, () => existsSync(join(root, `${site}-volume/control.sock`)));
-    const { output, services } = await paris.type(page.next(heading));
-    assert.match(output, /^shop +primary/);
+    const { services } = await paris.type(page.next(heading));
     await services[0]?.logs(/ is mounted at /);
+    assert.match((await paris.type(["outlast volume status --folder /srv/volume"])).output, /^shop +primary/);
     await writeFile(join(root, "paris-mount/orders"), "1\n2\n", { flush: true });
   }
   const { services } = await rome.type(page.next(heading));

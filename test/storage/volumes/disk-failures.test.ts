@@ -10,7 +10,7 @@ import { orThrow } from "../../../src/core/outcome.ts";
 import { openDiskFile } from "../../../src/platform/runtime/files/disk-file.ts";
 import { secondaryObservation } from "../../../src/storage/volumes/member/replication-view.ts";
 import { loopMountObstacle } from "../../../src/storage/volumes/mount.ts";
-import { formatVolumeStatus } from "../../../src/storage/volumes/standalone/control.ts";
+import { formatVolumeStatus, volumeStatusOf } from "../../../src/storage/volumes/standalone/status.ts";
 import type { SyncReplica } from "../../../src/storage/volumes/synchronous/replica.ts";
 import { until } from "../../support/until.ts";
 import { openNbdClient } from "./nbd-client.ts";
@@ -91,7 +91,10 @@ test("a secondary whose sync failed is not promoted, even after a restart, and i
   disk.heal();
   await b.restart();
   assert.equal(await refusalOf(b.volume.lead(2, false)), "VOLUME_BETWEEN");
-  assert.match(formatVolumeStatus(b.volume.standing()), /fdatasync.*\n.*repair the disk/);
+  assert.match(
+    formatVolumeStatus(volumeStatusOf(b.volume.standing(), { kind: "unmounted" })),
+    /fdatasync.*\n.*repair the disk/,
+  );
   const { problems, replication } = observationOf(b.volume);
   assert.deepEqual([problems?.[0]?.code, replication?.replaying], ["DISK_ERROR", true]);
 });
@@ -174,4 +177,20 @@ test("a secondary whose disk hangs lets the primary continue, and no failover wa
   }
   await until("the replicas are in sync", WITHIN_MS, () => a.volume.standing().link === "whole");
   assert.ok(a.content().equals(b.content()));
+});
+
+test("a former primary's preserved writes survive a power failure", { skip }, async () => {
+  await using undo = new AsyncDisposableStack();
+  const host = await thinDisk(undo, "ext4");
+  const { a, b, cut, heal } = await startReplicaPair(undo, TEST_VOLUME, { under: { a: host.at } });
+  orThrow(await a.volume.lead(1, true));
+  const disk = await openNbdClient(a.volume.socket);
+  assert.equal(await disk.flush(), 0);
+  cut();
+  await disk.write(0, "only here");
+  orThrow(await b.volume.lead(2, false));
+  heal();
+  await until("the replicas are in sync", 20_000, () => b.volume.standing().link === "whole");
+  await a.restart(host.cutPower);
+  assert.ok(readFileSync(join(a.folder, "only-here-before-epoch-2")).includes("only here"));
 });

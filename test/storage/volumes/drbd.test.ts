@@ -10,6 +10,7 @@ import { defaultCacheDirectory } from "../../../src/platform/runtime/directories
 import { orThrow } from "../../../src/core/outcome.ts";
 import { provideSystemTools } from "../../../src/platform/provisioning/system-tools.ts";
 import { outlastCommand, runCommand, runCommandOk } from "../../../src/platform/runtime/process.ts";
+import { drbdProblems } from "../../../src/storage/volumes/drbd/problems.ts";
 import { parseDrbdStatus, drbdPromotionObstacle } from "../../../src/storage/volumes/drbd/status.ts";
 import { privateNamespaces } from "../../support/private-namespaces.ts";
 import { type DrbdOutputOptions, drbdSettingsJson, drbdStatusJson } from "./drbd-output.ts";
@@ -95,6 +96,24 @@ test("a replica is promoted only if it is up to date, has quorum, and no other c
     assert.match(drbdPromotionObstacle(standingOf(status, settings))?.what ?? "it may", words);
 });
 
+test("a resource is healthy only with a primary, quorum, fencing and equal replicas", () => {
+  const cases: readonly (readonly [string, DrbdOutputOptions, string?])[] = [
+    ["", {}],
+    ["WORKLOAD_UNAVAILABLE", { role: "Secondary" }],
+    ["WORKLOAD_UNAVAILABLE", { quorum: false }],
+    ["DISK_ERROR", { disk: "Diskless" }],
+    ["DISK_ERROR", { other: { disk: "Diskless" } }],
+    ["WRITES_UNPROTECTED", { other: { connection: "StandAlone" } }],
+    ["WRITES_UNPROTECTED", { other: { disk: "Outdated" } }],
+    ["WRITES_UNPROTECTED", { other: { outOfSync: 12 } }],
+    ["WRITES_UNPROTECTED", {}, drbdSettingsJson({})],
+  ];
+  for (const [codes, status, settings] of cases) {
+    const problems = drbdProblems(standingOf({ role: "Primary", ...status }, settings));
+    assert.equal(problems.map(({ code }) => code).join(), codes);
+  }
+});
+
 /** Installs stubs for DRBD's tools that print the given status and settings. */
 function pretend(version: string, status: string, settings = drbdSettingsJson()) {
   const called = join(folder, "called");
@@ -127,11 +146,13 @@ test("a data site whose disk failed is not shown as a witness", async () => {
 
 test("promotion and demotion are never forced", async () => {
   const follows = pretend("9.2.8", drbdStatusJson({ other: { disk: "Inconsistent", outOfSync: 3_000 } }));
-  assert.deepEqual(await says(["status"], follows.env), {
-    code: 0,
-    words:
-      "shop  secondary; disk is UpToDate\n  frankfurt is Inconsistent, with 3 MiB out of sync\n  london is a diskless tiebreaker\n",
-  });
+  const status = await says(["status"], follows.env);
+  assert.equal(status.code, 1);
+  assert.match(
+    status.words,
+    /^shop {2}secondary; disk is UpToDate\n {2}frankfurt is Inconsistent, with 3 MiB out/,
+  );
+  assert.match(status.words, /problem: frankfurt: .*WRITES_UNPROTECTED/);
   assert.deepEqual(await says(["follow"], follows.env), { code: 0, words: "" });
   assert.equal(follows.called(), "");
   assert.deepEqual(await says(["lead"], follows.env), { code: 0, words: "" });

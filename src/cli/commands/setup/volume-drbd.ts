@@ -2,6 +2,7 @@
 // site.
 import { type Command, InvalidArgumentError } from "commander";
 import { definiteError } from "../../../core/outcome.ts";
+import { problemsExitCode } from "../../../core/problem.ts";
 import { loadAddressedPlan } from "../../../plan/load.ts";
 import { readText } from "../../../platform/runtime/files/files.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
@@ -12,6 +13,7 @@ import {
   promoteDrbd,
   readDrbdStatus,
 } from "../../../storage/volumes/drbd/control.ts";
+import { drbdProblems } from "../../../storage/volumes/drbd/problems.ts";
 import { formatDrbdStatus } from "../../../storage/volumes/drbd/status.ts";
 import { planOption } from "../../options/shared.ts";
 
@@ -61,13 +63,20 @@ export function addDrbdCommands(volume: Command): void {
     .requiredOption("--secret <file>", "file with a secret that all sites share")
     .option("--minor <n>", "minor number N of /dev/drbdN", minorFrom, 0)
     .action(config);
-  of("status", "Show which site is the primary and which sites are up to date")
+  of(
+    "status",
+    "Show which site is the primary and which sites are up to date (exit code 1 if the volume is not healthy)",
+  )
     .option("--json", "print JSON")
     .action(async (options: PlanOptions & { readonly json?: boolean }) => {
       const standing = await readDrbdStatus(await drbdOf(options));
+      const problems = drbdProblems(standing);
       process.stdout.write(
-        options.json === true ? `${JSON.stringify(standing)}\n` : formatDrbdStatus(standing),
+        options.json === true
+          ? `${JSON.stringify({ ...standing, problems })}\n`
+          : formatDrbdStatus(standing, problems),
       );
+      process.exitCode = problemsExitCode(problems);
     });
   of("promote", "Make this site the DRBD primary, unless another site is").action(
     async (options: PlanOptions) => await promoteDrbd(await drbdOf(options)),

@@ -1,6 +1,7 @@
 // `outlast volume`: replicates a block device between two sites, for any application.
 import { Command, InvalidArgumentError } from "commander";
 import { orThrow } from "../../../core/outcome.ts";
+import { problemsExitCode } from "../../../core/problem.ts";
 import { parseSize } from "../../../core/text/units.ts";
 import { whenAborted } from "../../../platform/runtime/aborted.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
@@ -12,11 +13,12 @@ import type { VolumeHostTask } from "../../../storage/volumes/member/mode.ts";
 import { defaultCacheDirectory } from "../../../platform/runtime/directories.ts";
 import {
   callVolumeServer,
-  formatVolumeStatus,
+  readVolumeStatus,
   type MountReplicaOptions,
   mountStandaloneReplica,
 } from "../../../storage/volumes/standalone/control.ts";
 import { serveStandaloneReplica } from "../../../storage/volumes/standalone/serve.ts";
+import { formatVolumeStatus } from "../../../storage/volumes/standalone/status.ts";
 import { numberBetween, parseHostAndPort } from "../../options/parsers.ts";
 import { addSnapshotCommands } from "./volume-snapshots.ts";
 import { addDrbdCommands } from "./volume-drbd.ts";
@@ -96,11 +98,15 @@ export function build(): Command {
     .requiredOption("--at <directory>", "mount point")
     .option("--format", "create a file system first, erasing all data on the volume")
     .action((options: MountReplicaOptions) => mountStandaloneReplica(options, printLine, interruptSignal()));
-  of("status", "Show this replica's role and synchronisation state")
+  of(
+    "status",
+    "Show this replica's role, synchronisation state and problems (exit code 1 if it is not healthy)",
+  )
     .option("--json", "print JSON")
     .action(async ({ folder, json }: { readonly folder: string; readonly json?: boolean }) => {
-      const standing = await callVolumeServer(folder, "standing", {});
-      process.stdout.write(json === true ? `${JSON.stringify(standing)}\n` : formatVolumeStatus(standing));
+      const status = await readVolumeStatus(folder, interruptSignal());
+      process.stdout.write(json === true ? `${JSON.stringify(status)}\n` : formatVolumeStatus(status));
+      process.exitCode = problemsExitCode(status.problems);
     });
   volume
     .command("host", { hidden: true })

@@ -1,5 +1,6 @@
 // Parses the status of a DRBD 9 resource from `drbdsetup status --json` and `drbdsetup show --json`. Pure.
 import { z } from "zod";
+import { type Problem, problemLines } from "../../../core/problem.ts";
 
 /** DRBD calls a node that is diskless on purpose a client. Depending on the release it prints a boolean or "yes", "no", "unknown". */
 const intended = z
@@ -161,17 +162,13 @@ function formatPeer({ site, isConnected, leads, disk: held, hasLostDisk, lacksBy
   return `${site} ${leads ? "is the primary and " : ""}${has}`;
 }
 
-export function formatDrbdStatus(standing: DrbdStatus): string {
-  const { name, role, disk: own, hasMajority, isSuspended, isFenced, others } = standing;
+export function formatDrbdStatus(standing: DrbdStatus, problems: readonly Problem[]): string {
+  const { name, role, disk: own, others } = standing;
   const diskless = standing.hasLostDisk ? `${ROLE_LABELS[role]}, and ${DISK_LOST}` : "diskless tiebreaker";
   const lines = [
     `${name}  ${own === "Diskless" ? diskless : `${ROLE_LABELS[role]}; disk is ${own}`}`,
     ...others.map(formatPeer),
-    ...(hasMajority ? [] : ["no quorum: writes are refused at this site"]),
-    ...(isSuspended ? ["I/O is suspended"] : []),
-    ...(isFenced
-      ? []
-      : ["NOT FENCED: split brain is possible, because two sites could accept writes at once"]),
+    ...problems.flatMap(problemLines),
   ];
   return `${lines.join("\n  ")}\n`;
 }

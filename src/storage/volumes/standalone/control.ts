@@ -1,17 +1,22 @@
 // Queries and mounts a synchronous replica that runs without an agent.
-import { resolve } from "node:path";
+import { realpath } from "node:fs/promises";
+import { join, resolve } from "node:path";
 import { definiteError, type Failure, OutlastError } from "../../../core/outcome.ts";
 import type { RpcError } from "../../../platform/protocols/rpc/socket-rpc.ts";
 import { whenAborted } from "../../../platform/runtime/aborted.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { defaultCacheDirectory } from "../../../platform/runtime/directories.ts";
+import { diskState } from "../../../platform/runtime/files/disk-state.ts";
+import { tryFileLock } from "../../../platform/runtime/files/file-lock.ts";
+import { runCommand } from "../../../platform/runtime/process.ts";
 import { printProgress } from "../../../platform/runtime/print.ts";
 import { callVolume, type VolumeControlMethods } from "../control-socket.ts";
-import { attachVolume } from "../mount.ts";
-import { diskProblemOf } from "../synchronous/disk-failure.ts";
-import type { SyncReplicaStatus } from "../synchronous/replica.ts";
+import { attachVolume, detachVolume, findVolumeMount, hasExt4Aborted } from "../mount.ts";
+import { type VolumeFileSystem, type VolumeStatus, volumeStatusOf } from "./status.ts";
 
 const POLL_MS = 250;
+/** The time that nbdfuse gets to disconnect after its file system was unmounted. */
+const DISCONNECT_TIMEOUT_MS = 5_000;
 
 export function callVolumeServer<Name extends keyof VolumeControlMethods>(
   folder: string,
@@ -31,39 +36,50 @@ export function callVolumeServer<Name extends keyof VolumeControlMethods>(
   });
 }
 
-export function formatVolumeStatus(standing: SyncReplicaStatus): string {
-  const { name, role, epoch, content, link, isAlone, markedBytes, flushedAgoMs } = standing;
-  const lines = [`${name}  ${role === "leads" ? "primary" : "secondary"} in epoch ${epoch}`];
-  if (role === "leads") {
-    if (link === "whole") lines.push("in sync: every flush reaches both sites' disks");
-    else {
-      lines.push(link === "comparing" ? "the peer is resynchronising" : "the peer is disconnected");
-      lines.push(
-        isAlone
-          ? "flushes reach only this site's disk"
-          : "flushes are blocked until the peer is in sync ('outlast volume go-alone' unblocks them)",
-      );
-      lines.push(`at most ${Math.ceil(markedBytes / 2 ** 20)} MiB are out of sync`);
-    }
-  } else if (content === "empty") lines.push("the volume has never been written to");
-  else if (content === "between")
-    lines.push(
-      link === "away"
-        ? "inconsistent until a primary has resynchronised it"
-        : "resynchronising from the primary",
-    );
-  else if (link === "whole") lines.push("in sync with the primary");
-  else
-    lines.push(
-      `not connected to a primary${flushedAgoMs === null ? "" : `; the last flush was ${Math.round(flushedAgoMs / 1000)} s ago`}`,
-    );
-  const problem = standing.disk === undefined ? null : diskProblemOf(standing.disk);
-  if (problem !== null) lines.push(problem.cause, problem.remedy);
-  if (standing.disk?.failure != null && content === "whole")
-    lines.push(
-      "promote the peer with 'outlast volume promote'; promote this replica again only if the peer is lost or was not in sync",
-    );
-  return `${lines.join("\n  ")}\n`;
+async function checkFileSystem(folder: string, signal: AbortSignal): Promise<VolumeFileSystem> {
+  const mount = await findVolumeMount(folder, signal);
+  if (mount === null) return { kind: "unmounted" };
+  const { device, at } = mount;
+  if (at === null) return { kind: "unchecked", cause: `${device} is attached, but its mount is not visible` };
+  const space = await diskState(at);
+  if (space === "EROFS" || (await hasExt4Aborted(device))) return { kind: "read-only", at };
+  return typeof space === "string"
+    ? { kind: "unchecked", cause: `${at}: ${space}` }
+    : { kind: "writable", space };
+}
+
+export async function readVolumeStatus(folder: string, signal: AbortSignal): Promise<VolumeStatus> {
+  const replica = await callVolumeServer(folder, "standing", {});
+  const { host, role, clients } = replica;
+  if (host?.space !== undefined) return volumeStatusOf(replica, { kind: "writable", space: host.space });
+  if (host !== undefined || role === "follows" || clients === 0)
+    return volumeStatusOf(replica, { kind: "unmounted" });
+  const unchecked = ({ message }: Error): VolumeFileSystem => ({ kind: "unchecked", cause: message });
+  return volumeStatusOf(replica, await checkFileSystem(folder, signal).catch(unchecked));
+}
+
+const inUseError = (what: string, folder: string): OutlastError =>
+  definiteError(
+    "VOLUME_IN_USE",
+    3,
+    `${what}, and a second mount would corrupt its file system`,
+    folder,
+    "use the existing mount, or stop the processes that use the volume first",
+  );
+
+/** Removes the mount of a killed `attach`, unless it is busy. Throws VOLUME_IN_USE if any NBD client remains. */
+async function requireNoClients(folder: string, signal: AbortSignal): Promise<void> {
+  const hasClients = async () => ((await callVolumeServer(folder, "standing", {})).clients ?? 0) > 0;
+  if (!(await hasClients())) return;
+  const at = (await findVolumeMount(folder, signal))?.at ?? null;
+  if (at !== null) {
+    const { code, stderr } = await runCommand(["umount", at], { signal });
+    if (code !== 0) throw inUseError(`the volume is still mounted (${stderr.trim()})`, folder);
+  }
+  await detachVolume(folder, at ?? folder);
+  const endMs = clock.nowMs() + DISCONNECT_TIMEOUT_MS;
+  for (; await hasClients(); await clock.sleep(POLL_MS))
+    if (clock.nowMs() > endMs) throw inUseError("another NBD client is connected to the volume", folder);
 }
 
 /** Waits until the volume can acknowledge flushes, because a process that is blocked on a disk cannot be killed. */
@@ -99,8 +115,8 @@ export async function mountStandaloneReplica(
   print: (line: string) => void,
   signal: AbortSignal,
 ): Promise<void> {
-  const place = resolve(folder);
-  const { name, role } = await callVolumeServer(folder, "standing", {});
+  const { name, role, host } = await callVolumeServer(folder, "standing", {});
+  const place = await realpath(folder);
   if (role !== "leads")
     throw definiteError(
       "VOLUME_FOLLOWS",
@@ -109,9 +125,13 @@ export async function mountStandaloneReplica(
       place,
       "attach the volume on the primary, or promote this replica with 'outlast volume promote'",
     );
+  if (host !== undefined) throw inUseError("an agent has mounted the volume", place);
+  await using lock = await tryFileLock(join(place, "attach.lock"));
+  if (lock === null) throw inUseError("another 'outlast volume attach' is running for the volume", place);
   await waitUntilFlushable(folder, signal);
+  await requireNoClients(place, signal);
   await using attached = await attachVolume({
-    socket: `${place}/disk.sock`,
+    socket: resolve(folder, "disk.sock"),
     name,
     folder: place,
     at: resolve(at),

@@ -1,0 +1,124 @@
+// Derives the problems and the text of `outlast volume status` from a replica's state. Pure.
+import {
+  failing,
+  type Problem,
+  problemLines,
+  unverified,
+  warning,
+  worstFirst,
+} from "../../../core/problem.ts";
+import type { DiskState } from "../../../platform/runtime/files/disk-state.ts";
+import type { ServedReplicaStatus } from "../member/host-api.ts";
+import { volumeProblems } from "../member/problems.ts";
+
+export type VolumeFileSystem =
+  | { readonly kind: "unmounted" }
+  | { readonly kind: "writable"; readonly space: DiskState }
+  | { readonly kind: "read-only"; readonly at: string }
+  | { readonly kind: "unchecked"; readonly cause: string };
+
+export type VolumeStatus = ServedReplicaStatus & { readonly problems: readonly Problem[] };
+
+const MANAGED_REMEDY = "see 'outlast status', because agents manage this volume";
+const PEER_REMEDY = "check 'outlast volume status' at the other site, and the connection to it";
+
+function synchronousPrimaryProblems({ link, isAlone, linkError = null }: ServedReplicaStatus): Problem[] {
+  if (link === "whole") return [];
+  const [peer, remedy] =
+    link === "comparing"
+      ? ["the peer is resynchronising", "wait for the resync"]
+      : [`the peer is disconnected${linkError === null ? "" : `: ${linkError}`}`, PEER_REMEDY];
+  return [
+    isAlone
+      ? failing("WRITES_UNPROTECTED", `flushes reach only this site's disk, because ${peer}`, remedy)
+      : failing(
+          "WORKLOAD_UNAVAILABLE",
+          `flushes are blocked, because ${peer}`,
+          `${remedy}; 'outlast volume go-alone' continues without the peer`,
+        ),
+  ];
+}
+
+function secondaryProblems({ content, link, disk }: ServedReplicaStatus): Problem[] {
+  const remedy = link === "away" ? PEER_REMEDY : "wait for the resync";
+  if (content === "empty")
+    return [failing("VOLUME_EMPTY", "this replica has not received the volume", remedy)];
+  if (content === "between")
+    return [
+      failing("VOLUME_BETWEEN", "this replica is inconsistent until a primary has resynchronised it", remedy),
+    ];
+  if (link === "whole") return [];
+  return [
+    failing(
+      "WRITES_UNPROTECTED",
+      "this replica is not connected to a primary",
+      disk?.failure == null
+        ? `${remedy}; if no site is the primary, run 'outlast volume promote' at the one with the latest writes`
+        : "promote the peer with 'outlast volume promote'; promote this replica again only if the peer is lost or was not in sync",
+    ),
+  ];
+}
+
+const snapshotProblems = ({
+  copies = [],
+  disconnected = [],
+  trouble = null,
+}: ServedReplicaStatus): Problem[] =>
+  [
+    ...disconnected.map((site) => `${site} is disconnected`),
+    ...copies.filter(({ isWhole }) => !isWhole).map(({ site }) => `${site} has not received a snapshot yet`),
+    ...(trouble === null ? [] : [`snapshot replication fails: ${trouble}`]),
+  ].map((cause) => failing("WRITES_UNPROTECTED", cause, MANAGED_REMEDY));
+
+function replicationProblems(replica: ServedReplicaStatus): Problem[] {
+  if (replica.role === "follows") return [...secondaryProblems(replica), ...snapshotProblems(replica)];
+  return replica.copies === undefined ? synchronousPrimaryProblems(replica) : snapshotProblems(replica);
+}
+
+function mountProblems(fileSystem: VolumeFileSystem): Problem[] {
+  if (fileSystem.kind === "unchecked")
+    return [
+      unverified(
+        "CHECK_FAILED",
+        `the volume's file system cannot be checked: ${fileSystem.cause}`,
+        "run this command as root, in the mount namespace of 'outlast volume attach'",
+      ),
+    ];
+  if (fileSystem.kind !== "read-only") return [];
+  return [
+    failing(
+      "DISK_ERROR",
+      `the file system at ${fileSystem.at} accepts no writes`,
+      "check the kernel log; then stop the application, and restart 'outlast volume attach' without --format",
+    ),
+  ];
+}
+
+export function volumeStatusOf(replica: ServedReplicaStatus, fileSystem: VolumeFileSystem): VolumeStatus {
+  const space = fileSystem.kind === "writable" ? { space: fileSystem.space } : {};
+  const problems = [
+    ...volumeProblems({ standing: replica, ...space }).map(({ severity, code, cause, remedy }) =>
+      (severity === "blocking" ? failing : warning)(code, cause, remedy),
+    ),
+    ...mountProblems(fileSystem),
+    ...replicationProblems(replica).map((problem) =>
+      replica.host === undefined ? problem : { ...problem, remedy: MANAGED_REMEDY },
+    ),
+  ];
+  return { ...replica, problems: worstFirst(problems) };
+}
+
+function stateLines({ role, link, copies, markedBytes, flushedAgoMs }: ServedReplicaStatus): string[] {
+  if (copies !== undefined)
+    return ["replicated by snapshots; 'outlast status' compares their age with the RPO"];
+  if (link === "whole")
+    return [role === "leads" ? "in sync: every flush reaches both sites' disks" : "in sync with the primary"];
+  if (role === "leads") return [`at most ${Math.ceil(markedBytes / 2 ** 20)} MiB are out of sync`];
+  return flushedAgoMs === null ? [] : [`the last flush was ${Math.round(flushedAgoMs / 1000)} s ago`];
+}
+
+export function formatVolumeStatus(status: VolumeStatus): string {
+  const { name, role, epoch, problems } = status;
+  const heading = `${name}  ${role === "leads" ? "primary" : "secondary"} in epoch ${epoch}`;
+  return `${[heading, ...stateLines(status), ...problems.flatMap(problemLines)].join("\n  ")}\n`;
+}

@@ -1,0 +1,125 @@
+// `outlast volume status` and `attach` for a synchronous volume without agents. Needs root.
+import assert from "node:assert/strict";
+import { closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { orThrow } from "../../../../src/core/outcome.ts";
+import type { Problem } from "../../../../src/core/problem.ts";
+import { captureTail } from "../../../../src/platform/runtime/pipeline/pipeline.ts";
+import {
+  outlastCommand,
+  runCommand,
+  runCommandOk,
+  startProcess,
+} from "../../../../src/platform/runtime/process.ts";
+import { serveVolumeControl } from "../../../../src/storage/volumes/control-socket.ts";
+import { volumeMountObstacle } from "../../../../src/storage/volumes/mount.ts";
+import { until } from "../../../support/until.ts";
+import { freePort } from "../free-port.ts";
+import { openNbdClient } from "../nbd-client.ts";
+import { startReplicaPair, TEST_VOLUME } from "../replica-pair.ts";
+import { hangingDisk } from "../test-disks.ts";
+
+const skip = (await volumeMountObstacle())?.message ?? false;
+const command = (verb: string, folder: string, ...options: string[]) =>
+  outlastCommand("volume", verb, "--folder", folder, ...options);
+
+/** Checks the exit code, the JSON and the text, and returns the text. */
+async function assertProblems(folder: string, codes: readonly string[]): Promise<string> {
+  const json = await runCommand(command("status", folder, "--json"));
+  const text = await runCommand(command("status", folder));
+  for (const { code } of [json, text]) assert.equal(code, codes.length === 0 ? 0 : 1, text.stdout);
+  const { problems = [] } = JSON.parse(json.stdout) as { problems?: Problem[] };
+  assert.deepEqual(
+    problems.map(({ code }) => code),
+    codes,
+  );
+  for (const code of codes) assert.ok(text.stdout.includes(`(${code})`));
+  return text.stdout;
+}
+
+/** The replicas run in processes of their own, because this one opens files on the volume. */
+async function mountedVolume(undo: AsyncDisposableStack) {
+  const root = mkdtempSync(join(tmpdir(), "outlast volume-"));
+  undo.defer(() => rmSync(root, { recursive: true, force: true }));
+  const start = async (argv: readonly string[], ready: RegExp) => {
+    const child = await startProcess(argv, { stdio: ["ignore", "pipe", "pipe"] });
+    undo.defer(() => child.stop(20_000));
+    const outputs = [captureTail(child.process.stdout), captureTail(child.process.stderr)];
+    const output = () => outputs.map((each) => each()).join("");
+    await until(String(ready), 90_000, () => ready.test(output()));
+    return { child, output };
+  };
+  const [folder, at] = [join(root, "a"), join(root, "mounted")];
+  mkdirSync(at);
+  const [here, there] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
+  const common = ["--name", "data", "--size", "48MiB", "--peer-timeout", "30"];
+  await start(command("serve", folder, ...common, "--listen", here, "--peer", there), /started/);
+  await start(command("serve", join(root, "b"), ...common, "--listen", there, "--peer", here), /started/);
+  await runCommandOk(command("promote", folder, "--epoch", "1", "--new"));
+  const attach = (...options: string[]) =>
+    start(command("attach", folder, "--at", at, ...options), /is mounted at|VOLUME_IN_USE/);
+  return { folder, at, attach, first: await attach("--format") };
+}
+
+test("status fails unless both replicas are in sync, and names a split brain", async () => {
+  await using undo = new AsyncDisposableStack();
+  const { a, b, cut, heal } = await startReplicaPair(undo);
+  for (const { folder, volume } of [a, b]) undo.use(await serveVolumeControl(folder, volume));
+  await assertProblems(b.folder, ["VOLUME_EMPTY"]);
+  orThrow(await a.volume.lead(1, true));
+  await until("the peer is in sync", 20_000, () => a.volume.standing().link === "whole");
+  for (const { folder } of [a, b]) await assertProblems(folder, []);
+  cut();
+  await until("the link is away", 20_000, () => a.volume.standing().link === "away");
+  await assertProblems(a.folder, ["WORKLOAD_UNAVAILABLE"]);
+  orThrow(await a.volume.goAlone());
+  for (const { folder } of [a, b]) await assertProblems(folder, ["WRITES_UNPROTECTED"]);
+  for (const { volume } of [a, b]) orThrow(await volume.lead(2, false));
+  heal();
+  await until("the peer has answered", 20_000, () => a.said.some((each) => each.includes("peer rejected")));
+  assert.match(await assertProblems(a.folder, ["WORKLOAD_UNAVAILABLE"]), /itself the primary in epoch 2/);
+});
+
+test("a primary reports that its own disk hangs", { skip }, async () => {
+  await using undo = new AsyncDisposableStack();
+  const host = await hangingDisk(undo);
+  const { a } = await startReplicaPair(undo, TEST_VOLUME, { under: { a: host.at }, silenceMs: 500 });
+  orThrow(await a.volume.lead(1, true));
+  const disk = await openNbdClient(a.volume.socket);
+  assert.equal(await disk.flush(), 0);
+  await disk.write(0, "paid");
+  await using _hung = await host.hang();
+  void disk.flush();
+  await until("the disk is reported", 20_000, () => a.volume.standing().disk?.state === "stalled");
+});
+
+test("status fails while the mounted volume is full or read-only", { skip }, async () => {
+  await using undo = new AsyncDisposableStack();
+  const { folder, at } = await mountedVolume(undo);
+  await assertProblems(folder, []);
+  await runCommand(["fallocate", "--length", "48M", join(at, "filler")]); // ends with ENOSPC
+  await assertProblems(folder, ["DISK_FULL"]);
+  rmSync(join(at, "filler"));
+  for (const option of ["ro", "rw,abort"]) {
+    await runCommand(["mount", "-o", `remount,${option}`, at]);
+    await assertProblems(folder, ["DISK_ERROR"]);
+  }
+});
+
+test("a volume is never mounted twice, even after 'attach' was killed", { skip }, async () => {
+  await using undo = new AsyncDisposableStack();
+  const { at, attach, first } = await mountedVolume(undo);
+  assert.match((await attach()).output(), /VOLUME_IN_USE/);
+  {
+    using application = new DisposableStack();
+    const file = application.adopt(openSync(join(at, "orders"), "w"), closeSync);
+    first.child.process.kill("SIGKILL");
+    await first.child.exited;
+    assert.match((await attach()).output(), /VOLUME_IN_USE/);
+    writeFileSync(file, "paid");
+  }
+  assert.match((await attach()).output(), /is mounted at/);
+  assert.equal(readFileSync(join(at, "orders"), "utf8"), "paid");
+});
