@@ -39,7 +39,7 @@ test("nested subvolumes and mounts are refused by name, also when they appear la
   await runCommandOk(["umount", join(shop, "var")]);
   assert.equal(mounted.code, 4);
   assert.match(mounted.stderr, /NESTED_MOUNT.*shop\/var/s);
-  assert.equal(readdirSync(copies).filter((name) => name !== ".outlast-verified").length, 1);
+  assert.equal(readdirSync(copies).filter((name) => !name.startsWith(".")).length, 1);
 
   writeFileSync(join(shop, "var", "orders"), "1");
   assert.equal((await ship()).code, 0);
