@@ -1,4 +1,4 @@
-// The one list of what is wrong with a workload, its backups, a balancer or the tunnel. Exit codes, JSON, status pages,
+// The one list of what is wrong with a workload, its backups, a balancer, the tunnel or a volume. Exit codes, JSON, status pages,
 // metrics and alerts are derived from it, so that none of them can look better than another. Pure.
 import type { MetricSample } from "./api/metrics-text.ts";
 import type { ErrorCode } from "./errors/catalogue.ts";
@@ -8,7 +8,7 @@ import type { ExitCode, Failure } from "./outcome.ts";
 export const PROBLEM_SEVERITIES = ["failing", "unknown", "warning"] as const;
 export type ProblemSeverity = (typeof PROBLEM_SEVERITIES)[number];
 
-export type ProblemSubject = "workload" | "backups" | "balancer" | "tunnel";
+export type ProblemSubject = "workload" | "backups" | "balancer" | "tunnel" | "volume";
 
 export interface Problem {
   /** Stable, for programs and alert labels. */

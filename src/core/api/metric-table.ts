@@ -26,7 +26,7 @@ const tunnel = (help: string, ...labels: string[]): MetricDefinition => ({
 
 export const METRICS = {
   outlast_problem: {
-    help: "1 for each problem that the workload, its backups, the balancer or the tunnel has now. The severity is failing, unknown or warning",
+    help: "1 for each problem that the workload, its backups, the balancer, the tunnel or a volume has now. The severity is failing, unknown or warning",
     labels: ["subject", "code", "severity", "place"],
     by: "status",
   },

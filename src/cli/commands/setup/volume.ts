@@ -3,6 +3,7 @@ import { Command, InvalidArgumentError } from "commander";
 import { orThrow } from "../../../core/outcome.ts";
 import { problemsExitCode } from "../../../core/problem.ts";
 import { parseSize } from "../../../core/text/units.ts";
+import { serveMetrics } from "../../../platform/protocols/metrics-server.ts";
 import { whenAborted } from "../../../platform/runtime/aborted.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { logStarted, startLog } from "../../../platform/runtime/log.ts";
@@ -13,6 +14,7 @@ import type { VolumeHostTask } from "../../../storage/volumes/member/mode.ts";
 import { defaultCacheDirectory } from "../../../platform/runtime/directories.ts";
 import {
   callVolumeServer,
+  readVolumeSamples,
   readVolumeStatus,
   type MountReplicaOptions,
   mountStandaloneReplica,
@@ -44,6 +46,21 @@ async function host({ task: text }: { readonly task: string }): Promise<void> {
   logStarted(log);
   const because = await Promise.race([running.over, whenAborted(signal).then(() => String(signal.reason))]);
   log.emit({ event: "stopping", because });
+}
+
+interface StatusOptions {
+  readonly folder: string;
+  readonly json?: boolean;
+  readonly listen?: string;
+}
+
+async function showStatus({ folder, json, listen }: StatusOptions): Promise<void> {
+  const signal = interruptSignal();
+  if (listen !== undefined)
+    return await serveMetrics(folder, listen, () => readVolumeSamples(folder, signal), signal);
+  const status = await readVolumeStatus(folder, signal);
+  process.stdout.write(json === true ? `${JSON.stringify(status)}\n` : formatVolumeStatus(status));
+  process.exitCode = problemsExitCode(status.problems);
 }
 
 export function build(): Command {
@@ -103,11 +120,8 @@ export function build(): Command {
     "Show this replica's role, synchronisation state and problems (exit code 1 if it is not healthy)",
   )
     .option("--json", "print JSON")
-    .action(async ({ folder, json }: { readonly folder: string; readonly json?: boolean }) => {
-      const status = await readVolumeStatus(folder, interruptSignal());
-      process.stdout.write(json === true ? `${JSON.stringify(status)}\n` : formatVolumeStatus(status));
-      process.exitCode = problemsExitCode(status.problems);
-    });
+    .option("--listen <address:port>", "serve the problems as Prometheus metrics at /metrics")
+    .action(showStatus);
   volume
     .command("host", { hidden: true })
     .description("Run a site's volume on behalf of its agent")

@@ -2,6 +2,8 @@
 import { realpath } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { definiteError, type Failure, OutlastError } from "../../../core/outcome.ts";
+import type { MetricSample } from "../../../core/api/metrics-text.ts";
+import { problemFromFailure, problemSamples } from "../../../core/problem.ts";
 import type { RpcError } from "../../../platform/protocols/rpc/socket-rpc.ts";
 import { whenAborted } from "../../../platform/runtime/aborted.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
@@ -56,6 +58,16 @@ export async function readVolumeStatus(folder: string, signal: AbortSignal): Pro
     return volumeStatusOf(replica, { kind: "unmounted" });
   const unchecked = ({ message }: Error): VolumeFileSystem => ({ kind: "unchecked", cause: message });
   return volumeStatusOf(replica, await checkFileSystem(folder, signal).catch(unchecked));
+}
+
+/** A server that does not respond is a problem, not a failed scrape, so that the same alerts cover it. */
+export async function readVolumeSamples(folder: string, signal: AbortSignal): Promise<MetricSample[]> {
+  try {
+    return problemSamples("volume", (await readVolumeStatus(folder, signal)).problems);
+  } catch (cause) {
+    if (!(cause instanceof OutlastError)) throw cause;
+    return problemSamples("volume", [problemFromFailure("failing", cause.failure)]);
+  }
 }
 
 const inUseError = (what: string, folder: string): OutlastError =>

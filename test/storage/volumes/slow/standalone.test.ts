@@ -25,6 +25,21 @@ const skip = (await volumeMountObstacle())?.message ?? false;
 const command = (verb: string, folder: string, ...options: string[]) =>
   outlastCommand("volume", verb, "--folder", folder, ...options);
 
+async function failingInMetrics(folder: string): Promise<string[]> {
+  await using undo = new AsyncDisposableStack();
+  const address = `127.0.0.1:${await freePort()}`;
+  const child = await startProcess(command("status", folder, "--listen", address), {
+    stdio: ["ignore", "ignore", "pipe"],
+  });
+  undo.defer(() => child.stop(20_000));
+  const output = captureTail(child.process.stderr);
+  await until("the exporter listens", 60_000, () => output().includes(address));
+  const metrics = await (await fetch(`http://${address}/metrics`)).text();
+  return [...metrics.matchAll(/subject="volume",code="(\w+)",severity="failing"/g)].map(
+    ([, code = ""]) => code,
+  );
+}
+
 /** Checks the exit code, the JSON and the text, and returns the text. */
 async function assertProblems(folder: string, codes: readonly string[]): Promise<string> {
   const json = await runCommand(command("status", folder, "--json"));
@@ -66,14 +81,17 @@ async function mountedVolume(undo: AsyncDisposableStack) {
 test("status fails unless both replicas are in sync, and names a split brain", async () => {
   await using undo = new AsyncDisposableStack();
   const { a, b, cut, heal } = await startReplicaPair(undo);
+  assert.deepEqual(await failingInMetrics(a.folder), ["VOLUME_SILENT"]);
   for (const { folder, volume } of [a, b]) undo.use(await serveVolumeControl(folder, volume));
   await assertProblems(b.folder, ["VOLUME_EMPTY"]);
   orThrow(await a.volume.lead(1, true));
   await until("the peer is in sync", 20_000, () => a.volume.standing().link === "whole");
   for (const { folder } of [a, b]) await assertProblems(folder, []);
+  assert.deepEqual(await failingInMetrics(a.folder), []);
   cut();
   await until("the link is away", 20_000, () => a.volume.standing().link === "away");
   await assertProblems(a.folder, ["WORKLOAD_UNAVAILABLE"]);
+  assert.deepEqual(await failingInMetrics(a.folder), ["WORKLOAD_UNAVAILABLE"]);
   orThrow(await a.volume.goAlone());
   for (const { folder } of [a, b]) await assertProblems(folder, ["WRITES_UNPROTECTED"]);
   for (const { volume } of [a, b]) orThrow(await volume.lead(2, false));
