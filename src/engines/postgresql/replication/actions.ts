@@ -29,6 +29,8 @@ import { DROP_SLOTS_SQL } from "./divergence.ts";
 import { terminateWalReceiver, createDelayedFollow } from "./delayed-follow.ts";
 import { dropLeftoverSlots } from "./leftover-slots.ts";
 import { createLivenessCommit } from "./liveness-commit.ts";
+import { watchReplayBlockers } from "../../shared/replay-blockers.ts";
+import { END_REPLAY_BLOCKERS_SQL } from "./replay-blockers.ts";
 import { rewindPostgresql } from "./rewind.ts";
 import { type StandbyLimitsControl, startStandbyLimits } from "../config/standby-limits.ts";
 import { refreshAccessRules, writeManagedSettings } from "../config/managed-files.ts";
@@ -99,6 +101,7 @@ export function attachReplicatedPostgresql(
   let unread = member.yours === true;
   let unwritten: Pick<MemberObservation, "unwritten"> = {};
   const cancelled = watchCancelledCommits(running, member, clock);
+  const unblockReplay = watchReplayBlockers(clock, (signal) => running.sql(END_REPLAY_BLOCKERS_SQL, signal));
   return {
     observe: async (signal) => {
       if (clock.nowMs() >= accessDueMs) {
@@ -123,9 +126,10 @@ export function attachReplicatedPostgresql(
       // acknowledges nothing, and PostgreSQL starts no new receiver while replay is paused.
       if (seen.kind === "known" && seen.value.alarms.includes(REPLAY_PAUSED))
         await terminateWalReceiver(running, signal);
+      const problems = await unblockReplay(seen, signal);
       if (seen.kind !== "known") return seen;
       const ofPrimary = seen.value.role === "leader" ? { cancelledCommits: cancelled.told() } : {};
-      return { ...seen, value: { ...seen.value, ...ofPrimary, ...unwritten } };
+      return { ...seen, value: { ...seen.value, ...ofPrimary, ...unwritten, problems } };
     },
     perform,
     removeLeftovers: (servedEpoch, signal) => dropLeftoverSlots(running, member, servedEpoch, signal),
