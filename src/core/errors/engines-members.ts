@@ -251,10 +251,17 @@ export const ENGINES_MEMBERS_ERRORS = {
     remedy:
       "Wait for the session or end it. Use `mariadb-dump --single-transaction`, which needs no such lock.",
   },
+  ROUTINE_GRANTS_UNVERIFIED: {
+    exitCodes: [],
+    meaning:
+      "A MariaDB replica was promoted before the automatic grants on a new routine could be compared with the primary's. The routine's definer may have `EXECUTE` and `ALTER ROUTINE` instead of its creator.",
+    remedy:
+      "Check the named accounts with `SHOW GRANTS`, correct them on the primary, and clear the warning with the statement that `outlast status` prints.",
+  },
   TABLE_NOT_REPLICABLE: {
     exitCodes: [],
     meaning:
-      "A MariaDB primary has a MEMORY table, which stops replication on any replica that restarts, or a table that a clone cannot reproduce exactly: one that is system-versioned by transaction ID, or has a stored generated column that depends on the time zone.",
+      "A MariaDB primary has a MEMORY table, which stops replication on any replica that restarts, or a table that a clone cannot reproduce exactly: one that is system-versioned by transaction ID, has a `DATA DIRECTORY`, or has a stored generated column that depends on the time zone.",
     remedy:
       "Change the table on the primary as the message says, then reinitialise any replica that has stopped or was cloned meanwhile.",
   },

@@ -116,6 +116,26 @@ describe("exact MariaDB replicas", () => {
     assert.deepEqual((await waitUntilResponding(replica)).problems, []);
   });
 
+  test("a standby can catch up after an interrupted change has left both of its accounts locked", async () => {
+    await caughtUp();
+    const { name } = replica.spec;
+    await sql(primary, "SET sql_log_bin = 0", `ALTER USER 'replica-${name}'@'127.0.0.1' ACCOUNT LOCK`);
+    try {
+      expectDone(await primary.perform({ kind: "keep", alone: false }));
+      expectDone(await replica.perform({ kind: "follow", source: null }));
+      assert.match(
+        expectDone(await replica.perform({ kind: "follow", source: primary.spec })).what,
+        /catching up/,
+      );
+    } finally {
+      expectDone(
+        await primary.perform({ kind: "acknowledge", acknowledgement: { count: 1, members: [name] } }),
+      );
+      expectDone(await replica.perform({ kind: "follow", source: null }));
+      expectDone(await replica.perform({ kind: "follow", source: primary.spec }));
+    }
+  });
+
   test("invalid views are cloned, and work once their table is back", async () => {
     const create = "CREATE TABLE shop.gone (a INT, b TEXT)";
     const views = ["`v ä.'`", "con", "nested", "orphan"].map((name) => `shop.${name}`);

@@ -80,6 +80,7 @@ export const followInitFile = (
 ): string =>
   [
     "-- Written by outlast. Do not edit: manual changes are overwritten.",
+    "SET SESSION sql_mode = '', autocommit = 1, sql_big_selects = 1;",
     ...(source === null
       ? ["-- No replication source.", "RESET SLAVE ALL;"]
       : ["RESET SLAVE", ...followStatements(name, source, following)].map((each) => `${each};`)),

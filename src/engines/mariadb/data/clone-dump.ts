@@ -9,7 +9,7 @@ import { runCommandOk } from "../../../platform/runtime/process.ts";
 import type { MemberAddress } from "../../contracts/engine.ts";
 import { requireCloneSpace } from "../../shared/clone-space.ts";
 import { definiteFailure } from "../../shared/failures.ts";
-import type { DumpSource, OmittedView } from "../backup/base/consistent-snapshot.ts";
+import type { DumpSnapshot, DumpSource, OmittedView } from "../backup/base/consistent-snapshot.ts";
 import { DUMP_FILE, gtidPositionAt, dumpStatements } from "../backup/base/dump.ts";
 import type { PreparedXaEvents } from "../backup/base/prepared-xa.ts";
 import { binlogFileNumber, encodeBinlogPosition } from "../backup/binlog/position.ts";
@@ -28,6 +28,7 @@ const CONNECT_TIMEOUT_MS = 30_000;
 /** Detects a source that has lost power, which closes no connection. */
 const KEEPALIVE_MS = 10_000;
 const EVENTS_MAX_MS = 3_600_000;
+const TIME_ZONE_TABLE = /^time_zone(?:_name|_transition|_transition_type)?$/;
 const SESSION =
   "SET NAMES utf8mb4, SESSION sql_mode = '', sql_big_selects = 1, max_statement_time = 0, wait_timeout = 86400";
 
@@ -39,7 +40,13 @@ export interface CloneDump {
   /** What the dump does not reproduce. The primary's status names the same tables (../status/unclonable-tables.ts). */
   readonly inexact: readonly string[];
   readonly invalidViews: readonly OmittedView[];
+  readonly tables: DumpSnapshot["tables"];
+  /** The plugins that the source has from INSTALL PLUGIN, as NAME=LIBRARY. */
+  readonly plugins: readonly string[];
 }
+
+const PLUGINS = `SELECT CONCAT(name, '=', dl) AS plugin FROM mysql.plugin
+  WHERE name IN (SELECT PLUGIN_NAME FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE') ORDER BY 1`;
 
 const SIZES = `SELECT IFNULL(SUM(DATA_LENGTH), 0) AS data, IFNULL(SUM(INDEX_LENGTH), 0) AS indexes, @@innodb_log_file_size AS redo
   FROM information_schema.TABLES WHERE TABLE_SCHEMA NOT IN ('information_schema', 'performance_schema')`;
@@ -67,10 +74,12 @@ export async function dumpForClone(
     using snapshot = await openCloneSnapshot(source, signal);
     const position = await gtidPositionAt(source, BINLOG_NAME, snapshot.moment.position);
     const file = createWriteStream(cloneDumpFile(directory), { mode: OWNER_ONLY });
-    await pipeline(dumpStatements(snapshot), file, { signal });
+    await pipeline(withTimeZonesFirst(snapshot), file, { signal });
     for (const events of snapshot.preparedXa) await appendBinlogEvents(context, source, events);
     await requireSpace(loadedBytes); // the dump can be several times as large as the data
-    return done({ position, inexact: snapshot.inexact, invalidViews: snapshot.omittedViews });
+    const plugins = (await source.query(PLUGINS)).map(({ plugin }) => String(plugin));
+    const { inexact, omittedViews: invalidViews, tables } = snapshot;
+    return done({ position, inexact, invalidViews, tables, plugins });
   } catch (cause) {
     if (cause instanceof OutlastError) return { kind: "failed", failure: cause.failure };
     if (!(cause instanceof Error)) throw cause;
@@ -88,6 +97,14 @@ export async function dumpForClone(
       `check the free disk space here and the server log at ${from.name}, then try again`,
     );
   }
+}
+
+/** An event in a database that sorts before `mysql` may name a time zone. The dump replaces these rows when it gets there. */
+async function* withTimeZonesFirst(snapshot: DumpSnapshot): AsyncGenerator<Buffer> {
+  yield Buffer.from("USE mysql;\nSET sql_mode = '';\n");
+  for (const table of snapshot.tables)
+    if (table.database === "mysql" && TIME_ZONE_TABLE.test(table.name)) yield* snapshot.inserts(table);
+  yield* dumpStatements(snapshot);
 }
 
 async function appendBinlogEvents(

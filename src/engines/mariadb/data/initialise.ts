@@ -22,6 +22,13 @@ import { startMariadbAgentPool, mariadbPeerOptions } from "../connection/agent-p
 import { withMaintenanceServer } from "./maintenance-server.ts";
 import type { MariadbPool } from "../connection/pool.ts";
 import { cloneDumpFile, dumpForClone } from "./clone-dump.ts";
+import {
+  installSettings,
+  loadSettings,
+  refuseSharedInnodbFiles,
+  requireSameEngines,
+} from "./clone-server.ts";
+import { settingsAsArguments } from "../backup/server-settings.ts";
 import { writeViewFiles } from "./invalid-views.ts";
 import { runStatements } from "../../shared/run-statements.ts";
 import { gtidSequenceOf } from "../replication/gtid.ts";
@@ -32,11 +39,8 @@ import { requireCredentials, writeReplicationSource, writeUserConfig } from "../
 import { clusterStatements } from "../schema.ts";
 import { mariadbLiteral } from "../config/settings.ts";
 import { userOptionFile } from "../config/user-config.ts";
-import {
-  readStoredTexts,
-  storedUserSettings,
-  storeSettingsStatements,
-} from "../replication/user-database-maintenance.ts";
+import { readStoredTexts } from "../replication/stored-texts.ts";
+import { storedUserSettings, storeSettingsStatements } from "../replication/user-database-maintenance.ts";
 import type { ActionContext } from "../replication/action-context.ts";
 import { reportedElsewhere } from "../../../core/reported-elsewhere.ts";
 
@@ -95,7 +99,11 @@ async function installStagedData(
 /**
  * Creates MariaDB's system tables in a new directory. The default accounts are replaced later, under `withMaintenanceServer`.
  */
-async function createDataDirectory(context: ActionContext, made: string): Promise<Outcome> {
+async function createDataDirectory(
+  context: ActionContext,
+  made: string,
+  plugins: readonly string[] = [],
+): Promise<Outcome> {
   const { installed, member, signal } = context;
   await makeDirectory(member.dataFolder);
   await removeTree(made);
@@ -108,6 +116,7 @@ async function createDataDirectory(context: ActionContext, made: string): Promis
     "--skip-test-db",
     "--skip-name-resolve",
     "--skip-log-bin",
+    ...settingsAsArguments(installSettings(plugins)),
     "--user=", // the user's settings may name an OS user of another machine
   ];
   const initialised = await runEngineTool(argv, member, MARIADB_TOOL_ENV, signal);
@@ -146,7 +155,7 @@ export async function bootstrapMariadb(context: ActionContext): Promise<Outcome<
   };
   const settings = member.yours === true ? await readText(userOptionFile(member.dataFolder)) : null;
   const filled = await withMaintenanceServer(
-    { installed, member, data: made, user: "root", clock },
+    { installed, member, data: made, user: "root", settings: installSettings(), clock },
     signal,
     (connections, _socket, bounded) =>
       runStatements(
@@ -209,16 +218,6 @@ function reportGrowth(
   };
 }
 
-/** Overrides the user's settings that would reject or change what the source has stored. */
-const LOAD_SETTINGS = {
-  "max-allowed-packet": "1G",
-  autocommit: "ON",
-  "automatic-sp-privileges": "OFF", // otherwise DROP PROCEDURE revokes the grants on each routine, and CREATE adds others
-  "secure-timestamp": "NO", // allows the history of versioned tables to be inserted
-  "innodb-strict-mode": "OFF",
-  "innodb-force-primary-key": "OFF",
-};
-
 export const reseedMariadb = (
   context: ActionContext,
   request: { readonly source: MemberAddress; readonly arrives?: TransferProgress | undefined },
@@ -244,6 +243,8 @@ async function clone(
       const theirs = await readSourceSettings(member, source, signal);
       if (theirs.kind !== "done") return theirs;
       await writeUserConfig(member, theirs.value);
+      const separate = await refuseSharedInnodbFiles(context);
+      if (separate.kind !== "done") return separate;
     }
     await makeDirectory(member.dataFolder);
     await removeTree(made);
@@ -252,10 +253,10 @@ async function clone(
     await using _told = reportGrowth([scratch, made], arrives, clock);
     const dumped = await dumpForClone(context, source, scratch, hasOldData);
     if (dumped.kind !== "done") return dumped;
-    const initialised = await createDataDirectory(context, made);
+    const initialised = await createDataDirectory(context, made, dumped.value.plugins);
     if (initialised.kind !== "done") return initialised;
     const loaded = await withMaintenanceServer(
-      { installed, member, data: made, user: "root", settings: LOAD_SETTINGS, clock },
+      { installed, member, data: made, user: "root", settings: loadSettings(dumped.value.plugins), clock },
       signal,
       async (connections, socketFile, bounded) => {
         const load = [
@@ -277,6 +278,8 @@ async function clone(
         ];
         const filled = await runEngineTool(load, member, MARIADB_TOOL_ENV, bounded);
         if (filled.kind !== "done") return filled;
+        const same = await requireSameEngines(context, connections, dumped.value.tables);
+        if (same.kind !== "done") return same;
         const text = `SET GLOBAL gtid_slave_pos = ${mariadbLiteral(dumped.value.position)}`;
         const positioned = await connections.query({ text }, bounded);
         return positioned.kind === "done" ? await startBinlogAt(connections, bounded) : positioned;

@@ -11,7 +11,8 @@ import { startBinlogAt, hasMariadbData, mariadbPid, installCopy } from "./initia
 import { writeClusterIdentity } from "./identity.ts";
 import { mariadbLayout } from "../layout.ts";
 import { writeUserConfig } from "../config/managed-files.ts";
-import { readStoredTexts, storedUserSettings } from "../replication/user-database-maintenance.ts";
+import { readStoredTexts } from "../replication/stored-texts.ts";
+import { storedUserSettings } from "../replication/user-database-maintenance.ts";
 import type { ActionContext } from "../replication/action-context.ts";
 
 export async function restoreMariadbMember(

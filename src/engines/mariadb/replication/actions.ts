@@ -2,6 +2,7 @@
 // did. The caller (recovery/) decides which action to run, and which standbys to seal.
 import { done, type Outcome, mapOutcome } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
+import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
 import { signalProcess } from "../../../platform/runtime/process.ts";
 import type {
   SyncStandbyConfig,
@@ -19,6 +20,7 @@ import { startMariadbAgentPool } from "../connection/agent-pool.ts";
 import {
   setSemiSyncStandbys,
   admitStandbys,
+  readmitLockedOutStandbys,
   refuseUnsupportedSemiSync,
   sameStandbys,
   semiSyncStatement,
@@ -41,7 +43,12 @@ import {
   isMissingObjectError,
 } from "../status/member.ts";
 import { writeMariadbCertificate, writeReplicationSource } from "../config/managed-files.ts";
-import { STATUS_QUERY_TIMEOUT_MS, type ActionContext, waitForStatus } from "./action-context.ts";
+import {
+  STATUS_QUERY_TIMEOUT_MS,
+  type ActionContext,
+  primaryStatus,
+  waitForStatus,
+} from "./action-context.ts";
 import { restoreMariadbMember } from "../data/restore.ts";
 import { rewindMariadb } from "./rewind.ts";
 import { serverIdOf } from "../config/server-id.ts";
@@ -49,6 +56,9 @@ import { startStandbyProgress } from "../status/standby-progress.ts";
 import { watchDefinitionFiles } from "../status/definition-files.ts";
 import { startRowComparison } from "../status/row-comparison.ts";
 import { rememberAlteration } from "../status/replication-overrides.ts";
+import { watchReplayBlockers } from "../../shared/replay-blockers.ts";
+import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
+import { endReplayBlockers } from "./replay-blockers.ts";
 import { startLivenessCheck } from "./liveness.ts";
 import { startUserDatabaseMaintenance } from "./user-database-maintenance.ts";
 import {
@@ -78,6 +88,8 @@ export function attachReplicatedMariadb(
   const definitions = member.yours === true ? watchDefinitionFiles(member, clock) : null;
   const rows = member.yours === true ? startRowComparison(member, clock) : null;
   const unlessStalled = guardCloneStalls(member, clock);
+  const changeAccounts = serialQueue();
+  const unblockReplay = watchReplayBlockers(clock, (signal) => endReplayBlockers(connections, signal));
   /** Until then, this member's first transaction as the primary may be in its binlog but not yet in its tables. */
   let promotesUntilMs = Number.NEGATIVE_INFINITY;
   async function amend(seen: MariadbStatus): Promise<MariadbStatus> {
@@ -132,17 +144,28 @@ export function attachReplicatedMariadb(
           promotesUntilMs = clock.nowMs() + STATUS_QUERY_TIMEOUT_MS; // for observations that have already begun
         });
       case "acknowledge":
-        return await setSemiSyncStandbys(context, action.acknowledgement);
-      case "keep":
-        return await repairMariadbObjects(context, staysEmpty, yours);
+        return await changeAccounts(() => setSemiSyncStandbys(context, action.acknowledgement));
+      case "keep": {
+        const readmitted = await changeAccounts(() => readmitLockedOutStandbys(context));
+        return readmitted.kind === "done"
+          ? await repairMariadbObjects(context, staysEmpty, yours)
+          : readmitted;
+      }
       case "mark":
         return await markReplicatedPosition(context);
       case "record-epoch":
         return await recordMariadbEpoch(context, action.epoch);
       case "commit":
         return await livenessCommit(context, action.acknowledged === "here" ? liveness : null);
-      case "checkpoint":
-        return await flushDirtyPages(context);
+      case "checkpoint": {
+        const flushed = await flushDirtyPages(context);
+        // A failure must not prevent a switchover. The periodic `keep` runs the same steps, and reports it.
+        if (member.yours === true && (await primaryStatus(context)).kind === "done")
+          await withTimeout(STATUS_QUERY_TIMEOUT_MS, signal, (limit) =>
+            yours.prepareHandover({ ...context, signal: limit }),
+          );
+        return flushed;
+      }
       default:
         return action satisfies never;
     }
@@ -161,12 +184,16 @@ export function attachReplicatedMariadb(
   return {
     async observe(signal) {
       const seen = await attached.observe(signal);
+      const blockers = await unblockReplay(seen, signal);
       if (seen.kind === "known") {
         await renewCertificate(signal);
         const { problems = [], role, leader } = seen.value;
         const damage = definitions?.problems(role === "leader") ?? [];
         const differences = rows?.problems(leader) ?? [];
-        return { ...seen, value: { ...seen.value, problems: [...problems, ...damage, ...differences] } };
+        return {
+          ...seen,
+          value: { ...seen.value, problems: [...problems, ...damage, ...differences, ...blockers] },
+        };
       }
       if (!isMissingObjectError(seen.reason)) return seen;
       return (await recreateOutlastDatabase(member, connections, signal))

@@ -105,6 +105,20 @@ export async function admitStandbys(
   return done(member.members.flatMap(({ name }) => (isNewlyLetIn(name) ? [name] : [])));
 }
 
+/**
+ * An interrupted `admitStandbys` can leave both accounts of a standby locked. The standby could then never catch up, and
+ * so would never be admitted again. This must not run at the same time as `admitStandbys`.
+ */
+export async function readmitLockedOutStandbys(context: ActionContext): Promise<Outcome<unknown>> {
+  const seen = await primaryStatus(context);
+  if (seen.kind !== "done") return seen;
+  const locked = new Set(seen.value.accounts?.filter((each) => each.locked).map(({ account }) => account));
+  const statements = context.member.members
+    .filter(({ name }) => locked.has(replicaAccount(name)) && locked.has(catchUpAccount(name)))
+    .map((standby) => `ALTER USER ${standbyAccountOf(standby, "joins")} ACCOUNT UNLOCK`);
+  return await runStatements(context.local, statements, context.signal);
+}
+
 /** Waits a limited time for standbys that were only catching up to reconnect with their acknowledging account. */
 async function waitUntilSynchronous(context: ActionContext, members: readonly string[]): Promise<void> {
   const { clock, signal } = context;

@@ -1,18 +1,20 @@
 // Maintains a primary with user databases. It stores the settings for sites that have none yet, repairs the agent and
 // replication accounts, which a user may mistake for leftovers, and re-enables the events that were disabled while it
 // was a standby.
+import type { SiteProblem } from "../../../core/failover/site-problem.ts";
 import { done, type Outcome } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { readText } from "../../../platform/runtime/files/files.ts";
 import type { MemberObservation } from "../../contracts/engine.ts";
-import type { MariadbPool } from "../connection/pool.ts";
+import { startMariadbAgentPool } from "../connection/agent-pool.ts";
 import { runStatements } from "../../shared/run-statements.ts";
 import { requireCredentials } from "../config/managed-files.ts";
 import type { ActionContext } from "./action-context.ts";
 import { startRoutinePrivilegeRepair } from "./routine-privileges.ts";
 import { trackPreparedXa } from "../status/prepared-transactions.ts";
-import { STORED_TEXTS_SQL, storeTextStatements } from "../schema.ts";
-import { isMissingObjectError } from "../status/member.ts";
+import { storeTextStatements } from "../schema.ts";
+import { recordRoutineGrants, unverifiedGrantProblems } from "./inherited-grants.ts";
+import { readStoredTexts, type StoredTexts, storeText } from "./stored-texts.ts";
 import { watchNonTransactionalTables } from "../status/non-transactional-tables.ts";
 import {
   type MariadbAccount,
@@ -26,32 +28,48 @@ import { eventSchedulerFile, isEventSchedulerOn, userOptionFile } from "../confi
 export interface UserDatabaseMaintenance {
   /** Runs on a primary. Returns a description of what was repaired, or null if nothing was. */
   keep(context: ActionContext): Promise<Outcome<string | null>>;
+  /** Runs only the part of `keep` on which the next primary depends. */
+  prepareHandover(context: ActionContext): Promise<Outcome<unknown>>;
   /** Returns the results of the last poll of the primary. */
   watched(): Pick<MemberObservation, "leavesBehind" | "undecided" | "problems">;
 }
+
+type MaintenanceStep = (context: ActionContext, kept: StoredTexts) => Promise<Outcome<string | null>>;
 
 export function startUserDatabaseMaintenance(clock: Clock): UserDatabaseMaintenance {
   const weak = watchNonTransactionalTables(clock);
   const prepared = trackPreparedXa(clock);
   const routines = startRoutinePrivilegeRepair();
+  const looks = [weak, prepared].map(
+    (each) => (context: ActionContext) => each.look(context.connections, context.signal),
+  );
+  const forSuccessor = [restoreEvents, recordRoutineGrants];
+  let grantProblems: readonly SiteProblem[] = [];
+
+  async function run(
+    context: ActionContext,
+    steps: readonly MaintenanceStep[],
+  ): Promise<Outcome<string | null>> {
+    const messages: (string | null)[] = [];
+    const kept = await readStoredTexts(context.connections, context.signal);
+    if (kept.kind !== "done") return kept;
+    grantProblems = unverifiedGrantProblems(kept.value);
+    for (const step of steps) {
+      const result = await step(context, kept.value);
+      if (result.kind !== "done") return result;
+      messages.push(result.value);
+    }
+    return done(messages.filter((each) => each !== null).join("; ") || null);
+  }
   return {
+    prepareHandover: (context) => run(context, [...forSuccessor, routines.keep]),
+    keep: (context) =>
+      run(context, [storeSettings, repairAccounts, ...forSuccessor, ...looks, routines.keep]),
     watched: () => ({
       leavesBehind: weak.words(),
-      problems: weak.problems(),
+      problems: [...weak.problems(), ...grantProblems],
       undecided: prepared.undecided(),
     }),
-    async keep(context) {
-      const words: (string | null)[] = [];
-      const kept = await readStoredTexts(context.connections, context.signal);
-      if (kept.kind !== "done") return kept;
-      const looks = [weak, prepared].map((each) => () => each.look(context.connections, context.signal));
-      for (const keep of [storeSettings, repairAccounts, restoreEvents, ...looks, routines.keep]) {
-        const seenTo = await keep(context, kept.value);
-        if (seenTo.kind !== "done") return seenTo;
-        words.push(seenTo.value);
-      }
-      return done(words.filter((each) => each !== null).join("; ") || null);
-    },
   };
 }
 
@@ -68,33 +86,10 @@ export async function enableEventScheduler({
 /** Names in outlast.kept. */
 const SETTINGS = "my.cnf";
 const DISABLED_EVENTS = "resting events";
-type StoredTexts = ReadonlyMap<string, string>;
-
-/** Returns the stored texts by name. The map is empty if nothing has been stored yet. */
-export async function readStoredTexts(
-  connections: Pick<MariadbPool, "query">,
-  signal: AbortSignal,
-): Promise<Outcome<StoredTexts>> {
-  const asked = await connections.query({ text: STORED_TEXTS_SQL, readOnly: true }, signal);
-  if (asked.kind === "done")
-    return done(new Map(asked.value.map((row) => [String(row["name"]), String(row["text"])])));
-  return isMissingObjectError(asked.failure.what) ? done(new Map()) : asked;
-}
 
 export const storedUserSettings = (kept: StoredTexts): string | undefined => kept.get(SETTINGS);
 export const storeSettingsStatements = (text: string): readonly string[] =>
   storeTextStatements(SETTINGS, text);
-
-async function storeText(
-  { connections, signal }: ActionContext,
-  kept: StoredTexts,
-  name: string,
-  text: string,
-): Promise<Outcome<null>> {
-  if (kept.get(name) === text) return done(null);
-  const written = await runStatements(connections, storeTextStatements(name, text), signal);
-  return written.kind === "done" ? done(null) : written;
-}
 
 async function storeSettings(context: ActionContext, kept: StoredTexts): Promise<Outcome<null>> {
   const text = await readText(userOptionFile(context.member.dataFolder));
@@ -143,7 +138,8 @@ FROM mysql.global_priv`;
  */
 async function restoreEvents(context: ActionContext, kept: StoredTexts): Promise<Outcome<string | null>> {
   const { connections, signal } = context;
-  const text = `SELECT EVENT_SCHEMA AS \`schema\`, EVENT_NAME AS name, DEFINER AS definer, STATUS = 'DISABLED' AS rests FROM information_schema.EVENTS
+  const text = `SELECT EVENT_SCHEMA AS \`schema\`, EVENT_NAME AS name, DEFINER AS definer, STATUS = 'DISABLED' AS rests,
+  EVENT_TYPE = 'ONE TIME' AND LAST_EXECUTED IS NOT NULL AS hasRun, CHARACTER_SET_CLIENT AS charset, COLLATION_CONNECTION AS collation FROM information_schema.EVENTS
 WHERE STATUS <> 'ENABLED' ORDER BY 1, 2`;
   const asked = await connections.query({ text, readOnly: true }, signal);
   if (asked.kind !== "done") return asked;
@@ -154,20 +150,25 @@ WHERE STATUS <> 'ENABLED' ORDER BY 1, 2`;
     return {
       event,
       definer: definerOf(String(row["definer"])),
-      isSwitchedOff,
+      charset: mariadbLiteral(String(row["charset"])),
+      collation: mariadbLiteral(String(row["collation"])),
+      // The scheduler does not binlog that a one-time event is complete, so a clone or a former primary would run it again.
+      needsAlter: !isSwitchedOff || (Number(row["hasRun"]) === 1 && !known.includes(event)),
       rests: isSwitchedOff || known.includes(event),
     };
   });
-  const changed = events.filter(({ isSwitchedOff }) => !isSwitchedOff);
-  const told = await runStatements(
-    connections,
-    changed.map(
-      ({ event, definer, rests }) =>
-        `ALTER DEFINER = ${definer} EVENT ${event} ${rests ? "DISABLE" : "ENABLE"}`,
-    ),
-    signal,
-  );
-  if (told.kind !== "done") return told;
+  const changed = events.filter(({ needsAlter }) => needsAlter);
+  // ALTER EVENT replaces the character set and collation of the event's body with those of the session.
+  await using session = startMariadbAgentPool(context.member, 1);
+  const statements = changed.flatMap(({ event, definer, rests, charset, collation }) => {
+    const alter = Buffer.from(`ALTER DEFINER = ${definer} EVENT ${event} ${rests ? "DISABLE" : "ENABLE"}`);
+    return [
+      `SET character_set_client = ${charset}, collation_connection = ${collation}`,
+      `EXECUTE IMMEDIATE BINARY CONVERT(_utf8mb4 x'${alter.toString("hex")}' USING ${charset})`,
+    ];
+  });
+  const altered = await runStatements(session, statements, signal);
+  if (altered.kind !== "done") return altered;
   const resting = JSON.stringify(events.filter(({ rests }) => rests).map(({ event }) => event));
   const written =
     resting === JSON.stringify(known) ? done(null) : await storeText(context, kept, DISABLED_EVENTS, resting);

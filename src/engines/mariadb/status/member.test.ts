@@ -191,3 +191,10 @@ test("a replica whose SQL thread is stopped is not promotable", () => {
   assert.equal(stopped.problems?.[0]?.promotion, "never");
   assert.deepEqual(seen({ readOnly: true, slave }).problems, []);
 });
+
+test("a standby whose account is locked stays synchronous for as long as its stream can acknowledge", () => {
+  const members = (as: string) =>
+    seen({ threads: [stream(5, "london"), stream(6, "rome", as)] }).replication?.acknowledgement?.members;
+  assert.deepEqual(members("replica"), ["london", "rome"]);
+  assert.deepEqual(members("joining"), ["london"]);
+});

@@ -227,7 +227,10 @@ export function semiSyncStandbysOf(seen: MariadbStatus): SyncStandbyConfig | nul
   if (!ours || seen.status.Rpl_semi_sync_master_status !== "ON") return null;
   const members = (seen.accounts ?? []).flatMap(({ account, locked }) => {
     const standby = standbyOfAccount(account);
-    return standby?.counts === true && !locked ? [standby.name] : [];
+    // Locking an account does not end its stream, which goes on acknowledging.
+    const isStreaming =
+      seen.threads?.some((thread) => thread.account === account && thread.command === "Binlog Dump") === true;
+    return standby?.counts === true && (!locked || isStreaming) ? [standby.name] : [];
   });
   return { count: 1, members };
 }

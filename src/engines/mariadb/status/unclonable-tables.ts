@@ -11,6 +11,9 @@ WHERE TABLE_SCHEMA NOT IN ('mysql', 'sys', 'information_schema', 'performance_sc
   AND (DATA_TYPE = 'timestamp' OR EXTRA LIKE 'STORED GENERATED%') AND EXTRA NOT LIKE 'VIRTUAL%' ORDER BY 1, 2, 3`;
 type Column = GeneratedColumn & { readonly db: string; readonly owner: string };
 
+/** The flag is InnoDB's DICT_TF_MASK_DATA_DIR. */
+const EXTERNAL_SQL = `SELECT REPLACE(NAME, '/', '.') AS name FROM information_schema.INNODB_SYS_TABLES WHERE FLAG & 64 ORDER BY 1`;
+
 /** The time for which all columns together are scanned. A larger table is only partly examined. */
 const SCAN_MAX_S = 0.2;
 const NAMED_MAX = 3;
@@ -46,7 +49,10 @@ export async function findUnclonableTables(
     // A scan that fails or runs out of time leaves the column with a warning.
     if (found.kind === "done" && found.value.length > 0) differing.push(column);
   }
+  const external = await connections.query({ text: EXTERNAL_SQL, readOnly: true }, signal);
+  if (external.kind !== "done") return external;
   return done([
+    ...externalProblems(external.value.map(({ name }) => String(name))),
     ...versionedProblems(versioned),
     ...zonedProblems(differing, blockingProblem, "have values that were written in another time zone"),
     ...zonedProblems(
@@ -56,6 +62,17 @@ export async function findUnclonableTables(
     ),
   ]);
 }
+
+const externalProblems = (tables: readonly string[]): SiteProblem[] =>
+  tables.length === 0
+    ? []
+    : [
+        warningProblem(
+          "TABLE_NOT_REPLICABLE",
+          `a cloned replica ignores DATA DIRECTORY, and stores these tables in its own data directory: ${listSomeNames(tables)}`,
+          "keep enough space there on every site, or copy each into a table without that option and drop it",
+        ),
+      ];
 
 const versionedProblems = (columns: readonly Column[]): SiteProblem[] =>
   columns.length === 0

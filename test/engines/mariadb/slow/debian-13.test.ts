@@ -11,6 +11,8 @@ const FILE_TIMEOUT_MS = 900_000;
 const FILES = [
   ...globSync("test/engines/mariadb/{.,backup}/*.test.ts", { cwd: REPOSITORY }).toSorted(),
   "test/engines/mariadb/slow/administration.test.ts",
+  "test/engines/mariadb/slow/clone-settings.test.ts",
+  "test/engines/mariadb/slow/promotion.test.ts",
   "test/engines/mariadb/slow/user-databases.test.ts",
   "test/strategies/transaction-replication/slow/mariadb-drill.test.ts",
   "test/strategies/transaction-replication/slow/mariadb-failover.test.ts",

@@ -1,0 +1,31 @@
+// Reads and writes outlast.kept, the replicated table in which a primary leaves named texts for the other sites.
+import { done, type Outcome } from "../../../core/outcome.ts";
+import { runStatements } from "../../shared/run-statements.ts";
+import type { MariadbPool } from "../connection/pool.ts";
+import { STORED_TEXTS_SQL, storeTextStatements } from "../schema.ts";
+import { isMissingObjectError } from "../status/member.ts";
+import type { ActionContext } from "./action-context.ts";
+
+export type StoredTexts = ReadonlyMap<string, string>;
+
+/** Returns the stored texts by name. The map is empty if nothing has been stored yet. */
+export async function readStoredTexts(
+  connections: Pick<MariadbPool, "query">,
+  signal: AbortSignal,
+): Promise<Outcome<StoredTexts>> {
+  const asked = await connections.query({ text: STORED_TEXTS_SQL, readOnly: true }, signal);
+  if (asked.kind === "done")
+    return done(new Map(asked.value.map((row) => [String(row["name"]), String(row["text"])])));
+  return isMissingObjectError(asked.failure.what) ? done(new Map()) : asked;
+}
+
+export async function storeText(
+  { connections, signal }: ActionContext,
+  kept: StoredTexts,
+  name: string,
+  text: string,
+): Promise<Outcome<null>> {
+  if (kept.get(name) === text) return done(null);
+  const written = await runStatements(connections, storeTextStatements(name, text), signal);
+  return written.kind === "done" ? done(null) : written;
+}
