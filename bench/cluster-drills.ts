@@ -11,7 +11,7 @@ import { deleteCluster } from "../src/verify/sites/lab/faults/clusters.ts";
 import { loseSite, loseSiteWithDisks } from "../src/verify/sites/lab/faults/lose-site.ts";
 import { measureFailovers } from "../test/verify/kubernetes/measured-failovers.ts";
 import { withSharedLab } from "../test/verify/kubernetes/shared-lab.ts";
-import { type Bar, medianOfAll, noneBar, report, timeBar } from "./report.ts";
+import { type Bar, medianOfAll, noneBar, ratioBar, report, timeBar } from "./report.ts";
 
 const TIMES_MAX = 1.5;
 const WITHIN_MS = 7_200_000;
@@ -59,25 +59,21 @@ const failedMs = (runs: readonly DrillStatus[]) => runs.map(({ rtoMs = null }) =
 
 const writeGapsMs = (runs: readonly DrillStatus[]) => runs.map(({ writeGapMs }) => writeGapMs?.worst ?? null);
 
-function ratioBar(name: string, on: readonly (number | null)[], beside: readonly (number | null)[]): Bar {
-  const [median, other] = [medianOfAll(on), medianOfAll(beside)];
-  const times = median === null || other === null ? null : median / other;
-  return {
-    name: `${name}, times as long as without Kubernetes, medians`,
-    figure: times === null ? null : Number(times.toFixed(2)),
-    unit: "",
-    bar: `<= ${TIMES_MAX}`,
-    met: times === null ? null : times <= TIMES_MAX,
-    runs: [on, beside],
-  };
-}
+const slowdownBar = (
+  name: string,
+  on: readonly (number | null)[],
+  beside: readonly (number | null)[],
+): Bar => ({
+  ...ratioBar(`${name}, times as long as without Kubernetes, medians`, on, beside, TIMES_MAX),
+  runs: [on, beside],
+});
 
 function barsOf(name: string, on: readonly DrillStatus[], beside: readonly DrillStatus[]): Bar[] {
   const gapsMs = writeGapsMs(on);
   const protectedMs = on.map(({ timeToFullRedundancyMs }) => timeToFullRedundancyMs);
   return [
-    ratioBar(`${name}: clients fail`, failedMs(on), failedMs(beside)),
-    ratioBar(`${name}: write gap`, gapsMs, writeGapsMs(beside)),
+    slowdownBar(`${name}: clients fail`, failedMs(on), failedMs(beside)),
+    slowdownBar(`${name}: write gap`, gapsMs, writeGapsMs(beside)),
     timeBar(`${name}: clients fail, median`, failedMs(on), medianOfAll(failedMs(on)), null),
     timeBar(`${name}: write gap, median`, gapsMs, medianOfAll(gapsMs), null),
     // `outlast measure` sees only the application's side.

@@ -51,6 +51,22 @@ export const reported = (
   runs: readonly unknown[] = [],
 ): Bar => ({ name, figure, unit, bar: null, met: null, runs });
 
+/** The ratio of two medians. An unknown run leaves it undecided. */
+export function ratioBar(
+  name: string,
+  runs: readonly (number | null)[],
+  baseline: readonly (number | null)[],
+  max: number,
+): Bar {
+  const [figure, base] = [medianOfAll(runs), medianOfAll(baseline)];
+  const ratio = figure === null || base === null ? null : figure / base;
+  return {
+    ...reported(name, ratio === null ? null : Number(ratio.toFixed(2)), ""),
+    bar: `<= ${max}`,
+    met: ratio === null ? null : ratio <= max,
+  };
+}
+
 /**
  * A count that must be zero. `runs` has the count of each run; null means unknown, which by itself leaves the result
  * undecided. `details` are stored instead of these counts.

@@ -1,9 +1,9 @@
 // Measures a durable write to a volume replicated between two sites 10 ms apart. It is compared with the lower bound
 // (the same bytes sent to the other site, written there and acknowledged) and with QEMU's quorum driver over a local
 // and a remote file, the alternative that needs no kernel module. The three alternate within one run. As root, it also
-// measures through ext4 and with PostgreSQL on top.
+// measures through ext4 and with PostgreSQL on top, whose commits alternate with those on an earlier release's volume.
 //
-//   npm run -s bench -- volume [--runs 300]
+//   npm run -s bench -- volume [--runs 300] [--release fd6f9ec4]
 import { closeSync, fdatasyncSync, openSync, writeSync } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
 import { join } from "node:path";
@@ -20,21 +20,25 @@ import { formatPlan } from "../src/plan/format.ts";
 import { loadPlan } from "../src/plan/load.ts";
 import { systemClock as clock } from "../src/platform/runtime/clock.ts";
 import { OWNER_ONLY, removeTree, fileSize, writeFileAtomic } from "../src/platform/runtime/files/files.ts";
-import { outlastCommand, runCommandOk } from "../src/platform/runtime/process.ts";
+import { runCommandOk } from "../src/platform/runtime/process.ts";
 import { newId, newToken } from "../src/platform/runtime/random.ts";
 import { attachVolume } from "../src/storage/volumes/mount.ts";
 import { callVolume } from "../src/storage/volumes/control-socket.ts";
+import { commandOfBuild, earlierRelease, THIRD_RELEASE } from "../test/released/earlier-release.ts";
+import { until } from "../test/support/until.ts";
 import { commitTimes } from "./volume/commits.ts";
 import { labProcesses } from "./recovery/lab-processes.ts";
-import { type Bar, report } from "./report.ts";
+import { type Bar, ratioBar, report } from "./report.ts";
 
 const { values } = parseArgs({
   args: process.argv.slice(2),
-  options: { runs: { type: "string", default: "300" } },
+  options: { runs: { type: "string", default: "300" }, release: { type: "string", default: THIRD_RELEASE } },
 });
-const BARS = { overwrite: 1.2, append: 2.2, commit: 1.3 };
+const BARS = { overwrite: 1.2, append: 2.2, commit: 1.3, release: 1.1 };
 const PORT = 7_400;
+const RELEASE_PORT = 7_450;
 const PEER_PORT = 7_500;
+const START_MAX_MS = 60_000;
 const BYTES = "512M";
 const signal = new AbortController().signal;
 const plan = await loadPlan("examples/postgresql-two-sites.yaml");
@@ -45,7 +49,10 @@ if (here === undefined || there === undefined) throw new RangeError("a plan with
 const folders = {
   here: await mkdtemp("/var/tmp/outlast-volume-"),
   there: await mkdtemp("/var/tmp/outlast-volume-"),
+  releaseHere: await mkdtemp("/var/tmp/outlast-volume-"),
+  releaseThere: await mkdtemp("/var/tmp/outlast-volume-"),
 };
+const release = await earlierRelease(values.release);
 const secret = join(folders.here, "secret");
 await writeFileAtomic(secret, newToken(), OWNER_ONLY);
 const tools = orThrow(await provideSystemTools(LAB_TOOLS, defaultCacheDirectory(), signal));
@@ -67,23 +74,29 @@ const bars: Bar[] = [];
     { detached: false, toolFolders: toolDirectories(tools), path: process.env["PATH"] ?? "", signal },
   );
   const processes = labProcesses(lab, fileURLToPath(new URL("volume/roles.ts", import.meta.url)));
-  const serve = (at: typeof here, folder: string, other: typeof here) =>
-    processes.begin(
-      at,
-      "volume",
-      outlastCommand(
-        ...`volume serve --folder ${folder} --name data --size 512MiB --secret ${secret}`.split(" "),
-        `--listen=${at.address}:${PORT}`,
-        `--other=${other.address}:${PORT}`,
-      ),
-    );
-  await serve(here, folders.here, there);
-  await serve(there, folders.there, here);
+  const startVolume = async (build: string | null, port: number, primary: string, secondary: string) => {
+    for (const [site, directory, other] of [
+      [here, primary, there],
+      [there, secondary, here],
+    ] as const)
+      await processes.begin(
+        site,
+        `volume-${port}`,
+        commandOfBuild(
+          build,
+          ...`volume serve --folder ${directory} --name data --size 512MiB --secret ${secret}`.split(" "),
+          `--listen=${site.address}:${port}`,
+          `--other=${other.address}:${port}`,
+        ),
+      );
+    const status = () => callVolume(primary, "standing", {}).catch(() => null);
+    await until("the volume answers", START_MAX_MS, status);
+    orThrow(await callVolume(primary, "lead", { epoch: 1, isNew: true }));
+    await until("the volume is in sync", START_MAX_MS, async () => (await status())?.link === "whole");
+  };
+  await startVolume(null, PORT, folders.here, folders.there);
+  await startVolume(release, RELEASE_PORT, folders.releaseHere, folders.releaseThere);
   await processes.beginRole(there, "echo", folders.there);
-  const standing = () => callVolume(folders.here, "standing", {}).catch(() => null);
-  while ((await standing()) === null) await clock.sleep(100);
-  orThrow(await callVolume(folders.here, "lead", { epoch: 1, isNew: true }));
-  while ((await standing())?.link !== "whole") await clock.sleep(100);
 
   const peerSocket = join(folders.here, "peer.sock");
   {
@@ -156,12 +169,18 @@ const bars: Bar[] = [];
     const overwrite = durable(() => 0);
     beside("4 KiB overwritten on ext4, and fdatasync", overwrite, BARS.overwrite);
     for (const file of files) closeSync(file);
+    const released = await attach(join(folders.releaseHere, "disk.sock"), "data", folders.releaseHere);
+    mounted.use(released.disk);
+    const [commitsMs = [], releaseCommitsMs = []] = await commitTimes(
+      [ours.at, released.at],
+      Number(values.runs),
+      clock,
+      signal,
+    );
     bars.push(
-      bar(
-        "PostgreSQL on it: a commit of one client",
-        await commitTimes(ours.at, Number(values.runs), clock, signal),
-        BARS.commit,
-      ),
+      bar("PostgreSQL on it: a commit of one client", commitsMs, BARS.commit),
+      bar(`  the same on a volume of ${values.release}`, releaseCommitsMs, null),
+      ratioBar(`  the ratio to ${values.release}`, commitsMs, releaseCommitsMs, BARS.release),
     );
   }
 }

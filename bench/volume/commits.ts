@@ -1,4 +1,4 @@
-// Times one client's single-row commits in a PostgreSQL whose data is in a given directory.
+// Times one client's single-row commits in one PostgreSQL server for each of the given directories.
 import { join } from "node:path";
 import pg from "pg";
 import { defaultCacheDirectory } from "../../src/platform/runtime/directories.ts";
@@ -12,12 +12,11 @@ const WITHIN_MS = 120_000;
 /** The first commits run with cold caches. */
 const WARM_UP = 20;
 
-export async function commitTimes(
+async function startServer(
   at: string,
-  runs: number,
-  clock: Clock,
+  running: AsyncDisposableStack,
   signal: AbortSignal,
-): Promise<number[]> {
+): Promise<pg.Client> {
   const { programs } = orThrow(
     await provisionPostgresql("15", signal, {
       cacheFolder: defaultCacheDirectory(),
@@ -33,19 +32,30 @@ export async function commitTimes(
   await as("initdb", "-U", "outlast", "--auth=trust");
   const settings = `-c listen_addresses= -c unix_socket_directories=${data}`;
   await as("pg_ctl", "-w", "-s", "-l", join(data, "server.log"), "-o", settings, "start");
+  running.defer(async () => void (await as("pg_ctl", "-w", "-s", "-m", "fast", "stop")));
   const client = new pg.Client({ host: data, user: "outlast", database: "postgres" });
-  try {
-    await client.connect();
-    await client.query("CREATE TABLE paid (id int, note text)");
-    const times: number[] = [];
-    for (let run = -WARM_UP; run < runs; run++) {
+  await client.connect();
+  running.defer(() => client.end());
+  await client.query("CREATE TABLE paid (id int, note text)");
+  return client;
+}
+
+/** The servers take turns. Returns the times of each, in ms. */
+export async function commitTimes(
+  directories: readonly string[],
+  runs: number,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<number[][]> {
+  await using running = new AsyncDisposableStack();
+  const servers: { readonly client: pg.Client; readonly timesMs: number[] }[] = [];
+  for (const directory of directories)
+    servers.push({ client: await startServer(directory, running, signal), timesMs: [] });
+  for (let run = -WARM_UP; run < runs; run++)
+    for (const { client, timesMs } of servers) {
       const beganMs = clock.nowMs();
       await client.query("INSERT INTO paid VALUES ($1, 'outlast')", [run]);
-      if (run >= 0) times.push(clock.nowMs() - beganMs);
+      if (run >= 0) timesMs.push(clock.nowMs() - beganMs);
     }
-    return times;
-  } finally {
-    await client.end();
-    await as("pg_ctl", "-w", "-s", "-m", "fast", "stop");
-  }
+  return servers.map(({ timesMs }) => timesMs);
 }

@@ -1,0 +1,56 @@
+// Compares the write gap of a lab's lose-site drill with that of an earlier release, in alternating runs. Each build runs its own copy of the example.
+//
+//   npm run -s bench -- drill-against-release [--example mariadb-synchronous] [--release fd6f9ec4] [--runs 5]
+import { mkdtemp } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import type { DrillResult, DrillStatus } from "../src/core/results/drill-result.ts";
+import { removeTree } from "../src/platform/runtime/files/files.ts";
+import { runCommand } from "../src/platform/runtime/process.ts";
+import { commandOfBuild, earlierRelease, THIRD_RELEASE } from "../test/released/earlier-release.ts";
+import { progress } from "../test/support/provisioning.ts";
+import { medianOfAll, noneBar, ratioBar, report, timeBar } from "./report.ts";
+
+const GAP_RATIO_MAX = 1.1;
+const DRILL_MAX_MS = 600_000;
+const PHASES = ["--before", "3", "--hold", "6", "--after", "1"];
+const { values } = parseArgs({
+  options: {
+    example: { type: "string", default: "mariadb-synchronous" },
+    release: { type: "string", default: THIRD_RELEASE },
+    runs: { type: "string", default: "5" },
+  },
+});
+
+async function drill(build: string | null): Promise<DrillStatus> {
+  const evidence = await mkdtemp(join(tmpdir(), "outlast-evidence-"));
+  const plan = join(build ?? ".", "examples", `${values.example}.yaml`);
+  const args = ["drill", "run", "lose-site", "-f", plan, ...PHASES, "--evidence", evidence, "-o", "json"];
+  const { code, stdout, stderr } = await runCommand(commandOfBuild(build, ...args), {
+    timeoutMs: DRILL_MAX_MS,
+  });
+  if (stdout === "") throw new Error(`the drill exited with ${code}; see ${evidence}: ${stderr}`);
+  await removeTree(evidence);
+  const { status } = JSON.parse(stdout) as DrillResult;
+  progress(`${build === null ? "now" : values.release}: ${status.writeGapMs?.worst} ms, exit code ${code}`);
+  return status;
+}
+
+const release = await earlierRelease(values.release);
+const [before, now]: [DrillStatus[], DrillStatus[]] = [[], []];
+for (let run = 0; run < Number(values.runs); run += 1) {
+  before.push(await drill(release));
+  now.push(await drill(null));
+}
+
+const gapsMs = (runs: readonly DrillStatus[]) => runs.map(({ writeGapMs }) => writeGapMs?.worst ?? null);
+await report(`drill-against-release-${values.example}`, [
+  timeBar(`median write gap, ${values.release}`, gapsMs(before), medianOfAll(gapsMs(before)), null),
+  timeBar("median write gap, now", gapsMs(now), medianOfAll(gapsMs(now)), null),
+  ratioBar("median write gap, ratio", gapsMs(now), gapsMs(before), GAP_RATIO_MAX),
+  noneBar(
+    "acknowledged writes lost, now",
+    now.map(({ lostAcknowledgedWrites }) => lostAcknowledgedWrites),
+  ),
+]);
