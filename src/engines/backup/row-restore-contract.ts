@@ -4,6 +4,8 @@ import type { BackupContext } from "./contract.ts";
 import type { TargetUrl } from "../connection-string/target-url.ts";
 
 export interface TableColumn {
+  /** Identifies the column across a rename. Absent if the engine has no such number. */
+  readonly number?: number;
   readonly name: string;
   /** The type as the server prints it, including its length. */
   readonly type: string;

@@ -93,6 +93,14 @@ function matchTable(
       what: `the type of column ${other.name} has changed to ${other.type} since the backup`,
       next: "copy the rows manually, converting that column",
     };
+  const renamed = findRenamedColumn(before, now);
+  if (renamed !== null)
+    return {
+      name,
+      code: "TABLE_CHANGED",
+      what: `column ${renamed.from} appears to have been renamed to ${renamed.to} since the backup, so its values would be lost`,
+      next: "start the restored database, rename or drop the column there too, stop it, and run the command again",
+    };
   const table = comparableTable(before, now);
   const { key } = now;
   if (table.key.length === 0)
@@ -116,6 +124,22 @@ function matchTable(
       .map((column) => column.name)
       .filter((column) => !table.key.includes(column) && !clearing.includes(column)),
   };
+}
+
+/** Without column numbers, a new column of the same type in the position of a vanished one counts as a rename. */
+function findRenamedColumn(
+  before: TableDefinition,
+  now: TableDefinition,
+): { readonly from: string; readonly to: string } | null {
+  const has = ({ columns }: TableDefinition, name: string) => columns.some((column) => column.name === name);
+  for (const [position, was] of before.columns.entries()) {
+    if (was.isComputed || has(now, was.name)) continue;
+    const is = now.columns.find(({ number, type }, at) =>
+      number === undefined ? at === position && type === was.type : number === was.number,
+    );
+    if (is !== undefined && !has(before, is.name)) return { from: was.name, to: is.name };
+  }
+  return null;
 }
 
 /** The columns that both tables have, for reading only. `key` is empty if no key identifies the rows in both. */

@@ -26,13 +26,15 @@ const shop = (name: string) => [
 ];
 const TABLES = [
   LENIENT,
-  ...["orphan", "renumber", "limited"].flatMap(shop),
+  ...["orphan", "renumber", "limited", "guarded"].flatMap(shop),
   "create table alike_buyers (id int primary key, name text)",
   "create table alike_orders (id int primary key, buyer int references alike_buyers (id))",
   "create table alike_items (id int primary key, of int references alike_orders (id))",
   "insert into alike_buyers values (1, 'ann')",
   "insert into alike_orders values (1, 1)",
   "insert into alike_items values (1, 1)",
+  "create table keyed (a bit(1), b binary(2), c enum('2', '1', '0x0'), d bigint unsigned, e int invisible, primary key (a, b, c, d))",
+  "insert into keyed (a, b, c, d, e) values (1, 0x4100, '1', 18446744073709551615, 1), (0, 0x4100, '0x0', 1, 2), (1, 0, '2', 1, 3)",
   "create table cased (id varchar(9) primary key, what int)",
   "insert into cased values ('a', 1), ('b', 1)",
   "create sequence counted_ids nocache",
@@ -140,4 +142,24 @@ test("every column type is restored exactly, or the restore is refused", async (
   (await restore("typed")).requireAllRows();
   assert.deepEqual(await sql("checksum table typed"), whole);
   await assert.rejects(restore("moods"), /mood/);
+});
+
+test("keys of BIT, BINARY, ENUM and unsigned columns identify their rows", async () => {
+  const whole = await sql("checksum table keyed");
+  await sql("delete from keyed where e < 3");
+  (await restore("keyed")).requireAllRows();
+  assert.deepEqual(await sql("checksum table keyed"), whole);
+});
+
+test("the server's defaults for sessions hide no rows or triggers", async (t) => {
+  await sql(
+    "delete from guarded_items",
+    "set global sql_select_limit = 1, global sql_safe_updates = 1, global max_join_size = 1",
+  );
+  t.after(() =>
+    sql("set global sql_select_limit = default, global sql_safe_updates = 0, global max_join_size = default"),
+  );
+  const run = await restore("guarded");
+  run.requireAllRows();
+  assert.equal(run.done[0]?.put, 2);
 });

@@ -33,6 +33,10 @@ const SCHEMAS = {
   limited: SHOP,
   events: SHOP,
   replica: SHOP,
+  renamed: SHOP,
+  extended: `create extension seg; create table jobs (id int primary key); insert into jobs values (1), (2);
+    alter extension seg add table jobs;
+    update pg_extension set extconfig = array['jobs'::regclass::oid], extcondition = '{""}' where extname = 'seg'`,
   bare: `create table carts (id serial primary key); create table items (id int primary key, of int references carts);
     insert into carts values (default), (default); insert into items values (1, 1), (2, 2)`,
   staff:
@@ -76,6 +80,15 @@ before(async () => {
   server = resources.use(await startPostgresqlServer(`127.${NET}.9.7`));
   for (const [name, text] of Object.entries(SCHEMAS))
     await sql(name as Schema, `create schema ${name}; ${text}`);
+  await server.sql("create database latin encoding 'LATIN1' locale 'C' template template0", "shop");
+  await server.sql(
+    "create table towns (id int primary key, name text default 'Köln'); insert into towns values (1, 'Bonn')",
+    "latin",
+  );
+  await server.sql(
+    "create table scans (id int primary key, scan oid); insert into scans values (1, lo_from_bytea(0, 'x'))",
+    "postgres",
+  );
   const address = ["-h", server.host, "-p", String(server.port), "-U", "admin"];
   await runCommandOk(
     [
@@ -346,4 +359,40 @@ test("an undo record without column types, as earlier releases wrote it, is undo
   );
   await writeFile(join(record, "1.jsonl"), `${JSON.stringify(["(1,,x)", digest])}\n`);
   assert.deepEqual(await rig.undo(record), [{ table: "old.words", removed: 1, givenBack: 0, left: 0 }]);
+});
+
+test("rows are not restored without the values of a renamed column", async () => {
+  await sql("renamed", "delete from items; delete from orders; alter table orders rename buyer to customer");
+  await assert.rejects(restore("renamed", { tables: ["orders"] }), /TABLE_CHANGED column buyer .* customer/);
+  assert.deepEqual(await sql("renamed", "table orders"), []);
+});
+
+test("lost rows in an extension's configuration table fail the command", async () => {
+  (await restore("extended")).requireAllRows();
+  await sql("extended", "delete from jobs where id = 1");
+  assert.throws((await restore("extended")).requireAllRows, /ROWS_STILL_MISSING 1 /);
+});
+
+function restoreDatabase(database: string, ...flags: readonly string[]) {
+  const into = url().replace("/shop", `/${database}`);
+  return runCommand(
+    outlastCommand("restore-rows", "--from", join(root, "for-command"), "--into", into, "--yes", ...flags),
+    { timeoutMs: 120_000 },
+  );
+}
+
+test("a table is recreated exactly in a database that is not in UTF-8", async () => {
+  await server.sql("drop table towns", "latin");
+  const { code, stderr } = await restoreDatabase("latin", "--table", "towns");
+  assert.equal(code, 0, stderr);
+  assert.deepEqual(await server.sql("insert into towns values (2) returning name", "latin"), [
+    { name: "Köln" },
+  ]);
+});
+
+test("lost large objects fail the command", async () => {
+  await server.sql("select lo_unlink(scan) from scans; delete from scans", "postgres");
+  const { code, stdout } = await restoreDatabase("postgres");
+  assert.equal(code, 1);
+  assert.match(stdout, /pg_largeobject_metadata: skipped, with 1 row missing/);
 });

@@ -25,6 +25,7 @@ const ROWS = "outlast_put_back_rows";
 
 export const SESSION = `set session time_zone = '+00:00', sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,ALLOW_INVALID_DATES',
   lock_wait_timeout = 10, innodb_lock_wait_timeout = 10, wait_timeout = 31536000, max_statement_time = 0,
+  sql_select_limit = 18446744073709551615, max_join_size = 18446744073709551615, sql_safe_updates = 0, autocommit = 1,
   tx_isolation = 'READ-COMMITTED'`;
 
 export const TABLES = `select table_name as name, engine, cast(auto_increment - 1 as char) as lastKey, (select transactions from information_schema.engines e where e.engine = t.engine) as transactions

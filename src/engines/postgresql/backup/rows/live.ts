@@ -68,7 +68,7 @@ export async function openLivePostgresqlRows(task: RowRestoreContext): Promise<L
   return {
     place,
     database: facts?.database ?? "",
-    tables: () => listPostgresqlTables(client, place),
+    tables: () => listPostgresqlTables(client, place, "live"),
     async values(table, key) {
       const { rows } = await run<{ told: (string | null)[] }>(sql.liveValues(table, key));
       return rows[0]?.told ?? [];

@@ -91,6 +91,7 @@ async function dumpDefinitions(
 ): Promise<string> {
   const program = join(dirname(programs["postgres"] ?? ""), "pg_dump");
   const argv = [program, "--schema-only", "-h", host, "-p", String(port), "-U", user, "-d", database].concat(
+    "--encoding=UTF8", // The dump sets the client encoding of the live session.
     names.flatMap((name) => ["-t", name]),
   );
   const { stdout } = await runCommandOk(asUnprivilegedUser(argv, folder), {
@@ -134,7 +135,7 @@ function rowsOf(
     }
   }
   return {
-    tables: () => listPostgresqlTables(client, where),
+    tables: () => listPostgresqlTables(client, where, "restored"),
     scan: (table, condition) => batches<RestoredRow>(sql.scanDigests(table, condition)),
     async *sortedDigests(table, condition) {
       for await (const rows of batches<{ digest: string }>(sql.sortedDigests(table, condition)))

@@ -28,13 +28,31 @@ export const sequencesOf = (oid: string): string =>
 /** The key columns of the index `i`, without those of INCLUDE. */
 const INDEX_KEY = "(i.indkey::int2[])[0:i.indnkeyatts - 1]";
 
+const LARGE_OBJECTS = "pg_catalog.pg_largeobject_metadata";
+/** These are compared, so that their loss is reported, but never written. */
+const UNFIT = {
+  largeObjects: {
+    what: "large objects are not restored",
+    next: "start the restored database, and copy them with lo_export and lo_import",
+  },
+  extension: {
+    what: "the table belongs to an extension, which may keep other state that depends on its rows",
+    next: "start the restored database, and recreate the rows with the extension's functions",
+  },
+} as const;
+
+type Side = "restored" | "live";
+
 /**
- * Lists tables, except partitions (their parent covers them), tables of extensions, and unlogged tables (empty after a
- * restore).
+ * Lists tables, except partitions (their parent covers them), unlogged tables (empty after a restore), and those tables of
+ * extensions that hold no user data.
  */
-const TABLES = `select format('%I.%I', n.nspname, c.relname) as name, c.relkind = 'r' as "isAlone",
+const tablesSql = (
+  side: Side,
+): string => `select format('%I.%I', n.nspname, c.relname) as name, c.relkind = 'r' as "isAlone",
+  c.oid in (select unnest(extconfig) from pg_extension) as "isOfExtension",
   (select coalesce(json_agg(json_build_object('name', a.attname, 'type', format_type(a.atttypid, a.atttypmod),
-      'isComputed', a.attgenerated <> '', 'isFixed', a.attidentity = 'a') order by a.attnum), '[]')
+      'number', a.attnum, 'isComputed', a.attgenerated <> '', 'isFixed', a.attidentity = 'a') order by a.attnum), '[]')
     from pg_attribute a where a.attrelid = c.oid and a.attnum > 0 and not a.attisdropped) as columns,
   (select coalesce(json_agg(json_build_object('columns', ${columnNames(INDEX_KEY, "i.indrelid")}, 'whole',
       (select bool_and(a.attnotnull) from pg_attribute a where a.attrelid = i.indrelid and a.attnum = any(${INDEX_KEY})))
@@ -63,10 +81,13 @@ const TABLES = `select format('%I.%I', n.nspname, c.relname) as name, c.relkind 
   from pg_class c join pg_namespace n on n.oid = c.relnamespace, lateral (select ${withPartitions("c.oid")} offset 0) tree(oids)
   where c.relkind in ('r', 'p') and not c.relispartition and c.relpersistence = 'p' and n.nspname !~ '^pg_'
     and n.nspname <> 'information_schema'
-    and not exists (select from pg_depend d where d.classid = 'pg_class'::regclass and d.objid = c.oid and d.deptype = 'e')
+    and not exists (select from pg_depend d where d.classid = 'pg_class'::regclass and d.objid = c.oid and d.deptype = 'e'
+      and c.oid not in (select unnest(extconfig) from pg_extension))
+    or c.oid = '${LARGE_OBJECTS}'::regclass${side === "live" ? "" : ` and exists (select from ${LARGE_OBJECTS})`}
   order by 1`;
 
 interface CatalogRow extends Omit<TableDefinition, "key" | "uniques"> {
+  readonly isOfExtension: boolean;
   /** The unique indexes, primary key first. `whole` means that none of the columns is nullable. */
   readonly indexes: readonly { readonly columns: readonly string[]; readonly whole: boolean }[];
 }
@@ -74,17 +95,24 @@ interface CatalogRow extends Omit<TableDefinition, "key" | "uniques"> {
 export async function listPostgresqlTables(
   client: pg.Client,
   place: string,
+  side: Side,
 ): Promise<readonly TableDefinition[]> {
   // With an empty search path, both servers qualify the names of types in the same way.
   const results = await client
-    .query(`set local search_path = ''; ${TABLES}; set local search_path to default`)
+    .query(`set local search_path = ''; ${tablesSql(side)}; set local search_path to default`)
     .catch((cause: unknown) => {
       throw postgresqlRowError(cause, true, place);
     });
   // The driver returns one result for each statement.
   const [, { rows }] = results as unknown as readonly [unknown, pg.QueryResult<CatalogRow>];
-  return rows.map(({ indexes, ...table }) => {
+  return rows.map(({ indexes, isOfExtension, ...table }) => {
     const key = indexes.find(({ whole }) => whole)?.columns ?? null;
-    return { ...table, key, uniques: indexes.flatMap(({ columns }) => (columns === key ? [] : [columns])) };
+    const unfit = table.name === LARGE_OBJECTS ? UNFIT.largeObjects : isOfExtension ? UNFIT.extension : null;
+    return {
+      ...table,
+      ...(unfit === null ? {} : { unfit }),
+      key,
+      uniques: indexes.flatMap(({ columns }) => (columns === key ? [] : [columns])),
+    };
   });
 }
