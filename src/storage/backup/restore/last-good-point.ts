@@ -62,8 +62,8 @@ const neverTrueError = (task: LastGoodPointTask): OutlastError =>
     "NEVER_GOOD",
     backupReaches(task.records).length === 0
       ? "there is no backup"
-      : "the query does not return true in any backup",
-    "check the query by running it on a database restored with 'outlast restore'",
+      : "the query did not return true at any point that was checked",
+    "check the query by running it on a database restored with 'outlast restore'; if it was true only briefly, use --target-time",
     task,
   );
 

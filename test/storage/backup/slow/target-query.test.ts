@@ -1,6 +1,9 @@
 // The search for the last good point, on a real PostgreSQL whose WAL takes longer to replay than the good state lasted.
 import assert from "node:assert/strict";
+import { mkdtemp } from "node:fs/promises";
 import { test } from "node:test";
+import { findLastGoodInWal } from "../../../../src/engines/postgresql/backup/restore/last-good.ts";
+import { chooseBackup } from "../../../../src/storage/backup/catalogue/catalogue.ts";
 import { startArchiverRig } from "../../../engines/postgresql/backup/archiver-rig.ts";
 import {
   insertNote,
@@ -21,4 +24,26 @@ test("a long replay does not carry the search past the last good point", async (
 
   const query = "postgres: select count(*) = 1 from notes where note = 'good'";
   assert.deepEqual((await restoreFromArchive(archive, query, "--target-query", query)).answers, ["t"]);
+});
+
+test("a state that lasted for a second is found in a day without other work", async () => {
+  await using rig = await startArchiverRig(65);
+  await using archive = await rig.archive();
+  const server = await startNotesPrimary(rig);
+  await using archiver = await archive.follow(server);
+  await archive.take(server);
+  await server.sql("select pg_sleep(1)");
+  await insertNote(server, "good");
+  await server.sql("select pg_sleep(1)", "delete from notes where note = 'good'");
+  await archiver.ship();
+
+  const latest = chooseBackup(await archive.records(), { kind: "latest" });
+  assert.ok("backup" in latest);
+  const { found } = await findLastGoodInWal({
+    ...archive.task,
+    choice: { ...latest, to: new Date(Date.now() + 86_400_000).toISOString() },
+    folder: await mkdtemp(`${archive.task.folder}-search-`),
+    query: { database: "postgres", text: "select count(*) from notes where note = 'good'" },
+  });
+  assert.equal(found, "good-until");
 });

@@ -83,11 +83,28 @@ async function replayAndQuery(
     const { place, replay } = await prepareRecovery(task, false);
     const settings = replay === null ? {} : replaySettings(replay);
     return await withServerDirectory(place.folder, (own) =>
-      queryEachStep(task, place, own, settings, fromMs, untilMs),
+      queryEachStep(
+        task,
+        place,
+        own,
+        settings,
+        stopTimes(fromMs, untilMs, replay?.target.sampledCommitsUs ?? []),
+      ),
     );
   } finally {
     await clearDirectory(task.folder);
   }
+}
+
+/** Even steps of time would pass over a short burst of work on a server that is otherwise idle, so replay stops at commits too. */
+function stopTimes(fromMs: number, untilMs: number, commitsUs: readonly number[]): number[] {
+  // PostgreSQL's timestamps have microseconds, so one millisecond is added to include the last commit.
+  const steps = Array.from(
+    { length: STEPS + 1 },
+    (_, step) => fromMs + ((untilMs + 1 - fromMs) * step) / STEPS,
+  );
+  const commits = commitsUs.map((us) => Math.ceil(us / 1_000)).filter((ms) => ms > fromMs && ms < untilMs);
+  return [...steps, ...commits].sort((a, b) => a - b);
 }
 
 async function queryEachStep(
@@ -95,8 +112,7 @@ async function queryEachStep(
   place: IsolatedPostgresqlSpec,
   own: string,
   settings: Readonly<Record<string, string>>,
-  fromMs: number,
-  untilMs: number,
+  stopsMs: readonly number[],
 ): Promise<SearchOutcome> {
   await writeFile(join(place.folder, "standby.signal"), ""); // wait at the end of the WAL instead of promoting
   await setApplyDelay(own);
@@ -114,9 +130,7 @@ async function queryEachStep(
   let bad: string | null = null;
   let doubtfulAt: string | null = null;
   let last: string | null = null;
-  for (let step = 0; step <= STEPS; step += 1) {
-    // PostgreSQL's timestamps have microseconds, so one millisecond is added to include the last commit.
-    const momentMs = fromMs + ((untilMs + 1 - fromMs) * step) / STEPS;
+  for (const momentMs of stopsMs) {
     const at = (await replayTo(momentMs)) ?? task.choice.backup.at;
     if (at === last) continue; // no commit since the last step
     last = at;

@@ -21,7 +21,11 @@ export interface ResolvedWalTarget {
   readonly laterTimeline: number | null;
   /** The highest limits that the primary had during the replayed WAL, by setting. */
   readonly limits: Readonly<Record<string, number>>;
+  /** The times of the transactions up to the target: all of them, or every nth if there are more than `SAMPLE_MAX`. */
+  readonly sampledCommitsUs: readonly number[];
 }
+
+const SAMPLE_MAX = 200;
 
 type Tablespace = Extract<WalEvent, { kind: "tablespace" }>;
 
@@ -35,11 +39,24 @@ export async function resolveWalTarget(
   const untilUs = lsn === undefined && to !== null ? timestampToMicros(to) : Number.POSITIVE_INFINITY;
   const limits: Record<string, number> = {};
   const tablespaces: Tablespace[] = [];
-  const found: { -readonly [Key in Exclude<keyof ResolvedWalTarget, "limits">]: ResolvedWalTarget[Key] } = {
+  const found: {
+    -readonly [Key in Exclude<
+      keyof ResolvedWalTarget,
+      "limits" | "sampledCommitsUs"
+    >]: ResolvedWalTarget[Key];
+  } = {
     last: null,
     lastWriteUs: null,
     next: null,
     laterTimeline: null,
+  };
+  let sampledCommitsUs: number[] = [];
+  let [commits, stride] = [0, 1];
+  const sample = (atUs: number) => {
+    if (commits++ % stride === 0) sampledCommitsUs.push(atUs);
+    if (sampledCommitsUs.length <= SAMPLE_MAX) return;
+    sampledCommitsUs = sampledCommitsUs.filter((_, index) => index % 2 === 0);
+    stride *= 2;
   };
   const visit = (event: WalEvent): "stop" | undefined => {
     if (event.kind === "tablespace") tablespaces.push(event);
@@ -54,6 +71,7 @@ export async function resolveWalTarget(
       return "stop";
     }
     [found.last, found.lastWriteUs, found.laterTimeline] = [event, event.atUs, null];
+    sample(event.atUs);
     return undefined;
   };
 
@@ -78,7 +96,7 @@ export async function resolveWalTarget(
     }
   }
   for (const tablespace of tablespaces) await makeInPlace(wal, tablespace);
-  return { ...found, limits };
+  return { ...found, limits, sampledCommitsUs };
 }
 
 const targetInsideBackupError = ({ backup, to }: RestoreChoice, atUs: number): OutlastError =>
