@@ -25,6 +25,8 @@ export interface IsolatedMariadb extends AsyncDisposable {
   /** Connection arguments for the mariadb client. */
   readonly reach: readonly string[];
   readonly query: (text: string) => Promise<MariadbResultRows>;
+  /** The server log so far. */
+  log(): Promise<string>;
   /** Opens another connection with all privileges. */
   enter(database: string): CoreConnection;
   /** Returns the first value of the first row, in the server's text format. */
@@ -116,6 +118,7 @@ export async function startIsolatedMariadb(spec: IsolatedMariadbSpec): Promise<I
   return {
     reach: ["--no-defaults", `--socket=${server.socket}`, `--user=${ACCOUNT}`],
     query,
+    log: () => server.log(),
     enter: (database) => createCoreConnection({ ...entry, database }),
     async ask({ database, text }) {
       const asking = await enter();

@@ -1,9 +1,9 @@
 // Writes the option file of a restored data directory and builds the command that starts a server on it.
-import { createServer } from "node:net";
 import { join } from "node:path";
 import { definiteError } from "../../../../core/outcome.ts";
 import { shellQuote } from "../../../../core/text/shell-quote.ts";
 import { asUnprivilegedUser } from "../../../../platform/linux/unprivileged-user.ts";
+import { canListen } from "../../../../platform/runtime/can-listen.ts";
 import { foreignOwner } from "../../../../platform/runtime/files/file-owner.ts";
 import { runCommandOk } from "../../../../platform/runtime/process.ts";
 import type { RestoreDelivery, DisabledFeature, RestoreResult } from "../../../backup/contract.ts";
@@ -15,6 +15,7 @@ import {
   formatOptionFile,
   type MariadbServerSettings,
 } from "../server-settings.ts";
+import { restoredMariadbProblems } from "./host-problems.ts";
 
 const EVENTS = "SELECT CONCAT(db, '.', name) AS name FROM mysql.event WHERE status = 'ENABLED' ORDER BY 1";
 const PLUGINS = "SELECT LOWER(name) AS name FROM mysql.plugin ORDER BY 1";
@@ -42,7 +43,7 @@ export async function deliverMariadbRestore(
   server: IsolatedMariadb,
   place: IsolatedMariadbSpec,
   role: RestoreDelivery["role"],
-): Promise<Pick<RestoreResult, "start" | "disabled">> {
+): Promise<Pick<RestoreResult, "start" | "disabled" | "problems">> {
   const { folder, settings, signal } = place;
   const file = join(folder, RESTORED_OPTION_FILE);
   const isCopy = role === "copy";
@@ -68,7 +69,11 @@ export async function deliverMariadbRestore(
     what: `XA transaction ${xid} is prepared and holds its locks`,
     enable: `XA COMMIT ${xid}, or XA ROLLBACK ${xid}`,
   }));
-  return { start: words.join(" "), disabled: [...disabled, ...prepared] };
+  return {
+    start: words.join(" "),
+    disabled: [...disabled, ...prepared],
+    problems: await restoredMariadbProblems(await server.log(), settings, role),
+  };
 }
 
 async function disableSideEffects(server: IsolatedMariadb, settings: MariadbServerSettings, file: string) {
@@ -96,12 +101,7 @@ async function disableSideEffects(server: IsolatedMariadb, settings: MariadbServ
 
 /** Production may be using the default port on this host. */
 async function freePortOption(): Promise<string> {
-  for (let port = COPY_PORTS.first; port <= COPY_PORTS.last; port += 1) {
-    const isFree = await new Promise<boolean>((resolve) => {
-      const probe = createServer().once("error", () => resolve(false));
-      probe.listen(port, "127.0.0.1", () => probe.close(() => resolve(true)));
-    });
-    if (isFree) return `--port=${port}`;
-  }
+  for (let port = COPY_PORTS.first; port <= COPY_PORTS.last; port += 1)
+    if (await canListen(port)) return `--port=${port}`;
   return "--skip-networking";
 }

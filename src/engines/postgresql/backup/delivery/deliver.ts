@@ -4,7 +4,6 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { createHash } from "node:crypto";
-import { createServer } from "node:net";
 import { totalmem } from "node:os";
 import {
   AUTO_CONF,
@@ -20,6 +19,7 @@ import {
   formatSettings,
 } from "../../config/setting-lines.ts";
 import { failing } from "../../../../core/problem.ts";
+import { canListen } from "../../../../platform/runtime/can-listen.ts";
 import { readText, fileSize, writeFileAtomic } from "../../../../platform/runtime/files/files.ts";
 import type { RestoreDelivery, RestoreResult, RestoreTask } from "../../../backup/contract.ts";
 import { restoreAutoConf, type ControlSettings, readControlSettings } from "../isolated/isolated-server.ts";
@@ -31,6 +31,7 @@ import {
   resolveDeliveryTarget,
   psqlCommand,
   restoredStartCommand,
+  settingList,
   unloadableLibraries,
   unusableSocketDirectories,
 } from "./target.ts";
@@ -41,6 +42,7 @@ import { RESTORED_CONFIG_FILES, buildRestoredConfig } from "./restored-config.ts
 import { timelineHistoryFile } from "../../wal/timeline-history.ts";
 import { readEnabledSubscriptionNames, readBootstrapSuperuser } from "../isolated/shared-catalogs.ts";
 import { chownToAccount } from "./server-account.ts";
+import { startObstacles } from "./start-check.ts";
 
 type Programs = Readonly<Record<string, string>>;
 
@@ -136,6 +138,9 @@ export async function deliverPostgresqlRestore(
     hasNewOwner && `the files now belong to the system user ${account.name}`,
     sockets !== null && `the socket is in /tmp, because ${account.name} cannot write to ${sockets} here`,
     ...(role === "replacement" ? replacementWarnings(final, await readEnabledSubscriptionNames(folder)) : []),
+    role !== "copy" &&
+      !(await canListen(Number(final["port"] ?? 5432), "*")) &&
+      `warning: port ${final["port"] ?? 5432} is in use on this host: stop the other server, or change the port before the start`,
     role === "standby" &&
       !final["primary_conninfo"] &&
       !final["restore_command"] &&
@@ -157,6 +162,9 @@ export async function deliverPostgresqlRestore(
       !hasTlsFiles &&
       `ssl is on, but ${account.name} cannot use the certificate or key here: provide them before the start`,
     ...(problems.length > 0 ? [] : await unloadableLibraries(target, task)),
+    ...(problems.length > 0 || role === "copy"
+      ? []
+      : await startObstacles(hasTlsFiles ? final : { ...final, ssl: "off" }, target, task)),
   ].filter((cause) => cause !== false);
   return {
     start: restoredStartCommand(folder, target, address),
@@ -276,12 +284,6 @@ const inspectRestoreHost = async (folder: string, hasTlsFiles: boolean): Promise
   subscriptions: await readEnabledSubscriptionNames(folder),
 });
 
-const listOf = (text: string): string[] =>
-  text
-    .split(",")
-    .map((each) => each.trim().replace(/^"(.*)"$/, "$1"))
-    .filter((each) => each !== "");
-
 /**
  * Options for the start command if the configured address is in use or belongs to another host; otherwise none. They are not written to
  * the configuration, where they would override a port that the user sets afterwards. `chosen`: the user's own settings, which stay.
@@ -293,9 +295,8 @@ async function spareAddressOptions(
 ): Promise<PostgresqlSettings> {
   const { port = "5432", listen_addresses: addresses = "localhost" } = settings;
   const taken: boolean[] = [];
-  for (const address of listOf(addresses))
-    taken.push(!(await isFree(Number(port), address === "*" ? "0.0.0.0" : address)));
-  for (const directory of listOf(settings["unix_socket_directories"] ?? "/var/run/postgresql, /tmp"))
+  for (const address of settingList(addresses)) taken.push(!(await canListen(Number(port), address)));
+  for (const directory of settingList(settings["unix_socket_directories"] ?? "/var/run/postgresql, /tmp"))
     taken.push((await fileSize(join(directory, `.s.PGSQL.${port}.lock`))) !== null);
   if (!taken.includes(true)) return {};
   const spare = {
@@ -306,19 +307,11 @@ async function spareAddressOptions(
   return Object.fromEntries(Object.entries(spare).filter(([name]) => !(name in chosen)));
 }
 
-const isFree = (port: number, address = "127.0.0.1"): Promise<boolean> =>
-  new Promise((answer) => {
-    const probe = createServer();
-    probe.once("error", () => answer(false));
-    if (!(port > 0 && port < 2 ** 16)) return answer(false);
-    probe.listen(port, address, () => probe.close(() => answer(true)));
-  });
-
 /** Derived from the path, so that copies that are not running yet get different ports. */
 async function freePort(folder: string, production: string): Promise<number> {
   const offset = createHash("sha256").update(folder).digest().readUInt32BE(0);
   const ports = Array.from({ length: PORTS.tries }, (_, at) => PORTS.first + ((offset + at) % PORTS.count));
-  for (const port of ports) if (String(port) !== production && (await isFree(port))) return port;
+  for (const port of ports) if (String(port) !== production && (await canListen(port))) return port;
   return PORTS.first + (offset % PORTS.count); // no loopback here, so none could be checked
 }
 

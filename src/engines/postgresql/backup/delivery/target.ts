@@ -36,7 +36,7 @@ export async function resolveDeliveryTarget(
 const TLS_FILES_USABLE = `for file; do test -r "$file" || exit 1; done
 case $(stat -Lc %u:%a "$1") in "$(id -u)":?00 | 0:?[04]0) ;; *) exit 1 ;; esac`;
 
-async function succeeds(
+export async function succeedsAsServer(
   { account }: DeliveryTarget,
   script: string,
   words: readonly string[],
@@ -48,18 +48,36 @@ async function succeeds(
   );
 }
 
+export const settingList = (text: string): string[] =>
+  text
+    .split(",")
+    .map((each) => each.trim().replace(/^"(.*)"$/, "$1"))
+    .filter((each) => each !== "");
+
+const TLS_FILE_DEFAULTS = {
+  ssl_key_file: "server.key",
+  ssl_cert_file: "server.crt",
+  ssl_ca_file: "",
+  ssl_crl_file: "",
+  ssl_dh_params_file: "",
+};
+
+/** The absolute paths by setting, the key first. */
+export const tlsFiles = (settings: PostgresqlSettings, folder: string): PostgresqlSettings =>
+  Object.fromEntries(
+    Object.entries(TLS_FILE_DEFAULTS).flatMap(([name, fallback]) => {
+      const file = settings[name] || fallback;
+      return file === "" ? [] : [[name, resolve(folder, file)]];
+    }),
+  );
+
 export async function canUseTlsFiles(
   settings: PostgresqlSettings,
   target: DeliveryTarget,
   { folder, signal }: RestoreTask,
 ): Promise<boolean> {
   if (!isSettingOn(settings["ssl"])) return true;
-  const files = [
-    settings["ssl_key_file"] ?? "server.key",
-    settings["ssl_cert_file"] ?? "server.crt",
-    ...["ssl_ca_file", "ssl_crl_file", "ssl_dh_params_file"].flatMap((name) => settings[name] || []),
-  ].map((file) => resolve(folder, file));
-  return await succeeds(target, TLS_FILES_USABLE, files, signal);
+  return await succeedsAsServer(target, TLS_FILES_USABLE, Object.values(tlsFiles(settings, folder)), signal);
 }
 
 /** `postgres -C` reads and checks the whole configuration without starting a server. */
@@ -103,7 +121,7 @@ export async function restoredConfigProblems(target: DeliveryTarget, task: Resto
  */
 export async function unloadableLibraries(target: DeliveryTarget, task: RestoreTask): Promise<string[]> {
   const found: string[] = [];
-  for (const name of ["shared_preload_libraries", "session_preload_libraries"]) {
+  for (const name of ["shared_preload_libraries", "session_preload_libraries", "archive_library"]) {
     const libraries = (await showSetting(name, target, task)).stdout.trim();
     if (libraries === "") continue;
     const { stderr } = await showSetting(
@@ -127,11 +145,13 @@ export async function unusableSocketDirectories(
 ): Promise<string | null> {
   if (target.debian !== null) return null;
   const value = (await showSetting("unix_socket_directories", target, task)).stdout.trim();
-  const directories = value
-    .split(",")
-    .map((each) => each.trim().replace(/^"(.*)"$/, "$1"))
-    .filter((each) => each.startsWith("/"));
-  return (await succeeds(target, 'for each; do test -w "$each" || exit 1; done', directories, task.signal))
+  const directories = settingList(value).filter((each) => each.startsWith("/"));
+  return (await succeedsAsServer(
+    target,
+    'for each; do test -w "$each" || exit 1; done',
+    directories,
+    task.signal,
+  ))
     ? null
     : value;
 }

@@ -106,7 +106,8 @@ export async function logInToIsolated(
       } catch (cause) {
         const code = codeOf(cause);
         if (!SQL_STATE.test(code) || code.startsWith("57P")) return null;
-        refusals.add((cause as Error).message);
+        const { message, detail } = cause as Error & { readonly detail?: string };
+        refusals.add(detail === undefined ? message : `${message} (${detail})`);
         if (!DATABASE_REFUSED.includes(code)) break;
       }
   throw new OutlastError({
@@ -114,7 +115,9 @@ export async function logInToIsolated(
     definite: true,
     what: `no role can log in to a database of the restored cluster: ${[...refusals].slice(0, 3).join("; ")}`,
     where: folder,
-    next: "restore to a point before the roles or databases were changed, or repair this directory with 'postgres --single'",
+    next: [...refusals].some((refusal) => refusal.startsWith("database locale is incompatible"))
+      ? "install that locale on this host (on Debian: dpkg-reconfigure locales), then run the same command again"
+      : "restore to a point before the roles or databases were changed, or repair this directory with 'postgres --single'",
   });
 }
 

@@ -1,4 +1,6 @@
-// Finds what the restored databases need and this host lacks: locales, libraries, and the collation versions that sorted their indexes.
+// Finds what the restored databases need and this host lacks: locales, libraries, dictionaries, and the collation versions that sorted their indexes.
+import pg from "pg";
+import { z } from "zod";
 import { OutlastError } from "../../../../core/outcome.ts";
 import { failing, type Problem, warning } from "../../../../core/problem.ts";
 import {
@@ -7,29 +9,78 @@ import {
   databaseFactsSql,
   databaseProblems,
 } from "../../checks/database-facts.ts";
+import { settingList } from "../delivery/target.ts";
 import type { IsolatedPostgresql } from "../isolated/isolated-server.ts";
 
-const INSTALL = "install the missing locale or library on this host before you start the server";
+const INSTALL = "install the missing locale, library or file on this host before you start the server";
 
-async function problemsOf({ ask }: IsolatedPostgresql, database: string, major: number): Promise<Problem[]> {
+/** What the sessions of a database load from the host. PostgreSQL's own objects have OIDs below 16384. */
+const HOST_FILES_SQL = `SELECT json_build_object(
+  'libraries', ARRAY(SELECT DISTINCT probin FROM pg_proc WHERE oid >= 16384 AND probin <> '' ORDER BY 1),
+  'dictionaries', ARRAY(SELECT oid::regdictionary::text FROM pg_ts_dict WHERE oid >= 16384 ORDER BY 1),
+  'preloads', ARRAY(SELECT substring(setting FROM '=(.*)') FROM pg_db_role_setting, unnest(setconfig) AS setting
+    WHERE setting ~ '^session_preload_libraries='
+      AND (setdatabase = 0 OR setdatabase = (SELECT oid FROM pg_database WHERE datname = current_database())))
+)::text`;
+const hostFiles = z.record(z.enum(["libraries", "dictionaries", "preloads"]), z.array(z.string()));
+
+/** Other errors come from a library that has loaded, but must be preloaded, which the isolated server does not do. */
+const NOT_LOADED = /^(?:could not (?:access file|load library|open)|incompatible library)/;
+
+/** Returns the server's reason, or throws if `cause` is not a refused query. */
+function refusalOf(cause: unknown): string {
+  if (!(cause instanceof OutlastError) || cause.failure.code !== "QUERY_REFUSED") throw cause;
+  const { message, detail } = cause.failure.cause as Error & { readonly detail?: string };
+  return detail === undefined ? message : `${message} (${detail})`;
+}
+
+const unusable = (subject: string, reason: string): Problem =>
+  failing("DATABASE_UNUSABLE", `${subject} cannot be used on this host: ${reason}`, INSTALL);
+
+/** A file can exist and still not load, as when it was built for another release of the operating system. */
+async function unloadableFiles(
+  { ask }: IsolatedPostgresql,
+  database: string,
+  reported: readonly string[],
+): Promise<Problem[]> {
+  const { libraries, dictionaries, preloads } = hostFiles.parse(
+    JSON.parse((await ask({ database, text: HOST_FILES_SQL })) ?? "null"),
+  );
+  const probes = [
+    ...[...libraries, ...preloads.flatMap(settingList)]
+      .filter((name) => !reported.includes(name))
+      .map((name) => ({ subject: `library ${name}`, text: `LOAD ${pg.escapeLiteral(name)}` })),
+    ...dictionaries.map((name) => ({
+      subject: `text search dictionary ${name} of database ${database}`,
+      text: `SELECT ts_lexize(${pg.escapeLiteral(name)}, 'a')`,
+    })),
+  ];
+  const problems: Problem[] = [];
+  for (const { subject, text } of probes) {
+    const reason = await ask({ database, text }).then(() => "", refusalOf);
+    if (NOT_LOADED.test(reason)) problems.push(unusable(subject, reason));
+  }
+  return problems;
+}
+
+async function problemsOf(server: IsolatedPostgresql, database: string, major: number): Promise<Problem[]> {
+  const { ask } = server;
   try {
     const facts = databaseFacts.parse(
       JSON.parse((await ask({ database, text: databaseFactsSql(major) })) ?? "null"),
     );
     if (facts.collations.length > 0)
       await ask({ database, text: compareWithCollationsSql(facts.collations) });
-    return databaseProblems(database, { ...facts, inRecovery: false }).map(({ code, cause, remedy }) =>
-      code === "DATABASE_UNUSABLE"
-        ? failing(code, cause, INSTALL)
-        : (facts.indexes === null ? warning : failing)(code, cause, remedy),
+    const problems = databaseProblems(database, { ...facts, inRecovery: false }).map(
+      ({ code, cause, remedy }) =>
+        code === "DATABASE_UNUSABLE"
+          ? failing(code, cause, INSTALL)
+          : (facts.indexes === null ? warning : failing)(code, cause, remedy),
     );
+    const reported = facts.missingLibraries.map(({ library }) => library);
+    return [...problems, ...(await unloadableFiles(server, database, reported))];
   } catch (cause) {
-    if (!(cause instanceof OutlastError) || cause.failure.code !== "QUERY_REFUSED") throw cause;
-    const { message, detail } = cause.failure.cause as Error & { readonly detail?: string };
-    const reason = detail === undefined ? message : `${message} (${detail})`;
-    return [
-      failing("DATABASE_UNUSABLE", `database ${database} cannot be used on this host: ${reason}`, INSTALL),
-    ];
+    return [unusable(`database ${database}`, refusalOf(cause))];
   }
 }
 
@@ -40,5 +91,6 @@ export async function restoredDatabaseProblems(
 ): Promise<Problem[]> {
   const problems: Problem[] = [];
   for (const database of databases) problems.push(...(await problemsOf(server, database, major)));
-  return problems;
+  // Several databases may need the same library.
+  return [...new Map(problems.map((problem) => [problem.cause, problem])).values()];
 }

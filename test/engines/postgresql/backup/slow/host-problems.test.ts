@@ -1,0 +1,94 @@
+// Tests that a replacement reports what this host lacks, with a real start of the server as the reference.
+import assert from "node:assert/strict";
+import { appendFile, readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import type { RestoreTask } from "../../../../../src/engines/backup/contract.ts";
+import { deliverPostgresqlRestore } from "../../../../../src/engines/postgresql/backup/delivery/deliver.ts";
+import { postgresqlBackupDriver } from "../../../../../src/engines/postgresql/backup/driver.ts";
+import { withRestoredPostgresqlRows } from "../../../../../src/engines/postgresql/backup/rows/restored.ts";
+import { runCommand } from "../../../../../src/platform/runtime/process.ts";
+import { type DeliveryRig, HOST, startDeliveryRig } from "../delivery-rig.ts";
+
+const PORT = 6331;
+const delivery = { role: "replacement", settings: {} } as const;
+let rig: DeliveryRig;
+let task: RestoreTask;
+
+before(async () => {
+  rig = await startDeliveryRig();
+  await rig.create("source", PORT);
+  await writeFile(rig.path("source/broken.pem"), "not a key", { mode: 0o600 });
+  await rig.start("source");
+  await rig.sql("source", "create extension citext", "create extension pg_stat_statements");
+  await rig.backUp("sound", PORT);
+  await writeFile(rig.path("foreign.so"), "built for another system");
+  await rig.sql(
+    "source",
+    "create function own() returns int language c as 'citext', 'citext_hash'",
+    `update pg_proc set probin = '${rig.path("foreign")}' where proname = 'own'`,
+    "create text search dictionary words (template = simple)",
+    "update pg_ts_dict set dictinitoption = 'stopwords = ''absent_words''' where dictname = 'words'",
+    "create role app login",
+    "alter role app set session_preload_libraries = auto_explain, 'Absent_Audit'",
+  );
+  await appendFile(rig.path("source/pg_hba.conf"), "host all all 127.0.0.1/32 sspi\n");
+  await rig.backUp("foreign", PORT);
+  await rig.stop("source");
+  task = { ...(await rig.restoreTask("sound", "sound")), delivery };
+  assert.deepEqual((await postgresqlBackupDriver.restore(task)).problems, []);
+});
+after(() => rig[Symbol.asyncDispose]());
+
+const SETTINGS: readonly (readonly [Record<string, string>, RegExp | null])[] = [
+  [{ listen_addresses: "192.0.2.1" }, /192\.0\.2\.1/],
+  [{ listen_addresses: `192.0.2.1, ${HOST}`, logging_collector: "on" }, null],
+  [{ logging_collector: "on", log_directory: "/absent/logs" }, /\/absent\/logs/],
+  [{ unix_socket_group: "absent_group" }, /absent_group/],
+  [{ huge_pages: "on", huge_page_size: "16GB" }, /shared memory/],
+  [{ wal_level: "minimal" }, /wal_level/],
+  [{ ssl: "on", ssl_cert_file: "broken.pem", ssl_key_file: "broken.pem" }, /broken\.pem/],
+];
+
+for (const [settings, expected] of SETTINGS)
+  test(`the restore predicts whether the server starts with ${JSON.stringify(settings)}`, async () => {
+    const { problems = [], start } = await deliverPostgresqlRestore(
+      { ...task, delivery: { ...delivery, settings } },
+      rig.programs,
+    );
+    const { code } = await runCommand(["sh", "-c", start ?? "false"]);
+    if (code === 0) await rig.stop("sound");
+    assert.equal(code === 0, expected === null, await readFile(join(task.folder, "logfile"), "utf8"));
+    assert.match(problems.map(({ cause }) => cause).join(), expected ?? /^$/);
+  });
+
+test("libraries, dictionaries and authentication methods that do not load here are named", async () => {
+  const { problems = [] } = await postgresqlBackupDriver.restore({
+    ...(await rig.restoreTask("foreign", "unusable")),
+    delivery: { ...delivery, settings: { archive_mode: "on", archive_library: "absent_archiver" } },
+  });
+  assert.deepEqual(
+    problems
+      .map(({ severity, cause }) => `${severity} ${/sspi|foreign\.so|absent_\w+/i.exec(cause)?.[0]}`)
+      .sort(),
+    ["Absent_Audit", "absent_archiver", "absent_words", "foreign.so", "sspi"].map(
+      (name) => `failing ${name}`,
+    ),
+  );
+});
+
+test("if this host lacks the locale of every database, the error names it", async () => {
+  await rig.create("localized", PORT + 1);
+  await rig.start("localized");
+  await rig.sql("localized", "update pg_database set datcollate = 'xx_XX.UTF-8'");
+  await rig.stop("localized");
+  await assert.rejects(
+    withRestoredPostgresqlRows(
+      rig.path("localized"),
+      "postgres",
+      rig.takeTask("localized", PORT + 1),
+      async () => {},
+    ),
+    /RESTORED_NO_LOGIN .*xx_XX/,
+  );
+});
