@@ -8,21 +8,38 @@ import { writeFileAtomic } from "../../platform/runtime/files/files.ts";
 import { buildReport, runsOfSeries } from "../evidence/build-report.ts";
 import { EVIDENCE_FILES } from "../evidence/write-evidence.ts";
 
-/** Summarises the plan's latest drill in one line. Returns null if there is none. */
+const isFailure = (outcome: string): boolean => outcome === "missed" || outcome === "aborted";
+
+/** Returns the newest failure that no later drill or series has followed with a pass, or else the newest drill. Pure. */
+export function chooseLastDrill<T extends { readonly outcome: string; readonly series: string | undefined }>(
+  newestFirst: readonly T[],
+): T | undefined {
+  const passedAt = newestFirst.findIndex(({ outcome }) => outcome === "met");
+  const passedSeries = newestFirst[passedAt]?.series;
+  const stands = ({ series }: T, at: number) =>
+    passedAt < 0 || at < passedAt || (series !== undefined && series === passedSeries);
+  return newestFirst.find((drill, at) => isFailure(drill.outcome) && stands(drill, at)) ?? newestFirst[0];
+}
+
+/** Summarises the plan's last drill in one line. Returns null if there is none. */
 export async function describeLastDrill(
   evidenceRoot: string,
   planName: string,
 ): Promise<{ readonly summary: string; readonly failed: boolean } | null> {
-  const found = (await listEvidence(evidenceRoot)).find(
-    (one) => one.kind === "drill" && one.result.metadata.planName === planName,
+  const found = chooseLastDrill(
+    (await listEvidence(evidenceRoot))
+      .flatMap((one) =>
+        one.kind === "drill" && one.result.metadata.planName === planName ? [one.result] : [],
+      )
+      .map((result) => ({ result, outcome: drillOutcome(result), series: result.metadata.series?.id })),
   );
-  if (found?.kind !== "drill") return null;
+  if (found === undefined) return null;
   const { metadata, spec } = found.result;
   const words = describeDrillOutcome(found.result);
   const met = /^(met|missed)/.test(words) ? `objective ${words}` : words;
   const where = spec.site === null ? "" : ` of ${spec.site}`;
   const summary = `drill ${spec.scenario}${where}, ${metadata.start}: ${met} (${metadata.id})`;
-  return { summary, failed: ["missed", "aborted"].includes(drillOutcome(found.result)) };
+  return { summary, failed: isFailure(found.outcome) };
 }
 
 /** Returns the drill with this ID, or all runs of the series with this ID. */
