@@ -1,4 +1,4 @@
-// Finds acknowledged updates that a register has certainly lost. Pure.
+// Finds acknowledged updates that a register has certainly lost. A delete is an update to null. Pure.
 //
 // An update is lost if the register later held a value that had been written before the update began. Two observations
 // show what a register holds: a read after the load has ended, and a compare-and-set that swapped. An old value in any other
@@ -15,6 +15,27 @@ import {
 
 const isUpdate = (kind: number | undefined): boolean => kind === REGISTER_WRITE || kind === REGISTER_SWAP;
 
+const loadEndOf = ({ rows }: Pick<Registers, "rows">, otherLoadEndedAt: number): number =>
+  rows.invoked.reduce(
+    (latest, at, row) => (isUpdate(rows.kind[row]) && at > latest ? at : latest),
+    otherLoadEndedAt,
+  );
+
+/** Whether a register with an acknowledged update was not read after the load, so that the update may be lost unnoticed. */
+export function hasUnreadUpdates(
+  registers: Pick<Registers, "rows" | "keys">,
+  otherLoadEndedAt: number,
+): boolean {
+  const loadEndedAt = loadEndOf(registers, otherLoadEndedAt);
+  return registers.keys.some((key) => {
+    const { kind, invoked, completed } = registerOfKey(registers, key);
+    return (
+      completed.some((at, row) => isUpdate(kind[row]) && Number.isFinite(at)) &&
+      !invoked.some((at, row) => kind[row] === REGISTER_READ && at > loadEndedAt)
+    );
+  });
+}
+
 /**
  * Returns when each lost update was acknowledged. `uncertaintyNs` bounds the skew between the clients' clocks, and
  * `otherLoadEndedAt` is when the last write to anything but a register began.
@@ -24,11 +45,7 @@ export function lostUpdateTimes(
   uncertaintyNs: number,
   otherLoadEndedAt = Number.NEGATIVE_INFINITY,
 ): number[] {
-  const { rows } = registers;
-  const loadEndedAt = rows.invoked.reduce(
-    (latest, at, row) => (isUpdate(rows.kind[row]) && at > latest ? at : latest),
-    otherLoadEndedAt,
-  );
+  const loadEndedAt = loadEndOf(registers, otherLoadEndedAt);
   return registers.keys.flatMap((key) => {
     const { values, kind, from, to, invoked, completed } = registerOfKey(registers, key);
     const updates = [...kind.keys()].filter((row) => isUpdate(kind[row]));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import type { Operation, OperationOutcome } from "../../core/history.ts";
-import { checkBankLedger } from "./bank-ledger.ts";
+import { checkBankLedger, lostLedgerWrites } from "./bank-ledger.ts";
 
 const SEED = 38;
 const OPENING = { a: 10, b: 10, c: 10 };
@@ -101,4 +101,17 @@ test("without a read-back, or without a committed transfer, nothing is proven", 
     outcome: "ok",
   };
   assert.equal(checkBankLedger([empty], OPENING).verdict, "unknown");
+});
+
+test("lost writes are listed for the RPO, and are unknown without a read-back", () => {
+  const { operations } = simulate([]);
+  const read: Operation = {
+    process: 9,
+    op: "balances",
+    input: { entries: ["added"] },
+    invoked: 9,
+    outcome: "ok",
+  };
+  assert.deepEqual(lostLedgerWrites([...operations, read]), [operations[0]]);
+  assert.equal(lostLedgerWrites(operations), null);
 });

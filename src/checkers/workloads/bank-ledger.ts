@@ -22,14 +22,27 @@ const entriesOf = ({ input }: Operation): readonly string[] | undefined =>
 const idOf = ({ op, input }: Operation): string =>
   op === "add" ? String(input) : (input as LedgerTransfer).id;
 
+const isWrite = ({ op }: Operation): boolean => op === "add" || op === "transfer";
+
+const finalSnapshot = (operations: readonly Operation[]): Operation | undefined =>
+  operations.findLast(
+    (read) => read.op === "balances" && read.outcome === "ok" && entriesOf(read) !== undefined,
+  );
+
+/** The acknowledged writes that the ledger lacks; null if it was not read back. */
+export function lostLedgerWrites(operations: readonly Operation[]): Operation[] | null {
+  const snapshot = finalSnapshot(operations);
+  if (snapshot === undefined) return null;
+  const entries = new Set(entriesOf(snapshot));
+  return operations.filter((write) => isWrite(write) && write.outcome === "ok" && !entries.has(idOf(write)));
+}
+
 export function checkBankLedger(
   operations: readonly Operation[],
   openingBalances: Readonly<Record<string, number>>,
 ): Verdict {
-  const writes = operations.filter(({ op }) => op === "add" || op === "transfer");
-  const snapshot = operations.findLast(
-    (read) => read.op === "balances" && read.outcome === "ok" && entriesOf(read) !== undefined,
-  );
+  const writes = operations.filter(isWrite);
+  const snapshot = finalSnapshot(operations);
   if (snapshot === undefined)
     return {
       model: BANK_LEDGER,
@@ -40,7 +53,7 @@ export function checkBankLedger(
     };
   const entries = new Set(entriesOf(snapshot));
   const isStored = (write: Operation) => entries.has(idOf(write));
-  const lost = writes.filter((write) => write.outcome === "ok" && !isStored(write));
+  const lost = lostLedgerWrites(operations) ?? [];
   const refused = writes.filter((write) => write.outcome === "fail" && isStored(write));
   const written = new Set(writes.map(idOf));
   const foreign = [...entries].filter((id) => !written.has(id));

@@ -311,6 +311,8 @@ export interface DrillResultList {
     readonly writeGapMs: { readonly median: number | null; readonly worst: number | null };
     /** The total over all runs, or null if it is unknown for any run. */
     readonly lostAcknowledgedWrites: number | null;
+    /** The total over all runs. Absent if none is known to be lost. */
+    readonly lostAcknowledgedUpdates?: number;
     /** True if met in every run, false if missed in at least one, and otherwise null. */
     readonly objectiveMet: boolean | null;
   };

@@ -17,6 +17,12 @@ export type TestRequest =
   /** If `from` is null, succeeds only if the key has no value yet. */
   | { readonly op: "cas"; readonly key: string; readonly from: string | null; readonly to: string };
 
+/**
+ * A compare-and-set from a value to this one deletes the register. Only a target with `deletes` receives it. A blind delete
+ * would not do: if it finds no row, it is acknowledged without being logged or replicated.
+ */
+export const NO_VALUE = "";
+
 /** For read, the value or null if absent; for cas, whether it swapped; for append and write, true. */
 export type TestResponse = string | boolean | null;
 
@@ -93,6 +99,8 @@ export interface MeasurementTarget extends AsyncDisposable {
   readonly shown: string;
   /** False if the target only appends and lists (an HTTP application), so that only data loss is checked. */
   readonly registers: boolean;
+  /** Present if a compare-and-set to `NO_VALUE` deletes the register's row or key. */
+  readonly deletes?: true;
   /**
    * Present if the appends go to one queue, or one partition of a log. `list` then returns the ids in delivery order and
    * keeps duplicates, and both are checked. Listing again from the start must return the same messages.

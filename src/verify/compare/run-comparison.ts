@@ -9,7 +9,7 @@ import { VARIANT_IDS, type VariantId } from "../../plan/design/variants.ts";
 import { listDirectory } from "../../platform/runtime/files/files.ts";
 import { newSeed } from "../../platform/runtime/random.ts";
 import { outlastVersion } from "../../platform/runtime/version.ts";
-import { runFigures } from "../evidence/run-figures.ts";
+import { lostWritesOf, runFigures } from "../evidence/run-figures.ts";
 import { buildComparison } from "./build-comparison.ts";
 import { comparisonCandidates } from "./candidates.ts";
 import { type DrillOutcome, isInconclusive, markOf } from "./cells.ts";
@@ -64,7 +64,7 @@ function describeOutcome(outcome: DrillOutcome): string {
   const { metadata, status: found } = outcome.result;
   const { rtoMs } = runFigures(found);
   return status === "measured"
-    ? `drill ${metadata.id}: down for ${formatSeconds(rtoMs ?? 0)}, ${formatPlural(found.lostAcknowledgedWrites ?? 0, "write")} lost`
+    ? `drill ${metadata.id}: down for ${formatSeconds(rtoMs ?? 0)}, ${formatPlural(lostWritesOf(found) ?? 0, "write")} lost`
     : `drill ${metadata.id} ${describeStatus(status)}: ${reason}`;
 }
 

@@ -277,11 +277,11 @@ function inconclusiveReasonsOf(
 
 /** Zero loss can be claimed only after a complete read-back, but known losses count even after a partial one. */
 function lossOf(
-  { journal, lostUpdatesAt }: DrillFindings,
+  { journal, lostUpdatesAt, hasUnreadUpdates }: DrillFindings,
   { unheard }: DrillCriteria,
   disruptions: readonly Disruption[],
 ): MeasuredLoss & { readonly lostAppends: number | null } {
-  const known = journal.missing.length === 0 && unheard.length === 0;
+  const known = journal.missing.length === 0 && unheard.length === 0 && !hasUnreadUpdates;
   const lostAppendsAt = Array.from(
     journal.writes("lost"),
     ({ acknowledgedAt }) => acknowledgedAt ?? Number.NaN,

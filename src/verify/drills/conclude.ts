@@ -19,7 +19,7 @@ import { failingBeforeFault } from "./clients/before-fault.ts";
 import { runImpact } from "./clients/impact.ts";
 import { readDrillHistory } from "./findings.ts";
 import { checkPartitionTable } from "./partition-table.ts";
-import { bankVerdicts, shardResults } from "./shards.ts";
+import { bankFindings, shardResults } from "./shards.ts";
 import { writesCsvLines } from "./journal-summary.ts";
 
 export interface ConcludeInput {
@@ -101,12 +101,13 @@ async function checkRecovery(question: DrillCriteria, input: ConcludeInput): Pro
       ? await eventualFindings(evidence.historyPath, replicas, found.verdicts)
       : null;
   const { bank } = question;
-  const ofBank = bank === undefined ? [] : await bankVerdicts(evidence.historyPath, bank);
+  const ofBank = bank === undefined ? null : await bankFindings(evidence.historyPath, bank);
   const findings = {
     ...found,
-    verdicts: [...(eventual ?? found).verdicts, ...ofBank],
+    verdicts: [...(eventual ?? found).verdicts, ...(ofBank?.verdicts ?? [])],
     // Where sites commit independently, conflict resolution overwrites updates by design. The divergence counts those.
-    lostUpdatesAt: eventual === null ? found.lostUpdatesAt : [],
+    lostUpdatesAt: eventual === null ? [...found.lostUpdatesAt, ...(ofBank?.lostAt ?? [])] : [],
+    hasUnreadUpdates: (eventual === null && found.hasUnreadUpdates) || ofBank?.lostAt === null,
   };
   // The bank's transfers may be refused without any fault.
   const plain = requests.filter((client) => isCounted(client) && load.profiles.includes(client.profile));

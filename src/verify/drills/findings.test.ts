@@ -81,7 +81,13 @@ function inMemory({ operations }: Pick<History, "operations">, options: DrillOpt
   };
 }
 
-function fromFile({ generatorLatenessMs, journal, lostUpdatesAt: _updates, ...found }: DrillFindings) {
+function fromFile({
+  generatorLatenessMs,
+  journal,
+  lostUpdatesAt: _updates,
+  hasUnreadUpdates: _unread,
+  ...found
+}: DrillFindings) {
   const { writes, ...summary } = journal;
   return {
     ...found,

@@ -19,7 +19,7 @@ import { queueOrderVerdict } from "../../checkers/journal/order.ts";
 import { journalVerdict } from "../../checkers/journal/verdict.ts";
 import { CHECKER_LIMITS } from "../../checkers/limits.ts";
 import { checkRegisters } from "../../checkers/register/linearizable-register.ts";
-import { lostUpdateTimes } from "../../checkers/register/lost-updates.ts";
+import { hasUnreadUpdates, lostUpdateTimes } from "../../checkers/register/lost-updates.ts";
 import { downgradeForClockSkew } from "../../checkers/clock-skew.ts";
 import {
   clientStreamsOf,
@@ -55,6 +55,8 @@ export interface DrillFindings {
   readonly journal: JournalSummary;
   /** When each update of a register that is certainly lost was acknowledged. */
   readonly lostUpdatesAt: readonly number[];
+  /** The read-back of an updated register failed, so more updates may be lost. */
+  readonly hasUnreadUpdates: boolean;
   /** The verdicts for registers (if any), the journal, its order (if it is a queue), and epochs (if responses carry them). */
   readonly verdicts: readonly Verdict[];
 }
@@ -82,6 +84,7 @@ interface HistoryRead {
   /** null if the history has no registers. */
   readonly registers: Verdict | null;
   readonly lostUpdatesAt: readonly number[];
+  readonly hasUnreadUpdates: boolean;
   readonly operations: OperationColumns;
   readonly errors: ErrorColumn;
   readonly journal: JournalColumns;
@@ -121,6 +124,10 @@ async function readAndCheckRegisters(path: string, gap: RestoreGap | null): Prom
     marks,
     registers: any ? await registersVerdict(path, found, header) : null,
     lostUpdatesAt: lostUpdateTimes(all, header.uncertaintyNs, lastAppendAt),
+    hasUnreadUpdates:
+      columns.groups.some(
+        ({ profile, outcome, from }) => profile === "read-back" && outcome !== "ok" && from === null,
+      ) && hasUnreadUpdates(all, lastAppendAt),
     operations: columns,
     errors: errors.finish(),
     journal: appended,
@@ -250,6 +257,7 @@ async function findingsOf(
     generatorLatenessMs: (fromNs, toNs) => generatorDelay(operations, fromNs, toNs),
     journal: results.journal,
     lostUpdatesAt: read.lostUpdatesAt,
+    hasUnreadUpdates: read.hasUnreadUpdates,
     verdicts: [...(history.registers === null ? [] : [history.registers]), ...results.verdicts],
   };
 }

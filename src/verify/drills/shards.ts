@@ -1,6 +1,6 @@
 // Analyses the bank workload of a sharded product: whether money was conserved, and what each shard served.
 import { loadHistory } from "../../checkers/history/read.ts";
-import { checkBankLedger } from "../../checkers/workloads/bank-ledger.ts";
+import { checkBankLedger, lostLedgerWrites } from "../../checkers/workloads/bank-ledger.ts";
 import { checkBank } from "../../checkers/workloads/bank.ts";
 import type { ClientImpact } from "../../core/results/client-impact.ts";
 import type { ObjectiveResult } from "../../core/results/drill-result.ts";
@@ -17,11 +17,20 @@ import type { Verdict } from "../../core/results/verdict.ts";
 import type { BankCriteria } from "../sites/contract.ts";
 import type { ClientRequests } from "./clients/requests.ts";
 
-export async function bankVerdicts(historyPath: string, { accounts }: BankCriteria): Promise<Verdict[]> {
+interface BankFindings {
+  readonly verdicts: readonly Verdict[];
+  /** When each lost write was acknowledged; null if the ledger was not read back. */
+  readonly lostAt: readonly number[] | null;
+}
+
+export async function bankFindings(historyPath: string, { accounts }: BankCriteria): Promise<BankFindings> {
   const { operations } = await loadHistory(historyPath);
   const opening = Object.fromEntries(accounts.map((name) => [name, OPENING_BALANCE]));
   const rules = { total: accounts.length * OPENING_BALANCE, ...BANK_RULES };
-  return [checkBank(operations, rules), checkBankLedger(operations, opening)];
+  return {
+    verdicts: [checkBank(operations, rules), checkBankLedger(operations, opening)],
+    lostAt: lostLedgerWrites(operations)?.map(({ invoked, completed = invoked }) => completed) ?? null,
+  };
 }
 
 export interface ShardInput {

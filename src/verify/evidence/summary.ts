@@ -29,6 +29,7 @@ export function drillResultList(items: readonly DrillResult[]): DrillResultList 
   const times = items.map(({ status }) => status.recoveryTimeMs.worst);
   const figures = items.map(({ status }) => runFigures(status));
   const lost = items.map(({ status }) => status.lostAcknowledgedWrites);
+  const updates = items.reduce((sum, { status }) => sum + (status.lostAcknowledgedUpdates ?? 0), 0);
   return {
     apiVersion: API_VERSION,
     kind: "DrillResultList",
@@ -42,6 +43,7 @@ export function drillResultList(items: readonly DrillResult[]): DrillResultList 
         items.length === 0 || lost.includes(null)
           ? null
           : lost.reduce<number>((sum, count) => sum + (count ?? 0), 0),
+      ...(updates === 0 ? {} : { lostAcknowledgedUpdates: updates }),
       objectiveMet: objectiveOverRuns(items.map(({ status }) => status.objectiveMet)),
     },
   };

@@ -8,6 +8,7 @@
 import type { OperationKind } from "../../core/history.ts";
 import { OutlastError } from "../../core/outcome.ts";
 import type { HistoryWriter } from "../../checkers/history/write.ts";
+import { NO_VALUE } from "../../engines/contracts/target.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import type { Log } from "../../platform/runtime/log.ts";
 import type { ClientProfile, LoadRequest, LoadResult } from "./client-profile.ts";
@@ -52,6 +53,8 @@ export interface LoadOptions {
   readonly profiles: ReadonlyMap<string, ClientProfile>;
   /** By their profile names. */
   readonly workloads?: ReadonlyMap<string, ExtraWorkload>;
+  /** Whether the target accepts deletes. The history records one as a compare-and-set to null. */
+  readonly deletes?: boolean;
   readonly deadlineMs: number;
   readonly originNs: bigint;
   /** Counted from the start. If null, the load runs until the signal. */
@@ -119,7 +122,7 @@ export async function runLoad(options: LoadOptions, signal: AbortSignal): Promis
   const prepareFor =
     (client: ClientProfile) =>
     ({ intent }: ScheduledOperation): PreparedRequest => {
-      const request = requestOf(intent, recent.get, spending);
+      const request = requestOf(intent, recent.get, spending, options.deletes === true);
       const send = async (deadlineAtMs: number) => {
         const result = await client.send(request, deadlineAtMs);
         if (result.outcome === "ok")
@@ -291,12 +294,17 @@ function requestOf(
   intent: OperationIntent,
   seen: (key: string) => string | null,
   spending: KnownBalances,
+  deletes: boolean,
 ): LoadRequest {
   switch (intent.op) {
     case "append":
       return { op: "append", id: intent.input };
-    case "write":
-      return { op: "write", key: intent.key, value: intent.input };
+    case "write": {
+      const { key } = intent;
+      if (!(deletes && intent.mayDelete)) return { op: "write", key, value: intent.input };
+      const from = seen(key);
+      return from === null ? { op: "read", key } : { op: "cas", key, from, to: NO_VALUE };
+    }
     case "read":
       return { op: "read", key: intent.key };
     case "cas":
@@ -317,7 +325,7 @@ function inputOf(request: LoadRequest): unknown {
     case "read":
       return undefined;
     case "cas":
-      return [request.from, request.to];
+      return [request.from, request.to === NO_VALUE ? null : request.to];
     default:
       return request satisfies never;
   }

@@ -9,6 +9,11 @@ const REGISTER_SHARE = 1 - MIX.append;
 /** The number of operations on a register, from all regions and profiles, before a new key replaces it. */
 const OPERATIONS_PER_KEY = 25;
 const KEY_LIFE_MIN_S = 2;
+/**
+ * Only one register in this many is deleted, because the repeated null needs the checker's slower search. Deletes come
+ * late in its life, so that no write hides their loss.
+ */
+const DELETES = { everyNthKey: 4, afterShareOfLife: 0.7 } as const;
 
 export interface ScheduleSettings {
   readonly seed: number;
@@ -34,7 +39,8 @@ export interface ScheduleSettings {
 
 export type OperationIntent =
   | { readonly op: "append"; readonly key: "journal"; readonly input: string }
-  | { readonly op: "write"; readonly key: string; readonly input: string }
+  /** With `mayDelete`, it is sent as a delete if the target supports that. */
+  | { readonly op: "write"; readonly key: string; readonly input: string; readonly mayDelete?: true }
   | { readonly op: "read"; readonly key: string }
   /** The expected value is chosen when the request is sent. */
   | { readonly op: "cas"; readonly key: string; readonly to: string }
@@ -112,10 +118,13 @@ export function operationAt(settings: ScheduleSettings, profile: string, index: 
     };
   }
   const { lifeNs, keys } = keyRotation(settings);
-  const key = `${tag}-${Math.floor(scheduledNs / lifeNs)}-${random.below(keys)}`;
+  const [life, number] = [Math.floor(scheduledNs / lifeNs), random.below(keys)];
+  const key = `${tag}-${life}-${number}`;
+  const mayDelete =
+    (life + number) % DELETES.everyNthKey === 0 && scheduledNs / lifeNs - life > DELETES.afterShareOfLife;
   const intent: OperationIntent =
     chosen < MIX.append + MIX.write
-      ? { op: "write", key, input: unique }
+      ? { op: "write", key, input: unique, ...(mayDelete ? { mayDelete } : {}) }
       : chosen < MIX.append + MIX.write + MIX.read
         ? { op: "read", key }
         : { op: "cas", key, to: unique };

@@ -33,7 +33,7 @@ export const REDIS_DIALECT: ConnectionDialect = describeDialect({
     durability: "`wait`. Redis replicates asynchronously, so a failover can lose acknowledged writes",
     namespace: "Keys that begin with `outlast:measure:`",
     privileges:
-      "`~outlast:measure:* +zadd +zrem +zrangebylex +hset +hget +unlink +eval`, and `+wait` or `+asking` if used",
+      "`~outlast:measure:* +zadd +zrem +zrangebylex +hset +hget +unlink +eval`, `+hdel` to measure deletes, and `+wait` or `+asking` if used",
     readBack: "From the current primary, or from each master of a cluster",
     notes: ["`rediss://` and `valkeys://` use TLS."],
   },

@@ -3,6 +3,7 @@
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import { done, type Outcome } from "../../../core/outcome.ts";
 import type { TestResponse, TestRequest } from "../../contracts/engine.ts";
+import { NO_VALUE } from "../../contracts/target.ts";
 import { definiteFailure, failureOutcome } from "../../shared/failures.ts";
 import { redisErrorPrefix } from "./errors.ts";
 import { resultUnlessAborted, type RedisLink } from "./link.ts";
@@ -15,6 +16,7 @@ import { type RedisCommand, type RedisReply, redisErrorOutcome } from "./connect
  */
 const COMPARE_AND_SET_SCRIPT =
   "if redis.call('HGET', KEYS[1], ARGV[1]) ~= (ARGV[3] or false) then return 0 end " +
+  `if ARGV[2] == '${NO_VALUE}' then return redis.call('HDEL', KEYS[1], ARGV[1]) end ` +
   "redis.call('HSET', KEYS[1], ARGV[1], ARGV[2]) return 1";
 
 /** The WAIT timeout with ?wait=…. The request's own deadline can end it earlier. */
@@ -155,7 +157,8 @@ async function byWatch(
     const refused = asked.value.find((reply) => reply instanceof Error);
     if (refused !== undefined) return redisErrorOutcome(refused, where);
     if (asked.value[1] !== from) return done(false);
-    const told = await write(session, key, signal, [["MULTI"], ["HSET", key, field, to], ["EXEC"]], null);
+    const change: RedisCommand = to === NO_VALUE ? ["HDEL", key, field] : ["HSET", key, field, to];
+    const told = await write(session, key, signal, [["MULTI"], change, ["EXEC"]], null);
     if (told.kind !== "done") return told;
     if (told.value !== null) return done(true);
   }

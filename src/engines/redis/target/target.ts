@@ -73,6 +73,7 @@ export const openRedisTarget: OpenTarget = async (options) => {
   return {
     shown,
     registers: true,
+    deletes: true,
     look: (signal) =>
       once(signal, (link) => inspectRedis(link, redisRunKeys(run, link.parted), run, reach, signal)),
     prepare: (signal) =>

@@ -2,7 +2,7 @@
 import type { DrillResult, DrillResultList } from "../../../core/results/drill-result.ts";
 import { describeDrillOutcome, describeRpo, describeRto } from "../text/headline.ts";
 import { formatCount, formatDuration } from "../../../core/text/quantities.ts";
-import { objectiveOf, runFigures } from "../run-figures.ts";
+import { lostWritesOf, objectiveOf, runFigures } from "../run-figures.ts";
 import { type Html, html } from "../../../core/text/html.ts";
 
 const TONES: Readonly<Record<string, string>> = { met: "good", missed: "bad" };
@@ -41,7 +41,7 @@ export function runsSection(current: DrillResult, list: DrillResultList): Html |
     const linked = here
       ? html`<strong>${name}</strong> (this page)`
       : html`<a href="../${encodeURIComponent(metadata.id)}/report.html">${name}</a>`;
-    return html`<tr${here ? html` class="worst"` : null}><th scope="row">${linked}</th><td class="nowrap">${metadata.start.slice(11, 19)}</td><td class="number">${figures.rtoMs === null ? describeRto(figures) : formatDuration(figures.rtoMs)}</td><td class="number">${formatDuration(figures.writeGapMs)}</td>${asked ? html`<td class="number">${status.askedAfterMs === undefined ? "—" : formatDuration(status.askedAfterMs)}</td>` : null}<td class="number">${formatDuration(status.failedMs)}</td><td class="number">${describeRpo(status)}</td><td class="number">${formatCount(status.lostAcknowledgedWrites)}</td><td class="${TONES[words] ?? "open"}">${words}</td><td class="text">${status.reasons.join("; ")}</td></tr>`;
+    return html`<tr${here ? html` class="worst"` : null}><th scope="row">${linked}</th><td class="nowrap">${metadata.start.slice(11, 19)}</td><td class="number">${figures.rtoMs === null ? describeRto(figures) : formatDuration(figures.rtoMs)}</td><td class="number">${formatDuration(figures.writeGapMs)}</td>${asked ? html`<td class="number">${status.askedAfterMs === undefined ? "—" : formatDuration(status.askedAfterMs)}</td>` : null}<td class="number">${formatDuration(status.failedMs)}</td><td class="number">${describeRpo(status)}</td><td class="number">${formatCount(lostWritesOf(status))}</td><td class="${TONES[words] ?? "open"}">${words}</td><td class="text">${status.reasons.join("; ")}</td></tr>`;
   });
   const word = list.summary.runs === 1 ? "run was" : "runs were";
   return html`<section aria-labelledby="runs"><h2 id="runs">All runs of this drill</h2>

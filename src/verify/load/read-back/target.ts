@@ -39,6 +39,8 @@ export interface TargetReadBack {
   readonly missing: readonly string[];
   /** If false, the journal could not be read, so data loss is unknown. */
   readonly journalRead: boolean;
+  /** If false, lost updates may have gone unnoticed. */
+  readonly registersRead: boolean;
   /** For each replica, whether it had received the last write before it was read. */
   readonly caughtUp: Readonly<Record<string, boolean>>;
 }
@@ -126,8 +128,8 @@ export async function readBackTarget(
   const journalRead = await record("journal", { key: JOURNAL }, () => list(target));
   const marked = replicas.length > 0 && target.registers ? await writeMarker() : null;
   const caughtUp: Record<string, boolean> = {};
-  await Promise.all([...replicas.map(readReplica), readRegisters()]);
-  return { missing, journalRead, caughtUp };
+  const [registersRead] = await Promise.all([readRegisters(), ...replicas.map(readReplica)]);
+  return { missing, journalRead, registersRead, caughtUp };
 
   /** Writes a marker through the target. A replica that has the marker also has all earlier writes. */
   async function writeMarker(): Promise<string | null> {
@@ -149,7 +151,7 @@ export async function readBackTarget(
     await record(`journal of the replica ${name}`, { key: JOURNAL, from: name }, () => list(replica));
   }
 
-  async function readRegisters(): Promise<void> {
+  async function readRegisters(): Promise<boolean> {
     const keys = options.registers[Symbol.iterator]();
     /** Once one read has timed out, the rest are skipped. */
     let silent = journalRead ? null : "skipped because the target did not respond to an earlier read";
@@ -174,10 +176,11 @@ export async function readBackTarget(
       connection?.end();
     };
     await Promise.all(Array.from({ length: REGISTER_CONCURRENCY }, one));
+    return silent === null;
   }
 }
 
-async function sendOnce(
+export async function sendOnce(
   target: MeasurementTarget,
   request: TestRequest,
   signal: AbortSignal,

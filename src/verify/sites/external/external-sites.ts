@@ -15,6 +15,7 @@ import { throwIfInterrupted } from "../../../platform/runtime/interrupted.ts";
 import type { OpenDrillSites, DrillSites } from "../contract.ts";
 import { measurementFinisher, mergeAndReadBack } from "./finish-measurement.ts";
 import { type NewMeasurement, measurementSchedule } from "./measurement.ts";
+import { probeDeletes } from "./probe-deletes.ts";
 import {
   longestRunMs,
   rowsMaxOf,
@@ -105,6 +106,7 @@ function sitesOf(measurement: NewMeasurement, originNs: bigint): DrillSites {
       const warn = (warning: string) => live({ kind: "phase", phase: `note: ${warning}` });
       const limit = AbortSignal.any([signal, AbortSignal.timeout(PREPARE_WITHIN_MS)]);
       orThrow(await target.prepare(limit, { writes, warn }));
+      const deletes = await probeDeletes(target, warn, limit);
       const meta = { monotonicOriginNs: originNs.toString(), seed, region: place, ...load };
       const history = await openHistoryWriter(historyPath, {
         history: "outlast/v1",
@@ -121,6 +123,7 @@ function sitesOf(measurement: NewMeasurement, originNs: bigint): DrillSites {
         {
           settings: schedule,
           profiles: started.profiles,
+          deletes,
           deadlineMs,
           originNs,
           maxDurationMs: longestRunMs(target, ratePerSecond, clients),

@@ -61,7 +61,7 @@ export function measurementFinisher(measurement: Measurement, product: () => str
         signal,
       );
       ({ caughtUp } = found);
-      needed = (!found.journalRead || without.length > 0) && !signal.aborted;
+      needed = (!found.journalRead || !found.registersRead || without.length > 0) && !signal.aborted;
       return {
         missing: [...without.map((place) => `history of ${place}: not received`), ...found.missing],
       };

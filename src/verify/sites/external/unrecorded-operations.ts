@@ -62,15 +62,18 @@ export function recordedOperations(
           if (!begun || intent.op === "read") continue;
           // The operation may not have been sent, so it has no `scheduled` or region and does not count towards
           // downtime. A compare-and-swap is recorded as a write that may not have happened.
-          yield {
-            process: process++,
-            op: intent.op === "append" ? "append" : "write",
-            key: intent.key,
-            input: intent.op === "cas" ? intent.to : intent.input,
-            invoked: scheduledNs,
-            outcome: "unknown",
-            error: "NOT_RECORDED",
-          };
+          // Whether a write was sent as a delete depends on the target, so both are recorded.
+          const value = intent.op === "cas" ? intent.to : intent.input;
+          for (const input of intent.op === "write" && intent.mayDelete ? [value, null] : [value])
+            yield {
+              process: process++,
+              op: intent.op === "append" ? "append" : "write",
+              key: intent.key,
+              input,
+              invoked: scheduledNs,
+              outcome: "unknown",
+              error: "NOT_RECORDED",
+            };
         }
       }
     },
