@@ -39,8 +39,8 @@ export async function startObstacles(
     isSettingOn(settings["logging_collector"]) &&
       !(await succeedsAsServer(target, LOG_DIRECTORY_USABLE, [logs], task.signal)) &&
       `${target.account.name} cannot write to the log_directory ${logs}`,
-    (await postmasterFailure(settings, target, task)) ?? false,
-  ].filter((cause) => cause !== false);
+    await postmasterFailure(settings, target, task),
+  ].filter((cause) => typeof cause === "string");
 }
 
 async function postmasterFailure(
