@@ -6,6 +6,7 @@
 // The second layout is for accounts that can create tables but not databases, such as an application's account, or for
 // Vitess.
 import type { TestResponse, TestRequest } from "../../contracts/engine.ts";
+import { NO_VALUE } from "../../contracts/target.ts";
 import type { MysqlQuery, MysqlResult } from "./connect.ts";
 
 export interface MysqlRunLayout {
@@ -106,6 +107,12 @@ export function mysqlStatementFor(
         answer: ({ rows }) => (rows[0]?.["value"] as string | undefined) ?? null,
       };
     case "cas":
+      if (request.from !== null && request.to === NO_VALUE)
+        return {
+          text: `DELETE FROM ${registers} WHERE name = ? AND value = ?`,
+          values: [request.key, request.from],
+          answer: ({ changed }) => changed === 1,
+        };
       return request.from === null
         ? { text: insert, values: [request.key, request.to], answer: () => true }
         : {

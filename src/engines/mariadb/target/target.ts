@@ -143,6 +143,7 @@ export async function openMysqlTarget(options: TargetOptions): Promise<Measureme
   return {
     shown,
     registers: true,
+    deletes: true,
     look: (signal) =>
       once(signal, async (wire) => {
         const known = await variablesOf(wire, signal);

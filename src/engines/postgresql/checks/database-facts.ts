@@ -53,6 +53,8 @@ SELECT json_build_object(
   'indexes', CASE WHEN EXISTS (SELECT FROM changed) THEN (SELECT json_agg(indexrelid::regclass::text ORDER BY indexrelid::regclass::text)
     FROM pg_index JOIN pg_class c ON c.oid = indexrelid JOIN pg_am a ON a.oid = relam
     WHERE relkind = 'i' AND relpersistence <> 't' AND amname <> 'hash' AND (indcollation::oid[] && ARRAY(SELECT oid FROM changed)
+      -- pg_depend omits the default collation, so its use in a predicate or an expression shows only in the parse tree.
+      OR EXISTS (SELECT FROM changed WHERE concat(indexprs, indpred) ~ (':inputcollid ' || changed.oid || ' '))
       OR indexrelid IN (SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND refclassid = 'pg_collation'::regclass
         AND refobjid IN (SELECT oid FROM changed)))) END,
   'missingLibraries', (SELECT coalesce(json_agg(json_build_object('extension', extname, 'library', probin) ORDER BY extname), '[]')

@@ -13,6 +13,7 @@ import type {
   TestConnection,
   TestRequest,
 } from "../../contracts/engine.ts";
+import { NO_VALUE } from "../../contracts/target.ts";
 import { redactedUrl } from "../../connection-string/target-url.ts";
 import { definiteFailure, failureOutcome } from "../../shared/failures.ts";
 import { classifyPostgresqlTargetError, isCancelledSyncWait, postgresqlConnectFailure } from "./errors.ts";
@@ -55,6 +56,12 @@ function statementOf(schema: string, request: TestRequest, product: string): Sta
         answer: ({ rows }) => rows[0]?.value ?? null,
       };
     case "cas":
+      if (request.from !== null && request.to === NO_VALUE)
+        return {
+          text: `DELETE FROM ${registers} WHERE key = $1 AND value = $2`,
+          values: [request.key, request.from],
+          answer: changed,
+        };
       return request.from === null
         ? {
             text: `INSERT INTO ${registers} (key, value) VALUES ($1, $2) ON CONFLICT (key) DO NOTHING`,
@@ -149,6 +156,7 @@ export async function openPostgresqlTarget(options: TargetOptions): Promise<Meas
   return {
     shown,
     registers: true,
+    deletes: true,
     look: (signal) =>
       once<TargetFacts>(signal, async (client) => {
         // Spanner has neither PostgreSQL's privilege functions nor standbys. `prepare` reports a missing permission.

@@ -92,3 +92,27 @@ test("if this host lacks the locale of every database, the error names it", asyn
     /RESTORED_NO_LOGIN .*xx_XX/,
   );
 });
+
+test("an index that uses the default collation only in its predicate must be rebuilt", async () => {
+  await rig.create("partial", PORT + 2);
+  await rig.start("partial");
+  await rig.sql(
+    "partial",
+    "create table names (id int primary key, name text)",
+    "create index early_names on names (id) where name < 'm'",
+  );
+  const icuColumn = await rig.sql(
+    "partial",
+    "select attname from pg_attribute where attname in ('daticulocale', 'datlocale')",
+  );
+  await rig.sql(
+    "partial",
+    `update pg_database set encoding = pg_char_to_encoding('UTF8'), datlocprovider = 'i', ${String(icuColumn)} = 'de',
+      datcollversion = '58.0' where datname = 'postgres'`,
+  );
+  await rig.backUp("partial", PORT + 2);
+  await rig.stop("partial");
+  const restore = { ...(await rig.restoreTask("partial", "resorted")), delivery };
+  const { problems = [] } = await postgresqlBackupDriver.restore(restore);
+  assert.match(problems[0]?.cause ?? "", /rebuilt: early_names$/);
+});
