@@ -167,8 +167,10 @@ export const BACKUP_ERRORS = {
   },
   BACKUP_SPOOL_FAILED: {
     exitCodes: [3],
-    meaning: "The WAL archiver could not write received WAL to its local spool directory.",
-    remedy: "Free space on that file system, or choose another directory with `--work-dir`.",
+    meaning:
+      "The archiver could not write received WAL or binlog to its local spool directory, or the spool has reached its share of the free space.",
+    remedy:
+      "Check that the repository accepts writes. Free space on that file system, or choose another directory with `--work-dir`.",
   },
   BACKUP_TABLES_CHANGED: {
     exitCodes: [3],

@@ -29,6 +29,7 @@ import {
   encodeBinlogPosition,
 } from "./position.ts";
 import { binlogCreationSecond } from "./scan.ts";
+import { watchBinlogSpool } from "./spool-watch.ts";
 import { openMariadbBackupSource, type MariadbBackupSource } from "../source.ts";
 import type { BinlogCheckpoint } from "../source-clock.ts";
 
@@ -72,6 +73,20 @@ export async function startBinlogArchiver(task: LogArchiverTask): Promise<LogArc
   void child.ended().then(() => {
     ended = true;
   });
+  const stop = new AbortController();
+  const overflow = new AbortController();
+  const watching = watchBinlogSpool(received, stop.signal).catch(async (cause: unknown) => {
+    overflow.abort(cause);
+    await child.stop();
+    if (cause instanceof OutlastError)
+      task.progress(
+        `warning: ${cause.failure.code} ${cause.failure.what} (${folder}). The server must keep its binlog until archiving resumes`,
+      );
+  });
+  made.defer(async () => {
+    stop.abort();
+    await watching;
+  });
   const observer = made.use(await startBinlogObserver(source, origin.cluster, task));
   const held = made.move();
   return archiverOf(task, {
@@ -82,6 +97,7 @@ export async function startBinlogArchiver(task: LogArchiverTask): Promise<LogArc
     received,
     ended: () => ended,
     said: () => said,
+    overflow: overflow.signal,
     held,
   });
 }
@@ -112,6 +128,8 @@ interface Receiver {
   readonly received: string;
   readonly ended: () => boolean;
   readonly said: () => string;
+  /** Aborted with the error if the receiver was stopped because of its spool. */
+  readonly overflow: AbortSignal;
   readonly held: AsyncDisposableStack;
 }
 
@@ -119,7 +137,7 @@ function archiverOf(
   { repository, workload, folder, signal }: LogArchiverTask,
   receiver: Receiver,
 ): LogArchiver {
-  const { source, base, origin, observer, received, ended, said, held } = receiver;
+  const { source, base, origin, observer, received, ended, said, overflow, held } = receiver;
   const { cluster } = origin;
   let from = originStartPosition(origin);
   let shipped = from;
@@ -128,6 +146,11 @@ function archiverOf(
     async ship(id) {
       const moment = await waitForReceiver(receiver, signal);
       if (moment === null) {
+        if (overflow.aborted) {
+          // The next archiver receives these files again.
+          for (const directory of [received, join(folder, "batch")]) await removeTree(directory);
+          throw overflow.reason;
+        }
         if (BINLOG_GAP.test(said())) return "broken-off";
         throw receiverError(said(), source.place, ended());
       }

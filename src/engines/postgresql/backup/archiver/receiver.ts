@@ -1,5 +1,6 @@
 // Receives one timeline into the spool, beginning where the archive ends, or with the oldest segment after it that the server still has.
 import type { BackupRecord } from "../../../../core/backup.ts";
+import { OutlastError } from "../../../../core/outcome.ts";
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
 import { branchAt, lastTimeline, formatLsn } from "../../../backup/timeline-branch.ts";
 import type { LogArchiverTask } from "../../../backup/contract.ts";
@@ -68,6 +69,11 @@ export async function startWalReceiver(
     },
     (cause: unknown) => {
       ended = isWalRemoved(cause) ? { next: received + 1 } : { cause };
+      // A batch reports the cause only once the repository works again.
+      if (cause instanceof OutlastError && cause.failure.code === "BACKUP_SPOOL_FAILED")
+        progress(
+          `warning: ${cause.failure.code} ${cause.failure.what} (${folder}). Until the spool is archived, WAL accumulates on the server ${source.facts.keepsWithoutEnd ? "and can fill its disk, because max_slot_wal_keep_size is unlimited" : "up to max_slot_wal_keep_size"}`,
+        );
     },
   );
   return {

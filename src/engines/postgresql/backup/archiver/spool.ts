@@ -16,6 +16,7 @@ import {
   fileSize,
   writeFileAtomic,
 } from "../../../../platform/runtime/files/files.ts";
+import { requireSpoolSpace } from "../../../backup/spool-limit.ts";
 import { historyFileOfBranch, lastTimeline } from "../../../backup/timeline-branch.ts";
 import { timelineHistoryFile } from "../../wal/timeline-history.ts";
 import { segmentFileLsn, parseSegmentFiles, walSegmentName, segmentStart } from "../wal/segments.ts";
@@ -75,6 +76,17 @@ const segmentsIn = async ({ folder, segmentBytes }: WalSpool): Promise<number[]>
     segmentFileLsn(file, segmentBytes),
   );
 
+/** The other half is for the WAL that the slot then retains, if the server is on the same file system. */
+const SPOOL_SHARE = 0.5;
+/** A batch begins with a segment that is partly archived, so a smaller spool might never advance the archive. */
+const SEGMENTS_MIN = 2;
+
+async function createSegment(spool: WalSpool, position: number): Promise<FileHandle> {
+  const { length } = await listDirectory(walDirectory(spool.folder));
+  if (length >= SEGMENTS_MIN) await requireSpoolSpace(spool.folder, length * spool.segmentBytes, SPOOL_SHARE);
+  return await open(spoolSegmentFile(spool, position), "wx", 0o600);
+}
+
 /** Appends WAL from the segment boundary `from` on. A complete segment is flushed to disk before `written` passes its end. */
 export async function fillSpool(
   spool: WalSpool,
@@ -88,7 +100,7 @@ export async function fillSpool(
   try {
     for await (const bytes of wal)
       for (let at = 0; at < bytes.length; ) {
-        file ??= await open(spoolSegmentFile(spool, position), "wx", 0o600);
+        file ??= await createSegment(spool, position);
         const length = Math.min(bytes.length - at, segmentBytes - (position % segmentBytes));
         const { bytesWritten } = await file.write(bytes, at, length);
         at += bytesWritten;

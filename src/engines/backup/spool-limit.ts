@@ -1,0 +1,19 @@
+// Keeps a spool from filling its file system during a repository outage. The database may share that file system, and
+// archiving the spool needs some space too.
+import { statfs } from "node:fs/promises";
+import { OutlastError } from "../../core/outcome.ts";
+
+/** Throws BACKUP_SPOOL_FAILED if the spool takes more than `share` of the space that would be free without it. */
+export async function requireSpoolSpace(directory: string, spoolBytes: number, share: number): Promise<void> {
+  const { bavail, bsize, blocks } = await statfs(directory);
+  const freeBytes = bavail * bsize;
+  // Some network and FUSE file systems report no size.
+  if (blocks === 0 || spoolBytes <= share * (spoolBytes + freeBytes)) return;
+  throw new OutlastError({
+    code: "BACKUP_SPOOL_FAILED",
+    definite: true,
+    what: `the spool has reached its limit of ${share * 100}% of the available space, with ${Math.round(spoolBytes / 1e6)} MB used and ${Math.round(freeBytes / 1e6)} MB free`,
+    where: directory,
+    next: "check that the repository accepts writes, or choose a larger file system with --work-dir",
+  });
+}

@@ -1,0 +1,78 @@
+// While no batch can be stored, an archiver must warn and stop receiving before its spool fills the file system.
+import assert from "node:assert/strict";
+import { statfs } from "node:fs/promises";
+import { test } from "node:test";
+import { parseTargetUrl } from "../../../../src/engines/connection-string/target-url.ts";
+import { mariadbBackupDriver } from "../../../../src/engines/mariadb/backup/driver.ts";
+import { runCommandOk } from "../../../../src/platform/runtime/process.ts";
+import { catalogueProblems } from "../../../../src/storage/backup/catalogue/problems.ts";
+import { BACKUP_ACCOUNT, BINLOG } from "../../../engines/mariadb/backup/model/rig.ts";
+import { provisionTestMariadb, startMysqlServer } from "../../../engines/targets/servers/mysql-server.ts";
+import { systemTool } from "../../../support/provisioning.ts";
+import { rerunInPrivateNamespaces } from "../../../support/rerun-in-namespaces.ts";
+import { until } from "../../../support/until.ts";
+import { mountSmallDisk } from "../small-disk.ts";
+
+const MEGABYTES = 16;
+
+async function freeShare(path: string): Promise<number> {
+  const { bavail, blocks } = await statfs(path);
+  return bavail / blocks;
+}
+
+const warned = (log: readonly string[]) =>
+  until("the archiver warns", 30_000, () => log.find((line) => line.includes("BACKUP_SPOOL_FAILED")) ?? null);
+
+const provide = () => Promise.all([systemTool("restic"), provisionTestMariadb()]);
+
+if (await rerunInPrivateNamespaces(import.meta.url, provide)) {
+  await runCommandOk(["ip", "link", "set", "lo", "up"]);
+  // The rig reserves a loopback address when it is imported.
+  const { recycleSegments, startArchiverRig } = await import(
+    "../../../engines/postgresql/backup/archiver-rig.ts"
+  );
+
+  test("a WAL backlog larger than the spool's file system is archived without a gap", async () => {
+    await using disk = await mountSmallDisk(MEGABYTES);
+    await using rig = await startArchiverRig(1);
+    await using archive = await rig.archive();
+    archive.task.folder = disk.path;
+    const primary = await rig.primary();
+    {
+      await using archiver = await archive.follow(primary);
+      await archiver.ship();
+      await recycleSegments(primary, MEGABYTES + 4);
+      assert.match(await warned(rig.said), /WAL accumulates on the server and can fill its disk/);
+      assert.ok((await freeShare(disk.path)) > 0.3);
+    }
+    const xid = await primary.write();
+    const last = await until("the archive catches up", 120_000, async () => {
+      await using archiver = await archive.follow(primary);
+      return await archiver.ship().catch((cause: unknown) => {
+        assert.match(String(cause), /BACKUP_SPOOL_FAILED/);
+        return null;
+      });
+    });
+    assert.ok((await archive.commitsIn(last)).has(xid));
+    assert.deepEqual(catalogueProblems(await archive.records()), []);
+  });
+
+  test("a binlog spool that reaches its limit is released", async () => {
+    await using disk = await mountSmallDisk(MEGABYTES);
+    await using rig = await startArchiverRig(2);
+    await using server = await startMysqlServer("127.0.0.1", BINLOG);
+    await server.sql(...BACKUP_ACCOUNT, "CREATE DATABASE spool", "CREATE TABLE spool.t (b longblob)");
+    const url = parseTargetUrl(`mysql://backup:pw@${server.host}:${server.port}`);
+    const started = await mariadbBackupDriver.follow({
+      ...(await rig.archive()).task,
+      url,
+      folder: disk.path,
+    });
+    assert.ok(started !== "taken");
+    await using archiver = started;
+    await server.sql(`INSERT INTO spool.t VALUES (REPEAT('x', ${(MEGABYTES - 2) * 2 ** 20}))`);
+    await warned(rig.said);
+    await assert.rejects(archiver.ship("batch", 0), /BACKUP_SPOOL_FAILED/);
+    assert.ok((await freeShare(disk.path)) > 0.9);
+  });
+}
