@@ -143,6 +143,26 @@ test("archiving goes on when retention fails", async () => {
   assert.equal(drops, 1);
 });
 
+test("a prune that failed is repeated, although the expired records are gone", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  await primary.set("wal_keep_size", "64MB");
+  await archive.take(primary);
+  await archive.take(primary);
+  let [prunes, aheadMs] = [0, 0];
+  const drop: BackupRepository["drop"] = async (ids, shouldPrune, signal) => {
+    await archive.task.repository.drop(ids, false, signal);
+    if (shouldPrune) prunes += 1;
+    throw locked();
+  };
+  const time = { ...clock, nowMs: () => clock.nowMs() + aheadMs };
+  await using _runner = run(archive, primary, { drop }, { ...RULES, keep: { last: 1, days: 0 } }, time);
+  await until("retention was tried", 60_000, () => prunes === 1);
+  await moreBatches(1);
+  aheadMs = 300_000;
+  await until("the prune is repeated", 60_000, () => prunes === 2);
+});
+
 test("exactly one new base backup follows a lost slot", async () => {
   await using archive = await rig.archive();
   const primary = await rig.primary();

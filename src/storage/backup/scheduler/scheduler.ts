@@ -163,6 +163,8 @@ async function runWhileActive(
   let records = await repository.records(workload, signal);
   let readMs = clock.nowMs();
   let retentionNotBeforeMs = 0;
+  /** Expired records can be gone although their data is not, so a failed run is repeated even if nothing else expires. */
+  let isPruneDue = false;
   let searchedMs = clock.nowMs();
   tellOnce(turn.doing);
   const warning = otherClusterWarning(records, cluster);
@@ -170,7 +172,7 @@ async function runWhileActive(
 
   function decide() {
     const next = dueBackupWork(records, cluster, rules, Date.parse(clock.wall()));
-    const expires = next.drop.length > 0 && clock.nowMs() >= retentionNotBeforeMs;
+    const expires = (next.drop.length > 0 || isPruneDue) && clock.nowMs() >= retentionNotBeforeMs;
     const searches = clock.nowMs() - searchedMs >= LOSS_MS;
     return { ...next, expires, searches, isDue: next.copy !== null || next.prove || expires || searches };
   }
@@ -201,10 +203,14 @@ async function runWhileActive(
         signal,
       );
     else if (next.expires)
-      await applyRetention(task, records, cluster).catch((cause: unknown) => {
+      try {
+        isPruneDue ||= next.drop.some(({ kind }) => kind === "whole");
+        await applyRetention(task, records, cluster, isPruneDue);
+        isPruneDue = false;
+      } catch (cause) {
         if (!signal.aborted) progress(failureMessage(cause));
         retentionNotBeforeMs = clock.nowMs() + WORK_RETRY_MS;
-      });
+      }
   }
 
   while (!signal.aborted) {
@@ -265,6 +271,7 @@ async function applyRetention(
   task: BackupSchedulerTask,
   records: BackupRecord[],
   cluster: string,
+  isPruneDue: boolean,
 ): Promise<void> {
   const { repository, workload, rules, clock, signal } = task;
   const complete = await repository.records(workload, signal, (problem) => {
@@ -272,12 +279,8 @@ async function applyRetention(
   });
   const { drop } = dueBackupWork(complete, cluster, rules, Date.parse(clock.wall()));
   const gone = new Set(drop.map(({ id }) => id));
-  if (gone.size > 0)
-    await repository.drop(
-      [...gone],
-      drop.some(({ kind }) => kind === "whole"),
-      signal,
-    );
+  if (gone.size > 0 || isPruneDue)
+    await repository.drop([...gone], isPruneDue || drop.some(({ kind }) => kind === "whole"), signal);
   records.length = 0;
   for (const record of complete) if (!gone.has(record.id)) records.push(record);
 }
