@@ -150,11 +150,12 @@ export async function readStanzaInventory(
       else problems.push(`backup ${backup.label} cannot be restored: ${lost} is missing in repo${repo}`);
     }
     const archive = `archive/${stanza}/${version}-${id}`;
-    for (const [file, { time = 0 }] of Object.entries(await list(repo, "--recurse", archive))) {
+    for (const [file, { time = 0, size }] of Object.entries(await list(repo, "--recurse", archive))) {
       const path = `${archive}/${file}`;
       const [, name, checksum, compression = ""] = SEGMENT.exec(file) ?? [];
       const timeline = Number.parseInt(HISTORY.exec(file)?.[1] ?? "", 16);
-      if (name !== undefined && checksum !== undefined)
+      if (name !== undefined && size === 0) problems.push(`WAL segment ${name} in repo${repo} is empty`);
+      else if (name !== undefined && checksum !== undefined)
         addSegment(cluster, { name, repo, path, checksum, compression, archivedMs: time * 1_000 }, stanza);
       else if (timeline > 1) {
         const history = await runPgbackrest(pgbackrest, ["repo-get", `--repo=${repo}`, path], { signal });

@@ -162,6 +162,9 @@ export function openPgbackrestRepository(
       const { problems, repos, unreadable } = await read(stanza, signal);
       problems.push(...unreadable);
       for (const repo of repos) problems.push(...(await verifyRepo(pgbackrest, repo, signal)));
+      // `pgbackrest verify` takes a newest backup without a manifest for one that is in progress.
+      const missing = await findMissingStanzaFile(pgbackrest, signal);
+      if (missing !== null) problems.push(missing);
       if (problems.length > 0)
         throw pgbackrestFailure(
           stanza,

@@ -96,6 +96,22 @@ test("a damaged newest segment counts as missing", async () => {
   }
 });
 
+test("an emptied segment in the middle of the archive fails status without a verification", async () => {
+  const file = segmentOf(3);
+  await using _ = await without(file);
+  await writeFile(file, "");
+  await fails("status", /WAL segment \w+ in repo1 is empty/);
+});
+
+test("verify fails if the newest backup has lost its manifests", async () => {
+  await using undo = new AsyncDisposableStack();
+  for (const file of globSync(join(rig.root, "repo1/backup/shop/2*F/backup.manifest*"))) {
+    await rename(file, `${file}.aside`);
+    undo.defer(() => rename(`${file}.aside`, file));
+  }
+  await fails("verify", /manifest/, { OUTLAST_STATE: join(rig.root, "other-state") });
+});
+
 test("a backup whose files or WAL are missing is not offered", async () => {
   const stop = /"stop":"(\w{24})"/.exec(
     (await rig.pgbackrest("info", "--repo=1", "--output=json")).stdout,
