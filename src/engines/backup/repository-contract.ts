@@ -84,6 +84,8 @@ export interface BackupRepository {
   check(part: string, signal: AbortSignal): Promise<void>;
   /** Looks for missing files without reading data or taking a lock. "unfinished": none was found within `limitMs`. */
   findLoss(limitMs: number, signal: AbortSignal): Promise<Failure | "unfinished" | null>;
+  /** Looks for truncated files that a local cache hides from `findLoss`. */
+  readonly findTruncatedMetadata?: (signal: AbortSignal) => Promise<Failure | null>;
   /** Makes the index match the files that exist, so that later backups store lost data again instead of referring to it. */
   repairIndex(signal: AbortSignal): Promise<void>;
 }

@@ -48,6 +48,7 @@ export interface RunCommandOptions extends EnvironmentOptions {
   readonly outputMaxBytes?: number;
   /** Called with standard error output as it arrives. */
   readonly heard?: (words: string) => void;
+  readonly onSpawn?: (child: ChildProcess) => void;
   /** If set, the process is stopped with SIGINT and killed after this long. Otherwise it is killed immediately. */
   readonly graceMs?: number;
   /** File descriptors that the process inherits as 3, 4, …. Locks on them are held until it exits. */
@@ -66,6 +67,7 @@ export function runCommand(argv: readonly string[], options: RunCommandOptions =
       ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
       env: childEnvironment(argv, options),
     }) as ChildProcessWithoutNullStreams; // the first three descriptors are pipes
+    options.onSpawn?.(child);
     const kept = { stdout: [] as Buffer[], stderr: [] as Buffer[] };
     const size = { stdout: 0, stderr: 0 };
     for (const stream of ["stdout", "stderr"] as const) {

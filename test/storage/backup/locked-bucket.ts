@@ -1,8 +1,10 @@
 // A model of an S3 bucket with Object Lock, as the Amazon S3 User Guide describes it: a default retention counts from an
 // object's creation, a date can only move later, COMPLIANCE cannot become GOVERNANCE, and each request needs its permission.
-import { readFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { systemClock } from "../../../src/platform/runtime/clock.ts";
 import { repositoryObjectLock } from "../../../src/storage/backup/s3/object-lock.ts";
@@ -21,7 +23,9 @@ interface StoredObject {
 }
 
 export async function startLockedBucket() {
+  const cache = mkdtempSync(join(tmpdir(), "outlast-locks-"));
   const state = {
+    requests: 0,
     nowMs: Date.UTC(2026, 0, 1),
     lock: null as { mode: string; days: number } | null,
     allowed: new Set(guidePolicy().match(/s3:[A-Z]\w+/g)),
@@ -36,19 +40,22 @@ export async function startLockedBucket() {
   const iso = (ms: number) => new Date(ms).toISOString();
 
   function reply(method: string, { pathname, searchParams: query }: URL, body: string): [number, string] {
+    state.requests += 1;
     const retentionPermission = method === "PUT" ? "s3:PutObjectRetention" : "s3:GetObjectRetention";
-    const ofBucket = query.has("versions") ? "s3:ListBucketVersions" : "s3:GetBucketObjectLockConfiguration";
+    const ofBucket = query.has("list-type") ? "s3:ListBucket" : "s3:GetBucketObjectLockConfiguration";
     if (!state.allowed.has(query.has("retention") ? retentionPermission : ofBucket))
       return error(403, "AccessDenied");
-    if (query.has("versions")) {
-      const versions = [...state.objects].map(
-        ([key, { atMs }]) =>
-          `<Version><Key>${key}</Key><IsLatest>true</IsLatest><LastModified>${iso(atMs)}</LastModified></Version>`,
-      );
-      return [
-        200,
-        `<ListVersionsResult><IsTruncated>false</IsTruncated>${versions.join("")}</ListVersionsResult>`,
-      ];
+    if (query.has("list-type")) {
+      const start = Number(query.get("continuation-token"));
+      const end = start + 1_000;
+      const page = [...state.objects]
+        .slice(start, end)
+        .map(
+          ([key, { atMs }]) =>
+            `<Contents><Key>${key}</Key><LastModified>${iso(atMs)}</LastModified></Contents>`,
+        );
+      const more = `<IsTruncated>${end < state.objects.size}</IsTruncated><NextContinuationToken>${end}</NextContinuationToken>`;
+      return [200, `<ListBucketResult>${more}${page.join("")}</ListBucketResult>`];
     }
     if (query.has("object-lock")) {
       const { lock } = state;
@@ -93,6 +100,7 @@ export async function startLockedBucket() {
       { kind: "s3", address, credentialsFile: null },
       { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" },
       { ...systemClock, wall: () => iso(state.nowMs) },
+      cache,
     ),
     put(name: string) {
       const { lock, nowMs } = state;
@@ -104,6 +112,9 @@ export async function startLockedBucket() {
       Math.min(
         ...[...state.objects.values()].map(({ retention }) => (retention?.untilMs ?? 0) - state.nowMs),
       ) / DAY_MS,
-    [Symbol.dispose]: () => server.close().closeAllConnections(),
+    [Symbol.dispose]() {
+      server.close().closeAllConnections();
+      rmSync(cache, { recursive: true });
+    },
   };
 }

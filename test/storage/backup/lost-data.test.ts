@@ -49,6 +49,19 @@ test("status reports a deleted snapshot", async (t) => {
   assert.match(await status(1), /the data of .* was deleted/);
 });
 
+test("status reports an emptied index file, whether or not this host has a copy in its cache", async (t) => {
+  const { outlast, backUp, status, files } = await backedUp(t);
+  const [index = ""] = files("index/*");
+  await rm(index);
+  await writeFile(index, "");
+  const [, cached = ""] = /is truncated to 0 [^]*this host's copy, (\S+),/.exec(await status(1)) ?? [];
+  await rm(cached);
+  assert.match(await status(1), /error loading index/);
+  await backUp();
+  assert.match((await outlast(1, "backup", "list")).stderr, /may not be restorable/);
+  await outlast(0, "backup", "verify");
+});
+
 test("a restore from an incomplete catalogue names the backups that it can use, and a dry run prints JSON", async (t) => {
   const { id, path, target, outlast } = await backedUp(t);
   await writeFile(join(path, "snapshots", "a".repeat(64)), "not a snapshot".repeat(10));

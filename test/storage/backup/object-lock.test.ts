@@ -45,13 +45,13 @@ async function expiringBucket(objects = 20) {
 test("a renewal names the permission that it lacks, and status stays red", async () => {
   for (const name of [
     "GetBucketObjectLockConfiguration",
-    "ListBucketVersions",
+    "ListBucket",
     "GetObjectRetention",
     "PutObjectRetention",
   ]) {
     using bucket = await expiringBucket();
     assert.ok(bucket.state.allowed.delete(`s3:${name}`), `the guide's policy lacks ${name}`);
-    await assert.rejects(bucket.objectLock.renew(signal), new RegExp(`s3:${name} `));
+    await assert.rejects(bucket.objectLock.renew(signal), new RegExp(`OBJECT_LOCK_ENDING .*s3:${name} `));
     const found = await bucket.objectLock.check(signal).then(({ problems }) => problems[0]?.code, String);
     assert.match(found ?? "healthy", /OBJECT_LOCK_ENDING|BUCKET_REFUSES/);
   }
@@ -90,15 +90,24 @@ test("a removed default retention is a problem, but a bucket that never had one 
   await assert.rejects(bucket.objectLock.check(signal), /unknown whether the bucket uses Object Lock/);
 });
 
-test("in a large repository, the sample finds a short period without locks", async () => {
+test("locks that were not renewed are found without a listing, which can exceed the time limit of status", async () => {
+  using bucket = await expiringBucket();
+  assert.equal((await bucket.objectLock.check(signal)).problems[0]?.code, "OBJECT_LOCK_ENDING");
+  assert.equal(bucket.state.requests, 2);
+});
+
+test("one short lock in a large repository is found, and old objects are read again only when it ends", async () => {
   using bucket = await startLockedBucket();
-  for (let minute = 0; minute < 2_000; minute += 1) {
-    bucket.state.lock = minute >= 700 && minute < 710 ? null : { mode: "COMPLIANCE", days: 14 };
+  const { state, objectLock } = bucket;
+  for (let minute = 0; minute < 1_100; minute += 1) {
+    state.lock = { mode: "COMPLIANCE", days: minute === 1_004 ? 5 : 14 };
     bucket.put(minute === 0 ? "config" : `snapshots/${minute}`);
-    bucket.state.nowMs += 60_000;
+    state.nowMs += 60_000;
   }
-  assert.match(
-    (await bucket.objectLock.check(signal)).problems[0]?.cause ?? "",
-    /snapshots\/70\d is not locked/,
-  );
+  assert.deepEqual((await objectLock.check(signal)).problems, []);
+  state.requests = 0;
+  assert.deepEqual((await objectLock.check(signal)).problems, []);
+  assert.ok(state.requests < 450, `${state.requests} requests`);
+  state.nowMs += 2 * DAY_MS;
+  assert.match((await objectLock.check(signal)).problems[0]?.cause ?? "", /snapshots\/1004 is locked only/);
 });

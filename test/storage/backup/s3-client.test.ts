@@ -96,9 +96,9 @@ test("a listing that does not advance fails", async (t) => {
 test("the repository is not marked as locked if the listing lacks its objects", async (t) => {
   const rule = "<Rule><DefaultRetention><Mode>COMPLIANCE</Mode><Days>2</Days></DefaultRetention></Rule>";
   const lock: Reply = [200, `<ObjectLockConfiguration>${rule}</ObjectLockConfiguration>`];
-  const { open, requests } = await scripted(t, lock, [200, "<html><p>Maintenance</p></html>"], [200]);
+  const { open, requests } = await scripted(t, lock, [404], [200, "<html><p>Maintenance</p></html>"], [200]);
   await assert.rejects(extendObjectLock(await open(), clock, signal), /does not include my shop\/config/);
-  assert.equal(requests.length, 2);
+  assert.equal(requests.length, 3);
 });
 
 test("a region need not be a valid host name", async (t) => {

@@ -1,9 +1,8 @@
 // Starts an unprivileged SSH server on a high port, with its own keys, to host SFTP repositories.
-import { chmod, mkdir, mkdtemp, readFile, writeFile } from "node:fs/promises";
+import { chmod, mkdir, mkdtemp, readFile, rename, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { asUnprivilegedUser } from "../../../src/platform/linux/unprivileged-user.ts";
-import { systemClock } from "../../../src/platform/runtime/clock.ts";
 import { removeTree } from "../../../src/platform/runtime/files/files.ts";
 import {
   findExecutable,
@@ -12,8 +11,9 @@ import {
   startProcess,
 } from "../../../src/platform/runtime/process.ts";
 import { systemTool } from "../../support/provisioning.ts";
+import { until } from "../../support/until.ts";
 
-const PORT = 2222;
+export const SFTP_PORT = 2222;
 
 export interface SftpServer extends AsyncDisposable {
   /** Returns the repository address of a directory on the server. */
@@ -21,7 +21,9 @@ export interface SftpServer extends AsyncDisposable {
   /** With this PATH, `ssh` knows the host and the client key, as it would from a user's ~/.ssh. */
   readonly path: string;
   /** Like `address`, but with the port, for a client that is configured with the next two files. */
-  url(folder: string): string;
+  url(folder: string, port?: number): string;
+  /** Exchanges the host key, or the client key that the server accepts, for another one. A second call reverts that. */
+  swapKey(key: "host" | "own"): Promise<void>;
   readonly clientKeyFile: string;
   readonly knownHostsFile: string;
 }
@@ -32,10 +34,10 @@ export async function startSftpServer(host: string, signal: AbortSignal): Promis
   const program = await provideSshd(signal);
   const root = await mkdtemp(join(tmpdir(), "outlast-sftp-"));
   const file = (name: string) => join(root, name);
-  for (const key of ["host", "own"])
+  for (const key of ["host", "own", "spare"])
     await runCommandOk(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", file(key)], { signal });
   const settings = [
-    `ListenAddress ${host}:${PORT}`,
+    `ListenAddress ${host}:${SFTP_PORT}`,
     `HostKey ${file("host")}`,
     `AuthorizedKeysFile ${file("own.pub")}`,
     `PidFile ${file("pid")}`,
@@ -47,30 +49,42 @@ export async function startSftpServer(host: string, signal: AbortSignal): Promis
     "LogLevel ERROR",
   ];
   await writeFile(file("server"), `${settings.join("\n")}\n`);
-  const server = await startProcess(asUnprivilegedUser([program, "-D", "-e", "-f", file("server")]), {
-    stdio: ["ignore", "ignore", "inherit"],
-  });
+  const start = () =>
+    startProcess(asUnprivilegedUser([program, "-D", "-e", "-f", file("server")]), {
+      stdio: ["ignore", "ignore", "inherit"],
+    });
+  let server = await start();
   const { stdout: user } = await runCommandOk(asUnprivilegedUser(["id", "-un"]));
-  await writeFile(file("known"), `[${host}]:${PORT} ${await readFile(file("host.pub"), "utf8")}`);
+  await writeFile(file("known"), `[${host}]:${SFTP_PORT} ${await readFile(file("host.pub"), "utf8")}`);
   await writeFile(
     file("client"),
-    `Port ${PORT}\nIdentityFile ${file("own")}\nIdentitiesOnly yes\nUserKnownHostsFile ${file("known")}\n`,
+    `Port ${SFTP_PORT}\nIdentityFile ${file("own")}\nIdentitiesOnly yes\nHostKeyAlias [${host}]:${SFTP_PORT}\nUserKnownHostsFile ${file("known")}\n`,
   );
   await mkdir(file("bin"));
   const ssh = (await findExecutable("ssh")) ?? "ssh";
   await writeFile(file("bin/ssh"), `#!/bin/sh\nexec ${ssh} -F ${file("client")} "$@"\n`);
   await chmod(file("bin/ssh"), 0o755);
   const name = `${user.trim()}@${host}`;
-  for (let tried = 0; ; tried += 1) {
-    const { code, stderr } = await runCommand([file("bin/ssh"), "-s", name, "sftp"], { signal });
-    if (code === 0) break;
-    if (tried === 100 || !stderr.includes("refused"))
-      throw new Error(`the SSH server lets nobody in: ${stderr}`);
-    await systemClock.sleep(50, signal);
-  }
+  const logIn = () =>
+    until("the SSH server listens", 60_000, async () => {
+      const result = await runCommand([file("bin/ssh"), "-s", name, "sftp"], { signal });
+      return !result.stderr.includes("refused") && result;
+    });
+  const { code, stderr } = await logIn();
+  if (code !== 0) throw new Error(`the SSH server lets nobody in: ${stderr}`);
   return {
     address: (folder) => `sftp:${name}:${folder}`,
-    url: (folder) => `sftp://${name}:${PORT}/${folder}`,
+    url: (folder, port = SFTP_PORT) => `sftp://${name}:${port}/${folder}`,
+    async swapKey(key) {
+      for (const suffix of key === "host" ? ["", ".pub"] : [".pub"]) {
+        await rename(file(key + suffix), file("swapped"));
+        await rename(file(`spare${suffix}`), file(key + suffix));
+        await rename(file("swapped"), file(`spare${suffix}`));
+      }
+      await server.stop();
+      server = await start();
+      await logIn();
+    },
     clientKeyFile: file("own"),
     knownHostsFile: file("known"),
     path: `${file("bin")}:${process.env["PATH"]}`,

@@ -3,7 +3,11 @@ import { Argument, Command, InvalidArgumentError } from "commander";
 import { printJson, printLine, printLines, printProgress } from "../../../platform/runtime/print.ts";
 import { readBackupCatalogue } from "../../../engines/backup/read-catalogue.ts";
 import { formatBackupGroupStatus } from "../../../storage/backup/catalogue/group-status.ts";
-import { backupMetricSamples, withProblems } from "../../../storage/backup/catalogue/status.ts";
+import {
+  backupMetricSamples,
+  recordedDamageProblems,
+  withProblems,
+} from "../../../storage/backup/catalogue/status.ts";
 import { problemSamples, problemsExitCode } from "../../../core/problem.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { backupProblems, backupStatusReader } from "../../../storage/backup/output/plan-backup-status.ts";
@@ -52,7 +56,7 @@ function collectQueries(text: string, earlier: readonly ValidationQuery[] = []):
 async function init(options: RepositoryOptions): Promise<void> {
   const signal = interruptSignal();
   const { repository: spec } = await selectBackups(options);
-  const repository = await connectRepository(spec, signal, undefined, true);
+  const repository = await connectRepository(spec, signal, undefined, { mayBuild: true });
   await repository.found(signal);
   printLine(`initialised repository ${repository.place}`);
   printProgress(
@@ -97,8 +101,14 @@ async function list(options: ListOptions): Promise<void> {
   const records = await readBackupCatalogue({ repository, signal, progress: printProgress }, workload);
   if (options.output === "json") printJson(backupListJson(records));
   else printLines(formatBackupList(records));
+  for (const { code, cause, remedy } of recordedDamageProblems(records)) {
+    printProgress(`warning: ${code} ${cause}; the listed points may not be restorable: ${remedy}`);
+    process.exitCode = 1;
+  }
 }
 
+/** A stalled repository fails `status` well within the default RPO objective. */
+const STATUS_STALL_MS = 20_000;
 const INSPECTION_MS = 20_000;
 /** An exporter must answer within Prometheus's default timeout of 10 s, also while the repository stalls. */
 const EXPORTER_LIMITS = { catalogueMs: 9_000, inspectionMs: INSPECTION_MS };
@@ -110,7 +120,7 @@ async function status(
   const signal = interruptSignal();
   const selection = await selectBackups(options);
   const { repository: spec, workload } = selection;
-  const repository = await connectRepository(spec, signal);
+  const repository = await connectRepository(spec, signal, undefined, { stallMs: STATUS_STALL_MS });
   const query = selectedBackupsQuery(selection, options);
   if (options.listen !== undefined) {
     const look = backupStatusReader(spec, query, EXPORTER_LIMITS, clock, signal);

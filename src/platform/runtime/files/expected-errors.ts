@@ -14,6 +14,9 @@ const FORBIDDEN = ["EACCES", "EPERM"];
 /** The path leads to no file. */
 export const ifMissing = ifCode(...MISSING);
 
+/** For an optional cache on a file system that may be full or read-only. */
+export const ifNotWritable = ifCode(...MISSING, ...FORBIDDEN, "EROFS", "ENOSPC", "EDQUOT");
+
 /** For `readlink`: the path is missing, or is not a symbolic link. */
 export const ifNoLink = ifCode(...MISSING, "EINVAL");
 

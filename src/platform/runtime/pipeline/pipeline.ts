@@ -17,6 +17,7 @@ export interface PipelineCommand {
   readonly env?: Readonly<Record<string, string>>;
   /** The name used in errors (default: `argv[0]`). */
   readonly name?: string;
+  readonly onSpawn?: (child: ManagedProcess["process"]) => void;
 }
 
 export interface PipelineOptions {
@@ -68,6 +69,7 @@ export async function runPipeline<Result>(
     });
     const stage = pipelineStage(command.name ?? command.argv[0] ?? "", child);
     stages.push(stage);
+    command.onSpawn?.(child.process);
     signal.throwIfAborted();
     return stage;
   }

@@ -89,6 +89,17 @@ function sharedNames(records: readonly BackupRecord[]): Problem[] {
   });
 }
 
+export const recordedDamageProblems = (records: readonly BackupRecord[]): Problem[] =>
+  records
+    .filter(({ failed }) => failed === VERIFY_FAILED)
+    .map(({ at }) =>
+      failing(
+        VERIFY_FAILED,
+        `the repository was found damaged at ${at}, which may affect later backups too`,
+        "repair it, then run 'outlast backup verify --read 100%'",
+      ),
+    );
+
 export function backupStatus(
   records: readonly BackupRecord[],
   rules: Pick<BackupSpec, "schedule" | "recoveryPointMs" | "proof">,
@@ -134,15 +145,7 @@ export function backupStatus(
       ...failedRestoreTestProblems(records),
       ...unreachableLogProblems(records),
     ].map((found) => problemFromFailure("failing", found)),
-    ...records
-      .filter(({ failed }) => failed === VERIFY_FAILED)
-      .map(({ at }) =>
-        failing(
-          VERIFY_FAILED,
-          `the repository was found damaged at ${at}, which may affect later backups too`,
-          "repair it, then run 'outlast backup verify --read 100%'",
-        ),
-      ),
+    ...recordedDamageProblems(records),
     ...sharedNames(records),
     ...(ageMs !== null && ageMs < -CLOCK_SKEW_MS
       ? [

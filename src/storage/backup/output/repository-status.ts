@@ -76,21 +76,27 @@ export async function inspectRepository(
     if (signal.aborted) throw cause;
     return [unverifiedBy(cause)];
   };
-  const [lost, locks] = await Promise.all([
+  const search = (what: string, run: (bounded: AbortSignal) => Promise<RepositoryFindings | undefined>) =>
+    withTimeout(limitMs, signal, async (bounded): Promise<RepositoryFindings> => {
+      try {
+        return (await run(bounded)) ?? { problems: [], protection: null };
+      } catch (cause) {
+        const isLate = bounded.aborted && !signal.aborted;
+        return { problems: isLate ? [unfinished(what)] : failed(cause), protection: null };
+      }
+    });
+  const [lost, truncated, locks] = await Promise.all([
     repository.findLoss(limitMs, signal).then((loss) => {
       if (loss === null) return [];
       return [loss === "unfinished" ? unfinished("missing files") : problemFromFailure("failing", loss)];
     }, failed),
-    withTimeout(limitMs, signal, async (bounded): Promise<RepositoryFindings> => {
-      try {
-        return (await repository.objectLock?.check(bounded)) ?? { problems: [], protection: null };
-      } catch (cause) {
-        const isLate = bounded.aborted && !signal.aborted;
-        return { problems: isLate ? [unfinished("unlocked objects")] : failed(cause), protection: null };
-      }
+    search("truncated files", async (bounded) => {
+      const damage = await repository.findTruncatedMetadata?.(bounded);
+      return { problems: damage == null ? [] : [problemFromFailure("failing", damage)], protection: null };
     }),
+    search("unlocked objects", async (bounded) => await repository.objectLock?.check(bounded)),
   ]);
-  return { ...locks, problems: [...lost, ...locks.problems] };
+  return { ...locks, problems: [...lost, ...truncated.problems, ...locks.problems] };
 }
 
 const INSPECT_EVERY_MS = 600_000;

@@ -20,7 +20,7 @@ export async function connectRepository(
   spec: RepositorySpec,
   signal: AbortSignal,
   deleted?: string | true,
-  mayBuild = false,
+  { mayBuild = false, stallMs }: { readonly mayBuild?: boolean; readonly stallMs?: number } = {},
 ): Promise<BackupRepository> {
   const { env } = driverEnvironment();
   if (spec.place.kind === "pgbackrest") {
@@ -49,7 +49,7 @@ export async function connectRepository(
     mayBuild,
     releases: resticReleases(),
   });
-  const options = { restic, cacheFolder: defaultCacheDirectory(), env };
+  const options = { restic, cacheFolder: defaultCacheDirectory(), env, stallMs };
   if (deleted === undefined) return openResticRepository(spec, options);
   const noVersions = (what: string, next: string) =>
     definiteError("NO_VERSIONS", 2, what, "--with-deleted", next);

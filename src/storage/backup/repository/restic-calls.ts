@@ -12,6 +12,8 @@ import { readText, fileSize } from "../../../platform/runtime/files/files.ts";
 import { type CommandResult, runCommand, type RunCommandOptions } from "../../../platform/runtime/process.ts";
 import type { Environment } from "../s3/bucket.ts";
 import { repositoryFailure } from "./restic-failures.ts";
+import { type WatchedRun, withResticWatchdog } from "./restic-watchdog.ts";
+import { sftpSshArguments } from "./sftp-address.ts";
 
 export interface ResticOptions {
   /** The path of the binary. */
@@ -24,22 +26,30 @@ export interface ResticOptions {
   readonly readFrom?: string;
   /** The user's environment, which may contain S3 credentials. */
   readonly env?: Environment;
+  /** How long the repository may stall or fail before a command is stopped. */
+  readonly stallMs?: number | undefined;
 }
 
 export interface ResticCallOptions
-  extends Pick<RunCommandOptions, "timeoutMs" | "cwd" | "input" | "outputMaxBytes" | "heard"> {
+  extends Pick<RunCommandOptions, "timeoutMs" | "cwd" | "input" | "outputMaxBytes" | "heard" | "graceMs"> {
   /** An exit code besides 0 that the caller handles itself. */
   readonly acceptedCode?: number;
   /** restic does not outlive this process, so the next restore finds nothing writing to its directory. */
   readonly isBound?: boolean;
+  /** A backup or restore that is expensive to repeat, and in which restic also waits for another process or file system. */
+  readonly isTransfer?: boolean;
 }
 
 export type ResticCalls = ReturnType<typeof resticCalls>;
 
 export const RESTIC_LONG_TIMEOUT_MS = 24 * 3_600_000;
 const CALL_MS = 120_000;
+const STALL_MS = 90_000;
+const TRANSFER_STALL_FACTOR = 3;
 /** Time for an interrupted restic to remove its lock. */
 const GRACE_MS = 10_000;
+/** For a restic that has neither a lock nor temporary files. It ignores SIGINT while it waits for an SFTP server. */
+export const READER_GRACE_MS = 500;
 const LOCKED_MS = 30_000;
 const LOCKED_RETRY_MS = 1_000;
 /** restic 0.14 retries each file that was deleted under it for most of a minute. */
@@ -48,21 +58,34 @@ const RESTARTS = 5;
 
 export function resticCalls(
   { place, passwordFile }: RepositorySpec,
-  { restic, cacheFolder, readFrom }: ResticOptions,
+  { restic, cacheFolder, readFrom, stallMs = STALL_MS }: ResticOptions,
 ) {
   const where = formatRepositoryLocation(
     place.kind === "folder" ? { ...place, path: resolve(place.path) } : place,
   );
+  const cacheDirectory = join(cacheFolder, "restic");
   const env: Record<string, string> = {
     RESTIC_REPOSITORY: readFrom === undefined ? where : `s3:${readFrom}`,
     RESTIC_PASSWORD_FILE: resolve(passwordFile),
-    RESTIC_CACHE_DIR: join(cacheFolder, "restic"),
+    RESTIC_CACHE_DIR: cacheDirectory,
     RESTIC_PROGRESS_FPS: "0.1",
     ...(place.kind === "s3" && place.credentialsFile !== null
       ? { AWS_SHARED_CREDENTIALS_FILE: resolve(place.credentialsFile) }
       : {}),
   };
   const fail = (words: string) => new OutlastError(repositoryFailure(words, where));
+  const noResponse = (ms: number) => fail(`no response within ${ms / 1_000} s: i/o timeout`);
+  const command = (...args: readonly string[]) => [restic, ...sshKeepaliveOptions(place, stallMs), ...args];
+
+  /** Work on a directory's metadata does not show as I/O. There, and in a transfer, an idle restic is stopped only if a probe fails too. */
+  function watched<T>(isTransfer: boolean, signal: AbortSignal, run: WatchedRun<T>): Promise<T> {
+    const limitMs = isTransfer ? stallMs * TRANSFER_STALL_FACTOR : stallMs;
+    const onIdle = (until: AbortSignal) =>
+      isTransfer || place.kind === "folder"
+        ? callOnce(["cat", "config", "--no-lock"], until, { timeoutMs: stallMs, graceMs: READER_GRACE_MS })
+        : Promise.reject(noResponse(limitMs));
+    return withResticWatchdog({ limitMs, fail, onIdle }, signal, run);
+  }
 
   /**
    * Retries while the repository is locked, and removes stale locks: those whose process is dead or that are half an
@@ -93,16 +116,12 @@ export function resticCalls(
     more: ResticCallOptions,
   ): Promise<CommandResult> {
     await requirePasswordFile(passwordFile, where);
-    const argv = [restic, ...args];
-    const ended = await runCommand(more.isBound === true ? withParentDeathSignal(argv, "KILL") : argv, {
-      env,
-      signal,
-      timeoutMs: CALL_MS,
-      graceMs: GRACE_MS,
-      ...more,
-    }).catch((cause: unknown) => {
+    const argv = more.isBound === true ? withParentDeathSignal(command(...args), "KILL") : command(...args);
+    const ended = await watched(more.isTransfer === true, signal, (until, onSpawn) =>
+      runCommand(argv, { env, signal: until, onSpawn, timeoutMs: CALL_MS, graceMs: GRACE_MS, ...more }),
+    ).catch((cause: unknown) => {
       if (cause instanceof OutlastError && cause.failure.code === "PROGRAM_TIMED_OUT")
-        throw fail(`no response within ${(more.timeoutMs ?? CALL_MS) / 1_000} s: i/o timeout`);
+        throw noResponse(more.timeoutMs ?? CALL_MS);
       throw cause;
     });
     if (ended.code !== 0 && ended.code !== more.acceptedCode)
@@ -132,7 +151,7 @@ export function resticCalls(
     return await callOnce(unlocked, signal, more);
   }
 
-  return { where, env, fail, call, read, unlocking };
+  return { where, env, cacheDirectory, fail, call, read, unlocking, command, watched };
 }
 
 /** Checks the password file first, because restic would otherwise prompt without a terminal. */
@@ -155,22 +174,16 @@ export async function requirePasswordFile(file: string, where: string): Promise<
 const TIMEOUT_MS = 15_000;
 const SSH_OUTPUT_PREFIX = "subprocess ssh: ";
 
-/** Returns the ssh arguments for the repository's server; null if `address` is not a restic SFTP address. Pure. */
-export function sftpSshArguments(address: string): readonly string[] | null {
-  const [, user, host, port] =
-    /^\/\/(?:([^@/]+)@)?(\[[^\]]+\]|[^:/]+)(?::(\d+))?(?:\/|$)/.exec(address) ??
-    /^(?:([^@:/]+)@)?(\[[^\]]+\]|[^:/]+):/.exec(address) ??
-    [];
-  if (host === undefined || host.startsWith("-")) return null;
-  return [
-    "-o",
-    "BatchMode=yes",
-    ...(port === undefined ? [] : ["-p", port]),
-    ...(user === undefined ? [] : ["-l", user]),
-    host.replace(/^\[|\]$/g, ""),
-    "-s",
-    "sftp",
-  ];
+/**
+ * Makes ssh end a dead connection, which a probe over a new one would not notice. restic has `sftp.args` only from 0.16.1,
+ * so the whole command is given, unless a name would need quoting. Pure.
+ */
+function sshKeepaliveOptions(place: RepositoryLocation, stallMs: number): string[] {
+  const args = place.kind === "sftp" ? sftpSshArguments(place.address) : null;
+  if (args === null || !args.every((word) => /^[\w.:@-]+$/.test(word))) return [];
+  const seconds = Math.ceil(stallMs / 1_000);
+  const settings = `-oConnectTimeout=${seconds} -oServerAliveInterval=${Math.ceil(seconds / 3)} -oServerAliveCountMax=${3 * TRANSFER_STALL_FACTOR}`;
+  return [`--option=sftp.command=ssh ${settings} ${args.join(" ")}`];
 }
 
 /** `words` is restic's output. If it lacks the reason, runs ssh again and prepends ssh's error output. */
@@ -184,7 +197,10 @@ async function withSshError(words: string, place: RepositoryLocation, signal: Ab
   const args = sftpSshArguments(place.address);
   if (args === null) return words;
   try {
-    const { stderr } = await runCommand(["ssh", ...args], { signal, timeoutMs: TIMEOUT_MS });
+    const { stderr } = await runCommand(["ssh", "-o", "BatchMode=yes", ...args], {
+      signal,
+      timeoutMs: TIMEOUT_MS,
+    });
     return stderr
       .split("\n")
       .filter((line) => line !== "")

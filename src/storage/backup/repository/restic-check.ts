@@ -11,9 +11,11 @@ const ATTEMPTS = 4;
 const CHECK_FAILED = 1;
 const OUTPUT_MAX = 2 ** 20;
 const MISSING_PACK = /^pack [0-9a-f]{64}: does not exist/m;
-/** What `restic check` prints for a pack file that is missing or truncated, and for data that no index has. */
+/** What `restic check` prints for a pack file that is missing or truncated, for data that no index has, and for a damaged index. */
 const LOST =
-  /^pack [0-9a-f]{64}: (?:does not exist|unexpected file size).*|\S.* not found in (?:index|repository)$/m;
+  /^pack [0-9a-f]{64}: (?:does not exist|unexpected file size).*|\S.* not found in (?:index|repository)$|error loading index .*(?:invalid data|too short|ciphertext)/m;
+/** The listing of snapshots reports an unreadable one. */
+const UNREADABLE_SNAPSHOT = /<snapshot\/|load snapshot /;
 
 export async function checkRepository(calls: ResticCalls, part: string, signal: AbortSignal): Promise<void> {
   const { snapshots, unreadable } = await listResticSnapshots(calls, null, signal);
@@ -54,19 +56,25 @@ async function lostPacks(calls: ResticCalls, limitMs: number, signal: AbortSigna
       if (LOST.test(output)) stop.abort(); // restic would retry the missing file for a long time
     };
     const options = { timeoutMs: RESTIC_LONG_TIMEOUT_MS, acceptedCode: CHECK_FAILED, heard };
-    await calls
+    const ended = await calls
       .read(["check", "--with-cache"], AbortSignal.any([signal, limit]), options)
       .catch((cause: unknown) => {
         if (signal.aborted || !limit.aborted) throw cause;
       });
-    return { finding: LOST.exec(output)?.[0], output, isUnfinished: limit.aborted };
+    const hasFailed = ended?.code === CHECK_FAILED && !UNREADABLE_SNAPSHOT.test(output);
+    return { finding: LOST.exec(output)?.[0], hasFailed, output, isUnfinished: limit.aborted };
   }
   let indexes: readonly string[] | null = null;
   for (let attempt = 0; attempt <= ATTEMPTS; attempt += 1) {
-    const { finding, output, isUnfinished } = await check();
-    if (finding === undefined) return isUnfinished ? "unfinished" : null;
-    if (indexes !== null && !(await wasDisturbed(calls, indexes, output, signal)))
-      return dataMissing(`data is missing from the repository (${finding})`, calls.where);
+    const { finding, hasFailed, output, isUnfinished } = await check();
+    if (finding === undefined && !hasFailed) return isUnfinished ? "unfinished" : null;
+    if (indexes !== null && !(await wasDisturbed(calls, indexes, output, signal))) {
+      if (finding !== undefined)
+        return dataMissing(`data is missing from the repository (${finding})`, calls.where);
+      const error = calls.fail(output);
+      if (error.failure.code !== "REPOSITORY_DAMAGED") throw error;
+      return error.failure;
+    }
     indexes = await listRepositoryFiles(calls, "index", signal);
   }
   return "unfinished";

@@ -24,7 +24,7 @@ const KNOWN: readonly KnownFailure[] = [
     next: "use the password file that the repository was initialised with; backups cannot be decrypted without it",
   },
   {
-    says: /no space left on device|disk quota exceeded|QuotaExceeded|StorageFull|XMinioStorageFull/i,
+    says: /no space left on device|disk quota exceeded|QuotaExceeded|StorageFull|minimum free (?:drive|disk) threshold|bucket quota exceeded|storage cap exceeded/i,
     code: "REPOSITORY_FULL",
     what: "the repository's storage is full",
     next: "free some space first, because pruning needs a little too, then reduce retention. Existing backups are not affected",
@@ -42,13 +42,13 @@ const KNOWN: readonly KnownFailure[] = [
     next: "run 'ssh USER@HOST' once as the user that Outlast runs as, and verify the host key",
   },
   {
-    says: /access denied|permission denied|AccessDenied|InvalidAccessKeyId|access key id|request signature|403 Forbidden/i,
+    says: /access denied|permission denied|AccessDenied|InvalidAccessKeyId|access key id|request signature|403 Forbidden|account is disabled|token has expired/i,
     code: "REPOSITORY_FORBIDDEN",
     what: "access to the repository was denied",
     next: "give the user that Outlast runs as read and write access to the repository",
   },
   {
-    says: /connection refused|connection reset|no such host|no route to host|i\/o timeout|connection timed out|TLS handshake|unable to start the sftp session|network is unreachable|Connection closed|could not resolve/i,
+    says: /connection refused|connection reset|no such host|no route to host|i\/o timeout|connection timed out|TLS handshake|unable to start the sftp session|network is unreachable|Connection closed|could not resolve|ssh command exited|connection lost|closed by remote host|client_loop: |server \S+ not responding|Service Unavailable|Bad Gateway|Gateway Time-?out/i,
     code: "REPOSITORY_UNREACHABLE",
     what: "the repository is unreachable",
     next: "check the network connection and the repository's server; scheduled backups are retried automatically",
@@ -73,8 +73,10 @@ const KNOWN: readonly KnownFailure[] = [
   },
 ];
 
-/** Lines to ignore: the repository's location, which the error reports anyway, retries and progress counters. */
-const NOISE = /^Is there a repository|^(?:s3|sftp):\S+$|retrying after|^\[\d+:\d+\]/;
+/** Lines to ignore: the repository's location, which the error reports anyway and progress counters. */
+const NOISE = /^Is there a repository|^(?:s3|sftp):\S+$|^\[\d+:\d+\]/;
+
+const RETRIED = / returned error, retrying after \S+(?=: )/;
 
 /** From 0.18 on, restic reports a fatal error as JSON. Its other JSON lines report progress. */
 function messageIn(line: string): string {
@@ -93,11 +95,13 @@ function reasonIn(words: string, known: KnownFailure | undefined): string {
     .flatMap((line) => (line.startsWith("{") ? messageIn(line).split("\n") : [line]))
     .map((line) => line.trim())
     .filter((line) => line !== "" && !NOISE.test(line));
-  const telling = lines.find(
+  const final = lines.filter((line) => !RETRIED.test(line));
+  const telling = [...final, ...lines].find(
     (line) => known?.says.test(line) === true && !line.startsWith("Fatal: repository contains"),
   );
-  return (telling ?? lines.at(-1) ?? "")
-    .replace(/^.*restic exited with (?:code )?\S+: (?:Fatal: )?|^.*?Fatal: /, "")
+  return (telling ?? final.at(-1) ?? "")
+    .replace(RETRIED, "")
+    .replace(/^.*(?:restic|nice) exited with (?:code )?\S+: (?:Fatal: )?|^.*?Fatal: /, "")
     .slice(0, 300);
 }
 

@@ -3,7 +3,7 @@
 import { z } from "zod";
 import { type Failure, OutlastError } from "../../../core/outcome.ts";
 import { hasRecordLabel, DATA_LABEL_PREFIX, labelsToRecord } from "./labels.ts";
-import type { ResticCalls } from "./restic-calls.ts";
+import { READER_GRACE_MS, type ResticCalls } from "./restic-calls.ts";
 import { shortSnapshotId, type ResticSnapshot } from "./snapshot-references.ts";
 
 export interface SnapshotListing {
@@ -16,6 +16,7 @@ export interface SnapshotListing {
 
 /** Half a million snapshots. */
 const LISTED_MAX_BYTES = 256 * 2 ** 20;
+const LISTING = { outputMaxBytes: LISTED_MAX_BYTES, graceMs: READER_GRACE_MS };
 const NAMED_MAX = 3;
 /** Output that says nothing about the list: ssh's banner, notes on the cache, and retries, whose final failure is reported separately. */
 const HARMLESS =
@@ -69,15 +70,13 @@ export async function listRepositoryFiles(
   type: "snapshots" | "index",
   signal: AbortSignal,
 ): Promise<string[]> {
-  const { stdout } = await read(["list", type], signal, { outputMaxBytes: LISTED_MAX_BYTES });
+  const { stdout } = await read(["list", type], signal, LISTING);
   return stdout.match(/^[0-9a-f]{64}$/gm) ?? [];
 }
 
 async function listOnce({ read, fail, where }: ResticCalls, workload: string | null, signal: AbortSignal) {
   const filter = workload === null ? [] : ["--tag", `workload=${workload}`];
-  const { stdout, stderr } = await read(["snapshots", "--json", ...filter], signal, {
-    outputMaxBytes: LISTED_MAX_BYTES,
-  });
+  const { stdout, stderr } = await read(["snapshots", "--json", ...filter], signal, LISTING);
   if (LISTING_FAILED.test(stderr)) throw fail(stderr);
   const warning = stderr.split("\n").find((line) => line.trim() !== "" && !HARMLESS.test(line));
   const all = listingSchema.parse(JSON.parse(stdout || "[]") ?? []).map(({ id, time, tags }) => {

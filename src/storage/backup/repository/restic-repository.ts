@@ -24,7 +24,9 @@ import { checkRepository, findMissingData } from "./restic-check.ts";
 import { repositoryFailure } from "./restic-failures.ts";
 import { listForDeletion, listResticSnapshots } from "./restic-listing.ts";
 import { hasParallelRestore, restoresSparseFiles } from "./restic-binary.ts";
+import type { WatchedRun } from "./restic-watchdog.ts";
 import { snapshotsToForget } from "./snapshot-references.ts";
+import { findTruncatedMetadata } from "./truncated-metadata.ts";
 import type { BackupRepository, SnapshotFile } from "../../../engines/backup/repository-contract.ts";
 import { BACKUP_NICE } from "./nice.ts";
 
@@ -45,12 +47,12 @@ export function openResticRepository(
 ): BackupRepository {
   const { restic, readFrom, env: person = {} } = resticOptions;
   const calls = resticCalls({ place, passwordFile }, resticOptions);
-  const { where, env, fail, call, unlocking } = calls;
+  const { where, env, fail, call, unlocking, command, watched } = calls;
 
   /** Either program of a pipeline may fail. restic's failures are reported as repository errors. */
-  const orRepositoryFailure = async <T>(passing: Promise<T>): Promise<T> => {
+  const transfer = async <T>(signal: AbortSignal, run: WatchedRun<T>): Promise<T> => {
     try {
-      return await passing;
+      return await watched(true, signal, run);
     } catch (cause) {
       if (cause instanceof OutlastError && [restic, LOW_PRIORITY[0]].includes(cause.failure.where))
         throw fail(cause.failure.what);
@@ -79,7 +81,7 @@ export function openResticRepository(
     id: string,
     flag: string,
     signal: AbortSignal,
-    more: Pick<ResticCallOptions, "acceptedCode"> = {},
+    more: Pick<ResticCallOptions, "acceptedCode" | "isTransfer"> = {},
   ) {
     const attempt = (...flags: string[]) =>
       call(backup([DATA_LABEL_PREFIX + id], ...flags, "--", basename(folder)), signal, {
@@ -102,14 +104,13 @@ export function openResticRepository(
   /** The restic command that stores its stdin. */
   const reading = ({ id, file }: SnapshotFile): string[] => [
     ...LOW_PRIORITY,
-    restic,
-    ...backup([DATA_LABEL_PREFIX + id], "--stdin", "--stdin-filename", file),
+    ...command(...backup([DATA_LABEL_PREFIX + id], "--stdin", "--stdin-filename", file)),
   ];
 
   return {
     place: where,
     ...(place.kind === "s3" && readFrom === undefined
-      ? { objectLock: repositoryObjectLock(place, person, clock) }
+      ? { objectLock: repositoryObjectLock(place, person, clock, resticOptions.cacheFolder) }
       : {}),
     async found(signal) {
       await call(["init"], signal).catch((cause: unknown) => {
@@ -136,7 +137,9 @@ export function openResticRepository(
       await requirePasswordFile(passwordFile, where);
       const into = { argv: reading(of), env };
       const passed = await unlocking(options.signal, () =>
-        orRepositoryFailure(runPipeline(from, into, copyPath(options.through), options)),
+        transfer(options.signal, (signal, onSpawn) =>
+          runPipeline(from, { ...into, onSpawn }, copyPath(options.through), { ...options, signal }),
+        ),
       );
       return { ...passed, snapshot: snapshotIn(passed.stdout, where) };
     },
@@ -146,7 +149,9 @@ export function openResticRepository(
       const passed = await unlocking(options.signal, async () => {
         await using thread = startThread("./packing-thread", import.meta.url);
         const packing = threadPath(thread, { member, partBytes });
-        return await orRepositoryFailure(runPipeline(from, into, packing, options));
+        return await transfer(options.signal, (signal, onSpawn) =>
+          runPipeline(from, { ...into, onSpawn }, packing, { ...options, signal }),
+        );
       });
       const parts = passed.stdouts.map((stdout) => snapshotIn(stdout, where));
       return { said: passed.said, ...(passed.answer as PackedTarPart), parts };
@@ -162,7 +167,10 @@ export function openResticRepository(
       return { snapshot: snapshotIn(kept.stdout, where) };
     },
     async keepFiles(folder, { id }, signal) {
-      const kept = await backUpFolder(folder, id, "--with-atime", signal, { acceptedCode: EXIT_INCOMPLETE });
+      const kept = await backUpFolder(folder, id, "--with-atime", signal, {
+        acceptedCode: EXIT_INCOMPLETE,
+        isTransfer: true,
+      });
       return { snapshot: snapshotIn(kept.stdout, where), unread: kept.code === 0 ? null : kept.stderr };
     },
     async restoreFolder(snapshot, into, signal) {
@@ -174,6 +182,7 @@ export function openResticRepository(
       await call(["restore", "--no-lock", ...sparse, "--target", into, snapshot], signal, {
         timeoutMs: RESTIC_LONG_TIMEOUT_MS,
         isBound: true,
+        isTransfer: true,
       });
     },
     async keepRecord(record, signal) {
@@ -185,10 +194,12 @@ export function openResticRepository(
     },
     async stream(snapshot, file, to, options) {
       await requirePasswordFile(passwordFile, where);
-      const argv = withParentDeathSignal([restic, "dump", "--no-lock", snapshot, file], "KILL");
+      const argv = withParentDeathSignal(command("dump", "--no-lock", snapshot, file), "KILL");
       const from = { argv, env, name: restic };
       const path = options.isStraight === true ? directPath : copyPath(options.through);
-      await orRepositoryFailure(runPipeline<unknown>(from, to, path, options));
+      await transfer(options.signal, (signal, onSpawn) =>
+        runPipeline<unknown>({ ...from, onSpawn }, to, path, { ...options, signal }),
+      );
     },
     async drop(ids, room, signal) {
       const all = await listForDeletion(calls, signal);
@@ -204,6 +215,7 @@ export function openResticRepository(
     },
     check: (part, signal) => checkRepository(calls, part, signal),
     findLoss: (limitMs, signal) => findMissingData(calls, limitMs, signal),
+    findTruncatedMetadata: (signal) => findTruncatedMetadata(place, person, calls, signal),
     async repairIndex(signal) {
       // Its name since 0.16 is "repair index", which Debian 12's restic does not know.
       await call(["rebuild-index"], signal, { timeoutMs: RESTIC_LONG_TIMEOUT_MS });

@@ -19,14 +19,21 @@ export async function repairAfterDataLoss({
   signal,
   progress,
 }: Pick<BackupContext, "repository" | "signal" | "progress">): Promise<boolean> {
-  const loss = await repository.findLoss(SEARCH_MS, signal);
+  const loss = await repository.findLoss(SEARCH_MS, signal).catch((cause: unknown) => {
+    if (signal.aborted || !(cause instanceof OutlastError)) throw cause;
+    // An unreadable old file must not prevent a new backup.
+    progress(`warning: ${cause.failure.code} the search for missing files failed: ${cause.failure.what}`);
+    return null;
+  });
   if (loss === "unfinished") progress(UNFINISHED_LOSS_CHECK);
   if (loss === null || loss === "unfinished") return false;
   progress(
     `warning: ${loss.code} ${loss.what}; earlier backups may be unrestorable, and new ones store that data again`,
   );
-  await recordDamage(repository, signal);
+  const [recorded] = await Promise.allSettled([recordDamage(repository, signal)]);
   await repository.repairIndex(signal);
+  // Nothing can be stored while an index file is unreadable.
+  if (recorded.status === "rejected") await recordDamage(repository, signal);
   return true;
 }
 
@@ -46,7 +53,7 @@ export async function verifyRepository(
     if (cause instanceof OutlastError && DAMAGE.includes(cause.failure.code))
       await recordDamage(repository, signal).catch((failure: unknown) => {
         if (!(failure instanceof OutlastError)) throw failure;
-        progress(`the damage could not be recorded, so status will not show it: ${failure.failure.what}`);
+        progress(`the damage could not be recorded, so status may not show it: ${failure.failure.what}`);
       });
     throw cause;
   }

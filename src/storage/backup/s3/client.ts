@@ -9,6 +9,7 @@ import {
   GetObjectLockConfigurationCommand,
   GetObjectRetentionCommand,
   HeadObjectCommand,
+  ListObjectsV2Command,
   ListObjectVersionsCommand,
   type ListObjectVersionsOutput,
   type ListObjectVersionsRequest,
@@ -49,6 +50,8 @@ export interface ObjectVersion {
   readonly isLatest: boolean;
 }
 
+export type CurrentObject = Pick<ObjectVersion, "key" | "bytes" | "at">;
+
 export interface ObjectLock {
   /** COMPLIANCE: nobody can delete objects. GOVERNANCE: deleting requires a special permission. */
   readonly mode: ObjectLockRetentionMode;
@@ -65,6 +68,8 @@ export interface ObjectRetention {
  * response throws REPOSITORY_UNREACHABLE. The SDK retries throttling and transient errors first.
  */
 export interface Bucket extends Pick<BucketAccess, "prefix"> {
+  /** Lists the current objects under a path in the repository. Deleted ones can outnumber them many times. */
+  objects(path: string, signal: AbortSignal): Promise<CurrentObject[]>;
   /** Lists the versions of all objects under the prefix. The versions of each object are ordered newest first. */
   versions(signal: AbortSignal): Promise<ObjectVersion[]>;
   /** Returns null if the bucket has no default retention, so that anyone with the credentials can delete objects permanently. */
@@ -223,6 +228,23 @@ export function connectBucket({ endpoint, name: Bucket, prefix, credentials, reg
 
   return {
     prefix,
+    async objects(path, abortSignal) {
+      const found: CurrentObject[] = [];
+      const where = "the bucket's objects";
+      let ContinuationToken: string | undefined;
+      while (true) {
+        const command = new ListObjectsV2Command({ Bucket, Prefix: prefix + path, ContinuationToken });
+        const page = await request({ permission: "s3:ListBucket", where }, abortSignal, () =>
+          client.send(command, { abortSignal }),
+        );
+        for (const { Key = "", Size = 0, LastModified } of page.Contents ?? [])
+          found.push({ key: Key, bytes: Size, at: LastModified?.toISOString() ?? "" });
+        const next = page.NextContinuationToken;
+        if (!(page.IsTruncated ?? Boolean(next))) return found;
+        if (!next || next === ContinuationToken) throw stuckListingError(where, "ListObjectsV2");
+        ContinuationToken = next;
+      }
+    },
     async versions(abortSignal) {
       const found: ObjectVersion[] = [];
       let markers: ListingMarkers = {};
@@ -327,6 +349,15 @@ const NO_OBJECT_LOCK = [404, 405, 501];
 const isDeleted = (status: number, code: string): boolean =>
   (status === 404 && code === "NoSuchKey") || (status === 405 && code === "MethodNotAllowed");
 
+const stuckListingError = (where: string, operation: string): OutlastError =>
+  definiteError(
+    "BUCKET_REFUSES",
+    3,
+    "the S3 server's listing does not advance to the next page",
+    where,
+    `check that the S3 server supports paging in ${operation}`,
+  );
+
 type ListingMarkers = Pick<ListObjectVersionsRequest, "KeyMarker" | "VersionIdMarker">;
 
 /**
@@ -343,13 +374,7 @@ function nextMarkers(page: ListObjectVersionsOutput, previous: ListingMarkers): 
     KeyMarker === undefined ||
     (KeyMarker === previous.KeyMarker && VersionIdMarker === previous.VersionIdMarker)
   )
-    throw definiteError(
-      "BUCKET_REFUSES",
-      3,
-      "the S3 server's listing does not advance to the next page",
-      "the bucket's object versions",
-      "check that the S3 server supports paging in ListObjectVersions",
-    );
+    throw stuckListingError("the bucket's object versions", "ListObjectVersions");
   return { KeyMarker, VersionIdMarker };
 }
 

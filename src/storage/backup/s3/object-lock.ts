@@ -3,15 +3,16 @@
 // Object Lock protects an object from deletion for a number of days, whatever credentials are used. New backups reuse
 // data stored by older ones, so retention is extended for as long as an object is in use.
 //
-// No single object's date holds for all, because each got the bucket's default of the time at which it was written. Reading
-// every date would take a request per object, so a check reads a sample that is spread over the times of writing. It
-// always includes "config", which a renewal extends last, so that an interrupted renewal is repeated.
+// No single object's date holds for all, because each got the bucket's default of the time at which it was written. A check
+// may run out of time, so it reads the most telling dates first: that of "config", which a renewal extends last, then a sample
+// that is spread over the times of writing, then every other date that no earlier check has read (lock-watermark.ts).
 import { definiteError, OutlastError } from "../../../core/outcome.ts";
 import { failing, type Problem } from "../../../core/problem.ts";
 import type { RepositoryObjectLock } from "../../../engines/backup/repository-contract.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { type BucketLocation, type Environment, openBucket } from "./bucket.ts";
-import type { Bucket, ObjectLock, ObjectVersion } from "./client.ts";
+import type { Bucket, CurrentObject, ObjectLock } from "./client.ts";
+import { type LockWatermarkCache, lockWatermarkCache } from "./lock-watermark.ts";
 
 const DAY_MS = 86_400_000;
 /** Retention is extended when less than this fraction of it remains, which allows for failed attempts. */
@@ -19,6 +20,9 @@ const RENEWED_AT = 2 / 3;
 /** With less than this fraction left, renewals have failed or do not run. */
 const ENDING_AT = 1 / 4;
 const SAMPLE_SIZE = 400;
+const OBJECTS_PER_WATERMARK = 400;
+/** An object may be listed this long after its time of writing, because of a slow upload or clock skew. */
+const LISTED_WITHIN_MS = 1_800_000;
 const AT_ONCE = 16;
 /** So many refusals have a common cause. */
 const REFUSALS_MAX = 100;
@@ -27,7 +31,7 @@ export type DeletionProtection =
   | { readonly kind: "none" }
   /** The repository is locked, but new objects are not, or it is unknown for how long. */
   | { readonly kind: "broken"; readonly cause: string; readonly remedy: string }
-  /** `until` is the earliest end of a lock, and is null if `key` has none. */
+  /** `until` is the earliest end of a lock that was read, and is null if `key` has none. */
   | {
       readonly kind: "locked";
       readonly lock: ObjectLock;
@@ -54,23 +58,21 @@ async function forEachConcurrently<T>(items: readonly T[], act: (item: T) => Pro
 const configKey = ({ prefix }: Bucket): string => `${prefix}config`;
 
 /** Returns the current objects other than "config" and restic's lock files, the oldest first. */
-async function usedObjects(bucket: Bucket, signal: AbortSignal): Promise<ObjectVersion[]> {
+async function usedObjects(bucket: Bucket, signal: AbortSignal): Promise<CurrentObject[]> {
   const config = configKey(bucket);
-  const versions = await bucket.versions(signal);
+  const objects = await bucket.objects("", signal);
   // The SDK reads any well-formed response, such as a proxy's HTML page, as an empty listing.
-  if (!versions.some(({ key }) => key === config))
+  if (!objects.some(({ key }) => key === config))
     throw definiteError(
       "BUCKET_REFUSES",
       3,
       `the S3 server's listing does not include ${config}`,
-      "the bucket's object versions",
-      "check that the S3 server, and any proxy in front of it, supports ListObjectVersions",
+      "the bucket's objects",
+      "check that the S3 server, and any proxy in front of it, supports ListObjectsV2",
     );
   const isOwn = (key: string): boolean =>
     /^(?:data|index|keys|snapshots)\//.test(key.slice(bucket.prefix.length));
-  return versions
-    .filter(({ key, isLatest }) => isLatest && isOwn(key))
-    .sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
+  return objects.filter(({ key }) => isOwn(key)).sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
 }
 
 /** Includes the first and the last item. */
@@ -80,26 +82,71 @@ function spreadSample<T>(items: readonly T[]): T[] {
   return items.filter((_, index) => chosen.has(index));
 }
 
-/** Throws if it is unknown whether the bucket uses Object Lock, or if an object's retention cannot be read. */
+interface LockSearch {
+  /** The search ends at the first lock with less than this fraction of the period left. */
+  readonly leastShare: number;
+  readonly cache?: LockWatermarkCache | undefined;
+}
+
+/** Throws if it is unknown whether the bucket uses Object Lock, or if the S3 server fails. */
 export async function readDeletionProtection(
   bucket: Bucket,
   clock: Clock,
   signal: AbortSignal,
+  search: LockSearch = { leastShare: ENDING_AT },
 ): Promise<DeletionProtection> {
   const lock = await bucket.objectLock(signal).catch((cause: unknown) => {
     if (cause instanceof OutlastError && cause.failure.code === "BUCKET_REFUSES") return cause;
     throw cause;
   });
   if (lock === null || lock instanceof OutlastError) return await withoutDefault(bucket, lock, clock, signal);
-  const keys = [configKey(bucket), ...spreadSample(await usedObjects(bucket, signal)).map(({ key }) => key)];
-  let earliest: { key: string; until: string | null } | null = null;
-  await forEachConcurrently(keys, async (key) => {
-    const retention = await bucket.retention(key, signal);
-    if (retention === "deleted") return;
-    const until = retention?.until ?? null;
-    if (earliest === null || (until ?? "") < (earliest.until ?? "")) earliest = { key, until };
-  });
-  return { kind: "locked", lock, ...(earliest ?? { key: configKey(bucket), until: null }) };
+  try {
+    return { kind: "locked", lock, ...(await findEarliestLock(bucket, lock, search, clock, signal)) };
+  } catch (cause) {
+    if (!(cause instanceof OutlastError && cause.failure.code === "BUCKET_REFUSES")) throw cause;
+    const { what, next } = cause.failure;
+    return { kind: "broken", cause: `the locks can be neither checked nor renewed: ${what}`, remedy: next };
+  }
+}
+
+async function findEarliestLock(
+  bucket: Bucket,
+  lock: ObjectLock,
+  { leastShare, cache }: LockSearch,
+  clock: Clock,
+  signal: AbortSignal,
+) {
+  const nowMs = Date.parse(clock.wall());
+  const isShort = (until: string | null) => remainingShare({ lock, until }, nowMs) < leastShare;
+  const ofConfig = await bucket.retention(configKey(bucket), signal);
+  let earliest = { key: configKey(bucket), until: ofConfig === "deleted" ? null : (ofConfig?.until ?? null) };
+  if (isShort(earliest.until)) return earliest;
+  const alreadyRead = new Set<string>();
+  const read = (objects: readonly CurrentObject[]) =>
+    forEachConcurrently(objects, async ({ key }) => {
+      if (isShort(earliest.until) || alreadyRead.has(key)) return;
+      alreadyRead.add(key);
+      const retention = await bucket.retention(key, signal);
+      if (retention === "deleted") return;
+      const until = retention?.until ?? null;
+      if ((until ?? "") < (earliest.until ?? "")) earliest = { key, until };
+    });
+  const objects = await usedObjects(bucket, signal);
+  await read(spreadSample(objects));
+  const cached = await cache?.read();
+  const known = cached == null || isShort(cached.lockedUntil) ? null : cached;
+  const unread = objects.filter(({ at }) => !(known !== null && Date.parse(at) < known.writtenBeforeMs));
+  for (let start = 0; start < unread.length; start += OBJECTS_PER_WATERMARK) {
+    const end = start + OBJECTS_PER_WATERMARK;
+    await read(unread.slice(start, end));
+    const { until } = earliest;
+    if (until === null || isShort(until)) break;
+    await cache?.write({
+      writtenBeforeMs: Math.min(Date.parse(unread[end]?.at ?? clock.wall()), nowMs - LISTED_WITHIN_MS),
+      lockedUntil: known !== null && known.lockedUntil < until ? known.lockedUntil : until,
+    });
+  }
+  return earliest;
 }
 
 /** The repository's own retention shows whether the bucket is meant to protect it. */
@@ -136,8 +183,10 @@ async function withoutDefault(
   };
 }
 
-const remainingShare = ({ lock, until }: DeletionProtection & { kind: "locked" }, nowMs: number): number =>
-  until === null ? 0 : (Date.parse(until) - nowMs) / (lock.days * DAY_MS);
+const remainingShare = (
+  { lock, until }: { readonly lock: ObjectLock; readonly until: string | null },
+  nowMs: number,
+): number => (until === null ? 0 : (Date.parse(until) - nowMs) / (lock.days * DAY_MS));
 
 /** Pure. */
 export function objectLockProblems(found: DeletionProtection, nowMs: number): Problem[] {
@@ -157,9 +206,14 @@ export function objectLockProblems(found: DeletionProtection, nowMs: number): Pr
  * Extends retention to the bucket's default period, counted from now. Does nothing if enough of the period remains. Throws
  * OBJECT_LOCK_ENDING (exit 1) if the repository is meant to be locked and an object was not renewed.
  */
-export async function extendObjectLock(bucket: Bucket, clock: Clock, signal: AbortSignal): Promise<void> {
+export async function extendObjectLock(
+  bucket: Bucket,
+  clock: Clock,
+  signal: AbortSignal,
+  cache?: LockWatermarkCache,
+): Promise<void> {
   const nowMs = Date.parse(clock.wall());
-  const found = await readDeletionProtection(bucket, clock, signal);
+  const found = await readDeletionProtection(bucket, clock, signal, { leastShare: RENEWED_AT, cache });
   const notRenewed = (what: string, next: string): OutlastError =>
     definiteError("OBJECT_LOCK_ENDING", 1, what, `the objects under /${bucket.prefix}`, next);
   if (found.kind === "broken") throw notRenewed(found.cause, found.remedy);
@@ -174,7 +228,11 @@ export async function extendObjectLock(bucket: Bucket, clock: Clock, signal: Abo
       refusals.push(cause);
     });
   };
-  await forEachConcurrently(await usedObjects(bucket, signal), ({ key }) => renew(key));
+  const objects = await usedObjects(bucket, signal).catch((cause: unknown) => {
+    if (!(cause instanceof OutlastError)) throw cause;
+    throw notRenewed(`the locks were not renewed: ${cause.failure.what}`, cause.failure.next);
+  });
+  await forEachConcurrently(objects, ({ key }) => renew(key));
   if (refusals.length === 0) await renew(configKey(bucket));
   const failure = refusals[0]?.failure;
   if (failure !== undefined)
@@ -216,13 +274,23 @@ export const repositoryObjectLock = (
   place: BucketLocation,
   env: Environment,
   clock: Clock,
+  cacheFolder: string,
 ): RepositoryObjectLock => ({
   async check(signal) {
-    const found = await readDeletionProtection(await openBucket(place, env), clock, signal);
+    const found = await readDeletionProtection(await openBucket(place, env), clock, signal, {
+      leastShare: ENDING_AT,
+      cache: lockWatermarkCache(cacheFolder, place.address),
+    });
     return {
       problems: objectLockProblems(found, Date.parse(clock.wall())),
       protection: describeDeletionProtection(found),
     };
   },
-  renew: async (signal) => extendObjectLock(await openBucket(place, env), clock, signal),
+  renew: async (signal) =>
+    extendObjectLock(
+      await openBucket(place, env),
+      clock,
+      signal,
+      lockWatermarkCache(cacheFolder, place.address),
+    ),
 });

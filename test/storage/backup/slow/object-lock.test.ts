@@ -4,90 +4,26 @@ import { mkdir, mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import {
-  CONDA_FORGE,
-  CONDA_PREFIX,
-  condaForgeProblem,
-  installCondaPackages,
-} from "../../../../src/platform/provisioning/conda-forge.ts";
-import { requireFromSources, type StagedInstall } from "../../../../src/platform/provisioning/sources.ts";
-import { defaultCacheDirectory } from "../../../../src/platform/runtime/directories.ts";
 import { removeTree } from "../../../../src/platform/runtime/files/files.ts";
-import {
-  outlastCommand,
-  runCommand,
-  runCommandOk,
-  startProcess,
-} from "../../../../src/platform/runtime/process.ts";
+import { outlastCommand, runCommand } from "../../../../src/platform/runtime/process.ts";
 import { NET } from "../../../support/loopback.ts";
-import { progress } from "../../../support/provisioning.ts";
-import { until } from "../../../support/until.ts";
-import { guidePolicy } from "../locked-bucket.ts";
+import { MINIO_KEYS, startMinio } from "../minio-server.ts";
 
 const signal = AbortSignal.timeout(900_000);
 const ADDRESS = `127.${NET}.7.1:9000`;
 
-async function provideMinio(): Promise<string> {
-  const folder = join(defaultCacheDirectory(), "tools", "minio");
-  const install = async (staging: StagedInstall) => {
-    await installCondaPackages({ specs: ["minio-server", "minio-client"], withDependencies: false }, staging);
-    return "any";
-  };
-  const sources = [{ name: CONDA_FORGE, folder, whySkipped: () => condaForgeProblem(), install }];
-  await requireFromSources("MinIO", sources, { signal, progress }, "install micromamba");
-  return join(folder, CONDA_PREFIX, "bin");
-}
-
 test("with the guide's policy, locks are renewed and deleted backups restore", async (t) => {
-  const bin = await provideMinio();
   const root = await mkdtemp(join(tmpdir(), "outlast-minio-"));
-  const server = await startProcess(
-    [
-      join(bin, "minio"),
-      "server",
-      "--quiet",
-      "--certs-dir",
-      join(root, "certs"),
-      "--address",
-      ADDRESS,
-      join(root, "objects"),
-    ],
-    {
-      env: {
-        MINIO_ROOT_USER: "admin",
-        MINIO_ROOT_PASSWORD: "admin-secret",
-        MINIO_SITE_REGION: "eu-west-1",
-        MINIO_BROWSER: "off",
-        MINIO_UPDATE: "off",
-      },
-      stdio: ["ignore", "ignore", "ignore"],
-    },
-  );
-  t.after(async () => {
-    await server.stop();
-    await removeTree(root);
-  });
-  const admin = {
-    signal,
-    env: { MC_CONFIG_DIR: join(root, "mc"), MC_HOST_m: `http://admin:admin-secret@${ADDRESS}` },
-  };
-  const mc = (...words: string[]) => runCommandOk([join(bin, "mc"), ...words], admin);
-  await until("MinIO answers", 60_000, async () =>
-    (await runCommand([join(bin, "mc"), "ls", "m"], admin)).code === 0 ? true : null,
-  );
+  t.after(() => removeTree(root));
+  await using minio = await startMinio(ADDRESS, root, signal);
+  const { mc } = minio;
   const period = (days: string) => mc("retention", "set", "--default", "COMPLIANCE", days, "m/backups");
-  await mc("mb", "--with-lock", "--region", "eu-west-1", "m/backups");
-  await writeFile(join(root, "policy.json"), guidePolicy());
-  await mc("admin", "policy", "create", "m", "guide", join(root, "policy.json"));
-  await mc("admin", "user", "add", "m", "backup", "backup-secret");
-  await mc("admin", "policy", "attach", "m", "guide", "--user", "backup");
 
   await writeFile(join(root, "password"), "a long password for the repository\n", { mode: 0o600 });
   await mkdir(join(root, "files"));
   await writeFile(join(root, "files", "one"), "data");
   const env = {
-    AWS_ACCESS_KEY_ID: "backup",
-    AWS_SECRET_ACCESS_KEY: "backup-secret",
+    ...MINIO_KEYS,
     OUTLAST_REPOSITORY: `s3:http://${ADDRESS}/backups/shop`,
     OUTLAST_REPOSITORY_PASSWORD_FILE: join(root, "password"),
   };

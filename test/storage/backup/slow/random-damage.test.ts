@@ -1,17 +1,22 @@
-// Damages one random file of a repository at a time. A restore is the oracle: if it fails or returns other data, `status`
-// must fail after `verify`, and already before it if a listing shows the damage.
+// Damages one random file of a repository at a time. The oracle restores every listed backup and the latest point without
+// restic's cache. If a restore fails or returns other data, `status` and `list` must fail after `verify`, and `status` already
+// before it if a listing shows the damage.
 import assert from "node:assert/strict";
+import { statSync } from "node:fs";
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join, relative } from "node:path";
+import { dirname, join, relative } from "node:path";
 import { type TestContext, test } from "node:test";
 import { removeTree } from "../../../../src/platform/runtime/files/files.ts";
 import { outlastCommand, runCommand } from "../../../../src/platform/runtime/process.ts";
 import { seededRandom } from "../../../../src/platform/runtime/random.ts";
+import { defaultCacheDirectory } from "../../../../src/platform/runtime/directories.ts";
+import { provideRestic } from "../../../../src/storage/backup/repository/restic-binary.ts";
+import { progress } from "../../../support/provisioning.ts";
 import { createQuickRepository } from "../quick-repository.ts";
 import { commandsOf, STANZA, startPgbackrestRig } from "../pgbackrest/rig.ts";
 
-const signal = AbortSignal.timeout(1_100_000);
+const signal = AbortSignal.timeout(1_700_000);
 const SEED = Number(process.env["OUTLAST_TEST_SEED"] ?? 1);
 const ROUNDS = 8;
 
@@ -26,39 +31,67 @@ interface Subject {
   /** Holds the repository, and the state that `verify` writes. */
   readonly directories: readonly [repository: string, ...others: string[]];
   backup(...words: string[]): Promise<{ code: number | null; stdout: string; stderr: string }>;
-  /** Whether the latest state is restored exactly. */
-  restores(): Promise<boolean>;
+  /** The data of each backup, the oldest first, and of the latest point. */
+  readonly contents: readonly string[];
+  /** Returns the restored data, or null if the restore fails. */
+  restore(target: readonly string[]): Promise<string | null>;
   /** Whether a listing reveals that this file is too short. */
   hasKnownSize(file: string): boolean;
 }
 
-async function damageAtRandom(t: TestContext, { directories, backup, restores, hasKnownSize }: Subject) {
+async function damageAtRandom(
+  t: TestContext,
+  { directories, backup, contents, restore, hasKnownSize }: Subject,
+) {
   const random = seededRandom(SEED);
   const pick = <T>(items: readonly T[]): T => items[random.below(items.length)] as T;
   const [repository] = directories;
   const status = () => backup("status", "--rpo", "1h");
-  assert.ok(await restores());
+  async function list() {
+    const { code, stdout } = await backup("list", "-o", "json");
+    const { items = [] } = JSON.parse(stdout || "{}") as {
+      items?: { id: string; at: string; until: string }[];
+    };
+    return { code, items: items.toSorted((a, b) => a.at.localeCompare(b.at)) };
+  }
+  const intact = (await list()).items;
+  assert.equal(intact.length, contents.length - 1);
+  async function restores(items: typeof intact): Promise<boolean> {
+    for (const { id } of items)
+      if ((await restore(["--backup", id])) !== contents[intact.findIndex((each) => each.id === id)])
+        return false;
+    const latest = await restore([]);
+    // If the end of the archive is gone, an earlier point is offered.
+    return items.at(-1)?.until === intact.at(-1)?.until
+      ? latest === contents.at(-1)
+      : latest !== null && contents.some((data) => data.startsWith(latest));
+  }
+  assert.ok(await restores(intact));
   assert.equal((await status()).code, 0);
   const files = (await readdir(repository, { recursive: true, withFileTypes: true }))
     .flatMap((entry) => (entry.isFile() ? [relative(repository, join(entry.parentPath, entry.name))] : []))
-    .sort();
-  // By kind first, or the many data files would crowd out the few that describe them.
+    // restic's file names are random.
+    .sort((a, b) => statSync(join(repository, a)).mtimeMs - statSync(join(repository, b)).mtimeMs);
+  // Each kind in turn, or the many data files would crowd out the few that describe them.
   const kinds = [
-    ...Map.groupBy(files, (file) => file.replaceAll(/[\dA-F][\da-fA-F_-]*|\/pg_data\/.*/g, "")).values(),
+    ...Map.groupBy(files, (file) =>
+      file.replaceAll(/\/[\da-f]{2}(?=\/)|[\dA-Fa-f][\da-fA-F_-]{7,}|\d+|\/pg_data\/.*/g, ""),
+    ).values(),
   ];
   for (const directory of directories) await cp(directory, `${directory}.intact`, { recursive: true });
-  for (let round = 0; round < ROUNDS; round += 1) {
-    const [file, [how, damage]] = [pick(pick(kinds)), pick(Object.entries(DAMAGES))];
+  for (let round = 0; round < Math.max(ROUNDS, kinds.length); round += 1) {
+    const [file, [how, damage]] = [pick(kinds[round % kinds.length] ?? []), pick(Object.entries(DAMAGES))];
     const damaged = damage(await readFile(join(repository, file)));
     await rm(join(repository, file));
     if (damaged !== null) await writeFile(join(repository, file), damaged);
     const before = await status();
     await backup("verify");
-    const [after, isRestored] = [await status(), await restores()];
-    const story = `seed ${SEED}: ${file} ${how}: status ${before.code}, after verify ${after.code}, restored: ${isRestored}`;
+    const [after, listed] = [await status(), await list()];
+    const isRestored = await restores(listed.items);
+    const story = `seed ${SEED}: ${file} ${how}: status ${before.code}, after verify ${after.code}, list ${listed.code}, restored: ${isRestored}`;
     t.diagnostic(story);
-    assert.ok(isRestored || after.code !== 0, story);
-    if (how === "removed" || (how !== "altered" && hasKnownSize(file)))
+    assert.ok(isRestored || (after.code !== 0 && listed.code !== 0), story);
+    if (how === "removed" || how === "emptied" || (how === "truncated" && hasKnownSize(file)))
       assert.ok(isRestored || before.code !== 0, story);
     for (const directory of directories) {
       await removeTree(directory);
@@ -76,22 +109,29 @@ test("status is never green over an Outlast repository that cannot be restored",
   await writeFile(passwordFile, "a password\n", { mode: 0o600 });
   await createQuickRepository(repository, passwordFile);
   await mkdir(source);
-  const env = { OUTLAST_REPOSITORY: repository, OUTLAST_REPOSITORY_PASSWORD_FILE: passwordFile };
-  const outlast = (...words: string[]) =>
-    runCommand(outlastCommand(...words), { signal, env, timeoutMs: 300_000 });
-  await writeFile(join(source, "orders"), "1,2,3");
-  assert.equal((await outlast("backup", "now", `file://${source}`)).code, 0);
+  const restic = await provideRestic({ cacheFolder: defaultCacheDirectory(), signal, progress });
+  const env = {
+    OUTLAST_REPOSITORY: repository,
+    OUTLAST_REPOSITORY_PASSWORD_FILE: passwordFile,
+    PATH: `${dirname(restic)}:${process.env["PATH"]}`,
+  };
+  const cache = join(root, "cache");
+  const outlast = (words: readonly string[], OUTLAST_CACHE = cache) =>
+    runCommand(outlastCommand(...words), { signal, env: { ...env, OUTLAST_CACHE }, timeoutMs: 400_000 });
+  for (const orders of ["1", "1,2"]) {
+    await writeFile(join(source, "orders"), orders);
+    assert.equal((await outlast(["backup", "now", `file://${source}`])).code, 0);
+  }
   await damageAtRandom(t, {
-    directories: [repository],
-    backup: (...words) => outlast("backup", ...words),
-    async restores() {
+    directories: [repository, cache],
+    backup: (...words) => outlast(["backup", ...words]),
+    contents: ["1", "1,2", "1,2"],
+    async restore(target) {
       const to = await mkdtemp(join(root, "restored-"));
-      return (
-        (await outlast("restore", "--to", to)).code === 0 &&
-        (await readFile(join(to, "orders"), "utf8")) === "1,2,3"
-      );
+      const { code } = await outlast(["restore", "--to", to, ...target], `${to}.cache`);
+      return code === 0 ? await readFile(join(to, "orders"), "utf8") : null;
     },
-    hasKnownSize: (file) => file.startsWith("data/"),
+    hasKnownSize: () => true,
   });
 });
 
@@ -101,15 +141,20 @@ test("status is never green over a pgBackRest repository that cannot be restored
   await rig.pgbackrest("backup", "--type=full");
   await rig.sql("insert into orders values (2)");
   await rig.pgbackrest("backup", "--type=incr");
+  for (const id of [3, 4]) {
+    await rig.sql(`insert into orders values (${id})`);
+    await rig.archive();
+  }
   await rig.stop();
   await mkdir(rig.env.OUTLAST_STATE, { recursive: true });
   const { restore } = commandsOf(() => rig);
   await damageAtRandom(t, {
     directories: [join(rig.root, "repo1"), rig.env.OUTLAST_STATE],
     backup: (...words) => rig.outlast(["backup", ...words, ...STANZA]),
-    async restores() {
-      const { code, stdout } = await restore([]);
-      return code === 0 && stdout.includes('"1,2"');
+    contents: ["1", "1,2", "1,2,3,4"],
+    async restore(target) {
+      const { code, stdout } = await restore(target);
+      return code === 0 ? (JSON.parse(stdout) as { answers: string[] }).answers.join() : null;
     },
     hasKnownSize: (file) => file.startsWith("backup/"),
   });

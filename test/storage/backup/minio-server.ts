@@ -1,0 +1,65 @@
+// Starts MinIO outside us-east-1, with the bucket "backups" and a user who has exactly the policy that the backup guide prints.
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import {
+  CONDA_FORGE,
+  CONDA_PREFIX,
+  condaForgeProblem,
+  installCondaPackages,
+} from "../../../src/platform/provisioning/conda-forge.ts";
+import { requireFromSources, type StagedInstall } from "../../../src/platform/provisioning/sources.ts";
+import { defaultCacheDirectory } from "../../../src/platform/runtime/directories.ts";
+import { runCommand, runCommandOk, startProcess } from "../../../src/platform/runtime/process.ts";
+import { progress } from "../../support/provisioning.ts";
+import { until } from "../../support/until.ts";
+import { guidePolicy } from "./locked-bucket.ts";
+
+export const MINIO_KEYS = { AWS_ACCESS_KEY_ID: "backup", AWS_SECRET_ACCESS_KEY: "backup-secret" };
+
+/** Returns the directory of `minio` and `mc`. */
+export async function provideMinio(signal: AbortSignal): Promise<string> {
+  const folder = join(defaultCacheDirectory(), "tools", "minio");
+  const install = async (staging: StagedInstall) => {
+    await installCondaPackages({ specs: ["minio-server", "minio-client"], withDependencies: false }, staging);
+    return "any";
+  };
+  const sources = [{ name: CONDA_FORGE, folder, whySkipped: () => condaForgeProblem(), install }];
+  await requireFromSources("MinIO", sources, { signal, progress }, "install micromamba");
+  return join(folder, CONDA_PREFIX, "bin");
+}
+
+/** Keeps its files in `root`. `mc` knows the server as "m". */
+export async function startMinio(address: string, root: string, signal: AbortSignal) {
+  const bin = await provideMinio(signal);
+  await using started = new AsyncDisposableStack();
+  const options = ["--quiet", "--certs-dir", join(root, "certs"), "--address", address];
+  const server = started.use(
+    await startProcess([join(bin, "minio"), "server", ...options, join(root, "objects")], {
+      env: {
+        MINIO_ROOT_USER: "admin",
+        MINIO_ROOT_PASSWORD: "admin-secret",
+        MINIO_SITE_REGION: "eu-west-1",
+        MINIO_BROWSER: "off",
+        MINIO_UPDATE: "off",
+      },
+      stdio: ["ignore", "ignore", "ignore"],
+    }),
+  );
+  const admin = {
+    signal,
+    env: { MC_CONFIG_DIR: join(root, "mc"), MC_HOST_m: `http://admin:admin-secret@${address}` },
+  };
+  const mc = (...words: string[]) => runCommandOk([join(bin, "mc"), ...words], admin);
+  await until(
+    "MinIO answers",
+    120_000,
+    async () => (await runCommand([join(bin, "mc"), "ls", "m"], admin)).code === 0,
+  );
+  await mc("mb", "--with-lock", "--region", "eu-west-1", "m/backups");
+  await writeFile(join(root, "policy.json"), guidePolicy());
+  await mc("admin", "policy", "create", "m", "guide", join(root, "policy.json"));
+  await mc("admin", "user", "add", "m", MINIO_KEYS.AWS_ACCESS_KEY_ID, MINIO_KEYS.AWS_SECRET_ACCESS_KEY);
+  await mc("admin", "policy", "attach", "m", "guide", "--user", MINIO_KEYS.AWS_ACCESS_KEY_ID);
+  started.move();
+  return { mc, [Symbol.asyncDispose]: () => server.stop() };
+}
