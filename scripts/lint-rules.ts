@@ -1,35 +1,39 @@
 // The linter's rules that are specific to Outlast, in the plugin format that oxlint shares with ESLint.
 
-const MESSAGE =
-  "This discards the cause. Report it, or accept only the expected one (src/platform/runtime/files/expected-errors.ts, src/core/reported-elsewhere.ts).";
-
-/** These fail only on malformed input, which is then the whole cause. */
-const PARSES = /\b(?:JSON\.parse|decodeURIComponent|decoder\.decode)\(/;
+const DISCARDED =
+  "This discards the cause. Report it, or accept only the expected one (src/platform/runtime/files/expected-errors.ts, src/core/text/parse-json.ts, src/core/reported-elsewhere.ts).";
 
 /** The parts of ESTree's nodes and of the rule's context that are used here. */
+interface Parameter {
+  readonly name?: string;
+}
 interface Call {
   readonly callee: { readonly property?: { readonly name?: string } };
-  readonly arguments: readonly { readonly params?: readonly unknown[] }[];
-}
-interface Try {
-  readonly block: object;
-  readonly handler: { readonly param: object | null } | null;
+  readonly arguments: readonly { readonly params?: readonly Parameter[] }[];
 }
 interface Context {
   report(finding: { readonly node: object; readonly message: string }): void;
-  readonly sourceCode: { getText(node: object): string };
 }
+
+/** The rule no-unused-vars refuses every other parameter that is never read. */
+const isDiscarded = (cause: Parameter | null | undefined): boolean =>
+  cause == null || cause.name?.startsWith("_") === true;
+
+/** A method of a promise → the position of the argument that receives a rejection. */
+const REJECTION_ARGUMENTS = new Map([
+  ["catch", 0],
+  ["then", 1],
+]);
 
 const noDiscardedError = {
   create: (context: Context) => ({
-    CallExpression({ callee, arguments: [handler] }: Call) {
-      if (callee.property?.name === "catch" && handler?.params?.length === 0)
-        context.report({ node: handler, message: MESSAGE });
+    CallExpression(call: Call) {
+      const handler = call.arguments[REJECTION_ARGUMENTS.get(call.callee.property?.name ?? "") ?? -1];
+      if (handler?.params !== undefined && isDiscarded(handler.params[0]))
+        context.report({ node: handler, message: DISCARDED });
     },
-    TryStatement({ block, handler }: Try) {
-      if (handler === null || handler.param !== null) return;
-      const tried = context.sourceCode.getText(block);
-      if (!PARSES.test(tried) || /\bawait\b/.test(tried)) context.report({ node: handler, message: MESSAGE });
+    CatchClause(clause: { readonly param: Parameter | null }) {
+      if (isDiscarded(clause.param)) context.report({ node: clause, message: DISCARDED });
     },
   }),
 };

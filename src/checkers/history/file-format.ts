@@ -1,5 +1,6 @@
 // Detects the format of a history file from its first bytes, falling back to the file name. Pure.
 import { decodeHeader } from "./decode.ts";
+import { parseJsonOrNull } from "../../core/text/parse-json.ts";
 
 export type HistoryFormat =
   /** The native format: a header, then one operation per line. */
@@ -23,12 +24,8 @@ const EDN_START = /^[[(]*\s*(\{\s*[:}]|#[\w{_]|;|\^|'|\()/;
 const JSON_START = /^\[*\s*\{\s*"/;
 
 function isObject(line: string): boolean {
-  try {
-    const value: unknown = JSON.parse(line);
-    return typeof value === "object" && value !== null && !Array.isArray(value);
-  } catch {
-    return false;
-  }
+  const value = parseJsonOrNull(line);
+  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** Jepsen operations have a `type` field; native ones do not. */

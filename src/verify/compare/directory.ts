@@ -13,6 +13,7 @@ import { listDirectory, readText, writeFileAtomic } from "../../platform/runtime
 import { listEvidence } from "../evidence/load-evidence.ts";
 import { prepareEvidenceRoot } from "../evidence/prepare-root.ts";
 import type { DrillSettings } from "./settings.ts";
+import { parseJsonOrNull } from "../../core/text/parse-json.ts";
 
 export const COMPARISON_FILES = {
   record: "comparison.json",
@@ -62,11 +63,9 @@ async function readRecord(path: string): Promise<ComparisonRecord | null> {
     if ((await listDirectory(path)).length === 0) return null;
     throw refusal(path, "the directory is not empty and holds no comparison");
   }
-  try {
-    return recordSchema.parse(JSON.parse(text));
-  } catch {
-    throw refusal(path, `${COMPARISON_FILES.record} is damaged, or was written by a newer version`);
-  }
+  const { data } = recordSchema.safeParse(parseJsonOrNull(text));
+  if (data !== undefined) return data;
+  throw refusal(path, `${COMPARISON_FILES.record} is damaged, or was written by a newer version`);
 }
 
 /** Returns null if the stored drills can be reused. Pure. */

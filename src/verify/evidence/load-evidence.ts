@@ -34,7 +34,8 @@ async function writerIsRunning(folder: string): Promise<{ lives: boolean; becaus
   let value: unknown;
   try {
     value = JSON.parse(text);
-  } catch {
+  } catch (cause) {
+    if (!(cause instanceof SyntaxError)) throw cause;
     return { lives: false, because: `${EVIDENCE_FILES.writer} is not valid JSON` };
   }
   const parsed = identity.safeParse(value);

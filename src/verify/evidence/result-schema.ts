@@ -297,7 +297,8 @@ export function parseDrillResult(text: string): ParsedDrillResult {
   let value: unknown;
   try {
     value = JSON.parse(text);
-  } catch {
+  } catch (cause) {
+    if (!(cause instanceof SyntaxError)) throw cause;
     return { kind: "unreadable", because: `result.json is not valid JSON (${text.length} characters)` };
   }
   const parsed = result.safeParse(value);

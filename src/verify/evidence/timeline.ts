@@ -2,6 +2,7 @@
 // the result. Lines that are not events are counted, never silently dropped. Pure.
 import type { TimelineEvent } from "../../core/results/drill-result.ts";
 import type { OutlastEvent } from "../../core/event.ts";
+import { parseJsonOrNull } from "../../core/text/parse-json.ts";
 
 export interface BrokenLine {
   readonly file: string;
@@ -23,12 +24,7 @@ const BROKEN_KEPT_MAX = 20;
 const RESULT_EVENTS_MAX = 1_500;
 
 function parseEvent(line: string): OutlastEvent | null {
-  let value: unknown;
-  try {
-    value = JSON.parse(line);
-  } catch {
-    return null;
-  }
+  const value = parseJsonOrNull(line);
   if (typeof value !== "object" || value === null) return null;
   const { at, wall, component, place, event } = value as Record<string, unknown>;
   const whole =

@@ -3,6 +3,7 @@ import { closeSync, fstatSync, openSync, readdirSync, readSync } from "node:fs";
 import { join } from "node:path";
 import type { OutlastEvent } from "../../core/event.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
+import { parseJsonOrNull } from "../../core/text/parse-json.ts";
 
 const POLL_MS = 50;
 const READ_BYTES = 256 * 1024;
@@ -86,10 +87,6 @@ export function followLabLogs(
 
 /** Ignores lines that are not events. They are counted when the evidence is merged. */
 function parse(line: string): OutlastEvent | null {
-  try {
-    const value = JSON.parse(line) as OutlastEvent;
-    return typeof value.event === "string" && typeof value.at === "string" ? value : null;
-  } catch {
-    return null;
-  }
+  const value = parseJsonOrNull(line) as OutlastEvent | null;
+  return typeof value?.event === "string" && typeof value.at === "string" ? value : null;
 }

@@ -25,7 +25,8 @@ export type LedgerHttpExchange =
 function json(text: string): unknown {
   try {
     return JSON.parse(text);
-  } catch {
+  } catch (cause) {
+    if (!(cause instanceof SyntaxError)) throw cause;
     return undefined; // no schema accepts it
   }
 }

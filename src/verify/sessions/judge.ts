@@ -146,7 +146,8 @@ export async function judgeHistories(files: readonly string[], options: JudgeOpt
 function valueOf(text: string): unknown {
   try {
     return JSON.parse(text);
-  } catch {
+  } catch (cause) {
+    if (!(cause instanceof SyntaxError)) throw cause;
     return text;
   }
 }

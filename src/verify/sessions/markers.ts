@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { z } from "zod";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import type { ListenForMarkers, ExerciseMarker, MarkerKind } from "../sites/external/exercise.ts";
+import { parseJsonOrNull } from "../../core/text/parse-json.ts";
 
 const FILE = "told.jsonl";
 const POLL_MS = 100;
@@ -19,12 +20,7 @@ const KEYS: Readonly<Record<string, MarkerKind>> = { f: "fault", h: "heal", q: "
 
 /** Parses one line, and ignores it if it is not a valid marker. */
 function parseMarker(line: string): ExerciseMarker[] {
-  let value: unknown;
-  try {
-    value = JSON.parse(line);
-  } catch {
-    return [];
-  }
+  const value = parseJsonOrNull(line);
   const parsed = LINE.safeParse(value);
   return parsed.success
     ? [{ word: parsed.data.word, atNs: BigInt(parsed.data.atNs), by: "outlast measure mark" }]

@@ -1,4 +1,5 @@
 // Parses restic's output for the files that it could not read during a backup. Pure.
+import { parseJsonOrNull } from "../../../core/text/parse-json.ts";
 export interface UnreadableFiles {
   /** Files that were deleted before restic reached them. */
   readonly vanished: readonly string[];
@@ -32,9 +33,5 @@ export function parseUnreadableFiles(words: string | null): UnreadableFiles {
 }
 
 function parseLine(line: string): Line | null {
-  try {
-    return JSON.parse(line) as Line | null;
-  } catch {
-    return null; // not a JSON line
-  }
+  return parseJsonOrNull(line) as Line | null;
 }

@@ -23,6 +23,7 @@ export function parseJsonLossless(text: string): unknown {
       : value;
   try {
     return JSON.parse(text, /\d{16}/.test(text) ? exact : undefined);
+    // oxlint-disable-next-line outlast/no-discarded-error -- The response is not JSON, or is nested too deeply, and the caller reports it as unreadable.
   } catch {
     return undefined;
   }

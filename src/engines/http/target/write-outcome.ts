@@ -65,7 +65,8 @@ function has(text: string, place: string): boolean {
   try {
     const found = selectJsonPath(JSON.parse(text), place);
     return found.kind === "found" && found.values.some((value) => value !== undefined && value !== null);
-  } catch {
+  } catch (cause) {
+    if (!(cause instanceof SyntaxError)) throw cause;
     return false; // not JSON
   }
 }

@@ -10,6 +10,7 @@ import type { MemberSpec } from "../../contracts/engine.ts";
 import { CONFIG_COPY_FILE, postgresqlLayout } from "../layout.ts";
 import { writeSiteLocalFiles } from "./site-local-files.ts";
 import { type UserConfigFiles, readLocalUserConfig } from "./copy-user-files.ts";
+import { parseJsonOrNull } from "../../../core/text/parse-json.ts";
 
 const OWNER_ONLY = 0o600;
 
@@ -50,7 +51,9 @@ export async function saveConfigCopy(member: MemberSpec, signal: AbortSignal): P
 
 /** Returns null if the data has no valid copy, as for a server that Outlast did not manage. */
 export async function readConfigCopy(data: string): Promise<UserConfigFiles | null> {
-  const understood = configCopy.safeParse(parsed((await readText(join(data, CONFIG_COPY_FILE))) ?? ""));
+  const understood = configCopy.safeParse(
+    parseJsonOrNull((await readText(join(data, CONFIG_COPY_FILE))) ?? ""),
+  );
   if (!understood.success) return null;
   const { places, folders, found } = understood.data;
   return {
@@ -58,12 +61,4 @@ export async function readConfigCopy(data: string): Promise<UserConfigFiles | nu
     folders,
     found: found.map(({ path, kind, base64 }) => ({ path, kind, content: Buffer.from(base64, "base64") })),
   };
-}
-
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null; // the caller reports that it continues without the settings
-  }
 }

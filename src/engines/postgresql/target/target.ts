@@ -287,6 +287,7 @@ function closeClient(client: pg.Client): void {
   const timer = setTimeout(() => destroyPostgresqlClient(client), CLOSE_TIMEOUT_MS).unref();
   void client.end().then(
     () => clearTimeout(timer),
+    // oxlint-disable-next-line outlast/no-discarded-error -- Every request on this connection already has its result.
     () => destroyPostgresqlClient(client),
   );
 }

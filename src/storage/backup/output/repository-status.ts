@@ -118,9 +118,9 @@ export function periodicInspection(
       last = running;
       dueMs = clock.nowMs() + (isWell ? INSPECT_EVERY_MS : INSPECT_UNHEALTHY_EVERY_MS);
     };
-    // A rejection reaches the callers through `last`.
     running.then(
       ({ problems }) => finish(isHealthy(problems) === true),
+      // oxlint-disable-next-line outlast/no-discarded-error -- The rejection reaches the callers through `last`.
       () => finish(false),
     );
     return (last ??= running);

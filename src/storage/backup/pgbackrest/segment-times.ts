@@ -13,6 +13,7 @@ import { scanWal } from "../../../engines/postgresql/backup/wal/records.ts";
 import type { PgbackrestStanza } from "./command.ts";
 import { fetchPgbackrestSegments } from "./fetch-segments.ts";
 import type { ArchivedSegment, StanzaCluster } from "./inventory.ts";
+import { parseJsonOrNull } from "../../../core/text/parse-json.ts";
 
 /** initdb's default. It is assumed only if the archive is empty. */
 const DEFAULT_SEGMENT_BYTES = 16 * 2 ** 20;
@@ -77,11 +78,7 @@ export async function stanzaSegmentBytes(
 
 /** A damaged cache file counts as absent. */
 function cachedTimes(json: string | null): SegmentTimes | null {
-  try {
-    return json === null ? null : timesSchema.parse(JSON.parse(json));
-  } catch {
-    return null;
-  }
+  return timesSchema.safeParse(parseJsonOrNull(json ?? "")).data ?? null;
 }
 
 async function scan(

@@ -1,6 +1,7 @@
 // Translates restic's error output into Outlast's errors. Pure.
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import type { Failure } from "../../../core/outcome.ts";
+import { parseJsonOrNull } from "../../../core/text/parse-json.ts";
 
 interface KnownFailure {
   /** Matches within a single line. */
@@ -80,12 +81,8 @@ const RETRIED = / returned error, retrying after \S+(?=: )/;
 
 /** From 0.18 on, restic reports a fatal error as JSON. Its other JSON lines report progress. */
 function messageIn(line: string): string {
-  try {
-    const { message_type: type, message } = JSON.parse(line) as Readonly<Record<string, unknown>>;
-    return type === "exit_error" && typeof message === "string" ? message : "";
-  } catch {
-    return ""; // truncated line
-  }
+  const { message_type: type, message } = (parseJsonOrNull(line) ?? {}) as Readonly<Record<string, unknown>>;
+  return type === "exit_error" && typeof message === "string" ? message : "";
 }
 
 /** Returns the line that gives the reason, or else the last line. */

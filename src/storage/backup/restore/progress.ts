@@ -23,6 +23,7 @@ import { walkDirectoryTree } from "../../../engines/files/backup/walk.ts";
 import { translateDiskFull } from "../../../engines/backup/full-disk.ts";
 import type { InPlaceRestoreState, RestoreSteps } from "../../../engines/backup/restore-directory.ts";
 import { reportedElsewhere } from "../../../core/reported-elsewhere.ts";
+import { parseJsonOrNull } from "../../../core/text/parse-json.ts";
 
 const inPlaceSchema: z.ZodType<InPlaceRestoreState> = z.object({
   stage: z.enum(["arriving", "arrived", "replaying", "whole"]),
@@ -210,11 +211,8 @@ async function resumableProgress(
 }
 
 function parseProgress(text: string): RecordedProgress | null {
-  try {
-    return progressSchema.parse(JSON.parse(text));
-  } catch {
-    return null; // the file is missing, or is from another release
-  }
+  // The file may be missing, or from another release.
+  return progressSchema.safeParse(parseJsonOrNull(text)).data ?? null;
 }
 
 async function filesOf(folder: string): Promise<Record<string, string>> {

@@ -56,6 +56,7 @@ export function peerRequestsOver(
     flushed: () =>
       ask("flush", "flushed").then(
         () => true,
+        // oxlint-disable-next-line outlast/no-discarded-error -- A request fails only when the connection ends, and `line.ended` has the cause.
         () => false,
       ),
   };

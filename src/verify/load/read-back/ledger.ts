@@ -208,7 +208,8 @@ async function requestOnce<S extends z.ZodType>(
   try {
     const parsed = schema.safeParse(JSON.parse(exchange.text));
     return parsed.success ? { body: parsed.data } : "unexpected response format";
-  } catch {
+  } catch (cause) {
+    if (!(cause instanceof SyntaxError)) throw cause;
     return "the response is not valid JSON";
   }
 }

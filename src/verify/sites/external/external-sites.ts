@@ -184,6 +184,7 @@ function sitesOf(measurement: NewMeasurement, originNs: bigint): DrillSites {
             live({ kind: "phase", phase: "the row limit for one run has been reached" });
           over.abort();
         },
+        // oxlint-disable-next-line outlast/no-discarded-error -- The error is thrown where `ended` is awaited.
         () => over.abort(),
       );
       await exercise.run(
