@@ -43,7 +43,8 @@ export interface Fence extends AsyncDisposable {
 
   /**
    * Whether a connection from this address to the read-write port has got through the host's firewall, and been refused by
-   * the closed fence, in the last 14 s. Returns null during an epoch, or if that cannot be determined.
+   * the closed fence, in the last 14 s. Returns null during an epoch, or if that cannot be determined yet.
+   * Throws OutlastError if the check cannot run.
    */
   hasRefused(address: string): Promise<boolean | null>;
 

@@ -27,6 +27,7 @@ import { assessBalancers } from "../../../src/network/balancer/status/assess.ts"
 import { balancerStatusSchema } from "../../../src/core/api/balancer.ts";
 import { statusMetrics } from "../../../src/network/balancer/status-metrics.ts";
 import { workloadProblems } from "../../../src/failover/status/problems.ts";
+import { agentMetrics } from "../../../src/failover/agent/api/metrics.ts";
 
 const at = "2026-11-22T10:00:00.000Z";
 const checked = { readiness: { ageMs: 100, problems: [] } };
@@ -210,4 +211,15 @@ test("a broken tunnel is shown although no agent answers, and keeps a plan from 
   assertArrives({ ...problem, severity: "failing" }, outputsOf(status, []));
   const Connected = { status: "False", reason: "LinkDegraded", message: "" } as const;
   assert.equal(readyOf(HEALTHY, { Connected })?.status, "False");
+});
+
+test("every problem that an agent finds arrives at its own metrics", () => {
+  const report = { site: "london", ableToCommit: false, because: "", epoch: 7, evidenceAgeMs: 0 };
+  for (const problem of PROBLEMS.filter(({ severity }) => severity === "failing")) {
+    const { status } = siteResponse("london", {
+      readiness: { ageMs: 100, problems: [{ ...problem, severity: "blocking" }] },
+    });
+    assert.ok(status.kind === "known");
+    assert.ok(agentMetrics(status.value, report).includes(`code="${problem.code}",severity="failing"`));
+  }
 });

@@ -2,6 +2,8 @@
 import type { AgentStatus } from "../../../core/api/agent.ts";
 import { formatMetrics, type MetricSample } from "../../../core/api/metrics-text.ts";
 import type { SiteHealthReport } from "../../../core/routing/health.ts";
+import { type Problem, problemSamples } from "../../../core/problem.ts";
+import { problemAtSite } from "../../../core/failover/site-problem.ts";
 
 const seconds = (ms: number | null | undefined): number | null => (ms == null ? null : ms / 1_000);
 
@@ -22,7 +24,7 @@ export function agentSamples(status: AgentStatus, report: SiteHealthReport): Met
       ? [{ name: "outlast_epoch" as const, value: report.epoch }]
       : recoverySamples(status.site, status.recovery)),
   ];
-  samples.push(...databaseSamples(status));
+  samples.push(...databaseSamples(status), ...problemSamples("workload", ownProblems(status)));
   if (status.certificate !== undefined)
     samples.push({
       name: "outlast_certificate_end_timestamp_seconds",
@@ -30,6 +32,12 @@ export function agentSamples(status: AgentStatus, report: SiteHealthReport): Met
     });
   return samples.map((sample) => ({ ...sample, labels: { site: status.site, ...sample.labels } }));
 }
+
+/** An unreachable peer is left to `outlast status`, which knows whether that peer is running. */
+const ownProblems = ({ site, recovery, clientPath }: AgentStatus): Problem[] =>
+  [...(recovery?.readiness?.problems ?? []), ...(clientPath?.problems ?? [])]
+    .filter(({ peer }) => peer === undefined)
+    .map((problem) => problemAtSite(site, problem));
 
 /** The `database` label distinguishes an etcd workload from the consensus store. */
 function databaseSamples({ member, recovery }: AgentStatus): MetricSample[] {
