@@ -37,7 +37,8 @@ function settingProblems({ member: { observed } }: AgentStatus): SiteProblem[] {
 }
 
 /** A primary that answers too slowly may still renew its lease, and a failover without a reason is then refused. */
-const FORCE_FAILOVER = "; if it cannot be repaired, run 'outlast failover --reason TEXT'";
+const lastResort = (site: string, isPrimary: boolean): string =>
+  `run 'outlast ${isPrimary ? "failover" : `reinitialise ${site}`} --reason TEXT'`;
 
 /** These are warnings because the conditions already count the site as missing. */
 function absenceProblems({ site, member, recovery }: AgentStatus): SiteProblem[] {
@@ -59,7 +60,7 @@ function absenceProblems({ site, member, recovery }: AgentStatus): SiteProblem[]
       warningProblem(
         "DATABASE_DOWN",
         `the database does not answer (${member.observed.reason})`,
-        `correct what member.log in the agent's directory reports${recovery.primaryship?.primary === site ? FORCE_FAILOVER : ""}`,
+        `correct what member.log in the agent's directory reports; if it cannot be repaired, ${lastResort(site, recovery.primaryship?.primary === site)}`,
       ),
     );
   return problems;
