@@ -44,6 +44,10 @@ export async function applyNftScript(
   await runCommandOk([tools.nft, "-f", "-"], { input: script, timeoutMs: NFT_TIMEOUT_MS, ...waiting });
 }
 
+/** nftables 1.1.7 prints a set's number of elements after its size, even in a terse and stateless listing. */
+const withoutElementCounts = (listing: string): string =>
+  listing.replaceAll(/^(\s*size \d+)\s+# count \d+$/gm, "$1");
+
 /**
  * Returns the table as nft prints it, or null if it does not exist. `elements` includes set elements, their expiry, and
  * counters.
@@ -58,9 +62,10 @@ export async function listNftTable(
   const detail = how.elements === undefined ? ["-s"] : how.elements ? [] : ["-s", "-t"];
   const argv = [tools.nft, ...detail, "list", "table", how.family, table];
   const finished = await runCommand(argv, { timeoutMs: NFT_TIMEOUT_MS, ...waiting });
-  if (finished.code === 0) return finished.stdout;
+  if (finished.code === 0) return withoutElementCounts(finished.stdout);
   if (/Error: No such file or directory/.test(finished.stderr)) return null;
-  return (await runCommandOk(argv, { timeoutMs: NFT_TIMEOUT_MS, ...waiting })).stdout; // throws with nft's message
+  const repeated = await runCommandOk(argv, { timeoutMs: NFT_TIMEOUT_MS, ...waiting }); // throws with nft's message
+  return withoutElementCounts(repeated.stdout);
 }
 
 /** Resets a named counter and returns its previous packet count. Throws PROGRAM_FAILED. */

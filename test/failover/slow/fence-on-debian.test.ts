@@ -1,4 +1,4 @@
-// Runs the fence's drills with the nftables and iproute2 of each Debian release, and beside Debian 13's firewalls.
+// Runs the fence's drills with the nftables and iproute2 of each Debian release, and beside its firewalls.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type DebianRelease, debianRoot } from "../../support/debian-root.ts";
@@ -17,14 +17,15 @@ function assertAllHeld(results: FenceDrillResults, drills: object): void {
   );
 }
 
-test("ufw's and firewalld's rules apply as written, and a reload leaves the fence working", {
-  skip,
-}, async () => {
-  const root = await debianRoot("13", TOOLS, ["ufw", "firewalld", "procps"]);
-  assertAllHeld(await runFenceRigOnDebian(root, "firewalls"), FIREWALL_DRILLS);
-});
-
-for (const release of ["13", "unstable"] satisfies DebianRelease[])
+for (const release of ["13", "unstable"] satisfies DebianRelease[]) {
   test(`the fence's guarantees hold on Debian ${release}`, { skip }, async () => {
     assertAllHeld(await runFenceRigOnDebian(await debianRoot(release, TOOLS), "kept"), FENCE_DRILLS);
   });
+
+  test(`ufw's and firewalld's rules apply as written on Debian ${release}, and a reload leaves the fence working`, {
+    skip,
+  }, async () => {
+    const root = await debianRoot(release, TOOLS, ["ufw", "firewalld", "procps"]);
+    assertAllHeld(await runFenceRigOnDebian(root, "firewalls"), FIREWALL_DRILLS);
+  });
+}
