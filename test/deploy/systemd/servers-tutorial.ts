@@ -61,6 +61,9 @@ export async function followServersTutorial(
     },
     "Upgrade Outlast": async () => {
       assert.equal(await page.type("paris", DATABASE_PID), databasePid, "the database kept running");
+      const journal = await page.type("paris", "journalctl -u outlast-agent -o cat");
+      assert.match(journal, /epoch/);
+      assert.doesNotMatch(journal, /FENCE_CHANGED|FENCE_MISSING/, "the fence needed no repair");
     },
     "Replace a failed server": async () => {
       assert.match(

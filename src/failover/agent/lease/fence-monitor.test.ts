@@ -107,3 +107,12 @@ test("a bypassed firewall fails the status for as long as it lasts", async () =>
   site.host.isBypassed = false;
   assert.deepEqual(await site.problemsAfter(1_000), []);
 });
+
+test("a fence that needs one repair after another fails the status until that ends", async () => {
+  await using site = monitored();
+  for (const severity of ["warning", "warning", "warning", "blocking", "blocking"]) {
+    site.host.check = failed("FENCE_CHANGED");
+    assert.deepEqual(await site.problemsAfter(5_000), [`FENCE_CHANGED ${severity}`]);
+  }
+  assert.deepEqual(await site.problemsAfter(60_000), ["FENCE_CHANGED warning"]);
+});

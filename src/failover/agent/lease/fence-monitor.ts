@@ -41,6 +41,8 @@ const SELF_TEST_EVERY_MS = 60_000;
 const SELF_TEST_RETRY_MS = 5_000;
 /** Long enough for monitoring to see it. */
 const REPAIR_REPORTED_MS = 10 * 60_000;
+/** Every repair may disconnect clients, so a site is not healthy after this many within the period. */
+const REPEATED_REPAIRS = { count: 4, withinMs: 60_000 } as const;
 
 const problemOf = ({ code, what, next }: Failure, make = blockingProblem): SiteProblem =>
   make(code, what, next);
@@ -56,7 +58,15 @@ export function startFenceMonitor(options: FenceMonitorOptions): FenceMonitor {
   const { fence, member, problems, clock, log, signal } = options;
   let isProven = false;
   let selfTestDueMs = 0;
-  let repairedAtMs: number | null = null;
+  /** The latest repairs, newest first. */
+  let repairs: readonly { readonly atMs: number; readonly damage: Failure }[] = [];
+
+  function repairProblems(): SiteProblem[] {
+    const within = (ms: number) => repairs.filter(({ atMs }) => clock.nowMs() - atMs <= ms);
+    const [last] = within(REPAIR_REPORTED_MS);
+    const isRepeated = within(REPEATED_REPAIRS.withinMs).length === REPEATED_REPAIRS.count;
+    return last === undefined ? [] : [problemOf(last.damage, isRepeated ? blockingProblem : warningProblem)];
+  }
 
   async function runSelfTests(): Promise<void> {
     let failures = 0;
@@ -97,8 +107,10 @@ export function startFenceMonitor(options: FenceMonitorOptions): FenceMonitor {
       return false;
     }
     const cause = `${damage.what}; the agent installed the fence again at ${new Date(clock.wall()).toISOString()}, and clients may have had to reconnect`;
-    problems.report("fence repair", [warningProblem(damage.code, cause, damage.next)]);
-    repairedAtMs = clock.nowMs();
+    repairs = [{ atMs: clock.nowMs(), damage: { ...damage, what: cause } }, ...repairs].slice(
+      0,
+      REPEATED_REPAIRS.count,
+    );
     selfTestDueMs = 0; // the cause may be an upgrade of nftables, or a new firewall
     return true;
   }
@@ -121,10 +133,7 @@ export function startFenceMonitor(options: FenceMonitorOptions): FenceMonitor {
       // Under the unit of an earlier release, some rules cannot be read. That must not keep an upgrade from going on.
       const make = bypassed?.definite === false ? warningProblem : blockingProblem;
       problems.report("host firewall", bypassed === null ? [] : [problemOf(bypassed, make)]);
-      if (repairedAtMs !== null && clock.nowMs() - repairedAtMs > REPAIR_REPORTED_MS) {
-        problems.report("fence repair", []);
-        repairedAtMs = null;
-      }
+      problems.report("fence repair", repairProblems());
       await coalescedSleep(clock, CHECK_MS, signal);
     }
   }
