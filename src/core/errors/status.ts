@@ -76,7 +76,7 @@ export const STATUS_ERRORS = {
   },
   LAST_DRILL_FAILED: {
     exitCodes: [],
-    meaning: "The plan's latest drill missed its objectives or was aborted.",
+    meaning: "A drill of the plan missed its objectives or was aborted, and has not passed since.",
     remedy: "Read its report with `outlast report`, correct the cause, and run the drill again.",
   },
   OBJECT_LOCK_ENDING: {

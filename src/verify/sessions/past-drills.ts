@@ -4,7 +4,11 @@ import { describeDrillOutcome, drillOutcome } from "../evidence/text/headline.ts
 import { listEvidence, loadEvidence } from "../evidence/load-evidence.ts";
 import { join } from "node:path";
 import { OutlastError } from "../../core/outcome.ts";
+import type { Plan } from "../../core/plan/plan.ts";
+import type { Clock } from "../../platform/runtime/clock.ts";
 import { writeFileAtomic } from "../../platform/runtime/files/files.ts";
+import { reviewDrills } from "../../plan/analysis/last-drill.ts";
+import { readDrillEvidence } from "../evidence/drill-records.ts";
 import { buildReport, runsOfSeries } from "../evidence/build-report.ts";
 import { EVIDENCE_FILES } from "../evidence/write-evidence.ts";
 
@@ -21,18 +25,25 @@ export function chooseLastDrill<T extends { readonly outcome: string; readonly s
   return newestFirst.find((drill, at) => isFailure(drill.outcome) && stands(drill, at)) ?? newestFirst[0];
 }
 
-/** Summarises the plan's last drill in one line. Returns null if there is none. */
+/** Summarises the plan's last drill in one line, or an earlier failure that `outlast check` still reports. Returns null if there is none. */
 export async function describeLastDrill(
   evidenceRoot: string,
-  planName: string,
+  plan: Plan,
+  clock: Pick<Clock, "wall">,
 ): Promise<{ readonly summary: string; readonly failed: boolean } | null> {
-  const found = chooseLastDrill(
-    (await listEvidence(evidenceRoot))
-      .flatMap((one) =>
-        one.kind === "drill" && one.result.metadata.planName === planName ? [one.result] : [],
-      )
-      .map((result) => ({ result, outcome: drillOutcome(result), series: result.metadata.series?.id })),
-  );
+  const drills = (await listEvidence(evidenceRoot))
+    .flatMap((one) => (one.kind === "drill" && one.result.metadata.planName === plan.name ? [one] : []))
+    .map(({ id, result }) => ({
+      id,
+      result,
+      outcome: drillOutcome(result),
+      series: result.metadata.series?.id,
+    }));
+  const [unresolved] = reviewDrills(plan, await readDrillEvidence(evidenceRoot, clock)).failed;
+  const last = chooseLastDrill(drills);
+  const found =
+    drills.find((drill) => drill.id === unresolved?.id || (drill === last && isFailure(drill.outcome))) ??
+    last;
   if (found === undefined) return null;
   const { metadata, spec } = found.result;
   const words = describeDrillOutcome(found.result);

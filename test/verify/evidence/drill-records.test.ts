@@ -5,6 +5,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { passesCheck } from "../../../src/plan/analysis/analyse.ts";
 import { readDrillEvidence, SITE_FAILURE_SCENARIOS } from "../../../src/verify/evidence/drill-records.ts";
+import { parsePlan } from "../../../src/plan/parse.ts";
+import { describeLastDrill } from "../../../src/verify/sessions/past-drills.ts";
 import { DRILL_SCENARIOS } from "../../../src/verify/sites/lab/scenarios.ts";
 import { analyseText } from "../../plan/analysis/plans.ts";
 
@@ -78,4 +80,23 @@ test("every fault that makes a site unreachable counts as a site failure", () =>
   for (const [name, { effect }] of DRILL_SCENARIOS)
     if (effect === "site-unreachable") assert.ok(SITE_FAILURE_SCENARIOS.includes(name), name);
   for (const name of SITE_FAILURE_SCENARIOS) assert.ok(DRILL_SCENARIOS.has(name), name);
+});
+
+test("status reports a failed drill until the same scenario passes", async () => {
+  await using directory = await mkdtempDisposable(join(tmpdir(), "outlast-records-"));
+  const parsed = parsePlan(text, "plan.yaml");
+  assert.ok("plan" in parsed);
+  for (const [day, scenario, isMet, isFailed] of [
+    [26, "lose-site", false, true],
+    [27, "slow-link", true, true],
+    [28, "lose-site", true, false],
+  ] as const) {
+    const drill = join(directory.path, `drill-${day}`);
+    await cp(join(RELEASED, ID), drill, { recursive: true });
+    await editResult(/2026-12-25/g, `2026-12-${day}`)(drill);
+    await editResult(/"series": \{\s*"id": "/, `$&${day}`)(drill);
+    await editResult(/"scenario": "lose-site"/, `"scenario": "${scenario}"`)(drill);
+    await editResult(/"objectiveMet": true/, `"objectiveMet": ${isMet}`)(drill);
+    assert.equal((await describeLastDrill(directory.path, parsed.plan, clock))?.failed, isFailed, scenario);
+  }
 });

@@ -104,12 +104,12 @@ async function show(options: Options): Promise<void> {
   if (!hasWorkload(plan)) return await showBalancers(plan, options, timeoutMs, signal);
   const evidence = options.evidence ?? evidenceDirectory();
   const readBackups = planBackupReader(plan, clock, signal);
-  let drill = await describeLastDrill(evidence, plan.name);
+  let drill = await describeLastDrill(evidence, plan, clock);
   let drillReadMs = clock.nowMs();
   const look = async (limitMs = timeoutMs): Promise<WorkloadStatus> => {
     if (clock.nowMs() - drillReadMs > EVIDENCE_EVERY_MS) {
       drillReadMs = clock.nowMs();
-      drill = await describeLastDrill(evidence, plan.name);
+      drill = await describeLastDrill(evidence, plan, clock);
     }
     const bounds = { timeoutMs: limitMs, clock, signal };
     const [answers, dns, tunnel] = await Promise.all([
