@@ -14,6 +14,7 @@ import { DUMP_FILE, gtidPositionAt, dumpStatements } from "../backup/base/dump.t
 import type { PreparedXaEvents } from "../backup/base/prepared-xa.ts";
 import { binlogFileNumber, encodeBinlogPosition } from "../backup/binlog/position.ts";
 import { writeClientOptionFile } from "../backup/client-options.ts";
+import { withEarlyEventsInUtc } from "../backup/restore/event-time-zones.ts";
 import { readMariadbPassword } from "../connection/credentials.ts";
 import { sslOf } from "../connection/pool.ts";
 import { mariadbBinary } from "../launch.ts";
@@ -28,7 +29,6 @@ const CONNECT_TIMEOUT_MS = 30_000;
 /** Detects a source that has lost power, which closes no connection. */
 const KEEPALIVE_MS = 10_000;
 const EVENTS_MAX_MS = 3_600_000;
-const TIME_ZONE_TABLE = /^time_zone(?:_name|_transition|_transition_type)?$/;
 const SESSION =
   "SET NAMES utf8mb4, SESSION sql_mode = '', sql_big_selects = 1, max_statement_time = 0, wait_timeout = 86400";
 
@@ -74,7 +74,7 @@ export async function dumpForClone(
     using snapshot = await openCloneSnapshot(source, signal);
     const position = await gtidPositionAt(source, BINLOG_NAME, snapshot.moment.position);
     const file = createWriteStream(cloneDumpFile(directory), { mode: OWNER_ONLY });
-    await pipeline(withTimeZonesFirst(snapshot), file, { signal });
+    await pipeline(withEarlyEventsInUtc(dumpStatements(snapshot)), file, { signal });
     for (const events of snapshot.preparedXa) await appendBinlogEvents(context, source, events);
     await requireSpace(loadedBytes); // the dump can be several times as large as the data
     const plugins = (await source.query(PLUGINS)).map(({ plugin }) => String(plugin));
@@ -97,14 +97,6 @@ export async function dumpForClone(
       `check the free disk space here and the server log at ${from.name}, then try again`,
     );
   }
-}
-
-/** An event in a database that sorts before `mysql` may name a time zone. The dump replaces these rows when it gets there. */
-async function* withTimeZonesFirst(snapshot: DumpSnapshot): AsyncGenerator<Buffer> {
-  yield Buffer.from("USE mysql;\nSET sql_mode = '';\n");
-  for (const table of snapshot.tables)
-    if (table.database === "mysql" && TIME_ZONE_TABLE.test(table.name)) yield* snapshot.inserts(table);
-  yield* dumpStatements(snapshot);
 }
 
 async function appendBinlogEvents(

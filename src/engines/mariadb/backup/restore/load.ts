@@ -18,6 +18,7 @@ import {
   decodeBinlogPosition,
   encodeBinlogPosition,
 } from "../binlog/position.ts";
+import { withEarlyEventsInUtc } from "./event-time-zones.ts";
 import { MARIADB_SYSTEM_DATABASES, skipLoadedTables, dumpTableKey } from "./resume-dump.ts";
 import type { BinlogObservation } from "../binlog/stop-points.ts";
 import { DUMP_FILE } from "../base/dump.ts";
@@ -112,7 +113,7 @@ async function loadDump(
     }
   }
   const rest = await withoutTablesOf(server, progress);
-  const through = (dump: AsyncIterable<Buffer>) => rest(keepingEdges(dump));
+  const through = (dump: AsyncIterable<Buffer>) => withEarlyEventsInUtc(rest(keepingEdges(dump)));
   const options = { signal, progress: transferProgressReporter(progress), through };
   await repository.stream(backup.snapshot, `/${DUMP_FILE}`, { argv }, options).catch((cause: unknown) => {
     throw loadError(cause, backup.id);

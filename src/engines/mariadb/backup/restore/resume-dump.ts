@@ -1,15 +1,13 @@
 // Filters out of a dump the tables that an interrupted load has already completed. Tables are loaded in order, and
 // InnoDB preserves that order through a crash, so every existing table except the last is complete. All other objects
 // in a dump replace existing ones.
+import { dumpLines } from "./dump-lines.ts";
 
 /** mariadb-dump's section comments, which introduce a database, a table, or something that is not part of a table. */
 const DATABASE = /^-- Current Database: `(.*)`\n$/;
 const TABLE = /^-- Table structure for table `(.*)`\n$/;
 const OTHER =
   /^-- (?:Temporary table|Final view|Sequence) structure for |^-- Dumping (?:events|routines) for /;
-/** Enough for two 64-character names and the surrounding text. */
-const COMMENT_MAX_BYTES = 1_024;
-const LINE_END = 0x0a;
 
 /** System databases, which exist before any dump is loaded. */
 export const MARIADB_SYSTEM_DATABASES: readonly string[] = [
@@ -29,7 +27,7 @@ export async function* skipLoadedTables(
   const left = new Set(there);
   let database = "";
   let skips = false;
-  for await (const { bytes, line } of inLines(dump, () => left.size > 0)) {
+  for await (const { bytes, line } of dumpLines(dump, () => left.size > 0)) {
     const [inDatabase, table] = [DATABASE, TABLE].map((it) => it.exec(line)?.[1]?.replaceAll("``", "`"));
     if (inDatabase !== undefined) database = inDatabase;
     if (inDatabase !== undefined || OTHER.test(line)) skips = false;
@@ -41,25 +39,4 @@ export async function* skipLoadedTables(
     if (!skips) yield bytes;
   }
   if (left.size > 0) throw new RangeError(`the dump does not contain the table ${[...left][0]}`);
-}
-
-/**
- * Yields all bytes in chunks. `line` is the chunk's text if it is a complete short line and `matters` returns true, and
- * empty otherwise.
- */
-async function* inLines(stream: AsyncIterable<Buffer>, matters: () => boolean) {
-  let held: Buffer = Buffer.alloc(0);
-  let isWithin = false;
-  for await (const chunk of stream) {
-    held = held.length === 0 ? chunk : Buffer.concat([held, chunk]);
-    while (held.length > 0) {
-      const end = matters() ? held.indexOf(LINE_END) + 1 : 0;
-      const mayBeShort = matters() && !isWithin && (end || held.length) <= COMMENT_MAX_BYTES;
-      if (mayBeShort && end === 0) break;
-      const bytes = held.subarray(0, end || held.length);
-      [held, isWithin] = [held.subarray(bytes.length), end === 0];
-      yield { bytes, line: mayBeShort ? bytes.toString() : "" };
-    }
-  }
-  if (held.length > 0) yield { bytes: held, line: "" };
 }
