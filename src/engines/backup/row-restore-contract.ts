@@ -50,6 +50,8 @@ export interface TableDefinition {
   readonly files?: Readonly<Record<string, string>>;
   /** The last value that was generated for a serial or AUTO_INCREMENT column. `column` is quoted. */
   readonly counter?: { readonly column: string; readonly last: string } | null;
+  /** The catalog of large objects, with a condition for those that the selected rows refer to. Absent if no column can. */
+  readonly largeObjects?: { readonly table: string; conditionFor(where: string | null): string };
   /** Why rows cannot be restored safely into this table, and the remedy. Absent if they can. */
   readonly unfit?: { readonly what: string; readonly next: string };
 }

@@ -42,7 +42,7 @@ function skipReason({ reason, parent }: SkippedRows): string {
     case "conflict":
       return "other rows now have the same unique values";
     case "key-reused":
-      return "the table was truncated, rewritten or renumbered, and different rows now have the same keys";
+      return "the table appears to have been truncated, rewritten or renumbered, and different rows now have the same keys";
     case "parent-differs":
       return `they depend on rows of ${parent} that differ in the live database, or cannot be compared or restored`;
     case "not-written":
@@ -80,9 +80,9 @@ function printChangedRows(
   }
   if (isReset && reverts > 0)
     printProgress("  warning: these may be new rows with reused keys, and --changed-by overwrites them");
-  if (!isReset && !overwrites)
+  if (!overwrites)
     printProgress(
-      `  these rows are kept; to restore their old values, add --changed-by ${by[0]?.[0] ?? "all"}`,
+      `  these rows are kept. If they are new rows with reused keys, the old rows are still missing. If they were updated and you want their old values, add --changed-by ${by[0]?.[0] ?? "all"}`,
     );
 }
 

@@ -6,8 +6,9 @@ import {
   selectTables,
   type TableArgument,
   withInheritingTables,
+  withLargeObjects,
 } from "./select-tables.ts";
-import { countUnmatchedRows, mayHaveReusedKeys } from "./compare.ts";
+import { countUnmatchedRows, looksRefilled, mayHaveReusedKeys } from "./compare.ts";
 import type {
   RestoredRowSource,
   LiveRowTarget,
@@ -68,7 +69,10 @@ export async function planRowRestore(
   const overwrites = asked.changedBy.length > 0;
   const [before, now] = [await restored.tables(), await running.tables()];
   const conditions = conditionsByTable(asked.tables, before);
-  const [named, wanted] = [new Set(conditions.keys()), withInheritingTables(conditions, before)];
+  const [named, wanted] = [
+    new Set(conditions.keys()),
+    withLargeObjects(withInheritingTables(conditions, before), before),
+  ];
   const rights = ["SELECT", "INSERT", ...(overwrites ? (["UPDATE"] as const) : [])] as const;
   const matched = matchTables(before, now, rights, named);
   const selection = selectTables(matched, wanted, named);
@@ -101,7 +105,15 @@ export async function planRowRestore(
     progress(`comparing ${table.name}`);
     for (const note of matched.notes) if (note.table === table.name) progress(`  the table ${note.text}`);
     const [isGone, isReset] = [byName(now, table.name) === undefined, reset.has(table.name)];
-    found.push(await tableDifference({ restored, running, rules, parents, table, where, isGone, isReset }));
+    const task = { restored, running, rules, parents, table, where, isGone, isReset };
+    const difference = await tableDifference(task);
+    const { missing, taken, changed, unrequested } = difference;
+    const isRefilled =
+      unrequested > 0 &&
+      !isReset &&
+      !assumedUpdated.has(table.name) &&
+      (await looksRefilled(task, byName(now, table.name), missing + taken + changed));
+    found.push(isRefilled ? await tableDifference({ ...task, isReset: true }) : difference);
   }
   const silent = found.find(({ changed, by }) => changed > 0 && by.length === 0);
   if (silent !== undefined && overwrites && rules.changedBy !== "all")

@@ -61,6 +61,20 @@ export function withInheritingTables(
   return conditions;
 }
 
+/** Adds the large objects that the wanted rows refer to. */
+export function withLargeObjects(
+  wanted: ReadonlyMap<string, string | null>,
+  restored: readonly TableDefinition[],
+): ReadonlyMap<string, string | null> {
+  const conditions = new Map(wanted);
+  for (const { name, largeObjects } of restored) {
+    const where = wanted.get(name);
+    if (where !== undefined && largeObjects !== undefined)
+      addCondition(conditions, largeObjects.table, largeObjects.conditionFor(where));
+  }
+  return conditions;
+}
+
 /** Resolves the --assume-updated arguments. A referenced table may be in another database. Throws TABLE_UNKNOWN. */
 export function resolveAssumedTables(
   texts: readonly string[],

@@ -26,7 +26,7 @@ const shop = (name: string) => [
 ];
 const TABLES = [
   LENIENT,
-  ...["orphan", "renumber", "limited", "guarded"].flatMap(shop),
+  ...["orphan", "renumber", "limited", "guarded", "refilled"].flatMap(shop),
   "create table alike_buyers (id int primary key, name text)",
   "create table alike_orders (id int primary key, buyer int references alike_buyers (id))",
   "create table alike_items (id int primary key, of int references alike_orders (id))",
@@ -162,4 +162,19 @@ test("the server's defaults for sessions hide no rows or triggers", async (t) =>
   const run = await restore("guarded");
   run.requireAllRows();
   assert.equal(run.done[0]?.put, 2);
+});
+
+test("a truncated table fails the command even if AUTO_INCREMENT has caught up", async () => {
+  const check = async (table: string, options: RowRestoreArguments = {}) =>
+    skippedOf(await restore("refilled", { tables: [table], ...options }));
+  await sql("update refilled_orders set buyer = 'anne' where id = 1");
+  assert.deepEqual(await check("refilled_orders: id = 1"), []);
+  await sql(
+    "drop table refilled_items",
+    "truncate refilled_orders",
+    "insert into refilled_orders (buyer) values ('cy'), ('di'), ('ed')",
+  );
+  assert.deepEqual(await check("refilled_orders"), ["shop.refilled_orders key-reused 1 2"]);
+  assert.deepEqual(await check("refilled_orders: id = 1"), ["shop.refilled_orders key-reused 1"]);
+  assert.deepEqual(await check("refilled_orders", { assumeUpdated: ["refilled_orders"] }), []);
 });

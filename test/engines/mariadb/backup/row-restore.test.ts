@@ -110,7 +110,11 @@ test("deleted rows are restored exactly, and later writes are kept", async () =>
       [15, 0],
     ],
   );
-  assert.equal((await rig.putBack()).skipped[0]?.rows, 50, "customer 8 may be somebody else now");
+  assert.deepEqual(
+    (await rig.putBack()).skipped.map(({ reason, rows }) => `${reason} ${rows}`),
+    ["key-reused 1", "parent-differs 50"],
+    "customer 8 may be somebody else now",
+  );
   await rig.putBack({ assumeUpdated: ["customers"] });
   await sql("UPDATE customers SET mood = 'so so' WHERE id = 8");
   assert.deepEqual(await contents(), whole);

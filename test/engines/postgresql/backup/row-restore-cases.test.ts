@@ -373,6 +373,16 @@ test("lost rows in an extension's configuration table fail the command", async (
   assert.throws((await restore("extended")).requireAllRows, /ROWS_STILL_MISSING 1 /);
 });
 
+test("row-level security on an extension's table does not stop the restore of other tables", async () => {
+  await sql(
+    "extended",
+    `create role scheduler login password $pw$${POSTGRESQL_PASSWORD}$pw$; grant usage on schema extended to scheduler;
+      grant select on jobs to scheduler; alter table jobs enable row level security`,
+  );
+  const { requireAllRows } = await restore("extended", { into: url("scheduler") });
+  assert.throws(requireAllRows, /1 table could not be compared/);
+});
+
 function restoreDatabase(database: string, ...flags: readonly string[]) {
   const into = url().replace("/shop", `/${database}`);
   return runCommand(
@@ -395,4 +405,13 @@ test("lost large objects fail the command", async () => {
   const { code, stdout } = await restoreDatabase("postgres");
   assert.equal(code, 1);
   assert.match(stdout, /pg_largeobject_metadata: skipped, with 1 row missing/);
+});
+
+test("with --table, the large objects of the requested rows are checked", async () => {
+  await server.sql("select lo_unlink(oid) from pg_largeobject_metadata", "postgres");
+  const lost = await restoreDatabase("postgres", "--table", "scans");
+  assert.match(lost.stdout, /pg_largeobject_metadata: skipped, with 1 row missing/);
+  assert.equal(lost.code, 1);
+  const { code, stderr } = await restoreDatabase("postgres", "--table", "scans: scan is null -- none");
+  assert.equal(code, 0, stderr);
 });

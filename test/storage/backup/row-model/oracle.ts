@@ -38,6 +38,11 @@ export function predict(scenario: Scenario): Prediction {
     (engine === "postgresql"
       ? truncated.includes(name) || (key === "serial" && truncated.includes(inherits ?? "")) // They share a sequence.
       : truncated.includes(name) && key === "serial" && lastKey(live, name) < lastKey(backup, name));
+  const looksRefilled = (table: ModelTable) =>
+    engine === "mariadb" &&
+    table.key === "serial" &&
+    !assumeUpdated.includes(table.name) &&
+    rowsOf(backup, table.name).every((row) => differs(table, row));
   const isRevertible = (table: ModelTable) =>
     revertsAll && !(isReset(table) && tables.some(({ parents }) => parents.includes(table.name)));
   const isWanted = (table: ModelTable, row: ModelRow) =>
@@ -77,7 +82,10 @@ export function predict(scenario: Scenario): Prediction {
       (row) =>
         !rowsOf(written, table.name).includes(row) &&
         (isWanted(table, row) ||
-          (isReset(table) && isRestorable(table) && isRequested(table, row) && differs(table, row))),
+          ((isReset(table) || looksRefilled(table)) &&
+            isRestorable(table) &&
+            isRequested(table, row) &&
+            differs(table, row))),
     ),
   );
   const leftOut = tables

@@ -51,6 +51,8 @@ const tablesSql = (
   side: Side,
 ): string => `select format('%I.%I', n.nspname, c.relname) as name, c.relkind = 'r' as "isAlone",
   c.oid in (select unnest(extconfig) from pg_extension) as "isOfExtension",
+  (select string_agg(format('%I::oid', a.attname), ', ') from pg_attribute a join pg_type t on t.oid = a.atttypid
+    where a.attrelid = c.oid and a.attnum > 0 and 'oid'::regtype in (t.oid, t.typbasetype)) as "oidColumns",
   (select coalesce(json_agg(json_build_object('name', a.attname, 'type', format_type(a.atttypid, a.atttypmod),
       'number', a.attnum, 'isComputed', a.attgenerated <> '', 'isFixed', a.attidentity = 'a') order by a.attnum), '[]')
     from pg_attribute a where a.attrelid = c.oid and a.attnum > 0 and not a.attisdropped) as columns,
@@ -77,7 +79,9 @@ const tablesSql = (
     join pg_attribute a on a.attrelid = c.oid and a.attnum = s.attnum and a.atttypid = any('{int2,int4,int8}'::regtype[])
     where s.last is not null order by a.attnum limit 1) as counter,
   (select coalesce(json_agg(right_), '[]') from unnest(array['SELECT', 'INSERT', 'UPDATE', 'DELETE']) as right_
-    where not (has_schema_privilege(n.oid, 'USAGE') and has_table_privilege(c.oid, right_))) as lacks
+    where not (has_schema_privilege(n.oid, 'USAGE') and has_table_privilege(c.oid, right_))
+      -- Reading would fail and end the command, as with the cron.job of pg_cron.
+      or (c.oid in (select unnest(extconfig) from pg_extension) and row_security_active(c.oid))) as lacks
   from pg_class c join pg_namespace n on n.oid = c.relnamespace, lateral (select ${withPartitions("c.oid")} offset 0) tree(oids)
   where c.relkind in ('r', 'p') and not c.relispartition and c.relpersistence = 'p' and n.nspname !~ '^pg_'
     and n.nspname <> 'information_schema'
@@ -88,9 +92,17 @@ const tablesSql = (
 
 interface CatalogRow extends Omit<TableDefinition, "key" | "uniques"> {
   readonly isOfExtension: boolean;
+  /** The columns that can refer to a large object, as a SQL list. */
+  readonly oidColumns: string | null;
   /** The unique indexes, primary key first. `whole` means that none of the columns is nullable. */
   readonly indexes: readonly { readonly columns: readonly string[]; readonly whole: boolean }[];
 }
+
+const largeObjectsOf = (table: string, oidColumns: string) => ({
+  table: LARGE_OBJECTS,
+  conditionFor: (where: string | null) =>
+    `oid in (select unnest(array[${oidColumns}]) from ${table} live where (${where ?? "true"}\n))`,
+});
 
 export async function listPostgresqlTables(
   client: pg.Client,
@@ -105,12 +117,13 @@ export async function listPostgresqlTables(
     });
   // The driver returns one result for each statement.
   const [, { rows }] = results as unknown as readonly [unknown, pg.QueryResult<CatalogRow>];
-  return rows.map(({ indexes, isOfExtension, ...table }) => {
+  return rows.map(({ indexes, isOfExtension, oidColumns, ...table }) => {
     const key = indexes.find(({ whole }) => whole)?.columns ?? null;
     const unfit = table.name === LARGE_OBJECTS ? UNFIT.largeObjects : isOfExtension ? UNFIT.extension : null;
     return {
       ...table,
       ...(unfit === null ? {} : { unfit }),
+      ...(oidColumns === null ? {} : { largeObjects: largeObjectsOf(table.name, oidColumns) }),
       key,
       uniques: indexes.flatMap(({ columns }) => (columns === key ? [] : [columns])),
     };
