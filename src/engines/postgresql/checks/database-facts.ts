@@ -31,7 +31,7 @@ export const databaseList = z.object({
 export type DatabaseList = z.infer<typeof databaseList>;
 
 const DEFAULT_COLLATION_OID = 100;
-const INDEXES_NAMED_MAX = 50;
+const NAMED_MAX = 50;
 
 /** PostgreSQL records the version of a database's default collation since 15. */
 const DEFAULT_VERSION_SQL = `UNION ALL SELECT ${DEFAULT_COLLATION_OID}, NULL, datcollversion, pg_database_collation_actual_version(oid) FROM pg_database
@@ -57,6 +57,8 @@ SELECT json_build_object(
       OR EXISTS (SELECT FROM changed WHERE concat(indexprs, indpred) ~ (':inputcollid ' || changed.oid || ' '))
       OR indexrelid IN (SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND refclassid = 'pg_collation'::regclass
         AND refobjid IN (SELECT oid FROM changed)))) END,
+  'partitionedTables', (SELECT json_agg(partrelid::regclass::text ORDER BY partrelid::regclass::text) FROM pg_partitioned_table
+    WHERE partstrat = 'r' AND partcollation::oid[] && ARRAY(SELECT oid FROM changed)),
   'missingLibraries', (SELECT coalesce(json_agg(json_build_object('extension', extname, 'library', probin) ORDER BY extname), '[]')
     FROM (SELECT DISTINCT extname, probin FROM pg_extension e
       JOIN pg_depend ON refclassid = 'pg_extension'::regclass AND refobjid = e.oid AND classid = 'pg_proc'::regclass AND deptype = 'e'
@@ -75,6 +77,8 @@ export const databaseFacts = z.object({
   changed: z.array(z.object({ name: z.string().nullable(), recorded: z.string(), actual: z.string() })),
   /** The indexes that depend on those. */
   indexes: z.array(z.string()).nullable(),
+  /** The tables whose partition ranges depend on those. */
+  partitionedTables: z.array(z.string()).nullable(),
   missingLibraries: z.array(z.object({ extension: z.string(), library: z.string() })),
 });
 export type DatabaseFacts = z.infer<typeof databaseFacts>;
@@ -107,7 +111,7 @@ export function databaseProblems(database: string, facts: DatabaseFacts): SitePr
 /** Only a warning, because versions must differ while the operating system is upgraded one site at a time. */
 function collationWarning(
   database: string,
-  { inRecovery, quotedName, changed, indexes }: DatabaseFacts,
+  { inRecovery, quotedName, changed, indexes, partitionedTables }: DatabaseFacts,
 ): SiteProblem {
   const versions = changed.map(
     ({ name, recorded, actual }) =>
@@ -120,20 +124,27 @@ function collationWarning(
         : `ALTER COLLATION ${name} REFRESH VERSION`,
     )
     .join(" and ");
-  const unnamed = (indexes?.length ?? 0) - INDEXES_NAMED_MAX;
+  const unnamed = (indexes?.length ?? 0) - NAMED_MAX;
   const affected =
     indexes === null
       ? "no index depends on that"
-      : `queries can miss rows until these indexes are rebuilt: ${indexes.slice(0, INDEXES_NAMED_MAX).join(", ")}${unnamed > 0 ? ` and ${unnamed} more` : ""}`;
+      : `queries can miss rows until these indexes are rebuilt: ${indexes.slice(0, NAMED_MAX).join(", ")}${unnamed > 0 ? ` and ${unnamed} more` : ""}`;
   const rebuild =
     indexes === null
       ? ""
       : unnamed > 0
         ? "REINDEX DATABASE CONCURRENTLY, then "
         : "REINDEX INDEX CONCURRENTLY for each index, then ";
+  const [misplaced, reload] =
+    partitionedTables === null
+      ? ["", ""]
+      : [
+          `; rows can be in the wrong partition of these tables: ${partitionedTables.slice(0, NAMED_MAX).join(", ")}${partitionedTables.length > NAMED_MAX ? " and more" : ""}`,
+          "reload the partitioned tables (pg_dump --load-via-partition-root), and ",
+        ];
   return warningProblem(
     "COLLATION_VERSION_DIFFERS",
-    `in database ${database}, ${versions.join(", and ")}; ${affected}`,
-    `${inRecovery ? "install the same C library and ICU versions as on the primary, or after promoting this site " : ""}run ${rebuild}${refresh} in that database`,
+    `in database ${database}, ${versions.join(", and ")}; ${affected}${misplaced}`,
+    `${inRecovery ? "install the same C library and ICU versions as on the primary, or after promoting this site " : ""}${reload}run ${rebuild}${refresh} in that database`,
   );
 }

@@ -56,3 +56,7 @@ export function withSettings(text: string, changes: Readonly<Record<string, stri
   );
   return kept.join("\n").replace(/(?<=[^\n])$/, "\n") + formatSettings(Object.fromEntries(set));
 }
+
+/** Where PostgreSQL looks for an entry of local_preload_libraries. */
+export const localPreloadPath = (name: string): string =>
+  name.includes("/") ? name : `$libdir/plugins/${name}`;

@@ -23,7 +23,7 @@ import { describeMemberData } from "../../shared/stopped-member.ts";
 import { AUTO_CONF } from "./restore-overrides.ts";
 import { postgresArguments } from "../launch.ts";
 import { postgresqlLayout } from "../layout.ts";
-import { isSettingOn } from "./setting-lines.ts";
+import { localPreloadPath, isSettingOn } from "./setting-lines.ts";
 
 export interface TrialStart {
   readonly autoConf: string;
@@ -134,9 +134,7 @@ async function runTrial(
 
   /** A library that is loaded for each session does not stop the start, but would make every connection fail. */
   async function sessionLibraryProblem(): Promise<string | null> {
-    const local = (await listOf("local_preload_libraries")).map((name) =>
-      name.includes("/") ? name : `$libdir/plugins/${name}`,
-    );
+    const local = (await listOf("local_preload_libraries")).map(localPreloadPath);
     const libraries = [...(await listOf("session_preload_libraries")), ...local];
     if (libraries.length === 0) return null;
     const all = [...(await listOf("shared_preload_libraries")), ...libraries];

@@ -4,7 +4,7 @@ import { realpath } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { shellQuote } from "../../../../core/text/shell-quote.ts";
 import { type DebianCluster, findDebianCluster } from "../../adoption/debian.ts";
-import { isSettingOn, type PostgresqlSettings } from "../../config/setting-lines.ts";
+import { localPreloadPath, isSettingOn, type PostgresqlSettings } from "../../config/setting-lines.ts";
 import { findExecutable, runCommand } from "../../../../platform/runtime/process.ts";
 import type { RestoreDelivery, RestoreTask } from "../../../backup/contract.ts";
 import { replacedDirectory } from "../../../backup/restore-directory.ts";
@@ -121,9 +121,17 @@ export async function restoredConfigProblems(target: DeliveryTarget, task: Resto
  */
 export async function unloadableLibraries(target: DeliveryTarget, task: RestoreTask): Promise<string[]> {
   const found: string[] = [];
-  for (const name of ["shared_preload_libraries", "session_preload_libraries", "archive_library"]) {
-    const libraries = (await showSetting(name, target, task)).stdout.trim();
-    if (libraries === "") continue;
+  const show = async (name: string) => (await showSetting(name, target, task)).stdout.trim();
+  for (const name of [
+    "shared_preload_libraries",
+    "session_preload_libraries",
+    "local_preload_libraries",
+    "archive_library",
+  ]) {
+    const value = await show(name);
+    if (value === "" || (name === "archive_library" && (await show("archive_mode")) === "off")) continue;
+    const libraries =
+      name === "local_preload_libraries" ? settingList(value).map(localPreloadPath).join() : value;
     const { stderr } = await showSetting(
       "shared_memory_size",
       target,

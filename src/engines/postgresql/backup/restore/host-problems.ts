@@ -5,24 +5,35 @@ import { OutlastError } from "../../../../core/outcome.ts";
 import { failing, type Problem, warning } from "../../../../core/problem.ts";
 import {
   compareWithCollationsSql,
+  type DatabaseFacts,
   databaseFacts,
   databaseFactsSql,
   databaseProblems,
 } from "../../checks/database-facts.ts";
 import { settingList } from "../delivery/target.ts";
 import type { IsolatedPostgresql } from "../isolated/isolated-server.ts";
+import { localPreloadPath } from "../../config/setting-lines.ts";
 
 const INSTALL = "install the missing locale, library or file on this host before you start the server";
+
+const preloadsSql = (
+  kind: "session" | "local",
+): string => `ARRAY(SELECT substring(setting FROM '=(.*)') FROM pg_db_role_setting, unnest(setconfig) AS setting
+    WHERE setting ~ '^${kind}_preload_libraries='
+      AND (setdatabase = 0 OR setdatabase = (SELECT oid FROM pg_database WHERE datname = current_database())))`;
 
 /** What the sessions of a database load from the host. PostgreSQL's own objects have OIDs below 16384. */
 const HOST_FILES_SQL = `SELECT json_build_object(
   'libraries', ARRAY(SELECT DISTINCT probin FROM pg_proc WHERE oid >= 16384 AND probin <> '' ORDER BY 1),
   'dictionaries', ARRAY(SELECT oid::regdictionary::text FROM pg_ts_dict WHERE oid >= 16384 ORDER BY 1),
-  'preloads', ARRAY(SELECT substring(setting FROM '=(.*)') FROM pg_db_role_setting, unnest(setconfig) AS setting
-    WHERE setting ~ '^session_preload_libraries='
-      AND (setdatabase = 0 OR setdatabase = (SELECT oid FROM pg_database WHERE datname = current_database())))
+  'preloads', ${preloadsSql("session")},
+  'localPreloads', ${preloadsSql("local")},
+  'uninstalledExtensions', ARRAY(SELECT extname FROM pg_extension EXCEPT SELECT name FROM pg_available_extensions ORDER BY 1)
 )::text`;
-const hostFiles = z.record(z.enum(["libraries", "dictionaries", "preloads"]), z.array(z.string()));
+const hostFiles = z.record(
+  z.enum(["libraries", "dictionaries", "preloads", "localPreloads", "uninstalledExtensions"]),
+  z.array(z.string()),
+);
 
 /** Other errors come from a library that has loaded, but must be preloaded, which the isolated server does not do. */
 const NOT_LOADED = /^(?:could not (?:access file|load library|open)|incompatible library)/;
@@ -41,21 +52,34 @@ const unusable = (subject: string, reason: string): Problem =>
 async function unloadableFiles(
   { ask }: IsolatedPostgresql,
   database: string,
-  reported: readonly string[],
+  reported: DatabaseFacts["missingLibraries"],
 ): Promise<Problem[]> {
-  const { libraries, dictionaries, preloads } = hostFiles.parse(
+  const { libraries, dictionaries, preloads, localPreloads, uninstalledExtensions } = hostFiles.parse(
     JSON.parse((await ask({ database, text: HOST_FILES_SQL })) ?? "null"),
   );
   const probes = [
-    ...[...libraries, ...preloads.flatMap(settingList)]
-      .filter((name) => !reported.includes(name))
+    ...[
+      ...libraries,
+      ...preloads.flatMap(settingList),
+      ...localPreloads.flatMap(settingList).map(localPreloadPath),
+    ]
+      .filter((name) => !reported.some(({ library }) => library === name))
       .map((name) => ({ subject: `library ${name}`, text: `LOAD ${pg.escapeLiteral(name)}` })),
     ...dictionaries.map((name) => ({
       subject: `text search dictionary ${name} of database ${database}`,
       text: `SELECT ts_lexize(${pg.escapeLiteral(name)}, 'a')`,
     })),
   ];
-  const problems: Problem[] = [];
+  // Queries do not read the control file, so its absence is only a warning.
+  const problems: Problem[] = uninstalledExtensions
+    .filter((name) => !reported.some(({ extension }) => extension === name))
+    .map((name) =>
+      warning(
+        "DATABASE_UNUSABLE",
+        `extension ${name} has no control file on this host, so it cannot be updated, or created from a dump`,
+        "install the extension's package on this host",
+      ),
+    );
   for (const { subject, text } of probes) {
     const reason = await ask({ database, text }).then(() => "", refusalOf);
     if (NOT_LOADED.test(reason)) problems.push(unusable(subject, reason));
@@ -75,10 +99,13 @@ async function problemsOf(server: IsolatedPostgresql, database: string, major: n
       ({ code, cause, remedy }) =>
         code === "DATABASE_UNUSABLE"
           ? failing(code, cause, INSTALL)
-          : (facts.indexes === null ? warning : failing)(code, cause, remedy),
+          : (facts.indexes === null && facts.partitionedTables === null ? warning : failing)(
+              code,
+              cause,
+              remedy,
+            ),
     );
-    const reported = facts.missingLibraries.map(({ library }) => library);
-    return [...problems, ...(await unloadableFiles(server, database, reported))];
+    return [...problems, ...(await unloadableFiles(server, database, facts.missingLibraries))];
   } catch (cause) {
     return [unusable(`database ${database}`, refusalOf(cause))];
   }

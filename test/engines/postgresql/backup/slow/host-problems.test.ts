@@ -30,6 +30,8 @@ before(async () => {
     "create text search dictionary words (template = simple)",
     "update pg_ts_dict set dictinitoption = 'stopwords = ''absent_words''' where dictname = 'words'",
     "create role app login",
+    "alter role app set local_preload_libraries = absent_role_plugin",
+    "update pg_extension set extname = 'absent_control' where extname = 'citext'",
     "alter role app set session_preload_libraries = auto_explain, 'Absent_Audit'",
   );
   await appendFile(rig.path("source/pg_hba.conf"), "host all all 127.0.0.1/32 sspi\n");
@@ -46,6 +48,7 @@ const SETTINGS: readonly (readonly [Record<string, string>, RegExp | null])[] = 
   [{ logging_collector: "on", log_directory: "/absent/logs" }, /\/absent\/logs/],
   [{ unix_socket_group: "absent_group" }, /absent_group/],
   [{ huge_pages: "on", huge_page_size: "16GB" }, /shared memory/],
+  [{ archive_mode: "off", archive_library: "absent_archiver" }, null],
   [{ wal_level: "minimal" }, /wal_level/],
   [{ ssl: "on", ssl_cert_file: "broken.pem", ssl_key_file: "broken.pem" }, /broken\.pem/],
 ];
@@ -65,15 +68,30 @@ for (const [settings, expected] of SETTINGS)
 test("libraries, dictionaries and authentication methods that do not load here are named", async () => {
   const { problems = [] } = await postgresqlBackupDriver.restore({
     ...(await rig.restoreTask("foreign", "unusable")),
-    delivery: { ...delivery, settings: { archive_mode: "on", archive_library: "absent_archiver" } },
+    delivery: {
+      ...delivery,
+      settings: {
+        archive_mode: "on",
+        archive_library: "absent_archiver",
+        local_preload_libraries: "absent_plugin",
+      },
+    },
   });
   assert.deepEqual(
     problems
       .map(({ severity, cause }) => `${severity} ${/sspi|foreign\.so|absent_\w+/i.exec(cause)?.[0]}`)
       .sort(),
-    ["Absent_Audit", "absent_archiver", "absent_words", "foreign.so", "sspi"].map(
-      (name) => `failing ${name}`,
-    ),
+    [
+      "Absent_Audit",
+      "absent_archiver",
+      "absent_plugin",
+      "absent_role_plugin",
+      "absent_words",
+      "foreign.so",
+      "sspi",
+    ]
+      .map((name) => `failing ${name}`)
+      .concat("warning absent_control"),
   );
 });
 
@@ -93,13 +111,16 @@ test("if this host lacks the locale of every database, the error names it", asyn
   );
 });
 
-test("an index that uses the default collation only in its predicate must be rebuilt", async () => {
+test("a changed default collation names partial indexes and tables with text ranges", async () => {
   await rig.create("partial", PORT + 2);
   await rig.start("partial");
   await rig.sql(
     "partial",
     "create table names (id int primary key, name text)",
     "create index early_names on names (id) where name < 'm'",
+    "create table ranges (name text) partition by range (name)",
+    "create table lists (name text) partition by list (name)",
+    "create table numbers (id int, name text) partition by range (id)",
   );
   const icuColumn = await rig.sql(
     "partial",
@@ -114,5 +135,5 @@ test("an index that uses the default collation only in its predicate must be reb
   await rig.stop("partial");
   const restore = { ...(await rig.restoreTask("partial", "resorted")), delivery };
   const { problems = [] } = await postgresqlBackupDriver.restore(restore);
-  assert.match(problems[0]?.cause ?? "", /rebuilt: early_names$/);
+  assert.match(problems[0]?.cause ?? "", /rebuilt: early_names; .*wrong partition of these tables: ranges$/);
 });
