@@ -158,6 +158,7 @@ const IN_PAIRS = within(
   "failover/histories/slow/",
   "engines/postgresql/slow/",
   "engines/mariadb/slow/",
+  ...within("engines/", "postgresql/backup/slow/", "mariadb/backup/slow/"),
   // Not the upgrade: earlier releases refuse a switchover if another test's writes delay their drain by 3 s.
   ...within("released/slow/", "agents", "upgrade-members"),
   "network/slow/",
