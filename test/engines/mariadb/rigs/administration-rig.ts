@@ -42,7 +42,7 @@ async function globalLock(agents: RigAgents) {
   return { before, after: await agents.whole(60_000) };
 }
 
-/** A prepared XA transaction makes the clone fail. A database that is not replicated identifies the old data. */
+/** A prepared XA transaction that the binlog lacks makes the clone fail. A database that is not replicated identifies the old data. */
 async function reinitialise(agents: RigAgents) {
   const { primary } = await agents.whole(60_000);
   const [standby] = standbysOf(primary);
@@ -56,13 +56,15 @@ async function reinitialise(agents: RigAgents) {
   await administer(primary, "CREATE DATABASE shop", "CREATE TABLE shop.notes (id INT PRIMARY KEY)");
   await administer(
     primary,
+    "SET sql_log_bin = 0",
     "XA START 'x'",
     "INSERT INTO shop.notes VALUES (1)",
     "XA END 'x'",
     "XA PREPARE 'x'",
   );
   const failed = await attempt();
-  await administer(primary, "XA COMMIT 'x'");
+  await administer(primary, "SET sql_log_bin = 0", "XA ROLLBACK 'x'");
+  await administer(primary, "INSERT INTO shop.notes VALUES (1)");
   return { failed, repeated: await attempt() };
 }
 
