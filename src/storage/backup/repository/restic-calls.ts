@@ -77,11 +77,14 @@ export function resticCalls(
   const noResponse = (ms: number) => fail(`no response within ${ms / 1_000} s: i/o timeout`);
   const command = (...args: readonly string[]) => [restic, ...sshKeepaliveOptions(place, stallMs), ...args];
 
-  /** Work on a directory's metadata does not show as I/O. There, and in a transfer, an idle restic is stopped only if a probe fails too. */
+  /**
+   * Work on a directory's metadata does not show as I/O, and a transfer may wait hours for a checkpoint or an index build. In
+   * those cases, an idle restic is stopped only if a probe fails too.
+   */
   function watched<T>(isTransfer: boolean, signal: AbortSignal, run: WatchedRun<T>): Promise<T> {
     const limitMs = isTransfer ? stallMs * TRANSFER_STALL_FACTOR : stallMs;
-    const onIdle = (until: AbortSignal) =>
-      isTransfer || place.kind === "folder"
+    const onIdle = (until: AbortSignal, isConnectionStuck: boolean) =>
+      (isTransfer && !isConnectionStuck) || place.kind === "folder"
         ? callOnce(["cat", "config", "--no-lock"], until, { timeoutMs: stallMs, graceMs: READER_GRACE_MS })
         : Promise.reject(noResponse(limitMs));
     return withResticWatchdog({ limitMs, fail, onIdle }, signal, run);

@@ -3,7 +3,7 @@
 // on the time without progress.
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { ifProcessHidden } from "../../../platform/runtime/files/expected-errors.ts";
-import { readText } from "../../../platform/runtime/files/files.ts";
+import { listDirectory, readText } from "../../../platform/runtime/files/files.ts";
 import type { ManagedProcess } from "../../../platform/runtime/process.ts";
 
 type ChildProcess = ManagedProcess["process"];
@@ -14,6 +14,8 @@ const IDLE_BYTES_PER_MS = 0.25;
 const IDLE_CPU_SHARE = 0.01;
 const TICK_MS = 10;
 const LINE_MAX = 8_192;
+/** The kernel functions in which a Go program waits for a connection, a timer or ssh. Files, stdin and stdout block a thread elsewhere. */
+const PARKED = /futex|ep_poll|epoll|nanosleep|^do_wait\b/;
 const RETRY =
   /(\w+\(.*?\)) (?:returned error, retrying after (?:(\d+)m(?!s))?([\d.]+)(ms|s): (.*)|operation successful after)/;
 
@@ -21,8 +23,11 @@ export interface WatchdogOptions {
   readonly limitMs: number;
   /** Builds the error for restic's message. */
   readonly fail: (message: string) => Error;
-  /** Called each time restic has been idle for `limitMs`. If it rejects, restic is stopped with that error. */
-  readonly onIdle: (signal: AbortSignal) => Promise<unknown>;
+  /**
+   * Called each time restic has been idle for `limitMs`. If it rejects, restic is stopped with that error. `isConnectionStuck`:
+   * restic is known to have waited neither for the other end of its pipeline nor for a file system.
+   */
+  readonly onIdle: (signal: AbortSignal, isConnectionStuck: boolean) => Promise<unknown>;
 }
 
 /** Runs restic under `signal`, and passes each of its processes to `onSpawn`. */
@@ -50,10 +55,22 @@ async function activityMs({ pid }: ChildProcess): Promise<number | null> {
   const read = async (name: string) =>
     (await readText(`/proc/${pid}/${name}`).catch(ifProcessHidden(null))) ?? "";
   const [, readBytes, writtenBytes] = /^rchar: (\d+)\nwchar: (\d+)/.exec(await read("io")) ?? [];
-  const [, userTicks, systemTicks] = /\) (?:\S+ ){11}(\d+) (\d+)/.exec(await read("stat")) ?? [];
+  const [, userTicks, systemTicks, threads] =
+    /\) (?:\S+ ){11}(\d+) (\d+) (?:\S+ ){4}(\d+)/.exec(await read("stat")) ?? [];
+  // restic has several threads. This is a wrapper script, which is idle however much its child works.
+  if (threads === "1") return null;
   const bytes = Number(readBytes) + Number(writtenBytes);
   const cpuMs = (Number(userTicks) + Number(systemTicks)) * TICK_MS;
   return bytes > 0 && cpuMs >= 0 ? bytes / IDLE_BYTES_PER_MS + cpuMs / IDLE_CPU_SHARE : null;
+}
+
+/** False if /proc does not show where the threads wait. */
+async function waitsForConnection({ pid }: ChildProcess): Promise<boolean> {
+  const threads = await listDirectory(`/proc/${pid}/task`).catch(ifProcessHidden([]));
+  const channels = await Promise.all(
+    threads.map((id) => readText(`/proc/${pid}/task/${id}/wchan`).catch(ifProcessHidden(null))),
+  );
+  return channels.length > 0 && channels.every((channel) => PARKED.test(channel ?? ""));
 }
 
 /** Counts samples instead of time, so that a suspended host does not look idle. */
@@ -62,7 +79,7 @@ async function watchActivity(
   { limitMs, onIdle }: WatchdogOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  let [baselineMs, idleSamples] = [0, 0];
+  let [baselineMs, idleSamples, stuckSamples] = [0, 0, 0];
   while (true) {
     await clock.sleep(limitMs / SAMPLES, signal);
     if (signal.aborted) return;
@@ -70,9 +87,10 @@ async function watchActivity(
     const totalMs = samples.reduce<number>((sum, sample) => sum + (sample ?? 0), 0);
     const isIdle = samples.length > 0 && !samples.includes(null) && Math.abs(totalMs - baselineMs) < limitMs;
     idleSamples += 1;
+    if (isIdle && (await Promise.all([...running].map(waitsForConnection))).includes(true)) stuckSamples += 1;
     if (isIdle && idleSamples < SAMPLES) continue;
-    if (isIdle) await onIdle(signal);
-    [baselineMs, idleSamples] = [totalMs, 0];
+    if (isIdle) await onIdle(signal, stuckSamples > SAMPLES / 2);
+    [baselineMs, idleSamples, stuckSamples] = [totalMs, 0, 0];
   }
 }
 
