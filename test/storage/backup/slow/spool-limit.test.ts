@@ -1,7 +1,13 @@
 // While no batch can be stored, an archiver must warn and stop receiving before its spool fills the file system.
 import assert from "node:assert/strict";
 import { statfs } from "node:fs/promises";
+import { join } from "node:path";
 import { test } from "node:test";
+import { newBackupId } from "../../../../src/engines/backup/backup-id.ts";
+import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
+import { makeDirectory } from "../../../../src/platform/runtime/files/files.ts";
+import { chooseBackup } from "../../../../src/storage/backup/catalogue/catalogue.ts";
+import { runRestoreTest } from "../../../../src/storage/backup/restore/restore-test.ts";
 import { parseTargetUrl } from "../../../../src/engines/connection-string/target-url.ts";
 import { mariadbBackupDriver } from "../../../../src/engines/mariadb/backup/driver.ts";
 import { runCommandOk } from "../../../../src/platform/runtime/process.ts";
@@ -74,5 +80,38 @@ if (await rerunInPrivateNamespaces(import.meta.url, provide)) {
     await warned(rig.said);
     await assert.rejects(archiver.ship("batch", 0), /BACKUP_SPOOL_FAILED/);
     assert.ok((await freeShare(disk.path)) > 0.9);
+  });
+
+  test("a binlog backlog larger than the spool's file system is archived in parts and restored", async () => {
+    await using disk = await mountSmallDisk(MEGABYTES);
+    await using rig = await startArchiverRig(3);
+    await using server = await startMysqlServer("127.0.0.1", BINLOG);
+    await server.sql(...BACKUP_ACCOUNT, "CREATE DATABASE spool", "CREATE TABLE spool.t (b longblob)");
+    const url = parseTargetUrl(`mysql://backup:pw@${server.host}:${server.port}`);
+    const archive = await rig.archive();
+    const task = { ...archive.task, url, driver: mariadbBackupDriver, clock };
+    await task.driver.take({ ...task, id: newBackupId(clock.wall()), name: null });
+    const rows = MEGABYTES + 4;
+    for (let row = 0; row < rows; row += 1)
+      await server.sql(`INSERT INTO spool.t VALUES (REPEAT('x', ${2 ** 20}))`, "FLUSH BINARY LOGS");
+    async function ship() {
+      await using archiver = await until("the archiver starts", 30_000, async () => {
+        const started = await task.driver.follow({ ...task, folder: disk.path });
+        return started === "taken" ? null : started;
+      });
+      await archiver.ship(newBackupId(clock.wall()), 0);
+    }
+    async function restoredRows(name: string): Promise<number> {
+      const choice = chooseBackup(await archive.records(), { kind: "latest" });
+      assert.ok(!("refused" in choice));
+      const folder = await makeDirectory(join(task.folder, name), 0o700);
+      return (await runRestoreTest({ ...task, choice, folder, queries: [] })).rows ?? 0;
+    }
+    const systemRows = await restoredRows("base");
+    await assert.rejects(ship(), /BACKUP_SPOOL_FAILED/);
+    assert.ok((await restoredRows("part")) > MEGABYTES / 2);
+    await ship();
+    assert.equal(await restoredRows("all"), systemRows + rows);
+    assert.deepEqual(catalogueProblems(await archive.records()), []);
   });
 }

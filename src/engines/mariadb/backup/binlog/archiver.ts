@@ -29,7 +29,8 @@ import {
   encodeBinlogPosition,
 } from "./position.ts";
 import { binlogCreationSecond } from "./scan.ts";
-import { watchBinlogSpool } from "./spool-watch.ts";
+import { trimSpoolToBatch } from "./partial-batch.ts";
+import { requireBinlogSpoolSpace, watchBinlogSpool } from "./spool-watch.ts";
 import { openMariadbBackupSource, type MariadbBackupSource } from "../source.ts";
 import type { BinlogCheckpoint } from "../source-clock.ts";
 
@@ -141,56 +142,78 @@ function archiverOf(
   const { cluster } = origin;
   let from = originStartPosition(origin);
   let shipped = from;
+
+  async function storeBatch(id: string, moment: BinlogCheckpoint): Promise<BackupRecord | "broken-off"> {
+    // Checked after the position is fixed, so that the batch has nothing from after a change.
+    if (moment.position < shipped || !(await source.isSame())) return "broken-off";
+    shipped = moment.position;
+    const beganMs = clock.nowMs();
+    const last = decodeBinlogPosition(moment.position).file;
+    const still = join(folder, "batch", BINLOG_BATCH_DIRECTORY);
+    const bytes = await stageBatch(received, still, last);
+    const seenAt = await observer.save(still, from);
+    const { snapshot } = await repository.keepFolder(still, { id }, signal);
+    const record: BackupRecord = {
+      kind: "log",
+      id,
+      workload,
+      engine: "mariadb",
+      version: source.version,
+      cluster,
+      line: await binlogCreationSecond(join(received, binlogFileName(base, last))),
+      from,
+      to: moment.position,
+      at: moment.at,
+      since: seenAt,
+      bytes,
+      tookMs: Math.round(clock.nowMs() - beganMs),
+      name: null,
+      admin: null,
+      of: null,
+      snapshot,
+      file: OBSERVATIONS_FILE,
+      mark: source.dataCreated,
+    };
+    await repository.keepRecord(record, signal);
+    // Earlier files are now completely archived. The next batch contains the last file again in full, and supersedes
+    // this batch.
+    for (const name of await listDirectory(received))
+      if ((binlogFileNumber(name) ?? last) < last) await rm(join(received, name));
+    from = encodeBinlogPosition({ file: last, offset: 0 });
+    return record;
+  }
+
+  /** The next archiver receives again whatever is not stored here. */
+  async function releaseFullSpool(id: string): Promise<void> {
+    try {
+      const records = (await repository.records(workload, signal)).filter(
+        (record) => record.cluster === cluster,
+      );
+      await removeTree(join(folder, "batch"));
+      const end = await trimSpoolToBatch(received, from, records);
+      // A batch whose upload failed may have reached further.
+      shipped = from;
+      if (end !== null) await storeBatch(id, end);
+    } finally {
+      for (const directory of [received, join(folder, "batch")]) await removeTree(directory);
+    }
+  }
+
   return {
     cluster,
     async ship(id) {
       const moment = await waitForReceiver(receiver, signal);
-      if (moment === null) {
-        if (overflow.aborted) {
-          // The next archiver receives these files again.
-          for (const directory of [received, join(folder, "batch")]) await removeTree(directory);
-          throw overflow.reason;
-        }
-        if (BINLOG_GAP.test(said())) return "broken-off";
-        throw receiverError(said(), source.place, ended());
+      if (moment !== null) return await storeBatch(id, moment);
+      try {
+        overflow.throwIfAborted();
+        // The receiver may have filled the file system between two polls.
+        await requireBinlogSpoolSpace(received);
+      } catch (cause) {
+        if (!signal.aborted) await releaseFullSpool(id);
+        throw cause;
       }
-      // Checked after the position is fixed, so that the batch has nothing from after a change.
-      if (moment.position < shipped || !(await source.isSame())) return "broken-off";
-      shipped = moment.position;
-      const beganMs = clock.nowMs();
-      const last = decodeBinlogPosition(moment.position).file;
-      const still = join(folder, "batch", BINLOG_BATCH_DIRECTORY);
-      const bytes = await stageBatch(received, still, last);
-      const seenAt = await observer.save(still, from);
-      const { snapshot } = await repository.keepFolder(still, { id }, signal);
-      const record: BackupRecord = {
-        kind: "log",
-        id,
-        workload,
-        engine: "mariadb",
-        version: source.version,
-        cluster,
-        line: await binlogCreationSecond(join(received, binlogFileName(base, last))),
-        from,
-        to: moment.position,
-        at: moment.at,
-        since: seenAt,
-        bytes,
-        tookMs: Math.round(clock.nowMs() - beganMs),
-        name: null,
-        admin: null,
-        of: null,
-        snapshot,
-        file: OBSERVATIONS_FILE,
-        mark: source.dataCreated,
-      };
-      await repository.keepRecord(record, signal);
-      // Earlier files are now completely archived. The next batch contains the last file again in full, and supersedes
-      // this batch.
-      for (const name of await listDirectory(received))
-        if ((binlogFileNumber(name) ?? last) < last) await rm(join(received, name));
-      from = encodeBinlogPosition({ file: last, offset: 0 });
-      return record;
+      if (BINLOG_GAP.test(said())) return "broken-off";
+      throw receiverError(said(), source.place, ended());
     },
     [Symbol.asyncDispose]: () => held.disposeAsync(),
   };

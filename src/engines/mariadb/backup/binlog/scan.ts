@@ -8,9 +8,11 @@ import {
   type BinlogStopPoints,
   type BinlogEventHeader,
   GTID_EVENT,
+  OBSERVED_MS,
   type BinlogObservation,
   binlogHeaderParser,
 } from "./stop-points.ts";
+import { OBSERVATIONS_FILE } from "./observer.ts";
 import { archivedBinlogName, decodeBinlogPosition, encodeBinlogPosition } from "./position.ts";
 
 const PIECE_BYTES = 2 ** 20;
@@ -58,8 +60,16 @@ export async function readStopPoints(
   log: LoadedBinlog,
   { backup, logs }: RestoreChoice,
 ): Promise<BinlogStopPoints> {
+  // Nobody observed the end of a part of a backlog (partial-batch.ts), and its early time would hide an ambiguous interval.
+  const isPartial = ({ file, at, since, to }: RestoreChoice["backup"]) =>
+    file === OBSERVATIONS_FILE &&
+    Date.parse(since) - Date.parse(at) > OBSERVED_MS &&
+    !log.observations.some(({ position }) => position === to);
   // Records are observations too, and the only ones in repositories of earlier releases.
-  const recorded = [{ ...backup, to: log.from }, ...logs].map(({ to, at, since }) => ({
+  const recorded = [
+    { ...backup, to: log.from },
+    ...logs.filter((batch) => batch === logs.at(-1) || !isPartial(batch)),
+  ].map(({ to, at, since }) => ({
     position: to,
     afterMs: Date.parse(at),
     seenMs: Date.parse(since),

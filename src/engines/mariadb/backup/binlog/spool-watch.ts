@@ -4,16 +4,20 @@ import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
 import { fileSize, listDirectory } from "../../../../platform/runtime/files/files.ts";
 import { requireSpoolSpace } from "../../../backup/spool-limit.ts";
 
-/** A batch has to hold the whole backlog, so the share is larger than that of a WAL spool. */
+/** A batch has to hold a whole binlog file, so the share is larger than that of a WAL spool. */
 const SPOOL_SHARE = 0.8;
 const POLL_MS = 500;
+
+export async function requireBinlogSpoolSpace(directory: string): Promise<void> {
+  let bytes = 0;
+  for (const name of await listDirectory(directory)) bytes += (await fileSize(join(directory, name))) ?? 0;
+  if (bytes > 0) await requireSpoolSpace(directory, bytes, SPOOL_SHARE);
+}
 
 /** Resolves when `signal` aborts. Throws BACKUP_SPOOL_FAILED when the spool reaches its limit. */
 export async function watchBinlogSpool(directory: string, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
-    let bytes = 0;
-    for (const name of await listDirectory(directory)) bytes += (await fileSize(join(directory, name))) ?? 0;
-    if (bytes > 0) await requireSpoolSpace(directory, bytes, SPOOL_SHARE);
+    await requireBinlogSpoolSpace(directory);
     await clock.sleep(POLL_MS, signal);
   }
 }

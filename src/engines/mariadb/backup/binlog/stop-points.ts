@@ -13,7 +13,7 @@ export const GTID_EVENT = 162;
 const SECOND_MS = 1_000;
 const NEVER = Number.POSITIVE_INFINITY;
 /** Between observations this close together, timestamps add nothing. */
-const OBSERVED_MS = 2_000;
+export const OBSERVED_MS = 2_000;
 
 /** Replay that ends at `position` has every transaction committed up to `ms`, and up to the next cut. */
 export interface BinlogStopPoint {
