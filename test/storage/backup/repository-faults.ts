@@ -1,4 +1,4 @@
-// Fails an S3 and an SFTP repository in the middle of an archive batch, a base backup, retention and a restore, and under
+// Fails an S3 or an SFTP repository in the middle of an archive batch, a base backup, retention and a restore, and under
 // a running scheduler. Each operation must end with an error that names the fault, and must work again afterwards.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
@@ -6,26 +6,23 @@ import { globSync } from "node:fs";
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { isHealthy } from "../../../../src/core/problem.ts";
-import { postgresqlBackupDriver as driver } from "../../../../src/engines/postgresql/backup/driver.ts";
-import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
-import { defaultCacheDirectory } from "../../../../src/platform/runtime/directories.ts";
-import { runCommandOk } from "../../../../src/platform/runtime/process.ts";
-import { chooseBackup } from "../../../../src/storage/backup/catalogue/catalogue.ts";
-import { backupStatus } from "../../../../src/storage/backup/catalogue/status.ts";
-import {
-  backupProblems,
-  backupStatusReader,
-} from "../../../../src/storage/backup/output/plan-backup-status.ts";
-import { provideRestic } from "../../../../src/storage/backup/repository/restic-binary.ts";
-import { openResticRepository } from "../../../../src/storage/backup/repository/restic-repository.ts";
-import { runRestoreTest } from "../../../../src/storage/backup/restore/restore-test.ts";
-import { runBackupScheduler } from "../../../../src/storage/backup/scheduler/scheduler.ts";
-import { progress, systemTool } from "../../../support/provisioning.ts";
-import { rerunInPrivateNamespaces } from "../../../support/rerun-in-namespaces.ts";
-import { until } from "../../../support/until.ts";
-import { type FaultyStorage, type StorageFault, startFaultyStorage } from "../faulty-storage.ts";
-import { provideMinio } from "../minio-server.ts";
+import { isHealthy } from "../../../src/core/problem.ts";
+import { postgresqlBackupDriver as driver } from "../../../src/engines/postgresql/backup/driver.ts";
+import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
+import { defaultCacheDirectory } from "../../../src/platform/runtime/directories.ts";
+import { runCommandOk } from "../../../src/platform/runtime/process.ts";
+import { chooseBackup } from "../../../src/storage/backup/catalogue/catalogue.ts";
+import { backupStatus } from "../../../src/storage/backup/catalogue/status.ts";
+import { backupProblems, backupStatusReader } from "../../../src/storage/backup/output/plan-backup-status.ts";
+import { provideRestic } from "../../../src/storage/backup/repository/restic-binary.ts";
+import { openResticRepository } from "../../../src/storage/backup/repository/restic-repository.ts";
+import { runRestoreTest } from "../../../src/storage/backup/restore/restore-test.ts";
+import { runBackupScheduler } from "../../../src/storage/backup/scheduler/scheduler.ts";
+import { progress, systemTool } from "../../support/provisioning.ts";
+import { rerunInPrivateNamespaces } from "../../support/rerun-in-namespaces.ts";
+import { until } from "../../support/until.ts";
+import { type FaultyStorage, type StorageFault, startFaultyStorage } from "./faulty-storage.ts";
+import { provideMinio } from "./minio-server.ts";
 
 const signal = AbortSignal.timeout(1_800_000);
 const STALL_MS = 8_000;
@@ -126,7 +123,7 @@ async function interruptOperations(t: TestContext, storage: FaultyStorage, fault
 
 async function interruptScheduler(t: TestContext, storage: FaultyStorage) {
   // The rig reserves a loopback address when it is imported.
-  const { startArchiverRig } = await import("../../../engines/postgresql/backup/archiver-rig.ts");
+  const { startArchiverRig } = await import("../../engines/postgresql/backup/archiver-rig.ts");
   await using rig = await startArchiverRig(1);
   const primary = await rig.primary();
   const { repository, link, spec, directory } = await openClient(storage);
@@ -187,20 +184,20 @@ async function truncateSnapshot(storage: FaultyStorage) {
   assert.match((await repository.findTruncatedMetadata?.(signal))?.what ?? "", /is truncated to 0 of/);
 }
 
-const provide = () => Promise.all([provideMinio(signal), systemTool("sshd"), systemTool("restic")]);
-
-if (await rerunInPrivateNamespaces(import.meta.url, provide)) {
+export async function testRepositoryFaults(testFileUrl: string, kind: "sftp" | "s3"): Promise<void> {
+  const provide = () =>
+    Promise.all([kind === "s3" ? provideMinio(signal) : null, systemTool("sshd"), systemTool("restic")]);
+  if (!(await rerunInPrivateNamespaces(testFileUrl, provide))) return;
   await runCommandOk(["ip", "link", "set", "lo", "up"]);
-  for (const kind of ["sftp", "s3"] as const)
-    test(kind, async (t) => {
-      await using storage = await startFaultyStorage(kind, signal);
-      for (const [name, fault] of Object.entries(storage.faults))
-        await t.test(`${name}: operations fail and can be repeated`, (t) =>
-          interruptOperations(t, storage, fault),
-        );
-      await t.test("a truncated file is found despite the cache", () => truncateSnapshot(storage));
-      await t.test("status fails within the RPO, and archiving resumes without loss", (t) =>
-        interruptScheduler(t, storage),
+  test(kind, async (t) => {
+    await using storage = await startFaultyStorage(kind, signal);
+    for (const [name, fault] of Object.entries(storage.faults))
+      await t.test(`${name}: operations fail and can be repeated`, (t) =>
+        interruptOperations(t, storage, fault),
       );
-    });
+    await t.test("a truncated file is found despite the cache", () => truncateSnapshot(storage));
+    await t.test("status fails within the RPO, and archiving resumes without loss", (t) =>
+      interruptScheduler(t, storage),
+    );
+  });
 }

@@ -3,20 +3,12 @@
 // before it if a listing shows the damage.
 import assert from "node:assert/strict";
 import { statSync } from "node:fs";
-import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { dirname, join, relative } from "node:path";
-import { type TestContext, test } from "node:test";
-import { removeTree } from "../../../../src/platform/runtime/files/files.ts";
-import { outlastCommand, runCommand } from "../../../../src/platform/runtime/process.ts";
-import { seededRandom } from "../../../../src/platform/runtime/random.ts";
-import { defaultCacheDirectory } from "../../../../src/platform/runtime/directories.ts";
-import { provideRestic } from "../../../../src/storage/backup/repository/restic-binary.ts";
-import { progress } from "../../../support/provisioning.ts";
-import { createQuickRepository } from "../quick-repository.ts";
-import { commandsOf, STANZA, startPgbackrestRig } from "../pgbackrest/rig.ts";
+import { cp, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { join, relative } from "node:path";
+import type { TestContext } from "node:test";
+import { removeTree } from "../../../src/platform/runtime/files/files.ts";
+import { seededRandom } from "../../../src/platform/runtime/random.ts";
 
-const signal = AbortSignal.timeout(1_700_000);
 const SEED = Number(process.env["OUTLAST_TEST_SEED"] ?? 1);
 const ROUNDS = 8;
 
@@ -39,7 +31,7 @@ interface Subject {
   hasKnownSize(file: string): boolean;
 }
 
-async function damageAtRandom(
+export async function damageAtRandom(
   t: TestContext,
   { directories, backup, contents, restore, hasKnownSize }: Subject,
 ) {
@@ -99,63 +91,3 @@ async function damageAtRandom(
     }
   }
 }
-
-test("status is never green over an Outlast repository that cannot be restored", async (t) => {
-  const root = await mkdtemp(join(tmpdir(), "outlast-damage-"));
-  t.after(() => removeTree(root));
-  const [repository, passwordFile, source] = ["repository", "password", "files"].map((name) =>
-    join(root, name),
-  ) as [string, string, string];
-  await writeFile(passwordFile, "a password\n", { mode: 0o600 });
-  await createQuickRepository(repository, passwordFile);
-  await mkdir(source);
-  const restic = await provideRestic({ cacheFolder: defaultCacheDirectory(), signal, progress });
-  const env = {
-    OUTLAST_REPOSITORY: repository,
-    OUTLAST_REPOSITORY_PASSWORD_FILE: passwordFile,
-    PATH: `${dirname(restic)}:${process.env["PATH"]}`,
-  };
-  const cache = join(root, "cache");
-  const outlast = (words: readonly string[], OUTLAST_CACHE = cache) =>
-    runCommand(outlastCommand(...words), { signal, env: { ...env, OUTLAST_CACHE }, timeoutMs: 400_000 });
-  for (const orders of ["1", "1,2"]) {
-    await writeFile(join(source, "orders"), orders);
-    assert.equal((await outlast(["backup", "now", `file://${source}`])).code, 0);
-  }
-  await damageAtRandom(t, {
-    directories: [repository, cache],
-    backup: (...words) => outlast(["backup", ...words]),
-    contents: ["1", "1,2", "1,2"],
-    async restore(target) {
-      const to = await mkdtemp(join(root, "restored-"));
-      const { code } = await outlast(["restore", "--to", to, ...target], `${to}.cache`);
-      return code === 0 ? await readFile(join(to, "orders"), "utf8") : null;
-    },
-    hasKnownSize: () => true,
-  });
-});
-
-test("status is never green over a pgBackRest repository that cannot be restored", async (t) => {
-  await using rig = await startPgbackrestRig(signal, () => "compress-type=lz4\nrepo1-bundle=y");
-  await rig.sql("create table orders (id int)", "insert into orders values (1)");
-  await rig.pgbackrest("backup", "--type=full");
-  await rig.sql("insert into orders values (2)");
-  await rig.pgbackrest("backup", "--type=incr");
-  for (const id of [3, 4]) {
-    await rig.sql(`insert into orders values (${id})`);
-    await rig.archive();
-  }
-  await rig.stop();
-  await mkdir(rig.env.OUTLAST_STATE, { recursive: true });
-  const { restore } = commandsOf(() => rig);
-  await damageAtRandom(t, {
-    directories: [join(rig.root, "repo1"), rig.env.OUTLAST_STATE],
-    backup: (...words) => rig.outlast(["backup", ...words, ...STANZA]),
-    contents: ["1", "1,2", "1,2,3,4"],
-    async restore(target) {
-      const { code, stdout } = await restore(target);
-      return code === 0 ? (JSON.parse(stdout) as { answers: string[] }).answers.join() : null;
-    },
-    hasKnownSize: (file) => file.startsWith("backup/"),
-  });
-});
