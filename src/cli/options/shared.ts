@@ -1,6 +1,7 @@
 // Defines the options that several commands share.
-import { type Command, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { DEFAULT_CLIENT_TIMEOUT_MS } from "../../core/drill-clients.ts";
+import { parseDurationMs } from "../../core/text/units.ts";
 import { CERTIFICATES_DIRECTORY, CERTIFICATES_VARIABLE } from "../../platform/runtime/directories.ts";
 import { SEED_MAX } from "../../platform/runtime/random.ts";
 import { numberBetween } from "./parsers.ts";
@@ -35,6 +36,18 @@ export const deadlineOption = (): Option =>
   new Option("--deadline <ms>", "client timeout; later responses count as failures")
     .argParser(numberBetween(10, 60_000))
     .default(DEFAULT_CLIENT_TIMEOUT_MS);
+
+const SEARCH_TIMEOUT_MAX_MS = 86_400_000;
+
+export const searchTimeoutOption = (): Option =>
+  new Option(
+    "--search-timeout <duration>",
+    "time limit of the search for missing or unlocked backup files (default: 20s)",
+  ).argParser((text) => {
+    const ms = parseDurationMs(text.trim());
+    if (ms !== null && ms > 0 && ms <= SEARCH_TIMEOUT_MAX_MS) return Math.ceil(ms);
+    throw new InvalidArgumentError('expected a positive duration of at most 1d, such as "10m"');
+  });
 
 /** An option for positive controls or for Outlast's own processes, which the help omits. */
 export const hiddenOption = (flags: string, description?: string): Option =>

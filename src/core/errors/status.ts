@@ -17,7 +17,8 @@ export const STATUS_ERRORS = {
     exitCodes: [],
     meaning:
       "The search for missing files or unlocked objects in the repository found nothing before its time limit. Large repositories need longer.",
-    remedy: "Run `outlast backup verify --read 1%` regularly, which has no such limit.",
+    remedy:
+      "Allow more time, as with `--search-timeout 10m`. With `--watch` or `--listen`, a longer search follows automatically.",
   },
   BACKUP_CLOCK_WRONG: {
     exitCodes: [],

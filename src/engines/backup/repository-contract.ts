@@ -62,6 +62,8 @@ export interface BackupRepository {
   restoreFolder(snapshot: string, into: string, signal: AbortSignal): Promise<void>;
   /** Adds a record to the catalogue. Stored data without a record is not a backup. */
   keepRecord(record: BackupRecord, signal: AbortSignal): Promise<void>;
+  /** Stores a record on this host only, for when `keepRecord` fails. */
+  readonly keepLocalRecord?: (record: BackupRecord) => Promise<void>;
   /**
    * Streams one file into a program's stdin. With `isStraight`, the program's result is valid only if this call
    * succeeds.

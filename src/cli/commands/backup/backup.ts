@@ -12,6 +12,7 @@ import { problemSamples, problemsExitCode } from "../../../core/problem.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { backupProblems, backupStatusReader } from "../../../storage/backup/output/plan-backup-status.ts";
 import {
+  INSPECTION_MS,
   inspectRepository,
   readCatalogueStatus,
   selectedBackupsQuery,
@@ -33,7 +34,7 @@ import {
 import { backupListJson, formatBackupList } from "../../../storage/backup/output/listing.ts";
 import { serveMetrics } from "../../../platform/protocols/metrics-server.ts";
 import { numberBetween } from "../../options/parsers.ts";
-import { outputOption } from "../../options/shared.ts";
+import { outputOption, searchTimeoutOption } from "../../options/shared.ts";
 import { expireClusterBackups, takeBackupNow, verifyBackups } from "../../../storage/backup/on-demand.ts";
 
 interface NowOptions extends RepositoryOptions {
@@ -109,21 +110,27 @@ async function list(options: ListOptions): Promise<void> {
 
 /** A stalled repository fails `status` well within the default RPO objective. */
 const STATUS_STALL_MS = 20_000;
-const INSPECTION_MS = 20_000;
 /** An exporter must answer within Prometheus's default timeout of 10 s, also while the repository stalls. */
-const EXPORTER_LIMITS = { catalogueMs: 9_000, inspectionMs: INSPECTION_MS };
+const EXPORTER_CATALOGUE_MS = 9_000;
 
 /** Sets exit code 1 if there is a problem, and 5 if a check could not run, for use by monitoring systems. */
 async function status(
-  options: ScheduleOverrides & ListOptions & { readonly listen?: string },
+  options: ScheduleOverrides & ListOptions & { readonly listen?: string; readonly searchTimeout?: number },
 ): Promise<void> {
   const signal = interruptSignal();
   const selection = await selectBackups(options);
   const { repository: spec, workload } = selection;
   const repository = await connectRepository(spec, signal, undefined, { stallMs: STATUS_STALL_MS });
   const query = selectedBackupsQuery(selection, options);
+  const inspectionMs = options.searchTimeout ?? INSPECTION_MS;
   if (options.listen !== undefined) {
-    const look = backupStatusReader(spec, query, EXPORTER_LIMITS, clock, signal);
+    const look = backupStatusReader(
+      spec,
+      query,
+      { catalogueMs: EXPORTER_CATALOGUE_MS, inspectionMs },
+      clock,
+      signal,
+    );
     const samples = async () => {
       const seen = await look();
       return [
@@ -135,7 +142,7 @@ async function status(
   }
   const [listed, { problems, protection }] = await Promise.all([
     readCatalogueStatus(repository, query, clock, signal),
-    inspectRepository(repository, INSPECTION_MS, signal),
+    inspectRepository(repository, inspectionMs, signal),
   ]);
   const now = withProblems(listed, problems);
   if (options.output === "json") printJson(now);
@@ -222,6 +229,7 @@ export function build(): Command {
     .option("--restore-test-every <duration>", "expected interval between restore tests", durationFrom)
     .addOption(outputOption())
     .option("--listen <address:port>", "serve the status as Prometheus metrics")
+    .addOption(searchTimeoutOption())
     .action(status);
   add("verify", "Check the integrity of the repository")
     .addOption(deletedOption())

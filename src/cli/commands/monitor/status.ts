@@ -40,7 +40,7 @@ import { renderBalancerPage } from "../../../failover/status/page/balancer-page.
 import { PAGE_HEADERS } from "../../../failover/status/page/frame.ts";
 import { startLiveStatusPage } from "../../../failover/status/page/live-page.ts";
 import { describeLastDrill } from "../../../verify/sessions/past-drills.ts";
-import { certificatesOption, outputOption, planOption } from "../../options/shared.ts";
+import { certificatesOption, outputOption, planOption, searchTimeoutOption } from "../../options/shared.ts";
 import { strategyOf } from "../../../strategies/table.ts";
 import { aggregateStatus } from "../../../strategies/status.ts";
 
@@ -49,6 +49,7 @@ interface Options extends CertificatesOption {
   readonly output: StatusOutput;
   readonly watch?: boolean;
   readonly timeout: string;
+  readonly searchTimeout?: number;
   readonly evidence?: string;
   readonly listen?: string;
 }
@@ -103,7 +104,7 @@ async function show(options: Options): Promise<void> {
   await loadTlsIdentity(plan, options, null, clock);
   if (!hasWorkload(plan)) return await showBalancers(plan, options, timeoutMs, signal);
   const evidence = options.evidence ?? evidenceDirectory();
-  const readBackups = planBackupReader(plan, clock, signal);
+  const readBackups = planBackupReader(plan, clock, signal, options.searchTimeout);
   let drill = await describeLastDrill(evidence, plan.name);
   let drillReadMs = clock.nowMs();
   const look = async (limitMs = timeoutMs): Promise<WorkloadStatus> => {
@@ -160,5 +161,6 @@ export function build(): Command {
       "evidence directory, for the last drill (default: $OUTLAST_EVIDENCE or ./evidence)",
     )
     .option("--listen <address:port>", "serve a live status page at / and Prometheus metrics at /metrics")
+    .addOption(searchTimeoutOption())
     .action(show);
 }

@@ -16,6 +16,7 @@ import { withProblems } from "../catalogue/status.ts";
 import { connectRepository } from "../repository/connect.ts";
 import {
   type BackupStatusQuery,
+  INSPECTION_MS,
   inspectRepository,
   periodicInspection,
   readCatalogueStatus,
@@ -31,7 +32,7 @@ export interface BackupStatusLimits {
   readonly inspectionMs: number;
 }
 
-const PLAN_LIMITS: BackupStatusLimits = { catalogueMs: 10_000, inspectionMs: 4_000 };
+const PLAN_CATALOGUE_MS = 10_000;
 
 /** Returns a function that reads the current status. It reports a failure of the repository instead of throwing it. */
 export function backupStatusReader(
@@ -44,7 +45,11 @@ export function backupStatusReader(
   let connected: { repository: BackupRepository; inspect: () => Promise<RepositoryFindings> } | null = null;
   async function connect(bounded: AbortSignal) {
     const repository = await connectRepository(spec, bounded);
-    const inspect = periodicInspection(() => inspectRepository(repository, inspectionMs, signal), clock);
+    const inspect = periodicInspection(
+      (limitMs) => inspectRepository(repository, limitMs, signal),
+      inspectionMs,
+      clock,
+    );
     return { repository, inspect };
   }
   return async () => {
@@ -68,13 +73,14 @@ export function planBackupReader(
   { backup, name }: Plan,
   clock: Clock,
   signal: AbortSignal,
+  inspectionMs = INSPECTION_MS,
 ): (() => Promise<PlanBackupStatus>) | null {
   if (backup === undefined) return null;
   const query: BackupStatusQuery = {
     workload: backup.with === undefined ? name : null,
     assess: (records, nowMs) => backupGroupStatus(backupGroupOf(name, backup), records, nowMs),
   };
-  return backupStatusReader(backup, query, PLAN_LIMITS, clock, signal);
+  return backupStatusReader(backup, query, { catalogueMs: PLAN_CATALOGUE_MS, inspectionMs }, clock, signal);
 }
 
 const timeoutFailure = (where: string, limitMs: number): Failure => ({

@@ -1,7 +1,7 @@
 // Reads from a repository whether its backups meet their objectives, are complete and are protected from deletion.
 import type { BackupRecord } from "../../../core/backup.ts";
 import { OutlastError } from "../../../core/outcome.ts";
-import { failing, isHealthy, type Problem, problemFromFailure, warning } from "../../../core/problem.ts";
+import { failing, isHealthy, type Problem, problemFromFailure, unverified } from "../../../core/problem.ts";
 import { readBackupCatalogue } from "../../../engines/backup/read-catalogue.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { printProgress } from "../../../platform/runtime/print.ts";
@@ -54,11 +54,11 @@ export interface RepositoryFindings {
   readonly protection: string | null;
 }
 
-const unfinished = (what: string): Problem =>
-  warning(
+const unfinished = (what: string, limitMs: number): Problem =>
+  unverified(
     "BACKUP_CHECK_UNFINISHED",
-    `the search for ${what} in the repository reached its time limit`,
-    "run 'outlast backup verify --read 1%' regularly",
+    `the search for ${what} in the repository reached its time limit of ${limitMs / 1_000} s`,
+    "allow more time, as with --search-timeout 10m; with --watch or --listen, a longer search follows automatically",
   );
 
 export function unverifiedBy(cause: unknown): Problem {
@@ -82,13 +82,15 @@ export async function inspectRepository(
         return (await run(bounded)) ?? { problems: [], protection: null };
       } catch (cause) {
         const isLate = bounded.aborted && !signal.aborted;
-        return { problems: isLate ? [unfinished(what)] : failed(cause), protection: null };
+        return { problems: isLate ? [unfinished(what, limitMs)] : failed(cause), protection: null };
       }
     });
   const [lost, truncated, locks] = await Promise.all([
     repository.findLoss(limitMs, signal).then((loss) => {
       if (loss === null) return [];
-      return [loss === "unfinished" ? unfinished("missing files") : problemFromFailure("failing", loss)];
+      return [
+        loss === "unfinished" ? unfinished("missing files", limitMs) : problemFromFailure("failing", loss),
+      ];
     }, failed),
     search("truncated files", async (bounded) => {
       const damage = await repository.findTruncatedMetadata?.(bounded);
@@ -99,13 +101,17 @@ export async function inspectRepository(
   return { ...locks, problems: [...lost, ...truncated.problems, ...locks.problems] };
 }
 
+/** The default time limit of an inspection that a command waits for. */
+export const INSPECTION_MS = 20_000;
+const BACKGROUND_INSPECTION_MS = 1_800_000;
 const INSPECT_EVERY_MS = 600_000;
 /** So that a repair shows soon. */
 const INSPECT_UNHEALTHY_EVERY_MS = 60_000;
 
-/** Only the first call waits for an inspection. Later ones return the last result, and start a new one when it is due. */
+/** Only the first call waits for an inspection. Later ones return the last result, and start a longer one when it is due. */
 export function periodicInspection(
-  inspect: () => Promise<RepositoryFindings>,
+  inspect: (limitMs: number) => Promise<RepositoryFindings>,
+  firstLimitMs: number,
   clock: Pick<Clock, "nowMs">,
 ): () => Promise<RepositoryFindings> {
   let last: Promise<RepositoryFindings> | null = null;
@@ -113,7 +119,7 @@ export function periodicInspection(
   return () => {
     if (last !== null && clock.nowMs() < dueMs) return last;
     dueMs = Number.POSITIVE_INFINITY;
-    const running = inspect();
+    const running = inspect(last === null ? firstLimitMs : Math.max(firstLimitMs, BACKGROUND_INSPECTION_MS));
     const finish = (isWell: boolean): void => {
       last = running;
       dueMs = clock.nowMs() + (isWell ? INSPECT_EVERY_MS : INSPECT_UNHEALTHY_EVERY_MS);

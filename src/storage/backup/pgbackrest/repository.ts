@@ -1,12 +1,10 @@
 // An existing pgBackRest stanza as a read-only repository, so that the catalogue, restores and restore tests work on it; docs/how-to/backup.md.
 import { join } from "node:path";
-import { rm } from "node:fs/promises";
 import type { BackupRecord } from "../../../core/backup.ts";
-import { definiteError, OutlastError } from "../../../core/outcome.ts";
-import {
-  type BackupRepository,
-  type ExternalPostgresqlFiles,
-  VERIFY_FAILED,
+import { definiteError, type OutlastError } from "../../../core/outcome.ts";
+import type {
+  BackupRepository,
+  ExternalPostgresqlFiles,
 } from "../../../engines/backup/repository-contract.ts";
 import {
   missingFromStanzaError,
@@ -27,14 +25,7 @@ import { findMissingStanzaFile } from "./missing-files.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { stanzaBackupId, stanzaClusterRecords } from "./records.ts";
 import { stanzaSegmentBytes, readSegmentTimes } from "./segment-times.ts";
-import {
-  listDirectory,
-  makeDirectory,
-  readText,
-  writeFileAtomic,
-} from "../../../platform/runtime/files/files.ts";
-import { fileFailure } from "../../../platform/provisioning/atomic-install.ts";
-import { recordToLabels, labelsToRecord } from "../repository/labels.ts";
+import { deleteLocalRecords, readLocalRecords, saveLocalRecord } from "../repository/local-records.ts";
 
 const DAMAGED_SEGMENTS_MAX = 20;
 
@@ -106,7 +97,7 @@ export function openPgbackrestRepository(
       records.push(...described.records);
       problems.push(...described.problems);
     }
-    for (const test of await readTestRecords(tests, problem))
+    for (const test of await readLocalRecords(tests, problem))
       if (inventory.clusters.some(({ systemId }) => systemId === test.cluster))
         records.push({ ...test, workload });
     return { records, problems, repos: inventory.repos, unreadable: inventory.unreadable };
@@ -156,7 +147,7 @@ export function openPgbackrestRepository(
       },
       fetchWal,
     },
-    keepRecord: (record) => (record.kind === "proof" ? saveTestRecord(tests, record) : refuse()),
+    keepRecord: (record) => (record.kind === "proof" ? saveLocalRecord(tests, record) : refuse()),
     async check(part, signal) {
       if (part !== "100%") progress("pgbackrest verify cannot check a subset: it reads all data");
       const { problems, repos, unreadable } = await read(stanza, signal);
@@ -187,7 +178,7 @@ export function openPgbackrestRepository(
           return "unfinished";
         }
       }),
-    drop: (ids, room) => (room ? refuse() : deleteTestRecords(tests, ids)),
+    drop: (ids, room) => (room ? refuse() : deleteLocalRecords(tests, ids)),
     repairIndex: refuse,
     found: refuse,
     keepStream: refuse,
@@ -222,52 +213,3 @@ async function verifyRepo(
     `pgbackrest verify reports for repo${repo}: ${report.replaceAll(/\s+/g, " ").trim().slice(0, 2_000)}`,
   ];
 }
-
-// Keeps the records of restore tests and failed verifications in a local directory, because Outlast never writes to a pgBackRest repository.
-
-const SUFFIX = ".labels";
-const RECORDS_MAX = 200;
-
-/** Oldest first: an id begins with its time. */
-const filesIn = async (directory: string): Promise<string[]> =>
-  (await listDirectory(directory))
-    .filter((name) => name.endsWith(SUFFIX))
-    .toSorted()
-    .map((name) => join(directory, name));
-
-async function readTestRecords(directory: string, problem: (text: string) => void): Promise<BackupRecord[]> {
-  const records: BackupRecord[] = [];
-  for (const file of await filesIn(directory)) {
-    const text = await readText(file);
-    if (text === null) continue;
-    const record = labelsToRecord(text.split("\n"), "");
-    if (record === null) problem(`the restore test record ${file} is unreadable`);
-    else records.push(record);
-  }
-  return records;
-}
-
-async function saveTestRecord(directory: string, record: BackupRecord): Promise<void> {
-  try {
-    await makeDirectory(directory);
-    await writeFileAtomic(join(directory, `${record.id}${SUFFIX}`), recordToLabels(record).join("\n"));
-    for (const file of (await filesIn(directory)).slice(0, -RECORDS_MAX))
-      if (!(await readText(file))?.includes(`failed=${VERIFY_FAILED}`)) await rm(file, { force: true });
-  } catch (cause) {
-    throw notWritableError(cause, directory);
-  }
-}
-
-async function deleteTestRecords(directory: string, ids: readonly string[]): Promise<void> {
-  try {
-    for (const id of ids) await rm(join(directory, `${id}${SUFFIX}`), { force: true });
-  } catch (cause) {
-    throw notWritableError(cause, directory);
-  }
-}
-
-const notWritableError = (cause: unknown, directory: string): OutlastError =>
-  new OutlastError({
-    ...fileFailure(cause, directory),
-    next: "set OUTLAST_STATE to a directory that this user may write to",
-  });

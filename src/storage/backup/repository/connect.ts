@@ -8,6 +8,7 @@ import { providePgbackrest } from "../pgbackrest/command.ts";
 import { openPgbackrestRepository } from "../pgbackrest/repository.ts";
 import { openBucket } from "../s3/bucket.ts";
 import { serveUndeletedBucket } from "../s3/undeleted-view.ts";
+import { withLocalRecords } from "./local-records.ts";
 import { provideRestic } from "./restic-binary.ts";
 import { openResticRepository } from "./restic-repository.ts";
 import type { BackupRepository } from "../../../engines/backup/repository-contract.ts";
@@ -50,7 +51,7 @@ export async function connectRepository(
     releases: resticReleases(),
   });
   const options = { restic, cacheFolder: defaultCacheDirectory(), env, stallMs };
-  if (deleted === undefined) return openResticRepository(spec, options);
+  if (deleted === undefined) return withLocalRecords(openResticRepository(spec, options), stateDirectory());
   const noVersions = (what: string, next: string) =>
     definiteError("NO_VERSIONS", 2, what, "--with-deleted", next);
   if (spec.place.kind !== "s3")

@@ -6,6 +6,7 @@ import type { BackupContext } from "../../../engines/backup/contract.ts";
 import { backupCoverages } from "../../../engines/backup/coverage.ts";
 import { type BackupRepository, VERIFY_FAILED } from "../../../engines/backup/repository-contract.ts";
 import type { BackupRecord } from "../../../core/backup.ts";
+import { LOCAL_SNAPSHOT } from "./local-records.ts";
 
 const DAMAGE = ["REPOSITORY_DAMAGED", "BACKUP_DATA_MISSING"];
 const SEARCH_MS = 120_000;
@@ -51,7 +52,7 @@ export async function verifyRepository(
     await repository.check(part, signal);
   } catch (cause) {
     if (cause instanceof OutlastError && DAMAGE.includes(cause.failure.code))
-      await recordDamage(repository, signal).catch((failure: unknown) => {
+      await recordDamageWithFallback({ repository, signal, progress }).catch((failure: unknown) => {
         if (!(failure instanceof OutlastError)) throw failure;
         progress(`the damage could not be recorded, so status may not show it: ${failure.failure.what}`);
       });
@@ -68,12 +69,36 @@ export function failureRecord(backup: BackupRecord, failed: string, at: string):
   return { ...backup, kind: "proof", id: newBackupId(at), of: null, at, since: at, failed };
 }
 
-/** Records the damage for every workload, because restic does not report whose data is affected. */
-async function recordDamage(repository: BackupRepository, signal: AbortSignal): Promise<void> {
-  const records = await repository.records(null, signal);
-  for (const own of Map.groupBy(records, ({ workload }) => workload).values()) {
+/** One for every workload that has none yet, because restic does not report whose data is affected. */
+function newDamageRecords(records: readonly BackupRecord[]): BackupRecord[] {
+  return [...Map.groupBy(records, ({ workload }) => workload).values()].flatMap((own) => {
     const [newest] = backupCoverages(own);
-    if (newest === undefined || own.some(({ failed }) => failed === VERIFY_FAILED)) continue;
-    await repository.keepRecord(failureRecord(newest.backup, VERIFY_FAILED, clock.wall()), signal);
+    if (newest === undefined || own.some(({ failed }) => failed === VERIFY_FAILED)) return [];
+    return [failureRecord(newest.backup, VERIFY_FAILED, clock.wall())];
+  });
+}
+
+async function recordDamage(repository: BackupRepository, signal: AbortSignal): Promise<void> {
+  const shared = (await repository.records(null, signal)).filter(
+    ({ snapshot }) => snapshot !== LOCAL_SNAPSHOT,
+  );
+  for (const record of newDamageRecords(shared)) await repository.keepRecord(record, signal);
+}
+
+async function recordDamageWithFallback({
+  repository,
+  signal,
+  progress,
+}: Pick<BackupContext, "repository" | "signal" | "progress">): Promise<void> {
+  // Prepared first, because the repository may be unreadable too after a failed write.
+  const fallback = newDamageRecords(await repository.records(null, signal));
+  try {
+    await recordDamage(repository, signal);
+  } catch (cause) {
+    if (!(cause instanceof OutlastError) || repository.keepLocalRecord === undefined) throw cause;
+    for (const record of fallback) await repository.keepLocalRecord(record);
+    progress(
+      `warning: the damage is recorded only under OUTLAST_STATE, so status may not show it to other users or hosts: ${cause.failure.what}`,
+    );
   }
 }
