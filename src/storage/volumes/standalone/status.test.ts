@@ -30,6 +30,7 @@ const CASES: readonly (readonly [string, number, Partial<ServedReplicaStatus>, V
   ["WRITES_UNPROTECTED", 1, { copies: [], disconnected: ["rome"] }],
   ["WRITES_UNPROTECTED", 1, { copies: [{ site: "rome", position: 0, isWhole: false }] }],
   ["WRITES_UNPROTECTED", 1, { role: "follows", copies: [], trouble: "no space left" }],
+  ["VOLUME_EMPTY", 0, { role: "follows", content: "empty", link: "away", epoch: 0 }],
   ["VOLUME_EMPTY", 1, { role: "follows", content: "empty", link: "away" }],
   ["VOLUME_BETWEEN", 1, { role: "follows", content: "between", link: "comparing" }],
   ["VOLUME_UNREADABLE", 0, { unreadable: ["/srv/unreadable-1"] }],

@@ -39,8 +39,17 @@ function synchronousPrimaryProblems({ link, isAlone, linkError = null }: ServedR
   ];
 }
 
-function secondaryProblems({ content, link, disk }: ServedReplicaStatus): Problem[] {
+function secondaryProblems({ content, epoch, link, disk }: ServedReplicaStatus): Problem[] {
   const remedy = link === "away" ? PEER_REMEDY : "wait for the resync";
+  // A new volume has no data to lose, and scripts wait for exit code 0 before they initialise it.
+  if (content === "empty" && epoch === 0 && link === "away")
+    return [
+      warning(
+        "VOLUME_EMPTY",
+        "this replica is new, and no primary has connected to it",
+        `${PEER_REMEDY}; if both replicas are new, run 'outlast volume promote --epoch 1 --new' at one site`,
+      ),
+    ];
   if (content === "empty")
     return [failing("VOLUME_EMPTY", "this replica has not received the volume", remedy)];
   if (content === "between")

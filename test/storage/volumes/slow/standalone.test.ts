@@ -41,10 +41,14 @@ async function failingInMetrics(folder: string): Promise<string[]> {
 }
 
 /** Checks the exit code, the JSON and the text, and returns the text. */
-async function assertProblems(folder: string, codes: readonly string[]): Promise<string> {
+async function assertProblems(
+  folder: string,
+  codes: readonly string[],
+  exitCode = codes.length === 0 ? 0 : 1,
+): Promise<string> {
   const json = await runCommand(command("status", folder, "--json"));
   const text = await runCommand(command("status", folder));
-  for (const { code } of [json, text]) assert.equal(code, codes.length === 0 ? 0 : 1, text.stdout);
+  for (const { code } of [json, text]) assert.equal(code, exitCode, text.stdout);
   const { problems = [] } = JSON.parse(json.stdout) as { problems?: Problem[] };
   assert.deepEqual(
     problems.map(({ code }) => code),
@@ -83,7 +87,7 @@ test("status fails unless both replicas are in sync, and names a split brain", a
   const { a, b, cut, heal } = await startReplicaPair(undo);
   assert.deepEqual(await failingInMetrics(a.folder), ["VOLUME_SILENT"]);
   for (const { folder, volume } of [a, b]) undo.use(await serveVolumeControl(folder, volume));
-  await assertProblems(b.folder, ["VOLUME_EMPTY"]);
+  await assertProblems(b.folder, ["VOLUME_EMPTY"], 0);
   orThrow(await a.volume.lead(1, true));
   await until("the peer is in sync", 20_000, () => a.volume.standing().link === "whole");
   for (const { folder } of [a, b]) await assertProblems(folder, []);
