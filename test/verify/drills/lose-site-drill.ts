@@ -43,7 +43,12 @@ export async function runLoseSiteDrill(
     const { status } = result;
     assert.equal(status.phase, "complete");
     // Exit code 5 (inconclusive) comes from a busy machine. Exit code 1 would be a missed objective.
-    const details = JSON.stringify({ errors: status.errors, clients: status.clients, events: status.events });
+    const details = JSON.stringify({
+      verdicts: status.verdicts.map(({ reason }) => reason),
+      errors: status.errors,
+      clients: status.clients,
+      events: status.events,
+    });
     assert.ok(code === 0 || code === 5, `exit ${code}: ${status.reasons.join("; ")}\n${details}`);
     assert.ok((status.acknowledgedWrites ?? 0) > 50, `${status.acknowledgedWrites} acknowledged`);
     assert.equal(status.lostAcknowledgedWrites, 0);

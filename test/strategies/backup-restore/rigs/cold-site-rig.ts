@@ -31,8 +31,9 @@ const [, folder = ""] = process.argv.slice(2);
 const planFile = join(folder, "plan.yaml");
 const passwordFile = join(folder, "vault.password");
 
+const proof = { everyMs: 86_400_000, queries: [{ database: "shop", text: "select count(*) from notes" }] };
 const change = (plan: Plan) =>
-  withUserDatabases(withRigRepository(plan, folder, { recoveryPointMs: 10_000 }));
+  withUserDatabases(withRigRepository(plan, folder, { recoveryPointMs: 10_000, proof }));
 
 async function drill(agents: RigAgents): Promise<unknown> {
   const serves = (site: RigSiteName, limitMs: number) =>
@@ -59,7 +60,17 @@ async function drill(agents: RigAgents): Promise<unknown> {
   const runner = await startRigBackups(folder, "paris", ["-f", planFile]);
   const look = async () =>
     (await runCommand(outlastCommand("status", "-f", planFile), { timeoutMs: 20_000 })).stdout;
-  const before = { status: await look(), empty: (await agents.status("london"))?.member.data };
+  const healthyStatus = async () => {
+    const status = await look();
+    return /^shop: .*, healthy/.test(status) && status;
+  };
+  const status = await until(
+    "the first restore test makes the status healthy",
+    120_000,
+    healthyStatus,
+    1_000,
+  );
+  const before = { status, empty: (await agents.status("london"))?.member.data };
   logProgress(before.status);
 
   const [lostAtMs, lostAtWall] = [clock.nowMs(), clock.wall()];
