@@ -8,7 +8,10 @@ test("the remedy for a database that does not answer suits the site's role, and 
     const response = siteResponse(site);
     assert.ok(response.status.kind === "known");
     const { value } = response.status;
-    const member = { ...value.member, observed: { kind: "unknown", reason: "timed out" } } as const;
+    const member = {
+      ...value.member,
+      observed: { kind: "unknown", reason: "timed out", sinceMs: 0 },
+    } as const;
     const status = { ...response.status, value: { ...value, member } };
     return stateProblems([{ ...response, status }], site, false)[0]?.remedy.match(/'outlast (.*)'/)?.[1];
   });
