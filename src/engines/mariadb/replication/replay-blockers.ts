@@ -3,6 +3,7 @@
 import type { Outcome } from "../../../core/outcome.ts";
 import type { MariadbPool } from "../connection/pool.ts";
 import { AGENT_ACCOUNT } from "../layout.ts";
+import { killSessions } from "./kill-sessions.ts";
 
 const OWN_USERS = `'system user', '${AGENT_ACCOUNT}'`;
 const SESSIONS_SQL = `SELECT ID AS id FROM information_schema.PROCESSLIST
@@ -16,9 +17,6 @@ export async function endReplayBlockers(
 ): Promise<Outcome<unknown>> {
   const sessions = await connections.query({ text: SESSIONS_SQL, readOnly: true }, signal);
   if (sessions.kind !== "done") return sessions;
-  for (const { id } of sessions.value) {
-    const killed = await connections.query({ text: `KILL ${Number(id)}` }, signal);
-    if (killed.kind !== "done" && !/unknown thread id/i.test(killed.failure.what)) return killed;
-  }
-  return sessions;
+  const ids = sessions.value.map(({ id }) => Number(id));
+  return await killSessions(connections, ids, signal);
 }

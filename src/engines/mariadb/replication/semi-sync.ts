@@ -5,6 +5,7 @@ import { definiteFailure } from "../../shared/failures.ts";
 import { describeMemberData } from "../../shared/stopped-member.ts";
 import { runStatements } from "../../shared/run-statements.ts";
 import { catchUpAccount, replicaAccount, standbyOfAccount } from "../layout.ts";
+import { killSessions } from "./kill-sessions.ts";
 import { semiSyncStandbysOf, type MariadbStatus, binlogStreamsOf } from "../status/member.ts";
 import { requireCredentials } from "../config/managed-files.ts";
 import { type ActionContext, currentProof, primaryStatus, waitForStatus } from "./action-context.ts";
@@ -89,10 +90,9 @@ export async function admitStandbys(
     (of.threads ?? []).filter(({ command, account }) => command === "Binlog Dump" && !mayStream(account));
   const before = await context.look();
   if (before.kind !== "done") return before;
-  for (const { id } of left(before.value)) {
-    const killed = await connections.query({ text: `KILL ${id}` }, signal);
-    if (killed.kind !== "done" && !/unknown thread id/i.test(killed.failure.what)) return killed;
-  }
+  const streamIds = left(before.value).map(({ id }) => id);
+  const killed = await killSessions(connections, streamIds, signal);
+  if (killed.kind !== "done") return killed;
   const ended = await waitForStatus(
     context,
     "the other standbys' replication connections to close",
