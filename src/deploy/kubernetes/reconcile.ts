@@ -135,7 +135,7 @@ async function observeSite(
         ? checkEndpoint(turn, wanted, "")
         : {},
     deployed !== null && mayWrite ? checkSitePod(turn, deployed) : {},
-    // Without providers, the DNS servers have only warnings, which affect no condition.
+    // The DNS servers are queried only for their providers. Without any, Ready does not see their NO_ROUTE.
     queried?.balancer.dnsProviders === undefined
       ? null
       : reachSites(queried, memory, () => cluster.askBalancers(queried, turn.signal)),

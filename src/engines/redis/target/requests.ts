@@ -45,16 +45,16 @@ export async function sendRedisRequest(
   switch (request.op) {
     case "append": {
       const key = place.journalOf(request.id);
-      const told = await write(session, key, signal, [["ZADD", key, "NX", "0", request.id]], 0);
-      if (told.kind !== "done") return told;
-      return told.value === 1
+      const written = await write(session, key, signal, [["ZADD", key, "NX", "0", request.id]], 0);
+      if (written.kind !== "done") return written;
+      return written.value === 1
         ? done(true)
         : unknown("SENT_TWICE", "the id already exists: a proxy may be retrying writes", where);
     }
     case "write": {
       const key = place.registersOf(request.key);
-      const told = await write(session, key, signal, [["HSET", key, request.key, request.value]]);
-      return told.kind === "done" ? done(true) : told;
+      const written = await write(session, key, signal, [["HSET", key, request.key, request.value]]);
+      return written.kind === "done" ? done(true) : written;
     }
     case "read": {
       const key = place.registersOf(request.key);
@@ -113,9 +113,9 @@ async function byScript(
   const key = session.place.registersOf(field);
   const expected = from === null ? [] : [from];
   const script: RedisCommand = ["EVAL", COMPARE_AND_SET_SCRIPT, "1", key, field, to, ...expected];
-  const told = await write(session, key, signal, [script], 0);
-  if (told.kind === "done") return done(told.value === 1);
-  if (told.kind !== "failed" || !/^NOPERM|^ERR unknown command/.test(told.failure.what)) return told;
+  const written = await write(session, key, signal, [script], 0);
+  if (written.kind === "done") return done(written.value === 1);
+  if (written.kind !== "failed" || !/^NOPERM|^ERR unknown command/.test(written.failure.what)) return written;
   session.scripts.allowed = false;
   return null;
 }
@@ -158,9 +158,9 @@ async function byWatch(
     if (refused !== undefined) return redisErrorOutcome(refused, where);
     if (asked.value[1] !== from) return done(false);
     const change: RedisCommand = to === NO_VALUE ? ["HDEL", key, field] : ["HSET", key, field, to];
-    const told = await write(session, key, signal, [["MULTI"], change, ["EXEC"]], null);
-    if (told.kind !== "done") return told;
-    if (told.value !== null) return done(true);
+    const written = await write(session, key, signal, [["MULTI"], change, ["EXEC"]], null);
+    if (written.kind !== "done") return written;
+    if (written.value !== null) return done(true);
   }
   return definiteFailure(
     "SWAP_CONFLICT",

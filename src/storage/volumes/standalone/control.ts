@@ -25,13 +25,13 @@ export function callVolumeServer<Name extends keyof VolumeControlMethods>(
   method: Name,
   input: VolumeControlMethods[Name]["input"],
 ): Promise<VolumeControlMethods[Name]["output"]> {
-  const place = resolve(folder);
-  return callVolume(place, method, input).catch((cause: RpcError) => {
+  const directory = resolve(folder);
+  return callVolume(directory, method, input).catch((cause: RpcError) => {
     throw new OutlastError({
       code: "VOLUME_SILENT",
       definite: cause.definite,
       what: `the volume server does not respond: ${cause.message}`,
-      where: place,
+      where: directory,
       next: `start it: 'outlast volume serve --folder ${folder} …'`,
       cause,
     } satisfies Failure);
@@ -128,24 +128,24 @@ export async function mountStandaloneReplica(
   signal: AbortSignal,
 ): Promise<void> {
   const { name, role, host } = await callVolumeServer(folder, "standing", {});
-  const place = await realpath(folder);
+  const directory = await realpath(folder);
   if (role !== "leads")
     throw definiteError(
       "VOLUME_FOLLOWS",
       4,
       "this replica is a secondary and cannot be attached for writing",
-      place,
+      directory,
       "attach the volume on the primary, or promote this replica with 'outlast volume promote'",
     );
-  if (host !== undefined) throw inUseError("an agent has mounted the volume", place);
-  await using lock = await tryFileLock(join(place, "attach.lock"));
-  if (lock === null) throw inUseError("another 'outlast volume attach' is running for the volume", place);
+  if (host !== undefined) throw inUseError("an agent has mounted the volume", directory);
+  await using lock = await tryFileLock(join(directory, "attach.lock"));
+  if (lock === null) throw inUseError("another 'outlast volume attach' is running for the volume", directory);
   await waitUntilFlushable(folder, signal);
-  await requireNoClients(place, signal);
+  await requireNoClients(directory, signal);
   await using attached = await attachVolume({
     socket: resolve(folder, "disk.sock"),
     name,
-    folder: place,
+    folder: directory,
     at: resolve(at),
     isNew: format,
     cacheFolder: defaultCacheDirectory(),
@@ -160,7 +160,7 @@ export async function mountStandaloneReplica(
     code: "DISK_LOST",
     definite: true,
     what: "the volume was disconnected: its server exited, its disk failed, or this replica was demoted",
-    where: place,
+    where: directory,
     next: "see 'outlast volume status' at both sites",
   });
 }
