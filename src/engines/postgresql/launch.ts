@@ -61,14 +61,11 @@ const START_STANDBY_SCRIPT = `: >"$1" && shift && exec "$@"`;
  */
 const START_USER_STANDBY_SCRIPT = `: >"$1" && : >"$2" && told=$(LC_ALL=C "$3" -D "$4") || exit 1
 room=$2 && shift 4
-asked= more=
+asked= more= overridden=
 if [ -e "$room.tried" ]
 then mv -f "$room.tried" "$room.vain"
-elif [ -e "$room.asked" ] && asked=$(cat "$room.asked")
-then if [ "$asked" = "$(cat "$room.vain" 2>/dev/null)" ]
+elif [ -e "$room.asked" ] && asked=$(cat "$room.asked") && [ "$asked" = "$(cat "$room.vain" 2>/dev/null)" ]
 then asked=
-else cp "$room.asked" "$room.tried"
-fi
 fi
 if [ -e "$room.promote" ] && mv -f "$room.promote" "$room.blind" && [ -n "$asked" ]
 then more=' -c hot_standby=off'
@@ -77,18 +74,21 @@ fi
 while IFS=/ read -r control setting
 do wish=$(printf '%s\\n' "$asked" | sed -n "s/^$setting=//p")
 if [ -e "$room.blind" ] && [ -n "$wish" ]
-then have=$wish more="$more -c $setting=$wish"
+then have=$wish more="$more -c $setting=$wish" overridden=yes
 else have=$("$@" -C "$setting")
-for least in $wish $(printf '%s\\n' "$told" | sed -n "s/^$control: *//p")
-do if [ "\${have:-0}" -lt "$least" ]
+least=$(printf '%s\\n' "$told" | sed -n "s/^$control: *//p")
+if [ "\${have:-0}" -lt "\${least:-0}" ]
 then have=$least more="$more -c $setting=$least"
 fi
-done
+if [ "\${have:-0}" -lt "\${wish:-0}" ]
+then have=$wish more="$more -c $setting=$wish" overridden=yes
+fi
 fi
 echo "$control: $have" >>"$room"
 done <<END
 ${STANDBY_LIMIT_SETTINGS.map((names) => names.join("/")).join("\n")}
 END
+[ -z "$overridden" ] || printf '%s\\n' "$asked" >"$room.tried"
 exec "$@" $more`;
 
 /** The same for every member, because a standby refuses to start with lower limits than its primary. */

@@ -146,6 +146,20 @@ for (const [index, { version, engine, skip }] of VERSIONS.entries())
       assert.equal(await connections(third), 130);
     });
 
+    test("a failed start is not blamed on requested limits that it did not raise", async () => {
+      const file = await fileOf(next);
+      const valid = await readFile(file, "utf8");
+      await next.stop();
+      await appendFile(file, "shared_preload_libraries = 'absent_library'\n");
+      await next.start("existing");
+      await until("the start has failed", 10_000, async () =>
+        (await readFile(`${next.spec.dataFolder}.log`, "utf8")).includes('"absent_library"'),
+      );
+      await writeFile(file, valid);
+      await startAnew(next);
+      expectDone(await ask(next, 130));
+    });
+
     test("a standby with paused replay acknowledges nothing, whether a user or low limits paused it", async () => {
       await sql(third, "SELECT pg_wal_replay_pause()");
       await streaming(third, primary, false);

@@ -7,7 +7,7 @@
 //
 //   room         the limits that the running server started with, in pg_controldata's format
 //   room.asked   the highest limits that any site requests, one setting per line
-//   room.tried   a copy of room.asked, until a server that started with it has responded
+//   room.tried   a copy of room.asked if it changed a limit of this start, until the server has responded
 //   room.vain    the same, if that server never responded; later starts do not try these limits
 //   room.promote the next start is for a promotion and uses exactly the requested limits, even if they are lower
 //   room.blind   the running server is such a start, and accepts no connections until it is the primary
