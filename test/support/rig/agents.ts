@@ -201,8 +201,8 @@ export async function startRigAgents(folder: string, options: RigAgentsOptions):
         names.map(async (site) => {
           const status = await agents.status(site);
           const ends = await Promise.all(
-            ["err", "jsonl"].map(async (end) => {
-              const text = await readFile(join(folder, `${site}.${end}`), "utf8").catch(() => "");
+            [`${site}.err`, `${site}.jsonl`, `${site}/member.log`].map(async (file) => {
+              const text = await readFile(join(folder, file), "utf8").catch(() => "");
               return text.split("\n").slice(-40).join("\n");
             }),
           );

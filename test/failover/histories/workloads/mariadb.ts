@@ -44,11 +44,13 @@ const TABLES = [
     `CREATE TABLE shop.in_${engine} (n int NOT NULL, d double NOT NULL, t text NOT NULL) ENGINE = ${engine}`,
     `INSERT INTO shop.in_${engine} VALUES (1, 0.30000000000000004e0, 'a "b", c')`,
   ]),
-  // No dump tool can copy a view whose table is gone.
+];
+
+/** No dump tool can copy a view whose table is gone. Only half of the histories have one, because a clone that fails on it hides other faults. */
+const INVALID_VIEW = [
   "CREATE TABLE shop.dropped (n int)",
   "CREATE VIEW shop.invalid AS SELECT n FROM shop.dropped",
   "DROP TABLE shop.dropped",
-  "FLUSH TABLES",
 ];
 
 const CHANGES: Readonly<Record<string, (serial: number, random: Random) => readonly string[]>> = {
@@ -110,7 +112,7 @@ export const MARIADB_WORKLOAD: Workload = {
     const { folder } = cluster;
     const socketOf = (site: RigSiteName) => join(rigMemberDirectory(folder, site), "socket", "mariadb.sock");
     await queryAsRoot(socketOf(primary), ACCOUNTS);
-    await asDba(primary, LENIENT, ...SCHEMA, ...TABLES);
+    await asDba(primary, LENIENT, ...SCHEMA, ...TABLES, ...random.pick([[], INVALID_VIEW]), "FLUSH TABLES");
     return {
       async write(site, id, payload) {
         await runAs(
