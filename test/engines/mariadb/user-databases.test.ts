@@ -367,9 +367,11 @@ describe("user databases in MariaDB", () => {
       first,
       "SET gtid_domain_id = 7, gtid_seq_no = 5000",
       "INSERT INTO shop.notes VALUES ('stray')",
+      "CREATE TABLE shop.encodings (b blob, l text CHARSET latin1, u text CHARSET utf8mb4)",
+      "INSERT INTO shop.encodings VALUES (x'ff00c3', x'e4', x'c3a4e280a8')",
     );
     await administer(second, "INSERT INTO shop.notes VALUES ('later')");
-    assert.match(await divergence(), /site1 .* transactions of its own .*7-\d+-5000/);
+    assert.match(await divergence(), /site1 .* transactions of its own .*7-\d+-5002/);
     await restartFirst();
     assert.match(await divergence(), /transactions of its own/);
     const { position } = await waitUntilResponding(second);
@@ -394,7 +396,9 @@ describe("user databases in MariaDB", () => {
     await administer(second, "SET sql_log_bin = 0", "XA ROLLBACK 'x'");
     expectDone(await rewind());
     const saved = await readFile(divergentFile, "utf8");
-    assert.match(saved, /# 1 transactions.*'stray'/s);
+    assert.match(saved, /# 3 transactions.*'stray'/s);
+    assert.ok(saved.includes("@1='\\xff\\x00\\xc3' @2='\\xe4' @3='ä\u2028'"), saved);
+    assert.doesNotMatch(saved, /cannot be listed/);
     assert.doesNotMatch(saved, /none was acknowledged/);
     await first.start("existing");
     assert.equal(await divergence(), "");

@@ -48,12 +48,14 @@ export interface BinlogReader {
   readonly startsAfter: number | null;
   /** The binlog is encrypted from some point on, so only the server can read it. */
   readonly encrypted: boolean;
+  /** The next line belongs to a transaction that will be kept if it is complete. */
+  readonly isKeeping: boolean;
 }
 
 const EVENT =
   /^#(\d{2})(\d{2})(\d{2}) +(\d{1,2}):(\d{2}):(\d{2}) server id \d+ +end_log_pos \d+ (?:CRC32 0x[0-9a-f]+ )?\s*(.*)$/;
 const ROW = /^### (INSERT INTO|UPDATE|DELETE FROM) (.+)$/;
-const VALUE = /^### {3}@\d+=(.*)$/;
+const VALUE = /^### {3}@\d+=(.*)$/s;
 /** Session settings that precede each statement and change no data. */
 const SETTING = /^(?:SET (?:TIMESTAMP|@@)|use |BEGIN$|START TRANSACTION$|DELIMITER|\/\*|#|$)/i;
 const DELIMITER = "/*!*/;";
@@ -65,6 +67,7 @@ export function createBinlogReader(
   most: number,
 ): BinlogReader {
   const transactions: BinlogTransaction[] = [];
+  /** Null inside an unwanted transaction, whose rows may not fit in memory. */
   let open: OpenTransaction | null = null;
   /** The lines of the current statement; null outside a statement. */
   let statement: string[] | null = null;
@@ -77,8 +80,7 @@ export function createBinlogReader(
   let state = "";
 
   const close = (committed: boolean) => {
-    if (committed && open !== null && transactions.length < most && wanted(open.gtid, open.position))
-      transactions.push(open);
+    if (committed && open !== null) transactions.push(open);
     open = null;
     statement = null;
   };
@@ -111,7 +113,9 @@ export function createBinlogReader(
       if (begun === undefined) return;
       state = parseGtids(`${state},${gtid[1]}`).map(gtidText).join();
       const time = `20${year}-${month}-${day} ${(hour ?? "").padStart(2, "0")}:${minute}:${second}`;
-      open = { gtid: begun, position: gtidSequenceOf(state), time, rows: [], statements: [] };
+      const position = gtidSequenceOf(state);
+      if (transactions.length < most && wanted(begun, position))
+        open = { gtid: begun, position, time, rows: [], statements: [] };
     } else if (what.startsWith("Xid = ")) close(true);
     else if (/^Query\b/.test(what)) statement = [];
   }
@@ -136,6 +140,9 @@ export function createBinlogReader(
     },
     get encrypted() {
       return encrypted;
+    },
+    get isKeeping() {
+      return open !== null;
     },
     end: closeUnended,
     line(text) {

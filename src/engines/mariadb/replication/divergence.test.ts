@@ -1,7 +1,15 @@
 import assert from "node:assert/strict";
+import { appendFile, mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
-import type { BinlogTransaction } from "./binlog-reader.ts";
-import { withCompletenessNote, formatBinlogDivergence, reportableTransactions } from "./divergence.ts";
+import { type BinlogTransaction, createBinlogReader } from "./binlog-reader.ts";
+import {
+  withCompletenessNote,
+  formatBinlogDivergence,
+  readDecodedBinlog,
+  reportableTransactions,
+} from "./divergence.ts";
 
 const transaction = (sequence: number, rows: BinlogTransaction["rows"], statements: string[] = []) => ({
   gtid: { domain: 0, server: 7, sequence },
@@ -53,4 +61,19 @@ test("the report notes that writes may be missing if the binlog starts after the
   assert.equal(withCompletenessNote(log, 100).remark, null);
   assert.match(withCompletenessNote({ ...log, startsAfter: 101 }, 100).remark ?? "", /between 100 and 101/);
   assert.match(withCompletenessNote({ ...log, encrypted: true }, 100).remark ?? "", /encrypted/);
+});
+
+test("output of mariadb-binlog that a full disk has cut short does not count as complete", async (t) => {
+  const directory = await mkdtemp(join(tmpdir(), "outlast-binlog-"));
+  t.after(() => rm(directory, { recursive: true }));
+  const file = join(directory, "decoded");
+  const read = () =>
+    readDecodedBinlog(
+      file,
+      createBinlogReader(() => true, 1),
+    );
+  await appendFile(file, "DELIMITER /*!*/;\n# at 4\n");
+  assert.match((await read()) ?? "", /truncated/);
+  await appendFile(file, "DELIMITER ;\n# End of log file\nROLLBACK /* added by mysqlbinlog */;\n");
+  assert.equal(await read(), null);
 });

@@ -1,9 +1,11 @@
 // Reports a former primary's divergent writes before they are discarded. They are read from its binlog files while the
 // server is stopped.
+import { isUtf8 } from "node:buffer";
 import { join } from "node:path";
 import { done, type Outcome } from "../../../core/outcome.ts";
+import { formatMegabytes } from "../../../core/text/units.ts";
 import { removeTree } from "../../../platform/runtime/files/files.ts";
-import { readLineBatches } from "../../../platform/runtime/files/line-files.ts";
+import { readByteBatches } from "../../../platform/runtime/files/line-files.ts";
 import type { EngineInstallation, MemberSpec } from "../../contracts/engine.ts";
 import { runEngineTool } from "../../shared/stopped-member.ts";
 import {
@@ -21,6 +23,10 @@ import { mariadbLayout } from "../layout.ts";
 
 const TRANSACTIONS_MAX = 200_000;
 const LINE_BYTES_MAX = 256 * 1024 * 1024;
+/** Escaping can make the text four times as long, and the report must fit in one string. */
+const KEPT_BYTES_MAX = 120_000_000;
+/** mariadb-binlog prints this after the last event, even if that event is truncated. */
+const END_OF_OUTPUT = "# End of log file";
 
 /** Column names by table, such as "ledger.entries". The columns of an unknown table are numbered. */
 export type ColumnsByTable = ReadonlyMap<string, readonly string[]>;
@@ -86,6 +92,40 @@ export function formatBinlogDivergence(of: {
   ].join("\n");
 }
 
+/** Takes a line with one character per byte. Unless it is UTF-8, its other bytes are escaped as mariadb-binlog escapes control characters. */
+function readableLine(latin1: string): string {
+  const bytes = Buffer.from(latin1, "latin1");
+  return isUtf8(bytes)
+    ? bytes.toString()
+    : latin1.replaceAll(/[\x80-\xff]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16)}`);
+}
+
+class LineTooLong extends Error {}
+
+/** Passes the output of mariadb-binlog to the reader. Returns why it was not read to its end, or null if it was. */
+export async function readDecodedBinlog(file: string, reader: BinlogReader): Promise<string | null> {
+  const refuse = (what: string): never => {
+    throw new LineTooLong(what);
+  };
+  let keptBytes = 0;
+  let isComplete = false;
+  try {
+    // Binary and legacy-encoded values are printed as they are.
+    for await (const { bytes } of readByteBatches(file, LINE_BYTES_MAX, refuse))
+      for (const line of bytes.toString("latin1").split("\n")) {
+        if (reader.isKeeping) keptBytes += line.length;
+        if (keptBytes > KEPT_BYTES_MAX) return `they exceed ${formatMegabytes(KEPT_BYTES_MAX)}`;
+        isComplete ||= line === END_OF_OUTPUT;
+        reader.line(reader.isKeeping ? readableLine(line) : line);
+      }
+  } catch (cause) {
+    if (!(cause instanceof LineTooLong)) throw cause;
+    return `a value is too large (${cause.message})`;
+  }
+  reader.end();
+  return isComplete ? null : "the output of mariadb-binlog is truncated, perhaps because the disk is full";
+}
+
 /** Reads the transactions in a stopped member's binlog for which `isElsewhere` is false. */
 export async function readBinlogDivergence(
   installed: EngineInstallation,
@@ -122,13 +162,10 @@ export async function readBinlogDivergence(
         (position > fork || gtid.server === serverIdOf(member.address)) && !isElsewhere(gtid, position),
       TRANSACTIONS_MAX + 1,
     );
-    const refuse = ({ line, what }: { readonly line: number; readonly what: string }): never => {
-      throw new RangeError(`${decoded}, line ${line}: ${what}`);
-    };
-    for await (const { lines } of readLineBatches(decoded, LINE_BYTES_MAX, refuse))
-      for (const line of lines) reader.line(line);
-    reader.end();
-    return done(withCompletenessNote(reader, fork));
+    const cause = await readDecodedBinlog(decoded, reader);
+    const { transactions, remark } = withCompletenessNote(reader, fork);
+    const unread = cause === null ? null : `Later divergent writes cannot be listed: ${cause}.`;
+    return done({ transactions, remark: remark ?? unread });
   } finally {
     await removeTree(decoded);
   }
