@@ -254,9 +254,16 @@ export const ENGINES_MEMBERS_ERRORS = {
   ROUTINE_GRANTS_UNVERIFIED: {
     exitCodes: [],
     meaning:
-      "A MariaDB replica was promoted before the automatic grants on a new routine could be compared with the primary's. The routine's definer may have `EXECUTE` and `ALTER ROUTINE` instead of its creator.",
+      "A MariaDB replica was promoted seconds after a routine or its grants changed, and the binlog does not show which account the former primary had granted it to. The routine's creator may lack `EXECUTE` and `ALTER ROUTINE`, or its definer may have them instead.",
     remedy:
       "Check the named accounts with `SHOW GRANTS`, correct them on the primary, and clear the warning with the statement that `outlast status` prints.",
+  },
+  EVENTS_UNVERIFIED: {
+    exitCodes: [],
+    meaning:
+      "A MariaDB promotion left scheduled events disabled: a one-time event may already have run on the former primary, or an event's status there is unknown.",
+    remedy:
+      "Check whether each named event should run. If so, enable it on the primary with `ALTER DEFINER = account EVENT name ENABLE`, which keeps its definer. Then clear the warning with the statement that `outlast status` prints.",
   },
   TABLE_NOT_REPLICABLE: {
     exitCodes: [],

@@ -60,7 +60,7 @@ import { watchReplayBlockers } from "../../shared/replay-blockers.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { endReplayBlockers } from "./replay-blockers.ts";
 import { startLivenessCheck } from "./liveness.ts";
-import { startUserDatabaseMaintenance } from "./user-database-maintenance.ts";
+import { startUserDatabaseMaintenance, type UserDatabaseMaintenance } from "./user-database-maintenance.ts";
 import {
   flushDirtyPages,
   livenessCommit,
@@ -140,7 +140,7 @@ export function attachReplicatedMariadb(
         return await stop(context);
       case "promote":
         promotesUntilMs = Number.POSITIVE_INFINITY;
-        return await promote(context, action.acknowledgement).finally(() => {
+        return await promote(context, action.acknowledgement, yours).finally(() => {
           promotesUntilMs = clock.nowMs() + STATUS_QUERY_TIMEOUT_MS; // for observations that have already begun
         });
       case "acknowledge":
@@ -148,7 +148,7 @@ export function attachReplicatedMariadb(
       case "keep": {
         const readmitted = await changeAccounts(() => readmitLockedOutStandbys(context));
         return readmitted.kind === "done"
-          ? await repairMariadbObjects(context, staysEmpty, yours)
+          ? await repairMariadbObjects(context, readmitted.value, staysEmpty, yours)
           : readmitted;
       }
       case "mark":
@@ -160,9 +160,10 @@ export function attachReplicatedMariadb(
       case "checkpoint": {
         const flushed = await flushDirtyPages(context);
         // A failure must not prevent a switchover. The periodic `keep` runs the same steps, and reports it.
-        if (member.yours === true && (await primaryStatus(context)).kind === "done")
+        const seen = member.yours === true ? await primaryStatus(context) : null;
+        if (seen?.kind === "done")
           await withTimeout(STATUS_QUERY_TIMEOUT_MS, signal, (limit) =>
-            yours.prepareHandover({ ...context, signal: limit }),
+            yours.prepareHandover({ ...context, signal: limit }, seen.value),
           );
         return flushed;
       }
@@ -215,9 +216,29 @@ export function attachReplicatedMariadb(
 /** A standby that has not acknowledged within this time is considered gone. */
 const ACKNOWLEDGED_WITHIN_MS = 500;
 
+const TAKE_OVER_MAX_MS = 10_000;
+
+/** Returns a remark for the promotion's proof. A failure must not prevent a failover, and the periodic `keep` tries again. */
+async function takeOverUserDatabases(
+  context: ActionContext,
+  yours: UserDatabaseMaintenance,
+): Promise<string> {
+  const seen = await context.look();
+  const result =
+    seen.kind === "done"
+      ? await withTimeout(TAKE_OVER_MAX_MS, context.signal, (signal) =>
+          yours.takeOver({ ...context, signal }, seen.value),
+        )
+      : seen;
+  if (result.kind !== "done")
+    return `; events and routine grants are not restored yet: ${result.failure.what}`;
+  return result.value === null ? "" : `; ${result.value}`;
+}
+
 async function promote(
   context: ActionContext,
   acknowledgement: SyncStandbyConfig,
+  yours: UserDatabaseMaintenance,
 ): Promise<Outcome<ActionProof>> {
   const { member, connections, signal } = context;
   const before = await context.look();
@@ -238,7 +259,7 @@ async function promote(
   const timeline = (timelines.at(-1)?.timeline ?? 0) + 1;
   // The timeline's first transaction waits for no standby, and no client can write yet. Any standby that has a later
   // transaction therefore has this one too.
-  const opened = await runStatements(
+  const begun = await runStatements(
     connections,
     [
       "STOP SLAVE",
@@ -246,11 +267,19 @@ async function promote(
       "RESET SLAVE ALL",
       "SET GLOBAL rpl_semi_sync_master_enabled = OFF",
       `INSERT INTO outlast.timelines VALUES (${timeline}, ${began}, ${serverIdOf(member.address)})`,
-      semiSyncStatement(acknowledgement),
-      "SET GLOBAL read_only = OFF",
     ],
     signal,
   );
+  const remark =
+    begun.kind === "done" && member.yours === true ? await takeOverUserDatabases(context, yours) : "";
+  const opened =
+    begun.kind === "done"
+      ? await runStatements(
+          connections,
+          [semiSyncStatement(acknowledgement), "SET GLOBAL read_only = OFF"],
+          signal,
+        )
+      : begun;
   if (opened.kind !== "done") return { kind: "unknown", failure: { ...opened.failure, definite: false } };
   const primary = await waitForStatus(
     context,
@@ -260,7 +289,7 @@ async function promote(
   if (primary.kind !== "done") return primary;
   await writeClusterIdentity(mariadbLayout(member.dataFolder).data, primary.value);
   return done({
-    what: `promoted to primary on timeline ${timeline} at ${began}; commits wait for ${describeSemiSync(acknowledgement)}`,
+    what: `promoted to primary on timeline ${timeline} at ${began}; commits wait for ${describeSemiSync(acknowledgement)}${remark}`,
     timeline,
     position: receivedPositionOf(primary.value),
   });

@@ -1,127 +1,167 @@
-// Checks the routine grants of a new primary, which may have been promoted before they were corrected
-// (routine-privileges.ts). Each primary records its grants in a replicated table, and its successor compares:
+// Decides the routine grants of a new primary, which may have been promoted before they were corrected
+// (routine-privileges.ts). It compares them with its predecessor's record, and with the statements after that. Pure.
 //
-//   the definer has granted itself a recorded routine, and has no recorded grant   revoked
-//   the definer has more than recorded, or a recorded creator has nothing          reported
+//   a recorded routine   a recorded grant is missing                          granted
+//                        the definer has granted itself the routine           revoked
+//   a newer routine      the definer has the grant, but cannot create         revoked
+//                        the definer has the grant, and can create            reported
+//                        another account can have created it, and needs one   reported
 //
-// The second kind may be right, because the record is a few seconds old and the binlog does not name a routine's creator.
-import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
-import { done, mapOutcome, type Outcome } from "../../../core/outcome.ts";
-import { runStatements } from "../../shared/run-statements.ts";
+// If a later statement may explain a difference, the grant is reported instead of changed.
 import { quoteMariadbIdentifier } from "../backup/base/column-values.ts";
-import { listSomeNames } from "../status/unclonable-tables.ts";
-import type { ActionContext } from "./action-context.ts";
-import { type StoredTexts, storeText } from "./stored-texts.ts";
+import { sqlTokens, unquoteToken } from "../backup/restore/event-statement.ts";
+import type { RecentBinlog } from "./recent-binlog.ts";
+import type { AccountPrivileges } from "./routine-creators.ts";
 
-/** Names in outlast.kept. */
-const RECORD = "routine grants";
-const UNVERIFIED = "unverified routine grants";
+/** The privileges that the server grants automatically, as mysql.procs_priv spells them. */
+export const AUTOMATIC_PRIVILEGES = ["Execute", "Alter Routine"];
 
-/** A routine, with an account that has both EXECUTE and ALTER ROUTINE on it, or with null if none has. */
-interface RoutineGrant {
+/** A routine, with an account that has EXECUTE or ALTER ROUTINE on it, or with null if none has. Both are quoted. */
+export interface RoutineGrant {
   readonly routine: string;
   readonly created: string;
   readonly account: string | null;
   readonly isDefiner: boolean;
   readonly isSelfGranted: boolean;
+  /** Set if the account has only this one of the two privileges. */
+  readonly only?: string;
 }
 
-interface GrantRecord {
-  readonly timeline: number;
-  readonly grants: readonly RoutineGrant[];
+export interface GrantHistory {
+  readonly recorded: readonly RoutineGrant[];
+  readonly binlog: RecentBinlog;
+  /** By database. */
+  readonly accounts: ReadonlyMap<string, readonly AccountPrivileges[]>;
 }
 
-const GRANTS_SQL = `SELECT r.type, r.db, r.name, UNIX_TIMESTAMP(r.created) AS created, g.User AS user, g.Host AS host,
-  r.definer = CONCAT(g.User, '@', g.Host) AS isDefiner, LOCATE(CONCAT(g.User, '@'), g.Grantor) = 1 AND NOT FIND_IN_SET('Grant', g.Proc_priv) AS isSelfGranted
-FROM mysql.proc r LEFT JOIN mysql.procs_priv g ON (g.Db, g.Routine_name, g.Routine_type) = (r.db, r.name, CAST(r.type AS CHAR))
-  AND g.Host <> '' AND g.Proc_priv LIKE 'Execute,Alter Routine%'
-WHERE r.db NOT IN ('mysql', 'sys') ORDER BY 1, 2, 3, 5, 6`;
+export interface GrantDecisions {
+  readonly corrections: readonly string[];
+  /** The grants that the operator has to check. */
+  readonly unverified: readonly string[];
+}
 
-async function readGrants({ connections, signal }: ActionContext): Promise<Outcome<RoutineGrant[]>> {
-  return mapOutcome(await connections.query({ text: GRANTS_SQL, readOnly: true }, signal), (rows) =>
-    rows.map((row) => {
-      const quoted = (column: string) => quoteMariadbIdentifier(String(row[column]));
-      return {
-        routine: `${String(row["type"])} ${quoted("db")}.${quoted("name")}`,
-        created: String(row["created"]),
-        account: row["user"] === null ? null : `${quoted("user")}@${quoted("host")}`,
-        isDefiner: Number(row["isDefiner"]) === 1,
-        isSelfGranted: Number(row["isSelfGranted"]) === 1,
-      };
+const identifiersOf = (quoted: string): string[] =>
+  sqlTokens(quoted)
+    .filter((token) => token.startsWith("`"))
+    .map((token) => unquoteToken(token));
+export const databaseOf = ({ routine }: RoutineGrant): string => identifiersOf(routine)[0] ?? "";
+const quotedAccount = ({ user, host }: AccountPrivileges): string =>
+  `${quoteMariadbIdentifier(user)}@${quoteMariadbIdentifier(host)}`;
+const privilegesOf = (grant: RoutineGrant | undefined): readonly string[] =>
+  grant === undefined ? [] : grant.only === undefined ? AUTOMATIC_PRIVILEGES : [grant.only];
+
+/** Statements are matched in lower case, by their kind and by the names that they contain. */
+const CREATES_ROUTINE =
+  /\bcreate (?:or replace )?(?:definer = .*? )?(?:aggregate )?(?:procedure|function|package) /;
+const GRANTS = /\bgrant /;
+const REMOVES_PRIVILEGES = /\b(?:revoke|(?:drop|rename|or replace) (?:user|role)) /;
+/** These can affect an account without naming it. */
+const AFFECTS_ANYONE = /\b(?:flush .*privileges|(?:drop|or replace) role |rename user )/;
+/** After these, the account that created a routine may no longer look as if it could have, or as if it needed a grant. */
+const HIDES_CREATOR =
+  /\b(?:revoke (?:.*\b(?:all|super|set user|create routine)\b|(?!.* on ))|grant .*\b(?:all|execute|alter routine)\b.* on (?:\S+ \. )?\* )/;
+
+type Statements = readonly string[];
+const normalise = (text: string): string =>
+  ` ${sqlTokens(text)
+    .map((token) => unquoteToken(token))
+    .join(" ")} `.toLowerCase();
+const matches =
+  (kind: RegExp, ...names: readonly string[]) =>
+  (statement: string) =>
+    kind.test(statement) && names.every((name) => statement.includes(` ${name.toLowerCase()} `));
+const userOf = (account: string): string => identifiersOf(account)[0] ?? "";
+
+interface RoutineState {
+  readonly routine: string;
+  readonly own: readonly RoutineGrant[];
+  readonly recorded: readonly RoutineGrant[];
+  readonly accounts: readonly AccountPrivileges[];
+  /** Those since the record. */
+  readonly statements: Statements;
+  readonly hasGap: boolean;
+}
+
+function decideRoutine({
+  routine,
+  own,
+  recorded,
+  accounts,
+  statements,
+  hasGap,
+}: RoutineState): GrantDecisions {
+  const corrections: string[] = [];
+  const unverified: string[] = [];
+  const name = identifiersOf(routine)[1] ?? "";
+  const createdAt = statements.findIndex(matches(CREATES_ROUTINE, name));
+  const isNew = createdAt >= 0 || recorded[0]?.created !== own[0]?.created;
+  const sinceCreation = statements.slice(createdAt + 1);
+  const heldBy = (account: string, grants: readonly RoutineGrant[]) =>
+    privilegesOf(grants.find((grant) => grant.account === account));
+  const find = (account: string) => accounts.find((each) => quotedAccount(each) === account);
+  const mayHaveLost = (account: string, among: Statements) =>
+    hasGap || among.some(matches(REMOVES_PRIVILEGES, userOf(account))) || among.some(matches(AFFECTS_ANYONE));
+
+  for (const { account, isDefiner, isSelfGranted, only } of own) {
+    if (account === null || !isDefiner || only !== undefined) continue;
+    const extra = AUTOMATIC_PRIVILEGES.filter((each) => !heldBy(account, recorded).includes(each));
+    // If the routine was dropped and created again, the recorded grant says nothing about the new one.
+    const canBeCreator = find(account)?.canCreate !== false;
+    if (extra.length === 0 && (!isNew || canBeCreator)) continue;
+    const mayBeRight =
+      !isSelfGranted ||
+      statements.some(matches(GRANTS, name, userOf(account))) ||
+      (isNew &&
+        (canBeCreator ||
+          extra.length < AUTOMATIC_PRIVILEGES.length ||
+          mayHaveLost(account, sinceCreation) ||
+          sinceCreation.some(matches(/\brevoke .*\b(?:all|create routine)\b|\brevoke (?!.* on )/))));
+    if (mayBeRight) unverified.push(account);
+    else corrections.push(`REVOKE ${extra.join(", ")} ON ${routine} FROM ${account}`);
+  }
+
+  for (const { account } of recorded) {
+    if (account === null) continue;
+    const missing = heldBy(account, recorded).filter((each) => !heldBy(account, own).includes(each));
+    if (missing.length === 0) continue;
+    if (find(account) === undefined) {
+      if (hasGap || statements.some(matches(/\brename user /))) unverified.push(account);
+    } else if (isNew || mayHaveLost(account, statements)) unverified.push(account);
+    else corrections.push(`GRANT ${missing.join(", ")} ON ${routine} TO ${account}`);
+  }
+
+  if (isNew) {
+    const creators = accounts.filter((each) => each.canCreate && each.canNameDefiner && !each.needsNoGrant);
+    unverified.push(
+      ...creators
+        .map(quotedAccount)
+        .filter((account) => heldBy(account, own).length < AUTOMATIC_PRIVILEGES.length),
+    );
+    const isCreatorHidden =
+      createdAt < 0 || sinceCreation.some((each) => HIDES_CREATOR.test(each) || AFFECTS_ANYONE.test(each));
+    if (isCreatorHidden && unverified.length === 0) unverified.push("its creator");
+  }
+  return { corrections, unverified: unverified.map((account) => `${routine} for ${account}`) };
+}
+
+export function decideRoutineGrants(
+  own: readonly RoutineGrant[],
+  { recorded, binlog, accounts }: GrantHistory,
+): GrantDecisions {
+  const statements = binlog.statements.map(({ text }) => normalise(text));
+  const records = Map.groupBy(recorded, ({ routine }) => routine);
+  const decisions = [...Map.groupBy(own, ({ routine }) => routine)].map(([routine, grants]) =>
+    decideRoutine({
+      routine,
+      own: grants,
+      recorded: records.get(routine) ?? [],
+      accounts: accounts.get(identifiersOf(routine)[0] ?? "") ?? [],
+      statements,
+      hasGap: binlog.gap !== null,
     }),
   );
-}
-
-const nameOf = ({ routine, account }: RoutineGrant): string => `${routine} for ${account}`;
-const versionOf = ({ routine, created }: RoutineGrant): string => `${routine} ${created}`;
-
-/** Returns the grants that `others` lack, and for each whether `others` have its routine. */
-function grantsMissingIn(others: readonly RoutineGrant[], grants: readonly RoutineGrant[]) {
-  const [names, routines] = [new Set(others.map(nameOf)), new Set(others.map(versionOf))];
-  return grants
-    .filter((grant) => !names.has(nameOf(grant)))
-    .map((grant) => ({ ...grant, isSameRoutine: routines.has(versionOf(grant)) }));
-}
-
-const unverifiedOf = (kept: StoredTexts) => JSON.parse(kept.get(UNVERIFIED) ?? "[]") as readonly string[];
-
-async function reconcile(
-  context: ActionContext,
-  kept: StoredTexts,
-  recorded: readonly RoutineGrant[],
-): Promise<Outcome<string | null>> {
-  const own = await readGrants(context);
-  if (own.kind !== "done") return own;
-  const added = grantsMissingIn(recorded, own.value).filter(({ isDefiner }) => isDefiner);
-  const lost = grantsMissingIn(own.value, recorded).filter(
-    (grant) => grant.isSameRoutine && grant.isSelfGranted && !grant.isDefiner,
-  );
-  const wrong = added.filter((grant) => grant.isSameRoutine && grant.isSelfGranted);
-  const unverified = [...added.filter((grant) => !wrong.includes(grant)), ...lost].map(nameOf);
-  if (unverified.length > 0) {
-    const text = JSON.stringify([...new Set([...unverifiedOf(kept), ...unverified])]);
-    const stored = await storeText(context, kept, UNVERIFIED, text);
-    if (stored.kind !== "done") return stored;
-  }
-  // A binlogged REVOKE would stop a replica that does not have the grant.
-  const statements = wrong.map(
-    ({ routine, account }) => `REVOKE EXECUTE, ALTER ROUTINE ON ${routine} FROM ${account}`,
-  );
-  return mapOutcome(await runStatements(context.local, statements, context.signal), () =>
-    wrong.length === 0
-      ? null
-      : `revoked automatic grants that the former primary did not have: ${wrong.map(nameOf).join(", ")}`,
-  );
-}
-
-/** Runs on a primary. Returns a description of what was corrected, or null if nothing was. */
-export async function recordRoutineGrants(
-  context: ActionContext,
-  kept: StoredTexts,
-): Promise<Outcome<string | null>> {
-  const seen = await context.look();
-  if (seen.kind !== "done") return seen;
-  const timeline = seen.value.timelines.at(-1)?.timeline ?? 0;
-  const before = JSON.parse(kept.get(RECORD) ?? "null") as GrantRecord | null;
-  const reconciled =
-    before === null || before.timeline === timeline
-      ? done(null)
-      : await reconcile(context, kept, before.grants);
-  if (reconciled.kind !== "done") return reconciled;
-  const grants = await readGrants(context);
-  if (grants.kind !== "done") return grants;
-  const record: GrantRecord = { timeline, grants: grants.value };
-  return mapOutcome(await storeText(context, kept, RECORD, JSON.stringify(record)), () => reconciled.value);
-}
-
-export function unverifiedGrantProblems(kept: StoredTexts): SiteProblem[] {
-  const names = unverifiedOf(kept);
-  if (names.length === 0) return [];
-  return [
-    warningProblem(
-      "ROUTINE_GRANTS_UNVERIFIED",
-      `a promotion may have changed the automatic EXECUTE and ALTER ROUTINE grants on new routines: ${listSomeNames(names)}`,
-      `check them with SHOW GRANTS and correct them on the primary, then run DELETE FROM outlast.kept WHERE name = '${UNVERIFIED}'`,
-    ),
-  ];
+  return {
+    corrections: decisions.flatMap(({ corrections }) => corrections),
+    unverified: decisions.flatMap(({ unverified }) => unverified),
+  };
 }

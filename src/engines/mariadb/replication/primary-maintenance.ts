@@ -16,6 +16,7 @@ import { runStatements } from "../../shared/run-statements.ts";
 import { readClusterIdentity } from "../data/identity.ts";
 import { LEDGER_USER } from "../layout.ts";
 import {
+  type MariadbStatus,
   semiSyncStandbysOf,
   receivedPositionOf,
   queryMariadbStatus,
@@ -294,15 +295,17 @@ async function reinstallLedger(
   return made.kind === "done" ? done("recreated the ledger tables") : made;
 }
 
+/** Runs on a primary, whose status is `status`. */
 export async function repairMariadbObjects(
   context: ActionContext,
+  status: MariadbStatus,
   staysEmpty: (so: boolean) => boolean,
   yours: UserDatabaseMaintenance,
 ): Promise<Outcome<ActionProof>> {
-  const before = await primaryStatus(context);
-  if (before.kind !== "done") return before;
   const made =
-    context.member.yours === true ? await yours.keep(context) : await reinstallLedger(context, staysEmpty);
+    context.member.yours === true
+      ? await yours.keep(context, status)
+      : await reinstallLedger(context, staysEmpty);
   if (made.kind !== "done") return made;
   const proof = await currentProof(context, made.value ?? NOTHING_MISSING);
   return mapOutcome(proof, (value) => ({ ...value, changed: made.value !== null }));

@@ -8,15 +8,17 @@ import { quoteMariadbIdentifier } from "../backup/base/column-values.ts";
 import { mariadbPeerOptions, startMariadbAgentPool } from "../connection/agent-pool.ts";
 import type { MariadbPool } from "../connection/pool.ts";
 import type { ActionContext } from "./action-context.ts";
+import { AUTOMATIC_PRIVILEGES } from "./inherited-grants.ts";
 
 /** The privileges of each routine and account, which are quoted and form a JSON array. */
 type RoutineGrants = ReadonlyMap<string, readonly string[]>;
 
-/** The privileges that the server grants automatically, as mysql.procs_priv spells them. */
-const AUTOMATIC = ["Execute", "Alter Routine"];
+/** Session settings for corrections, which must neither be binlogged nor create an account. */
+export const LOCAL_GRANT_SESSION = "sql_log_bin=0, sql_mode='NO_AUTO_CREATE_USER'";
 /** A role has no host, and gets no automatic grant. */
 const GRANTS_SQL = `SELECT Routine_type AS kind, Db AS db, Routine_name AS name, User AS user, Host AS host, Proc_priv AS privileges
 FROM mysql.procs_priv WHERE Host <> '' AND (Db, Routine_name, Routine_type) IN (SELECT db, name, CAST(type AS CHAR) FROM mysql.proc)`;
+const POSITION_SQL = "SELECT @@global.gtid_current_pos AS written";
 /** A standby that takes longer is compared at a later poll. */
 const STANDBY_MAX_MS = 1_000;
 const CATCH_UP_MAX_S = 0.3;
@@ -38,7 +40,7 @@ async function readGrants(connections: MariadbPool, signal: AbortSignal): Promis
 function corrections(wanted: RoutineGrants, actual: RoutineGrants): string[] {
   return [...new Set([...wanted.keys(), ...actual.keys()])].flatMap((key) => {
     const [routine, account] = JSON.parse(key) as [string, string];
-    return AUTOMATIC.flatMap((privilege) => {
+    return AUTOMATIC_PRIVILEGES.flatMap((privilege) => {
       const [isWanted, isHeld] = [wanted, actual].map(
         (grants) => grants.get(key)?.includes(privilege) === true,
       );
@@ -52,38 +54,39 @@ function corrections(wanted: RoutineGrants, actual: RoutineGrants): string[] {
 
 export interface RoutinePrivilegeRepair {
   /** Runs on a primary. Returns a description of what was corrected, or null if nothing was. */
-  keep(context: ActionContext): Promise<Outcome<string | null>>;
+  keep(context: ActionContext, version: string): Promise<Outcome<string | null>>;
 }
 
-/** Changes whenever a routine or a grant on one does. */
 const VERSION_SQL = "CHECKSUM TABLE mysql.proc, mysql.procs_priv";
+
+/** Returns a value that changes whenever a routine or a grant on one does. */
+export const readRoutineVersion = async ({ connections, signal }: ActionContext): Promise<Outcome<string>> =>
+  mapOutcome(await connections.query({ text: VERSION_SQL, readOnly: true }, signal), (rows) =>
+    rows.map((row) => String(row["Checksum"])).join(),
+  );
 
 export function startRoutinePrivilegeRepair(): RoutinePrivilegeRepair {
   /** The primary's version at which each standby was last found equal. */
   const equalAt = new Map<string, string>();
-  const readVersion = async ({ connections, signal }: ActionContext) =>
-    mapOutcome(await connections.query({ text: VERSION_SQL, readOnly: true }, signal), (rows) =>
-      JSON.stringify(rows),
-    );
 
   /**
-   * A difference is real only if the standby has applied all that the primary had written when its grants were read, and the
-   * primary's are still the same afterwards. Returns null if the standby is unreachable or behind, which status reports.
+   * A difference is real only if the standby has applied all that the primary had written when `version` was read, and the
+   * primary's version is still the same afterwards. Returns null if the standby is unreachable or behind, which status reports.
    */
   async function compare(context: ActionContext, standby: MariadbPool, version: string, limit: AbortSignal) {
-    const wanted = await readGrants(context.connections, context.signal);
-    if (wanted.kind !== "done") return wanted;
-    const own = await context.look();
+    const own = await context.connections.query({ text: POSITION_SQL, readOnly: true }, context.signal);
     if (own.kind !== "done") return own;
     const text = "SELECT MASTER_GTID_WAIT(?, ?) = 0 AND @@global.read_only = 1 AS reached";
     const waited = await standby.query(
-      { text, values: [own.value.written, CATCH_UP_MAX_S], readOnly: true },
+      { text, values: [String(own.value[0]?.["written"]), CATCH_UP_MAX_S], readOnly: true },
       limit,
     );
     if (waited.kind !== "done" || Number(waited.value[0]?.["reached"]) !== 1) return done(null);
     const actual = await readGrants(standby, limit);
     if (actual.kind !== "done") return done(null);
-    return mapOutcome(await readVersion(context), (now) =>
+    const wanted = await readGrants(context.connections, context.signal);
+    if (wanted.kind !== "done") return wanted;
+    return mapOutcome(await readRoutineVersion(context), (now) =>
       now === version ? corrections(wanted.value, actual.value) : null,
     );
   }
@@ -94,8 +97,11 @@ export function startRoutinePrivilegeRepair(): RoutinePrivilegeRepair {
     version: string,
   ): Promise<Outcome<string[]>> {
     const limit = AbortSignal.any([context.signal, AbortSignal.timeout(STANDBY_MAX_MS)]);
-    const session = "sql_log_bin=0, sql_mode='NO_AUTO_CREATE_USER'";
-    await using standby = startMariadbAgentPool(mariadbPeerOptions(context.member, site), 1, session);
+    await using standby = startMariadbAgentPool(
+      mariadbPeerOptions(context.member, site),
+      1,
+      LOCAL_GRANT_SESSION,
+    );
     const found = await compare(context, standby, version, limit);
     if (found.kind !== "done" || found.value === null) return mapOutcome(found, () => []);
     if (found.value.length > 0)
@@ -105,15 +111,11 @@ export function startRoutinePrivilegeRepair(): RoutinePrivilegeRepair {
   }
 
   return {
-    async keep(context) {
+    async keep(context, version) {
       const { member } = context;
-      const version = await readVersion(context);
-      if (version.kind !== "done") return version;
-      const due = member.members.filter(
-        ({ name }) => name !== member.name && equalAt.get(name) !== version.value,
-      );
+      const due = member.members.filter(({ name }) => name !== member.name && equalAt.get(name) !== version);
       const corrected: string[] = [];
-      for (const result of await Promise.all(due.map((site) => repair(context, site, version.value)))) {
+      for (const result of await Promise.all(due.map((site) => repair(context, site, version)))) {
         if (result.kind !== "done") return result;
         corrected.push(...result.value);
       }

@@ -1,5 +1,5 @@
 // Sets the synchronous standbys. A commit waits for any one of the standbys whose acknowledging account is unlocked.
-import { done, type Outcome } from "../../../core/outcome.ts";
+import { done, mapOutcome, type Outcome } from "../../../core/outcome.ts";
 import type { SyncStandbyConfig, MemberSpec, ActionProof } from "../../contracts/engine.ts";
 import { definiteFailure } from "../../shared/failures.ts";
 import { describeMemberData } from "../../shared/stopped-member.ts";
@@ -108,15 +108,16 @@ export async function admitStandbys(
 /**
  * An interrupted `admitStandbys` can leave both accounts of a standby locked. The standby could then never catch up, and
  * so would never be admitted again. This must not run at the same time as `admitStandbys`.
+ * Returns the primary's status from before the change.
  */
-export async function readmitLockedOutStandbys(context: ActionContext): Promise<Outcome<unknown>> {
+export async function readmitLockedOutStandbys(context: ActionContext): Promise<Outcome<MariadbStatus>> {
   const seen = await primaryStatus(context);
   if (seen.kind !== "done") return seen;
   const locked = new Set(seen.value.accounts?.filter((each) => each.locked).map(({ account }) => account));
   const statements = context.member.members
     .filter(({ name }) => locked.has(replicaAccount(name)) && locked.has(catchUpAccount(name)))
     .map((standby) => `ALTER USER ${standbyAccountOf(standby, "joins")} ACCOUNT UNLOCK`);
-  return await runStatements(context.local, statements, context.signal);
+  return mapOutcome(await runStatements(context.local, statements, context.signal), () => seen.value);
 }
 
 /** Waits a limited time for standbys that were only catching up to reconnect with their acknowledging account. */

@@ -26,6 +26,8 @@ export async function storeText(
   text: string,
 ): Promise<Outcome<null>> {
   if (kept.get(name) === text) return done(null);
-  const written = await runStatements(connections, storeTextStatements(name, text), signal);
+  // If the table exists, no DDL is needed, which a report of divergent writes would list.
+  const statements = storeTextStatements(name, text).slice(kept.size > 0 ? -1 : 0);
+  const written = await runStatements(connections, statements, signal);
   return written.kind === "done" ? done(null) : written;
 }

@@ -1,19 +1,19 @@
 // Maintains a primary with user databases. It stores the settings for sites that have none yet, repairs the agent and
-// replication accounts, which a user may mistake for leftovers, and re-enables the events that were disabled while it
-// was a standby.
+// replication accounts, which a user may mistake for leftovers, and passes events and routine grants on to the next
+// primary (handover.ts).
 import type { SiteProblem } from "../../../core/failover/site-problem.ts";
 import { done, type Outcome } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { readText } from "../../../platform/runtime/files/files.ts";
 import type { MemberObservation } from "../../contracts/engine.ts";
-import { startMariadbAgentPool } from "../connection/agent-pool.ts";
+import type { MariadbStatus } from "../status/member.ts";
 import { runStatements } from "../../shared/run-statements.ts";
 import { requireCredentials } from "../config/managed-files.ts";
 import type { ActionContext } from "./action-context.ts";
-import { startRoutinePrivilegeRepair } from "./routine-privileges.ts";
+import { readRoutineVersion, startRoutinePrivilegeRepair } from "./routine-privileges.ts";
 import { trackPreparedXa } from "../status/prepared-transactions.ts";
 import { storeTextStatements } from "../schema.ts";
-import { recordRoutineGrants, unverifiedGrantProblems } from "./inherited-grants.ts";
+import { handoverProblems, maintainHandover } from "./handover.ts";
 import { readStoredTexts, type StoredTexts, storeText } from "./stored-texts.ts";
 import { watchNonTransactionalTables } from "../status/non-transactional-tables.ts";
 import {
@@ -27,14 +27,28 @@ import { eventSchedulerFile, isEventSchedulerOn, userOptionFile } from "../confi
 
 export interface UserDatabaseMaintenance {
   /** Runs on a primary. Returns a description of what was repaired, or null if nothing was. */
-  keep(context: ActionContext): Promise<Outcome<string | null>>;
+  keep(context: ActionContext, status: MariadbStatus): Promise<Outcome<string | null>>;
   /** Runs only the part of `keep` on which the next primary depends. */
-  prepareHandover(context: ActionContext): Promise<Outcome<unknown>>;
+  prepareHandover(context: ActionContext, status: MariadbStatus): Promise<Outcome<unknown>>;
+  /** Runs during a promotion, before any client or event can write. If it fails, `keep` completes it. */
+  takeOver(context: ActionContext, status: MariadbStatus): Promise<Outcome<string | null>>;
   /** Returns the results of the last poll of the primary. */
   watched(): Pick<MemberObservation, "leavesBehind" | "undecided" | "problems">;
 }
 
-type MaintenanceStep = (context: ActionContext, kept: StoredTexts) => Promise<Outcome<string | null>>;
+type MaintenanceStep = (
+  context: ActionContext,
+  kept: StoredTexts,
+  routineVersion: string,
+) => Promise<Outcome<string | null>>;
+
+/** The time allowed for reading the binlog. Each leaves time for the rest of its action. */
+const BINLOG_LIMIT_MS = { promotion: 5_000, keep: 1_000 };
+
+const handover =
+  (status: MariadbStatus, binlogLimitMs: number): MaintenanceStep =>
+  (context, kept, routineVersion) =>
+    maintainHandover(context, kept, { status, routineVersion, binlogLimitMs });
 
 export function startUserDatabaseMaintenance(clock: Clock): UserDatabaseMaintenance {
   const weak = watchNonTransactionalTables(clock);
@@ -43,8 +57,8 @@ export function startUserDatabaseMaintenance(clock: Clock): UserDatabaseMaintena
   const looks = [weak, prepared].map(
     (each) => (context: ActionContext) => each.look(context.connections, context.signal),
   );
-  const forSuccessor = [restoreEvents, recordRoutineGrants];
-  let grantProblems: readonly SiteProblem[] = [];
+  const repairStandbys: MaintenanceStep = (context, _kept, version) => routines.keep(context, version);
+  let inheritedProblems: readonly SiteProblem[] = [];
 
   async function run(
     context: ActionContext,
@@ -53,21 +67,37 @@ export function startUserDatabaseMaintenance(clock: Clock): UserDatabaseMaintena
     const messages: (string | null)[] = [];
     const kept = await readStoredTexts(context.connections, context.signal);
     if (kept.kind !== "done") return kept;
-    grantProblems = unverifiedGrantProblems(kept.value);
+    inheritedProblems = handoverProblems(kept.value);
+    const routineVersion = await readRoutineVersion(context);
+    if (routineVersion.kind !== "done") return routineVersion;
     for (const step of steps) {
-      const result = await step(context, kept.value);
+      const result = await step(context, kept.value, routineVersion.value);
       if (result.kind !== "done") return result;
       messages.push(result.value);
     }
     return done(messages.filter((each) => each !== null).join("; ") || null);
   }
   return {
-    prepareHandover: (context) => run(context, [...forSuccessor, routines.keep]),
-    keep: (context) =>
-      run(context, [storeSettings, repairAccounts, ...forSuccessor, ...looks, routines.keep]),
+    prepareHandover: (context, status) =>
+      run(context, [handover(status, BINLOG_LIMIT_MS.keep), repairStandbys]),
+    async takeOver(context, status) {
+      const result = await run(context, [handover(status, BINLOG_LIMIT_MS.promotion)]);
+      // The status shows new doubts at once, not only after the next `keep`.
+      const kept = await readStoredTexts(context.connections, context.signal);
+      if (kept.kind === "done") inheritedProblems = handoverProblems(kept.value);
+      return result;
+    },
+    keep: (context, status) =>
+      run(context, [
+        storeSettings,
+        repairAccounts,
+        handover(status, BINLOG_LIMIT_MS.keep),
+        ...looks,
+        repairStandbys,
+      ]),
     watched: () => ({
       leavesBehind: weak.words(),
-      problems: [...weak.problems(), ...grantProblems],
+      problems: [...weak.problems(), ...inheritedProblems],
       undecided: prepared.undecided(),
     }),
   };
@@ -83,9 +113,8 @@ export async function enableEventScheduler({
   return await connections.query({ text: "SET GLOBAL event_scheduler = ON" }, signal);
 }
 
-/** Names in outlast.kept. */
+/** A name in outlast.kept. */
 const SETTINGS = "my.cnf";
-const DISABLED_EVENTS = "resting events";
 
 export const storedUserSettings = (kept: StoredTexts): string | undefined => kept.get(SETTINGS);
 export const storeSettingsStatements = (text: string): readonly string[] =>
@@ -131,62 +160,3 @@ FROM mysql.global_priv`;
     names.length === 0 ? null : `recreated the agent and replication accounts: ${names.join(", ")}`,
   );
 }
-
-/**
- * Re-enables events after a promotion. A standby disables every replicated event, which hides that a user had disabled
- * one and altered it afterwards. The events that a user has disabled are therefore recorded.
- */
-async function restoreEvents(context: ActionContext, kept: StoredTexts): Promise<Outcome<string | null>> {
-  const { connections, signal } = context;
-  const text = `SELECT EVENT_SCHEMA AS \`schema\`, EVENT_NAME AS name, DEFINER AS definer, STATUS = 'DISABLED' AS rests,
-  EVENT_TYPE = 'ONE TIME' AND LAST_EXECUTED IS NOT NULL AS hasRun, CHARACTER_SET_CLIENT AS charset, COLLATION_CONNECTION AS collation FROM information_schema.EVENTS
-WHERE STATUS <> 'ENABLED' ORDER BY 1, 2`;
-  const asked = await connections.query({ text, readOnly: true }, signal);
-  if (asked.kind !== "done") return asked;
-  const known = JSON.parse(kept.get(DISABLED_EVENTS) ?? "[]") as readonly string[];
-  const events = asked.value.map((row) => {
-    const event = `${quoted(row["schema"])}.${quoted(row["name"])}`;
-    const isSwitchedOff = Number(row["rests"]) === 1;
-    return {
-      event,
-      definer: definerOf(String(row["definer"])),
-      charset: mariadbLiteral(String(row["charset"])),
-      collation: mariadbLiteral(String(row["collation"])),
-      // The scheduler does not binlog that a one-time event is complete, so a clone or a former primary would run it again.
-      needsAlter: !isSwitchedOff || (Number(row["hasRun"]) === 1 && !known.includes(event)),
-      rests: isSwitchedOff || known.includes(event),
-    };
-  });
-  const changed = events.filter(({ needsAlter }) => needsAlter);
-  // ALTER EVENT replaces the character set and collation of the event's body with those of the session.
-  await using session = startMariadbAgentPool(context.member, 1);
-  const statements = changed.flatMap(({ event, definer, rests, charset, collation }) => {
-    const alter = Buffer.from(`ALTER DEFINER = ${definer} EVENT ${event} ${rests ? "DISABLE" : "ENABLE"}`);
-    return [
-      `SET character_set_client = ${charset}, collation_connection = ${collation}`,
-      `EXECUTE IMMEDIATE BINARY CONVERT(_utf8mb4 x'${alter.toString("hex")}' USING ${charset})`,
-    ];
-  });
-  const altered = await runStatements(session, statements, signal);
-  if (altered.kind !== "done") return altered;
-  const resting = JSON.stringify(events.filter(({ rests }) => rests).map(({ event }) => event));
-  const written =
-    resting === JSON.stringify(known) ? done(null) : await storeText(context, kept, DISABLED_EVENTS, resting);
-  if (written.kind !== "done") return written;
-  const running = changed.filter(({ rests }) => !rests).map(({ event }) => event);
-  return done(
-    running.length === 0 ? null : `enabled scheduled events on this primary: ${running.join(", ")}`,
-  );
-}
-
-/** ALTER EVENT would otherwise make the agent the definer. A role has no host. */
-function definerOf(account: string): string {
-  const at = account.lastIndexOf("@");
-  const parts = at < 0 ? [account] : [account.slice(0, at), account.slice(at + 1)];
-  return parts
-    .filter((part) => part !== "")
-    .map(quoted)
-    .join("@");
-}
-
-const quoted = (name: unknown): string => `\`${String(name).replaceAll("`", "``")}\``;

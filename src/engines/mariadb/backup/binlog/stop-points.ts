@@ -44,6 +44,8 @@ export interface BinlogEventHeader {
   readonly offset: number;
   readonly second: number;
   readonly kind: number;
+  /** The ID of the server that first wrote the event. */
+  readonly server: number;
   readonly length: number;
 }
 
@@ -60,7 +62,13 @@ export function binlogHeaderParser(found: (header: BinlogEventHeader) => void): 
       const header = next - at;
       const length = bytes.readUInt32LE(header + 9);
       if (length < HEADER_BYTES) throw new RangeError(`invalid binlog event at offset ${next}`);
-      found({ offset: next, second: bytes.readUInt32LE(header), kind: bytes.readUInt8(header + 4), length });
+      found({
+        offset: next,
+        second: bytes.readUInt32LE(header),
+        kind: bytes.readUInt8(header + 4),
+        server: bytes.readUInt32LE(header + 5),
+        length,
+      });
       next += length;
     }
     const used = Math.min(bytes.length, next - at);

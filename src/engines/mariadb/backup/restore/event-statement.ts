@@ -10,33 +10,42 @@ export const scheduledEventKey = (database: string, name: string): string =>
 const TOKEN =
   /(\/\*M?!\d*|\*\/|\/\*.*?\*\/|(?:#|--\s)[^\n]*)|`(?:[^`]|``)*`|"(?:[^"]|"")*"|'(?:[^'\\]|\\.|'')*'|[\w$\u0080-\uffff]+|\S/gs;
 
-const unquoted = (token = ""): string => {
-  const quote = /^[`"]/.exec(token)?.[0];
+/** Splits a statement into words, quoted texts and symbols, without its comments. */
+export const sqlTokens = (text: string): string[] =>
+  [...text.matchAll(TOKEN)].flatMap(([token, comment]) => (comment === undefined ? [token] : []));
+
+export const unquoteToken = (token = ""): string => {
+  const quote = /^[`"']/.exec(token)?.[0];
   return quote === undefined ? token : token.slice(1, -1).replaceAll(quote + quote, quote);
 };
 
-/** Ignores every other statement. `database` is the session's default database. */
-export function applyEventStatement(statuses: ScheduledEventStatuses, database: string, text: string): void {
-  if (!/event/i.test(text)) return;
-  const tokens = [...text.matchAll(TOKEN)].flatMap(([token, comment]) =>
-    comment === undefined ? [token] : [],
-  );
+/**
+ * Returns the key of the event that the statement leaves behind, or null for any other statement, which is ignored.
+ * `database` is the session's default database.
+ */
+export function applyEventStatement(
+  statuses: ScheduledEventStatuses,
+  database: string,
+  text: string,
+): string | null {
+  if (!/event/i.test(text)) return null;
+  const tokens = sqlTokens(text);
   const words = tokens.map((token) => token.toUpperCase());
   const [head, verb, conditional] =
     /^(CREATE|ALTER|DROP) (?:OR REPLACE )?(?:DEFINER = \S+ (?:@ \S+ |\( \) )?)?EVENT (IF (?:NOT )?EXISTS )?/.exec(
       words.map((word) => `${word.replaceAll(/\s/g, "_")} `).join(""),
     ) ?? [];
-  if (head === undefined) return;
+  if (head === undefined) return null;
   const keyAt = (at: number) =>
     tokens[at + 1] === "."
-      ? scheduledEventKey(unquoted(tokens[at]), unquoted(tokens[at + 2]))
-      : scheduledEventKey(database, unquoted(tokens[at]));
+      ? scheduledEventKey(unquoteToken(tokens[at]), unquoteToken(tokens[at + 2]))
+      : scheduledEventKey(database, unquoteToken(tokens[at]));
   const nameAt = head.split(" ").length - 1;
   const key = keyAt(nameAt);
   const before = statuses.get(key);
-  if (verb === "CREATE" && conditional !== undefined && before !== undefined) return;
+  if (verb === "CREATE" && conditional !== undefined && before !== undefined) return null;
   statuses.delete(key);
-  if (verb === "DROP") return;
+  if (verb === "DROP") return null;
   let status = verb === "CREATE" ? "ENABLED" : before;
   let target = key;
   const afterName = (at: number) => at + (tokens[at + 1] === "." ? 3 : 1);
@@ -46,4 +55,5 @@ export function applyEventStatement(statuses: ScheduledEventStatuses, database: 
     else if (words[at] === "RENAME") [target, at] = [keyAt(at + 2), afterName(at + 2) - 1];
   }
   if (status !== undefined) statuses.set(target, status);
+  return target;
 }
