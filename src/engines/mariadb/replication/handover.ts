@@ -18,6 +18,7 @@ import {
   AUTOMATIC_PRIVILEGES,
   databaseOf,
   decideRoutineGrants,
+  grantsOfChangedRoutines,
   type RoutineGrant,
 } from "./inherited-grants.ts";
 import { readRecentBinlog, type RecentBinlog } from "./recent-binlog.ts";
@@ -142,18 +143,15 @@ async function inheritGrants(succession: Succession): Promise<Outcome<string[]>>
   if (own.value.length === 0) return done([]);
   const binlog = await succession.recentBinlog();
   if (binlog.kind !== "done") return binlog;
+  const history = { recorded: [...record.grants, ...(record.partialGrants ?? [])], binlog: binlog.value };
+  const changed = grantsOfChangedRoutines(own.value, history);
   const accounts = new Map<string, readonly AccountPrivileges[]>();
-  for (const database of new Set(own.value.map(databaseOf))) {
+  for (const database of new Set(changed.map(databaseOf))) {
     const found = await readAccountPrivileges(context, database);
     if (found.kind !== "done") return found;
     accounts.set(database, found.value);
   }
-  const recorded = [...record.grants, ...(record.partialGrants ?? [])];
-  const { corrections, unverified } = decideRoutineGrants(own.value, {
-    recorded,
-    binlog: binlog.value,
-    accounts,
-  });
+  const { corrections, unverified } = decideRoutineGrants(changed, { ...history, accounts });
   const noted = await addUnverified(succession, UNVERIFIED_GRANTS, unverified);
   if (noted.kind !== "done") return noted;
   // A binlogged REVOKE would stop a replica that does not have the grant.

@@ -144,6 +144,26 @@ function decideRoutine({
   return { corrections, unverified: unverified.map((account) => `${routine} for ${account}`) };
 }
 
+/** Leaves out the routines that are as recorded, so that the accounts of their databases need not be read. */
+export function grantsOfChangedRoutines(
+  own: readonly RoutineGrant[],
+  { recorded, binlog }: Omit<GrantHistory, "accounts">,
+): RoutineGrant[] {
+  const creations = binlog.statements.map(({ text }) => normalise(text)).filter(matches(CREATES_ROUTINE));
+  const records = Map.groupBy(recorded, ({ routine }) => routine);
+  const summary = (grants: readonly RoutineGrant[] = []) =>
+    grants
+      .map(({ created, account, only }) => JSON.stringify([created, account, only]))
+      .sort()
+      .join();
+  return [...Map.groupBy(own, ({ routine }) => routine)].flatMap(([routine, grants]) =>
+    summary(grants) !== summary(records.get(routine)) ||
+    creations.some(matches(CREATES_ROUTINE, identifiersOf(routine)[1] ?? ""))
+      ? grants
+      : [],
+  );
+}
+
 export function decideRoutineGrants(
   own: readonly RoutineGrant[],
   { recorded, binlog, accounts }: GrantHistory,
