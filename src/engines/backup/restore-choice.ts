@@ -12,7 +12,7 @@ export interface RestoreChoice {
    * backup.
    */
   readonly to: string | null;
-  /** If present, overrides `to`: replay ends with the last transaction whose record begins at or before this LSN. */
+  /** If present, overrides `to`: replay ends with the last transaction whose record begins at or before this LSN or binlog position. */
   readonly lsn?: number;
   /** For engines with timelines: the branch to follow, and the highest timeline number that the cluster has used. */
   readonly branch?: TimelineHistory;

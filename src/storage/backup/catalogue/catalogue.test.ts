@@ -59,6 +59,15 @@ test("a target time is restored from the newest base backup before it, with the 
   assert.deepEqual([earlier.backup.id, earlier.logs.map(({ id }) => id)], ["whole-0-10", ["log-5-45"]]);
 });
 
+test("a refusal offers the backup's own time if the archive ends before the backup became consistent", () => {
+  const engine = "mariadb";
+  const records = [record("whole", 0, 10, { engine }), record("log", 5, 20, { engine, at: moment(10.001) })];
+  assert.deepEqual(chooseBackup(records, { kind: "moment", at: moment(15) }), {
+    refused: "after",
+    latest: moment(10),
+  });
+});
+
 test("an unreachable target is refused with the restorable range", () => {
   const records = [record("whole", 0, 10), record("log", 5, 20), record("whole", 40, 50, { name: "monday" })];
   assert.deepEqual(chooseBackup([], { kind: "latest" }), { refused: "none" });

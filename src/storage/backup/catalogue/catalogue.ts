@@ -140,7 +140,7 @@ function choiceOf(
   target: Pick<RestoreChoice, "to" | "lsn">,
   logs = batchesToTarget(records, { backup, branch }, target),
 ): RestoreChoice {
-  if (!hasTimelines(branch)) return { backup, logs, to: logs.length === 0 ? null : target.to };
+  if (!hasTimelines(branch)) return { backup, logs, ...(logs.length === 0 ? { to: null } : target) };
   const highestTimeline = records.reduce(
     (highest, { cluster, line }) => (cluster === backup.cluster ? Math.max(highest, line) : highest),
     lastTimeline(branch).timeline,
@@ -247,7 +247,9 @@ function chooseTime(
   const starts = some.map((each) =>
     hasTimelines(each.branch) && isPeriod(each) ? start(each) : each.backup.at,
   );
-  const ends = some.map(({ until }) => until).filter((until) => timestampToMicros(until) < atUs);
+  const ends = some
+    .map((each) => (hasTimelines(each.branch) || isPeriod(each) ? each.until : each.backup.at))
+    .filter((until) => timestampToMicros(until) < atUs);
   const laterStarts = starts.filter((time) => timestampToMicros(time) > atUs);
   if (ends.length === 0) return { refused: "before", earliest: starts.reduce(earlierTimestamp) };
   const before = ends.reduce(laterTimestamp);

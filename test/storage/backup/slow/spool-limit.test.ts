@@ -82,18 +82,20 @@ if (await rerunInPrivateNamespaces(import.meta.url, provide)) {
     assert.ok((await freeShare(disk.path)) > 0.9);
   });
 
-  test("a binlog backlog larger than the spool's file system is archived in parts and restored", async () => {
+  test("a binlog backlog larger than the spool's file system is archived in parts, and restored to any time", async () => {
     await using disk = await mountSmallDisk(MEGABYTES);
     await using rig = await startArchiverRig(3);
     await using server = await startMysqlServer("127.0.0.1", BINLOG);
-    await server.sql(...BACKUP_ACCOUNT, "CREATE DATABASE spool", "CREATE TABLE spool.t (b longblob)");
+    await server.sql(
+      ...BACKUP_ACCOUNT,
+      "DROP DATABASE shop",
+      "CREATE DATABASE spool",
+      "CREATE TABLE spool.t (b longblob)",
+    );
     const url = parseTargetUrl(`mysql://backup:pw@${server.host}:${server.port}`);
     const archive = await rig.archive();
     const task = { ...archive.task, url, driver: mariadbBackupDriver, clock };
     await task.driver.take({ ...task, id: newBackupId(clock.wall()), name: null });
-    const rows = MEGABYTES + 4;
-    for (let row = 0; row < rows; row += 1)
-      await server.sql(`INSERT INTO spool.t VALUES (REPEAT('x', ${2 ** 20}))`, "FLUSH BINARY LOGS");
     async function ship() {
       await using archiver = await until("the archiver starts", 30_000, async () => {
         const started = await task.driver.follow({ ...task, folder: disk.path });
@@ -101,17 +103,52 @@ if (await rerunInPrivateNamespaces(import.meta.url, provide)) {
       });
       await archiver.ship(newBackupId(clock.wall()), 0);
     }
-    async function restoredRows(name: string): Promise<number> {
-      const choice = chooseBackup(await archive.records(), { kind: "latest" });
+    await ship();
+    /** Returns a time between two writes. Without an archiver, only their timestamps, in seconds, tell them apart. */
+    async function pause(seconds = 1): Promise<string> {
+      const at = clock.wall();
+      const untilMs = (Math.floor(Date.parse(at) / 1_000) + seconds) * 1_000;
+      await until("the clock advances", 30_000, () => (Date.parse(clock.wall()) >= untilMs ? true : null));
+      return at;
+    }
+    let rows = 0;
+    async function write(count: number): Promise<{ at: string; rows: number }> {
+      for (const last = rows + count; rows < last; rows += 1)
+        await server.sql(`INSERT INTO spool.t VALUES (REPEAT('x', ${2 ** 20}))`, "FLUSH BINARY LOGS");
+      return { at: await pause(), rows };
+    }
+    await pause(2);
+    const beforeAll = await pause(2);
+    await server.sql("SET timestamp = 1000000000", "INSERT INTO spool.t VALUES ('backdated')");
+    rows += 1;
+    const [inFirstPart, inSecondPart, inLastBatch] = [
+      await write(4),
+      await write(MEGABYTES),
+      await write(12),
+    ];
+    await write(1);
+    const choose = async (at?: string) =>
+      chooseBackup(await archive.records(), at === undefined ? { kind: "latest" } : { kind: "moment", at });
+    async function restoredRows(at?: string): Promise<number> {
+      const choice = await choose(at);
       assert.ok(!("refused" in choice));
-      const folder = await makeDirectory(join(task.folder, name), 0o700);
+      const folder = await makeDirectory(join(task.folder, "restored"), 0o700);
       return (await runRestoreTest({ ...task, choice, folder, queries: [] })).rows ?? 0;
     }
-    const systemRows = await restoredRows("base");
+
     await assert.rejects(ship(), /BACKUP_SPOOL_FAILED/);
-    assert.ok((await restoredRows("part")) > MEGABYTES / 2);
+    assert.ok((await restoredRows()) > MEGABYTES / 2);
+    const refused = await choose(inFirstPart.at);
+    assert.ok("latest" in refused);
+    assert.equal(await restoredRows(refused.latest), 0, "the part's writes are later than its recorded time");
+
+    await assert.rejects(ship(), /BACKUP_SPOOL_FAILED/);
     await ship();
-    assert.equal(await restoredRows("all"), systemRows + rows);
+    assert.equal(await restoredRows(refused.latest), 0);
+    await assert.rejects(restoredRows(beforeAll), /BINLOG_TIME_AMBIGUOUS/);
+    for (const target of [inFirstPart, inSecondPart, inLastBatch])
+      assert.equal(await restoredRows(target.at), target.rows);
+    assert.equal(await restoredRows(), rows);
     assert.deepEqual(catalogueProblems(await archive.records()), []);
   });
 }

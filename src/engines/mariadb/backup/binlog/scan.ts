@@ -55,25 +55,22 @@ export async function scanBinlog(
   }
 }
 
+/** Nobody observed the end of a part of a backlog (partial-batch.ts), and it holds transactions from after its `at`. */
+export const isBacklogPart = ({ file, at, since, to }: RestoreChoice["backup"], log: LoadedBinlog): boolean =>
+  file === OBSERVATIONS_FILE &&
+  Date.parse(since) - Date.parse(at) > OBSERVED_MS &&
+  !log.observations.some(({ position }) => position === to);
+
 export async function readStopPoints(
   folder: string,
   log: LoadedBinlog,
   { backup, logs }: RestoreChoice,
 ): Promise<BinlogStopPoints> {
-  // Nobody observed the end of a part of a backlog (partial-batch.ts), and its early time would hide an ambiguous interval.
-  const isPartial = ({ file, at, since, to }: RestoreChoice["backup"]) =>
-    file === OBSERVATIONS_FILE &&
-    Date.parse(since) - Date.parse(at) > OBSERVED_MS &&
-    !log.observations.some(({ position }) => position === to);
-  // Records are observations too, and the only ones in repositories of earlier releases.
-  const recorded = [
-    { ...backup, to: log.from },
-    ...logs.filter((batch) => batch === logs.at(-1) || !isPartial(batch)),
-  ].map(({ to, at, since }) => ({
-    position: to,
-    afterMs: Date.parse(at),
-    seenMs: Date.parse(since),
-  }));
+  // Records are observations too, and the only ones in repositories of earlier releases. The early time of a part of a
+  // backlog would hide an ambiguous interval.
+  const recorded = [{ ...backup, to: log.from }, ...logs.filter((batch) => !isBacklogPart(batch, log))].map(
+    ({ to, at, since }) => ({ position: to, afterMs: Date.parse(at), seenMs: Date.parse(since) }),
+  );
   const cuts = collectStopPoints(log.from, log.to, [...recorded, ...log.observations]);
   await scanBinlog(folder, log, ({ kind, offset, second }, file) => {
     if (kind === GTID_EVENT) cuts.add({ position: encodeBinlogPosition({ file, offset }), second });

@@ -12,7 +12,7 @@ import { deliverMariadbRestore, refuseUnsupportedDelivery } from "./deliver.ts";
 import { readEventStatuses, restoreEventStatuses } from "./event-status.ts";
 import { type IsolatedMariadb, startIsolatedMariadb } from "../isolated-server.ts";
 import { type LoadedMariadbBackup, loadMariadbBackup } from "./load.ts";
-import { readStopPoints } from "../binlog/scan.ts";
+import { isBacklogPart, readStopPoints } from "../binlog/scan.ts";
 import { setReplayStart, endBinlogReplay, replayBinlogUntil } from "./replay.ts";
 import { displayTableName, quoteTableName } from "../rows/statements.ts";
 
@@ -66,8 +66,10 @@ async function targetStopPoint(
   if (log === null || choice.to === null) return null;
   const { cuts, doubts } = await readStopPoints(folder, log, choice);
   // The end of the archive is an exact position that does not depend on timestamps.
-  const isAll = Date.parse(choice.to) >= Date.parse(choice.logs.at(-1)?.at ?? "");
-  if (isAll) return cuts.at(-1) ?? null;
+  const last = choice.logs.at(-1);
+  const isAtEnd =
+    last !== undefined && Date.parse(choice.to) >= Date.parse(last.at) && !isBacklogPart(last, log);
+  if (choice.lsn === log.to || isAtEnd) return cuts.at(-1) ?? null;
   const doubt = ambiguousIntervalAt(doubts, Date.parse(choice.to));
   if (doubt === null) return stopPointAt(cuts, Date.parse(choice.to));
   const [before, after] = [doubt.fromMs, doubt.toMs].map((ms) => new Date(ms).toISOString());
