@@ -35,10 +35,10 @@ async function filesSince(context: ActionContext, position: string | null) {
       context.signal,
     );
     if (asked.kind !== "done") return asked;
-    const start = asked.value[0]?.["start"] ?? null;
-    if (start === null) break; // the file has just been purged
+    const start = asked.value[0]?.["start"];
+    if (typeof start !== "string") break; // the file has just been purged
     paths.unshift(path);
-    if (position !== null && gtidsAhead(String(start), position).length === 0)
+    if (position !== null && gtidsAhead(start, position).length === 0)
       return done({ paths, gap: null });
     bytes += (await fileSize(path)) ?? 0;
   }
