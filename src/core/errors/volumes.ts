@@ -152,6 +152,13 @@ export const VOLUME_ERRORS = {
     meaning: "A replica rejected a primary because the name or size of their volumes differs.",
     remedy: "Check the peer's address, and use the same volume name and size at every site.",
   },
+  REVERTED: {
+    exitCodes: [],
+    meaning:
+      "A replica rejected a primary that has lost flushed writes, for example because its host was rolled back to a snapshot. That primary demotes itself.",
+    remedy:
+      "Promote the other replica; agents do so by themselves. To accept the loss instead, promote the reverted replica again.",
+  },
   SAME_EPOCH: {
     exitCodes: [],
     meaning:

@@ -1,12 +1,13 @@
 // A synchronous replica whose files are deleted, truncated or replaced by earlier versions.
 import assert from "node:assert/strict";
-import { readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { orThrow } from "../../../src/core/outcome.ts";
 import { readSyncMetadata } from "../../../src/storage/volumes/synchronous/metadata.ts";
 import { openSyncReplicaFiles } from "../../../src/storage/volumes/synchronous/replica-files.ts";
 import { EXTENT_BYTES, WARM_EXTENTS } from "../../../src/storage/volumes/synchronous/write-intent-bitmap.ts";
+import { volumeStatusOf } from "../../../src/storage/volumes/standalone/status.ts";
 import { until } from "../../support/until.ts";
 import { openNbdClient } from "./nbd-client.ts";
 import { refusalOf, startReplicaPair } from "./replica-pair.ts";
@@ -110,4 +111,94 @@ test("a secondary that was reverted to a snapshot of its host is compared in ful
   await partition();
   await b.restart(async () => snapshot.forEach(({ file, data }) => writeFileSync(file, data)));
   await assertEqualOnceInSync();
+});
+
+/** Returns a function that restores the files of a stopped replica, as a rollback of its host would. */
+function snapshotOf(folder: string, names = ["volume.json", "marks", "image", "counters"]) {
+  const files = names.map((name) => ({ file: join(folder, name), data: readFileSync(join(folder, name)) }));
+  return async () => files.forEach(({ file, data }) => writeFileSync(file, data));
+}
+
+/** Reverts one replica by one round of flushed writes, within the lifetime of a sync point. */
+async function revertedPair(undo: AsyncDisposableStack, site: "a" | "b") {
+  const pair = await filledPair(undo);
+  const [reverted, survivor] = site === "a" ? [pair.a, pair.b] : [pair.b, pair.a];
+  const counter = (folder: string, offset: number) =>
+    readFileSync(join(folder, "counters")).readBigUInt64BE(offset);
+  const revert = snapshotOf(reverted.folder);
+  const earlier = counter(reverted.folder, 0);
+  await until("the peer has a newer counter", 20_000, async () => {
+    await pair.fill("sent");
+    return counter(survivor.folder, 8) > earlier + 1n;
+  });
+  await pair.partition();
+  await reverted.restart(revert);
+  return { ...pair, reverted, survivor };
+}
+
+test("a secondary that was reverted by a moment is resynchronised", async () => {
+  await using undo = new AsyncDisposableStack();
+  const { b, assertEqualOnceInSync } = await revertedPair(undo, "b");
+  await assertEqualOnceInSync();
+  assert.match(b.said.join(), /has lost flushed writes/);
+});
+
+for (const site of ["a", "b"] as const)
+  for (const isLossAccepted of [false, true])
+    test(`a reverted ${site === "a" ? "primary" : "secondary"} that is promoted demotes itself, and ${isLossAccepted ? "a second promotion preserves the peer's writes" : "the peer takes over without loss"}`, async () => {
+      await using undo = new AsyncDisposableStack();
+      const { reverted, survivor, heal, assertEqualOnceInSync } = await revertedPair(undo, site);
+      await survivor.restart();
+      orThrow(await reverted.volume.lead(2, false));
+      heal();
+      await until("it is demoted", 10_000, () => reverted.volume.standing().role === "follows");
+      const [problem] = volumeStatusOf(reverted.volume.standing(), { kind: "unmounted" }).problems;
+      assert.match(`${problem?.severity} ${problem?.cause}`, /^failing .*has lost flushed writes/);
+      await until("the disk works", 20_000, () => reverted.volume.standing().disk?.state === "working");
+      orThrow(await (isLossAccepted ? reverted : survivor).volume.lead(3, false));
+      await assertEqualOnceInSync();
+      assert.equal(survivor.content().toString("latin1", 0, 4), isLossAccepted ? "paid" : "sent");
+      if (isLossAccepted) {
+        const preserved = readdirSync(survivor.folder).find((name) => name.startsWith("only-here")) ?? "";
+        assert.ok(readFileSync(join(survivor.folder, preserved)).includes("sent"));
+      }
+    });
+
+test("a secondary whose disk lost its latest writes, but not its counter, is repaired", async () => {
+  await using undo = new AsyncDisposableStack();
+  const { b, fill, partition, assertEqualOnceInSync } = await filledPair(undo);
+  const revert = snapshotOf(b.folder, ["image"]);
+  await fill("sent");
+  await partition();
+  await b.restart(revert);
+  await assertEqualOnceInSync();
+});
+
+test("a former primary whose disk lost its latest writes and their marks is repaired", async () => {
+  await using undo = new AsyncDisposableStack();
+  const { a, b, fill, partition, assertEqualOnceInSync } = await filledPair(undo);
+  const revert = snapshotOf(a.folder, ["image"]);
+  await fill("sent");
+  await partition();
+  await a.restart(async () => {
+    await revert();
+    writeFileSync(join(a.folder, "marks"), Buffer.alloc(Math.ceil(EXTENTS / 8)));
+  });
+  orThrow(await b.volume.lead(2, false));
+  await assertEqualOnceInSync();
+});
+
+test("neither a restart nor a replaced replica is taken for a rollback, and old marks are cleared", async () => {
+  await using undo = new AsyncDisposableStack();
+  const { a, b, partition, assertEqualOnceInSync } = await filledPair(undo);
+  await partition();
+  await a.restart();
+  await b.restart(async () => rmSync(b.folder, { recursive: true }));
+  orThrow(await a.volume.lead(1, false));
+  await assertEqualOnceInSync();
+  await until("marks are cleared", 30_000, () => a.volume.standing().markedBytes < VOLUME.bytes);
+  orThrow(await b.volume.lead(2, false));
+  await until("it follows", 20_000, () => a.volume.standing().role === "follows");
+  await assertEqualOnceInSync();
+  assert.doesNotMatch([...a.said, ...b.said].join(), /lost flushed writes/);
 });

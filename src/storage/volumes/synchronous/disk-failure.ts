@@ -16,6 +16,10 @@ export function withDiskFailure(metadata: SyncReplicaMetadata, cause: string): S
 export const withLostImage = (metadata: SyncReplicaMetadata, cause: string): SyncReplicaMetadata =>
   metadata.content === "empty" ? metadata : { ...withDiskFailure(metadata, cause), content: "between" };
 
+/** Recorded as the `diskFailure` of a replica whose flush counter has gone back. */
+export const REVERTED_CAUSE =
+  "it has lost flushed writes, as after a rollback to a snapshot or the loss of a write cache";
+
 export interface ReplicaDiskStatus {
   /** The error of a failed write or sync; null if there has been none since the last resync or promotion. */
   readonly failure: string | null;
@@ -37,6 +41,9 @@ export function diskProblemOf({ failure, state }: ReplicaDiskStatus): DiskProble
   if (failure === null) return null;
   return {
     cause: `the replica's disk failed (${failure})`,
-    remedy: "free disk space or repair the disk; the replica is then compared with the primary in full",
+    remedy:
+      failure === REVERTED_CAUSE
+        ? "let the other site be the primary, which resynchronises this replica; if nobody reverted this host, check that its disk honours flushes"
+        : "free disk space or repair the disk; the replica is then compared with the primary in full",
   };
 }

@@ -7,6 +7,7 @@
 //           ── digests ─►  ◄─ differs ──   for each extent that either replica has marked; writes are already forwarded
 //           ── whole ─►    ◄─ isWhole ──   the resync is complete
 //           ── write, flush ─►  ◄─ flushed ──
+//           ◄─ counter ─►                  the sender's flush counter, if both replicas keep one
 //    anyone ── look ─►  ◄─ glance ──       the replica's status
 //
 // With asynchronous replication (../asynchronous/), between welcome and whole:
@@ -36,6 +37,7 @@ const FRAME_KINDS = [
   "ready",
   "piece",
   "took",
+  "counter",
 ] as const;
 export type FrameKind = (typeof FRAME_KINDS)[number];
 

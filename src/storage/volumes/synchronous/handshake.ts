@@ -3,6 +3,9 @@
 import * as z from "zod";
 import { REPLICA_HISTORY, type SyncReplicaMetadata } from "./metadata.ts";
 
+/** A replica's own flush counter, and the last value that its peer reported (flush-counters.ts). */
+const FLUSH_COUNTS = z.object({ own: z.int().nonnegative(), peer: z.int().nonnegative() });
+
 const HELLO = z.object({
   name: z.string(),
   bytes: z.int(),
@@ -10,6 +13,8 @@ const HELLO = z.object({
   points: z.array(z.string()),
   /** The volume's ID. Earlier releases do not send it. */
   volume: z.string().optional(),
+  /** Absent if the primary's release keeps no flush counters. */
+  counts: FLUSH_COUNTS.optional(),
 });
 const WELCOME = z.object({
   /**
@@ -17,11 +22,15 @@ const WELCOME = z.object({
    * compared.
    */
   marks: z.array(z.int().nonnegative()).nullable(),
+  /** Absent if the secondary's release keeps no flush counters. */
+  counts: FLUSH_COUNTS.optional(),
 });
 const REJECTION = z.object({
-  code: z.enum(["OTHER_VOLUME", "OLD_EPOCH", "SAME_EPOCH", "SEALED"]),
+  code: z.enum(["OTHER_VOLUME", "OLD_EPOCH", "SAME_EPOCH", "SEALED", "REVERTED"]),
   what: z.string(),
   epoch: z.int(),
+  /** With REVERTED, which only a primary that sent its own counts receives. */
+  counts: FLUSH_COUNTS.optional(),
 });
 
 /** The new sync point, at which both replicas are identical, and the history that the secondary adopts. */
@@ -33,6 +42,7 @@ const PEER_STATUS = z.object({
   life: REPLICA_HISTORY,
 });
 
+export type FlushCounts = z.infer<typeof FLUSH_COUNTS>;
 export type SyncPoint = z.infer<typeof SYNC_POINT>;
 export type PeerReplicaStatus = z.infer<typeof PEER_STATUS>;
 export type SyncHello = z.infer<typeof HELLO>;

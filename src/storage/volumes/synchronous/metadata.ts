@@ -36,6 +36,8 @@ const METADATA = z.object({
   isSealed: z.boolean().default(false),
   /** The error of a failed write or sync, until the replica has been resynchronised or promoted (disk-failure.ts). */
   diskFailure: z.string().nullable().default(null),
+  /** The peer has lost flushes that this replica has, so the next resync preserves what it overwrites here. */
+  isPeerReverted: z.boolean().default(false),
 });
 
 /** The initial sync point, at which every volume is identical because it contains only zeros. */

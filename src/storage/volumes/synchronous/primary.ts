@@ -10,12 +10,14 @@ import { NbdDiskError, type NbdDisk } from "../../../platform/protocols/nbd/serv
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
 import { newId } from "../../../platform/runtime/random.ts";
-import { parseRejection, encodeSyncMessage, type SyncHello, parseSyncWelcome } from "./handshake.ts";
+import { parseRejection, encodeSyncMessage, type SyncWelcome, parseSyncWelcome } from "./handshake.ts";
 import { openReplicaConnection } from "./connection.ts";
 import type { SyncReplicaFiles } from "./replica-files.ts";
 import { type PeerRequests, peerRequestsOver } from "./requests.ts";
 import { differingChunks, extentDigests } from "./digests.ts";
 import type { DiskWatchdog } from "./disk-watchdog.ts";
+import { flushReporter } from "./flush-counters.ts";
+import { WARM_EXTENTS } from "./write-intent-bitmap.ts";
 import { reportedElsewhere } from "../../../core/reported-elsewhere.ts";
 
 export interface SyncPrimaryTask {
@@ -65,6 +67,10 @@ export function startSyncPrimary(task: SyncPrimaryTask): SyncPrimary {
   let isAlone = false;
   const turn = serialQueue();
   let writes = 0;
+  /** Both sites have flushed this many writes. */
+  let flushedWrites = 0;
+  /** Null if the peer keeps no flush counter. */
+  let reportFlush: (() => void) | null = null;
   /** Resolves when the link state or the degraded-mode rule changes. */
   let change = Promise.withResolvers<void>();
   const changed = () => {
@@ -107,7 +113,9 @@ export function startSyncPrimary(task: SyncPrimaryTask): SyncPrimary {
       const other = otherHasFlushed();
       other.catch(reportedElsewhere); // the error is thrown below, unless the local disk fails first
       await watchdog.watch(image.sync());
-      if (await other) extents.bothHave(upTo);
+      if (!(await other)) return;
+      flushedWrites = Math.max(flushedWrites, upTo);
+      reportFlush?.();
     },
   };
 
@@ -123,10 +131,21 @@ export function startSyncPrimary(task: SyncPrimaryTask): SyncPrimary {
 
   const becomeWhole = async (open: PeerRequests) => {
     const { name, bytes, points, life } = side.memory();
-    await resyncPeer(open, side, { name, bytes, epoch, points, volume: life.volume }, () => {
-      talk = open;
-      link = "comparing";
-      linkError = null;
+    const hello = { name, bytes, epoch, points, volume: life.volume, counts: side.counters.now() };
+    const welcome = parseSyncWelcome(await open.ask("hello", "welcome", encodeSyncMessage(hello)));
+    reportFlush = welcome.counts === undefined ? null : flushReporter(side.counters, open.line, clock);
+    if (welcome.counts === undefined) side.counters.recordPeer(0);
+    await resyncPeer(open, side, welcome, {
+      onStart() {
+        talk = open;
+        link = "comparing";
+        linkError = null;
+      },
+      send(offset, data) {
+        writes += 1;
+        extents.wrote(offset, data.length, writes);
+        open.line.send("write", offset, data);
+      },
     });
     // Clients wait during `finish`, so the peer's disk first has to store the bulk of the resync.
     await open.ask("flush", "flushed");
@@ -144,6 +163,7 @@ export function startSyncPrimary(task: SyncPrimaryTask): SyncPrimary {
     if (!isFlushed) throw new Error("the peer disconnected before the resync finished");
     await side.remember({ points: [point] });
     if (talk !== open) throw new Error("the peer disconnected just as the resync finished");
+    flushedWrites = upTo;
     extents.bothHave(upTo);
     link = "whole";
     if (alone === "until whole") alone = "never";
@@ -154,16 +174,17 @@ export function startSyncPrimary(task: SyncPrimaryTask): SyncPrimary {
   const recordSyncPoints = (points: string[]) => watchdog.watch(side.remember({ points })).catch(side.fail);
 
   /**
-   * The bitmap forgets what both sites have flushed. If a replica is reverted, for example to a snapshot of its virtual
-   * machine, only its outdated sync point shows that it must be compared in full.
+   * Lets the bitmap forget old writes. A replica that is reverted to a state without them also has an outdated sync
+   * point, and is compared in full.
    */
   const renewSyncPoint = async (open: PeerRequests) => {
     if (talk !== open || link !== "whole") return;
-    const point = newId();
+    const [point, upTo] = [newId(), flushedWrites];
     // Both points are valid until the peer has answered, so that a failover in between needs no full comparison.
     await recordSyncPoints([...side.memory().points.slice(0, 1), point]);
     await open.ask("whole", "isWhole", encodeSyncMessage({ point, life: side.memory().life }));
     await recordSyncPoints([point]);
+    if (talk === open && !side.hasFailed()) extents.bothHave(upTo);
   };
 
   const replicate = async (open: PeerRequests, disconnected: AbortSignal) => {
@@ -171,7 +192,7 @@ export function startSyncPrimary(task: SyncPrimaryTask): SyncPrimary {
     await becomeWhole(open);
     while (!disconnected.aborted) {
       await clock.sleep(SYNC_POINT_INTERVAL_MS, disconnected);
-      if (covered === writes) continue;
+      if (covered === writes && extents.marked().length <= WARM_EXTENTS) continue;
       covered = writes;
       await turn(() => renewSyncPoint(open));
     }
@@ -180,7 +201,10 @@ export function startSyncPrimary(task: SyncPrimaryTask): SyncPrimary {
   /** Runs one connection until it closes, and returns the reason. */
   const follow = async (socket: Socket): Promise<Error> => {
     const open = peerRequestsOver(
-      (take) => openReplicaConnection(socket, silenceMs, clock, take),
+      (take) =>
+        openReplicaConnection(socket, silenceMs, clock, (frame) =>
+          frame.kind === "counter" ? side.counters.recordPeer(frame.number) : take(frame),
+        ),
       (content) => rejectionError("the peer", content),
     );
     const { line } = open;
@@ -195,7 +219,8 @@ export function startSyncPrimary(task: SyncPrimaryTask): SyncPrimary {
     linkError = reason.message;
     disconnected.abort();
     changed();
-    answerAlone().catch(side.fail);
+    if (reason instanceof RevertedError) await side.checkCounter(reason.seenByPeer).catch(side.fail);
+    else answerAlone().catch(side.fail);
     return reason;
   };
 
@@ -242,9 +267,19 @@ export function startSyncPrimary(task: SyncPrimaryTask): SyncPrimary {
 /** The peer has a newer epoch. */
 export class DeposedError extends Error {}
 
+/** The peer has flushes that this replica has lost, so it must not be resynchronised from this one. */
+class RevertedError extends DeposedError {
+  readonly seenByPeer: number;
+  constructor(message: string, seenByPeer: number) {
+    super(message);
+    this.seenByPeer = seenByPeer;
+  }
+}
+
 export function rejectionError(peer: string, content: Buffer): Error {
-  const { code, what } = parseRejection(content);
+  const { code, what, counts } = parseRejection(content);
   const message = `${peer} rejected this site as primary: ${what}`;
+  if (code === "REVERTED" && counts !== undefined) return new RevertedError(message, counts.peer);
   return code === "OLD_EPOCH" ? new DeposedError(message) : new Error(message);
 }
 
@@ -255,25 +290,23 @@ export function rejectionError(peer: string, content: Buffer): Error {
 const AT_ONCE = 8;
 
 /**
- * Resolves when the replicas differ only by writes in transit. `writesPass` is called at the point from which every
+ * Resolves when the replicas differ only by writes in transit. `onStart` is called at the point from which every
  * write must also be sent to the peer. Rejects if the connection closes.
  */
 async function resyncPeer(
   talk: PeerRequests,
   { image, extents }: SyncReplicaFiles,
-  hello: SyncHello,
-  writesPass: () => void,
+  { marks }: SyncWelcome,
+  { onStart, send }: { onStart(): void; send(offset: number, data: Buffer): void },
 ): Promise<void> {
-  const { marks } = parseSyncWelcome(await talk.ask("hello", "welcome", encodeSyncMessage(hello)));
   await extents.markAll(marks ?? Array.from({ length: extents.count }, (_, extent) => extent));
   await talk.ask("between", "isBetween");
   const differing = extents.marked().values();
-  writesPass();
+  onStart();
   const compare = async () => {
     for (const extent of differing) {
       const differs = await talk.ask("digests", "differs", withExtent(extent, extentDigests(image, extent)));
-      for (const { offset, data } of differingChunks(image, extent, differs))
-        talk.line.send("write", offset, data);
+      for (const { offset, data } of differingChunks(image, extent, differs)) send(offset, data);
       await talk.line.crowded();
     }
   };

@@ -1,4 +1,5 @@
-// An open replica: a directory with the image, the bitmap and the metadata. Only one process at a time can open it.
+// An open replica: a directory with the image, the bitmap, the flush counters and the metadata. Only one process at a
+// time can open it.
 import type { FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import { definiteError } from "../../../core/outcome.ts";
@@ -12,7 +13,8 @@ import {
   EXTENT_BYTES,
   openWriteIntentBitmap,
 } from "./write-intent-bitmap.ts";
-import { withDiskFailure, withLostImage } from "./disk-failure.ts";
+import { REVERTED_CAUSE, withDiskFailure, withLostImage } from "./disk-failure.ts";
+import { COUNTERS_BYTES, type FlushCounters, openFlushCounters } from "./flush-counters.ts";
 import {
   INITIAL_SYNC_POINT,
   type SyncReplicaMetadata,
@@ -25,11 +27,14 @@ export interface SyncReplicaFiles extends AsyncDisposable {
   readonly image: DiskFile;
   /** Replaced by `discardCache`. */
   readonly extents: WriteIntentBitmap;
+  readonly counters: FlushCounters;
   memory(): SyncReplicaMetadata;
   /** Resolves when the change is on disk. */
   remember(change: Partial<Omit<SyncReplicaMetadata, "format" | "name" | "bytes">>): Promise<void>;
   /** Reports a failed write. Those of the image and the bitmap are reported automatically. */
   fail(cause: Error): void;
+  /** Reports a failure if this replica's flush counter is below the value that the peer has seen. */
+  checkCounter(seenByPeer: number): Promise<void>;
   /** Reports a deleted or truncated image as a failure, without waiting for the next sync. */
   checkImage(): void;
   /** Whether a write or sync has failed since the last `discardCache`. */
@@ -70,6 +75,7 @@ async function loadMetadata(folder: string, { name, bytes }: VolumeIdentity): Pr
     life: { volume: "", epochs: [], position: 0 },
     isSealed: false,
     diskFailure: null,
+    isPeerReverted: false,
   };
   refuseOtherVolume(metadata, { name, bytes }, folder);
   if (imageBytes < bytes) metadata = withLostImage(metadata, lostFileError(image).message);
@@ -95,6 +101,8 @@ async function openLocked(
   };
   const image = await openDiskFile(join(folder, "image"), bytes, fail);
   const map = await openDiskFile(join(folder, "marks"), bitmapBytes(bytes), fail);
+  const counterFile = await openDiskFile(join(folder, "counters"), COUNTERS_BYTES, fail);
+  const counters = openFlushCounters(counterFile);
   let extents = openWriteIntentBitmap(map, bytes);
   const turn = serialQueue();
   const remember: SyncReplicaFiles["remember"] = (change) => {
@@ -110,9 +118,19 @@ async function openLocked(
     get extents() {
       return extents;
     },
+    counters,
     memory: () => known,
     remember,
     fail,
+    async checkCounter(seenByPeer) {
+      if (counters.now().own >= seenByPeer) return;
+      // An empty replica replaces an earlier one, and continues its counter.
+      if (known.content !== "empty") {
+        fail(new Error(REVERTED_CAUSE));
+        await remember({});
+      }
+      await counters.raiseOwn(seenByPeer);
+    },
     checkImage() {
       const loss = image.loss();
       if (loss === null) return;
@@ -126,15 +144,17 @@ async function openLocked(
       if ((failure ?? imageLoss ?? mapLoss) !== null) await remember({ points: [] });
       if (imageLoss !== null) await image.reopen();
       if (mapLoss !== null) await map.reopen();
+      if (counterFile.loss() !== null) await counterFile.reopen();
       // A primary has marked each write that it has not flushed. A secondary is repaired by its next resync.
       const suspect = known.diskFailure === null ? [] : extents.marked();
       await image.discardCache(suspect.map((extent) => extent * EXTENT_BYTES));
-      await map.discardCache(known.diskFailure === null ? [] : [0]);
+      for (const file of [map, counterFile]) await file.discardCache(known.diskFailure === null ? [] : [0]);
       extents = openWriteIntentBitmap(map, bytes);
       failure = null;
     },
     async [Symbol.asyncDispose]() {
       await using _lock = lock;
+      await using _counterFile = counterFile;
       await using _map = map;
       await using _image = image;
       try {

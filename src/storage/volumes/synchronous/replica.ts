@@ -151,6 +151,16 @@ export async function serveSyncReplica(task: SyncReplicaTask): Promise<SyncRepli
     mayFollow: (hello) => giveWayTo(hello),
     glance: () => ({ leads: leading !== null, content: side.memory().content, life: side.memory().life }),
   });
+  /** Fails this replica if it was reverted, and returns a rejection if the primary was. */
+  const compareCounters = async ({ counts: theirs }: SyncHello): Promise<HandshakeRejection | null> => {
+    if (theirs === undefined) return null;
+    await side.checkCounter(theirs.peer);
+    const counts = side.counters.now();
+    if (theirs.own >= counts.peer) return null;
+    await side.remember({ isPeerReverted: true });
+    const what = "the primary has lost flushed writes that the other replica still has";
+    return { code: "REVERTED", what, epoch: side.memory().epoch, counts };
+  };
   const giveWayTo = async (hello: SyncHello): Promise<HandshakeRejection | null> => {
     const { epoch } = hello;
     const rejection = rejectionOfPrimary(side.memory(), hello);
@@ -161,6 +171,8 @@ export async function serveSyncReplica(task: SyncReplicaTask): Promise<SyncRepli
         what: `the replica is itself the primary in epoch ${epoch}`,
         epoch: leading.epoch,
       };
+    const reversion = await watchdog.watch(compareCounters(hello));
+    if (reversion !== null) return reversion;
     if (leading !== null) tell(`the peer became primary in epoch ${epoch}`);
     await stopLeading();
     const what = isClosedToPrimaries()
@@ -174,7 +186,12 @@ export async function serveSyncReplica(task: SyncReplicaTask): Promise<SyncRepli
     const refusal = diskRefusal();
     if (refusal !== null) return refusal;
     await stopReplicating();
-    const begun = await watchdog.watch(beginVolumeEpoch(side, epoch, isNew)).catch(diskOutcome);
+    const begin = async () => {
+      const begun = await beginVolumeEpoch(side, epoch, isNew);
+      if (begun.kind === "done") await side.extents.markAll(secondary.recentExtents());
+      return begun;
+    };
+    const begun = await watchdog.watch(begin()).catch(diskOutcome);
     if (begun.kind !== "done") return begun;
     const primary = startSyncPrimary({
       side,

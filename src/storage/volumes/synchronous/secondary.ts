@@ -12,6 +12,7 @@ import {
 } from "./undo-log.ts";
 import { differingChunkFlags } from "./digests.ts";
 import type { DiskWatchdog } from "./disk-watchdog.ts";
+import { flushReporter } from "./flush-counters.ts";
 import type { ReplicationFrame } from "./frames.ts";
 import {
   type PeerReplicaStatus,
@@ -25,6 +26,7 @@ import {
 } from "./handshake.ts";
 import { type ReplicaConnection, openReplicaConnection } from "./connection.ts";
 import type { SyncReplicaFiles } from "./replica-files.ts";
+import { extentsOf } from "./write-intent-bitmap.ts";
 
 export interface SyncSecondaryTask {
   readonly side: SyncReplicaFiles;
@@ -46,6 +48,8 @@ export interface SyncSecondary {
   /** The local time at which the primary's last flush completed here; null if there has been none since startup. */
   flushedAtMs(): number | null;
   isFollowing(): boolean;
+  /** The extents received since the previous sync point. The primary may lose its latest writes with their marks. */
+  recentExtents(): number[];
   /** Must be called within a turn. Afterwards, the former primary can no longer modify this replica. */
   leave(): Promise<void>;
 }
@@ -54,7 +58,15 @@ export function startSyncSecondary(task: SyncSecondaryTask): SyncSecondary {
   const { side, turn, watchdog, mayFollow, glance, silenceMs, clock, tell } = task;
   const { image } = side;
   /** The primary that is followed. Frames from any other have no effect. */
-  let followed: { readonly line: ReplicaConnection; readonly epoch: number } | null = null;
+  let followed: {
+    readonly line: ReplicaConnection;
+    readonly epoch: number;
+    /** Null for a primary of an earlier release, which keeps no flush counter and renews no sync point. */
+    readonly reportFlush: (() => void) | null;
+  } | null = null;
+  /** The extents received since the latest sync point, and in the interval before it. */
+  let [received, receivedEarlier] = [new Set<number>(), new Set<number>()];
+  const recentExtents = () => [...received.union(receivedEarlier)];
   let flushedAtMs: number | null = null;
   /** The undo log, during a resync. */
   let before: ResyncUndoLog | null = null;
@@ -66,7 +78,8 @@ export function startSyncSecondary(task: SyncSecondaryTask): SyncSecondary {
       return line.send("refused", number, encodeSyncMessage(refused));
     }
     followed?.line.end(new Error("replaced by a newer connection"));
-    followed = { line, epoch: hello.epoch };
+    const reportFlush = hello.counts === undefined ? null : flushReporter(side.counters, line, clock);
+    followed = { line, epoch: hello.epoch, reportFlush };
     // The connection may have closed while it was waiting for its turn.
     void line.ended.then((reason) => {
       if (followed?.line !== line) return;
@@ -74,8 +87,11 @@ export function startSyncSecondary(task: SyncSecondaryTask): SyncSecondary {
       tell(`disconnected from the primary: ${reason.message}`);
     });
     if (hello.epoch > side.memory().epoch) await watchdog.watch(side.remember({ epoch: hello.epoch }));
-    const marks = shareSyncPoint(side.memory().points, hello.points) ? side.extents.marked() : null;
-    line.send("welcome", number, encodeSyncMessage({ marks }));
+    if (hello.counts === undefined) side.counters.recordPeer(0);
+    const marks = shareSyncPoint(side.memory().points, hello.points)
+      ? [...new Set([...side.extents.marked(), ...recentExtents()])]
+      : null;
+    line.send("welcome", number, encodeSyncMessage({ marks, counts: side.counters.now() }));
   };
 
   /** A seal or a promotion may have come first, while the change was waiting for its turn. */
@@ -95,6 +111,7 @@ export function startSyncSecondary(task: SyncSecondaryTask): SyncSecondary {
     await watchdog.watch(image.sync(), isInSync ? () => disconnectStalled(line) : undefined);
     if (isInSync) flushedAtMs = clock.nowMs();
     line.send("flushed", number);
+    if (followed?.line === line) followed.reportFlush?.();
   };
 
   const follow = (
@@ -112,10 +129,14 @@ export function startSyncSecondary(task: SyncSecondaryTask): SyncSecondary {
         );
       case "write":
         before?.keep(number, content.length);
+        if (followed?.reportFlush) for (const extent of extentsOf(number, content.length)) received.add(extent);
         return image.write(number, content);
+      case "counter":
+        return side.counters.recordPeer(number);
       case "flush":
         return flush(line, number);
       case "whole":
+        [received, receivedEarlier] = [new Set(), received];
         return changeFor(line, async () => {
           await becomeWhole(parseSyncPoint(content));
           if (side.memory().isSealed) await leave();
@@ -138,16 +159,20 @@ export function startSyncSecondary(task: SyncSecondaryTask): SyncSecondary {
     await side.remember({ content: "between" });
   };
 
+  /** Whether this replica may have had writes that the primary lacks. */
+  const hasOwnWrites = () => side.extents.marked().length > 0 || side.memory().isPeerReverted;
+
   const becomeWhole = async ({ point, life }: SyncPoint) => {
     await image.sync();
-    // The undo log is about to become the only copy of a former primary's unreplicated writes.
-    if (side.extents.marked().length > 0) await before?.sync();
+    // The undo log is about to become the only copy of such writes.
+    if (hasOwnWrites()) await before?.sync();
     const [last] = side.memory().points;
     const points = last === undefined ? [point] : [point, last];
     await side.remember({ content: "whole", points, life, diskFailure: null });
     const kept = before;
     before = null;
     if (kept !== null) await setAside(kept);
+    if (side.memory().isPeerReverted) await side.remember({ isPeerReverted: false });
     side.extents.forget();
     flushedAtMs = clock.nowMs();
     tell("in sync with the primary");
@@ -155,9 +180,9 @@ export function startSyncSecondary(task: SyncSecondaryTask): SyncSecondary {
 
   const setAside = async (kept: ResyncUndoLog) => {
     await kept[Symbol.asyncDispose]();
-    if (side.extents.marked().length > 0 && kept.chunks > 0)
+    if (hasOwnWrites() && kept.chunks > 0)
       tell(
-        `writes that were never replicated from this former primary are preserved in ${await preserveUndoLog(side.folder, side.memory().epoch)}`,
+        `writes that only this replica had are preserved in ${await preserveUndoLog(side.folder, side.memory().epoch)}`,
       );
     else await removeUndoLog(side.folder);
   };
@@ -185,6 +210,7 @@ export function startSyncSecondary(task: SyncSecondaryTask): SyncSecondary {
     },
     flushedAtMs: () => flushedAtMs,
     isFollowing: () => followed !== null,
+    recentExtents,
     leave,
   };
 }

@@ -1,6 +1,6 @@
 // The write-intent bitmap, which marks the extents that the peer may lack. An extent is marked on disk before the first
-// write to it, and cleared some time after both sites have flushed it. After any crash, two replicas therefore differ
-// only in marked extents.
+// write to it, and cleared only when both sites had flushed it before their previous sync point. Two replicas that share
+// a sync point therefore differ only in marked extents, even if one has lost its latest flushes.
 import type { DiskFile } from "../../../platform/runtime/files/disk-file.ts";
 
 export const EXTENT_BYTES = 1024 * 1024;
@@ -21,8 +21,8 @@ export interface WriteIntentBitmap {
   /** Records the caller's sequence number of the latest write to these bytes. */
   wrote(offset: number, bytes: number, write: number): void;
   /**
-   * Reports that both sites have all writes up to this number. Clears extents not written since the previous call,
-   * except the last `WARM_EXTENTS`.
+   * Reports a new sync point, at which both sites have all writes up to this number. Clears extents not written since
+   * the previous one, except the last `WARM_EXTENTS`.
    */
   bothHave(write: number): void;
   /** Clears all marks, because this replica now follows the peer, which keeps its own bitmap. */
@@ -34,6 +34,12 @@ const NOT_YET = Number.MAX_SAFE_INTEGER;
 
 const extentCount = (bytes: number): number => Math.ceil(bytes / EXTENT_BYTES);
 export const bitmapBytes = (bytes: number): number => Math.ceil(extentCount(bytes) / 8);
+
+export function extentsOf(offset: number, bytes: number): number[] {
+  const first = Math.floor(offset / EXTENT_BYTES);
+  const last = Math.floor((offset + Math.max(bytes, 1) - 1) / EXTENT_BYTES);
+  return Array.from({ length: last - first + 1 }, (_, index) => first + index);
+}
 
 /** `map` must have `bitmapBytes` bytes. */
 export function openWriteIntentBitmap(map: DiskFile, volumeBytes: number): WriteIntentBitmap {
@@ -49,7 +55,7 @@ export function openWriteIntentBitmap(map: DiskFile, volumeBytes: number): Write
   /** Resolves when the pending marks, whose extents are in `unsafe`, are on disk. */
   let marking: Promise<void> = Promise.resolve();
   const unsafe = new Set<number>();
-  let flushedBefore = -1;
+  let flushedBefore = 0;
 
   const put = (extent: number, isMarked: boolean) => {
     const index = extent >> 3;
@@ -70,18 +76,13 @@ export function openWriteIntentBitmap(map: DiskFile, volumeBytes: number): Write
       });
     if (extents.some((extent) => unsafe.has(extent))) return marking;
   };
-  const between = (offset: number, bytes: number): number[] => {
-    const first = Math.floor(offset / EXTENT_BYTES);
-    const last = Math.floor((offset + Math.max(bytes, 1) - 1) / EXTENT_BYTES);
-    return Array.from({ length: last - first + 1 }, (_, index) => first + index);
-  };
   return {
     count,
-    mark: (offset, bytes) => markThese(between(offset, bytes), NOT_YET),
+    mark: (offset, bytes) => markThese(extentsOf(offset, bytes), NOT_YET),
     markAll: async (extents) => markThese([...extents], 0),
     marked: () => [...lastWrite.keys()].sort((a, b) => a - b),
     wrote(offset, bytes, write) {
-      for (const extent of between(offset, bytes)) {
+      for (const extent of extentsOf(offset, bytes)) {
         lastWrite.delete(extent);
         lastWrite.set(extent, write);
       }

@@ -1,0 +1,64 @@
+// The flush counters, which show that a replica was reverted to an earlier state (docs/adr/0067). Each replica advances
+// its own counter after flushes, and reports a value to its peer only once it is on disk. Whatever crashes, therefore:
+//
+//   a.peer <= b.own, unless b has lost something that it had synced
+//
+// No flush waits for a counter.
+import type { Clock } from "../../../platform/runtime/clock.ts";
+import { type DiskFile, readUnlessDamaged } from "../../../platform/runtime/files/disk-file.ts";
+import type { ReplicaConnection } from "./connection.ts";
+import type { FlushCounts } from "./handshake.ts";
+
+/** A whole block, so that a write never has to read a damaged one. */
+export const COUNTERS_BYTES = 4096;
+/** Limits the additional syncs. A replica that is reverted by less than this may have the same counter as before. */
+const REPORT_INTERVAL_MS = 100;
+
+export interface FlushCounters {
+  now(): FlushCounts;
+  /** Resolves when the value is on disk. */
+  raiseOwn(value: number): Promise<void>;
+  /** Does not sync, because an outdated value is lower and raises no false alarm. */
+  recordPeer(value: number): void;
+}
+
+export function openFlushCounters(file: DiskFile): FlushCounters {
+  const block = readUnlessDamaged(file, 0, COUNTERS_BYTES) ?? Buffer.alloc(COUNTERS_BYTES);
+  const now = () => ({ own: Number(block.readBigUInt64BE(0)), peer: Number(block.readBigUInt64BE(8)) });
+  const store = (value: number, offset: number) => {
+    block.writeBigUInt64BE(BigInt(value), offset);
+    file.write(0, block);
+  };
+  return {
+    now,
+    async raiseOwn(value) {
+      store(Math.max(value, now().own), 0);
+      await file.sync();
+    },
+    recordPeer(value) {
+      if (value !== now().peer) store(value, 8);
+    },
+  };
+}
+
+/** Returns a function to call after each flush. It advances and reports the counter in the background. */
+export function flushReporter(counters: FlushCounters, line: ReplicaConnection, clock: Clock): () => void {
+  const closed = new AbortController();
+  void line.ended.then(() => closed.abort());
+  let [isRunning, isDue] = [false, false];
+  const report = async () => {
+    isRunning = true;
+    while (isDue && !closed.signal.aborted) {
+      isDue = false;
+      const value = counters.now().own + 1;
+      await counters.raiseOwn(value);
+      line.send("counter", value);
+      await clock.sleep(REPORT_INTERVAL_MS, closed.signal);
+    }
+    isRunning = false;
+  };
+  return () => {
+    isDue = true;
+    if (!isRunning) report().catch(line.end);
+  };
+}
