@@ -13,7 +13,7 @@ import {
 } from "../synchronous/handshake.ts";
 import { type ReplicaConnection, openReplicaConnection } from "../synchronous/connection.ts";
 import { isSnapshotName } from "../shipping/location.ts";
-import { commitReceivedSnapshot, markSnapshotPartial, syncSnapshots } from "../shipping/partial-snapshots.ts";
+import { markSnapshotPartial, type PartialSnapshot, syncSnapshots } from "../shipping/partial-snapshots.ts";
 import type { BtrfsDisk } from "./disk.ts";
 import {
   type AsyncHello,
@@ -53,6 +53,7 @@ interface IncomingSnapshot {
   readonly name: string;
   readonly child: ManagedProcess;
   readonly words: () => string;
+  readonly partial: PartialSnapshot;
 }
 
 /** A snapshot that has arrived is committed even if the process is asked to stop. */
@@ -70,6 +71,7 @@ export function startAsyncSecondary(task: AsyncSecondaryTask): AsyncSecondary {
     const half = arriving;
     arriving = null;
     await half?.child.stop(0);
+    await half?.partial[Symbol.asyncDispose]();
   };
   const leave = async (reason: Error) => {
     followed?.line.end(reason);
@@ -81,22 +83,25 @@ export function startAsyncSecondary(task: AsyncSecondaryTask): AsyncSecondary {
     if (!isSnapshotName(name)) throw new RangeError(`invalid snapshot name "${name}"`);
     await giveUp();
     await task.whole(); // delete any partial snapshot, which may have the same name
-    await markSnapshotPartial(location, name, NEVER);
+    await using undo = new AsyncDisposableStack();
+    const partial = undo.use(await markSnapshotPartial(location, name, NEVER));
     const child = await startProcess([disk.btrfs, "receive", "--quiet", disk.top], {
       stdio: ["pipe", "ignore", "pipe"],
     });
     child.process.stdin?.on("error", () => undefined); // the exit status is more informative
-    arriving = { name, child, words: captureTail(child.process.stderr) };
+    arriving = { name, child, words: captureTail(child.process.stderr), partial };
+    undo.move();
   };
 
   const end = async (): Promise<void> => {
     if (arriving === null) return await syncSnapshots(location, NEVER); // the snapshot was already present
-    const { name, child, words } = arriving;
+    const { child, words } = arriving;
+    await using partial = arriving.partial;
     child.process.stdin?.end();
     const { code } = await child.ended();
     arriving = null;
     if (code !== 0) throw new Error(`btrfs receive exited with ${code ?? "a signal"}: ${words().trim()}`);
-    await commitReceivedSnapshot(location, name, NEVER);
+    await partial.commit();
   };
 
   const pass = async (piece: Buffer): Promise<void> => {

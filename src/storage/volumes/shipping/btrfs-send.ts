@@ -9,7 +9,6 @@ import { runCommand, runCommandOk } from "../../../platform/runtime/process.ts";
 import { listMounts, refuseMountsBelow, refuseNestedSubvolumes, SNAPSHOTS_DIRECTORY } from "./nested-data.ts";
 import { type SnapshotLocation, commandAtLocation, isSnapshotName } from "./location.ts";
 import {
-  commitReceivedSnapshot,
   deleteSnapshots,
   discardPartialSnapshots,
   markSnapshotPartial,
@@ -56,14 +55,14 @@ export async function shipBtrfsSnapshot(task: ShipSnapshotTask): Promise<Shipped
     // Checked after the snapshot, so that a subvolume created just before it is noticed too.
     await refuseNestedSubvolumes(subvolume, btrfs.here, signal);
     const parent = since === null ? [] : ["-p", join(snapshots, since)];
-    await markSnapshotPartial(to, name, signal);
+    await using partial = await markSnapshotPartial(to, name, signal);
     const sent = await transferSnapshot(
       { argv: [btrfs.here, "send", ...parent, snapshot] },
       { argv: commandAtLocation(to, [btrfs.there, "receive", to.folder]) },
       clock,
       signal,
     );
-    await commitReceivedSnapshot(to, name, signal);
+    await partial.commit();
     return sent;
   };
   const bytes = await send().catch(async (cause: unknown) => {

@@ -21,8 +21,8 @@ export function btrfsShipper(
     },
     async moments(place) {
       const { whole, marked } = await listSnapshotsAt(place, await at(place), signal);
-      // Earlier releases neither marked nor synced a snapshot. A running transfer has synced those, and must be the one
-      // to see its own write-back errors, which Linux reports only once.
+      // Earlier releases neither marked nor synced a snapshot. A running transfer has synced those, and a sync would
+      // wait for its data.
       if (marked.length === 0) await syncSnapshots(place, signal);
       return whole;
     },

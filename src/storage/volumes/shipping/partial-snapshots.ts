@@ -6,19 +6,31 @@
 // btrfs commits metadata changes in order, so the marker is on disk no later than the snapshot that it marks.
 import { runCommandOk } from "../../../platform/runtime/process.ts";
 import { commandAtLocation, listSnapshotsAt, PARTIAL_SUFFIX, type SnapshotLocation } from "./location.ts";
-
-/** A sync may have to write as much data as the host has memory. */
-const SYNC_TIMEOUT_MS = 3_600_000;
+import { SYNC_TIMEOUT_MS, watchWriteErrors } from "./write-errors.ts";
 
 const markerOf = ({ folder }: SnapshotLocation, name: string): string => `${folder}/${name}${PARTIAL_SUFFIX}`;
+
+export interface PartialSnapshot extends AsyncDisposable {
+  /** Makes the received snapshot count. If any write has failed, the snapshot stays partial. */
+  commit(): Promise<void>;
+}
 
 /** Must be called before the snapshot is received. */
 export async function markSnapshotPartial(
   location: SnapshotLocation,
   name: string,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<PartialSnapshot> {
   await runCommandOk(commandAtLocation(location, ["touch", markerOf(location, name)]), { signal });
+  const watch = await watchWriteErrors(location, signal);
+  return {
+    async commit() {
+      await watch.sync();
+      await runCommandOk(commandAtLocation(location, ["rm", markerOf(location, name)]), { signal });
+      await syncSnapshots(location, signal);
+    },
+    [Symbol.asyncDispose]: () => watch[Symbol.asyncDispose](),
+  };
 }
 
 /** Unlike `btrfs filesystem sync`, syncfs(2) fails if file data could not be written. */
@@ -27,17 +39,6 @@ export async function syncSnapshots(location: SnapshotLocation, signal: AbortSig
     signal,
     timeoutMs: SYNC_TIMEOUT_MS,
   });
-}
-
-/** If the first sync fails, the snapshot stays partial, because a later sync would succeed without the lost data. */
-export async function commitReceivedSnapshot(
-  location: SnapshotLocation,
-  name: string,
-  signal: AbortSignal,
-): Promise<void> {
-  await syncSnapshots(location, signal);
-  await runCommandOk(commandAtLocation(location, ["rm", markerOf(location, name)]), { signal });
-  await syncSnapshots(location, signal);
 }
 
 /** Returns the complete snapshots, oldest first. No snapshot may be arriving. */
