@@ -1,7 +1,7 @@
 // `volume ship` with a destination that loses power or fails to write. Needs root and btrfs.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { type Clock, systemClock } from "../../../src/platform/runtime/clock.ts";
@@ -9,7 +9,8 @@ import { runCommandOk } from "../../../src/platform/runtime/process.ts";
 import { btrfsDiskObstacle } from "../../../src/storage/volumes/asynchronous/disk.ts";
 import { btrfsShipper } from "../../../src/storage/volumes/shipping/btrfs.ts";
 import { SNAPSHOTS_DIRECTORY } from "../../../src/storage/volumes/shipping/nested-data.ts";
-import { cloneSnapshot } from "../../../src/storage/volumes/standalone/snapshots.ts";
+import { cloneSnapshot, shipSnapshots } from "../../../src/storage/volumes/standalone/snapshots.ts";
+import { until } from "../../support/until.ts";
 import { btrfsTools, thinDisk } from "./test-disks.ts";
 
 const skip = (await btrfsDiskObstacle())?.message ?? false;
@@ -153,11 +154,68 @@ test("a transfer that makes no progress ends with an error", { skip }, async (t)
   await assert.rejects(ship(shipper(hanging, fast)), /no progress/);
 });
 
-test("a listing during a transfer leaves a write-back error for the transfer to see", { skip }, async (t) => {
-  const { destination, folder, first, listed } = await shipping(t);
-  writeFileSync(join(folder, "2100-01-01T00:00:00.000Z.partial"), "");
-  await destination.fail();
-  writeFileSync(join(folder, "arriving"), ORDERS);
+test("a write-back error is noticed although another process's sync saw it first", { skip }, async (t) => {
+  const { btrfs, source, destination, folder, first, shipper, ship, listed } = await shipping(t);
+  const pool = join(destination.at, "../pool");
+  // Only file data fails, because the pool has space again before btrfs commits.
+  const script = `#!/bin/sh
+[ "$1" = receive ] || exec ${btrfs} "$@"
+${btrfs} "$@" || exit
+cat /dev/zero >${pool}/filler
+sync ${folder}/*/orders
+rm ${pool}/filler
+sync -f ${folder} || touch ${source.at}/seen
+`;
+  writeFileSync(join(source.at, "btrfs"), script, { mode: 0o700 });
+  await assert.rejects(ship(shipper(join(source.at, "btrfs"))), /syncfs/);
+  assert.ok(existsSync(join(source.at, "seen")));
   assert.deepEqual(await listed(), [first]);
-  await assert.rejects(runCommandOk(["sync", "-f", folder]));
+});
+
+test("a second run waits for a transfer instead of deleting its snapshot", { skip }, async (t) => {
+  const { btrfs, source, first, shipper, ship, listed } = await shipping(t);
+  const [paused, resume] = [join(source.at, "paused"), join(source.at, "resume")];
+  const script = `#!/bin/sh
+${btrfs} "$@" || exit
+[ "$1" = receive ] || exit 0
+touch ${paused}; until [ -e ${resume} ]; do sleep 0.05; done
+`;
+  writeFileSync(join(source.at, "btrfs"), script, { mode: 0o700 });
+  const slow = ship(shipper(join(source.at, "btrfs")));
+  await until("the snapshot has arrived", 20_000, () => existsSync(paused));
+  const release = () => writeFileSync(resume, "");
+  const second = await ship(btrfsShipper(async () => btrfs, systemClock, t.signal, release)).finally(release);
+  assert.deepEqual([first, await slow, second], await listed());
+});
+
+test("a source that has kept a received UUID is not sent from the wrong base", { skip }, async (t) => {
+  const { btrfs, source, destination, shipper } = await shipping(t);
+  const [restored, folder] = [join(source.at, "restored"), join(destination.at, "second")];
+  for (const directory of [restored, folder]) mkdirSync(directory);
+  const restore = '"$0" subvolume snapshot -r "$1/shop" "$1/data" && "$0" send "$1/data" | "$0" receive "$2"';
+  await runCommandOk(["sh", "-c", restore, btrfs, source.at, restored]);
+  // BTRFS_IOC_SUBVOL_SETFLAGS, which is all that 'btrfs property set ro false' did before btrfs-progs 5.14.2.
+  const makeWritable = 'open(my $d, "<", shift) or die; ioctl($d, 0x4008941a, my $f = pack("Q", 0)) or die $!';
+  const data = join(restored, "data");
+  await runCommandOk(["perl", "-e", makeWritable, data]);
+  for (const file of ["a", "b", "c", "d"]) {
+    writeFileSync(join(data, file), file);
+    const { name } = await shipper().ship(data, { host: null, folder }, 10);
+    assert.deepEqual(readdirSync(join(folder, name)).toSorted(), readdirSync(data).toSorted());
+    await runCommandOk(["diff", "-r", "-x", SNAPSHOTS_DIRECTORY, data, join(folder, name)]);
+    writeFileSync(join(data, file), "changed");
+  }
+});
+
+test("a single transfer that is interrupted is not a success", { skip }, async (t) => {
+  const { btrfs, source, folder } = await shipping(t);
+  const stop = new AbortController();
+  const interrupted = async () => {
+    stop.abort();
+    return btrfs;
+  };
+  const to = { host: null, folder };
+  const schedule = { from: join(source.at, "shop"), to, every: 1_000, keep: 10, once: true };
+  const shipper = btrfsShipper(interrupted, systemClock, stop.signal);
+  await assert.rejects(shipSnapshots(shipper, schedule, assert.fail, stop.signal), { exitCode: 130 });
 });

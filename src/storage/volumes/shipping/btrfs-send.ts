@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { definiteError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { listDirectory, makeDirectory } from "../../../platform/runtime/files/files.ts";
+import { withFileLock } from "../../../platform/runtime/files/file-lock.ts";
 import { runCommand, runCommandOk } from "../../../platform/runtime/process.ts";
 import { listMounts, refuseMountsBelow, refuseNestedSubvolumes, SNAPSHOTS_DIRECTORY } from "./nested-data.ts";
 import { type SnapshotLocation, commandAtLocation, isSnapshotName } from "./location.ts";
@@ -28,6 +29,7 @@ export interface ShipSnapshotTask {
   readonly btrfs: { readonly here: string; readonly there: string };
   readonly clock: Clock;
   readonly signal: AbortSignal;
+  readonly report: (message: string) => void;
 }
 
 /** Returns the newest snapshot that both sides have, which is the base for an incremental transfer. */
@@ -35,15 +37,30 @@ export const newestCommonSnapshot = (here: readonly string[], there: readonly st
   here.toSorted().findLast((name) => there.includes(name)) ?? null;
 
 export async function shipBtrfsSnapshot(task: ShipSnapshotTask): Promise<ShippedSnapshot> {
-  const { subvolume, to, keep, btrfs, clock, signal } = task;
+  const { subvolume, btrfs, signal } = task;
   const uuid = await requireSubvolume(subvolume, btrfs.here, signal);
   refuseMountsBelow([await realpath(subvolume)], await listMounts(signal), subvolume);
   const snapshots = await makeDirectory(join(subvolume, SNAPSHOTS_DIRECTORY), 0o700);
+  // Each run deletes the partial snapshots at the destination and the old ones here, which another may be using.
+  const onWait = () => task.report(`waiting for another 'outlast volume ship' of ${subvolume}`);
+  const shipped = await withFileLock(snapshots, signal, onWait, () => shipLocked(task, uuid, snapshots));
+  if (shipped !== null) return shipped;
+  throw definiteError(
+    signal.aborted ? "INTERRUPTED" : "PROGRAM_FAILED",
+    signal.aborted ? 130 : 3,
+    "no snapshot was sent, because the snapshot directory could not be locked",
+    snapshots,
+    "run the command again",
+  );
+}
+
+async function shipLocked(task: ShipSnapshotTask, uuid: string, snapshots: string): Promise<ShippedSnapshot> {
+  const { subvolume, to, keep, btrfs, clock, signal } = task;
   await claimDestination(to, uuid, btrfs.there, signal);
   const arrived = await discardPartialSnapshots(to, btrfs.there, signal);
   await syncSnapshots(to, signal); // the base may come from an earlier release, which did not sync it
   const taken = (await listDirectory(snapshots)).filter(isSnapshotName);
-  const common = newestCommonSnapshot(taken, arrived);
+  const common = await identifiableBase(task, snapshots, newestCommonSnapshot(taken, arrived));
   const isDamaged =
     common !== null && !(await isIntactBase({ host: null, folder: snapshots }, to, common, signal));
   const since = isDamaged ? null : common;
@@ -81,6 +98,24 @@ export async function shipBtrfsSnapshot(task: ShipSnapshotTask): Promise<Shipped
     since,
     ...(isDamaged ? { damagedBase: common } : {}),
   };
+}
+
+/**
+ * `btrfs receive` finds the base by its received UUID. All snapshots inherit that from a source that has one, so any of
+ * them could be taken for the base.
+ */
+async function identifiableBase(
+  { subvolume, btrfs, signal, report }: ShipSnapshotTask,
+  snapshots: string,
+  name: string | null,
+): Promise<string | null> {
+  if (name === null) return null;
+  const { stdout } = await runCommandOk([btrfs.here, "subvolume", "show", join(snapshots, name)], { signal });
+  if (!/^\s*Received UUID:\s*[0-9a-f]/m.test(stdout)) return name;
+  report(
+    `sending a full snapshot, because ${subvolume} had a received UUID at the last one; to clear it, stop the application, and set 'ro' to true and then to false with 'btrfs property set -f -ts'`,
+  );
+  return null;
 }
 
 /** Checks that the path is a subvolume, before anything is created in it. Returns its UUID. */

@@ -1,6 +1,7 @@
 // Ships snapshots of a btrfs subvolume to a directory.
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { fileSize } from "../../../platform/runtime/files/files.ts";
+import { printProgress } from "../../../platform/runtime/print.ts";
 import { runCommandOk } from "../../../platform/runtime/process.ts";
 import { type SnapshotShipper, shippingError } from "./contract.ts";
 import { listSnapshotsAt, type SnapshotLocation } from "./location.ts";
@@ -12,12 +13,13 @@ export function btrfsShipper(
   here: () => Promise<string>,
   clock: Clock,
   signal: AbortSignal,
+  report: (message: string) => void = printProgress,
 ): SnapshotShipper {
   const at = async ({ host }: SnapshotLocation) => (host === null ? await here() : "btrfs");
   return {
     async ship(from, to, keep) {
       const btrfs = { here: await here(), there: await at(to) };
-      return await shipBtrfsSnapshot({ subvolume: from, to, keep, btrfs, clock, signal });
+      return await shipBtrfsSnapshot({ subvolume: from, to, keep, btrfs, clock, signal, report });
     },
     async moments(place) {
       const { whole, marked } = await listSnapshotsAt(place, await at(place), signal);

@@ -36,7 +36,7 @@ export async function shipSnapshots(
   print: (line: string) => void,
   signal: AbortSignal,
 ): Promise<void> {
-  while (!signal.aborted) {
+  while (once === true || !signal.aborted) {
     const beganMs = clock.nowMs();
     try {
       const { name, bytes, tookMs, damagedBase } = await shipper.ship(from, to, keep);
@@ -49,7 +49,7 @@ export async function shipSnapshots(
       const bound = `at this rate, a failure of this site loses at most the last ${inSeconds(ageMs)} of writes`;
       print(once === true ? arrived : `${arrived}; ${bound}`);
     } catch (cause) {
-      if (signal.aborted) return;
+      if (signal.aborted && once !== true) return;
       if (once === true || !(cause instanceof OutlastError) || cause.exitCode === 4) throw cause;
       printProgress(
         `snapshot replication failed and will be retried: ${cause.failure.code} ${cause.failure.what}`,
