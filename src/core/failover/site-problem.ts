@@ -51,7 +51,7 @@ export const warningProblem = (code: ErrorCode, cause: string, remedy: string): 
 });
 
 /** Converts a site's problem to an entry of the list of problems. */
-export function problemAtSite(place: string, problem: SiteProblem): Problem {
+export function problemAtSite(place: Problem["place"], problem: SiteProblem): Problem {
   const make = problem.severity === "blocking" ? failing : problem.unverified === true ? unverified : warning;
   return { ...make(problem.code, problem.cause, problem.remedy), place };
 }

@@ -1,4 +1,5 @@
 // Derives the problems and the text of `outlast volume status` from a replica's state. Pure.
+import { problemAtSite } from "../../../core/failover/site-problem.ts";
 import {
   failing,
   type Problem,
@@ -106,9 +107,7 @@ function mountProblems(fileSystem: VolumeFileSystem): Problem[] {
 export function volumeStatusOf(replica: ServedReplicaStatus, fileSystem: VolumeFileSystem): VolumeStatus {
   const space = fileSystem.kind === "writable" ? { space: fileSystem.space } : {};
   const problems = [
-    ...volumeProblems({ standing: replica, ...space }).map(({ severity, code, cause, remedy }) =>
-      (severity === "blocking" ? failing : warning)(code, cause, remedy),
-    ),
+    ...volumeProblems({ standing: replica, ...space }).map((problem) => problemAtSite(null, problem)),
     ...mountProblems(fileSystem),
     ...replicationProblems(replica).map((problem) =>
       replica.host === undefined ? problem : { ...problem, remedy: MANAGED_REMEDY },
