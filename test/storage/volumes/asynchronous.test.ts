@@ -365,3 +365,21 @@ test("a replica that is sealed without a snapshot still receives one, and then n
   await until("the primary is rejected", 30_000, () => rome.said.some((each) => each.includes("sealed")));
   assert.equal(b.standing().life.position, position);
 });
+
+test("a replica that returns without its snapshots is not reported at its former position", {
+  skip,
+}, async (t) => {
+  const { paris, rome } = await sites(t);
+  const [a, b] = [await paris.start(), await rome.start()];
+  orThrow(await a.lead(1));
+  writeFileSync(paris.file("orders"), randomBytes(16 * 2 ** 20));
+  await copied(a, b);
+  await until("it is confirmed", 60_000, () => a.standing().copies[0]?.isWhole === true);
+  await rome.end();
+  await until("it is disconnected", 60_000, () => a.standing().copies.length === 0);
+  await asynchronousVolumeMode.detach(rome.places);
+  rmSync(rome.places.volume, { recursive: true });
+  const again = await rome.start();
+  const copy = await until("it is connected", 60_000, () => a.standing().copies[0] ?? null, 1);
+  assert.equal(copy.isWhole, again.standing().content === "whole");
+});

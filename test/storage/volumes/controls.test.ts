@@ -120,3 +120,21 @@ for (const { map, differs } of [
     await primary.disk.flush();
     assert.equal(!content("here").equals(content("there")), differs);
   });
+
+test("a read error fails the primary's disk only while the peer has a good copy", async () => {
+  await using undo = new AsyncDisposableStack();
+  const failures: Error[] = [];
+  const read = () => {
+    throw Object.assign(new Error("EIO: i/o error, read"), { code: "EIO", syscall: "read" });
+  };
+  const { primary, cut, until } = await pair(undo, (side) => ({
+    ...side,
+    image: { ...side.image, read },
+    fail: (cause) => void failures.push(cause),
+  }));
+  assert.throws(() => primary.disk.read(0, 4096), /EIO/);
+  cut();
+  await until("away");
+  assert.throws(() => primary.disk.read(0, 4096), /EIO/);
+  assert.equal(failures.length, 1);
+});

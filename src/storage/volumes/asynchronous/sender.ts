@@ -80,6 +80,7 @@ export function startSnapshotSender(task: SnapshotSenderTask): SnapshotSender {
   const copy = async (talk: PeerRequests): Promise<never> => {
     const { whole } = parseAsyncWelcome(await talk.ask("hello", "welcome", encodeAsyncMessage(hello)));
     const there = new Set(whole);
+    if (arrived !== null && !there.has(arrived.name)) arrived = null; // the replica was replaced or rolled back
     isLinked = true;
     for (let last: VolumeSnapshot | null = null; ; ) {
       const next: VolumeSnapshot | Error = await Promise.race([task.newer(last), talk.line.ended]);

@@ -101,7 +101,15 @@ export function startSyncPrimary(task: SyncPrimaryTask): SyncPrimary {
   const disk: NbdDisk = {
     name: side.memory().name,
     bytes: image.bytes,
-    read: (offset, bytes) => image.read(offset, bytes),
+    read(offset, bytes) {
+      try {
+        return image.read(offset, bytes);
+      } catch (cause) {
+        // A failover repairs the block from the peer. Without the peer, the rest of the volume is better than none.
+        if (link === "whole") side.fail(cause as Error);
+        throw cause;
+      }
+    },
     write(offset, data) {
       const marking = extents.mark(offset, data.length);
       return marking === undefined
