@@ -157,7 +157,7 @@ export const VOLUME_ERRORS = {
     meaning:
       "A replica rejected a primary that has lost flushed writes, for example because its host was rolled back to a snapshot. That primary demotes itself.",
     remedy:
-      "Promote the other replica; agents do so by themselves. To accept the loss instead, promote the reverted replica again.",
+      "Promote the other replica; agents do so by themselves. To accept the loss instead, promote the reverted replica with a higher epoch.",
   },
   SAME_EPOCH: {
     exitCodes: [],
@@ -222,7 +222,7 @@ export const VOLUME_ERRORS = {
   VOLUME_OLD_EPOCH: {
     exitCodes: [3],
     meaning:
-      "The replica cannot be promoted in this epoch, because it has already seen another primary in the same or a higher epoch.",
+      "The replica cannot be promoted in this epoch, because it has already seen another primary in the same or a higher epoch, or was found in this epoch to have lost flushed writes.",
     remedy: "Leave it as a secondary, or promote it with an epoch higher than any used before.",
   },
   VOLUME_SECRET: {

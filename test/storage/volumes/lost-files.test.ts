@@ -155,6 +155,7 @@ for (const site of ["a", "b"] as const)
       const [problem] = volumeStatusOf(reverted.volume.standing(), { kind: "unmounted" }).problems;
       assert.match(`${problem?.severity} ${problem?.cause}`, /^failing .*has lost flushed writes/);
       await until("the disk works", 20_000, () => reverted.volume.standing().disk?.state === "working");
+      assert.equal(await refusalOf(reverted.volume.lead(2, false)), "VOLUME_OLD_EPOCH");
       orThrow(await (isLossAccepted ? reverted : survivor).volume.lead(3, false));
       await assertEqualOnceInSync();
       assert.equal(survivor.content().toString("latin1", 0, 4), isLossAccepted ? "paid" : "sent");

@@ -195,7 +195,8 @@ test("a source that has kept a received UUID is not sent from the wrong base", {
   const restore = '"$0" subvolume snapshot -r "$1/shop" "$1/data" && "$0" send "$1/data" | "$0" receive "$2"';
   await runCommandOk(["sh", "-c", restore, btrfs, source.at, restored]);
   // BTRFS_IOC_SUBVOL_SETFLAGS, which is all that 'btrfs property set ro false' did before btrfs-progs 5.14.2.
-  const makeWritable = 'open(my $d, "<", shift) or die; ioctl($d, 0x4008941a, my $f = pack("Q", 0)) or die $!';
+  const makeWritable =
+    'open(my $d, "<", shift) or die; ioctl($d, 0x4008941a, my $f = pack("Q", 0)) or die $!';
   const data = join(restored, "data");
   await runCommandOk(["perl", "-e", makeWritable, data]);
   for (const file of ["a", "b", "c", "d"]) {

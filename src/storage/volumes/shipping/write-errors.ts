@@ -45,7 +45,13 @@ export async function watchWriteErrors(
       if (await Promise.race([step, whenAborted(limit).then(() => false)])) return;
       const reason = limit.aborted ? "it was interrupted or timed out" : errors().trim();
       const where = formatSnapshotLocation(location);
-      throw new OutlastError({ code: "PROGRAM_FAILED", definite: false, what: `${failure}: ${reason}`, where, next });
+      throw new OutlastError({
+        code: "PROGRAM_FAILED",
+        definite: false,
+        what: `${failure}: ${reason}`,
+        where,
+        next,
+      });
     });
   // A login script on a remote host may print something first.
   const opened = new Promise<boolean>((resolve) => {

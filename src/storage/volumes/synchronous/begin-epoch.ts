@@ -18,6 +18,13 @@ function checkSyncPromotion(metadata: SyncReplicaMetadata, epoch: number, isNew:
       `this replica is a secondary of the primary in epoch ${metadata.epoch}`,
       "leave it as a secondary, or promote it with an epoch higher than any used before",
     );
+  // Agents and scripts retry a promotion, which must not count as a decision to accept the loss.
+  if (epoch === metadata.revertedEpoch)
+    return refuse(
+      "VOLUME_OLD_EPOCH",
+      `this replica was demoted in epoch ${epoch}, because it has lost flushed writes that its peer has`,
+      "promote the peer; to accept the loss, promote this replica with a higher epoch",
+    );
   if (metadata.content === "between")
     return refuse(
       "VOLUME_BETWEEN",

@@ -36,6 +36,8 @@ const METADATA = z.object({
   isSealed: z.boolean().default(false),
   /** The error of a failed write or sync, until the replica has been resynchronised or promoted (disk-failure.ts). */
   diskFailure: z.string().nullable().default(null),
+  /** The epoch in which this replica was found to have lost flushes; 0 if it never was. */
+  revertedEpoch: z.int().nonnegative().default(0),
   /** The peer has lost flushes that this replica has, so the next resync preserves what it overwrites here. */
   isPeerReverted: z.boolean().default(false),
 });

@@ -75,6 +75,7 @@ async function loadMetadata(folder: string, { name, bytes }: VolumeIdentity): Pr
     life: { volume: "", epochs: [], position: 0 },
     isSealed: false,
     diskFailure: null,
+    revertedEpoch: 0,
     isPeerReverted: false,
   };
   refuseOtherVolume(metadata, { name, bytes }, folder);
@@ -127,7 +128,7 @@ async function openLocked(
       // An empty replica replaces an earlier one, and continues its counter.
       if (known.content !== "empty") {
         fail(new Error(REVERTED_CAUSE));
-        await remember({});
+        await remember({ revertedEpoch: known.epoch });
       }
       await counters.raiseOwn(seenByPeer);
     },

@@ -129,7 +129,8 @@ export function startSyncSecondary(task: SyncSecondaryTask): SyncSecondary {
         );
       case "write":
         before?.keep(number, content.length);
-        if (followed?.reportFlush) for (const extent of extentsOf(number, content.length)) received.add(extent);
+        if (followed?.reportFlush)
+          for (const extent of extentsOf(number, content.length)) received.add(extent);
         return image.write(number, content);
       case "counter":
         return side.counters.recordPeer(number);
