@@ -66,7 +66,7 @@ export function startSyncSecondary(task: SyncSecondaryTask): SyncSecondary {
   } | null = null;
   /** The extents received since the latest sync point, and in the interval before it. */
   let [received, receivedEarlier] = [new Set<number>(), new Set<number>()];
-  const recentExtents = () => [...received.union(receivedEarlier)];
+  const recentExtents = () => [...new Set([...received, ...receivedEarlier])];
   let flushedAtMs: number | null = null;
   /** The undo log, during a resync. */
   let before: ResyncUndoLog | null = null;
