@@ -129,7 +129,7 @@ async function revertedPair(undo: AsyncDisposableStack, site: "a" | "b") {
   const earlier = counter(reverted.folder, 0);
   await until("the peer has a newer counter", 20_000, async () => {
     await pair.fill("sent");
-    return counter(survivor.folder, 8) > earlier + 1n;
+    return counter(survivor.folder, 8) > earlier;
   });
   await pair.partition();
   await reverted.restart(revert);

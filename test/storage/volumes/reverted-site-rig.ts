@@ -27,7 +27,8 @@ async function drill(agents: RigAgents): Promise<unknown> {
   const client = await startClientProcess<WriteAttempt>([process.execPath, self, "write"], (one) => {
     if (one.outcome === "ok") acknowledged.push(one.key);
   });
-  await until("writes are acknowledged", 60_000, () => acknowledged.length >= 25);
+  // At 25 a second, these writes span several reports of the flush counter.
+  await until("writes are acknowledged", 60_000, () => acknowledged.length >= 100);
   await client.stop();
   await Promise.all(VOLUME_SITES.map((site) => agents.lose(site)));
   await copyReplica(folder, replica);

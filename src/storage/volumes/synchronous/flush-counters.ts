@@ -11,8 +11,8 @@ import type { FlushCounts } from "./handshake.ts";
 
 /** A whole block, so that a write never has to read a damaged one. */
 export const COUNTERS_BYTES = 4096;
-/** Limits the additional syncs. A replica that is reverted by less than this may have the same counter as before. */
-const REPORT_INTERVAL_MS = 100;
+/** More frequent syncs slow commits down measurably. A replica that is reverted by less may keep its counter. */
+const REPORT_INTERVAL_MS = 1_000;
 
 export interface FlushCounters {
   now(): FlushCounts;
