@@ -2,7 +2,7 @@
 // data of another cluster, and provisioning of the binaries.
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
-import { chmod, mkdir, mkdtemp, readFile, writeFile } from "node:fs/promises";
+import { appendFile, chmod, mkdir, mkdtemp, readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
@@ -10,6 +10,8 @@ import { startMariadbAgentPool } from "../../../src/engines/mariadb/connection/a
 import { defaultCacheDirectory } from "../../../src/platform/runtime/directories.ts";
 import type { EngineClient, MemberObservation } from "../../../src/engines/contracts/engine.ts";
 import type { MariadbPool } from "../../../src/engines/mariadb/connection/pool.ts";
+import { listBinlogFiles } from "../../../src/engines/mariadb/data/identity.ts";
+import { mariadbLayout } from "../../../src/engines/mariadb/layout.ts";
 import { mariadbEngine } from "../../../src/engines/mariadb/engine.ts";
 import { provisionMariadb } from "../../../src/engines/mariadb/provision.ts";
 import { removeTree } from "../../../src/platform/runtime/files/files.ts";
@@ -245,6 +247,9 @@ describe("a MariaDB primary with one standby", () => {
     expectDone(await standby.perform({ kind: "follow", source: null }));
     assert.equal((await client.write("only here", "lost", within(300))).kind, "unknown");
     await primary.kill();
+    // A power loss or a full disk can leave a torn event at the end of a binlog file.
+    const binlogs = await listBinlogFiles(mariadbLayout(primary.spec.dataFolder).data);
+    await appendFile(binlogs.at(-1) ?? assert.fail(), Buffer.alloc(4_096));
     await primary.start("existing");
     await waitUntilResponding(primary);
     const own = await client.read("only here", "replica", within(2_000));

@@ -73,7 +73,7 @@ test("output of mariadb-binlog that a full disk has cut short does not count as 
       createBinlogReader(() => true, 1),
     );
   await appendFile(file, "DELIMITER /*!*/;\n# at 4\n");
-  assert.match((await read()) ?? "", /truncated/);
+  assert.match((await read()) ?? "", /stopped early/);
   await appendFile(file, "DELIMITER ;\n# End of log file\nROLLBACK /* added by mysqlbinlog */;\n");
   assert.equal(await read(), null);
 });

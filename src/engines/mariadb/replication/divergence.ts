@@ -123,7 +123,9 @@ export async function readDecodedBinlog(file: string, reader: BinlogReader): Pro
     return `a value is too large (${cause.message})`;
   }
   reader.end();
-  return isComplete ? null : "the output of mariadb-binlog is truncated, perhaps because the disk is full";
+  return isComplete
+    ? null
+    : "mariadb-binlog stopped early, because a binlog file is unreadable or the disk is full";
 }
 
 /** Reads the transactions in a stopped member's binlog for which `isElsewhere` is false. */
@@ -140,7 +142,8 @@ export async function readBinlogDivergence(
     return done({ transactions: [], remark: "The divergent writes cannot be listed: there is no binlog." });
   const decoded = join(member.dataFolder, "binary-log.txt");
   try {
-    // A transaction truncated by a crash was never committed, so the tool's error about it is ignored.
+    // A transaction truncated by a crash was never committed, so the tool's error about it is ignored. With --force-read, the tool
+    // would print that event for ever.
     const argv = [
       "sh",
       "-c",
@@ -149,7 +152,7 @@ export async function readBinlogDivergence(
       decoded,
       mariadbBinary(installed, "mariadb-binlog"),
       "--no-defaults",
-      "--force-read",
+      "--skip-gtid-strict-mode",
       "--base64-output=decode-rows",
       "--verbose",
       ...files,

@@ -38,8 +38,7 @@ async function filesSince(context: ActionContext, position: string | null) {
     const start = asked.value[0]?.["start"];
     if (typeof start !== "string") break; // the file has just been purged
     paths.unshift(path);
-    if (position !== null && gtidsAhead(start, position).length === 0)
-      return done({ paths, gap: null });
+    if (position !== null && gtidsAhead(start, position).length === 0) return done({ paths, gap: null });
     bytes += (await fileSize(path)) ?? 0;
   }
   return done({ paths, gap: "the binlog does not reach back to the former primary's last record" });
