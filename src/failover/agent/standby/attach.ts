@@ -75,6 +75,7 @@ export interface StandbyAttacher {
 const ARRIVES_WITHIN_MS = 30_000;
 const SLOW_MS = 400;
 const RETRY_MS = 20;
+const REPEAT_PAUSE_MS = 1_000;
 
 type Source = Pick<MemberSpec, "name" | "address">;
 type CloneRequest = Pick<Extract<ReplicationAction, { kind: "reseed" }>, "source" | "keepsLocations">;
@@ -149,11 +150,17 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
       if (!("refused" in proof)) return await follows("follow", proof.what, 0, 0);
     }
     const own = await ownView();
-    const how = chooseAttachMethod(own, await lookAt(source), epoch, source.address);
+    const sourceView = await lookAt(source);
+    const how = chooseAttachMethod(own, sourceView, epoch, source.address);
     if (own !== null && !own.inRecovery && (how.kind === "follow" || how.kind === "wait")) await ask.demote();
     try {
       const attached = await ATTACH[how.kind](source, epoch, how);
       const { what, copiedBytes = null, divergent = null, reseeded = false } = attached;
+      // A volume cannot stream from a demoted primary, so the request repeats until there is a new epoch.
+      if (how.kind === "follow" && sourceView.inRecovery && memory.now().following?.epoch === epoch) {
+        await pauseUnlessSuperseded();
+        return what;
+      }
       // A prefix of the primary's log has no divergent transactions. After a reseed, their number is unknown.
       return await follows(
         reseeded ? "seed" : how.kind,
@@ -168,6 +175,12 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     } finally {
       if (!signal.aborted) member.start(); // after a failed rewind, it runs without a source
     }
+  }
+
+  async function pauseUnlessSuperseded(): Promise<void> {
+    const untilMs = clock.nowMs() + REPEAT_PAUSE_MS;
+    while (clock.nowMs() < untilMs && !options.isSuperseded() && !signal.aborted)
+      await clock.sleep(RETRY_MS, signal);
   }
 
   const awaitsAgentRole = async (): Promise<boolean> =>
