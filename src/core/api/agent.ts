@@ -172,6 +172,8 @@ export const agentStatusSchema = z.object({
       logEpoch: z.int().nullable(),
       /** This standby may lack commits that it has acknowledged, until it has caught up with the primary. */
       logIncomplete: z.literal(true).optional(),
+      /** This site has lost writes that it had flushed, as after a rollback to a snapshot. */
+      logReverted: z.literal(true).optional(),
       /** The flushed log position. */
       position: z.number().nullable(),
       /** Primary only: the connected standbys and their flush lag. */

@@ -102,6 +102,8 @@ export interface SealRecord {
   readonly impaired?: true | undefined;
   /** The log may lack commits that this site acknowledged as a standby, so it does not count towards the required seals. */
   readonly incomplete?: true | undefined;
+  /** The site has lost flushed writes, so its seal does not count even if it was the primary. */
+  readonly reverted?: true | undefined;
 }
 
 export interface ControlRecord {

@@ -166,6 +166,8 @@ export interface ReplicationView {
   readonly delay?: { readonly ms: number; readonly endKnown: boolean };
   /** The standby has writes of its own. Its positions leave them out, and it must be rewound before it follows. */
   readonly diverged?: true;
+  /** The member is known to have lost writes that it had flushed, although `flushed` may not show it. */
+  readonly reverted?: true;
   /**
    * On a primary whose commits can return without any of `standbys` having them: a counter that changes with each such
    * commit, and whether another client is acknowledging commits now.

@@ -46,6 +46,13 @@ test("the old primary's seal on the recorded branch is enough by itself", () => 
   assert.equal(choose([seal("paris", [{ branch: 3, upTo: 100 }])]).kind, "wait");
 });
 
+test("an old primary that has lost flushed writes is promoted only if the loss is accepted", () => {
+  const seals = [{ ...seal("paris", on4(100)), reverted: true } as const];
+  assert.equal(choose(seals).kind, "wait");
+  const acceptedLoss = { by: "operator", reason: "the peer is gone" };
+  assert.deepEqual(choose(seals, { acceptedLoss }), { kind: "chosen", primary: "paris", loss: "unknown" });
+});
+
 test("a log on another branch counts only up to its fork, however long it is", () => {
   const forked: LogHistory = [
     { branch: 4, upTo: 90 },

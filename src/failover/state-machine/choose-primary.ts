@@ -45,7 +45,7 @@ export function choosePrimary(
   if (!complete && acceptedLoss === null)
     return {
       kind: "wait",
-      because: `only ${seals.filter(({ incomplete }) => incomplete !== true).length} of ${[opened.primary, ...opened.standbys].join(", ")} stopped replication and reported a complete log: not enough to find every acknowledged write`,
+      because: `only ${seals.filter(({ incomplete, reverted }) => incomplete !== true && reverted !== true).length} of ${[opened.primary, ...opened.standbys].join(", ")} stopped replication and reported a complete log: not enough to find every acknowledged write`,
     };
   const rank = ({ site }: { readonly site: string }) => {
     const at = preferred.indexOf(site);

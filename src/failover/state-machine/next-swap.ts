@@ -253,6 +253,7 @@ function publishSeal(current: SwapContext): ProposedSwap | null {
     history: member.history,
     ...promotionFlags(current),
     ...(member.incomplete === true ? { incomplete: true } : {}),
+    ...(member.reverted === true ? { reverted: true } : {}),
   };
   const stored = view.seals[site]?.value;
   // A failover may be waiting for a delayed standby to have its delay removed or to report the end of its WAL.

@@ -50,6 +50,8 @@ export interface MemberReport {
   readonly incomplete?: true;
   /** A standby with writes of its own, which `history` leaves out. */
   readonly diverged?: true;
+  /** The member is known to have lost writes that it had flushed. */
+  readonly reverted?: true;
   /** Absent if none of the site's problems restricts a failover. */
   readonly promotionLimit?: PromotionLimit;
   /** With the role "down": the member is running and responded recently, so it is only slow or replaying. */

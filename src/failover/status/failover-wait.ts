@@ -34,8 +34,9 @@ export function describeFailoverWait(
 
   if (primary === null) {
     const unsealed = sites.flatMap((site) => {
-      const { sealedEpoch = 0, role = "down", logIncomplete } = recoveryOf(site) ?? {};
+      const { sealedEpoch = 0, role = "down", logIncomplete, logReverted } = recoveryOf(site) ?? {};
       if (sealedEpoch < epoch || role === "down") return [withObstacle(site, "it is stopping replication")];
+      if (logReverted === true) return [[site, "it has lost flushed writes"] as const];
       return logIncomplete === true ? [[site, "it may lack commits that it acknowledged"] as const] : [];
     });
     return unsealed.length > 0

@@ -126,6 +126,7 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
       branch: last?.branch ?? null,
       position: last === undefined ? null : Math.min(last.upTo, end),
       incomplete: member.incomplete === true,
+      reverted: member.reverted === true,
     };
     const others = await Promise.all(
       peers.map(async (peer): Promise<ReportedLog[]> => {
@@ -136,7 +137,9 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
         // A site that distrusts the store does not seal, so its log does not count.
         if (there === undefined || there.distrust !== null || there.role === "witness") return [];
         const { role, logEpoch: branch, position, logIncomplete: incomplete = false } = there;
-        return [{ site: peer.name, role, branch, position, incomplete }];
+        return [
+          { site: peer.name, role, branch, position, incomplete, reverted: there.logReverted === true },
+        ];
       }),
     );
     const promotable = promotableSites(plan.candidates, view);

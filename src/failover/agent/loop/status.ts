@@ -132,6 +132,7 @@ export function failoverAgentStatus(seen: AgentObservations): AgentStatus {
       sealedEpoch: remembered.sealedEpoch,
       logEpoch: state.member.history.at(-1)?.branch ?? null,
       ...(state.member.incomplete === true ? { logIncomplete: true } : {}),
+      ...(state.member.reverted === true ? { logReverted: true } : {}),
       position: kind === "known" ? (replication?.flushed ?? null) : null,
       standbys: (replication?.standbys ?? []).map((standby) => ({
         site: standby.name,

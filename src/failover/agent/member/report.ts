@@ -72,6 +72,7 @@ export function memberReport(
     history: view.replaying && view.delay?.endKnown === false ? [] : logHistoryOf(view),
     ...(view.delay === undefined ? {} : { delayed: true }),
     ...(view.diverged === true ? { diverged: true } : {}),
+    ...(view.reverted === true ? { reverted: true } : {}),
     flushedBy:
       own === null
         ? []

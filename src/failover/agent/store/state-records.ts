@@ -57,6 +57,7 @@ const sealSchema = z.object({
   unpromotable: z.literal(true).optional(),
   impaired: z.literal(true).optional(),
   incomplete: z.literal(true).optional(),
+  reverted: z.literal(true).optional(),
 });
 
 const generationSchema = z.object({ generation: wholeNumber });

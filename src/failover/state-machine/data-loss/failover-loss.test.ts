@@ -147,3 +147,8 @@ test("a standby that may have discarded acknowledged commits makes the loss unkn
   assert.deepEqual([complete, within, estimate.ms, highest?.site], [false, false, null, "frankfurt"]);
   assert.equal(judge({ ...synchronous, logs: [...logs, doubted("paris")] }).complete, true);
 });
+
+test("a former primary that has lost flushed writes leaves the loss unknown, whatever its position", () => {
+  const { complete, within, estimate } = judge({ logs: [{ ...standby("paris", 2_000), reverted: true }] });
+  assert.deepEqual([complete, within, estimate.ms], [false, false, null]);
+});

@@ -16,6 +16,8 @@ export interface ReportedLog {
   readonly unpromotable?: boolean;
   /** The log may lack commits that the site acknowledged as a standby. */
   readonly incomplete?: boolean;
+  /** The site is known to have lost writes that it had flushed. */
+  readonly reverted?: boolean;
 }
 
 export interface FailoverLossInputs {
@@ -72,14 +74,20 @@ export function assessFailoverLoss(
   const complete = holdsAllAcknowledgedWrites(
     opened,
     counted
-      .filter(({ site, incomplete }) => incomplete !== true || site === opened.primary)
+      .filter(
+        ({ site, incomplete, reverted }) =>
+          reverted !== true && (incomplete !== true || site === opened.primary),
+      )
       .map(({ site }) => site),
   );
+  // The position of a reverted site says nothing about how much it has lost.
+  const isReverted = counted.some(({ site, reverted }) => reverted === true && site === highest?.site);
   const estimate = estimateLoss(
     {
       complete,
       chosenPosition: highest?.position ?? null,
-      chosenAtMs: told === null || highest === null ? null : coveredUntilMs(told, highest.position),
+      chosenAtMs:
+        told === null || highest === null || isReverted ? null : coveredUntilMs(told, highest.position),
       lastKnown:
         told === null || last === undefined
           ? null

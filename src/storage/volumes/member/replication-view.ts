@@ -6,6 +6,7 @@ import type {
   MemberObservation,
   ReplicationView,
 } from "../../../engines/contracts/engine.ts";
+import { REVERTED_CAUSE } from "../synchronous/disk-failure.ts";
 import type { VolumeHostStatus, VolumeReplicaStatus } from "./host-api.ts";
 import { volumeProblems } from "./problems.ts";
 
@@ -36,6 +37,7 @@ export function volumeReplicationView(
     inRecovery: !serves,
     // The agent neither seals nor promotes a member that is replaying, and a failover does not wait for it.
     replaying: content !== "whole" || (!serves && (standing.disk?.state ?? "working") !== "working"),
+    ...(standing.disk?.failure === REVERTED_CAUSE ? { reverted: true } : {}),
     flushed: position,
     replayed: position,
     source: role === "follows" && link !== "away" ? other.address : null,

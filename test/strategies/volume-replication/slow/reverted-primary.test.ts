@@ -7,10 +7,27 @@ import { defaultCacheDirectory } from "../../../../src/platform/runtime/director
 import { volumeMountObstacle } from "../../../../src/storage/volumes/mount.ts";
 import { runRig } from "../../../support/rig/run-rig.ts";
 
-test("a primary that was rolled back does not overwrite the writes that its secondary has", {
-  skip: (await volumeMountObstacle())?.message ?? false,
-}, async () => {
+const skip = (await volumeMountObstacle())?.message ?? false;
+
+async function revertPrimary(whenReplicaLost: "block" | "continue"): Promise<unknown[]> {
   orThrow(await provideSystemTools(["nbdfuse"], defaultCacheDirectory(), AbortSignal.timeout(120_000)));
-  const found = await runRig("test/storage/volumes/reverted-site-rig.ts", [], 300_000, undefined, false);
-  assert.deepEqual(found, [{ missing: 0, disksAreEqual: true }]);
+  return await runRig(
+    "test/storage/volumes/reverted-site-rig.ts",
+    [whenReplicaLost],
+    300_000,
+    undefined,
+    false,
+  );
+}
+
+test("a primary that was rolled back does not overwrite the writes that its secondary has", {
+  skip,
+}, async () => {
+  assert.deepEqual(await revertPrimary("block"), [{ missing: 0, disksAreEqual: true }]);
+});
+
+test("if it has served alone since, it is promoted again only when an operator accepts the loss", {
+  skip,
+}, async () => {
+  assert.deepEqual(await revertPrimary("continue"), [{ exitCodes: [4, 0], disksAreEqual: true }]);
 });
