@@ -1404,7 +1404,7 @@ spec:
                                 x-kubernetes-preserve-unknown-fields: true
                         backup:
                           type: object
-                          description: "The backup scheduler's container, which also runs the restore tests. Default: requests of 50m and 96Mi."
+                          description: "The backup scheduler's container, which also runs the restore tests, and on the host network also the container `backup-status`. Default: requests of 50m and 96Mi."
                           properties:
                             requests:
                               type: object

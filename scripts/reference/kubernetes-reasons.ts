@@ -142,7 +142,7 @@ const ROLES_CREATED: ConditionReasons = {
 const BACKED_UP: ConditionReasons = {
   title: "BackedUp",
   introduction:
-    "With `backup`: the result of `outlast backup status` in the site's pod, which runs about once a minute.",
+    "With `backup`: the result of `outlast backup status` in the site's pod, which runs about once a minute. On the host network, the pod's container `backup-status` serves that result as metrics on port 7430 of the site's address, where the operator reads it. The message then has only the problems' codes.",
   rows: [
     ["BackedUp", "The backups meet their objectives"],
     [
@@ -150,7 +150,6 @@ const BACKED_UP: ConditionReasons = {
       "There is no backup, the RPO objective is missed, or a restore test has failed or is overdue",
     ],
     ["NotChecked CheckFailed", "The pod or the repository does not respond"],
-    ["HostNetwork", "The operator cannot enter a pod on the host network. `Ready` then ignores the backups"],
   ],
 };
 

@@ -26,7 +26,10 @@ const objects = (): string[] => [
     ["Object", "Purpose"],
     [
       ["`PersistentVolumeClaim/outlast-PLAN`", "The site's data"],
-      ["`StatefulSet/outlast-PLAN`", "One pod: agent and database, DNS server and optional backup scheduler"],
+      [
+        "`StatefulSet/outlast-PLAN`",
+        "One pod: agent and database, DNS server and, with backups, their scheduler and exporter",
+      ],
       ["`Service/outlast-PLAN`", "Headless service for the agent"],
       ["`Service/outlast-PLAN-names`", "The DNS server, to which cluster DNS can forward the plan's zone"],
       ["`PodDisruptionBudget/outlast-PLAN`", "Holds back a node drain while the workload needs the site"],

@@ -70,3 +70,9 @@ export const OPERATOR_ANNOTATIONS = {
   /** On the same kinds: the addresses that clients connect to, overriding those in the status. */
   addresses: "outlast.dev/addresses",
 } as const;
+
+export const unknownCondition = (reason: string, message: string): ConditionState => ({
+  status: "Unknown",
+  reason,
+  message,
+});

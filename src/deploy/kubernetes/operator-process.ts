@@ -19,6 +19,7 @@ import { withTimeout } from "../../platform/runtime/with-timeout.ts";
 import { type ApiServerAccess, connectToApiServer } from "./api-access.ts";
 import { fetchDnsAnswers, sendOffer } from "./dns-server-client.ts";
 import { runOperator } from "./operator.ts";
+import { queryBackupExporter } from "./site/checks/backup-exporter.ts";
 import type { TunnelReading } from "./site/link-conditions.ts";
 import type { PlanPermission } from "./teams/permissions.ts";
 import { queryBalancerFindings } from "../../network/balancer/status/workload-findings.ts";
@@ -89,6 +90,7 @@ export async function runOperatorProcess(
         log,
         ask,
         askTunnel,
+        askBackups: queryBackupExporter,
         askBalancers: (plan, until) =>
           asPlan(plan, () => queryBalancerFindings(plan, { timeoutMs: STATUS_TIMEOUT_MS, signal: until })),
         tell: (plan, of, offer, until) => asPlan(plan, () => sendOffer(plan, of, offer, until)),

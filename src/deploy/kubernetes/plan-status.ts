@@ -56,10 +56,9 @@ function readyCondition(
   const problems = workloadProblems(workload);
   const first = conditions.find(({ status }) => status !== "True");
   const status = READY_STATUS[`${isHealthy(problems)}`];
-  // A plan on the host network could never become ready if its backups counted.
   const unmet = REQUIRED_FOR_READY.flatMap((type) => {
     const found = local[type];
-    if (found === undefined || found.status === "True" || found.reason === "HostNetwork") return [];
+    if (found === undefined || found.status === "True") return [];
     return [{ ...found, message: `${type}: ${found.message}` }];
   });
   const worst = unmet.find((each) => each.status === "False") ?? unmet[0];

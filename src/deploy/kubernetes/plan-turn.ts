@@ -32,6 +32,8 @@ export interface ReconcileContext {
   readonly ask: (plan: Plan, signal: AbortSignal) => Promise<readonly SiteResponse[]>;
   /** Queries the DNS servers. Returns an error message if no query can even be attempted. */
   readonly askBalancers: (plan: Plan, signal: AbortSignal) => Promise<ExternalFindings | string>;
+  /** Returns the condition BackedUp according to the backup exporter of a pod on the host network. Never rejects. */
+  readonly askBackups: (address: string, pod: string, signal: AbortSignal) => Promise<ConditionState>;
   /** Queries the tunnel of the pod at this address. Never rejects. */
   readonly askTunnel: (address: string, signal: AbortSignal) => Promise<TunnelReading>;
 }
@@ -48,6 +50,8 @@ export interface PlanMemory {
     readonly untilMs: number;
     readonly conditions: Readonly<Record<string, ConditionState>>;
   } | null;
+  /** The last result of the backup exporter. `dueMs` is infinite while a request is in progress. */
+  backupScrape: { dueMs: number; condition: ConditionState } | null;
 }
 
 export interface PlanTurn {

@@ -42,6 +42,7 @@ export const newPlanMemory = (): PlanMemory => ({
   connector: NOT_DEPLOYED,
   spareSinceMs: null,
   podChecks: null,
+  backupScrape: null,
 });
 
 /** Runs `act` so that its requests reach the plan's sites, through the tunnel if the plan has one. */

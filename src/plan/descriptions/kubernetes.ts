@@ -11,7 +11,7 @@ const CONTAINERS = {
   ),
   dns: keyDescription("The DNS server's container.", "requests of 50m and 96Mi"),
   backup: keyDescription(
-    "The backup scheduler's container, which also runs the restore tests.",
+    "The backup scheduler's container, which also runs the restore tests, and on the host network also the container `backup-status`.",
     "requests of 50m and 96Mi",
   ),
   tunnel: keyDescription(

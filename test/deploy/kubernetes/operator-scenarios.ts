@@ -49,6 +49,7 @@ export function startOperator(
     readonly tell?: SendOffer;
     readonly allow?: OperatorOptions["allow"];
     readonly askTunnel?: OperatorOptions["askTunnel"];
+    readonly askBackups?: OperatorOptions["askBackups"];
     readonly askBalancers?: OperatorOptions["askBalancers"];
     readonly endsAfter?: (written: KubernetesObject) => boolean;
   } = {},
@@ -78,6 +79,7 @@ export function startOperator(
       log: startLog("operator", "test", clock, () => undefined),
       ask: async () => answers,
       askTunnel: more.askTunnel ?? (async () => "no pod runs in this test"),
+      askBackups: more.askBackups ?? (async () => assert.fail("no backup exporter runs in this test")),
       askBalancers: more.askBalancers ?? (async () => "no DNS server runs in this test"),
       tell: more.tell ?? (async () => null),
       askNames: fetchDnsAnswers,

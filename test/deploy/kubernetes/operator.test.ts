@@ -1,9 +1,18 @@
 // Runs the operator against a fake API server: all shared scenarios, and responses that a real server gives too rarely
 // to test.
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { kubernetesClient } from "../../../src/deploy/kubernetes/api-client.ts";
+import { formatMetrics } from "../../../src/core/api/metrics-text.ts";
+import { failing, type Problem, problemSamples, unverified } from "../../../src/core/problem.ts";
+import {
+  BACKUP_EXPORTER,
+  queryBackupExporter,
+} from "../../../src/deploy/kubernetes/site/checks/backup-exporter.ts";
+import { NET } from "../../support/loopback.ts";
 import { until } from "../../support/until.ts";
 import { startFakeApiServer } from "./fake-api-server.ts";
 import {
@@ -103,4 +112,56 @@ test("a plan is not ready while its DNS provider is failing", async (t) => {
   assert.match(message, /DNS_PROVIDER_UNAUTHORIZED/);
   problems.pop();
   await waitForCondition(admin, "ledger", "Ready", "AsPromised");
+});
+
+test("a plan on the host network is ready only while its backups are known to meet their objectives", async (t) => {
+  await using server = await startFakeApiServer();
+  const admin = kubernetesClient(server.connection);
+  t.after(() => admin.close());
+  await addNode(admin, "node-1", "192.0.2.10");
+  const host = `127.${NET}.79.2`;
+  await using _operator = startOperator(server.connection, {
+    askBackups: (_address, pod, signal) => queryBackupExporter(host, pod, signal),
+  });
+  const backup = {
+    source: "postgres://backup@ledger.example.test/postgres",
+    repository: "sftp:backup@vault.example.test:/ledger",
+    passwordFile: "/etc/outlast/backup.password",
+    every: "1d",
+  };
+  const workload = { engine: "postgresql", version: "15", databases: "yours" };
+  await applyObject(
+    admin,
+    planResourceNamed("ledger", (spec) => Object.assign(spec, { workload, backup })),
+  );
+  const ready = (reason: string, message: RegExp) =>
+    until(`Ready is ${reason} with ${message}`, 10_000, async () =>
+      message.test((await waitForCondition(admin, "ledger", "Ready", reason)).message),
+    );
+  await ready("NotChecked", /backup-status container is not running/);
+
+  const labels = (await readObject(admin, "StatefulSet", "outlast-ledger"))?.metadata.labels ?? {};
+  await applyObject(admin, {
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name: "outlast-ledger-0", namespace: "shop", labels },
+    status: { containerStatuses: [{ name: BACKUP_EXPORTER.container, state: { running: {} } }] },
+  });
+  await ready("NotChecked", /ECONNREFUSED/);
+
+  let metrics = "another program\n";
+  const serve = (...problems: Problem[]) => {
+    metrics = formatMetrics([{ name: "outlast_backups", value: 1 }, ...problemSamples("backups", problems)]);
+  };
+  await using exporter = createServer((_request, response) =>
+    response.setHeader("connection", "close").end(metrics),
+  );
+  await once(exporter.listen(BACKUP_EXPORTER.port, host), "listening");
+  await ready("CheckFailed", /serves no backup metrics/);
+  serve(failing("BACKUP_RPO_EXCEEDED", "", ""));
+  await ready("BackupProblem", /BACKUP_RPO_EXCEEDED.*kubectl exec outlast-ledger-0/);
+  serve(unverified("REPOSITORY_UNREACHABLE", "", ""));
+  await ready("CheckFailed", /REPOSITORY_UNREACHABLE/);
+  serve();
+  await ready("AsPromised", /healthy/);
 });

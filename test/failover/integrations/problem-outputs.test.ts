@@ -22,6 +22,7 @@ import { backupStatus, withProblems } from "../../../src/storage/backup/catalogu
 import { aggregateStatus } from "../../../src/strategies/status.ts";
 import { EXAMPLE_SITES, examplePostgresPlan, siteResponse } from "../status/example-responses.ts";
 import type { ConditionState } from "../../../src/deploy/kubernetes/kubernetes-object.ts";
+import { conditionFromMetrics } from "../../../src/deploy/kubernetes/site/checks/backup-exporter.ts";
 import { backupCheck } from "../../../src/deploy/kubernetes/site/checks/pod-checks.ts";
 import { assessBalancers } from "../../../src/network/balancer/status/assess.ts";
 import { balancerStatusSchema } from "../../../src/core/api/balancer.ts";
@@ -136,7 +137,9 @@ test("every problem of the backups arrives at every output", () => {
     const outputs = outputsOf(HEALTHY, [problem]);
     assertArrives(problem, outputs);
     const BackedUp = backupCheck({ plan: examplePostgresPlan() }).condition(outputs.exitCode, outputs.text);
-    assert.equal(readyOf(HEALTHY, { BackedUp })?.status, CONDITIONS[problem.severity]);
+    const ofExporter = conditionFromMetrics(`outlast_backups 1\n${outputs.metrics}`, "outlast-ledger-0");
+    for (const each of [BackedUp, ofExporter])
+      assert.equal(readyOf(HEALTHY, { BackedUp: each })?.status, CONDITIONS[problem.severity]);
   }
 });
 

@@ -131,6 +131,7 @@ test("certificates and passwords come from secrets, and backups run in a separat
       ["agent", "agent", "-f"],
       ["names", "balancer", "-f"],
       ["backup", "backup", "run"],
+      ["backup-status", "backup", "status"],
     ],
   );
   assert.deepEqual(

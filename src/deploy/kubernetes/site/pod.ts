@@ -16,6 +16,7 @@ import {
 } from "../../systemd/layout.ts";
 import { containerSettings, preparePodContainer, TUN_VOLUME } from "../container/pod-parts.ts";
 import { OPERATOR_ANNOTATIONS } from "../kubernetes-object.ts";
+import { BACKUP_EXPORTER } from "./checks/backup-exporter.ts";
 import {
   buildContainer,
   buildTunnelSidecar,
@@ -145,6 +146,18 @@ function backupContainer(of: SitePodOptions): object {
   });
 }
 
+/** On the host network, the operator reads the state of the backups from this container (checks/backup-exporter.ts). */
+function backupExporterContainer(of: SitePodOptions): object {
+  const listen = hostPort(siteAddress(of.plan, of.site), BACKUP_EXPORTER.port);
+  return buildContainer(of, {
+    name: BACKUP_EXPORTER.container,
+    role: "backup",
+    args: ["backup", "status", "-f", POD_PLAN_FILE, "--listen", listen],
+    settings: containerSettings("backup"),
+    mounts: backupMounts(of.plan),
+  });
+}
+
 function geographyVolumes({ plan, site }: SitePodOptions): readonly object[] {
   const claimName = siteKubernetes(plan, site).geographyClaim;
   return claimName === undefined
@@ -176,6 +189,7 @@ export function buildSitePod(of: SitePodOptions): PodTemplate {
         agentContainer(of),
         dnsContainer(of),
         ...(plan.backup === undefined ? [] : [backupContainer(of)]),
+        ...(plan.backup === undefined || node === null ? [] : [backupExporterContainer(of)]),
       ],
       volumes: [
         { name: "state", persistentVolumeClaim: { claimName: placement.name } },

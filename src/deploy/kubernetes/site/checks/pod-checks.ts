@@ -1,8 +1,9 @@
 // Reports what only the site's pod can find out, because it has the repository's keys and the database's socket: the
 // conditions BackedUp and RolesCreated.
+import { siteAddress } from "../../../../core/plan/site-address.ts";
 import { installedDataDirectory } from "../../../systemd/layout.ts";
 import { apiErrorCondition } from "../../api-errors.ts";
-import { type ConditionState, falseCondition } from "../../kubernetes-object.ts";
+import { type ConditionState, falseCondition, unknownCondition } from "../../kubernetes-object.ts";
 import type { PlanTurn } from "../../plan-turn.ts";
 import { teamSecretNames } from "../../teams/placement.ts";
 import { parseDetachedState } from "../../teams/requests/detached-command.ts";
@@ -12,6 +13,7 @@ import { observePod } from "../observed-pod.ts";
 import { POD_DIRECTORIES } from "../pod-files.ts";
 import { hasRolesSecret } from "../pod.ts";
 import type { Conditions } from "../serve-site.ts";
+import { BACKED_UP, BACKUP_EXPORTER } from "./backup-exporter.ts";
 import { createRolesArgv } from "./create-roles.ts";
 import { periodicArgv, type PeriodicCommand } from "./periodic-command.ts";
 
@@ -25,8 +27,6 @@ interface PodCheck extends PeriodicCommand {
   condition(code: number, output: string): ConditionState;
 }
 
-const unknown = (reason: string, message: string): ConditionState => ({ status: "Unknown", reason, message });
-
 export const backupCheck = ({ plan }: Pick<DeployedSite, "plan">): PodCheck => ({
   type: "BackedUp",
   container: "backup",
@@ -34,12 +34,11 @@ export const backupCheck = ({ plan }: Pick<DeployedSite, "plan">): PodCheck => (
   everyS: 60,
   argv: ["outlast", "backup", "status"],
   condition(code, output) {
-    if (code === 0)
-      return { status: "True", reason: "BackedUp", message: "the backups meet their objectives" };
+    if (code === 0) return BACKED_UP;
     const next = `To see why a backup fails, run: kubectl outlast backup ${plan.name}`;
     return code === 1
       ? falseCondition("BackupProblem", `${output}. ${next}`)
-      : unknown("CheckFailed", `outlast backup status exited with code ${code}: ${output}`);
+      : unknownCondition("CheckFailed", `outlast backup status exited with code ${code}: ${output}`);
   },
 });
 
@@ -57,12 +56,27 @@ function rolesCheck({ plan }: DeployedSite): PodCheck {
     }),
     condition(code, output) {
       if (code === 1) return falseCondition("RoleProblem", `${secret}: ${output}`);
-      if (code !== 0) return unknown("CheckFailed", `cannot query the database: ${output}`);
+      if (code !== 0) return unknownCondition("CheckFailed", `cannot query the database: ${output}`);
       return output === ""
         ? { status: "True", reason: "NoRoles", message: `to create roles, add their passwords to ${secret}` }
         : { status: "True", reason: "RolesCreated", message: `these roles exist: ${output}` };
     },
   };
+}
+
+const CHECK_RUNNING = unknownCondition("NotChecked", "the check is running");
+
+const notRunning = (container: string): ConditionState =>
+  unknownCondition("NotChecked", `the ${container} container is not running; see the condition Applied`);
+
+/** Returns the name of the site's pod, or null unless this container of it is running. */
+function podRunning(
+  cluster: PlanTurn["cluster"],
+  { placement }: DeployedSite,
+  container: string,
+): string | null {
+  const pod = cluster.objectsIn(placement.namespace).pods.get(`${placementKey(placement)}-0`);
+  return pod !== undefined && observePod(pod, 4).running.includes(container) ? pod.metadata.name : null;
 }
 
 async function runCheck(
@@ -72,37 +86,49 @@ async function runCheck(
 ): Promise<ConditionState> {
   const { namespace } = of.placement;
   const { container } = check;
-  const pod = cluster.objectsIn(namespace).pods.get(`${placementKey(of.placement)}-0`);
-  if (pod === undefined || !observePod(pod, 4).running.includes(container))
-    return unknown("NotChecked", `the ${container} container is not running; see the condition Applied`);
-  const target = { namespace, pod: pod.metadata.name, container };
+  const pod = podRunning(cluster, of, container);
+  if (pod === null) return notRunning(container);
+  const target = { namespace, pod, container };
   const result = await cluster.api.exec(target, periodicArgv(check), signal).catch((cause: Error) => cause);
   if (result instanceof Error)
-    return unknown("NotChecked", `pod ${target.pod} does not respond: ${result.message}`);
+    return unknownCondition("NotChecked", `pod ${target.pod} does not respond: ${result.message}`);
   if ("status" in result)
     return { ...apiErrorCondition(`running a command in pod ${target.pod}`, result), status: "Unknown" };
   const state = result.failure === null ? parseDetachedState(result.stdout) : null;
   if (state === null)
-    return unknown(
+    return unknownCondition(
       "CheckFailed",
       `cannot run a command in pod ${target.pod}: ${result.failure ?? ""} ${result.stderr}`,
     );
   return state.kind === "exited"
     ? check.condition(state.code, state.output.replaceAll(/\s*\n\s*/g, "; "))
-    : unknown("NotChecked", "the check is running");
+    : CHECK_RUNNING;
 }
 
-/** The operator cannot enter a pod on the host network, which is in the plan's own namespace. */
-const hostNetworkBackups = ({ placement }: DeployedSite): ConditionState =>
-  unknown(
-    "HostNetwork",
-    `the operator does not check these backups. Run: kubectl exec ${placement.name}-0 -c backup -- outlast backup status`,
-  );
+/** Returns the exporter's last result without waiting for it, because a stalled repository must not delay the other conditions. */
+function hostNetworkBackups({ cluster, memory, signal }: PlanTurn, of: DeployedSite): ConditionState {
+  const { container } = BACKUP_EXPORTER;
+  const pod = podRunning(cluster, of, container);
+  if (pod === null) {
+    memory.backupScrape = null;
+    return notRunning(container);
+  }
+  memory.backupScrape ??= { dueMs: 0, condition: CHECK_RUNNING };
+  const scrape = memory.backupScrape;
+  if (cluster.clock.nowMs() >= scrape.dueMs) {
+    scrape.dueMs = Number.POSITIVE_INFINITY;
+    void cluster.askBackups(siteAddress(of.plan, of.site), pod, signal).then((condition) => {
+      scrape.condition = condition;
+      scrape.dueMs = cluster.clock.nowMs() + (condition.status === "True" ? HEALTHY_INTERVAL_MS : 0);
+    });
+  }
+  return scrape.condition;
+}
 
 export async function checkSitePod(turn: PlanTurn, of: DeployedSite): Promise<Conditions> {
   const { plan, site } = of;
   if (plan.eastWest === undefined)
-    return plan.backup === undefined ? {} : { BackedUp: hostNetworkBackups(of) };
+    return plan.backup === undefined ? {} : { BackedUp: hostNetworkBackups(turn, of) };
   const { memory, cluster, resource } = turn;
   const { generation = 0 } = resource.metadata;
   const nowMs = cluster.clock.nowMs();
