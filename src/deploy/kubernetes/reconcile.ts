@@ -136,10 +136,7 @@ async function observeSite(
         ? checkEndpoint(turn, wanted, "")
         : {},
     deployed !== null && mayWrite ? checkSitePod(turn, deployed) : {},
-    // The DNS servers are queried only for their providers. Without any, Ready does not see their NO_ROUTE.
-    queried?.balancer.dnsProviders === undefined
-      ? null
-      : reachSites(queried, memory, () => cluster.askBalancers(queried, turn.signal)),
+    queried === null ? null : reachSites(queried, memory, () => cluster.askBalancers(queried, turn.signal)),
   ]);
   const workload = withBalancerFindings(ofAgents, ofBalancers);
   if (deployed === null || !mayWrite) return { workload, conditions: links };

@@ -80,7 +80,7 @@ export function startOperator(
       ask: async () => answers,
       askTunnel: more.askTunnel ?? (async () => "no pod runs in this test"),
       askBackups: more.askBackups ?? (async () => assert.fail("no backup exporter runs in this test")),
-      askBalancers: more.askBalancers ?? (async () => "no DNS server runs in this test"),
+      askBalancers: more.askBalancers ?? (async () => ({ problems: [], warnings: [] })),
       tell: more.tell ?? (async () => null),
       askNames: fetchDnsAnswers,
       everyMs: 200,

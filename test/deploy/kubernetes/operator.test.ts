@@ -91,25 +91,18 @@ test("a plan that is being deleted is not reconciled", async () => {
   admin.close();
 });
 
-test("a plan is not ready while its DNS provider is failing", async (t) => {
+test("a plan is not ready while its DNS servers report a problem, even without DNS providers", async (t) => {
   await using server = await startFakeApiServer();
   const admin = kubernetesClient(server.connection);
   t.after(() => admin.close());
   await addNode(admin, "node-1", "192.0.2.10");
-  const problems = [
-    { place: "paris", code: "DNS_PROVIDER_UNAUTHORIZED", definite: true, cause: "", remedy: "" } as const,
-  ];
+  const problems = [{ place: "paris", code: "NO_ROUTE", definite: true, cause: "", remedy: "" } as const];
   await using _operator = startOperator(server.connection, {
     askBalancers: async () => ({ problems, warnings: [] }),
   });
-  const rfc2136 = { server: "127.0.0.1", zone: "example.test", keyFile: "/nonexistent/dns.key" };
-  const balancer = { hostname: "ledger.example.test", policy: "latency", dns: { providers: [{ rfc2136 }] } };
-  await applyObject(
-    admin,
-    planResourceNamed("ledger", (spec) => Object.assign(spec, { balancer })),
-  );
+  await applyObject(admin, planResourceNamed("ledger"));
   const { message } = await waitForCondition(admin, "ledger", "Ready", "NotAsPromised");
-  assert.match(message, /DNS_PROVIDER_UNAUTHORIZED/);
+  assert.match(message, /NO_ROUTE/);
   problems.pop();
   await waitForCondition(admin, "ledger", "Ready", "AsPromised");
 });

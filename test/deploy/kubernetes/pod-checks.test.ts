@@ -100,3 +100,18 @@ test("roles follow their Secret, and gain no other privilege", async () => {
   );
   assert.doesNotMatch(readFileSync(join(server.data, "../log"), "utf8"), /(second|refused)-password/);
 });
+
+test("the result of a slow periodic command stays valid until its next run must have ended", async () => {
+  const command = { name: "slow", everyS: 600, timeoutS: 1_800, argv: ["sh", "-c", "exit 1"] };
+  const afterSeconds = async (ageS: number) => {
+    const directory = mkdtempSync(join(root, "age-"));
+    const result = join(directory, "slow/result");
+    mkdirSync(join(directory, "slow"));
+    writeFileSync(result, "exited 0\n");
+    utimesSync(result, 0, Date.now() / 1_000 - ageS);
+    const { stdout } = await runCommandOk(periodicArgv(command, directory));
+    await until("the next run has ended", 20_000, async () => readFileSync(result, "utf8") === "exited 1\n");
+    return parseDetachedState(stdout)?.kind;
+  };
+  assert.deepEqual([await afterSeconds(2_400), await afterSeconds(3_000)], ["exited", "running"]);
+});

@@ -46,8 +46,9 @@ function newCluster() {
       [...objects.values()].filter((each) => each.kind === kind).map((each) => [objectKey(each), each]),
     );
   const settings = {
+    nowMs: 0,
     silent: [] as string[],
-    /** What a check prints, by container. */
+    /** What a check prints, by container, or "search" for the long search of the repository. */
     printed: {} as Record<string, string>,
     storage: { size: "1Gi", className: null as string | null },
   };
@@ -58,8 +59,8 @@ function newCluster() {
           path.includes("/events?")
             ? { status: 200, body: { items: [] } }
             : { status: objects.has(path) ? 200 : 404, body: objects.get(path) },
-        exec: async ({ container }: { container: string }) => ({
-          stdout: settings.printed[container],
+        exec: async ({ container }: { container: string }, argv: readonly string[]) => ({
+          stdout: settings.printed[argv.includes("--search-timeout") ? "search" : container],
           stderr: "",
           failure: null,
         }),
@@ -75,7 +76,7 @@ function newCluster() {
       image: "registry.test/outlast:1",
       storage: settings.storage,
       version: "0.2.0",
-      clock: { nowMs: () => 0, wall: () => "2026-01-01T00:00:00Z" },
+      clock: { nowMs: () => settings.nowMs, wall: () => "2026-01-01T00:00:00Z" },
       permitted: async () => ({ status: "True", reason: "Permitted", message: "" }),
       objectsIn: () => ({
         claims: cached("PersistentVolumeClaim"),
@@ -88,6 +89,7 @@ function newCluster() {
         EXAMPLE_SITES.map((site) =>
           settings.silent.includes(site) ? silentResponse(site) : siteResponse(site),
         ),
+      askBalancers: async () => ({ problems: [], warnings: [] }),
       askTunnel: async () => ({ problem: null, links }) as unknown as TunnelStatus,
     }) as unknown as ReconcileContext;
   put({
@@ -394,12 +396,20 @@ test("the plan is ready only while its backups are known to meet their objective
   await cluster.startPod(NAME, 0, { containerStatuses });
   assert.deepEqual(ready(), ["False", "BackupProblem"]);
   assert.match(cluster.condition("Ready").message, /there is no backup/);
-  for (const [printed, expected] of [
-    ["exited 3\nno repository", ["Unknown", "CheckFailed"]],
-    ["running\n", ["Unknown", "NotChecked"]],
-    ["exited 0\n", ["True", "AsPromised"]],
+  const unfinished = "unknown: time limit (BACKUP_CHECK_UNFINISHED)\n  remedy: allow more time\n";
+  const denied = "unknown: no access (S3_CREDENTIALS_MISSING)\n";
+  for (const [backup, search, expected] of [
+    ["exited 3\nno repository", "exited 0\n", ["Unknown", "CheckFailed"]],
+    ["running\n", "exited 0\n", ["Unknown", "NotChecked"]],
+    [`exited 5\n${unfinished}`, "running\n", ["Unknown", "NotChecked"]],
+    [`exited 5\n${unfinished}`, "exited 1\nproblem: a file is missing", ["False", "BackupProblem"]],
+    [`exited 5\n${denied}${unfinished}`, "exited 0\n", ["Unknown", "CheckFailed"]],
+    [`exited 1\nproblem: too old\n${unfinished}`, "exited 0\n", ["False", "BackupProblem"]],
+    [`exited 5\n${unfinished}`, "exited 0\n", ["True", "AsPromised"]],
+    ["exited 0\n", "running\n", ["True", "AsPromised"]],
   ] as const) {
-    cluster.settings.printed["backup"] = printed;
+    Object.assign(cluster.settings.printed, { backup, search });
+    cluster.settings.nowMs += 60_000;
     await cluster.turn();
     assert.deepEqual(ready(), expected);
   }

@@ -25,22 +25,46 @@ interface PodCheck extends PeriodicCommand {
   readonly container: string;
   /** `output` is on one line. */
   condition(code: number, output: string): ConditionState;
+  /** Returns a slower check whose result replaces this one, or null if this one stands. */
+  followUp?(code: number, output: string): PodCheck | null;
 }
 
-export const backupCheck = ({ plan }: Pick<DeployedSite, "plan">): PodCheck => ({
-  type: "BackedUp",
-  container: "backup",
-  name: "backups",
-  everyS: 60,
-  argv: ["outlast", "backup", "status"],
-  condition(code, output) {
-    if (code === 0) return BACKED_UP;
-    const next = `To see why a backup fails, run: kubectl outlast backup ${plan.name}`;
-    return code === 1
-      ? falseCondition("BackupProblem", `${output}. ${next}`)
-      : unknownCondition("CheckFailed", `outlast backup status exited with code ${code}: ${output}`);
-  },
-});
+/** As long as the background search of `outlast backup status --listen`. */
+const LONG_SEARCH_S = 1_800;
+
+/** Whether a search of the repository ran out of time, and nothing else is wrong or unknown. */
+function needsLongSearch(code: number, output: string): boolean {
+  const unknowns = output.match(/^\s*unknown: .*/gm) ?? [];
+  return (
+    code === 5 && unknowns.length > 0 && unknowns.every((line) => line.includes("(BACKUP_CHECK_UNFINISHED)"))
+  );
+}
+
+/** A large repository is searched apart from the frequent check, so that a missed RPO still shows within minutes. */
+export function backupCheck({ plan }: Pick<DeployedSite, "plan">): PodCheck {
+  const check: PodCheck = {
+    type: "BackedUp",
+    container: "backup",
+    name: "backups",
+    everyS: 60,
+    argv: ["outlast", "backup", "status"],
+    condition(code, output) {
+      if (code === 0) return BACKED_UP;
+      const next = `To see why a backup fails, run: kubectl outlast backup ${plan.name}`;
+      return code === 1
+        ? falseCondition("BackupProblem", `${output}. ${next}`)
+        : unknownCondition("CheckFailed", `outlast backup status exited with code ${code}: ${output}`);
+    },
+  };
+  const longSearch: PodCheck = {
+    ...check,
+    name: "backup-search",
+    everyS: 600,
+    timeoutS: LONG_SEARCH_S + 120,
+    argv: [...check.argv, "--search-timeout", `${LONG_SEARCH_S}s`],
+  };
+  return { ...check, followUp: (code, output) => (needsLongSearch(code, output) ? longSearch : null) };
+}
 
 function rolesCheck({ plan }: DeployedSite): PodCheck {
   const secret = `Secret ${teamSecretNames(plan.name).roles}`;
@@ -79,11 +103,8 @@ function podRunning(
   return pod !== undefined && observePod(pod, 4).running.includes(container) ? pod.metadata.name : null;
 }
 
-async function runCheck(
-  { cluster, signal }: PlanTurn,
-  of: DeployedSite,
-  check: PodCheck,
-): Promise<ConditionState> {
+async function runCheck(turn: PlanTurn, of: DeployedSite, check: PodCheck): Promise<ConditionState> {
+  const { cluster, signal } = turn;
   const { namespace } = of.placement;
   const { container } = check;
   const pod = podRunning(cluster, of, container);
@@ -100,9 +121,11 @@ async function runCheck(
       "CheckFailed",
       `cannot run a command in pod ${target.pod}: ${result.failure ?? ""} ${result.stderr}`,
     );
-  return state.kind === "exited"
+  if (state.kind !== "exited") return CHECK_RUNNING;
+  const followUp = check.followUp?.(state.code, state.output) ?? null;
+  return followUp === null
     ? check.condition(state.code, state.output.replaceAll(/\s*\n\s*/g, "; "))
-    : CHECK_RUNNING;
+    : await runCheck(turn, of, followUp);
 }
 
 /** Returns the exporter's last result without waiting for it, because a stalled repository must not delay the other conditions. */
