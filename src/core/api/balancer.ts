@@ -23,6 +23,7 @@ const siteHealth = z.object({
     .optional(),
   failedAddresses: addressList.optional(),
   uncheckedAddresses: addressList.optional(),
+  agentError: z.string().max(2_000).optional(),
 });
 
 export const reachabilityRowSchema = z.object({

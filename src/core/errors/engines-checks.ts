@@ -21,6 +21,13 @@ export const ENGINES_CHECKS_ERRORS = {
     remedy:
       "Undo manual changes to the rpl_semi_sync_master variables and to the replication accounts, and turn off rpl_semi_sync_slave_enabled on your own replicas. On PostgreSQL, give the client another application_name.",
   },
+  AGENT_PORT_BLOCKED: {
+    exitCodes: [],
+    meaning:
+      "A site's agent is running, but a gateway cannot reach its port 7400. The gateway cannot report its probes of the client ports, and with user databases it routes no client to the site.",
+    remedy:
+      "Admit the gateway to port 7400 in the site's firewall, and in any firewall or security group in front of it. If the message mentions a certificate, renew the gateway's.",
+  },
   AGENT_ROLE_UNUSABLE: {
     exitCodes: [],
     meaning:

@@ -46,7 +46,8 @@ export const PLAN_AND_BALANCER_ERRORS = {
   },
   BALANCER_SILENT: {
     exitCodes: [3],
-    meaning: "'outlast route' got no valid response from any DNS server or gateway that it queried.",
+    meaning:
+      "'outlast route' got no valid response from any DNS server or gateway that it queried, or 'outlast status' got none from one of them.",
     remedy:
       "Check that the balancer is running and reachable from this host. For a lab, run the command through 'outlast lab exec'.",
   },

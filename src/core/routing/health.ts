@@ -47,6 +47,8 @@ export interface SiteHealth {
   readonly failedAddresses?: readonly string[] | undefined;
   /** The target addresses of a family to which the observer has no route. */
   readonly uncheckedAddresses?: readonly string[] | undefined;
+  /** Why a gateway cannot reach the site's agent. Gateways of earlier releases do not report this. */
+  readonly agentError?: string | undefined;
 }
 
 /** One observer's view of all sites: a row of the matrix client region × site. */

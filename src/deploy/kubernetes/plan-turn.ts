@@ -30,7 +30,7 @@ export interface ReconcileContext {
   readonly traffic: (key: string) => Readonly<Record<string, ConditionState>>;
   /** Queries the agents. Throws OutlastError if no query can even be attempted. */
   readonly ask: (plan: Plan, signal: AbortSignal) => Promise<readonly SiteResponse[]>;
-  /** Queries the DNS servers. Returns an error message if no query can even be attempted. */
+  /** Queries the DNS servers and gateways. Returns an error message if no query can even be attempted. */
   readonly askBalancers: (plan: Plan, signal: AbortSignal) => Promise<ExternalFindings | string>;
   /** Returns the condition BackedUp according to the backup exporter of a pod on the host network. Never rejects. */
   readonly askBackups: (address: string, pod: string, signal: AbortSignal) => Promise<ConditionState>;

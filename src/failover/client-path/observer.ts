@@ -15,7 +15,11 @@ import {
 } from "../../core/api/client-path.ts";
 import { PORTS } from "../../core/plan/plan.ts";
 import { componentUrl } from "../../platform/certificates/tls-identity.ts";
-import { requestJson, singleConnectionAgent } from "../../platform/protocols/http/client.ts";
+import {
+  requestErrorMessage,
+  requestJson,
+  singleConnectionAgent,
+} from "../../platform/protocols/http/client.ts";
 import { probeHalfOpen } from "../../platform/protocols/tcp/half-open-probe.ts";
 import {
   CONNECTION_REFUSED,
@@ -34,12 +38,17 @@ export interface ObserverOptions {
   readonly remember: (site: string, service: ClientService, isReached: boolean) => boolean;
   /** What a gateway has found out about its virtual IP. */
   readonly findings?: () => Pick<ProbeReport, "problem" | "checkError">;
+  /** Is given the reason while reports repeatedly do not reach the site's agent, and null once one does. */
+  readonly onAgentError?: (site: string, error: string | null) => void;
   readonly clock: Clock;
   readonly signal: AbortSignal;
 }
 
 /** The agent repeats a failed probe itself before it responds. */
 const REPORT_TIMEOUT_MS = PROBE_TIMEOUT_MS + 1_000;
+
+/** So that a gateway withdraws its error soon after an agent has returned. */
+const AGENT_RETRY_MS = 1_000;
 
 const keyOf = ({ service, epoch }: ProbeTarget): string => `${service} ${epoch}`;
 
@@ -48,7 +57,7 @@ const isUnexpected = ({ failure, isFenced }: ProbeResult): boolean =>
 
 export async function observeSite(
   site: { readonly name: string; readonly address: string },
-  { observer, probe, remember, findings, clock, signal }: ObserverOptions,
+  { observer, probe, remember, findings, onAgentError, clock, signal }: ObserverOptions,
 ): Promise<void> {
   const url = componentUrl(site.address, PORTS.agent) + AGENT_ROUTES.probes.path;
   const agent = singleConnectionAgent(url);
@@ -84,15 +93,33 @@ export async function observeSite(
     return [{ ...target, failure, hasReached: remember(site.name, target.service, failure === null) }];
   }
 
-  /** An agent that is down, or of an earlier release, names no targets. The status then shows no check from here. */
+  let failedReports = 0;
+
+  /** An agent that is down, or of an earlier release, names no targets. */
   const report = (results: ProbeReport["results"]): Promise<readonly ProbeTarget[]> =>
-    withTimeout(REPORT_TIMEOUT_MS, signal, (limit) =>
-      requestJson(url, limit, { observer, results, checkError, ...findings?.() }, {}, { agent }),
-    ).then(
-      ({ body }) => probeTargetsSchema.safeParse(body).data?.targets ?? [],
-      // oxlint-disable-next-line outlast/no-discarded-error -- Only that agent could put the error into the status.
-      () => [],
-    );
+    withTimeout(REPORT_TIMEOUT_MS, signal, async (limit) => {
+      try {
+        const { body } = await requestJson(
+          url,
+          limit,
+          { observer, results, checkError, ...findings?.() },
+          {},
+          { agent },
+        );
+        failedReports = 0;
+        onAgentError?.(site.name, null);
+        return probeTargetsSchema.safeParse(body).data?.targets ?? [];
+      } catch (cause) {
+        // A slow check of the results can make one report time out. The next has no results.
+        failedReports += 1;
+        if (failedReports > 1)
+          onAgentError?.(
+            site.name,
+            printableProblemText(limit.aborted ? "timed out" : requestErrorMessage(cause)),
+          );
+        return [];
+      }
+    });
 
   let targets: readonly ProbeTarget[] = [];
   let failing: readonly string[] = [];
@@ -106,7 +133,8 @@ export async function observeSite(
     const isUrgent = targets
       .map(keyOf)
       .some((key) => !probed.includes(key) || (failing.includes(key) && !failed.includes(key)));
-    await coalescedSleep(clock, isUrgent ? PROBE_RETRY_MS : PROBE_INTERVAL_MS, signal);
+    const intervalMs = failedReports > 0 && observer.kind === "gateway" ? AGENT_RETRY_MS : PROBE_INTERVAL_MS;
+    await coalescedSleep(clock, isUrgent ? PROBE_RETRY_MS : intervalMs, signal);
   }
   agent.destroy();
 }

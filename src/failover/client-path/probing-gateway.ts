@@ -26,7 +26,8 @@ export async function startProbingGateway(
 ): Promise<AsyncDisposable> {
   const { plan, clock = systemClock } = options;
   await using stack = new AsyncDisposableStack();
-  const gateway = stack.use(await startGateway(options));
+  const agentErrors = new Map<string, string>();
+  const gateway = stack.use(await startGateway({ ...options, agentErrors }));
   if (!hasWorkload(plan)) return stack.move();
   const stop = new AbortController();
   const observing: ObserverOptions = {
@@ -34,6 +35,10 @@ export async function startProbingGateway(
     probe: await loadServiceProbe(plan, null),
     remember: () => false, // A gateway is always expected to get through.
     findings: () => gatewayFindings(gateway.problem()),
+    onAgentError(site, error) {
+      if (error === null) agentErrors.delete(site);
+      else agentErrors.set(site, error);
+    },
     clock,
     signal: stop.signal,
   };

@@ -17,8 +17,14 @@ export interface ExternalFindings {
 
 export function withExternalProblems(
   status: WorkloadStatus,
-  { problems: found, warnings }: ExternalFindings,
+  { problems, warnings }: ExternalFindings,
 ): WorkloadStatus {
+  const responds = (place: string): boolean =>
+    status.sites.some(
+      ({ site, problems }) => site === place && !problems.some(({ code }) => code === "AGENT_SILENT"),
+    );
+  // A gateway cannot tell a blocked port from an agent that is down.
+  const found = problems.filter(({ code, place }) => code !== "AGENT_PORT_BLOCKED" || responds(place));
   const definite = found.filter((problem) => problem.definite);
   const doubtful = found.filter((problem) => !problem.definite);
   const at = (site: string, all: ExternalFindings["warnings"], make: typeof warningProblem): SiteProblem[] =>

@@ -52,7 +52,9 @@ export function canTakeOver(answers: readonly SiteResponse[], site: string, data
 export const NOT_VERIFIED = "NotVerified";
 
 const awaitsRecheck = ({ problems }: SiteStatus): boolean =>
-  problems.some(({ peer, code }) => peer !== undefined || code === "PEER_LOGIN_FAILS");
+  problems.some(
+    ({ peer, code }) => peer !== undefined || code === "PEER_LOGIN_FAILS" || code === "AGENT_PORT_BLOCKED",
+  );
 
 /** A site has just started or returned, and checks that take a second or two will decide the status. */
 export const isBeingVerified = ({ conditions, sites }: WorkloadStatus): boolean =>

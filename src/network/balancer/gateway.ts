@@ -5,6 +5,7 @@
 //                           └─► POST /v1/rows to every DNS server
 import { requireAddress } from "../../core/plan/site-address.ts";
 import { hasWorkload, PORTS, type RoutingPlan } from "../../core/plan/plan.ts";
+import type { SiteHealth } from "../../core/routing/health.ts";
 import { type Clock, systemClock } from "../../platform/runtime/clock.ts";
 import type { Log } from "../../platform/runtime/log.ts";
 import type { DataPlane } from "./data-plane.ts";
@@ -31,6 +32,8 @@ export interface GatewayOptions {
   readonly clock?: Clock;
   /** Starts the virtual IP, given the last generation used. If null, this gateway only probes and publishes. */
   readonly startPlane: ((generation: number) => Promise<DataPlane & { generation(): number }>) | null;
+  /** Site → why this gateway currently cannot reach its agent. It is published with the site's health, and decides no route. */
+  readonly agentErrors?: ReadonlyMap<string, string>;
   readonly controlPort?: number;
   readonly nameServerPort?: number;
 }
@@ -54,7 +57,12 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   const startedAt = clock.wall();
   let sequence = 0;
 
-  const row = () => ({ region, sequence, startedAt, sites: monitor.current() });
+  const health = (): SiteHealth[] =>
+    monitor.current().map((each) => {
+      const agentError = options.agentErrors?.get(each.site);
+      return agentError === undefined ? each : { ...each, agentError };
+    });
+  const row = () => ({ region, sequence, startedAt, sites: health() });
   const view = (): RegionView =>
     regionView(plan, region, new Map([[region, { row: row(), ageMs: 0 }]]), sites);
 
@@ -160,7 +168,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
         route: keeper.current(),
         routeFrom: keeper.from(),
         settings,
-        health: monitor.current(),
+        health: health(),
         ...(readers === null ? {} : { readers: { sites: readers.to, because: readers.because } }),
         drains: drains.status(stillServes),
         rows: [],

@@ -19,6 +19,7 @@ import { eligibleSites } from "../routing/policy.ts";
 import { planDifference } from "./settings.ts";
 import type { SiteTunnelProblem } from "../../east-west/plan/query.ts";
 import { type BalancerProblem, balancerProblem } from "./balancer-problem.ts";
+import { newestRows } from "./newest-rows.ts";
 import { lacksRoute, ownBalancerProblems } from "./own-problems.ts";
 
 export type DnsProbeResult =
@@ -108,14 +109,6 @@ export function localBalancerProblems(plan: RoutingPlan, status: BalancerStatus)
     ...verdicts.flatMap((verdict) => siteProblems(verdict, rows)),
     ...ownBalancerProblems(plan, status),
   ];
-}
-
-/** Returns each observer's newest fresh report. */
-function newestRows(servers: readonly BalancerStatus[]): ReachabilityRow[] {
-  const oldestFirst = servers
-    .flatMap(({ rows }) => rows.filter(({ fresh }) => fresh))
-    .toSorted((a, b) => b.ageMs - a.ageMs);
-  return [...new Map(oldestFirst.map(({ row }) => [senderOf(row), row])).values()];
 }
 
 function siteProblems(verdict: SiteHealth, rows: readonly ReachabilityRow[]): BalancerProblem[] {

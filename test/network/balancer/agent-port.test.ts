@@ -1,0 +1,92 @@
+// A gateway that cannot reach a running agent fails the workload's status, whether it reports that itself or through the
+// DNS servers.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { test } from "node:test";
+import { PORTS } from "../../../src/core/plan/plan.ts";
+import { startProbingGateway } from "../../../src/failover/client-path/probing-gateway.ts";
+import { withExternalProblems } from "../../../src/failover/status/external-problems.ts";
+import { workloadProblems } from "../../../src/failover/status/problems.ts";
+import { startDnsBalancer } from "../../../src/network/balancer/dns-balancer.ts";
+import { exampleBalancerPlan } from "../../../src/network/balancer/plan-example.ts";
+import { queryBalancerFindings } from "../../../src/network/balancer/status/workload-findings.ts";
+import { systemClock } from "../../../src/platform/runtime/clock.ts";
+import { startLog } from "../../../src/platform/runtime/log.ts";
+import { aggregateStatus } from "../../../src/strategies/status.ts";
+import {
+  EXAMPLE_SITES,
+  examplePostgresPlan,
+  silentResponse,
+  siteResponse,
+} from "../../failover/status/example-responses.ts";
+import { NET } from "../../support/loopback.ts";
+import { until } from "../../support/until.ts";
+
+const WAIT_MS = 30_000;
+const example = examplePostgresPlan();
+const addressOf = (site: string) =>
+  `127.${NET}.${1 + example.sites.findIndex(({ name }) => name === site)}.1`;
+const planWithGateway = (gateway: string) => ({
+  ...example,
+  sites: example.sites.map((site) => ({ ...site, address: addressOf(site.name) })),
+  regions: [{ name: "eu-west", gateway, prefixes: [] }],
+  links: exampleBalancerPlan().links,
+});
+const plan = planWithGateway(`127.${NET}.101.1`);
+/** As seen from a host that cannot connect to the gateway. */
+const withoutGateway = planWithGateway(`127.${NET}.102.1`);
+
+/** An agent of an earlier release, which takes no reports. Its port is open all the same. */
+async function startAgent(site: string) {
+  const server = createServer((_request, response) =>
+    response.writeHead(404, { connection: "close" }).end("{}"),
+  );
+  await once(server.listen(PORTS.agent, addressOf(site)), "listening");
+  return server;
+}
+
+async function statusOf(asked: typeof plan, silentSite?: string) {
+  const answers = EXAMPLE_SITES.map((site) =>
+    site === silentSite
+      ? silentResponse(site)
+      : siteResponse(site, { readiness: { ageMs: 0, problems: [] } }),
+  );
+  const findings = await queryBalancerFindings(asked, {
+    timeoutMs: 5_000,
+    signal: new AbortController().signal,
+  });
+  const status = withExternalProblems(
+    aggregateStatus(asked, answers, { wall: systemClock.wall() }),
+    findings,
+  );
+  return workloadProblems(status)
+    .filter(({ cause }) => cause.startsWith("gateway/eu-west"))
+    .map(({ place, code, severity }) => `${place} ${code} ${severity}`)
+    .join();
+}
+
+const becomes = (asked: typeof plan, expected: string) =>
+  until(
+    `the gateway's problems are "${expected}"`,
+    WAIT_MS,
+    async () => (await statusOf(asked)) === expected,
+  );
+
+test("a gateway that cannot reach a running agent fails the status until the port is open", async () => {
+  const common = { plan, stateFolder: null, log: startLog("balancer", "test", systemClock, () => undefined) };
+  await using _paris = await startAgent("paris");
+  await using _frankfurt = await startAgent("frankfurt");
+  assert.equal(await statusOf(plan), "paris BALANCER_SILENT warning");
+
+  await using _gateway = await startProbingGateway({ ...common, region: "eu-west", startPlane: null });
+  await becomes(plan, "london AGENT_PORT_BLOCKED failing");
+  assert.equal(await statusOf(plan, "london"), "", "an agent that is down explains the error");
+
+  await using _dns = await startDnsBalancer({ ...common, site: "paris", dnsPort: 0 });
+  await becomes(withoutGateway, "london AGENT_PORT_BLOCKED failing");
+
+  await using _london = await startAgent("london");
+  await becomes(plan, "");
+  await becomes(withoutGateway, "");
+});
