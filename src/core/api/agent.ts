@@ -261,6 +261,8 @@ export const agentStatusSchema = z.object({
       standbyReachedFrom: z.array(z.string()).optional(),
     })
     .optional(),
+  /** The problems of a site of a distributed workload, which has no `recovery`. */
+  problems: z.array(siteProblem).readonly().optional(),
   /** This site's certificate, if the plan requires one. `endsAt` is RFC 3339. */
   certificate: z.object({ endsAt: z.string() }).optional(),
   /** Present while a drill has reserved or isolated this site. */

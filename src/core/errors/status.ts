@@ -87,6 +87,13 @@ export const STATUS_ERRORS = {
     remedy:
       "Give the credentials the policy in the backup guide and the bucket a default retention, then run `outlast backup now`.",
   },
+  REPAIR_PENDING: {
+    exitCodes: [],
+    meaning:
+      "A site's Cassandra node has started, and its agent has not repaired the replicas since. The node may have writes that no other site has, and that no hint will deliver.",
+    remedy:
+      "Bring all sites online. The agent runs the repair by itself once the node has received its hints.",
+  },
   ROUTES_DIFFER: {
     exitCodes: [],
     meaning:

@@ -26,7 +26,7 @@ const isResponding = async (connections: CassandraPool, signal: AbortSignal): Pr
 /** Prepares the nodes to serve as one cluster. Whichever site starts first creates the ledger's tables. */
 const cassandraActiveActive = (clock: Clock): ActiveActiveReplication => ({
   tellsLater: true,
-  compare: repairCassandra,
+  repair: repairCassandra,
   async standing(member, signal) {
     const sinceMs = clock.nowMs();
     for (const other of member.members) {

@@ -39,8 +39,8 @@ export interface ActiveActiveReplication {
   readonly tellsLater?: true;
   /** For a site without data, returns "added" if another site responds, since that site has all the data. */
   standing(member: MemberLocation, signal: AbortSignal): Promise<Reading<MembershipState>>;
-  /** Present if a member without data clones one other site, which may itself be missing data. */
-  readonly compare?: RepairReplicas;
+  /** Present if a member that stops, or is cloned, can leave the replicas different although no backlog remains. */
+  readonly repair?: RepairReplicas;
   /** Joins this member to the others and keeps it joined until the signal aborts. */
   keep(member: MemberLocation, plan: Plan, log: MaintenanceLog, signal: AbortSignal): Promise<void>;
 }

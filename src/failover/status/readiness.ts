@@ -21,7 +21,8 @@ function withPeerState(problem: SiteProblem, answers: readonly SiteResponse[]): 
 
 /** Blocking problems first. */
 export function siteProblemsOf(answers: readonly SiteResponse[], site: string): readonly SiteProblem[] {
-  const own = agentStatusOf(answers, site)?.recovery?.readiness?.problems ?? [];
+  const status = agentStatusOf(answers, site);
+  const own = [...(status?.recovery?.readiness?.problems ?? []), ...(status?.problems ?? [])];
   // The role is the same on all sites, so its failed logins to peers add no information.
   const repeats = own.some(({ code }) => code === "AGENT_ROLE_UNUSABLE") ? "PEER_LOGIN_FAILS" : null;
   const reported = own

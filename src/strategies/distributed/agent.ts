@@ -12,7 +12,7 @@ import type { Clock } from "../../platform/runtime/clock.ts";
 import { makeDirectory } from "../../platform/runtime/files/files.ts";
 import type { Log } from "../../platform/runtime/log.ts";
 import type { AgentDrillOptions } from "../../failover/agent/api/drills.ts";
-import { compareAfterClone, markCloned } from "./compare-after-clone.ts";
+import { newRepairAfterStart } from "./repair-after-start.ts";
 import {
   factAgesMs,
   type FactAges,
@@ -89,10 +89,8 @@ export async function startDistributedAgent(options: DistributedAgentOptions): P
   if (wasAway) await announceRestart(site, peers, stop.signal);
   // This also applies to a site without data: peers queue their writes during its clone and send them afterwards.
   const hasToCatchUp = wasAway && engine.exchange?.tellsLater === true;
-  const compare = engine.exchange?.compare;
-  if (compare !== undefined && !(await engine.hasData(spec.dataFolder))) await markCloned(dataFolder);
   const member = startConsensusMember({ plan, engine, installed, spec, dataFolder, clock, log });
-  const toldAll = (signal: AbortSignal) =>
+  const caughtUp = (signal: AbortSignal) =>
     waitForBacklog(
       {
         serves() {
@@ -105,11 +103,21 @@ export async function startDistributedAgent(options: DistributedAgentOptions): P
       },
       signal,
     );
+  const repair = engine.exchange?.repair;
+  const repairs =
+    repair &&
+    newRepairAfterStart({
+      pid: () => member.status().pid,
+      caughtUp,
+      repair: (signal) => repair(spec, signal),
+      clock,
+      log,
+    });
   const frontend = superviseFrontend({
     argv: options.frontendArgv,
     identityFile: join(dataFolder, "frontend.process"),
     readyUrl: `http://${hostPort(spec.address, plan.balancer.port)}${AGENT_ROUTES.ready.path}`,
-    ...(hasToCatchUp ? { mayBegin: toldAll } : {}),
+    ...(hasToCatchUp ? { mayBegin: caughtUp } : {}),
     clock,
     log,
   });
@@ -137,6 +145,7 @@ export async function startDistributedAgent(options: DistributedAgentOptions): P
     member: memberStatusOf(member.status()),
     frontend: { pid: frontend.pid(), report: frontend.report() },
     clientPath: clientPath.status(),
+    problems: repairs?.problems(),
   });
   const probing = clientPath.run();
   const looking = (async () => {
@@ -157,11 +166,7 @@ export async function startDistributedAgent(options: DistributedAgentOptions): P
   });
   const joined = (async () => {
     await engine.exchange?.keep(spec, plan, log, stop.signal);
-    if (compare !== undefined)
-      await compareAfterClone(
-        { dataFolder, compare: (signal) => compare(spec, signal), clock, log },
-        stop.signal,
-      );
+    await repairs?.run(stop.signal);
   })();
   stack.defer(async () => {
     stop.abort();

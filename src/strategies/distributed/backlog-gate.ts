@@ -58,9 +58,7 @@ export async function waitForBacklog(
     const now = serves() ? backlogStateOf(await ask()) : null;
     if (now !== standing) {
       if (now === "lacks")
-        log.info(
-          "clients will be accepted once this site has caught up with the other sites' replication backlog",
-        );
+        log.info("waiting until this site has caught up with the other sites' replication backlog");
       standing = now;
       sinceMs = clock.nowMs();
     }

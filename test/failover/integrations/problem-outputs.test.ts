@@ -207,6 +207,23 @@ test("a check that an agent could not run makes the health unknown", () => {
   assertArrives({ ...problem, severity: "unknown" }, outputsOf(status, []));
 });
 
+test("a pending repair makes the health unknown", () => {
+  const problem = {
+    code: "REPAIR_PENDING",
+    severity: "warning",
+    unverified: true,
+    cause: "",
+    remedy: "",
+  } as const;
+  const answers = EXAMPLE_SITES.map((name) => siteResponse(name, checked)).map(({ status, ...rest }) => ({
+    ...rest,
+    status: status.kind === "known" ? { ...status, value: { ...status.value, problems: [problem] } } : status,
+  }));
+  const status = aggregateStatus(examplePostgresPlan(), answers, { wall: at });
+  assert.equal(status.asPromised, null);
+  assertArrives({ ...problem, severity: "unknown" }, outputsOf(status, []));
+});
+
 test("a broken tunnel is shown although no agent answers, and keeps a plan from being ready", () => {
   const problem = { place: "paris", code: "TUNNEL_RETIRED", definite: true, cause: "", remedy: "" } as const;
   const silent = aggregateStatus(examplePostgresPlan(), [], { wall: at });

@@ -34,8 +34,8 @@ export function agentSamples(status: AgentStatus, report: SiteHealthReport): Met
 }
 
 /** An unreachable peer is left to `outlast status`, which knows whether that peer is running. */
-const ownProblems = ({ site, recovery, clientPath }: AgentStatus): Problem[] =>
-  [...(recovery?.readiness?.problems ?? []), ...(clientPath?.problems ?? [])]
+const ownProblems = ({ site, recovery, clientPath, problems = [] }: AgentStatus): Problem[] =>
+  [...(recovery?.readiness?.problems ?? []), ...(clientPath?.problems ?? []), ...problems]
     .filter(({ peer }) => peer === undefined)
     .map((problem) => problemAtSite(site, problem));
 
