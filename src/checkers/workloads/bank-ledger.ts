@@ -29,12 +29,13 @@ const finalSnapshot = (operations: readonly Operation[]): Operation | undefined 
     (read) => read.op === "balances" && read.outcome === "ok" && entriesOf(read) !== undefined,
   );
 
+const lostFrom = (entries: ReadonlySet<string>, operations: readonly Operation[]): Operation[] =>
+  operations.filter((write) => isWrite(write) && write.outcome === "ok" && !entries.has(idOf(write)));
+
 /** The acknowledged writes that the ledger lacks; null if it was not read back. */
 export function lostLedgerWrites(operations: readonly Operation[]): Operation[] | null {
   const snapshot = finalSnapshot(operations);
-  if (snapshot === undefined) return null;
-  const entries = new Set(entriesOf(snapshot));
-  return operations.filter((write) => isWrite(write) && write.outcome === "ok" && !entries.has(idOf(write)));
+  return snapshot === undefined ? null : lostFrom(new Set(entriesOf(snapshot)), operations);
 }
 
 export function checkBankLedger(
@@ -53,7 +54,7 @@ export function checkBankLedger(
     };
   const entries = new Set(entriesOf(snapshot));
   const isStored = (write: Operation) => entries.has(idOf(write));
-  const lost = lostLedgerWrites(operations) ?? [];
+  const lost = lostFrom(entries, writes);
   const refused = writes.filter((write) => write.outcome === "fail" && isStored(write));
   const written = new Set(writes.map(idOf));
   const foreign = [...entries].filter((id) => !written.has(id));

@@ -1,6 +1,10 @@
 // Defines a problem of a balancer or of one of its targets.
+import type { BalancerStatus } from "../../../core/api/balancer.ts";
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
-import { failing, type Problem, unverified } from "../../../core/problem.ts";
+import { externalCode } from "../../../core/outcome.ts";
+import { type Problem, problemFromFailure } from "../../../core/problem.ts";
+
+type ReportedFailure = Omit<NonNullable<BalancerStatus["planes"][number]["problem"]>, "where">;
 
 export interface BalancerProblem extends Problem {
   readonly place: string;
@@ -10,8 +14,15 @@ export interface BalancerProblem extends Problem {
 
 export const balancerProblem =
   (definite: boolean) =>
-  (code: ErrorCode, place: string, cause: string, remedy: string): BalancerProblem => ({
-    ...(definite ? failing : unverified)(code, cause, remedy),
-    place,
-    definite,
-  });
+  (code: ErrorCode, place: string, cause: string, remedy: string): BalancerProblem =>
+    balancerProblemFrom(place, { code, what: cause, next: remedy, definite });
+
+/** Converts a failure that a balancer has reported. Earlier releases omit `definite`, and report only known problems. */
+export const balancerProblemFrom = (
+  place: string,
+  { code, what, next, definite = true }: ReportedFailure,
+): BalancerProblem => ({
+  ...problemFromFailure(definite ? "failing" : "unknown", { code: externalCode(code), what, next }),
+  place,
+  definite,
+});

@@ -1,10 +1,9 @@
 // Lists the problems that one balancer can tell from its own status, without asking its peers. Pure.
 import type { BalancerStatus } from "../../../core/api/balancer.ts";
-import { externalCode } from "../../../core/outcome.ts";
 import { dnsProviderName } from "../../../core/plan/dns-provider.ts";
 import { hasWorkload, type RoutingPlan } from "../../../core/plan/plan.ts";
 import { isRouteHeld } from "../routing/decide-route.ts";
-import { type BalancerProblem, balancerProblem } from "./balancer-problem.ts";
+import { type BalancerProblem, balancerProblem, balancerProblemFrom } from "./balancer-problem.ts";
 
 export const lacksRoute = ({ route }: BalancerStatus): boolean =>
   route === null ||
@@ -22,14 +21,7 @@ export function ownBalancerProblems(plan: RoutingPlan, status: BalancerStatus): 
   const { place, route, planes } = status;
   const providers = (plan.balancer.dnsProviders ?? []).map(dnsProviderName);
   const ofPlanes = planes.flatMap(({ plane, problem }) =>
-    problem == null || providers.includes(plane)
-      ? []
-      : balancerProblem(problem.definite !== false)(
-          externalCode(problem.code),
-          place,
-          problem.what,
-          problem.next,
-        ),
+    problem == null || providers.includes(plane) ? [] : balancerProblemFrom(place, problem),
   );
   if (!lacksRoute(status) || isUnused(plan, status)) return ofPlanes;
   const cause = `the balancer ${route === null ? "has no route" : "knows no site that is up for some clients"}`;
