@@ -77,7 +77,8 @@ export const STATUS_ERRORS = {
   },
   LAST_DRILL_FAILED: {
     exitCodes: [],
-    meaning: "A drill of the plan missed its objectives or was aborted, and has not passed since.",
+    meaning:
+      "A drill of the plan missed its objectives and has not passed since, or the plan's newest drill was aborted.",
     remedy: "Read its report with `outlast report`, correct the cause, and run the drill again.",
   },
   OBJECT_LOCK_ENDING: {

@@ -18,6 +18,8 @@ export interface DrillRecord {
   readonly planText: string;
   /** RFC 3339. */
   readonly start: string;
+  /** The ID of the series that the drill is a run of. */
+  readonly series?: string;
   readonly scenario: string;
   /** The fault's target, or null if it has none. */
   readonly site: string | null;

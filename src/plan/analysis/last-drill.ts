@@ -95,14 +95,14 @@ export function reviewDrillsWith(
   requiredSites: readonly string[] = [],
 ): DrillReview {
   const damaged = evidence.damaged.filter(({ planName = plan.name }) => planName === plan.name);
-  const laterPasses: ReviewedDrill[] = [];
+  const laterPasses: { readonly drill: ReviewedDrill; readonly series: string | undefined }[] = [];
   const passed: ReviewedDrill[] = [];
   const failed: ReviewedDrill[] = [];
   // Scheduled drills leave many copies of the same plan.
   const drilledPlans = new Map<string, DrilledPlan | string>();
   for (const record of drills) {
     if (record.planName !== plan.name || record.passed === null) continue;
-    const { id, start, scenario, site, process, inLab, rtoMs, lostWrites, recipe } = record;
+    const { id, start, scenario, site, process, inLab, rtoMs, lostWrites, recipe, series } = record;
     const key = JSON.stringify([inLab, record.planText, recipe]);
     const drilled = drilledPlans.get(key) ?? relate(record);
     drilledPlans.set(key, drilled);
@@ -129,12 +129,17 @@ export function reviewDrillsWith(
       ...(lostWrites === undefined ? {} : { lostWrites }),
       ...(recipe === undefined ? {} : { hitLeader: recipe.hitLeader }),
     };
+    // Nothing is corrected between the runs of a series, so one run does not make up for another.
+    const isMadeUpFor = () =>
+      laterPasses.some(
+        (pass) => (series === undefined || pass.series !== series) && makesUpFor(pass.drill, drill),
+      );
     if (record.passed) {
-      laterPasses.push(drill);
+      laterPasses.push({ drill, series });
       // Surviving the failure of a standby, or a slow link, shows nothing about recovery from a disaster.
       if (record.failsSite && site !== null && (record.promoted || writable.includes(site)))
         passed.push(drill);
-    } else if (!laterPasses.some((pass) => makesUpFor(pass, drill))) failed.push(drill);
+    } else if (!isMadeUpFor()) failed.push(drill);
   }
   const unchanged = passed.filter(({ changes }) => changes.length === 0);
   const recent = unchanged.filter(({ ageDays }) => ageDays <= DRILL_AGE_MAX_DAYS);
@@ -226,7 +231,8 @@ export const DRILL_RULES: readonly Rule<{
   {
     id: "drill-failed",
     severity: "warning",
-    summary: "A drill of this plan missed the objectives, and the same drill has not passed since.",
+    summary:
+      "A drill of this plan missed the objectives, and the same drill has not passed since. A later run of the same series does not count.",
     check({ drills }) {
       const last = drills?.failed[0];
       if (last === undefined) return [];

@@ -84,6 +84,7 @@ async function recordOf(found: FoundEvidence): Promise<DrillRecord | DamagedEvid
     planName: metadata.planName,
     planText: plan.text,
     start: metadata.start,
+    ...(metadata.series == null ? {} : { series: metadata.series.id }),
     scenario: spec.scenario,
     site: spec.site,
     ...(spec.process === undefined ? {} : { process: spec.process }),
@@ -101,13 +102,23 @@ export async function readDrillEvidence(
   directory: string,
   clock: Pick<Clock, "wall">,
 ): Promise<DrillEvidence> {
-  const drills: DrillRecord[] = [];
-  const damaged: DamagedEvidence[] = [];
   const entries = await listEvidence(directory).catch((cause: unknown) => {
     if (!(cause instanceof OutlastError)) throw cause;
-    damaged.push({ id: ".", because: cause.failure.what });
-    return [];
+    return cause;
   });
+  return entries instanceof OutlastError
+    ? { directory, readAt: clock.wall(), drills: [], damaged: [{ id: ".", because: entries.failure.what }] }
+    : await drillEvidenceFrom(directory, entries, clock);
+}
+
+/** `entries` is the listing of `directory`. */
+export async function drillEvidenceFrom(
+  directory: string,
+  entries: readonly FoundEvidence[],
+  clock: Pick<Clock, "wall">,
+): Promise<DrillEvidence> {
+  const drills: DrillRecord[] = [];
+  const damaged: DamagedEvidence[] = [];
   // The root of an ext4 volume has this directory.
   for (const found of entries.filter(({ id }) => id !== "lost+found")) {
     const record = await recordOf(found);

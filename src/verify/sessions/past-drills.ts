@@ -8,22 +8,9 @@ import type { Plan } from "../../core/plan/plan.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import { writeFileAtomic } from "../../platform/runtime/files/files.ts";
 import { reviewDrills } from "../../plan/analysis/last-drill.ts";
-import { readDrillEvidence } from "../evidence/drill-records.ts";
+import { drillEvidenceFrom } from "../evidence/drill-records.ts";
 import { buildReport, runsOfSeries } from "../evidence/build-report.ts";
 import { EVIDENCE_FILES } from "../evidence/write-evidence.ts";
-
-const isFailure = (outcome: string): boolean => outcome === "missed" || outcome === "aborted";
-
-/** Returns the newest failure that no later drill or series has followed with a pass, or else the newest drill. Pure. */
-export function chooseLastDrill<T extends { readonly outcome: string; readonly series: string | undefined }>(
-  newestFirst: readonly T[],
-): T | undefined {
-  const passedAt = newestFirst.findIndex(({ outcome }) => outcome === "met");
-  const passedSeries = newestFirst[passedAt]?.series;
-  const stands = ({ series }: T, at: number) =>
-    passedAt < 0 || at < passedAt || (series !== undefined && series === passedSeries);
-  return newestFirst.find((drill, at) => isFailure(drill.outcome) && stands(drill, at)) ?? newestFirst[0];
-}
 
 /** Summarises the plan's last drill in one line, or an earlier failure that `outlast check` still reports. Returns null if there is none. */
 export async function describeLastDrill(
@@ -31,26 +18,19 @@ export async function describeLastDrill(
   plan: Plan,
   clock: Pick<Clock, "wall">,
 ): Promise<{ readonly summary: string; readonly failed: boolean } | null> {
-  const drills = (await listEvidence(evidenceRoot))
-    .flatMap((one) => (one.kind === "drill" && one.result.metadata.planName === plan.name ? [one] : []))
-    .map(({ id, result }) => ({
-      id,
-      result,
-      outcome: drillOutcome(result),
-      series: result.metadata.series?.id,
-    }));
-  const [unresolved] = reviewDrills(plan, await readDrillEvidence(evidenceRoot, clock)).failed;
-  const last = chooseLastDrill(drills);
-  const found =
-    drills.find((drill) => drill.id === unresolved?.id || (drill === last && isFailure(drill.outcome))) ??
-    last;
+  const entries = await listEvidence(evidenceRoot);
+  const [unresolved] = reviewDrills(plan, await drillEvidenceFrom(evidenceRoot, entries, clock)).failed;
+  const drills = entries.flatMap((one) =>
+    one.kind === "drill" && one.result.metadata.planName === plan.name ? [one] : [],
+  );
+  const found = drills.find(({ id }) => id === unresolved?.id) ?? drills[0];
   if (found === undefined) return null;
   const { metadata, spec } = found.result;
   const words = describeDrillOutcome(found.result);
   const met = /^(met|missed)/.test(words) ? `objective ${words}` : words;
   const where = spec.site === null ? "" : ` of ${spec.site}`;
   const summary = `drill ${spec.scenario}${where}, ${metadata.start}: ${met} (${metadata.id})`;
-  return { summary, failed: isFailure(found.outcome) };
+  return { summary, failed: ["missed", "aborted"].includes(drillOutcome(found.result)) };
 }
 
 /** Returns the drill with this ID, or all runs of the series with this ID. */

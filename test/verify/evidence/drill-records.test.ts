@@ -82,19 +82,20 @@ test("every fault that makes a site unreachable counts as a site failure", () =>
   for (const name of SITE_FAILURE_SCENARIOS) assert.ok(DRILL_SCENARIOS.has(name), name);
 });
 
-test("status reports a failed drill until the same scenario passes", async () => {
+test("status reports a failed drill until the same scenario passes in another series", async () => {
   await using directory = await mkdtempDisposable(join(tmpdir(), "outlast-records-"));
   const parsed = parsePlan(text, "plan.yaml");
   assert.ok("plan" in parsed);
-  for (const [day, scenario, isMet, isFailed] of [
-    [26, "lose-site", false, true],
-    [27, "slow-link", true, true],
-    [28, "lose-site", true, false],
+  for (const [day, series, scenario, isMet, isFailed] of [
+    [25, "a", "lose-site", false, true],
+    [26, "a", "lose-site", true, true],
+    [27, "b", "slow-link", true, true],
+    [28, "c", "lose-site", true, false],
   ] as const) {
     const drill = join(directory.path, `drill-${day}`);
     await cp(join(RELEASED, ID), drill, { recursive: true });
     await editResult(/2026-12-25/g, `2026-12-${day}`)(drill);
-    await editResult(/"series": \{\s*"id": "/, `$&${day}`)(drill);
+    await editResult(/"series": \{\s*"id": "/, `$&${series}`)(drill);
     await editResult(/"scenario": "lose-site"/, `"scenario": "${scenario}"`)(drill);
     await editResult(/"objectiveMet": true/, `"objectiveMet": ${isMet}`)(drill);
     assert.equal((await describeLastDrill(directory.path, parsed.plan, clock))?.failed, isFailed, scenario);
