@@ -29,8 +29,8 @@ Summary: ${escapeMacros(PACKAGE.description)}
 License: Apache-2.0
 Packager: ${escapeMacros(PACKAGE.maintainer)}
 AutoReqProv: no
-Requires: glibc >= 2.28, libstdc++, libgcc, shadow-utils, util-linux, iproute, nftables, conntrack-tools, tar, gzip
-Recommends: systemd, perl-interpreter, perl-Socket
+Requires: glibc >= 2.28, libstdc++, libgcc, shadow-utils, util-linux, iproute, nftables, conntrack-tools, tar, gzip, perl-interpreter, perl-Socket
+Recommends: systemd
 Suggests: postgresql-server, mariadb-server, restic, wireguard-tools
 Provides: bundled(etcd) = ${PACKAGE.etcdVersion}
 

@@ -119,6 +119,7 @@ describe("scripts/packages", { skip: process.getuid?.() !== 0 && "running the im
       image,
       `. /etc/os-release; echo "Debian $VERSION_ID"; nft --version; outlast --version; etcd --version; restic version
        ip -V; conntrack --version; ssh -V; psql --version; grep -c BEGIN /etc/ssl/certs/ca-certificates.crt
+       perl -e 'use Socket qw(getaddrinfo)'
        test -L /bin; test -L /lib; grep '^Version' /var/lib/dpkg/status.d/libc6`,
     );
     assert.match(stdout, /^Debian 13$/m);

@@ -56,7 +56,15 @@ describe("the RPM", { skip: process.getuid?.() !== 0 && "a scratch root needs ro
       `outlast ${PACKAGE.version} ${ARCHITECTURES[ARCHITECTURE].rpm} 8`,
     );
     const required = (await query("[%{REQUIRENAME}\n]")).split("\n");
-    for (const name of ["glibc", "iproute", "nftables", "conntrack-tools", "shadow-utils"])
+    for (const name of [
+      "glibc",
+      "iproute",
+      "nftables",
+      "conntrack-tools",
+      "shadow-utils",
+      "perl-interpreter",
+      "perl-Socket",
+    ])
       assert.ok(required.includes(name), name);
     assert.match(await output("rpm", "--checksig", files[0] ?? ""), /digests OK$/);
   });

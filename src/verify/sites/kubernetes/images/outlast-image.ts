@@ -38,7 +38,7 @@ export const IMAGE_USER = { name: "outlast", id: 7400, home: "/var/lib/outlast" 
 
 /** Needed only for JIT compilation, which is disabled (engines/postgresql/launch.ts). */
 const EXCLUDED = /^libllvm|^libz3-/;
-/** Of their dependencies, these packages need only the shared libraries. The others get Perl and data files too. */
+/** Of their dependencies, these packages need only the shared libraries. The others get scripts and data files too. */
 const NEEDS_ONLY_LIBRARIES = /^(?:postgresql(?:-client)?-\d+|restic)$/;
 const UNUSED_FILES = ["usr/share/man", "usr/share/locale", "usr/share/info", "boot"];
 
@@ -101,7 +101,7 @@ async function configurePackages(folder: string): Promise<void> {
   await chmod(bundleFile, 0o644);
 }
 
-/** Debian puts these on PATH with a Perl wrapper, which this image lacks. */
+/** Debian puts these on PATH with a wrapper from postgresql-client-common, which this image lacks. */
 const POSTGRESQL_CLIENTS = ["psql", "pg_dump", "pg_restore"];
 
 async function linkClients(folder: string, packages: readonly string[]): Promise<void> {
