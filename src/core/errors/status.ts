@@ -77,7 +77,8 @@ export const STATUS_ERRORS = {
   },
   LAST_DRILL_FAILED: {
     exitCodes: [],
-    meaning: "A drill of the plan missed its objectives or was aborted, and has not passed since.",
+    meaning:
+      "A drill of the plan missed its objectives and has not passed since, or the plan's newest drill was aborted.",
     remedy: "Read its report with `outlast report`, correct the cause, and run the drill again.",
   },
   OBJECT_LOCK_ENDING: {
@@ -86,6 +87,13 @@ export const STATUS_ERRORS = {
       "The bucket uses S3 Object Lock, but objects that the backups need are unlocked or will be soon, or their locks could not be renewed.",
     remedy:
       "Give the credentials the policy in the backup guide and the bucket a default retention, then run `outlast backup now`.",
+  },
+  REPAIR_PENDING: {
+    exitCodes: [],
+    meaning:
+      "A site's Cassandra node has started, and its agent has not repaired the replicas since. The node may have writes that no other site has, and that no hint will deliver.",
+    remedy:
+      "Bring all sites online. The agent runs the repair by itself once the node has received its hints.",
   },
   ROUTES_DIFFER: {
     exitCodes: [],

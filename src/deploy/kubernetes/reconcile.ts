@@ -42,6 +42,7 @@ export const newPlanMemory = (): PlanMemory => ({
   connector: NOT_DEPLOYED,
   spareSinceMs: null,
   podChecks: null,
+  backupScrape: null,
 });
 
 /** Runs `act` so that its requests reach the plan's sites, through the tunnel if the plan has one. */
@@ -135,10 +136,7 @@ async function observeSite(
         ? checkEndpoint(turn, wanted, "")
         : {},
     deployed !== null && mayWrite ? checkSitePod(turn, deployed) : {},
-    // The DNS servers are queried only for their providers. Without any, Ready does not see their NO_ROUTE.
-    queried?.balancer.dnsProviders === undefined
-      ? null
-      : reachSites(queried, memory, () => cluster.askBalancers(queried, turn.signal)),
+    queried === null ? null : reachSites(queried, memory, () => cluster.askBalancers(queried, turn.signal)),
   ]);
   const workload = withBalancerFindings(ofAgents, ofBalancers);
   if (deployed === null || !mayWrite) return { workload, conditions: links };

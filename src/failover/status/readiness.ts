@@ -21,7 +21,8 @@ function withPeerState(problem: SiteProblem, answers: readonly SiteResponse[]): 
 
 /** Blocking problems first. */
 export function siteProblemsOf(answers: readonly SiteResponse[], site: string): readonly SiteProblem[] {
-  const own = agentStatusOf(answers, site)?.recovery?.readiness?.problems ?? [];
+  const status = agentStatusOf(answers, site);
+  const own = [...(status?.recovery?.readiness?.problems ?? []), ...(status?.problems ?? [])];
   // The role is the same on all sites, so its failed logins to peers add no information.
   const repeats = own.some(({ code }) => code === "AGENT_ROLE_UNUSABLE") ? "PEER_LOGIN_FAILS" : null;
   const reported = own
@@ -52,7 +53,9 @@ export function canTakeOver(answers: readonly SiteResponse[], site: string, data
 export const NOT_VERIFIED = "NotVerified";
 
 const awaitsRecheck = ({ problems }: SiteStatus): boolean =>
-  problems.some(({ peer, code }) => peer !== undefined || code === "PEER_LOGIN_FAILS");
+  problems.some(
+    ({ peer, code }) => peer !== undefined || code === "PEER_LOGIN_FAILS" || code === "AGENT_PORT_BLOCKED",
+  );
 
 /** A site has just started or returned, and checks that take a second or two will decide the status. */
 export const isBeingVerified = ({ conditions, sites }: WorkloadStatus): boolean =>

@@ -1,9 +1,18 @@
 // Runs the operator against a fake API server: all shared scenarios, and responses that a real server gives too rarely
 // to test.
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { kubernetesClient } from "../../../src/deploy/kubernetes/api-client.ts";
+import { formatMetrics } from "../../../src/core/api/metrics-text.ts";
+import { failing, type Problem, problemSamples, unverified } from "../../../src/core/problem.ts";
+import {
+  BACKUP_EXPORTER,
+  queryBackupExporter,
+} from "../../../src/deploy/kubernetes/site/checks/backup-exporter.ts";
+import { NET } from "../../support/loopback.ts";
 import { until } from "../../support/until.ts";
 import { startFakeApiServer } from "./fake-api-server.ts";
 import {
@@ -82,25 +91,70 @@ test("a plan that is being deleted is not reconciled", async () => {
   admin.close();
 });
 
-test("a plan is not ready while its DNS provider is failing", async (t) => {
+test("a plan is not ready while its DNS servers report a problem, even without DNS providers", async (t) => {
   await using server = await startFakeApiServer();
   const admin = kubernetesClient(server.connection);
   t.after(() => admin.close());
   await addNode(admin, "node-1", "192.0.2.10");
-  const problems = [
-    { place: "paris", code: "DNS_PROVIDER_UNAUTHORIZED", definite: true, cause: "", remedy: "" } as const,
-  ];
+  const problems = [{ place: "paris", code: "NO_ROUTE", definite: true, cause: "", remedy: "" } as const];
   await using _operator = startOperator(server.connection, {
     askBalancers: async () => ({ problems, warnings: [] }),
   });
-  const rfc2136 = { server: "127.0.0.1", zone: "example.test", keyFile: "/nonexistent/dns.key" };
-  const balancer = { hostname: "ledger.example.test", policy: "latency", dns: { providers: [{ rfc2136 }] } };
-  await applyObject(
-    admin,
-    planResourceNamed("ledger", (spec) => Object.assign(spec, { balancer })),
-  );
+  await applyObject(admin, planResourceNamed("ledger"));
   const { message } = await waitForCondition(admin, "ledger", "Ready", "NotAsPromised");
-  assert.match(message, /DNS_PROVIDER_UNAUTHORIZED/);
+  assert.match(message, /NO_ROUTE/);
   problems.pop();
   await waitForCondition(admin, "ledger", "Ready", "AsPromised");
+});
+
+test("a plan on the host network is ready only while its backups are known to meet their objectives", async (t) => {
+  await using server = await startFakeApiServer();
+  const admin = kubernetesClient(server.connection);
+  t.after(() => admin.close());
+  await addNode(admin, "node-1", "192.0.2.10");
+  const host = `127.${NET}.79.2`;
+  await using _operator = startOperator(server.connection, {
+    askBackups: (_address, pod, signal) => queryBackupExporter(host, pod, signal),
+  });
+  const backup = {
+    source: "postgres://backup@ledger.example.test/postgres",
+    repository: "sftp:backup@vault.example.test:/ledger",
+    passwordFile: "/etc/outlast/backup.password",
+    every: "1d",
+  };
+  const workload = { engine: "postgresql", version: "15", databases: "yours" };
+  await applyObject(
+    admin,
+    planResourceNamed("ledger", (spec) => Object.assign(spec, { workload, backup })),
+  );
+  const ready = (reason: string, message: RegExp) =>
+    until(`Ready is ${reason} with ${message}`, 10_000, async () =>
+      message.test((await waitForCondition(admin, "ledger", "Ready", reason)).message),
+    );
+  await ready("NotChecked", /backup-status container is not running/);
+
+  const labels = (await readObject(admin, "StatefulSet", "outlast-ledger"))?.metadata.labels ?? {};
+  await applyObject(admin, {
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name: "outlast-ledger-0", namespace: "shop", labels },
+    status: { containerStatuses: [{ name: BACKUP_EXPORTER.container, state: { running: {} } }] },
+  });
+  await ready("NotChecked", /ECONNREFUSED/);
+
+  let metrics = "another program\n";
+  const serve = (...problems: Problem[]) => {
+    metrics = formatMetrics([{ name: "outlast_backups", value: 1 }, ...problemSamples("backups", problems)]);
+  };
+  await using exporter = createServer((_request, response) =>
+    response.setHeader("connection", "close").end(metrics),
+  );
+  await once(exporter.listen(BACKUP_EXPORTER.port, host), "listening");
+  await ready("CheckFailed", /serves no backup metrics/);
+  serve(failing("BACKUP_RPO_EXCEEDED", "", ""));
+  await ready("BackupProblem", /BACKUP_RPO_EXCEEDED.*kubectl exec outlast-ledger-0/);
+  serve(unverified("REPOSITORY_UNREACHABLE", "", ""));
+  await ready("CheckFailed", /REPOSITORY_UNREACHABLE/);
+  serve();
+  await ready("AsPromised", /healthy/);
 });
