@@ -52,6 +52,8 @@ export interface TableDefinition {
   readonly counter?: { readonly column: string; readonly last: string } | null;
   /** The catalog of large objects, with a condition for those that the selected rows refer to. Absent if no column can. */
   readonly largeObjects?: { readonly table: string; conditionFor(where: string | null): string };
+  /** A SQL condition for the rows that hold user data, if an extension creates the others. */
+  readonly userRows?: string;
   /** Why rows cannot be restored safely into this table, and the remedy. Absent if they can. */
   readonly unfit?: { readonly what: string; readonly next: string };
 }

@@ -44,7 +44,7 @@ export function build(): Command {
     .addOption(
       new Option(
         "--assume-updated <table>",
-        "treat this table's changed rows as updated, not replaced, so that restored rows may reference them (repeatable)",
+        "treat this table's changed rows as updated, not replaced: they do not count as missing, and restored rows may reference them (repeatable)",
       )
         .argParser((table: string, all: readonly string[]) => [...all, table])
         .default([] as readonly string[], "none"),

@@ -39,6 +39,8 @@ export function printRowDifferences({ found, leftOut }: RowRestorePlan, overwrit
 
 function skipReason({ reason, parent }: SkippedRows): string {
   switch (reason) {
+    case "changed":
+      return "the live rows with the same keys have other values, and may be either updated or new rows";
     case "conflict":
       return "other rows now have the same unique values";
     case "key-reused":
@@ -78,11 +80,15 @@ function printChangedRows(
     );
     printLine(`  ${key}: ${values.join("; ")}`);
   }
-  if (isReset && reverts > 0)
-    printProgress("  warning: these may be new rows with reused keys, and --changed-by overwrites them");
+  if (reverts > 0)
+    printProgress(
+      isReset
+        ? "  warning: these may be new rows with reused keys, and --changed-by overwrites them"
+        : "  --changed-by takes them for updated rows; a new row with a reused key would be overwritten too",
+    );
   if (!overwrites)
     printProgress(
-      `  these rows are kept. If they are new rows with reused keys, the old rows are still missing. If they were updated and you want their old values, add --changed-by ${by[0]?.[0] ?? "all"}`,
+      `  these rows are kept. If they were updated and you want their old values, add --changed-by ${by[0]?.[0] ?? "all"}`,
     );
 }
 

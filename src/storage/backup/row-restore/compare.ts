@@ -104,21 +104,3 @@ export async function mayHaveReusedKeys(
   // Recovery advances a counter beyond its last value, so only a restored row proves that the live one went back.
   return (await restored.count(table, `${is.column} > ${BigInt(is.last)}`)) > 0;
 }
-
-/**
- * Whether a table with a key counter has kept none of its restored rows. On an engine without file numbers, that is the
- * only trace of a TRUNCATE once the counter has caught up. `differing` is the number of selected rows that are not intact.
- */
-export async function looksRefilled(
-  task: TableComparisonTask,
-  now: TableDefinition | undefined,
-  differing: number,
-): Promise<boolean> {
-  const { restored, table, where } = task;
-  if (now?.counter == null || now.files !== undefined) return false;
-  if (differing < (await restored.count(table, where))) return false;
-  return (
-    where === null ||
-    (await countUnmatchedRows({ ...task, where: null })) === (await restored.count(table, null))
-  );
-}

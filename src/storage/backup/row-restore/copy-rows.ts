@@ -130,7 +130,7 @@ async function copyTable(
     keptChanges += unrequested;
   }
   // A row that was to be reverted has a new last writer if a cascade or another session has updated it since the plan.
-  if (by !== null && !planned.isReset)
+  if (by !== null && rules.assumedUpdated.has(table.name))
     skipped.addUnnamed(
       "not-written",
       Math.min(keptChanges - planned.unrequested, planned.reverts - overwritten),

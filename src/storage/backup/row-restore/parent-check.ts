@@ -31,7 +31,7 @@ export interface RowRestoreRules {
    * restored row.
    */
   readonly unrevertible: ReadonlySet<string>;
-  /** Tables that may have reused their keys and have nothing but a key, so that a new row looks like the old one. */
+  /** Tables that have nothing but a key, which is generated or may have been reused, so that a new row looks like the old one. */
   readonly indistinct: ReadonlySet<string>;
 }
 

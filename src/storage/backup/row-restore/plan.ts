@@ -8,7 +8,7 @@ import {
   withInheritingTables,
   withLargeObjects,
 } from "./select-tables.ts";
-import { countUnmatchedRows, looksRefilled, mayHaveReusedKeys } from "./compare.ts";
+import { countUnmatchedRows, mayHaveReusedKeys } from "./compare.ts";
 import type {
   RestoredRowSource,
   LiveRowTarget,
@@ -89,15 +89,17 @@ export async function planRowRestore(
     if (was === undefined || is === undefined || assumedUpdated.has(table.name)) continue;
     if (await mayHaveReusedKeys({ restored, table }, was, is)) reset.add(table.name);
   }
-  const resetAmong = (tables: typeof referenced) =>
-    new Set(tables.map(({ name }) => name).filter((name) => reset.has(name)));
   const rules: RowRestoreRules = {
     links,
     selected: new Map(selection.tables.map(({ table, where }) => [table.name, where])),
     changedBy: asked.changedBy.includes("all") ? "all" : asked.changedBy,
     assumedUpdated,
-    unrevertible: resetAmong(referenced),
-    indistinct: resetAmong(keyOnly),
+    unrevertible: new Set(referenced.map(({ name }) => name).filter((name) => reset.has(name))),
+    indistinct: new Set(
+      keyOnly
+        .map(({ name }) => name)
+        .filter((name) => reset.has(name) || byName(before, name)?.counter != null),
+    ),
   };
   const parents = createParentCheck(databases, rules, null);
   const found: TableDifference[] = [];
@@ -105,15 +107,7 @@ export async function planRowRestore(
     progress(`comparing ${table.name}`);
     for (const note of matched.notes) if (note.table === table.name) progress(`  the table ${note.text}`);
     const [isGone, isReset] = [byName(now, table.name) === undefined, reset.has(table.name)];
-    const task = { restored, running, rules, parents, table, where, isGone, isReset };
-    const difference = await tableDifference(task);
-    const { missing, taken, changed, unrequested } = difference;
-    const isRefilled =
-      unrequested > 0 &&
-      !isReset &&
-      !assumedUpdated.has(table.name) &&
-      (await looksRefilled(task, byName(now, table.name), missing + taken + changed));
-    found.push(isRefilled ? await tableDifference({ ...task, isReset: true }) : difference);
+    found.push(await tableDifference({ restored, running, rules, parents, table, where, isGone, isReset }));
   }
   const silent = found.find(({ changed, by }) => changed > 0 && by.length === 0);
   if (silent !== undefined && overwrites && rules.changedBy !== "all")
@@ -140,8 +134,12 @@ async function countMissing(
   { restored, running }: Databases,
   before: TableDefinition,
   now: TableDefinition | undefined,
-  where: string | null,
+  condition: string | null,
 ): Promise<number | null> {
+  const { userRows = null } = before;
+  // A condition may end in a comment.
+  const where =
+    userRows === null || condition === null ? (userRows ?? condition) : `(${condition}\n) and ${userRows}`;
   // The restored table is read in its own layout, which may be partitioned differently.
   const rows = await restored.count(comparableTable(before, before), where);
   if (rows === 0 || now === undefined) return rows;

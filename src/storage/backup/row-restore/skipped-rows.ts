@@ -7,7 +7,7 @@ import type {
 } from "../../../engines/backup/row-restore-contract.ts";
 
 /** The values appear in the JSON output; docs/how-to/restore.md explains them. */
-export type SkipReason = "conflict" | "key-reused" | "parent-differs" | "not-written";
+export type SkipReason = "changed" | "conflict" | "key-reused" | "parent-differs" | "not-written";
 
 export interface SkippedRows {
   readonly table: string;
@@ -17,7 +17,7 @@ export interface SkippedRows {
   readonly rows: number;
   /** The key's columns. */
   readonly columns: readonly string[];
-  /** The keys of the rows, up to `KEYS_MAX` for each table. */
+  /** The keys of the rows, up to `KEYS_MAX`. */
   readonly keys: readonly RowValues[];
 }
 
@@ -35,6 +35,7 @@ export interface SkippedRowList {
 export function createSkippedRowList(restored: RestoredRowSource, table: MatchedTable): SkippedRowList {
   const groups = new Map<string, SkippedRows>();
   const named = new Set<string>();
+  let areAllNamed = true;
   const count = (reason: SkipReason, parent: string | null, rows: number, keys: readonly RowValues[]) => {
     if (rows <= 0) return;
     const before = groups.get(`${reason} ${parent}`);
@@ -49,13 +50,15 @@ export function createSkippedRowList(restored: RestoredRowSource, table: Matched
   };
   return {
     async add(reason, rows, parent) {
-      const at = rows.slice(0, KEYS_MAX - named.size).map((row) => row.at);
+      const known = groups.get(`${reason} ${parent ?? null}`)?.keys.length ?? 0;
+      const at = rows.slice(0, KEYS_MAX - known).map((row) => row.at);
+      areAllNamed &&= at.length === rows.length;
       for (const each of at) named.add(each);
       const keys = at.length === 0 ? [] : await restored.values({ ...table, columns: table.key }, at);
       count(reason, parent ?? null, rows.length, keys);
     },
     addUnnamed: (reason, rows) => count(reason, null, rows, []),
-    lacks: ({ at }) => named.size < KEYS_MAX && !named.has(at),
+    lacks: ({ at }) => areAllNamed && !named.has(at),
     groups: () => [...groups.values()],
   };
 }

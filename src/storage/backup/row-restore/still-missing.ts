@@ -14,25 +14,29 @@ export const skippedRowsOf = ({ found }: RowRestorePlan, result: CopyResult | nu
       : skipped,
   );
 
-/** Throws ROWS_STILL_MISSING (exit code 1) if a requested row is missing, or if that is unknown. */
+/** Throws ROWS_STILL_MISSING (exit code 1) if a requested row is or may be missing. */
 export function requireAllRows(plan: RowRestorePlan, result: CopyResult | null): void {
   const skipped = skippedRowsOf(plan, result);
   const tables = plan.leftOut.filter(({ missing }) => missing !== 0);
   if (skipped.length + tables.length === 0) return;
-  const rows = [...skipped.map((group) => group.rows), ...tables.map(({ missing }) => missing ?? 0)].reduce(
-    (a, b) => a + b,
-  );
+  const total = (counts: readonly number[]) => counts.reduce((a, b) => a + b, 0);
+  const changed = total(skipped.map((group) => (group.reason === "changed" ? group.rows : 0)));
+  const rows =
+    total([...skipped.map((group) => group.rows), ...tables.map(({ missing }) => missing ?? 0)]) - changed;
   const unchecked = tables.filter(({ missing }) => missing === null).length;
   const problems = [
     ...(rows > 0
       ? [rows === 1 ? "1 requested row was not restored" : `${rows} requested rows were not restored`]
       : []),
+    ...(changed > 0 ? [`${changed} requested ${changed === 1 ? "row" : "rows"} may still be missing`] : []),
     ...(unchecked > 0
       ? [`${unchecked === 1 ? "1 table" : `${unchecked} tables`} could not be compared`]
       : []),
   ];
   const doubtful = new Set(
-    skipped.flatMap(({ reason, table, parent }) => (reason === "key-reused" ? table : (parent ?? []))),
+    skipped.flatMap(({ reason, table, parent }) =>
+      reason === "key-reused" || reason === "changed" ? table : (parent ?? []),
+    ),
   );
   const flags = [...doubtful].map((name) => `--assume-updated ${shellQuote(name)}`).join(" ");
   const manually = "copy the listed rows manually, or exclude them with --table";

@@ -16,7 +16,7 @@ export interface SelectedTable {
   readonly where: string | null;
   /** The table no longer exists in the live database. */
   readonly isGone: boolean;
-  /** The table may have reused its keys, so a changed row counts as missing. */
+  /** The table was truncated or renumbered, so a changed row is probably a new one. */
   readonly isReset: boolean;
 }
 
@@ -41,7 +41,9 @@ export async function chooseRows(
   const requested = changed.filter(({ by }) => shouldRevert(rules, table.name, by));
   const unrequested = changed.filter(({ by }) => !shouldRevert(rules, table.name, by));
   await skipped.add("conflict", taken);
-  if (isReset) await skipped.add("key-reused", unrequested);
+  // No database records whether a row was updated, or deleted and replaced by another one with its key.
+  if (!rules.assumedUpdated.has(table.name))
+    await skipped.add(isReset ? "key-reused" : "changed", unrequested);
   const candidates = [...missing, ...requested];
   const blockers = await parents.blockers(table, candidates);
   for (const [parent, rows] of Map.groupBy(candidates, (_, at) => blockers[at] ?? null))

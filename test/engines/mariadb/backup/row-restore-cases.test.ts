@@ -91,7 +91,10 @@ test("an order that looks the same but belongs to another buyer does not get the
     "replace into alike_buyers values (1, 'eve')",
     "insert into alike_orders values (1, 1)",
   );
-  assert.deepEqual(skippedOf(await restore("alike")), ["shop.alike_items parent-differs 1"]);
+  assert.deepEqual(skippedOf(await restore("alike")), [
+    "shop.alike_buyers changed 1",
+    "shop.alike_items parent-differs 1",
+  ]);
 });
 
 test("a trigger that renumbers a row is refused", async () => {
@@ -114,6 +117,7 @@ test("an account with only the documented privileges sees triggers and foreign k
   const into = url("clerk");
   await assert.rejects(restore("limited", { into, triggers: "off" }), /TRIGGERS_STAY/);
   assert.deepEqual(skippedOf(await restore("limited", { into, triggers: "run" })), [
+    "shop.limited_orders changed 1",
     "shop.limited_items parent-differs 1",
   ]);
 });
@@ -167,14 +171,12 @@ test("the server's defaults for sessions hide no rows or triggers", async (t) =>
 test("a truncated table fails the command even if AUTO_INCREMENT has caught up", async () => {
   const check = async (table: string, options: RowRestoreArguments = {}) =>
     skippedOf(await restore("refilled", { tables: [table], ...options }));
-  await sql("update refilled_orders set buyer = 'anne' where id = 1");
-  assert.deepEqual(await check("refilled_orders: id = 1"), []);
   await sql(
     "drop table refilled_items",
     "truncate refilled_orders",
     "insert into refilled_orders (buyer) values ('cy'), ('di'), ('ed')",
   );
-  assert.deepEqual(await check("refilled_orders"), ["shop.refilled_orders key-reused 1 2"]);
-  assert.deepEqual(await check("refilled_orders: id = 1"), ["shop.refilled_orders key-reused 1"]);
+  assert.deepEqual(await check("refilled_orders"), ["shop.refilled_orders changed 1 2"]);
+  assert.deepEqual(await check("refilled_orders: id = 1"), ["shop.refilled_orders changed 1"]);
   assert.deepEqual(await check("refilled_orders", { assumeUpdated: ["refilled_orders"] }), []);
 });

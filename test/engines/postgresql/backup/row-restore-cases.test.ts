@@ -34,6 +34,12 @@ const SCHEMAS = {
   events: SHOP,
   replica: SHOP,
   renamed: SHOP,
+  replaced: SHOP,
+  recycled: `create table carts (id serial primary key); create table items (id int primary key, of int references carts);
+    insert into carts values (default), (default); insert into items values (1, 1), (2, 2)`,
+  filtered: `create extension isn; create table units (id int primary key, builtin bool); insert into units values (1, true), (2, false);
+    alter extension isn add table units;
+    update pg_extension set extconfig = array['units'::regclass::oid], extcondition = '{"WHERE NOT units.builtin"}' where extname = 'isn'`,
   extended: `create extension seg; create table jobs (id int primary key); insert into jobs values (1), (2);
     alter extension seg add table jobs;
     update pg_extension set extconfig = array['jobs'::regclass::oid], extcondition = '{""}' where extname = 'seg'`,
@@ -162,6 +168,21 @@ test("in a truncated table that has only a key, a row with the old key is not th
   assert.deepEqual(await sql("bare", "select id from items"), ["2"]);
 });
 
+test("a key that was reused without a trace fails the command, until the user decides", async () => {
+  await sql("replaced", "delete from items; delete from orders; insert into orders values (1, 'eve')");
+  const tables = ["orders"];
+  const run = await restore("replaced", { tables });
+  assert.deepEqual(skippedOf(run), ["replaced.orders changed 1"]);
+  assert.throws(run.requireAllRows, { exitCode: 1, message: /1 requested row may still be missing/ });
+  (await restore("replaced", { tables, assumeUpdated: tables })).requireAllRows();
+  assert.deepEqual(await sql("replaced", "select buyer from orders order by id"), ["eve", "bob"]);
+});
+
+test("a row that has only a generated key, and was inserted again, does not get the old row's children", async () => {
+  await sql("recycled", "delete from items; delete from carts where id = 1; insert into carts values (1)");
+  assert.deepEqual(skippedOf(await restore("recycled")), ["recycled.items parent-differs 1"]);
+});
+
 test("if a parent's key is taken after its child was written, nothing is restored", async () => {
   await sql(
     "staff",
@@ -186,7 +207,7 @@ test("a row is not attached to another row that has taken the referenced unique 
     "mail",
     "delete from posts; update users set mail = 'old' where id = 1; insert into users values (3, 'a')",
   );
-  assert.deepEqual(skippedOf(await restore("mail")), ["mail.posts parent-differs 1"]);
+  assert.deepEqual(skippedOf(await restore("mail")), ["mail.users changed 1", "mail.posts parent-differs 1"]);
   assert.deepEqual(await sql("mail", "select id from posts"), ["2"]);
 });
 
@@ -371,6 +392,13 @@ test("lost rows in an extension's configuration table fail the command", async (
   (await restore("extended")).requireAllRows();
   await sql("extended", "delete from jobs where id = 1");
   assert.throws((await restore("extended")).requireAllRows, /ROWS_STILL_MISSING 1 /);
+});
+
+test("rows that an extension's condition excludes are not requested", async () => {
+  await sql("filtered", "delete from units where builtin");
+  (await restore("filtered")).requireAllRows();
+  await sql("filtered", "delete from units");
+  assert.throws((await restore("filtered")).requireAllRows, /ROWS_STILL_MISSING 1 /);
 });
 
 test("row-level security on an extension's table does not stop the restore of other tables", async () => {

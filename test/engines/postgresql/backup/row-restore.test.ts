@@ -143,7 +143,11 @@ test("deleted rows are restored exactly with their dependent rows, and later wri
   assert.deepEqual(customers, { table: "public.customers", removed: 48, givenBack: 0, left: 2 });
   assert.deepEqual(await sql("select id from customers order by id"), [{ id: 7 }, { id: 8 }]);
   assert.deepEqual(await sql("select note from orders"), [{ note: "newer" }]);
-  assert.equal((await rig.putBack()).skipped[0]?.rows, 50, "customer 8 may be somebody else now");
+  assert.deepEqual(
+    (await rig.putBack()).skipped.slice(0, 2).map(({ reason, rows }) => `${reason} ${rows}`),
+    ["changed 1", "parent-differs 50"],
+    "customer 8 may be somebody else now",
+  );
   await rig.putBack({ assumeUpdated: ["customers"] });
   await sql("delete from orders where note = 'newer'; update customers set mood = 'so so' where id = 8");
   assert.deepEqual(await contents(), whole);

@@ -38,11 +38,6 @@ export function predict(scenario: Scenario): Prediction {
     (engine === "postgresql"
       ? truncated.includes(name) || (key === "serial" && truncated.includes(inherits ?? "")) // They share a sequence.
       : truncated.includes(name) && key === "serial" && lastKey(live, name) < lastKey(backup, name));
-  const looksRefilled = (table: ModelTable) =>
-    engine === "mariadb" &&
-    table.key === "serial" &&
-    !assumeUpdated.includes(table.name) &&
-    rowsOf(backup, table.name).every((row) => differs(table, row));
   const isRevertible = (table: ModelTable) =>
     revertsAll && !(isReset(table) && tables.some(({ parents }) => parents.includes(table.name)));
   const isWanted = (table: ModelTable, row: ModelRow) =>
@@ -82,7 +77,7 @@ export function predict(scenario: Scenario): Prediction {
       (row) =>
         !rowsOf(written, table.name).includes(row) &&
         (isWanted(table, row) ||
-          ((isReset(table) || looksRefilled(table)) &&
+          (!assumeUpdated.includes(table.name) &&
             isRestorable(table) &&
             isRequested(table, row) &&
             differs(table, row))),

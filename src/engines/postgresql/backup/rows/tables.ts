@@ -50,7 +50,8 @@ type Side = "restored" | "live";
 const tablesSql = (
   side: Side,
 ): string => `select format('%I.%I', n.nspname, c.relname) as name, c.relkind = 'r' as "isAlone",
-  c.oid in (select unnest(extconfig) from pg_extension) as "isOfExtension",
+  (select coalesce(config.filter, '') from pg_extension, unnest(extconfig, extcondition) config(oid, filter)
+    where config.oid = c.oid limit 1) as "extensionFilter",
   (select string_agg(format('%I::oid', a.attname), ', ') from pg_attribute a join pg_type t on t.oid = a.atttypid
     where a.attrelid = c.oid and a.attnum > 0 and 'oid'::regtype in (t.oid, t.typbasetype)) as "oidColumns",
   (select coalesce(json_agg(json_build_object('name', a.attname, 'type', format_type(a.atttypid, a.atttypmod),
@@ -91,7 +92,8 @@ const tablesSql = (
   order by 1`;
 
 interface CatalogRow extends Omit<TableDefinition, "key" | "uniques"> {
-  readonly isOfExtension: boolean;
+  /** The clause that pg_dump appends for an extension's configuration table, such as "WHERE NOT builtin". Null for other tables. */
+  readonly extensionFilter: string | null;
   /** The columns that can refer to a large object, as a SQL list. */
   readonly oidColumns: string | null;
   /** The unique indexes, primary key first. `whole` means that none of the columns is nullable. */
@@ -117,12 +119,16 @@ export async function listPostgresqlTables(
     });
   // The driver returns one result for each statement.
   const [, { rows }] = results as unknown as readonly [unknown, pg.QueryResult<CatalogRow>];
-  return rows.map(({ indexes, isOfExtension, oidColumns, ...table }) => {
+  return rows.map(({ indexes, extensionFilter, oidColumns, ...table }) => {
     const key = indexes.find(({ whole }) => whole)?.columns ?? null;
-    const unfit = table.name === LARGE_OBJECTS ? UNFIT.largeObjects : isOfExtension ? UNFIT.extension : null;
+    const unfit =
+      table.name === LARGE_OBJECTS ? UNFIT.largeObjects : extensionFilter !== null ? UNFIT.extension : null;
     return {
       ...table,
       ...(unfit === null ? {} : { unfit }),
+      ...(extensionFilter
+        ? { userRows: `(tableoid, ctid) in (select tableoid, ctid from ${table.name} ${extensionFilter}\n)` }
+        : {}),
       ...(oidColumns === null ? {} : { largeObjects: largeObjectsOf(table.name, oidColumns) }),
       key,
       uniques: indexes.flatMap(({ columns }) => (columns === key ? [] : [columns])),

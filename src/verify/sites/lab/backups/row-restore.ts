@@ -41,6 +41,8 @@ export async function restoreLostRows(
   context: LabDrillContext,
 ): Promise<void> {
   const into = maker.atMachine(memberDirectoryOnHost(context.topology, site));
-  const argv = context.outlast("put-back", "--from", folder, "--into", into, "--yes");
+  // The ledger's clients keep writing to the same keys, and their values must stay.
+  const choices = ["--assume-updated", "ledger.entries", "--yes"];
+  const argv = context.outlast("put-back", "--from", folder, "--into", into, ...choices);
   await runOperatorCommandOk(site, "put-back", argv, ROW_RESTORE_TIMEOUT_MS, context);
 }
