@@ -27,7 +27,8 @@ after(() => removeTree(root));
 async function pass(from: string, to: string, signal = AbortSignal.timeout(60_000), partBytes = 1e9) {
   await using thread = startThread("./packing-thread", BACKUPS);
   const sh = (script: string) => ({ argv: ["sh", "-c", script, "sh", root] });
-  return await runPipeline(sh(from), sh(to), threadPath(thread, { member: "list", partBytes }), { signal });
+  const request = { member: "list", partBytes, isReading: new Int32Array(new SharedArrayBuffer(4)) };
+  return await runPipeline(sh(from), sh(to), threadPath(thread, request), { signal });
 }
 const failure = async (passing: Promise<unknown>) => {
   const cause = await passing.then(

@@ -12,6 +12,8 @@ export interface TarPackingTask extends TarPacking {
   /** File descriptors. */
   readonly input: number;
   readonly output: number;
+  /** Shared memory. Its element is 1 while the thread waits for input. */
+  readonly isReading: Int32Array;
 }
 
 export interface PackedTarPart {
@@ -29,6 +31,7 @@ const READ_BYTES = 2 ** 16;
 
 function beginPacking({
   input,
+  isReading,
   member,
   partBytes,
 }: TarPackingTask): (output: number) => Promise<PackedTarPart> {
@@ -37,7 +40,9 @@ function beginPacking({
   async function* read(): AsyncGenerator<Buffer> {
     for (let [slab, at] = [Buffer.allocUnsafeSlow(SLAB_BYTES), 0]; ; ) {
       if (at + READ_BYTES > SLAB_BYTES) [slab, at] = [Buffer.allocUnsafeSlow(SLAB_BYTES), 0];
+      Atomics.store(isReading, 0, 1);
       const got = readSync(input, slab, at, Math.min(PIPE_BYTES, SLAB_BYTES - at), null);
+      Atomics.store(isReading, 0, 0);
       if (got === 0) return;
       yield slab.subarray(at, at + got);
       at += got;

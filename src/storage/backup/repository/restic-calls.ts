@@ -12,7 +12,7 @@ import { readText, fileSize } from "../../../platform/runtime/files/files.ts";
 import { type CommandResult, runCommand, type RunCommandOptions } from "../../../platform/runtime/process.ts";
 import type { Environment } from "../s3/bucket.ts";
 import { repositoryFailure } from "./restic-failures.ts";
-import { type WatchedRun, withResticWatchdog } from "./restic-watchdog.ts";
+import { type IdlePeriod, type PeerCheck, type WatchedRun, withResticWatchdog } from "./restic-watchdog.ts";
 import { sftpSshArguments } from "./sftp-address.ts";
 
 export interface ResticOptions {
@@ -46,6 +46,8 @@ export const RESTIC_LONG_TIMEOUT_MS = 24 * 3_600_000;
 const CALL_MS = 120_000;
 const STALL_MS = 90_000;
 const TRANSFER_STALL_FACTOR = 3;
+/** For a transfer that waits either for its connection or for a local file system. */
+const UNKNOWN_WAIT_FACTOR = 4;
 /** Time for an interrupted restic to remove its lock. */
 const GRACE_MS = 10_000;
 /** For a restic that has neither a lock nor temporary files. It ignores SIGINT while it waits for an SFTP server. */
@@ -77,17 +79,23 @@ export function resticCalls(
   const noResponse = (ms: number) => fail(`no response within ${ms / 1_000} s: i/o timeout`);
   const command = (...args: readonly string[]) => [restic, ...sshKeepaliveOptions(place, stallMs), ...args];
 
-  /**
-   * Work on a directory's metadata does not show as I/O, and a transfer may wait hours for a checkpoint or an index build. In
-   * those cases, an idle restic is stopped only if a probe fails too.
-   */
-  function watched<T>(isTransfer: boolean, signal: AbortSignal, run: WatchedRun<T>): Promise<T> {
+  /** While an idle restic is within its limit, it is stopped only if a probe over a new connection fails. */
+  function watched<T>(
+    {
+      isTransfer = false,
+      waitsForPeer,
+    }: { readonly isTransfer?: boolean; readonly waitsForPeer?: PeerCheck | undefined },
+    signal: AbortSignal,
+    run: WatchedRun<T>,
+  ): Promise<T> {
     const limitMs = isTransfer ? stallMs * TRANSFER_STALL_FACTOR : stallMs;
-    const onIdle = (until: AbortSignal, isConnectionStuck: boolean) =>
-      (isTransfer && !isConnectionStuck) || place.kind === "folder"
-        ? callOnce(["cat", "config", "--no-lock"], until, { timeoutMs: stallMs, graceMs: READER_GRACE_MS })
-        : Promise.reject(noResponse(limitMs));
-    return withResticWatchdog({ limitMs, fail, onIdle }, signal, run);
+    async function onIdle(until: AbortSignal, idle: IdlePeriod): Promise<void> {
+      const { waitsFor, idleMs } = idle;
+      if (isIdleTooLong(idle, { limitMs, isTransfer, isRemote: place.kind !== "folder" }))
+        throw waitsFor === "local" && isTransfer ? stalledLocally(idleMs, where) : noResponse(idleMs);
+      await callOnce(["cat", "config", "--no-lock"], until, { timeoutMs: stallMs, graceMs: READER_GRACE_MS });
+    }
+    return withResticWatchdog({ limitMs, fail, waitsForPeer, onIdle }, signal, run);
   }
 
   /**
@@ -120,7 +128,7 @@ export function resticCalls(
   ): Promise<CommandResult> {
     await requirePasswordFile(passwordFile, where);
     const argv = more.isBound === true ? withParentDeathSignal(command(...args), "KILL") : command(...args);
-    const ended = await watched(more.isTransfer === true, signal, (until, onSpawn) =>
+    const ended = await watched(more, signal, (until, onSpawn) =>
       runCommand(argv, { env, signal: until, onSpawn, timeoutMs: CALL_MS, graceMs: GRACE_MS, ...more }),
     ).catch((cause: unknown) => {
       if (cause instanceof OutlastError && cause.failure.code === "PROGRAM_TIMED_OUT")
@@ -156,6 +164,26 @@ export function resticCalls(
 
   return { where, env, cacheDirectory, fail, call, read, unlocking, command, watched };
 }
+
+/** Work on a directory's metadata does not show as I/O, and a transfer may wait hours for a checkpoint or an index build. Pure. */
+export function isIdleTooLong(
+  { waitsFor, idleMs }: IdlePeriod,
+  call: { readonly limitMs: number; readonly isTransfer: boolean; readonly isRemote: boolean },
+): boolean {
+  if (idleMs >= RESTIC_LONG_TIMEOUT_MS) return true;
+  if (!call.isRemote || waitsFor === "unmeasured") return false;
+  if (!call.isTransfer || waitsFor === "connection") return true;
+  return waitsFor === "unknown" && idleMs >= UNKNOWN_WAIT_FACTOR * call.limitMs;
+}
+
+const stalledLocally = (idleMs: number, where: string): OutlastError =>
+  new OutlastError({
+    code: "PROGRAM_TIMED_OUT",
+    definite: false,
+    what: `the transfer made no progress for ${Math.round(idleMs / 3_600_000)} hours, although the repository responds`,
+    where,
+    next: "check the database and the file systems of this host, then run the command again",
+  });
 
 /** Checks the password file first, because restic would otherwise prompt without a terminal. */
 export async function requirePasswordFile(file: string, where: string): Promise<void> {

@@ -24,7 +24,7 @@ import { checkRepository, findMissingData } from "./restic-check.ts";
 import { repositoryFailure } from "./restic-failures.ts";
 import { listForDeletion, listResticSnapshots } from "./restic-listing.ts";
 import { hasParallelRestore, restoresSparseFiles } from "./restic-binary.ts";
-import type { WatchedRun } from "./restic-watchdog.ts";
+import type { PeerCheck, WatchedRun } from "./restic-watchdog.ts";
 import { snapshotsToForget } from "./snapshot-references.ts";
 import { findTruncatedMetadata } from "./truncated-metadata.ts";
 import type { BackupRepository, SnapshotFile } from "../../../engines/backup/repository-contract.ts";
@@ -38,8 +38,14 @@ const EXIT_INCOMPLETE = 3;
 const REPACK_MAX = "2G";
 /** Limits the length of the command line. */
 const FORGOTTEN_PER_CALL = 500;
+/** The longest that a timer allows, 24 days. The watchdog stops a transfer that makes no progress. */
+const TRANSFER_TIMEOUT_MS = 2 ** 31 - 1;
 
 const summarySchema = z.object({ message_type: z.literal("summary"), snapshot_id: z.string() });
+
+const hasTakenAllInput: PeerCheck = ({ stdin }) =>
+  stdin?.writableEnded === false && stdin.writableLength === 0;
+const hasUnreadOutput: PeerCheck = ({ stdout }) => (stdout?.readableLength ?? 0) > 0;
 
 export function openResticRepository(
   { place, passwordFile }: RepositorySpec,
@@ -50,9 +56,13 @@ export function openResticRepository(
   const { where, env, fail, call, unlocking, command, watched } = calls;
 
   /** Either program of a pipeline may fail. restic's failures are reported as repository errors. */
-  const transfer = async <T>(signal: AbortSignal, run: WatchedRun<T>): Promise<T> => {
+  const transfer = async <T>(
+    signal: AbortSignal,
+    waitsForPeer: PeerCheck | undefined,
+    run: WatchedRun<T>,
+  ): Promise<T> => {
     try {
-      return await watched(true, signal, run);
+      return await watched({ isTransfer: true, waitsForPeer }, signal, run);
     } catch (cause) {
       if (cause instanceof OutlastError && [restic, LOW_PRIORITY[0]].includes(cause.failure.where))
         throw fail(cause.failure.what);
@@ -86,7 +96,7 @@ export function openResticRepository(
     const attempt = (...flags: string[]) =>
       call(backup([DATA_LABEL_PREFIX + id], ...flags, "--", basename(folder)), signal, {
         cwd: dirname(folder),
-        timeoutMs: RESTIC_LONG_TIMEOUT_MS,
+        timeoutMs: more.isTransfer === true ? TRANSFER_TIMEOUT_MS : RESTIC_LONG_TIMEOUT_MS,
         ...more,
       });
     if (reread?.has(folder) === false) {
@@ -137,7 +147,7 @@ export function openResticRepository(
       await requirePasswordFile(passwordFile, where);
       const into = { argv: reading(of), env };
       const passed = await unlocking(options.signal, () =>
-        transfer(options.signal, (signal, onSpawn) =>
+        transfer(options.signal, hasTakenAllInput, (signal, onSpawn) =>
           runPipeline(from, { ...into, onSpawn }, copyPath(options.through), { ...options, signal }),
         ),
       );
@@ -148,9 +158,12 @@ export function openResticRepository(
       const into = { argv: reading(of), env: { ...env, RESTIC_COMPRESSION: "off" } };
       const passed = await unlocking(options.signal, async () => {
         await using thread = startThread("./packing-thread", import.meta.url);
-        const packing = threadPath(thread, { member, partBytes });
-        return await transfer(options.signal, (signal, onSpawn) =>
-          runPipeline(from, { ...into, onSpawn }, packing, { ...options, signal }),
+        const isReading = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+        const packing = threadPath(thread, { member, partBytes, isReading });
+        return await transfer(
+          options.signal,
+          () => Atomics.load(isReading, 0) === 1,
+          (signal, onSpawn) => runPipeline(from, { ...into, onSpawn }, packing, { ...options, signal }),
         );
       });
       const parts = passed.stdouts.map((stdout) => snapshotIn(stdout, where));
@@ -180,7 +193,7 @@ export function openResticRepository(
       if (isBegun && !hasParallelRestore(version)) await clearDirectory(into);
       const sparse = restoresSparseFiles(version) ? ["--sparse"] : [];
       await call(["restore", "--no-lock", ...sparse, "--target", into, snapshot], signal, {
-        timeoutMs: RESTIC_LONG_TIMEOUT_MS,
+        timeoutMs: TRANSFER_TIMEOUT_MS,
         isBound: true,
         isTransfer: true,
       });
@@ -196,8 +209,9 @@ export function openResticRepository(
       await requirePasswordFile(passwordFile, where);
       const argv = withParentDeathSignal(command("dump", "--no-lock", snapshot, file), "KILL");
       const from = { argv, env, name: restic };
-      const path = options.isStraight === true ? directPath : copyPath(options.through);
-      await transfer(options.signal, (signal, onSpawn) =>
+      const isDirect = options.isStraight === true;
+      const path = isDirect ? directPath : copyPath(options.through);
+      await transfer(options.signal, isDirect ? undefined : hasUnreadOutput, (signal, onSpawn) =>
         runPipeline<unknown>({ ...from, onSpawn }, to, path, { ...options, signal }),
       );
     },

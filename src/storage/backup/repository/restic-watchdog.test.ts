@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { retryLimiter } from "./restic-watchdog.ts";
+import { isIdleTooLong } from "./restic-calls.ts";
+import { classifyWait, retryLimiter } from "./restic-watchdog.ts";
 
 const retry = (pack: string, delay: string) =>
   `Save(<data/${pack}>) returned error, retrying after ${delay}: Storage full`;
@@ -16,4 +17,28 @@ test("retries count for each request until it succeeds", () => {
   ])
     assert.equal(limiter(line), null, line);
   assert.equal(limiter(retry("a", "57s")), "Save(<data/a>): Storage full");
+});
+
+test("every wait of a transfer has a limit, whatever /proc hides", () => {
+  const limitMs = 300_000;
+  function minutes(wchan: string, isPeerAwaited?: boolean, state = "S", bytes: number | null = 1): number {
+    const waitsFor = classifyWait({ bytes, cpuMs: 0, threads: [{ state, wchan }] }, isPeerAwaited);
+    let idleMs = limitMs;
+    while (!isIdleTooLong({ waitsFor, idleMs }, { limitMs, isTransfer: true, isRemote: true }))
+      idleMs += limitMs;
+    return idleMs / 60_000;
+  }
+  assert.deepEqual(
+    [minutes("futex_wait"), minutes("0", false), minutes("", false)],
+    [5, 5, 5],
+    "the connection",
+  );
+  assert.equal(minutes("0"), 20, "the connection or a local process");
+  const local = [
+    minutes("pipe_write"),
+    minutes("0", true),
+    minutes("0", false, "D"),
+    minutes("0", false, "S", null),
+  ];
+  assert.deepEqual(local, [1_440, 1_440, 1_440, 1_440]);
 });

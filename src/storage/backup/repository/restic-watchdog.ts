@@ -2,32 +2,46 @@
 // retries an S3 request for 15 minutes with the credentials that it started with. A transfer may take hours, so the limit is
 // on the time without progress.
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
-import { ifProcessHidden } from "../../../platform/runtime/files/expected-errors.ts";
-import { listDirectory, readText } from "../../../platform/runtime/files/files.ts";
-import type { ManagedProcess } from "../../../platform/runtime/process.ts";
-
-type ChildProcess = ManagedProcess["process"];
+import {
+  type ChildProcess,
+  classifyThreads,
+  forwardSignals,
+  type ResticSample,
+  sampleRestic,
+} from "./restic-process.ts";
 
 const SAMPLES = 4;
 /** A waiting restic still prints its progress, and the Go runtime wakes its threads. */
 const IDLE_BYTES_PER_MS = 0.25;
 const IDLE_CPU_SHARE = 0.01;
-const TICK_MS = 10;
 const LINE_MAX = 8_192;
-/** The kernel functions in which a Go program waits for a connection, a timer or ssh. Files, stdin and stdout block a thread elsewhere. */
-const PARKED = /futex|ep_poll|epoll|nanosleep|^do_wait\b/;
 const RETRY =
   /(\w+\(.*?\)) (?:returned error, retrying after (?:(\d+)m(?!s))?([\d.]+)(ms|s): (.*)|operation successful after)/;
+
+/**
+ * - connection: the repository's server
+ * - local: a file system, or the other end of restic's pipeline
+ * - unknown: either of them, because /proc does not show where restic waits
+ * - unmeasured: restic uses no CPU time, but /proc does not show whether it moves data
+ */
+export type ResticWait = "connection" | "local" | "unknown" | "unmeasured";
+
+export interface IdlePeriod {
+  readonly waitsFor: ResticWait;
+  /** How long restic has waited for that without progress. A multiple of `limitMs`. */
+  readonly idleMs: number;
+}
+
+/** Whether restic is waiting for the other end of its pipeline. Available if the data passes through this process. */
+export type PeerCheck = (child: ChildProcess) => boolean;
 
 export interface WatchdogOptions {
   readonly limitMs: number;
   /** Builds the error for restic's message. */
   readonly fail: (message: string) => Error;
-  /**
-   * Called each time restic has been idle for `limitMs`. If it rejects, restic is stopped with that error. `isConnectionStuck`:
-   * restic is known to have waited neither for the other end of its pipeline nor for a file system.
-   */
-  readonly onIdle: (signal: AbortSignal, isConnectionStuck: boolean) => Promise<unknown>;
+  readonly waitsForPeer?: PeerCheck | undefined;
+  /** Called each time restic has been idle for another `limitMs`. If it rejects, restic is stopped with that error. */
+  readonly onIdle: (signal: AbortSignal, idle: IdlePeriod) => Promise<unknown>;
 }
 
 /** Runs restic under `signal`, and passes each of its processes to `onSpawn`. */
@@ -50,47 +64,49 @@ export function retryLimiter(limitMs: number): (line: string) => string | null {
   };
 }
 
-/** The I/O and CPU time of a process, as the time that an idle restic would need for them. Null if /proc does not show them. */
-async function activityMs({ pid }: ChildProcess): Promise<number | null> {
-  const read = async (name: string) =>
-    (await readText(`/proc/${pid}/${name}`).catch(ifProcessHidden(null))) ?? "";
-  const [, readBytes, writtenBytes] = /^rchar: (\d+)\nwchar: (\d+)/.exec(await read("io")) ?? [];
-  const [, userTicks, systemTicks, threads] =
-    /\) (?:\S+ ){11}(\d+) (\d+) (?:\S+ ){4}(\d+)/.exec(await read("stat")) ?? [];
-  // restic has several threads. This is a wrapper script, which is idle however much its child works.
-  if (threads === "1") return null;
-  const bytes = Number(readBytes) + Number(writtenBytes);
-  const cpuMs = (Number(userTicks) + Number(systemTicks)) * TICK_MS;
-  return bytes > 0 && cpuMs >= 0 ? bytes / IDLE_BYTES_PER_MS + cpuMs / IDLE_CPU_SHARE : null;
-}
+/** The I/O and CPU time of a process, as the time that an idle restic would need for them. */
+const activityMs = ({ bytes, cpuMs }: ResticSample): number =>
+  (bytes ?? 0) / IDLE_BYTES_PER_MS + cpuMs / IDLE_CPU_SHARE;
 
-/** False if /proc does not show where the threads wait. */
-async function waitsForConnection({ pid }: ChildProcess): Promise<boolean> {
-  const threads = await listDirectory(`/proc/${pid}/task`).catch(ifProcessHidden([]));
-  const channels = await Promise.all(
-    threads.map((id) => readText(`/proc/${pid}/task/${id}/wchan`).catch(ifProcessHidden(null))),
-  );
-  return channels.length > 0 && channels.every((channel) => PARKED.test(channel ?? ""));
+/** `isPeerAwaited` is undefined if the data does not pass through this process. Pure. */
+export function classifyWait(
+  { bytes, threads }: ResticSample,
+  isPeerAwaited: boolean | undefined,
+): ResticWait {
+  if (bytes === null) return "unmeasured";
+  if (isPeerAwaited === true) return "local";
+  const shown = classifyThreads(threads);
+  return shown === "unknown" && isPeerAwaited === false ? "connection" : shown;
 }
 
 /** Counts samples instead of time, so that a suspended host does not look idle. */
 async function watchActivity(
   running: ReadonlySet<ChildProcess>,
-  { limitMs, onIdle }: WatchdogOptions,
+  { limitMs, waitsForPeer, onIdle }: WatchdogOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  let [baselineMs, idleSamples, stuckSamples] = [0, 0, 0];
+  let baselineMs = 0;
+  let waits: ResticWait[][] = [];
+  const idleMs = new Map<ResticWait, number>();
   while (true) {
     await clock.sleep(limitMs / SAMPLES, signal);
     if (signal.aborted) return;
-    const samples = await Promise.all([...running].map(activityMs));
-    const totalMs = samples.reduce<number>((sum, sample) => sum + (sample ?? 0), 0);
-    const isIdle = samples.length > 0 && !samples.includes(null) && Math.abs(totalMs - baselineMs) < limitMs;
-    idleSamples += 1;
-    if (isIdle && (await Promise.all([...running].map(waitsForConnection))).includes(true)) stuckSamples += 1;
-    if (isIdle && idleSamples < SAMPLES) continue;
-    if (isIdle) await onIdle(signal, stuckSamples > SAMPLES / 2);
-    [baselineMs, idleSamples, stuckSamples] = [totalMs, 0, 0];
+    const samples = [...running].map((child) => ({ ...sampleRestic(child), child }));
+    const totalMs = samples.reduce((sum, sample) => sum + activityMs(sample), 0);
+    const isIdle = samples.length > 0 && Math.abs(totalMs - baselineMs) < limitMs;
+    waits.push(samples.map((sample) => classifyWait(sample, waitsForPeer?.(sample.child))));
+    if (isIdle && waits.length < SAMPLES) continue;
+    if (isIdle) {
+      // A thread that happens to be awake must not decide the result.
+      const isUsual = (wait: ResticWait) => waits.filter((each) => each.includes(wait)).length > SAMPLES / 2;
+      const waitsFor = waits.flat().includes("unmeasured")
+        ? "unmeasured"
+        : ((["connection", "unknown"] as const).find(isUsual) ?? "local");
+      const period = { waitsFor, idleMs: (idleMs.get(waitsFor) ?? 0) + limitMs } as const;
+      idleMs.set(waitsFor, period.idleMs);
+      await onIdle(signal, period);
+    } else idleMs.clear();
+    [baselineMs, waits] = [totalMs, []];
   }
 }
 
@@ -105,6 +121,7 @@ export async function withResticWatchdog<T>(
   /** Why the latest request is being retried. It explains an idle restic better than a timeout does. */
   let retryCause: string | undefined;
   function onSpawn(child: ChildProcess): void {
+    forwardSignals(child);
     running.add(child);
     child.once("exit", () => running.delete(child));
     let partialLine = "";

@@ -8,7 +8,7 @@ import { ifMissingOrForbidden } from "../../../platform/runtime/files/expected-e
 import { fileSize, listDirectory } from "../../../platform/runtime/files/files.ts";
 import { runCommand } from "../../../platform/runtime/process.ts";
 import { type Environment, openBucket } from "../s3/bucket.ts";
-import { READER_GRACE_MS, type ResticCalls } from "./restic-calls.ts";
+import { READER_GRACE_MS, RESTIC_LONG_TIMEOUT_MS, type ResticCalls } from "./restic-calls.ts";
 import { parseSftpAddress } from "./sftp-address.ts";
 
 const DIRECTORIES = ["index", "snapshots"];
@@ -34,9 +34,11 @@ async function listOverSftp(address: string, { fail }: ResticCalls, signal: Abor
     `cd "${(path || ".").replaceAll('"', '\\"')}"`,
     ...DIRECTORIES.map((name) => `ls -lnf ${name}`),
   ];
-  // Like restic, sftp is to use the ssh on PATH.
-  const { code, stdout, stderr } = await runCommand(["sftp", "-S", "ssh", "-b", "-", ...target], {
+  // Like restic, sftp is to use the ssh on PATH, and may ask for a password. -b sets BatchMode, but ssh takes the first value.
+  const argv = ["sftp", "-S", "ssh", "-oBatchMode=no", "-b", "-", ...target];
+  const { code, stdout, stderr } = await runCommand(argv, {
     signal,
+    timeoutMs: RESTIC_LONG_TIMEOUT_MS, // The caller's signal carries the time limit.
     input: `${commands.join("\n")}\n`,
     outputMaxBytes: LISTED_MAX_BYTES,
     graceMs: READER_GRACE_MS,

@@ -39,6 +39,11 @@ test("idle transfers", { concurrency: true }, async (t) => {
   process.env["PATH"] = `${root}:${server.path}`;
   const place = { kind: "sftp", address: server.address(path).slice("sftp:".length) } as const;
   const repository = openResticRepository({ place, passwordFile }, { ...options, stallMs: STALL_MS });
+  await writeFile(join(root, "wrapper"), `#!/bin/sh\n'${options.restic}' "$@"\nexit $?\n`, { mode: 0o755 });
+  const wrapped = openResticRepository(
+    { place, passwordFile },
+    { ...options, restic: join(root, "wrapper"), stallMs: STALL_MS },
+  );
   const limit = { signal: AbortSignal.timeout(90_000) };
   const stored = { id: "base", file: "base.tar", member: null, partBytes: 2 ** 30 };
   const tar = (before: string, file: string) => ({
@@ -49,6 +54,10 @@ test("idle transfers", { concurrency: true }, async (t) => {
   const cases = {
     "a stuck backup fails": () => fails(repository.keepPacked(tar(":", "data"), stored, limit)),
     "a stuck restore fails": () => fails(repository.stream(snapshot, "/files/data", sink(":"), limit)),
+    "a stuck backup fails through a wrapper script": () =>
+      fails(wrapped.keepStream({ argv: ["head", "-c", "3000000", "/dev/urandom"] }, stored, limit)),
+    "a stuck direct restore fails through a wrapper script": () =>
+      fails(wrapped.stream(snapshot, "/files/data", sink(":"), { ...limit, isStraight: true })),
     "a packed backup waits": () => repository.keepPacked(tar(PAUSE, "zeros"), stored, limit),
     "a streamed backup waits": () => repository.keepStream(tar(PAUSE, "zeros"), stored, limit),
     "a restore waits": () => repository.stream(snapshot, "/files/zeros", sink(PAUSE), limit),
