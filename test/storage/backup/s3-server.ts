@@ -10,7 +10,7 @@ import {
   S3Client,
 } from "@aws-sdk/client-s3";
 import { type BucketLocation, openBucket } from "../../../src/storage/backup/s3/bucket.ts";
-import type { Bucket } from "../../../src/storage/backup/s3/client.ts";
+import type { Bucket } from "../../../src/storage/backup/s3/contract.ts";
 import { defaultCacheDirectory } from "../../../src/platform/runtime/directories.ts";
 import { systemClock } from "../../../src/platform/runtime/clock.ts";
 import { removeTree } from "../../../src/platform/runtime/files/files.ts";

@@ -1,7 +1,7 @@
 // Opens the S3 bucket of a repository with the credentials that restic uses for it.
 import type { RepositoryLocation } from "../../../core/backup.ts";
 import { readText } from "../../../platform/runtime/files/files.ts";
-import type { Bucket, S3Credentials } from "./client.ts";
+import type { Bucket, S3Credentials } from "./contract.ts";
 import { awsCredentials, parseAwsCredentials } from "../../../platform/protocols/aws-credentials.ts";
 import { regionOfEndpoint } from "./region.ts";
 

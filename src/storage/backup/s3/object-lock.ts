@@ -11,7 +11,7 @@ import { failing, type Problem } from "../../../core/problem.ts";
 import type { RepositoryObjectLock } from "../../../engines/backup/repository-contract.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { type BucketLocation, type Environment, openBucket } from "./bucket.ts";
-import type { Bucket, CurrentObject, ObjectLock } from "./client.ts";
+import type { Bucket, CurrentObject, ObjectLock } from "./contract.ts";
 import { type LockWatermarkCache, lockWatermarkCache } from "./lock-watermark.ts";
 
 const DAY_MS = 86_400_000;

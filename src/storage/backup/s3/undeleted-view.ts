@@ -8,7 +8,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { pipeline } from "node:stream/promises";
 import { http } from "../../../platform/protocols/http/request.ts";
-import type { Bucket, ObjectVersion } from "./client.ts";
+import type { Bucket, ObjectVersion } from "./contract.ts";
 
 /** Returns the oldest version of each key. Versions created after `until` are ignored, unless it is null. */
 function originalVersions(

@@ -1,0 +1,71 @@
+// The interface of the S3 requests that restic does not make: Object Lock retention and object versions.
+import type { Readable } from "node:stream";
+import type { ObjectLockRetentionMode } from "@aws-sdk/client-s3";
+
+export interface S3Credentials {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly sessionToken?: string;
+}
+
+export interface BucketAccess {
+  readonly endpoint: string;
+  readonly name: string;
+  /** The repository's key prefix, with a trailing "/". Empty if the repository is at the bucket's root. */
+  readonly prefix: string;
+  /** A first guess, which the server corrects. */
+  readonly region: string;
+  /** If null, the SDK's chain of providers is used. */
+  readonly credentials: S3Credentials | null;
+}
+
+export interface ObjectVersion {
+  readonly key: string;
+  readonly id: string;
+  readonly bytes: number;
+  readonly at: string;
+  readonly tag: string;
+  /** Whether this is the current version, which a plain GET of the key returns. */
+  readonly isLatest: boolean;
+}
+
+export type CurrentObject = Pick<ObjectVersion, "key" | "bytes" | "at">;
+
+export interface ObjectLock {
+  /** COMPLIANCE: nobody can delete objects. GOVERNANCE: deleting requires a special permission. */
+  readonly mode: ObjectLockRetentionMode;
+  readonly days: number;
+}
+
+export interface ObjectRetention {
+  readonly mode: ObjectLockRetentionMode;
+  readonly until: string;
+}
+
+/**
+ * Except for `read`, a request that the server rejects throws BUCKET_REFUSES, and one without a valid
+ * response throws REPOSITORY_UNREACHABLE. The SDK retries throttling and transient errors first.
+ */
+export interface Bucket extends Pick<BucketAccess, "prefix"> {
+  /** Lists the current objects under a path in the repository. Deleted ones can outnumber them many times. */
+  objects(path: string, signal: AbortSignal): Promise<CurrentObject[]>;
+  /** Lists the versions of all objects under the prefix. The versions of each object are ordered newest first. */
+  versions(signal: AbortSignal): Promise<ObjectVersion[]>;
+  /** Returns null if the bucket has no default retention, so that anyone with the credentials can delete objects permanently. */
+  objectLock(signal: AbortSignal): Promise<ObjectLock | null>;
+  /** Returns null if the object has no retention. */
+  retention(key: string, signal: AbortSignal): Promise<ObjectRetention | "deleted" | null>;
+  /** Does nothing if the object has been deleted. */
+  retain(key: string, mode: ObjectLock["mode"], until: Date, signal: AbortSignal): Promise<void>;
+  /** Returns the server's response, whatever its status. The caller must consume the body. */
+  read(version: ObjectVersion, request: ObjectRequest, signal: AbortSignal): Promise<ObjectResponse>;
+}
+
+export interface ObjectRequest {
+  readonly method: "GET" | "HEAD";
+  readonly range: string | undefined;
+}
+
+export type ObjectResponse =
+  | { readonly status: number; readonly headers: Record<string, string>; readonly body: Readable | null }
+  | { readonly status: number; readonly code: string };

@@ -1,0 +1,91 @@
+// Lists the objects of a repository in a bucket, or their versions, page by page.
+import {
+  ListObjectsV2Command,
+  ListObjectVersionsCommand,
+  type ListObjectVersionsOutput,
+  type ListObjectVersionsRequest,
+} from "@aws-sdk/client-s3";
+import { definiteError, type OutlastError } from "../../../core/outcome.ts";
+import type { CurrentObject, ObjectVersion } from "./contract.ts";
+import type { BucketSession } from "./session.ts";
+
+export async function listObjects(
+  { client, Bucket, prefix, request }: BucketSession,
+  path: string,
+  abortSignal: AbortSignal,
+): Promise<CurrentObject[]> {
+  const found: CurrentObject[] = [];
+  const where = "the bucket's objects";
+  let ContinuationToken: string | undefined;
+  while (true) {
+    const command = new ListObjectsV2Command({ Bucket, Prefix: prefix + path, ContinuationToken });
+    const page = await request({ permission: "s3:ListBucket", where }, abortSignal, () =>
+      client.send(command, { abortSignal }),
+    );
+    for (const { Key = "", Size = 0, LastModified } of page.Contents ?? [])
+      found.push({ key: Key, bytes: Size, at: LastModified?.toISOString() ?? "" });
+    const next = page.NextContinuationToken;
+    if (!(page.IsTruncated ?? Boolean(next))) return found;
+    if (!next || next === ContinuationToken) throw stuckListingError(where, "ListObjectsV2");
+    ContinuationToken = next;
+  }
+}
+
+export async function listVersions(
+  { client, Bucket, prefix, request }: BucketSession,
+  abortSignal: AbortSignal,
+): Promise<ObjectVersion[]> {
+  const found: ObjectVersion[] = [];
+  let markers: ListingMarkers = {};
+  while (true) {
+    const command = new ListObjectVersionsCommand({ Bucket, Prefix: prefix, ...markers });
+    const page = await request(
+      { permission: "s3:ListBucketVersions", where: "the bucket's object versions" },
+      abortSignal,
+      () => client.send(command, { abortSignal }),
+    );
+    for (const {
+      Key = "",
+      VersionId = "null",
+      Size = 0,
+      LastModified,
+      ETag = "",
+      IsLatest = false,
+    } of page.Versions ?? []) {
+      const at = LastModified?.toISOString() ?? "";
+      found.push({ key: Key, id: VersionId, bytes: Size, at, tag: ETag, isLatest: IsLatest });
+    }
+    const next = nextMarkers(page, markers);
+    if (next === null) return found;
+    markers = next;
+  }
+}
+
+const stuckListingError = (where: string, operation: string): OutlastError =>
+  definiteError(
+    "BUCKET_REFUSES",
+    3,
+    "the S3 server's listing does not advance to the next page",
+    where,
+    `check that the S3 server supports paging in ${operation}`,
+  );
+
+type ListingMarkers = Pick<ListObjectVersionsRequest, "KeyMarker" | "VersionIdMarker">;
+
+/**
+ * Returns null after the last page. Some S3-compatible servers truncate a listing without setting IsTruncated or the
+ * next markers. Such a listing is continued after its last entry, until a page is empty.
+ */
+function nextMarkers(page: ListObjectVersionsOutput, previous: ListingMarkers): ListingMarkers | null {
+  const last = page.Versions?.at(-1) ?? page.DeleteMarkers?.at(-1);
+  if (!(page.IsTruncated ?? last !== undefined)) return null;
+  const [KeyMarker, VersionIdMarker] = page.NextKeyMarker
+    ? [page.NextKeyMarker, page.NextVersionIdMarker]
+    : [last?.Key, last?.VersionId];
+  if (
+    KeyMarker === undefined ||
+    (KeyMarker === previous.KeyMarker && VersionIdMarker === previous.VersionIdMarker)
+  )
+    throw stuckListingError("the bucket's object versions", "ListObjectVersions");
+  return { KeyMarker, VersionIdMarker };
+}
