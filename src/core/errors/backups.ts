@@ -323,7 +323,7 @@ export const BACKUP_ERRORS = {
       "Check the network and the server. For SFTP, connect once with `ssh` as the user that Outlast runs as. An interrupted restore resumes when the same command is run again.",
   },
   VERIFY_FAILED: {
-    exitCodes: [],
+    exitCodes: [1],
     meaning:
       "A verification found the repository damaged. The finding is recorded, and `outlast backup status` reports a problem until a complete verification passes.",
     remedy: "Repair the repository, then run `outlast backup verify --read 100%`.",

@@ -62,8 +62,12 @@ export interface BackupRepository {
   restoreFolder(snapshot: string, into: string, signal: AbortSignal): Promise<void>;
   /** Adds a record to the catalogue. Stored data without a record is not a backup. */
   keepRecord(record: BackupRecord, signal: AbortSignal): Promise<void>;
-  /** Stores a record on this host only, for when `keepRecord` fails. */
-  readonly keepLocalRecord?: (record: BackupRecord) => Promise<void>;
+  /** The records on this host only, for when `keepRecord` fails. `records` lists them too. */
+  readonly localRecords?: {
+    keep(record: BackupRecord): Promise<void>;
+    read(): Promise<readonly BackupRecord[]>;
+    remove(ids: readonly string[]): Promise<void>;
+  };
   /**
    * Streams one file into a program's stdin. With `isStraight`, the program's result is valid only if this call
    * succeeds.
@@ -94,8 +98,14 @@ export interface BackupRepository {
 
 /** Both methods throw BUCKET_REFUSES or S3_CREDENTIALS_MISSING if it is unknown whether the bucket uses Object Lock. */
 export interface RepositoryObjectLock {
-  /** `protection` describes until when the backups cannot be deleted. */
-  check(signal: AbortSignal): Promise<{ readonly problems: readonly Problem[]; readonly protection: string }>;
+  /**
+   * `protection` describes until when the backups cannot be deleted. With `isComplete`, no earlier reading is relied on if the
+   * lock could have been shortened since.
+   */
+  check(
+    signal: AbortSignal,
+    isComplete?: boolean,
+  ): Promise<{ readonly problems: readonly Problem[]; readonly protection: string }>;
   /** Extends the locks if they are due. Throws OBJECT_LOCK_ENDING if one could not be extended. */
   renew(signal: AbortSignal): Promise<void>;
 }

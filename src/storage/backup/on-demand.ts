@@ -92,7 +92,7 @@ export async function verifyBackups(
     const more = others.length === 0 ? "" : ` (and ${others.length} similar problems)`;
     throw new OutlastError({ ...first, what: first.what + more, definite: true, where: repository.place }, 1);
   }
-  const locks = await repository.objectLock?.check(signal).catch(warnIfLockUnknown);
+  const locks = await repository.objectLock?.check(signal, true).catch(warnIfLockUnknown);
   const [unlocked] = locks?.problems ?? [];
   if (unlocked !== undefined)
     throw definiteError("OBJECT_LOCK_ENDING", 1, unlocked.cause, repository.place, unlocked.remedy);

@@ -106,8 +106,51 @@ test("one short lock in a large repository is found, and old objects are read ag
   }
   assert.deepEqual((await objectLock.check(signal)).problems, []);
   state.requests = 0;
-  assert.deepEqual((await objectLock.check(signal)).problems, []);
+  const { problems, protection } = await objectLock.check(signal);
+  assert.deepEqual([problems, protection], [[], "until 2026-01-06T16:44:00.000Z"]);
   assert.ok(state.requests < 450, `${state.requests} requests`);
   state.nowMs += 2 * DAY_MS;
   assert.match((await objectLock.check(signal)).problems[0]?.cause ?? "", /snapshots\/1004 is locked only/);
+});
+
+async function governedBucket(objects: number) {
+  const bucket = await startLockedBucket();
+  const { state } = bucket;
+  state.lock = { mode: "GOVERNANCE", days: 14 };
+  for (let second = 0; second < objects; second += 1) {
+    bucket.put(second === 0 ? "config" : `data/${second}`);
+    state.nowMs += 1_000;
+  }
+  state.nowMs += DAY_MS;
+  return {
+    ...bucket,
+    /** As a user with s3:BypassGovernanceRetention can. */
+    unlock: (name: string) => Object.assign(state.objects.get(`shop/${name}`) ?? {}, { retention: null }),
+    cause: async (isComplete = false) =>
+      (await bucket.objectLock.check(signal, isComplete)).problems[0]?.cause ?? "healthy",
+  };
+}
+
+test("a GOVERNANCE lock that was removed is found by the next check", async () => {
+  using bucket = await governedBucket(1_100);
+  assert.equal(await bucket.cause(), "healthy");
+  bucket.unlock("data/1004");
+  assert.match(await bucket.cause(), /data\/1004 is not locked/);
+});
+
+test("in a large repository, GOVERNANCE locks are read again in turn, and no reading counts for more than a day", async () => {
+  using bucket = await governedBucket(2_600);
+  const { state, objectLock } = bucket;
+  assert.doesNotMatch((await objectLock.check(signal)).protection, /last read/);
+  bucket.unlock("data/2590");
+  assert.match((await objectLock.check(signal)).protection, /some locks were last read at/);
+  assert.match(await bucket.cause(), /data\/2590 is not locked/);
+  await objectLock.renew(signal);
+  assert.equal(bucket.daysLeft(), 14);
+  bucket.unlock("data/2590");
+  assert.match(await bucket.cause(true), /data\/2590 is not locked/, "as 'backup verify' checks");
+  await objectLock.renew(signal);
+  bucket.unlock("data/2590");
+  state.nowMs += DAY_MS;
+  assert.match(await bucket.cause(), /data\/2590 is not locked/);
 });

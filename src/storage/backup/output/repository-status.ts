@@ -9,6 +9,7 @@ import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { backupGroupStatus, type BackupGroupStatus } from "../catalogue/group-status.ts";
 import { backupStatus, withProblems } from "../catalogue/status.ts";
 import type { BackupRepository } from "../../../engines/backup/repository-contract.ts";
+import { shareLocalDamage } from "../repository/verify.ts";
 import { type BackupSelection, type ScheduleOverrides, scheduleRulesOf } from "../selection.ts";
 
 export interface BackupStatusQuery {
@@ -66,7 +67,7 @@ export function unverifiedBy(cause: unknown): Problem {
   return problemFromFailure("unknown", cause.failure);
 }
 
-/** A check that fails is a problem of its own. Rejects only if `signal` aborts. */
+/** Also moves this host's record of damage into the repository. A check that fails is a problem of its own. Rejects only if `signal` aborts. */
 export async function inspectRepository(
   repository: BackupRepository,
   limitMs: number,
@@ -85,7 +86,7 @@ export async function inspectRepository(
         return { problems: isLate ? [unfinished(what, limitMs)] : failed(cause), protection: null };
       }
     });
-  const [lost, truncated, locks] = await Promise.all([
+  const [lost, truncated, locks, unshared] = await Promise.all([
     repository.findLoss(limitMs, signal).then((loss) => {
       if (loss === null) return [];
       return [
@@ -97,8 +98,9 @@ export async function inspectRepository(
       return { problems: damage == null ? [] : [problemFromFailure("failing", damage)], protection: null };
     }),
     search("unlocked objects", async (bounded) => await repository.objectLock?.check(bounded)),
+    shareLocalDamage(repository, limitMs, signal).catch(failed),
   ]);
-  return { ...locks, problems: [...lost, ...truncated.problems, ...locks.problems] };
+  return { ...locks, problems: [...lost, ...truncated.problems, ...locks.problems, ...unshared] };
 }
 
 /** The default time limit of an inspection that a command waits for. */

@@ -79,16 +79,21 @@ export function withLocalRecords(repository: BackupRepository, stateFolder: stri
       ifMissingOrForbidden([]),
     );
     defects = problems;
-    return records.map((record) => ({ ...record, snapshot: LOCAL_SNAPSHOT }));
+    return records;
   }
   return {
     ...repository,
     defects: () => defects,
-    keepLocalRecord: (record) => saveLocalRecord(directory, record),
+    localRecords: {
+      keep: (record) => saveLocalRecord(directory, record),
+      read,
+      remove: (ids) => deleteLocalRecords(directory, ids),
+    },
     async records(...query) {
       const stored = await repository.records(...query);
       const workloads = new Set(stored.map(({ workload }) => workload));
-      return [...stored, ...(await read()).filter(({ workload }) => workloads.has(workload))];
+      const local = (await read()).filter(({ workload }) => workloads.has(workload));
+      return [...stored, ...local.map((record) => ({ ...record, snapshot: LOCAL_SNAPSHOT }))];
     },
     async drop(ids, room, signal) {
       const localIds = (await read()).map(({ id }) => id).filter((id) => ids.includes(id));

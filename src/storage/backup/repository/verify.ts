@@ -1,12 +1,17 @@
 // Verifies a repository and records damage in it, so that status fails until a complete verification passes.
-import { OutlastError } from "../../../core/outcome.ts";
+import { definiteError, type Failure, OutlastError } from "../../../core/outcome.ts";
+import { failing, type Problem } from "../../../core/problem.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
+import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { newBackupId } from "../../../engines/backup/backup-id.ts";
 import type { BackupContext } from "../../../engines/backup/contract.ts";
 import { backupCoverages } from "../../../engines/backup/coverage.ts";
 import { type BackupRepository, VERIFY_FAILED } from "../../../engines/backup/repository-contract.ts";
 import type { BackupRecord } from "../../../core/backup.ts";
+import { recordedDamageProblems } from "../catalogue/status.ts";
 import { LOCAL_SNAPSHOT } from "./local-records.ts";
+
+type DamageTask = Pick<BackupContext, "repository" | "signal" | "progress">;
 
 const DAMAGE = ["REPOSITORY_DAMAGED", "BACKUP_DATA_MISSING"];
 const SEARCH_MS = 120_000;
@@ -15,11 +20,9 @@ const SEARCH_MS = 120_000;
  * restic deduplicates against its index, so a backup taken after a pack file was lost would succeed and be unrestorable. This runs before
  * every base backup: it records a loss and removes the lost files from the index. Returns whether there was one.
  */
-export async function repairAfterDataLoss({
-  repository,
-  signal,
-  progress,
-}: Pick<BackupContext, "repository" | "signal" | "progress">): Promise<boolean> {
+export async function repairAfterDataLoss(task: DamageTask): Promise<boolean> {
+  const { repository, signal, progress } = task;
+  await shareLocalDamageOrWarn(task);
   const loss = await repository.findLoss(SEARCH_MS, signal).catch((cause: unknown) => {
     if (signal.aborted || !(cause instanceof OutlastError)) throw cause;
     // An unreadable old file must not prevent a new backup.
@@ -31,17 +34,18 @@ export async function repairAfterDataLoss({
   progress(
     `warning: ${loss.code} ${loss.what}; earlier backups may be unrestorable, and new ones store that data again`,
   );
-  const [recorded] = await Promise.allSettled([recordDamage(repository, signal)]);
+  const [recorded] = await Promise.allSettled([recordDamage(task, true)]);
   await repository.repairIndex(signal);
   // Nothing can be stored while an index file is unreadable.
-  if (recorded.status === "rejected") await recordDamage(repository, signal);
+  if (recorded.status === "rejected" || recorded.value !== null)
+    warnIfOnlyLocal(await recordDamage(task, true), progress);
   return true;
 }
 
 const UNFINISHED_LOSS_CHECK =
   "warning: the search for missing files in the repository reached its time limit: run 'outlast backup verify --read 1%' regularly";
 
-/** `part`: how much of the data is read, such as "10%". */
+/** `part`: how much of the data is read, such as "10%". Only a complete verification clears recorded damage. */
 export async function verifyRepository(
   repository: BackupRepository,
   part: string,
@@ -52,16 +56,24 @@ export async function verifyRepository(
     await repository.check(part, signal);
   } catch (cause) {
     if (cause instanceof OutlastError && DAMAGE.includes(cause.failure.code))
-      await recordDamageWithFallback({ repository, signal, progress }).catch((failure: unknown) => {
-        if (!(failure instanceof OutlastError)) throw failure;
-        progress(`the damage could not be recorded, so status may not show it: ${failure.failure.what}`);
-      });
+      await recordDamage({ repository, signal }, true).then(
+        (refusal) => warnIfOnlyLocal(refusal, progress),
+        (failure: unknown) => {
+          if (!(failure instanceof OutlastError)) throw failure;
+          progress(`the damage could not be recorded, so status may not show it: ${failure.failure.what}`);
+        },
+      );
     throw cause;
   }
-  if (part !== "100%") return;
   const records = await repository.records(null, signal);
+  const [recorded] = recordedDamageProblems(records);
+  if (recorded === undefined) return;
+  if (part !== "100%") {
+    await shareLocalDamageOrWarn({ repository, signal, progress });
+    throw definiteError(VERIFY_FAILED, 1, recorded.cause, repository.place, recorded.remedy);
+  }
   const ids = records.filter(({ failed }) => failed === VERIFY_FAILED).map(({ id }) => id);
-  if (ids.length > 0) await repository.drop(ids, false, signal);
+  await repository.drop(ids, false, signal);
 }
 
 /** The record of a failed verification or restore test. */
@@ -78,27 +90,68 @@ function newDamageRecords(records: readonly BackupRecord[]): BackupRecord[] {
   });
 }
 
-async function recordDamage(repository: BackupRepository, signal: AbortSignal): Promise<void> {
-  const shared = (await repository.records(null, signal)).filter(
-    ({ snapshot }) => snapshot !== LOCAL_SNAPSHOT,
-  );
-  for (const record of newDamageRecords(shared)) await repository.keepRecord(record, signal);
+/**
+ * Stores the records that exist only on this host in the repository, and with `isFound`, new ones too. New records that the
+ * repository refuses are kept on this host. Returns the refusal, or null if there was none.
+ */
+async function recordDamage(
+  { repository, signal }: Omit<DamageTask, "progress">,
+  isFound: boolean,
+): Promise<Failure | null> {
+  const { localRecords } = repository;
+  const allLocal = (await localRecords?.read()) ?? [];
+  if (!isFound && allLocal.length === 0) return null;
+  // Read first, because the repository may be unreadable too after a failed write.
+  const records = await repository.records(null, signal);
+  const local = allLocal.filter(({ id }) => records.some((record) => record.id === id));
+  const isShared = ({ workload }: BackupRecord) =>
+    records.some(
+      (each) =>
+        each.workload === workload && each.failed === VERIFY_FAILED && each.snapshot !== LOCAL_SNAPSHOT,
+    );
+  const fresh = isFound ? newDamageRecords(records) : [];
+  try {
+    for (const record of [...local, ...fresh])
+      if (!isShared(record)) await repository.keepRecord(record, signal);
+  } catch (cause) {
+    if (!(cause instanceof OutlastError) || localRecords === undefined) throw cause;
+    for (const record of fresh) await localRecords.keep(record);
+    if (signal.aborted) throw cause;
+    return cause.failure;
+  }
+  await localRecords?.remove(local.map(({ id }) => id));
+  return null;
 }
 
-async function recordDamageWithFallback({
-  repository,
-  signal,
-  progress,
-}: Pick<BackupContext, "repository" | "signal" | "progress">): Promise<void> {
-  // Prepared first, because the repository may be unreadable too after a failed write.
-  const fallback = newDamageRecords(await repository.records(null, signal));
-  try {
-    await recordDamage(repository, signal);
-  } catch (cause) {
-    if (!(cause instanceof OutlastError) || repository.keepLocalRecord === undefined) throw cause;
-    for (const record of fallback) await repository.keepLocalRecord(record);
-    progress(
-      `warning: the damage is recorded only under OUTLAST_STATE, so status may not show it to other users or hosts: ${cause.failure.what}`,
-    );
-  }
+const onlyLocal = ({ what }: Pick<Failure, "what">): string =>
+  `the damage is recorded only under OUTLAST_STATE, so status may not show it to other users or hosts: ${what}`;
+const SHARE_LATER =
+  "once the repository is writable, run 'outlast backup status' here, which moves the record into it";
+
+function warnIfOnlyLocal(refusal: Failure | null, progress: DamageTask["progress"]): void {
+  if (refusal !== null) progress(`warning: ${onlyLocal(refusal)}; ${SHARE_LATER}`);
+}
+
+/** Moves the damage that was recorded on this host into the repository. Returns a problem if the repository refuses. */
+export async function shareLocalDamage(
+  repository: BackupRepository,
+  limitMs: number,
+  signal: AbortSignal,
+): Promise<Problem[]> {
+  const refusal = await withTimeout(limitMs, signal, (bounded) =>
+    recordDamage({ repository, signal: bounded }, false).catch((cause: unknown) => {
+      if (signal.aborted || !bounded.aborted) throw cause;
+      return { what: `the repository did not accept it within ${limitMs / 1_000} s` };
+    }),
+  );
+  return refusal === null ? [] : [failing(VERIFY_FAILED, onlyLocal(refusal), SHARE_LATER)];
+}
+
+/** A record that cannot be moved must not prevent a backup. */
+async function shareLocalDamageOrWarn(task: DamageTask): Promise<void> {
+  const refusal = await recordDamage(task, false).catch((cause: unknown) => {
+    if (task.signal.aborted || !(cause instanceof OutlastError)) throw cause;
+    return cause.failure;
+  });
+  warnIfOnlyLocal(refusal, task.progress);
 }

@@ -53,6 +53,10 @@ test("backup status", async (t) => {
     const verified = await backup(3, "verify");
     assert.match(await backup(1, "status"), /found damaged/);
     assert.match(verified, /recorded only under OUTLAST_STATE/);
+    await runCommandOk(["chmod", "700", join(path, "locks")]);
+    await backup(1, "status");
+    env.OUTLAST_STATE = join(root, "another-host");
+    assert.match(await backup(1, "status"), /found damaged/);
     await writeFile(pack, intact);
     await backup(0, "verify");
     await backup(0, "status");
