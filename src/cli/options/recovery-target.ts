@@ -38,6 +38,10 @@ export const recoveryTargetOptions = (): Option[] => [
     "restore to the last point in time at which this query returned true",
   ),
   new Option(
+    "--exhaustive",
+    "make --target-query check every commit or backup instead of a sample (not for MariaDB)",
+  ),
+  new Option(
     "--backup <name>",
     "restore this base backup (id or name); with a target or --standby, start from it",
   ),
@@ -62,5 +66,11 @@ export function recoveryTargetFlag(options: RecoveryTargetOptions): string | nul
   const flags = given.map(([, flag]) => flag);
   if (flags.length > 1)
     throw usageError("several recovery targets were given", flags.join(", "), "give one of them");
+  if (options.exhaustive === true && options.targetQuery === undefined)
+    throw usageError(
+      "--exhaustive applies only to a search",
+      "--exhaustive",
+      "add --target-query, or omit --exhaustive",
+    );
   return flags[0] ?? null;
 }

@@ -52,8 +52,10 @@ export const RESTORE_ERRORS = {
   },
   NEVER_GOOD: {
     exitCodes: [1],
-    meaning: "The query given to `--target-query` is not true in any backup, or there is no backup.",
-    remedy: "Check the query by running it on a database restored with `outlast restore`.",
+    meaning:
+      "The query given to `--target-query` was not true at any point that was checked, or there is no backup. If only a sample was checked, the message lists what was left out.",
+    remedy:
+      "Check the query by running it on a database restored with `outlast restore`. To search the points that were left out, add `--exhaustive`.",
   },
   NOTHING_RESTORED: {
     exitCodes: [2],
@@ -220,9 +222,9 @@ export const RESTORE_ERRORS = {
   ROWS_STILL_MISSING: {
     exitCodes: [1],
     meaning:
-      "`outlast restore-rows` left out some of the requested rows, or could not check a table. Its output lists them with the reason. Any other rows were restored and committed.",
+      "`outlast restore-rows` left out some of the requested rows, found other values under their keys, or could not check a table. Its output lists them with the reason. Any other rows were restored and committed.",
     remedy:
-      "If the rows that they depend on were only updated, add `--assume-updated TABLE`. Otherwise resolve the conflicts, copy the rows manually, or exclude them with `--table`.",
+      "If the changed rows were only updated, add `--assume-updated TABLE`. Otherwise resolve the conflicts, copy the rows manually, or exclude them with `--table`.",
   },
   ROW_TOO_LARGE: {
     exitCodes: [3],

@@ -125,6 +125,8 @@ export interface DisabledFeature {
 
 export interface LastGoodSearchTask extends Omit<RestoreTask, "queries"> {
   readonly query: ValidationQuery;
+  /** Check every point at which replay can pause, instead of a sample. */
+  readonly isExhaustive?: boolean | undefined;
 }
 
 export type RecoveryMarker =
@@ -144,11 +146,15 @@ export interface LocatedMarker {
   readonly at: string;
 }
 
-export type LastGoodResult =
+export type LastGoodResult = {
+  /** The number of restorable points at which the query did not run. Absent if the engine does not count them. */
+  readonly unchecked?: number;
+} & (
   | { readonly found: "good-until"; readonly at: string; readonly badAt: string }
   /** The query may still have been true in an earlier backup. */
   | { readonly found: "never-good" }
-  | { readonly found: "good-to-the-end" };
+  | { readonly found: "good-to-the-end" }
+);
 
 export interface RestoreResult {
   /** The time of the last restored write according to the engine; null if the engine did not report it. */

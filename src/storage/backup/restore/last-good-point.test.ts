@@ -20,18 +20,22 @@ const copy = (day: number): BackupRecord => ({
 });
 
 /** `found` holds the result of replaying each backup. */
-const search = (found: Readonly<Record<string, LastGoodResult["found"]>>) =>
+const search = (
+  found: Readonly<Record<string, LastGoodResult["found"]>>,
+  coverage: Pick<LastGoodResult, "unchecked"> = { unchecked: 0 },
+  progress: (line: string) => void = () => undefined,
+) =>
   findLastGoodPoint({
     records: Object.keys(found).map((day) => copy(Number(day))),
     query: { database: "shop", text: "select 1" },
     folder: "/nowhere",
-    progress: () => undefined,
+    progress,
     driver: {
       lastGood: async ({ choice }: { readonly choice: { readonly backup: BackupRecord } }) => {
         const kind = found[choice.backup.id.split(" ")[1] ?? ""];
         return kind === "good-until"
-          ? { found: kind, at: choice.backup.id, badAt: "later" }
-          : { found: kind };
+          ? { found: kind, at: choice.backup.id, badAt: "later", ...coverage }
+          : { found: kind, ...coverage };
       },
     },
   } as unknown as LastGoodPointTask);
@@ -50,11 +54,32 @@ test("the search fails if the query is still true, or was never true", async () 
   await assert.rejects(search({}), refusedWith("NEVER_GOOD"));
 });
 
+test("the result says what was not checked, and how to search the rest", async () => {
+  const never = { 1: "never-good", 2: "never-good" } as const;
+  await assert.rejects(search(never), /the query is false at every restorable point/);
+  await assert.rejects(
+    search(never, { unchecked: 7 }),
+    /may have been true at .* 7 points after backup copy 2 .* 7 points after backup copy 1 /,
+  );
+  await assert.rejects(
+    search(never, {}),
+    /may have been true at .*points between the samples after backup copy 2 /,
+  );
+  const remedy = (coverage: Pick<LastGoodResult, "unchecked">) =>
+    search(never, coverage).then(String, (cause: unknown) => (cause as OutlastError).failure.next);
+  assert.match(await remedy({ unchecked: 7 }), /--exhaustive/);
+  assert.match(await remedy({}), /--target-time/);
+  const lines: string[] = [];
+  await search({ 1: "good-until", 2: "never-good" }, { unchecked: 7 }, (line) => lines.push(line));
+  assert.match(lines.at(-1) ?? "", /^warning: .* 7 points after backup copy 2 .*--exhaustive/);
+});
+
 test("without a log archive, base backups are restored and queried, each in an empty directory", async (t) => {
   const folder = await mkdtemp(join(tmpdir(), "outlast-mistake-"));
   t.after(() => removeTree(folder));
-  const ask = (answers: Readonly<Record<string, string>>) =>
+  const ask = (answers: Readonly<Record<string, string>>, isExhaustive = false) =>
     findLastGoodPoint({
+      isExhaustive,
       records: Object.keys(answers).map((day) => ({ ...copy(Number(day)), engine: "etcd" })),
       query: { database: "etcd", text: "/shop/" },
       folder,
@@ -68,6 +93,8 @@ test("without a log archive, base backups are restored and queried, each in an e
       },
     } as unknown as LastGoodPointTask);
   assert.deepEqual(await ask({ 1: "5", 2: "5", 3: "0", 4: "0" }), { at: copy(2).at, badAt: copy(3).at });
+  const twice = { 1: "5", 2: "0", 3: "5", 4: "0", 5: "0", 6: "5", 7: "0" };
+  assert.equal((await ask(twice, true)).at, copy(6).at);
   await assert.rejects(ask({ 1: "5", 2: "5" }), refusedWith("NO_MISTAKE_FOUND"));
   await assert.rejects(ask({ 1: "0" }), refusedWith("NEVER_GOOD"));
 });

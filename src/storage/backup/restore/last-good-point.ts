@@ -24,13 +24,15 @@ import type {
   BackupContext,
 } from "../../../engines/backup/contract.ts";
 import { isTruthyAnswer } from "../../../engines/backup/validation-query.ts";
-import { findNewestGoodBackup } from "./newest-good.ts";
+import { findFirstGoodBackup, findNewestGoodBackup } from "./newest-good.ts";
 
 export interface LastGoodPointTask extends BackupContext {
   readonly driver: AnyBackupDriver;
   readonly records: readonly BackupRecord[];
   readonly selector?: BackupSelector;
   readonly query: ValidationQuery;
+  /** Check every point instead of a sample. */
+  readonly isExhaustive?: boolean | undefined;
   /** A scratch directory, which must be empty and is left empty. */
   readonly folder: string;
 }
@@ -57,15 +59,62 @@ const stillTrueError = (latest: string, task: LastGoodPointTask): OutlastError =
     task,
   );
 
-const neverTrueError = (task: LastGoodPointTask): OutlastError =>
-  searchError(
-    "NEVER_GOOD",
-    backupReaches(task.records).length === 0
-      ? "there is no backup"
-      : "the query did not return true at any point that was checked",
-    "check the query by running it on a database restored with 'outlast restore'; if it was true only briefly, use --target-time",
-    task,
-  );
+/** Restorable points at which the query did not run, and how to search them. */
+interface UncheckedPoints {
+  readonly what: string;
+  readonly next: string;
+}
+
+const LISTED_MAX = 5;
+const SEARCH_ALL = "add --exhaustive to search them, and --backup ID to search only one backup's period";
+const SEARCH_MANUALLY = "to check one of them, restore it with --target-time and --query";
+
+function uncheckedInLog(
+  { backup, until }: BackupCoverage,
+  count: number | undefined,
+  { isExhaustive = false }: LastGoodPointTask,
+): UncheckedPoints {
+  const points =
+    count === undefined ? "any points between the samples" : count === 1 ? "1 point" : `${count} points`;
+  return {
+    what: `${points} after backup ${backup.id} (${backup.at} to ${until})`,
+    next: count === undefined || isExhaustive ? SEARCH_MANUALLY : SEARCH_ALL,
+  };
+}
+
+function listUnchecked(unchecked: readonly UncheckedPoints[]): string {
+  const listed = unchecked.slice(0, LISTED_MAX).map(({ what }) => what);
+  const more = unchecked.length - listed.length;
+  return [...listed, ...(more > 0 ? [`and more in ${more} earlier backups`] : [])].join(", ");
+}
+
+function withWarning(
+  found: LastGoodPoint,
+  unchecked: readonly UncheckedPoints[],
+  { progress }: LastGoodPointTask,
+): LastGoodPoint {
+  if (unchecked[0] !== undefined)
+    progress(
+      `warning: if the query was true again after ${found.badAt}, the search may have missed that. It did not check ${listUnchecked(unchecked)}; ${unchecked[0].next}`,
+    );
+  return found;
+}
+
+function neverTrueError(unchecked: readonly UncheckedPoints[], task: LastGoodPointTask): OutlastError {
+  const checkQuery = "check the query by running it on a database restored with 'outlast restore'";
+  if (unchecked[0] !== undefined)
+    return searchError(
+      "NEVER_GOOD",
+      `the query is false wherever it was run, but may have been true at points that were not checked: ${listUnchecked(unchecked)}`,
+      `${unchecked[0].next}; also ${checkQuery}`,
+      task,
+    );
+  const hasBackup = backupReaches(task.records).length > 0;
+  const what = hasBackup
+    ? "the query is false at every restorable point of the backups that were searched"
+    : "there is no backup";
+  return searchError("NEVER_GOOD", what, checkQuery, task);
+}
 
 export async function findLastGoodPoint(task: LastGoodPointTask): Promise<LastGoodPoint> {
   const { driver } = task;
@@ -94,6 +143,7 @@ function coveragesToSearch({ records, selector = {} }: LastGoodPointTask): Backu
 async function searchLog(driver: LogBackupDriver, task: LastGoodPointTask): Promise<LastGoodPoint> {
   const { records, progress } = task;
   let after: string | null = null;
+  const unchecked: UncheckedPoints[] = [];
   for (const reach of coveragesToSearch(task)) {
     const { backup, branch } = reach;
     const on = {
@@ -102,15 +152,18 @@ async function searchLog(driver: LogBackupDriver, task: LastGoodPointTask): Prom
     };
     progress(`searching backup ${reach.backup.id}, which covers ${reach.backup.at} to ${reach.until}`);
     const found = await driver.lastGood({ ...task, choice: chooseEndOfCoverage(records, reach) });
-    if (found.found === "good-until") return { at: found.at, badAt: found.badAt, on };
+    if (found.found !== "good-to-the-end" && found.unchecked !== 0)
+      unchecked.push(uncheckedInLog(reach, found.unchecked, task));
+    if (found.found === "good-until")
+      return withWarning({ at: found.at, badAt: found.badAt, on }, unchecked, task);
     if (found.found === "good-to-the-end") {
       // The query was already false in the next backup, and the WAL between the two is not in the archive.
-      if (after !== null) return { at: reach.until, badAt: after, on };
+      if (after !== null) return withWarning({ at: reach.until, badAt: after, on }, unchecked, task);
       throw stillTrueError(reach.until, task);
     }
     after = reach.backup.at;
   }
-  throw neverTrueError(task);
+  throw neverTrueError(unchecked, task);
 }
 
 /**
@@ -123,7 +176,9 @@ async function searchBaseBackups(
 ): Promise<LastGoodPoint> {
   const { query, folder, progress } = task;
   const copies = coveragesToSearch(task).map(({ backup }) => backup);
-  const good = await findNewestGoodBackup(copies.length, async (place) => {
+  const checked = new Set<number>();
+  const isGood = async (place: number) => {
+    checked.add(place);
     const backup = copies[place];
     if (backup === undefined) return false;
     progress(`checking backup ${backup.id}, taken at ${backup.at}`);
@@ -134,9 +189,15 @@ async function searchBaseBackups(
     } finally {
       await clearDirectory(folder);
     }
-  });
+  };
+  const good = await (task.isExhaustive === true ? findFirstGoodBackup : findNewestGoodBackup)(
+    copies.length,
+    isGood,
+  );
   const [last, next] = good === null ? [] : [copies[good], copies[good - 1]];
-  if (last === undefined) throw neverTrueError(task);
+  if (last === undefined) throw neverTrueError([], task);
   if (next === undefined) throw stillTrueError(last.at, task);
-  return { at: last.at, badAt: next.at };
+  const skipped = copies.slice(0, good ?? 0).filter((_, place) => !checked.has(place));
+  const unchecked = skipped.map(({ id }) => ({ what: `backup ${id}`, next: SEARCH_ALL }));
+  return withWarning({ at: last.at, badAt: next.at }, unchecked, task);
 }

@@ -21,11 +21,20 @@ export async function findNewestGoodBackup(
     else after = place;
   }
   // The good backups may all lie between two probes, because the oldest ones can predate the data.
-  for (let place = 0; place < count && good === null; place += 1) if (await isGood(place)) return place;
-  while (good !== null && good - after > 1) {
-    const middle = (good + after) >> 1;
+  if (good === null) return await findFirstGoodBackup(count, isGood);
+  while (good - after > 1) {
+    const middle: number = (good + after) >> 1;
     if (await isGood(middle)) good = middle;
     else after = middle;
   }
   return good;
+}
+
+/** Like `findNewestGoodBackup`, but skips no backup. */
+export async function findFirstGoodBackup(
+  count: number,
+  look: (place: number) => Promise<boolean>,
+): Promise<number | null> {
+  for (let place = 0; place < count; place += 1) if (await look(place)) return place;
+  return null;
 }

@@ -23,6 +23,7 @@ export interface RecoveryTargetOptions extends BackupSelector {
   readonly xid?: number;
   readonly restorePoint?: string;
   readonly targetQuery?: string;
+  readonly exhaustive?: boolean;
   readonly standby?: boolean;
 }
 
@@ -83,6 +84,7 @@ export async function chooseRecoveryTarget(
     ...task,
     selector,
     query: parseQueryOption(options.targetQuery, "--target-query"),
+    isExhaustive: options.exhaustive,
     driver: await backupDriverForEngine(latest.backup.engine),
     folder: await task.scratch(),
   });

@@ -39,11 +39,39 @@ test("a state that lasted for a second is found in a day without other work", as
 
   const latest = chooseBackup(await archive.records(), { kind: "latest" });
   assert.ok("backup" in latest);
-  const { found } = await findLastGoodInWal({
+  const { found, unchecked } = await findLastGoodInWal({
     ...archive.task,
     choice: { ...latest, to: new Date(Date.now() + 86_400_000).toISOString() },
     folder: await mkdtemp(`${archive.task.folder}-search-`),
     query: { database: "postgres", text: "select count(*) from notes where note = 'good'" },
   });
-  assert.equal(found, "good-until");
+  assert.deepEqual([found, unchecked], ["good-until", 0]);
+});
+
+test("a state that the sample misses is not called never true, and an exhaustive search finds it", async () => {
+  await using rig = await startArchiverRig(65);
+  await using archive = await rig.archive();
+  const server = await startNotesPrimary(rig);
+  await using archiver = await archive.follow(server);
+  await archive.take(server);
+  await server.sql("select pg_sleep(1)", "create table counter as select 0 as n");
+  // The state n = 1 begins with the second commit of 203, and the sample has every other one.
+  await server.sql("select pg_sleep(1)", "update counter set n = 1", "select pg_sleep(1)");
+  await server.sql(...Array.from({ length: 201 }, () => "update counter set n = n + 1"));
+  await archiver.ship();
+
+  const latest = chooseBackup(await archive.records(), { kind: "latest" });
+  assert.ok("backup" in latest);
+  const search = async (isExhaustive: boolean) =>
+    await findLastGoodInWal({
+      ...archive.task,
+      choice: { ...latest, to: new Date(Date.now() + 86_400_000).toISOString() },
+      folder: await mkdtemp(`${archive.task.folder}-search-`),
+      query: { database: "postgres", text: "select n = 1 from counter" },
+      isExhaustive,
+    });
+  const { found, unchecked = 0 } = await search(false);
+  assert.equal(found, "never-good");
+  assert.ok(unchecked >= 100 && unchecked <= 203, `${unchecked} points were not checked`);
+  assert.equal((await search(true)).found, "good-until");
 });

@@ -9,7 +9,7 @@ import { OutlastError } from "../../../../core/outcome.ts";
 import type { LastGoodResult, LastGoodSearchTask } from "../../../backup/contract.ts";
 import { laterTimestamp } from "../../../backup/coverage.ts";
 import { isTruthyAnswer } from "../../../backup/validation-query.ts";
-import { microsToTimestamp } from "../../../backup/timestamp.ts";
+import { microsToTimestamp, timestampToMicros } from "../../../backup/timestamp.ts";
 import { startSteppedReplay, setApplyDelay } from "./stepped-replay.ts";
 import {
   type IsolatedPostgresql,
@@ -31,17 +31,20 @@ const LOCK_TIMEOUT = "100ms";
 
 export async function findLastGoodInWal(task: LastGoodSearchTask): Promise<LastGoodResult> {
   const { backup, to } = task.choice;
-  let found = await replayAndQuery(task, Date.parse(backup.since), Date.parse(to ?? backup.since));
+  const first = await replayAndQuery(task, Date.parse(backup.since), Date.parse(to ?? backup.since), true);
+  let found = first;
   for (let replay = 2; replay <= REPLAYS_MAX && found.found === "good-until"; replay += 1) {
     const [good, bad] = [Date.parse(found.at), Date.parse(found.badAt)];
     if (bad - good <= NEAR_MS) break;
     task.progress(`the query is true at ${found.at} and false at ${found.badAt}: narrowing the search`);
-    const narrower = await replayAndQuery(task, good, bad);
+    const narrower = await replayAndQuery(task, good, bad, false);
     if (narrower.found !== "good-until") break; // Its steps missed the point at which the query is known to be true.
     found = narrower;
   }
   const { doubtfulAt = null } = found;
-  return (doubtfulAt === null ? null : await queryAtCommit(task, doubtfulAt)) ?? found;
+  const exact = doubtfulAt === null ? null : await queryAtCommit(task, doubtfulAt);
+  const isSettled = doubtfulAt !== null && doubtfulAt === first.doubtfulAt;
+  return { ...(exact ?? found), unchecked: Math.max(0, first.unchecked - (isSettled ? 1 : 0)) };
 }
 
 /**
@@ -74,23 +77,28 @@ async function queryAtCommit(task: LastGoodSearchTask, at: string): Promise<Last
   }
 }
 
+/** `unchecked` is meaningful only for the first replay, which covers the whole period. */
 async function replayAndQuery(
   task: LastGoodSearchTask,
   fromMs: number,
   untilMs: number,
-): Promise<SearchOutcome> {
+  isFirst: boolean,
+): Promise<SearchOutcome & { readonly unchecked: number }> {
   try {
-    const { place, replay } = await prepareRecovery(task, false);
-    const settings = replay === null ? {} : replaySettings(replay);
-    return await withServerDirectory(place.folder, (own) =>
-      queryEachStep(
-        task,
-        place,
-        own,
-        settings,
-        stopTimes(fromMs, untilMs, replay?.target.sampledCommitsUs ?? []),
-      ),
+    const { place, replay } = await prepareRecovery(
+      task,
+      false,
+      task.isExhaustive === true ? Number.POSITIVE_INFINITY : undefined,
     );
+    const settings = replay === null ? {} : replaySettings(replay);
+    const { sampledCommitsUs = [], laterCommits = 0, next = null } = replay?.target ?? {};
+    // A step runs a few milliseconds too far. The one to time 0 does not, and shows the backup itself.
+    const stopsMs = [...(isFirst ? [0] : []), ...stopTimes(fromMs, untilMs, sampledCommitsUs)];
+    const { answeredAt, ...found } = await withServerDirectory(place.folder, (own) =>
+      queryEachStep(task, place, own, settings, stopsMs),
+    );
+    const checked = answeredAt.filter((at) => next === null || timestampToMicros(at) < next.atUs).length;
+    return { ...found, unchecked: Math.max(0, laterCommits + 1 - checked) };
   } finally {
     await clearDirectory(task.folder);
   }
@@ -113,7 +121,7 @@ async function queryEachStep(
   own: string,
   settings: Readonly<Record<string, string>>,
   stopsMs: readonly number[],
-): Promise<SearchOutcome> {
+): Promise<SearchOutcome & { readonly answeredAt: readonly string[] }> {
   await writeFile(join(place.folder, "standby.signal"), ""); // wait at the end of the WAL instead of promoting
   await setApplyDelay(own);
   const server = await startIsolatedPostgresql(place, own, {
@@ -130,7 +138,9 @@ async function queryEachStep(
   let bad: string | null = null;
   let doubtfulAt: string | null = null;
   let last: string | null = null;
+  const answeredAt: string[] = [];
   for (const momentMs of stopsMs) {
+    if (last !== null && momentMs < Date.parse(last)) continue; // an earlier step has passed it
     const at = (await replayTo(momentMs)) ?? task.choice.backup.at;
     if (at === last) continue; // no commit since the last step
     last = at;
@@ -138,11 +148,12 @@ async function queryEachStep(
     if (answer === "good") [good, bad, doubtfulAt] = [at, null, null];
     else bad ??= at;
     if (answer === "in-flight") doubtfulAt = at;
+    else answeredAt.push(at);
   }
-  if (good === null) return { found: "never-good", doubtfulAt };
+  if (good === null) return { found: "never-good", doubtfulAt, answeredAt };
   return bad === null
-    ? { found: "good-to-the-end" }
-    : { found: "good-until", at: good, badAt: bad, doubtfulAt };
+    ? { found: "good-to-the-end", answeredAt }
+    : { found: "good-until", at: good, badAt: bad, doubtfulAt, answeredAt };
 }
 
 type Answer = "good" | "bad" | "in-flight";

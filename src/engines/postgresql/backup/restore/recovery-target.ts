@@ -21,8 +21,10 @@ export interface ResolvedWalTarget {
   readonly laterTimeline: number | null;
   /** The highest limits that the primary had during the replayed WAL, by setting. */
   readonly limits: Readonly<Record<string, number>>;
-  /** The times of the transactions up to the target: all of them, or every nth if there are more than `SAMPLE_MAX`. */
+  /** The times of the transactions up to the target: all of them, or every nth if there are more than `sampleMax`. */
   readonly sampledCommitsUs: readonly number[];
+  /** The number of transactions between the end of the backup and the target. */
+  readonly laterCommits: number;
 }
 
 const SAMPLE_MAX = 200;
@@ -34,6 +36,7 @@ export async function resolveWalTarget(
   wal: WalDirectory,
   choice: RestoreChoice,
   signal: AbortSignal,
+  sampleMax = SAMPLE_MAX,
 ): Promise<ResolvedWalTarget> {
   const { backup, logs, to, lsn } = choice;
   const untilUs = lsn === undefined && to !== null ? timestampToMicros(to) : Number.POSITIVE_INFINITY;
@@ -42,7 +45,7 @@ export async function resolveWalTarget(
   const found: {
     -readonly [Key in Exclude<
       keyof ResolvedWalTarget,
-      "limits" | "sampledCommitsUs"
+      "limits" | "sampledCommitsUs" | "laterCommits"
     >]: ResolvedWalTarget[Key];
   } = {
     last: null,
@@ -54,7 +57,7 @@ export async function resolveWalTarget(
   let [commits, stride] = [0, 1];
   const sample = (atUs: number) => {
     if (commits++ % stride === 0) sampledCommitsUs.push(atUs);
-    if (sampledCommitsUs.length <= SAMPLE_MAX) return;
+    if (sampledCommitsUs.length <= sampleMax) return;
     sampledCommitsUs = sampledCommitsUs.filter((_, index) => index % 2 === 0);
     stride *= 2;
   };
@@ -79,6 +82,7 @@ export async function resolveWalTarget(
   if (found.next !== null) throw targetInsideBackupError(choice, found.next.atUs);
   if (!own.isComplete) throw walMissingError(backup.id, `it cannot be read beyond ${formatLsn(own.next)}`);
   found.last = own.lastLsn === null ? null : { lsn: own.lastLsn, end: own.next };
+  const ownCommits = commits;
   const newest = logs.at(-1);
   if (newest !== undefined) {
     const until = Math.min(newest.to, branchesSharedUntil(newest.branch ?? wal.branch, wal.branch));
@@ -96,7 +100,7 @@ export async function resolveWalTarget(
     }
   }
   for (const tablespace of tablespaces) await makeInPlace(wal, tablespace);
-  return { ...found, limits, sampledCommitsUs };
+  return { ...found, limits, sampledCommitsUs, laterCommits: commits - ownCommits };
 }
 
 const targetInsideBackupError = ({ backup, to }: RestoreChoice, atUs: number): OutlastError =>

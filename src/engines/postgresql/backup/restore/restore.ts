@@ -73,6 +73,7 @@ async function fetchBackup(task: Task, programs: IsolatedPostgresqlSpec["program
 export async function prepareRecovery(
   task: Task,
   isPromoted = task.delivery?.role !== "standby",
+  commitSampleMax?: number,
 ): Promise<{ readonly place: IsolatedPostgresqlSpec; readonly replay: WalReplay | null }> {
   const { folder, signal, steps = UNRECORDED_STEPS } = task;
   const beganMs = clock.nowMs();
@@ -94,7 +95,7 @@ export async function prepareRecovery(
   const { branch = [{ timeline: line, from: 0, tag: "" }] } = choice;
   const batches = await fetchRestoreWal(task, choice.logs);
   const wal = await joinWalBatches(batches, branch, join(folder, RESTORE_WAL_DIR, WAL_BATCH_DIR), folder);
-  const target = await resolveWalTarget(wal, choice, signal);
+  const target = await resolveWalTarget(wal, choice, signal, commitSampleMax);
   if (task.repository.postgresql === undefined) {
     refuseTargetDuringFailover(choice, target);
     await refuseMislabelledBatches(batches, branch, choice, target);
