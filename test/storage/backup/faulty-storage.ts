@@ -37,7 +37,7 @@ export async function startFaultyStorage(kind: "s3" | "sftp", signal: AbortSigna
     stopped: { error: /REPOSITORY_UNREACHABLE/, onLink: (link) => link.stop() },
     stalled: { error: /REPOSITORY_UNREACHABLE/, onLink: (link) => link.hold() },
     full: {
-      error: /REPOSITORY_FULL/,
+      error: /REPOSITORY_FULL|its storage may be full/,
       allowsReads: true,
       apply: disk.fill,
       heal: disk.free,

@@ -41,6 +41,8 @@ export async function startMinio(address: string, root: string, signal: AbortSig
         MINIO_SITE_REGION: "eu-west-1",
         MINIO_BROWSER: "off",
         MINIO_UPDATE: "off",
+        // By default, MinIO empties its trash every five minutes, which frees space on a disk that a test has filled.
+        MINIO_API_DELETE_CLEANUP_INTERVAL: "24h",
       },
       stdio: ["ignore", "ignore", "ignore"],
     }),

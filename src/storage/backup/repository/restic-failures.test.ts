@@ -9,6 +9,11 @@ const SAID: readonly [code: string, told: RegExp, words: string][] = [
   ["REPOSITORY_MISSING", /no repository/, notOpened("The specified key does not exist.")],
   ["REPOSITORY_MISSING", /^the bucket does not exist/, notOpened("The specified bucket does not exist.")],
   ["REPOSITORY_UNREACHABLE", /refused/, notOpened("dial tcp 127.0.0.1:9: connect: connection refused")],
+  [
+    "REPOSITORY_FAILED",
+    /storage may be full/,
+    "Save(<data/515f3c1703>): client.PutObject: You did not provide the number of bytes specified by the Content-Length HTTP header.",
+  ],
   ["REPOSITORY_FORBIDDEN", /user/, notOpened("No user exists with the provided access key ID.")],
   [
     "REPOSITORY_FORBIDDEN",

@@ -55,6 +55,13 @@ const KNOWN: readonly KnownFailure[] = [
     next: "check the network connection and the repository's server; scheduled backups are retried automatically",
   },
   {
+    // MinIO responds like this if its disk fills up during an upload.
+    says: /did not provide the number of bytes specified|IncompleteBody/i,
+    code: "REPOSITORY_FAILED",
+    what: "the S3 server took only part of an upload, so its storage may be full",
+    next: "check the free space of the S3 server, then the network connection and any proxy; existing backups are not affected",
+  },
+  {
     says: /NoSuchBucket|bucket does not exist/i,
     code: "REPOSITORY_MISSING",
     what: "the bucket does not exist",
