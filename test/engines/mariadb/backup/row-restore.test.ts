@@ -112,7 +112,7 @@ test("deleted rows are restored exactly, and later writes are kept", async () =>
   );
   assert.deepEqual(
     (await rig.putBack()).skipped.map(({ reason, rows }) => `${reason} ${rows}`),
-    ["key-reused 1", "parent-differs 50"],
+    ["changed 1", "parent-differs 50"],
     "customer 8 may be somebody else now",
   );
   await rig.putBack({ assumeUpdated: ["customers"] });
