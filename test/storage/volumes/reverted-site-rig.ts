@@ -4,7 +4,7 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Plan } from "../../../src/core/plan/plan.ts";
+import type { Plan, WhenReplicaLost } from "../../../src/core/plan/plan.ts";
 import { runCommandOk } from "../../../src/platform/runtime/process.ts";
 import { type RigAgents, printKeys } from "../../support/rig/agents.ts";
 import { startClientProcess } from "../../support/rig/client-process.ts";
@@ -14,6 +14,7 @@ import { until } from "../../support/until.ts";
 import { disksAreEqual, VOLUME_SITES } from "./volume-sites.ts";
 
 const [role = "main", folder = "", policy] = process.argv.slice(2);
+const whenReplicaLost: WhenReplicaLost = policy === "continue" ? "continue" : "block";
 const self = fileURLToPath(import.meta.url);
 const FILES = ["counters", "volume.json", "marks", "image"];
 
@@ -56,10 +57,7 @@ async function drill(agents: RigAgents): Promise<unknown> {
 /** With "block", the reverted site cannot serve clients before its peer has returned. */
 const withPolicy = ({ strategy, ...plan }: Plan): Plan => ({
   ...plan,
-  strategy:
-    strategy.kind === "distributed"
-      ? strategy
-      : { ...strategy, whenReplicaLost: policy === "continue" ? "continue" : "block" },
+  strategy: strategy.kind === "distributed" ? strategy : { ...strategy, whenReplicaLost },
 });
 
 const ROLES: Readonly<Record<string, () => Promise<void>>> = {
