@@ -37,10 +37,7 @@ export const recoveryTargetOptions = (): Option[] => [
     "--target-query <database: query>",
     "restore to the last point in time at which this query returned true",
   ),
-  new Option(
-    "--exhaustive",
-    "make --target-query check every commit or backup instead of a sample (not for MariaDB)",
-  ),
+  new Option("--exhaustive", "make --target-query check every commit or backup instead of a sample"),
   new Option(
     "--backup <name>",
     "restore this base backup (id or name); with a target or --standby, start from it",

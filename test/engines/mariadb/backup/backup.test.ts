@@ -216,6 +216,22 @@ test("a target query finds the last good point in time", async () => {
   assert.deepEqual(await restored({ kind: "moment", at }), ["100:100"]);
 });
 
+test("a query that is false at every restorable point is not reported as possibly missed", async () => {
+  const search = findLastGoodPoint({
+    ...surroundings(),
+    driver,
+    records: await repository.records("shop", signal),
+    query: { database: "shop", text: "select count(*) < 0 from orders" },
+    folder: await mkdtemp(join(root, "search-")),
+    isExhaustive: true,
+  });
+  await assert.rejects(search, ({ failure }: OutlastError) => {
+    assert.equal(failure.code, "NEVER_GOOD");
+    assert.doesNotMatch(failure.what, /not checked/);
+    return true;
+  });
+});
+
 test("an invalid query is reported as such, and verifies nothing", async () => {
   const asked = restored({ kind: "latest" }, [{ database: "shop", text: "select nothing from orders" }]);
   await assert.rejects(asked, refusedWith("QUERY_REFUSED"));

@@ -16,11 +16,14 @@ const REPLAYS_MAX = 3;
 
 export async function findLastGoodInBinlog(task: LastGoodSearchTask): Promise<LastGoodResult> {
   let between: readonly [SearchStop, SearchStop] | null = null;
+  let unchecked = 0;
   for (let replay = 1; ; replay += 1) {
     const found: SearchOutcome = await replayAndQuery(task, between);
-    if ("found" in found) return found;
+    unchecked += found.unchecked ?? 0;
+    if ("found" in found) return { ...found, unchecked };
     const { good, bad, isNear }: Narrowed = found;
-    if (isNear || replay === REPLAYS_MAX) return { found: "good-until", at: good.until, badAt: bad.from };
+    if (isNear || replay === REPLAYS_MAX)
+      return { found: "good-until", at: good.until, badAt: bad.from, unchecked };
     task.progress(`the query is true at ${good.until} and false at ${bad.from}: narrowing the search`);
     between = [good, bad];
   }
@@ -31,6 +34,8 @@ interface Narrowed {
   readonly bad: SearchStop;
   /** There is no other stop between `good` and `bad`. */
   readonly isNear: boolean;
+  /** The stops after `bad` at which the query did not run. */
+  readonly unchecked: number;
 }
 
 type SearchOutcome = Exclude<LastGoodResult, { readonly found: "good-until" }> | Narrowed;
@@ -63,14 +68,16 @@ async function queryEachStop(
   if (log !== null) await setReplayStart(server, log.from);
   let good: SearchStop | null = null;
   let bad: SearchStop | null = null;
-  for (const stop of sampleEvenly(within, STOPS)) {
+  const sample = task.isExhaustive === true ? within : sampleEvenly(within, STOPS);
+  for (const stop of sample) {
     if (stop.position > 0) await replayBinlogUntil(server, stop.position, folder, signal);
     if (await isQueryTrue(server, query)) [good, bad] = [stop, null];
     else bad ??= stop;
   }
-  if (good === null) return { found: "never-good" };
+  if (good === null) return { found: "never-good", unchecked: within.length - sample.length };
   if (bad === null) return { found: "good-to-the-end" };
-  return { good, bad, isNear: within.indexOf(bad) - within.indexOf(good) <= 1 };
+  const unchecked = within.length - within.indexOf(bad) - (sample.length - sample.indexOf(bad));
+  return { good, bad, isNear: within.indexOf(bad) - within.indexOf(good) <= 1, unchecked };
 }
 
 /** A query that refers to a missing table or column counts as false. */
