@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { applyEventStatement, scheduledEventKey } from "./event-statement.ts";
+import { applyEventStatement, scheduledEventKey, sqlTokens } from "./event-statement.ts";
 
 const CREATE = "CREATE DEFINER=`root`@`localhost` EVENT e ON SCHEDULE EVERY 1 DAY";
 const cases: readonly (readonly [statements: string[], name: string, status: string | undefined])[] = [
@@ -23,3 +23,10 @@ for (const [statements, name, status] of cases)
     for (const text of statements) applyEventStatement(statuses, "shop", text);
     assert.deepEqual([...statuses], status === undefined ? [] : [[scheduledEventKey("shop", name), status]]);
   });
+
+test("a statement with a literal of many megabytes is read to its end", () => {
+  for (const literal of ["x".repeat(9_000_000), "\\0''".repeat(3_000_000)]) {
+    const tokens = sqlTokens(`INSERT INTO event VALUES ('${literal}', 1)`);
+    assert.deepEqual([tokens.length, tokens[5]?.length], [9, literal.length + 2]);
+  }
+});

@@ -7,12 +7,30 @@ export const scheduledEventKey = (database: string, name: string): string =>
   JSON.stringify([database, name]).toLowerCase();
 
 /** Versioned comments contain code, so only their delimiters are skipped. */
-const TOKEN =
-  /(\/\*M?!\d*|\*\/|\/\*.*?\*\/|(?:#|--\s)[^\n]*)|`(?:[^`]|``)*`|"(?:[^"]|"")*"|'(?:[^'\\]|\\.|'')*'|[\w$\u0080-\uffff]+|\S/gs;
+const TOKEN = /(\/\*M?!\d*|\*\/|\/\*.*?\*\/|(?:#|--\s)[^\n]*)|([`"'])|[\w$\u0080-\uffff]+|\S/gs;
+
+/** Returns the offset after the quoted text at `start`. A regular expression would overflow the stack on a few megabytes. */
+function quotedTextEnd(text: string, start: number): number {
+  const quote = text[start];
+  for (let at = start + 1; at < text.length; at += 1) {
+    const isEscape = text[at] === quote ? text[at + 1] === quote : text[at] === "\\" && quote === "'";
+    if (isEscape) at += 1;
+    else if (text[at] === quote) return at + 1;
+  }
+  return text.length;
+}
 
 /** Splits a statement into words, quoted texts and symbols, without its comments. */
-export const sqlTokens = (text: string): string[] =>
-  [...text.matchAll(TOKEN)].flatMap(([token, comment]) => (comment === undefined ? [token] : []));
+export function sqlTokens(text: string): string[] {
+  const tokens: string[] = [];
+  const pattern = new RegExp(TOKEN);
+  for (let match = pattern.exec(text); match !== null; match = pattern.exec(text)) {
+    const [, comment, quote] = match;
+    if (quote !== undefined) pattern.lastIndex = quotedTextEnd(text, match.index);
+    if (comment === undefined) tokens.push(text.slice(match.index, pattern.lastIndex));
+  }
+  return tokens;
+}
 
 export const unquoteToken = (token = ""): string => {
   const quote = /^[`"']/.exec(token)?.[0];
