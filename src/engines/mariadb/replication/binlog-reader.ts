@@ -40,7 +40,7 @@ interface OpenTransaction {
 
 export interface BinlogReader {
   line(text: string): void;
-  /** Call after the last line. A truncated transaction is dropped, because it was never committed. */
+  /** Call after the last line of each file. A truncated transaction is dropped, because it was never committed. */
   end(): void;
   /** Complete transactions, in order. */
   readonly transactions: readonly BinlogTransaction[];
@@ -56,9 +56,12 @@ const EVENT =
   /^#(\d{2})(\d{2})(\d{2}) +(\d{1,2}):(\d{2}):(\d{2}) server id \d+ +end_log_pos \d+ (?:CRC32 0x[0-9a-f]+ )?\s*(.*)$/;
 const ROW = /^### (INSERT INTO|UPDATE|DELETE FROM) (.+)$/;
 const VALUE = /^### {3}@\d+=(.*)$/s;
-/** Session settings that precede each statement and change no data. */
-const SETTING = /^(?:SET (?:TIMESTAMP|@@)|use |BEGIN$|START TRANSACTION$|DELIMITER|\/\*|#|$)/i;
+/** It ends each session setting before a statement, and stands on a line of its own after the statement. */
 const DELIMITER = "/*!*/;";
+/** "XID" is the event of XA PREPARE. */
+const STATEMENT_EVENT = /^(?:Query(?:_compressed)?\b|XID = )/;
+/** With binlog_alter_two_phase, a statement is printed as a comment, without a delimiter. */
+const AFTER_TWO_PHASE_ALTER = /^(?:# at \d+|DELIMITER ;)$/;
 const ENCRYPTED = "# The rest of the binlog is encrypted!";
 
 /** Keeps the oldest `most` transactions that `wanted` accepts. */
@@ -76,6 +79,7 @@ export function createBinlogReader(
   let section: "before" | "after" = "after";
   let startsAfter: number | null = null;
   let encrypted = false;
+  let commitsAlter = false;
   /** The newest GTID of each domain so far. */
   let state = "";
 
@@ -87,11 +91,23 @@ export function createBinlogReader(
   /** DDL has no commit event, whereas row changes without one were truncated. */
   const closeUnended = () => close(open !== null && open.rows.length === 0 && open.statements.length > 0);
 
-  function endStatement(): void {
-    const text = (statement ?? []).join("\n").trim();
+  function endStatement(text: string): void {
     statement = null;
     if (text === "COMMIT" || text === "ROLLBACK") close(text === "COMMIT");
-    else if (text !== "" && !SETTING.test(text)) open?.statements.push(text);
+    else if (text !== "") open?.statements.push(text);
+    // The rows are logged here, and XA COMMIT follows under a GTID of its own.
+    if (text.startsWith("XA PREPARE ")) close(true);
+  }
+
+  function statementLine(lines: string[], text: string): void {
+    if (commitsAlter ? AFTER_TWO_PHASE_ALTER.test(text) : text === DELIMITER)
+      endStatement(
+        lines
+          .join("\n")
+          .slice(commitsAlter ? "### ".length : 0)
+          .trim(),
+      );
+    else if (lines.length > 0 || !text.endsWith(DELIMITER)) lines.push(text);
   }
 
   function readList(text: string): void {
@@ -114,10 +130,11 @@ export function createBinlogReader(
       state = parseGtids(`${state},${gtid[1]}`).map(gtidText).join();
       const time = `20${year}-${month}-${day} ${(hour ?? "").padStart(2, "0")}:${minute}:${second}`;
       const position = gtidSequenceOf(state);
+      commitsAlter = what.includes(" COMMIT ALTER");
       if (transactions.length < most && wanted(begun, position))
         open = { gtid: begun, position, time, rows: [], statements: [] };
     } else if (what.startsWith("Xid = ")) close(true);
-    else if (/^Query\b/.test(what)) statement = [];
+    else if (open !== null && STATEMENT_EVENT.test(what)) statement = [];
   }
 
   function rowLine(text: string): void {
@@ -149,14 +166,9 @@ export function createBinlogReader(
       if (text === ENCRYPTED) encrypted = true;
       const head = EVENT.exec(text);
       if (head !== null) event(head);
+      else if (statement !== null) statementLine(statement, text);
       else if (text.startsWith("### ")) rowLine(text);
       else if (list !== null && list !== "") readList(text);
-      else if (statement !== null && text.endsWith(DELIMITER)) {
-        statement.push(text.slice(0, -DELIMITER.length));
-        const readOn = SETTING.test(statement.join("\n").trim());
-        endStatement();
-        if (readOn && open !== null) statement = []; // session settings precede the actual statement
-      } else if (statement !== null && !text.startsWith("# at ")) statement.push(text);
     },
   };
 }

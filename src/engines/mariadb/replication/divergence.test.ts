@@ -77,3 +77,19 @@ test("output of mariadb-binlog that a full disk has cut short does not count as 
   await appendFile(file, "DELIMITER ;\n# End of log file\nROLLBACK /* added by mysqlbinlog */;\n");
   assert.equal(await read(), null);
 });
+
+test("a large binary value is escaped in memory that is proportional to its size", async (t) => {
+  const directory = await mkdtemp(join(tmpdir(), "outlast-binlog-"));
+  t.after(() => rm(directory, { recursive: true }));
+  const file = join(directory, "decoded");
+  const event = (what: string) => `#261122 16:15:47 server id 7  end_log_pos 1276 \t${what}\n`;
+  const valueBytes = 16_000_000;
+  await appendFile(file, `${event("GTID 0-7-1 trans")}### INSERT INTO a.b\n### SET\n###   @1=`);
+  await appendFile(file, Buffer.alloc(valueBytes, 0xf1));
+  await appendFile(file, `\n${event("Xid = 1")}# End of log file\n`);
+  const reader = createBinlogReader(() => true, 1);
+  const beforeKb = process.resourceUsage().maxRSS;
+  assert.equal(await readDecodedBinlog(file, reader), null);
+  assert.ok((process.resourceUsage().maxRSS - beforeKb) * 1024 < 25 * valueBytes);
+  assert.ok(reader.transactions[0]?.rows[0]?.after[0] === "\\xf1".repeat(valueBytes));
+});

@@ -1,7 +1,7 @@
 // Reports a former primary's divergent writes before they are discarded. They are read from its binlog files while the
 // server is stopped.
 import { isUtf8 } from "node:buffer";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { done, type Outcome } from "../../../core/outcome.ts";
 import { formatMegabytes } from "../../../core/text/units.ts";
 import { removeTree } from "../../../platform/runtime/files/files.ts";
@@ -25,7 +25,7 @@ const TRANSACTIONS_MAX = 200_000;
 const LINE_BYTES_MAX = 256 * 1024 * 1024;
 /** Escaping can make the text four times as long, and the report must fit in one string. */
 const KEPT_BYTES_MAX = 120_000_000;
-/** mariadb-binlog prints this after the last event, even if that event is truncated. */
+/** mariadb-binlog prints this unless it fails. In a file that a crash left open, a truncated event counts as the end. */
 const END_OF_OUTPUT = "# End of log file";
 
 /** Column names by table, such as "ledger.entries". The columns of an unknown table are numbered. */
@@ -92,29 +92,46 @@ export function formatBinlogDivergence(of: {
   ].join("\n");
 }
 
+/** The four characters of "\x80" to "\xff". */
+const ESCAPES = Array.from({ length: 0x80 }, (_, low) =>
+  Buffer.from(`\\x${(0x80 + low).toString(16)}`).readUInt32BE(),
+);
+
 /** Takes a line with one character per byte. Unless it is UTF-8, its other bytes are escaped as mariadb-binlog escapes control characters. */
 function readableLine(latin1: string): string {
   const bytes = Buffer.from(latin1, "latin1");
-  return isUtf8(bytes)
-    ? bytes.toString()
-    : latin1.replaceAll(/[\x80-\xff]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16)}`);
+  if (isUtf8(bytes)) return bytes.toString();
+  // A replacement by regular expression would take 50 bytes of memory for each byte of a binary value.
+  const escaped = Buffer.allocUnsafe(4 * bytes.length);
+  const view = new DataView(escaped.buffer, escaped.byteOffset, escaped.length);
+  let length = 0;
+  for (let at = 0; at < latin1.length; at += 1) {
+    const byte = bytes[at] ?? 0;
+    if (byte < 0x80) escaped[length] = byte;
+    else view.setUint32(length, ESCAPES[byte - 0x80] ?? 0);
+    length += byte < 0x80 ? 1 : 4;
+  }
+  return escaped.toString("latin1", 0, length);
 }
 
 class LineTooLong extends Error {}
 
 /** Passes the output of mariadb-binlog to the reader. Returns why it was not read to its end, or null if it was. */
-export async function readDecodedBinlog(file: string, reader: BinlogReader): Promise<string | null> {
+export async function readDecodedBinlog(
+  file: string,
+  reader: BinlogReader,
+  kept = { bytes: 0 },
+): Promise<string | null> {
   const refuse = (what: string): never => {
     throw new LineTooLong(what);
   };
-  let keptBytes = 0;
   let isComplete = false;
   try {
     // Binary and legacy-encoded values are printed as they are.
     for await (const { bytes } of readByteBatches(file, LINE_BYTES_MAX, refuse))
       for (const line of bytes.toString("latin1").split("\n")) {
-        if (reader.isKeeping) keptBytes += line.length;
-        if (keptBytes > KEPT_BYTES_MAX) return `they exceed ${formatMegabytes(KEPT_BYTES_MAX)}`;
+        if (reader.isKeeping) kept.bytes += line.length;
+        if (kept.bytes > KEPT_BYTES_MAX) return `they exceed ${formatMegabytes(KEPT_BYTES_MAX)}`;
         isComplete ||= line === END_OF_OUTPUT;
         reader.line(reader.isKeeping ? readableLine(line) : line);
       }
@@ -141,33 +158,37 @@ export async function readBinlogDivergence(
   if (files.length === 0)
     return done({ transactions: [], remark: "The divergent writes cannot be listed: there is no binlog." });
   const decoded = join(member.dataFolder, "binary-log.txt");
+  // An error shows in the output, which is then incomplete. With --force-read, the tool would print a torn event for ever.
+  const argv = [
+    "sh",
+    "-c",
+    'umask 077; to=$1; shift; TZ=UTC "$@" >"$to" || [ -s "$to" ]',
+    "sh",
+    decoded,
+    mariadbBinary(installed, "mariadb-binlog"),
+    "--no-defaults",
+    "--skip-gtid-strict-mode",
+    "--base64-output=decode-rows",
+    "--verbose",
+  ];
+  const reader = createBinlogReader(
+    // A replica may have written by itself long before the fork.
+    (gtid, position) =>
+      (position > fork || gtid.server === serverIdOf(member.address)) && !isElsewhere(gtid, position),
+    TRANSACTIONS_MAX + 1,
+  );
+  const kept = { bytes: 0 };
+  let unread: string | null = null;
   try {
-    // A transaction truncated by a crash was never committed, so the tool's error about it is ignored. With --force-read, the tool
-    // would print that event for ever.
-    const argv = [
-      "sh",
-      "-c",
-      'umask 077; to=$1; shift; TZ=UTC "$@" >"$to" || [ -s "$to" ]',
-      "sh",
-      decoded,
-      mariadbBinary(installed, "mariadb-binlog"),
-      "--no-defaults",
-      "--skip-gtid-strict-mode",
-      "--base64-output=decode-rows",
-      "--verbose",
-      ...files,
-    ];
-    const printed = await runEngineTool(argv, member, MARIADB_TOOL_ENV, signal);
-    if (printed.kind !== "done") return printed;
-    const reader = createBinlogReader(
-      // A replica may have written by itself long before the fork.
-      (gtid, position) =>
-        (position > fork || gtid.server === serverIdOf(member.address)) && !isElsewhere(gtid, position),
-      TRANSACTIONS_MAX + 1,
-    );
-    const cause = await readDecodedBinlog(decoded, reader);
+    // The text of all files together may not fit on the disk, and the tool stops at the first one that is damaged.
+    for (const file of files) {
+      const printed = await runEngineTool([...argv, file], member, MARIADB_TOOL_ENV, signal);
+      if (printed.kind !== "done") return printed;
+      const cause = await readDecodedBinlog(decoded, reader, kept);
+      if (cause !== null) unread = `Some divergent writes cannot be listed: ${cause} (${basename(file)}).`;
+      if (kept.bytes > KEPT_BYTES_MAX) break;
+    }
     const { transactions, remark } = withCompletenessNote(reader, fork);
-    const unread = cause === null ? null : `Later divergent writes cannot be listed: ${cause}.`;
     return done({ transactions, remark: remark ?? unread });
   } finally {
     await removeTree(decoded);
