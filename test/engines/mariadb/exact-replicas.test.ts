@@ -162,6 +162,25 @@ describe("exact MariaDB replicas", () => {
     await caughtUp();
   });
 
+  test("a clone keeps the times of routines and events, by which a promotion recognises them", async () => {
+    await sql(
+      primary,
+      "SET timestamp = 1700000000",
+      "CREATE PROCEDURE shop.`dated ä'`() SELECT 1",
+      "CREATE EVENT shop.dated ON SCHEDULE EVERY 1 DAY DISABLE DO SELECT 1",
+      "SET timestamp = 1700000100",
+      "CREATE FUNCTION shop.`dated ä'`() RETURNS INT DETERMINISTIC RETURN 1",
+      "ALTER EVENT shop.dated COMMENT 'altered'",
+    );
+    await reseed();
+    for (const table of ["proc", "event"]) {
+      const text = `SELECT name, created, modified FROM mysql.${table} WHERE db = 'shop' ORDER BY 1, 2`;
+      assert.deepEqual(await sql(replica, text), await sql(primary, text));
+    }
+    await sql(primary, "DROP EVENT shop.dated");
+    await caughtUp();
+  });
+
   test("a clone has the source's prepared XA transactions", async () => {
     const prepare = (xid: string, n: number) =>
       sql(

@@ -1,5 +1,6 @@
 // Dumps another member into a file, with the code that takes logical backups (../backup/base/dump.ts).
 import { createReadStream, createWriteStream } from "node:fs";
+import { appendFile } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { done, orThrow, type Outcome, OutlastError } from "../../../core/outcome.ts";
@@ -75,6 +76,7 @@ export async function dumpForClone(
     const position = await gtidPositionAt(source, BINLOG_NAME, snapshot.moment.position);
     const file = createWriteStream(cloneDumpFile(directory), { mode: OWNER_ONLY });
     await pipeline(withEarlyEventsInUtc(dumpStatements(snapshot)), file, { signal });
+    await appendFile(cloneDumpFile(directory), await storedProgramTimes(source));
     for (const events of snapshot.preparedXa) await appendBinlogEvents(context, source, events);
     await requireSpace(loadedBytes); // the dump can be several times as large as the data
     const plugins = (await source.query(PLUGINS)).map(({ plugin }) => String(plugin));
@@ -97,6 +99,26 @@ export async function dumpForClone(
       `check the free disk space here and the server log at ${from.name}, then try again`,
     );
   }
+}
+
+/**
+ * Returns statements that give routines and events their original times, by which a promotion tells them from new ones
+ * (../replication/handover.ts). If one has changed since the snapshot, replication sets its times again.
+ */
+async function storedProgramTimes({ query }: DumpSource): Promise<string> {
+  const inUtc = "SET STATEMENT time_zone = '+00:00', sql_mode = '' FOR";
+  const statements: string[] = [];
+  for (const [table, key] of Object.entries({ proc: ["db", "name", "type"], event: ["db", "name"] })) {
+    const rows =
+      await query(`${inUtc} SELECT CAST(created AS CHAR) AS created, CAST(modified AS CHAR) AS modified,
+      ${key.map((column) => `HEX(CONCAT(${column})) AS ${column}`).join()} FROM mysql.${table}`);
+    for (const row of rows) {
+      const times = ["created", "modified"].map((column) => `${column} = '${String(row[column])}'`);
+      const where = key.map((column) => `${column} = _utf8mb3 x'${String(row[column])}'`);
+      statements.push(`${inUtc} UPDATE mysql.${table} SET ${times.join()} WHERE ${where.join(" AND ")};\n`);
+    }
+  }
+  return statements.join("");
 }
 
 async function appendBinlogEvents(
