@@ -8,7 +8,12 @@ import { isDatabaseUnavailable, startDatabasePool } from "../connection/agent-po
 import { bytesToLsn } from "../data/control-data.ts";
 import { lsnBytesSql } from "../status/member.ts";
 import type { RunningPostgresql } from "./running-member.ts";
-import { listDivergenceSlots, type DivergenceSlot, DIVERGENCE_SLOT } from "./divergence-slots.ts";
+import {
+  listDivergenceSlots,
+  type DivergenceSlot,
+  DIVERGENCE_SLOT,
+  DIVERGENCE_SLOTS_MAX,
+} from "./divergence-slots.ts";
 
 /** With user databases a slot may lag by this much, because advancing it needs a connection to each database. */
 const BEHIND_MAX_BYTES = 32 * 1024 * 1024;
@@ -49,7 +54,7 @@ export async function advanceDivergenceSlots(
   }
   const mayStay = yours ? marks.value.filter((row) => !useless.includes(row)) : [];
   const absent: string[] = [];
-  for (const marked of databases.value) {
+  for (const marked of databases.value.slice(0, DIVERGENCE_SLOTS_MAX)) {
     const at = mayStay.find(({ slot }) => slot === marked.slot)?.["at"];
     if (at !== undefined && (confirmed === null || confirmed - Number(at) < BEHIND_MAX_BYTES)) continue;
     const moved = await advanceSlot(member, marked, confirmed, signal);

@@ -7,7 +7,7 @@ import { LEDGER_DATABASE, OUTLAST_DATABASE } from "../layout.ts";
 /** The slot of the ledger's database, and the prefix of the slots of user databases. */
 export const DIVERGENCE_SLOT = "outlast_divergence";
 /** The maximum number of slots used. Divergent writes in further databases cannot be reported. */
-const DIVERGENCE_SLOTS_MAX = 8;
+export const DIVERGENCE_SLOTS_MAX = 8;
 
 export interface DivergenceSlot {
   readonly database: string;
@@ -18,8 +18,9 @@ const LEDGER_SLOTS: readonly DivergenceSlot[] = [{ database: LEDGER_DATABASE, sl
 
 /** The user databases, largest first. */
 const USER_DATABASES_SQL = `SELECT datname AS database, '${DIVERGENCE_SLOT}_' || oid AS slot FROM pg_database
-WHERE datallowconn AND NOT datistemplate AND datname <> '${OUTLAST_DATABASE}' ORDER BY pg_database_size(oid) DESC, oid LIMIT ${DIVERGENCE_SLOTS_MAX}`;
+WHERE datallowconn AND NOT datistemplate AND datname <> '${OUTLAST_DATABASE}' ORDER BY pg_database_size(oid) DESC, oid`;
 
+/** Lists every database. Only the first `DIVERGENCE_SLOTS_MAX` get their slot. */
 export async function listDivergenceSlots(
   connections: Pick<PostgresqlPool, "query">,
   yours: boolean,

@@ -4,6 +4,7 @@
 // that the writes cannot be listed.
 import { join } from "node:path";
 import { done, type Outcome } from "../../../core/outcome.ts";
+import { formatMegabytes } from "../../../core/text/units.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { definiteFailure } from "../../shared/failures.ts";
@@ -21,7 +22,12 @@ import { lsnToBytes, bytesToLsn, postmasterStatus } from "../data/control-data.t
 import { postgresArguments } from "../launch.ts";
 import { AGENT_ROLE, LEDGER_DATABASE, postgresqlLayout, MAINTENANCE_DATABASE } from "../layout.ts";
 import { startTemporaryPostgresql } from "../temporary-server.ts";
-import { listDivergenceSlots, type DivergenceSlot, DIVERGENCE_SLOT } from "./divergence-slots.ts";
+import {
+  listDivergenceSlots,
+  type DivergenceSlot,
+  DIVERGENCE_SLOT,
+  DIVERGENCE_SLOTS_MAX,
+} from "./divergence-slots.ts";
 import { describeMemberData } from "../../shared/stopped-member.ts";
 import { POSTGRESQL_PORTS } from "../ports.ts";
 
@@ -30,7 +36,12 @@ import { POSTGRESQL_PORTS } from "../ports.ts";
  * WAL.
  */
 export const DROP_SLOTS_SQL = `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name LIKE '${DIVERGENCE_SLOT}%'`;
+/** PostgreSQL checks this limit only between transactions. */
 const CHANGES_MAX = 200_000;
+/** For all databases together, because the report must fit in memory and in one string. */
+const KEPT_BYTES_MAX = 120_000_000;
+/** The memory that a change takes besides its text. */
+const CHANGE_OVERHEAD_BYTES = 100;
 const QUERY_MAX_MS = 120_000;
 const RECOVERY_POLL_MS = 20;
 /** Crash recovery logs its position every 10 s; only the checkpoint that ends it is silent for longer. */
@@ -51,6 +62,8 @@ export interface WalDivergence {
   readonly changes: readonly DecodedChange[];
   /** Why decoding failed or timed out. */
   readonly error?: string;
+  /** Later changes were left out because of their size. */
+  readonly isTruncated?: boolean;
 }
 
 /** The logical messages of linearizable reads and liveness commits, which change no data. */
@@ -97,13 +110,18 @@ export function formatWalDivergence(of: {
 }
 
 /** Returns why some writes after `fork` may be missing from those that were read, or null if none are. Pure. */
-export function decodingGap({ database, slot, changes, error }: WalDivergence, fork: number): string | null {
+export function decodingGap(
+  { database, slot, changes, error, isTruncated }: WalDivergence,
+  fork: number,
+): string | null {
   const of = database === LEDGER_DATABASE ? "" : ` in database ${database}`;
   if (error !== undefined) return `The divergent writes${of} cannot be listed: ${error}.`;
   if (slot === null)
     return `The divergent writes${of} cannot be listed: the replication slot ${DIVERGENCE_SLOT} does not exist (it was never created, or it fell too far behind).`;
   if (lsnToBytes(slot) > fork)
     return `The divergent writes${of} between ${bytesToLsn(fork)} and ${slot} cannot be listed: the replication slot had already advanced to ${slot}.`;
+  if (isTruncated === true)
+    return `Later divergent writes${of} cannot be listed: they exceed ${formatMegabytes(KEPT_BYTES_MAX)}.`;
   if (changes.length >= CHANGES_MAX) return `Only the first ${CHANGES_MAX} changes${of} were read.`;
   return null;
 }
@@ -206,12 +224,22 @@ async function allChanges(
   const databases = await listDivergenceSlots(first, member.yours === true, bounded);
   if (databases.kind !== "done") return databases;
   const all: WalDivergence[] = [];
-  for (const marked of databases.value) {
+  let bytesLeft = KEPT_BYTES_MAX;
+  for (const marked of databases.value.slice(0, DIVERGENCE_SLOTS_MAX)) {
     await using connections = open(marked.database);
-    const read = await withTimeout(decodeMaxMs, signal, (limit) => slotChanges(connections, marked, limit));
+    const read = await withTimeout(decodeMaxMs, signal, (limit) =>
+      slotChanges(connections, marked, bytesLeft, limit),
+    );
     if (read.kind === "done") all.push(read.value);
     else if (signal.aborted) return read;
     else all.push({ database: marked.database, slot: null, changes: [], error: read.failure.what });
+    for (const { data } of all.at(-1)?.changes ?? []) bytesLeft -= data.length + CHANGE_OVERHEAD_BYTES;
+  }
+  const [next, ...others] = databases.value.slice(DIVERGENCE_SLOTS_MAX);
+  if (next !== undefined) {
+    const database = others.length === 0 ? next.database : `${next.database} and ${others.length} more`;
+    const error = `only the ${DIVERGENCE_SLOTS_MAX} largest databases have a replication slot for them`;
+    all.push({ database, slot: null, changes: [], error });
   }
   return done(all);
 }
@@ -219,6 +247,7 @@ async function allChanges(
 async function slotChanges(
   connections: ReturnType<typeof startPostgresqlPool>,
   { database, slot: name }: DivergenceSlot,
+  bytesMax: number,
   signal: AbortSignal,
 ): Promise<Outcome<WalDivergence>> {
   const slotText = `SELECT confirmed_flush_lsn::text AS slot FROM pg_replication_slots
@@ -228,9 +257,15 @@ WHERE slot_name = '${name}' AND coalesce(wal_status, '') <> 'lost'`;
   if (slot.kind !== "done") return slot;
   const at = slot.value[0]?.["slot"];
   if (typeof at !== "string") return done({ database, slot: null, changes: [] });
-  const text = `SELECT lsn::text, xid::text, data FROM pg_logical_slot_peek_changes('${name}', NULL, ${CHANGES_MAX},
-'include-timestamp', 'on', 'skip-empty-xacts', 'on')`;
+  // The first change beyond the limit is returned without its data.
+  const text = `SELECT lsn::text, xid::text, CASE WHEN total <= ${bytesMax} THEN data END AS data FROM (
+  SELECT *, sum(bytes) OVER (ORDER BY ordinality ROWS UNBOUNDED PRECEDING) AS total FROM (
+    SELECT *, octet_length(data) + ${CHANGE_OVERHEAD_BYTES} AS bytes FROM pg_logical_slot_peek_changes('${name}', NULL, ${CHANGES_MAX},
+      'include-timestamp', 'on', 'skip-empty-xacts', 'on') WITH ORDINALITY) AS sized) AS summed
+WHERE total - bytes <= ${bytesMax} ORDER BY ordinality`;
   const changes = await connections.query({ name: null, text, readOnly: true }, signal);
   if (changes.kind !== "done") return changes;
-  return done({ database, slot: at, changes: changes.value as unknown as DecodedChange[] });
+  const isTruncated = changes.value.at(-1)?.["data"] === null;
+  const kept = isTruncated ? changes.value.slice(0, -1) : changes.value;
+  return done({ database, slot: at, changes: kept as unknown as DecodedChange[], isTruncated });
 }
