@@ -61,18 +61,20 @@ const memoryTable: AddHazard = async (asDba, primary) => {
   };
 };
 
+/** Runs on the server, because most waits end before a second round trip could cancel them. */
+const CANCEL_WAITING_WRITES = `BEGIN NOT ATOMIC
+  DECLARE CONTINUE HANDLER FOR ${NO_SUCH_QUERY} SET @cancelled = @cancelled - 1;
+  SET @cancelled = 0;
+  FOR waiting IN (SELECT QUERY_ID AS id FROM information_schema.PROCESSLIST WHERE USER = 'writer' AND STATE LIKE 'Waiting for semi-sync ACK%') DO
+    KILL QUERY ID waiting.id;
+    SET @cancelled = @cancelled + 1;
+  END FOR;
+END`;
+
 const cancelledCommit: AddHazard = async (asDba, primary, _password, cluster) =>
   cancelledCommitHazard(cluster, true, async () => {
-    const waiting = await asDba(
-      primary,
-      "SELECT QUERY_ID AS id FROM information_schema.PROCESSLIST WHERE USER = 'writer' AND STATE LIKE 'Waiting for semi-sync ACK%'",
-    );
-    const kills = waiting.map(
-      ({ id }) =>
-        `BEGIN NOT ATOMIC DECLARE EXIT HANDLER FOR ${NO_SUCH_QUERY} BEGIN END; KILL QUERY ID ${Number(id)}; END`,
-    );
-    await asDba(primary, ...kills);
-    return waiting.length;
+    const [row] = await asDba(primary, CANCEL_WAITING_WRITES, "SELECT @cancelled AS cancelled");
+    return Number(row?.["cancelled"]);
   });
 
 /** A transaction manager has prepared a transaction, and commits it on whichever site is the primary afterwards. */
