@@ -14,7 +14,7 @@ import { medianOfAll, noneBar, ratioBar, report, timeBar } from "./report.ts";
 
 const GAP_RATIO_MAX = 1.1;
 const DRILL_MAX_MS = 600_000;
-const PHASES = ["--before", "3", "--hold", "6", "--after", "1"];
+const PHASES = ["--before", "3", "--hold", "6", "--after", "2"];
 const { values } = parseArgs({
   options: {
     example: { type: "string", default: "mariadb-synchronous" },
