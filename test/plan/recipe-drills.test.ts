@@ -47,6 +47,7 @@ async function drilled(t: TestContext, ...drills: readonly Drill[]) {
         start,
         planName: "my-etcd",
         planDigest: sha256Digest(GUIDE_PLAN),
+        series: null,
       },
       spec: {
         ...template.spec,
