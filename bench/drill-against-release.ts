@@ -5,7 +5,7 @@ import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import type { DrillResult, DrillStatus } from "../src/core/results/drill-result.ts";
+import type { DrillResultList, DrillStatus } from "../src/core/results/drill-result.ts";
 import { removeTree } from "../src/platform/runtime/files/files.ts";
 import { runCommand } from "../src/platform/runtime/process.ts";
 import { commandOfBuild, earlierRelease, THIRD_RELEASE } from "../test/released/earlier-release.ts";
@@ -32,7 +32,9 @@ async function drill(build: string | null): Promise<DrillStatus> {
   });
   if (stdout === "") throw new Error(`the drill exited with ${code}; see ${evidence}: ${stderr}`);
   await removeTree(evidence);
-  const { status } = JSON.parse(stdout) as DrillResult;
+  const [result] = (JSON.parse(stdout) as DrillResultList).items;
+  if (result === undefined) throw new Error(`the drill exited with ${code} and has no result: ${stderr}`);
+  const { status } = result;
   progress(`${build === null ? "now" : values.release}: ${status.writeGapMs?.worst} ms, exit code ${code}`);
   return status;
 }
