@@ -216,18 +216,18 @@ export function attachReplicatedMariadb(
 /** A standby that has not acknowledged within this time is considered gone. */
 const ACKNOWLEDGED_WITHIN_MS = 500;
 
-const TAKE_OVER_MAX_MS = 10_000;
+const AFTER_PROMOTION_MAX_MS = 10_000;
 
 /** Returns a remark for the promotion's proof. A failure must not prevent a failover, and the periodic `keep` tries again. */
-async function takeOverUserDatabases(
+async function restoreEventsAndGrants(
   context: ActionContext,
   yours: UserDatabaseMaintenance,
 ): Promise<string> {
   const seen = await context.look();
   const result =
     seen.kind === "done"
-      ? await withTimeout(TAKE_OVER_MAX_MS, context.signal, (signal) =>
-          yours.takeOver({ ...context, signal }, seen.value),
+      ? await withTimeout(AFTER_PROMOTION_MAX_MS, context.signal, (signal) =>
+          yours.afterPromotion({ ...context, signal }, seen.value),
         )
       : seen;
   if (result.kind !== "done")
@@ -271,7 +271,7 @@ async function promote(
     signal,
   );
   const remark =
-    begun.kind === "done" && member.yours === true ? await takeOverUserDatabases(context, yours) : "";
+    begun.kind === "done" && member.yours === true ? await restoreEventsAndGrants(context, yours) : "";
   const opened =
     begun.kind === "done"
       ? await runStatements(

@@ -31,7 +31,7 @@ export interface UserDatabaseMaintenance {
   /** Runs only the part of `keep` on which the next primary depends. */
   prepareHandover(context: ActionContext, status: MariadbStatus): Promise<Outcome<unknown>>;
   /** Runs during a promotion, before any client or event can write. If it fails, `keep` completes it. */
-  takeOver(context: ActionContext, status: MariadbStatus): Promise<Outcome<string | null>>;
+  afterPromotion(context: ActionContext, status: MariadbStatus): Promise<Outcome<string | null>>;
   /** Returns the results of the last poll of the primary. */
   watched(): Pick<MemberObservation, "leavesBehind" | "undecided" | "problems">;
 }
@@ -80,7 +80,7 @@ export function startUserDatabaseMaintenance(clock: Clock): UserDatabaseMaintena
   return {
     prepareHandover: (context, status) =>
       run(context, [handover(status, BINLOG_LIMIT_MS.keep), repairStandbys]),
-    async takeOver(context, status) {
+    async afterPromotion(context, status) {
       const result = await run(context, [handover(status, BINLOG_LIMIT_MS.promotion)]);
       // The status shows new doubts at once, not only after the next `keep`.
       const kept = await readStoredTexts(context.connections, context.signal);

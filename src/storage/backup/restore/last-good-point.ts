@@ -177,9 +177,9 @@ async function searchBaseBackups(
   const { query, folder, progress } = task;
   const copies = coveragesToSearch(task).map(({ backup }) => backup);
   const checked = new Set<number>();
-  const isGood = async (place: number) => {
-    checked.add(place);
-    const backup = copies[place];
+  const isGood = async (index: number) => {
+    checked.add(index);
+    const backup = copies[index];
     if (backup === undefined) return false;
     progress(`checking backup ${backup.id}, taken at ${backup.at}`);
     try {
@@ -197,7 +197,7 @@ async function searchBaseBackups(
   const [last, next] = good === null ? [] : [copies[good], copies[good - 1]];
   if (last === undefined) throw neverTrueError([], task);
   if (next === undefined) throw stillTrueError(last.at, task);
-  const skipped = copies.slice(0, good ?? 0).filter((_, place) => !checked.has(place));
+  const skipped = copies.slice(0, good ?? 0).filter((_, index) => !checked.has(index));
   const unchecked = skipped.map(({ id }) => ({ what: `backup ${id}`, next: SEARCH_ALL }));
   return withWarning({ at: last.at, badAt: next.at }, unchecked, task);
 }

@@ -5,20 +5,20 @@
  */
 export async function findNewestGoodBackup(
   count: number,
-  look: (place: number) => Promise<boolean>,
+  checkBackup: (index: number) => Promise<boolean>,
 ): Promise<number | null> {
   const bad = new Set<number>();
-  const isGood = async (place: number): Promise<boolean> => {
-    const good = !bad.has(place) && (await look(place));
-    if (!good) bad.add(place);
+  const isGood = async (index: number): Promise<boolean> => {
+    const good = !bad.has(index) && (await checkBackup(index));
+    if (!good) bad.add(index);
     return good;
   };
   let after = -1;
   let good: number | null = null;
   for (let step = 1; after < count - 1 && good === null; step *= 2) {
-    const place = Math.min(after + step, count - 1);
-    if (await isGood(place)) good = place;
-    else after = place;
+    const index = Math.min(after + step, count - 1);
+    if (await isGood(index)) good = index;
+    else after = index;
   }
   // The good backups may all lie between two probes, because the oldest ones can predate the data.
   if (good === null) return await findFirstGoodBackup(count, isGood);
@@ -33,8 +33,8 @@ export async function findNewestGoodBackup(
 /** Like `findNewestGoodBackup`, but skips no backup. */
 export async function findFirstGoodBackup(
   count: number,
-  look: (place: number) => Promise<boolean>,
+  checkBackup: (index: number) => Promise<boolean>,
 ): Promise<number | null> {
-  for (let place = 0; place < count; place += 1) if (await look(place)) return place;
+  for (let index = 0; index < count; index += 1) if (await checkBackup(index)) return index;
   return null;
 }
