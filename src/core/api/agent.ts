@@ -174,6 +174,8 @@ export const agentStatusSchema = z.object({
       logIncomplete: z.literal(true).optional(),
       /** This site has lost writes that it had flushed, as after a rollback to a snapshot. */
       logReverted: z.literal(true).optional(),
+      /** The log ends before a position that the site once had on disk, so it does not count in a failover. */
+      logShortened: z.literal(true).optional(),
       /** The flushed log position. */
       position: z.number().nullable(),
       /** Primary only: the connected standbys and their flush lag. */

@@ -104,12 +104,19 @@ export interface SealRecord {
   readonly incomplete?: true | undefined;
   /** The site has lost flushed writes, so its seal does not count even if it was the primary. */
   readonly reverted?: true | undefined;
+  /** Like `reverted`, but the loss shows in `history`, so the log can still be compared with others. */
+  readonly shortened?: true | undefined;
 }
 
-/** The flush counter that each site is known to have had on disk. The primary of `epoch` writes it with each renewal. */
+/** What each site is known to have had on disk. The primary of `epoch` writes it with its renewals. */
 export interface FlushCountersRecord {
   readonly epoch: number;
+  /** The flush counters of a synchronous volume. */
   readonly counters: Readonly<Record<string, number>>;
+  /** The primary's counter of the flushes that it acknowledged without its peer. */
+  readonly degradedCounter?: number | undefined;
+  /** The log positions, each at the end of a record. */
+  readonly positions?: Readonly<Record<string, number>> | undefined;
 }
 
 export interface ControlRecord {

@@ -170,11 +170,14 @@ export interface ReplicationView {
   readonly revertedEpoch?: number;
   /**
    * Present if `flushed` does not advance with each write: counters that advance after flushes. `ownOnDisk` is a value of
-   * `own` that is on disk, and `peers` has the values that other sites have reported as being on theirs.
+   * `own` that is on disk, and `peers` has the values that other sites have reported as being on theirs. `degraded` counts
+   * the flushes that no other site acknowledged.
    */
   readonly flushCounters?: {
     readonly own: number;
     readonly ownOnDisk: number;
+    readonly degraded?: number;
+    readonly degradedOnDisk?: number;
     readonly peers: Readonly<Record<string, number>>;
   };
   /**

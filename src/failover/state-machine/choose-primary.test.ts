@@ -46,6 +46,15 @@ test("the old primary's seal on the recorded branch is enough by itself", () => 
   assert.equal(choose([seal("paris", [{ branch: 3, upTo: 100 }])]).kind, "wait");
 });
 
+test("a shortened log does not count towards the required seals, but is still compared by its length", () => {
+  const seals = [{ ...seal("paris", on4(100)), shortened: true } as const, seal("london", on4(90))];
+  assert.equal(choose(seals).kind, "wait");
+  const accepted = choose(seals, { acceptedLoss: { by: "operator", reason: "test", upTo: 100 } });
+  assert.deepEqual(accepted, { kind: "chosen", primary: "paris", dataLoss: "unknown" });
+  const complete = choose([...seals, seal("frankfurt", on4(120))]);
+  assert.deepEqual(complete, { kind: "chosen", primary: "frankfurt", dataLoss: "none" });
+});
+
 test("an old primary that has lost flushed writes is promoted only if the loss is accepted", () => {
   const seals = [{ ...seal("paris", on4(100)), reverted: true } as const];
   assert.equal(choose(seals).kind, "wait");

@@ -20,6 +20,9 @@ export type PrimaryChoice =
     }
   | { readonly kind: "wait"; readonly reason: string };
 
+const isComplete = ({ incomplete, reverted, shortened }: SealRecord): boolean =>
+  incomplete !== true && reverted !== true && shortened !== true;
+
 export function choosePrimary(
   rules: SafetyRules,
   epochRecord: EpochRecord,
@@ -46,8 +49,8 @@ export function choosePrimary(
     ({ site, incomplete }) =>
       incomplete !== true || site === synchronousSet.primary || synchronousSet.standbys.includes(site),
   );
-  const hasAllWrites =
-    sealsPastHandover.length > 0 || rules.hasEnoughSeals(synchronousSet, usableLogs(rules, trustedSeals));
+  const countedSeals = usableLogs(rules, trustedSeals).filter(({ shortened }) => shortened !== true);
+  const hasAllWrites = sealsPastHandover.length > 0 || rules.hasEnoughSeals(synchronousSet, countedSeals);
   const promotableSeals = (hasAllWrites ? trustedSeals : sealsOnBranch).filter(
     ({ unpromotable }) => unpromotable !== true,
   );
@@ -59,7 +62,7 @@ export function choosePrimary(
   if (!hasAllWrites && acceptedLoss === null)
     return {
       kind: "wait",
-      reason: `only ${seals.filter(({ incomplete, reverted }) => incomplete !== true && reverted !== true).length} of ${[synchronousSet.primary, ...synchronousSet.standbys].join(", ")} stopped replication and reported a complete log: not enough to find every acknowledged write`,
+      reason: `only ${seals.filter(isComplete).length} of ${[synchronousSet.primary, ...synchronousSet.standbys].join(", ")} stopped replication and reported a complete log: not enough to find every acknowledged write`,
     };
   const rank = ({ site }: { readonly site: string }) => {
     const index = preferredSites.indexOf(site);

@@ -29,7 +29,7 @@ export interface ClusterView {
   readonly control: Versioned<ControlRecord> | null;
   /** The running workflow. Absent if there is none, or if a later version wrote it. Safety does not depend on it. */
   readonly runningWorkflow?: VersionedWorkflow;
-  /** Present only for synchronous volumes. */
+  /** Absent until a primary of a release that publishes it has served. */
   readonly flushCounters?: FlushCountersRecord;
   readonly seals: Readonly<Record<string, Versioned<SealRecord>>>;
 }

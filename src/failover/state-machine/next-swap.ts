@@ -9,7 +9,7 @@ import type {
 } from "../../core/failover/epoch-records.ts";
 import { choosePrimaryAvoidingImpaired } from "./choose-primary.ts";
 import { isImpaired, promotableSites } from "./promotable.ts";
-import { isReverted } from "./reverted.ts";
+import { isReverted, isShortened } from "./reverted.ts";
 import type { SafetyRules } from "./safety-rules.ts";
 import type { FailoverDecision, FailoverState } from "./site-state.ts";
 import {
@@ -283,6 +283,7 @@ function publishSeal(context: SwapContext): ProposedSwap | null {
     ...promotionFlags(context),
     ...(member.isLogIncomplete === true ? { incomplete: true } : {}),
     ...(isReverted(state) ? { reverted: true } : {}),
+    ...(isShortened(state) ? { shortened: true } : {}),
   };
   const storedSeal = view.seals[site]?.value;
   // A failover may be waiting for a delayed standby to have its delay removed or to report the end of its WAL.

@@ -1,15 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isKnownReverted, isReverted } from "./reverted.ts";
+import { isKnownReverted, isKnownShortened, isReverted, isShortened, nextFlushCounters } from "./reverted.ts";
 import type { FailoverState, MemberReport } from "./site-state.ts";
 
-const stateWith = (member: Partial<MemberReport>, publishedIn = 4) =>
+const stateWith = (member: Partial<MemberReport>, publishedIn = 4, primary = "paris") =>
   ({
     site: "paris",
     member: { followedEpoch: null, ...member },
     view: {
-      opened: { value: { epoch: 4 } },
-      flushCounters: { epoch: publishedIn, counters: { paris: 7, london: 9 } },
+      opened: { value: { epoch: 4, primary } },
+      flushCounters: {
+        epoch: publishedIn,
+        counters: { paris: 7, london: 9 },
+        degradedCounter: 3,
+        positions: { paris: 100 },
+      },
     },
   }) as unknown as FailoverState;
 
@@ -36,4 +41,35 @@ test("the peer's finding counts until a later epoch has opened", () => {
     [3, 4, 5].map((revertedEpoch) => isReverted(stateWith({ revertedEpoch }))),
     [false, true, true],
   );
+});
+
+test("the counter of degraded flushes is compared at the primary only", () => {
+  assert.equal(isReverted(stateWith({ flushCounter: 7, degradedFlushCounter: 2 })), true);
+  assert.equal(isReverted(stateWith({ flushCounter: 7, degradedFlushCounter: 3 })), false);
+  assert.equal(isReverted(stateWith({ flushCounter: 7, degradedFlushCounter: 0 }, 4, "london")), false);
+});
+
+test("a log is shortened if it ends before its published position, on the opened epoch's branch", () => {
+  const endingAt = (upTo: number) => [{ branch: 4, upTo }];
+  assert.equal(isShortened(stateWith({ logHistory: endingAt(99) })), true);
+  assert.equal(isShortened(stateWith({ logHistory: endingAt(100) })), false);
+  assert.equal(isShortened(stateWith({ logHistory: endingAt(99) }, 3)), false);
+  assert.equal(isShortened(stateWith({ logHistory: [...endingAt(90), { branch: 5, upTo: 95 }] })), false);
+  assert.equal(isShortened(stateWith({ logHistory: [] })), false);
+  const standby = { role: "standby", logHistory: endingAt(99) } as const;
+  assert.equal(isKnownShortened(stateWith(standby)), true);
+  assert.equal(isKnownShortened(stateWith({ ...standby, followedEpoch: 4 })), false);
+});
+
+test("published positions outlast a standby's connection, but not the epoch or the primary's own log", () => {
+  const streaming = (name: string, replayed: number) =>
+    ({ name, state: "streaming", synchronous: true, flushed: replayed + 5, replayed }) as const;
+  const standbys = [streaming("london", 80), streaming("rome", 60)];
+  const first = nextFlushCounters(undefined, "paris", 4, { flushed: 100, standbys });
+  assert.deepEqual(first.positions, { paris: 80, london: 80, rome: 60 });
+  const after = (epoch: number, flushed: number) =>
+    nextFlushCounters(first, "paris", epoch, { flushed, standbys: [streaming("rome", 10)] }).positions;
+  assert.deepEqual(after(4, 120), first.positions);
+  assert.deepEqual(after(4, 70), { paris: 70, london: 70, rome: 60 });
+  assert.deepEqual(after(5, 120), { paris: 10, rome: 10 });
 });

@@ -53,6 +53,8 @@ export interface MemberReport {
   readonly revertedEpoch?: number;
   /** Never decreases, unless the member loses flushed writes (reverted.ts). */
   readonly flushCounter?: number;
+  /** The same, for the flushes that it acknowledged as a primary without its peer. */
+  readonly degradedFlushCounter?: number;
   /** Absent if none of the site's problems restricts a failover. */
   readonly promotionLimit?: PromotionLimit;
   /** With the role "down": the member is running and responded recently, so it is only slow or replaying. */

@@ -34,9 +34,16 @@ export function describeFailoverWait(
 
   if (primary === null) {
     const unsealed = sites.flatMap((site) => {
-      const { sealedEpoch = 0, role = "down", logIncomplete, logReverted } = recoveryOf(site) ?? {};
+      const {
+        sealedEpoch = 0,
+        role = "down",
+        logIncomplete,
+        logReverted,
+        logShortened,
+      } = recoveryOf(site) ?? {};
       if (sealedEpoch < epoch || role === "down") return [withObstacle(site, "it is stopping replication")];
-      if (logReverted === true) return [[site, "it has lost flushed writes"] as const];
+      if (logReverted === true || logShortened === true)
+        return [[site, "it has lost flushed writes"] as const];
       return logIncomplete === true ? [[site, "it may lack commits that it acknowledged"] as const] : [];
     });
     return unsealed.length > 0

@@ -1,9 +1,11 @@
-// Runs inside the namespaces of test/support/rig/run-rig.ts: two sites with a volume. Both sites fail, and one returns
-// first, with its replica as it was before the last writes. The last argument names the scenario. Prints one JSON line.
+// Runs inside the namespaces of test/support/rig/run-rig.ts: two data sites with a volume or with PostgreSQL's own
+// replication. Both sites fail, and one returns first, with its data as it was before the last writes. The last argument
+// names the scenario. Prints one JSON line.
 import { open, readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Plan, WhenReplicaLost } from "../../../src/core/plan/plan.ts";
+import { removeTree } from "../../../src/platform/runtime/files/files.ts";
 import { runCommandOk } from "../../../src/platform/runtime/process.ts";
 import { type RigAgents, printKeys } from "../../support/rig/agents.ts";
 import { startClientProcess } from "../../support/rig/client-process.ts";
@@ -18,15 +20,23 @@ const [role = "main", directory = "", scenario = ""] = process.argv.slice(2);
 const self = fileURLToPath(import.meta.url);
 const DATA_FILES = ["volume.json", "marks", "image"];
 
-const replicaOf = (site: string) => join(directory, site, "member/volume");
+const isVolume = !scenario.startsWith("postgresql");
+const replicaOf = (site: string) => join(directory, site, isVolume ? "member/volume" : "member");
 const peerOf = (site: string) => (site === "paris" ? "frankfurt" : "paris");
 const memberLog = (site: string) => readFile(join(directory, site, "member.log"), "utf8");
 const recoveryOf = async (agents: RigAgents, site: Site) => (await agents.status(site))?.recovery;
 
 /** Leaves both sites down, and returns the keys that were acknowledged after the state to which `site` is reverted. */
-async function revert(agents: RigAgents, site: string, files: readonly string[]): Promise<string[]> {
-  const copy = (from: string, to: string) =>
-    runCommandOk(["cp", "--sparse=always", ...files.map((name) => join(from, name)), to]);
+async function revert(
+  agents: RigAgents,
+  site: string,
+  files: readonly string[],
+  runningSites: readonly string[] = VOLUME_SITES,
+): Promise<string[]> {
+  const copy = async (from: string, to: string) => {
+    for (const name of files) await removeTree(join(to, name));
+    await runCommandOk(["cp", "--archive", "--sparse=always", ...files.map((name) => join(from, name)), to]);
+  };
   await copy(replicaOf(site), directory);
   const acknowledged: string[] = [];
   const client = await startClientProcess<WriteAttempt>([process.execPath, self, "write"], (one) => {
@@ -35,7 +45,7 @@ async function revert(agents: RigAgents, site: string, files: readonly string[])
   // At 25 a second, these writes span several reports of the flush counter.
   await until("writes are acknowledged", 60_000, () => acknowledged.length >= 125);
   await client.stop();
-  await Promise.all(VOLUME_SITES.map((each) => agents.lose(each)));
+  await Promise.all(runningSites.map((each) => agents.lose(each)));
   await copy(directory, replicaOf(site));
   logProgress(`${site} is reverted`);
   return acknowledged;
@@ -102,6 +112,35 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>
       disksAreEqual: await disksAreEqual(directory),
     };
   },
+  async degraded(agents) {
+    const { primary: reverted } = await agents.untilHealthy(120_000);
+    await agents.lose(peerOf(reverted));
+    await until(
+      "it serves alone",
+      60_000,
+      async () => (await recoveryOf(agents, reverted))?.primaryship?.acknowledgements === 0,
+    );
+    await revert(agents, reverted, [...DATA_FILES, "counters"], [reverted]);
+    await agents.comeBack(reverted);
+    await decisionIsNeeded(agents, reverted);
+    return { exitCodes: await acceptLoss(agents) };
+  },
+  async "postgresql-primary"(agents) {
+    const { primary: reverted } = await agents.untilHealthy(120_000);
+    const acknowledged = await revert(agents, reverted, ["data"]);
+    await agents.comeBack(reverted);
+    await decisionIsNeeded(agents, reverted);
+    await agents.comeBack(peerOf(reverted));
+    const { primary } = await agents.untilHealthy(120_000);
+    return { missing: (await agents.missing(primary, acknowledged)).length };
+  },
+  async "postgresql-standby"(agents) {
+    const reverted = peerOf((await agents.untilHealthy(120_000)).primary);
+    await revert(agents, reverted, ["data"]);
+    await agents.comeBack(reverted);
+    await decisionIsNeeded(agents, reverted);
+    return { exitCodes: await acceptLoss(agents) };
+  },
   async unpublished(agents) {
     const { reverted, acknowledged } = await revertUnpublished(agents);
     await agents.comeBack(peerOf(reverted));
@@ -133,7 +172,12 @@ const ROLES: Readonly<Record<string, () => Promise<void>>> = {
   main: () =>
     runRigDrill(
       directory,
-      { frontend: false, listRole: [process.execPath, self, "list"], example: "volume", change: withPolicy },
+      {
+        frontend: false,
+        listRole: [process.execPath, self, "list"],
+        example: isVolume ? "volume" : "postgresql-witness",
+        change: withPolicy,
+      },
       async (agents) => await SCENARIOS[scenario]?.(agents),
     ),
   write: () => writeAtAll(VOLUME_SITES, 25),

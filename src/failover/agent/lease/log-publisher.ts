@@ -1,6 +1,7 @@
 // Publishes the primary's log positions in the same swap as each lease renewal, for the data loss estimate
 // (src/failover/state-machine/data-loss/primary-log.ts). The information about a failed primary is therefore as recent as its lease.
-// A synchronous volume's flush counters are published in the same way (src/failover/state-machine/reverted.ts).
+// What each site has on disk is published in the same way, whenever it has changed (src/failover/state-machine/reverted.ts).
+import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import type { Reading } from "../../../core/outcome.ts";
 import type { FlushCountersRecord, LeaseTimings } from "../../../core/failover/epoch-records.ts";
@@ -13,6 +14,7 @@ import {
   type PublishedLogPositions,
 } from "../../state-machine/data-loss/primary-log.ts";
 import { promotableSites } from "../../state-machine/promotable.ts";
+import { nextFlushCounters } from "../../state-machine/reverted.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import type { StoreSwap } from "../../store/contract.ts";
 import { FLUSH_COUNTERS_KEY } from "../store/state-records.ts";
@@ -73,7 +75,8 @@ export function startLogPublisher(
   /** The most advanced standby's last known position, and the latest time at which the fence can close. */
   let bestStandbyPosition = 0;
   let closesAtMs = Number.NEGATIVE_INFINITY;
-  let flushCounters: FlushCountersRecord | null = null;
+  let flushCounters: FlushCountersRecord | undefined;
+  let areCountersPublished = true;
   return {
     recordObservation(reading, requestedAtMs, state) {
       const epoch = servingEpoch(state);
@@ -91,11 +94,9 @@ export function startLogPublisher(
       bestStandbyPosition = Math.max(bestStandbyPosition, ...standbys.map(({ flushed }) => flushed));
       const sample = { atMs: Math.floor(requestedAtMs), position: replication.flushed };
       samples = addLogSample(samples, sample, samplesMax, rpoObjectiveMs);
-      const counters = replication.flushCounters;
-      flushCounters =
-        counters === undefined
-          ? null
-          : { epoch, counters: { ...counters.peers, [site]: counters.ownOnDisk } };
+      const publishedCounters = state.view?.flushCounters;
+      flushCounters = nextFlushCounters(flushCounters ?? publishedCounters, site, epoch, replication);
+      areCountersPublished = isDeepStrictEqual(flushCounters, publishedCounters);
     },
     writes(epoch, nowMs, opensFence = true) {
       if (sampledEpoch !== epoch || samples.length === 0) return [];
@@ -111,9 +112,7 @@ export function startLogPublisher(
       };
       return [
         { key: LOG_POSITIONS_KEY, value: JSON.stringify(published) },
-        ...(flushCounters === null
-          ? []
-          : [{ key: FLUSH_COUNTERS_KEY, value: JSON.stringify(flushCounters) }]),
+        ...(areCountersPublished ? [] : [{ key: FLUSH_COUNTERS_KEY, value: JSON.stringify(flushCounters) }]),
       ];
     },
     lagMs(nowMs) {

@@ -12,7 +12,7 @@ import {
   describeLoss,
 } from "../../state-machine/data-loss/failover-loss.ts";
 import { promotableSites } from "../../state-machine/promotable.ts";
-import { isKnownReverted } from "../../state-machine/reverted.ts";
+import { isKnownReverted, isKnownShortened } from "../../state-machine/reverted.ts";
 import { SAFETY_RULES } from "../../state-machine/safety-rules.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import { currentSeals } from "../../state-machine/cluster-view.ts";
@@ -138,6 +138,7 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
       position: lastBranch === undefined ? null : Math.min(lastBranch.upTo, forkPosition),
       incomplete: member.isLogIncomplete === true,
       reverted: isKnownReverted(decisions.state()),
+      shortened: isKnownShortened(decisions.state()),
     };
     const peerLogs = await Promise.all(
       peers.map(async (peer): Promise<ReportedLog[]> => {
@@ -157,6 +158,7 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
             position,
             incomplete,
             reverted: peerRecovery.logReverted === true,
+            shortened: peerRecovery.logShortened === true,
           },
         ];
       }),

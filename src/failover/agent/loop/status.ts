@@ -1,5 +1,5 @@
 // Builds the agent's status and readiness report from its observations.
-import { isKnownReverted } from "../../state-machine/reverted.ts";
+import { isKnownReverted, isKnownShortened } from "../../state-machine/reverted.ts";
 import { type AgentStatus, ENGINE_METADATA_FORMAT } from "../../../core/api/agent.ts";
 import type { SiteHealthReport } from "../../../core/routing/health.ts";
 import type { Reading } from "../../../core/outcome.ts";
@@ -134,6 +134,7 @@ export function failoverAgentStatus(observations: AgentObservations): AgentStatu
       logEpoch: state.member.logHistory.at(-1)?.branch ?? null,
       ...(state.member.isLogIncomplete === true ? { logIncomplete: true } : {}),
       ...(isKnownReverted(state) ? { logReverted: true } : {}),
+      ...(isKnownShortened(state) ? { logShortened: true } : {}),
       position: kind === "known" ? (replication?.flushed ?? null) : null,
       standbys: (replication?.standbys ?? []).map((standby) => ({
         site: standby.name,

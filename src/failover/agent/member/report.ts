@@ -73,6 +73,7 @@ export function memberReport(
   if (!isReplaySettled(observed)) return { ...MEMBER_DOWN, sealedEpoch };
   const promotion =
     !replication.inRecovery && promoted !== null && promoted.process === process ? promoted : null;
+  const counters = replication.flushCounters;
   return {
     role: replication.inRecovery ? "standby" : "primary",
     sealedEpoch,
@@ -83,7 +84,8 @@ export function memberReport(
     ...(replication.delay === undefined ? {} : { isDelayed: true }),
     ...(replication.diverged === true ? { hasDiverged: true } : {}),
     ...(replication.revertedEpoch === undefined ? {} : { revertedEpoch: replication.revertedEpoch }),
-    ...(replication.flushCounters === undefined ? {} : { flushCounter: replication.flushCounters.own }),
+    ...(counters === undefined ? {} : { flushCounter: counters.own }),
+    ...(counters?.degraded === undefined ? {} : { degradedFlushCounter: counters.degraded }),
     standbysPastPromotion:
       promotion === null
         ? []

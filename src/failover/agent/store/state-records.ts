@@ -59,11 +59,14 @@ const sealSchema = z.object({
   impaired: z.literal(true).optional(),
   incomplete: z.literal(true).optional(),
   reverted: z.literal(true).optional(),
+  shortened: z.literal(true).optional(),
 });
 
 const flushCountersSchema = z.object({
   epoch: nonNegativeInt,
   counters: z.record(z.string(), nonNegativeInt),
+  degradedCounter: nonNegativeInt.optional(),
+  positions: z.record(z.string(), z.number().nonnegative()).optional(),
 });
 const generationSchema = z.object({ generation: nonNegativeInt });
 const formatSchema = z.object({ version: nonNegativeInt });

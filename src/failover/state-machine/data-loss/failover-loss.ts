@@ -18,6 +18,8 @@ export interface ReportedLog {
   readonly incomplete?: boolean;
   /** The site is known to have lost writes that it had flushed. */
   readonly reverted?: boolean;
+  /** The same, but `position` shows how much is left. */
+  readonly shortened?: boolean;
 }
 
 export interface FailoverLossInputs {
@@ -75,6 +77,7 @@ export function assessFailoverLoss(
   const hasAllWrites = holdsAllAcknowledgedWrites(
     synchronousSet,
     intactLogs
+      .filter(({ shortened }) => shortened !== true)
       .filter(({ site, incomplete }) => incomplete !== true || site === synchronousSet.primary)
       .map(({ site }) => site),
   );

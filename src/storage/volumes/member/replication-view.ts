@@ -50,15 +50,7 @@ export function volumeReplicationView(
     // The agent neither seals nor promotes a member that is replaying, and a failover does not wait for it.
     replaying: content !== "whole" || (!isServing && (status.disk?.state ?? "working") !== "working"),
     ...(revertedEpoch === 0 ? {} : { revertedEpoch }),
-    ...(flushCounters === undefined
-      ? {}
-      : {
-          flushCounters: {
-            own: flushCounters.own,
-            ownOnDisk: flushCounters.ownOnDisk,
-            peers: { [peer.name]: flushCounters.peer },
-          },
-        }),
+    ...(flushCounters === undefined ? {} : { flushCounters: withPeerName(flushCounters, peer) }),
     flushed: position,
     replayed: position,
     source: role === "follows" && link !== "away" ? peer.address : null,
@@ -67,6 +59,11 @@ export function volumeReplicationView(
     standbys: isServing ? standbysOf({ standing: status, acknowledgement }, peer) : [],
   };
 }
+
+const withPeerName = (
+  { peer: seenOfPeer, ...own }: NonNullable<VolumeReplicaStatus["flushCounters"]>,
+  { name }: Peer,
+): NonNullable<ReplicationView["flushCounters"]> => ({ ...own, peers: { [name]: seenOfPeer } });
 
 function standbysOf(
   { standing: status, acknowledgement }: Pick<ObservedReplica, "standing" | "acknowledgement">,

@@ -3,7 +3,8 @@
 //
 //   a.peer <= b.own, unless b has lost something that it had synced
 //
-// No flush waits for a counter.
+// A primary counts the flushes that it acknowledges without its peer separately, for its agent to publish. They would
+// otherwise carry a reverted replica's counter past the peer's copy. No flush waits for a counter.
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { type DiskFile, readUnlessDamaged } from "../../../platform/runtime/files/disk-file.ts";
 import type { ReplicaConnection } from "./connection.ts";
@@ -20,6 +21,10 @@ export interface FlushCounters {
   ownOnDisk(): number;
   /** Resolves when the value is on disk. */
   raiseOwn(value: number): Promise<void>;
+  /** The counter of degraded flushes, and the highest value of it that this process has synced. */
+  degraded(): { readonly degraded: number; readonly degradedOnDisk: number };
+  /** Resolves when the new value is on disk. */
+  advanceDegraded(): Promise<void>;
   /** Does not sync, because an outdated value is lower and raises no false alarm. */
   recordPeer(value: number): void;
   /** Forgets a value that the peer has lost. Resolves when that is on disk. */
@@ -33,7 +38,8 @@ export function openFlushCounters(file: DiskFile): FlushCounters {
     block.writeBigUInt64BE(BigInt(value), offset);
     file.write(0, block);
   };
-  let ownOnDisk = 0;
+  const degraded = () => Number(block.readBigUInt64BE(16));
+  let [ownOnDisk, degradedOnDisk] = [0, 0];
   return {
     current,
     ownOnDisk: () => ownOnDisk,
@@ -41,6 +47,13 @@ export function openFlushCounters(file: DiskFile): FlushCounters {
       store(Math.max(value, current().own), 0);
       await file.sync();
       ownOnDisk = Math.max(ownOnDisk, value);
+    },
+    degraded: () => ({ degraded: degraded(), degradedOnDisk }),
+    async advanceDegraded() {
+      const value = degraded() + 1;
+      store(value, 16);
+      await file.sync();
+      degradedOnDisk = Math.max(degradedOnDisk, value);
     },
     recordPeer(value) {
       if (value !== current().peer) store(value, 8);
@@ -52,6 +65,29 @@ export function openFlushCounters(file: DiskFile): FlushCounters {
   };
 }
 
+/** Returns a function to call after each flush. It runs `advance` in the background, at most once in each interval. */
+export function afterFlushes(
+  advance: () => Promise<void>,
+  onError: (cause: Error) => void,
+  clock: Clock,
+  signal: AbortSignal,
+): () => void {
+  let [isRunning, isDue] = [false, false];
+  const run = async () => {
+    isRunning = true;
+    while (isDue && !signal.aborted) {
+      isDue = false;
+      await advance();
+      await clock.sleep(REPORT_INTERVAL_MS, signal);
+    }
+    isRunning = false;
+  };
+  return () => {
+    isDue = true;
+    if (!isRunning) run().catch(onError);
+  };
+}
+
 /** Returns a function to call after each flush. It advances and reports the counter in the background. */
 export function flushReporter(
   counters: FlushCounters,
@@ -60,20 +96,10 @@ export function flushReporter(
 ): () => void {
   const closed = new AbortController();
   void connection.ended.then(() => closed.abort());
-  let [isRunning, isDue] = [false, false];
   const report = async () => {
-    isRunning = true;
-    while (isDue && !closed.signal.aborted) {
-      isDue = false;
-      const value = counters.current().own + 1;
-      await counters.raiseOwn(value);
-      connection.send("counter", value);
-      await clock.sleep(REPORT_INTERVAL_MS, closed.signal);
-    }
-    isRunning = false;
+    const value = counters.current().own + 1;
+    await counters.raiseOwn(value);
+    connection.send("counter", value);
   };
-  return () => {
-    isDue = true;
-    if (!isRunning) report().catch(connection.end);
-  };
+  return afterFlushes(report, connection.end, clock, closed.signal);
 }

@@ -16,7 +16,7 @@ import type { SyncReplicaFiles } from "./replica-files.ts";
 import { type PeerRequests, peerRequestsOver } from "./requests.ts";
 import { differingChunks, extentDigests } from "./digests.ts";
 import type { DiskWatchdog } from "./disk-watchdog.ts";
-import { flushReporter } from "./flush-counters.ts";
+import { afterFlushes, flushReporter } from "./flush-counters.ts";
 import { WARM_EXTENTS } from "./write-intent-bitmap.ts";
 import { reportedElsewhere } from "../../../core/reported-elsewhere.ts";
 
@@ -71,6 +71,7 @@ export function startSyncPrimary(task: SyncPrimaryTask): SyncPrimary {
   let flushedWrites = 0;
   /** Null if the peer keeps no flush counter. */
   let reportFlush: (() => void) | null = null;
+  const countDegradedFlush = afterFlushes(files.counters.advanceDegraded, files.fail, clock, stop.signal);
   /** Resolves when the link state or the degraded-mode rule changes. */
   let change = Promise.withResolvers<void>();
   const notifyChange = () => {
@@ -121,7 +122,7 @@ export function startSyncPrimary(task: SyncPrimaryTask): SyncPrimary {
       const peerFlush = peerHasFlushed();
       peerFlush.catch(reportedElsewhere); // the error is thrown below, unless the local disk fails first
       await watchdog.watch(image.sync());
-      if (!(await peerFlush)) return;
+      if (!(await peerFlush)) return countDegradedFlush();
       flushedWrites = Math.max(flushedWrites, lastWrite);
       reportFlush?.();
     },

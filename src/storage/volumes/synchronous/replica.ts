@@ -66,7 +66,11 @@ export interface SyncReplicaStatus extends VolumeIdentity {
   /** The number of NBD connections. */
   readonly clients?: number;
   /** Absent if an earlier release serves the replica. `ownOnDisk` is the last value of `own` that was synced. */
-  readonly flushCounters?: FlushCounts & { readonly ownOnDisk: number };
+  readonly flushCounters?: FlushCounts & {
+    readonly ownOnDisk: number;
+    readonly degraded?: number;
+    readonly degradedOnDisk?: number;
+  };
   /** As in the metadata. */
   readonly revertedEpoch?: number;
 }
@@ -304,7 +308,11 @@ export async function serveSyncReplica(task: SyncReplicaTask): Promise<SyncRepli
         disk: diskStatus(),
         linkError: primaryState?.primary.linkError() ?? null,
         clients: clientCount,
-        flushCounters: { ...files.counters.current(), ownOnDisk: files.counters.ownOnDisk() },
+        flushCounters: {
+          ...files.counters.current(),
+          ownOnDisk: files.counters.ownOnDisk(),
+          ...files.counters.degraded(),
+        },
         revertedEpoch,
       };
     },

@@ -1,4 +1,4 @@
-// Rolls a volume's replica back to an earlier state of its files while both sites are down.
+// Rolls a volume's replica, or a PostgreSQL data directory, back to an earlier state of its files while both sites are down.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { orThrow } from "../../../../src/core/outcome.ts";
@@ -36,4 +36,22 @@ test("if that primary has served alone since, it is promoted again only when an 
   skip,
 }, async () => {
   assert.deepEqual(await runScenario("unpublished-degraded"), [{ exitCodes: [4, 0], disksAreEqual: true }]);
+});
+
+test("a primary that was rolled back in degraded mode is promoted only when an operator accepts the loss", {
+  skip,
+}, async () => {
+  assert.deepEqual(await runScenario("degraded"), [{ exitCodes: [4, 0] }]);
+});
+
+test("a PostgreSQL primary that was rolled back waits for its standby, which has every write", {
+  skip,
+}, async () => {
+  assert.deepEqual(await runScenario("postgresql-primary"), [{ missing: 0 }]);
+});
+
+test("a PostgreSQL standby that was rolled back is promoted only when an operator accepts the loss", {
+  skip,
+}, async () => {
+  assert.deepEqual(await runScenario("postgresql-standby"), [{ exitCodes: [4, 0] }]);
 });
