@@ -115,13 +115,10 @@ for (const isAsynchronous of [false, true]) {
     await using undo = new AsyncDisposableStack();
     const { mountPoint, promote, write, restartAfterExit } = await site(undo, isAsynchronous);
     await promote(1);
-    const remount = await runCommand([
-      "mount",
-      "-o",
-      isAsynchronous ? "remount,ro" : "remount,abort",
-      mountPoint,
-    ]);
-    assert.notEqual((await write("refused", "count=1")).code, 0, `mount: ${remount.code} ${remount.stderr}`);
+    const remount = ["mount", "-o", isAsynchronous ? "remount,ro" : "remount,abort", mountPoint];
+    // The kernel answers EBUSY while the new primary takes its first snapshot.
+    await until("it is remounted", WITHIN_MS, async () => (await runCommand(remount)).code === 0);
+    assert.notEqual((await write("refused", "count=1")).code, 0);
     await restartAfterExit();
     await promote(2);
     assert.equal((await write("accepted", "count=1")).code, 0);
