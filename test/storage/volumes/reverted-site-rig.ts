@@ -115,10 +115,11 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>
   async degraded(agents) {
     const { primary: reverted } = await agents.untilHealthy(120_000);
     await agents.lose(peerOf(reverted));
+    // It was also alone when the volume was new.
     await until(
       "it serves alone",
       60_000,
-      async () => (await recoveryOf(agents, reverted))?.primaryship?.acknowledgements === 0,
+      async () => (await memberLog(reverted)).split("continuing in degraded mode").length > 2,
     );
     await revert(agents, reverted, [...DATA_FILES, "counters"], [reverted]);
     await agents.comeBack(reverted);

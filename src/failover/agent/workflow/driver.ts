@@ -8,7 +8,7 @@ import {
   type WorkflowEvent,
   resumeWorkflow,
 } from "../../state-machine/workflows/advance.ts";
-import { decideOrphanedStep } from "../../state-machine/workflows/orphaned-step.ts";
+import { decideAtOldPrimary, decideOrphanedStep } from "../../state-machine/workflows/orphaned-step.ts";
 import type { WorkflowStep } from "../../state-machine/workflows/steps.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
@@ -75,23 +75,32 @@ export async function driveWorkflows(
     return nowMs - silence.sinceMs > AGENT_DOWN_MS;
   }
 
+  const isAnyResponding = async (others: readonly string[]): Promise<boolean> =>
+    (await Promise.all(others.map(context.isResponding))).includes(true);
+
   /** Returns the action for a step whose site is silent. */
-  function orphanedStepAction(
+  async function orphanedStepAction(
     { value: record }: VersionedWorkflow,
     stepSite: string,
     step: WorkflowStep,
-  ): WorkflowAction {
+  ): Promise<WorkflowAction> {
     const epoch = decisions.state().view?.epoch?.value.epoch ?? 0;
-    const decision = decideOrphanedStep(
+    const anySiteDecision = decideOrphanedStep(
       record,
       stepSite,
       epoch > epochOfWorkflowId(record.id) ? epoch : null,
     );
-    if (decision === "any-site")
-      // The old primary never performs a step in another site's place.
-      return site === record.request.from
-        ? { do: "wait", reason: "the step belongs to another site" }
-        : { do: "check", step };
+    const decision =
+      anySiteDecision === "any-site" && site === record.request.from
+        ? decideAtOldPrimary(record, stepSite, {
+            hasThirdSite: await isAnyResponding(
+              sites.filter((other) => other !== site && other !== stepSite),
+            ),
+            isServing: decisions.state().holder.kind !== "none",
+          })
+        : anySiteDecision;
+    if (decision === "wait") return { do: "wait", reason: "the step belongs to another site" };
+    if (decision === "any-site") return { do: "check", step };
     const event: WorkflowEvent =
       "done" in decision
         ? { kind: "checked", completion: { what: decision.done, by: site } }
@@ -168,7 +177,7 @@ export async function driveWorkflows(
       if (shouldRunStep(workflow, step)) {
         if (await runStep(workflow, step, resumeWorkflow(workflow.value))) continue;
       } else if (stepSite !== null && stepSite !== site && (await isAgentDown(stepSite))) {
-        if (await runStep(workflow, step, orphanedStepAction(workflow, stepSite, step))) continue;
+        if (await runStep(workflow, step, await orphanedStepAction(workflow, stepSite, step))) continue;
       }
     }
     await (workflow === null ? coalescedSleep(clock, IDLE_POLL_MS, signal) : clock.sleep(POLL_MS, signal));

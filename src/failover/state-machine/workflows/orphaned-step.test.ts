@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { newWorkflow } from "./advance.ts";
-import { decideOrphanedStep } from "./orphaned-step.ts";
+import { decideAtOldPrimary, decideOrphanedStep } from "./orphaned-step.ts";
 import { workflowSteps, type WorkflowKind } from "./steps.ts";
 
 const of = (kind: WorkflowKind) => {
@@ -47,4 +47,18 @@ test("any site may continue a failover whose coordinator is silent, but a switch
     "any-site",
     "it has happened: that is seen by all",
   );
+});
+
+test("the old primary continues a failover once it no longer serves, and refuses one that no other site can continue", () => {
+  const decide = (kind: WorkflowKind, isServing: boolean, hasThirdSite: boolean) => {
+    const swap = of(kind).find(({ step }) => step.kind === "swap-epoch");
+    assert.ok(swap !== undefined);
+    return decideAtOldPrimary(swap.record, "london", { isServing, hasThirdSite });
+  };
+  assert.equal(decide("failover", false, false), "any-site");
+  assert.equal(decide("failover", true, true), "wait");
+  assert.deepEqual(decide("failover", true, false), {
+    refused: "the agent of london does not answer, and paris is still the primary",
+  });
+  assert.equal(decide("switchover", false, false), "wait");
 });

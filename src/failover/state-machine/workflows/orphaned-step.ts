@@ -43,3 +43,20 @@ export function decideOrphanedStep(
       return "any-site";
   }
 }
+
+/**
+ * What the old primary's site does about a step that any site may finish. It leaves a switchover to the others. In a failover it may
+ * be the only site left, for example after it was rolled back. While it still serves, it cannot start an epoch. `site` is the silent
+ * site, and `hasThirdSite` means that another one responds.
+ */
+export function decideAtOldPrimary(
+  record: WorkflowRecord,
+  site: string,
+  { isServing, hasThirdSite }: { readonly isServing: boolean; readonly hasThirdSite: boolean },
+): OrphanedStepDecision | "wait" {
+  if (record.request.kind !== "failover" || currentWorkflowStep(record)?.kind !== "swap-epoch") return "wait";
+  if (!isServing) return "any-site";
+  return hasThirdSite
+    ? "wait"
+    : { refused: `the agent of ${site} does not answer, and ${record.request.from} is still the primary` };
+}
