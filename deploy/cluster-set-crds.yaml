@@ -140,7 +140,7 @@ spec:
                       description: The address of the pod's node.
                 lastHeartbeatTime:
                   type: string
-                  description: The gateway renews this every minute. If it is older, the conditions are stale.
+                  description: The gateway renews this every minute. If it stops, the DNS pods report that in the condition Ready.
                   format: date-time
                 conditions:
                   type: array

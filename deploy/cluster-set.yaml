@@ -187,6 +187,19 @@ rules:
     verbs:
       - list
       - watch
+  - apiGroups:
+      - outlast.dev
+    resources:
+      - clustersets
+    verbs:
+      - list
+      - watch
+  - apiGroups:
+      - outlast.dev
+    resources:
+      - clustersets/status
+    verbs:
+      - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -197,6 +210,38 @@ metadata:
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
+  name: outlast-clusterset-dns
+subjects:
+  - kind: ServiceAccount
+    name: outlast-clusterset-dns
+    namespace: outlast-clusterset
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: outlast-clusterset-dns
+  namespace: outlast-clusterset
+  labels:
+    app.kubernetes.io/name: outlast-clusterset-dns
+rules:
+  - apiGroups:
+      - ""
+    resources:
+      - pods
+    verbs:
+      - list
+      - watch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: outlast-clusterset-dns
+  namespace: outlast-clusterset
+  labels:
+    app.kubernetes.io/name: outlast-clusterset-dns
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
   name: outlast-clusterset-dns
 subjects:
   - kind: ServiceAccount

@@ -29,6 +29,9 @@ export const CLUSTER_SET_PORTS = {
   dns: 5353,
 } as const;
 
+/** How often the gateway renews `status.lastHeartbeatTime`. */
+export const GATEWAY_HEARTBEAT_MS = 60_000;
+
 const EXPIRY_MIN_MS = 5_000;
 const ROTATION_MIN_MS = 60_000;
 const NETWORK_LENGTH_MAX = 24;

@@ -135,7 +135,9 @@ const clusterSetCrd = (): object =>
               nodeAddress: text("The address of the pod's node."),
             }),
             lastHeartbeatTime: {
-              ...text("The gateway renews this every minute. If it is older, the conditions are stale."),
+              ...text(
+                "The gateway renews this every minute. If it stops, the DNS pods report that in the condition Ready.",
+              ),
               format: "date-time",
             },
             conditions: CONDITIONS,

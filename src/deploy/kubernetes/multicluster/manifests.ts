@@ -38,8 +38,15 @@ export const CLUSTER_SET_RBAC_RULES: Readonly<Record<Component, readonly RbacRul
   dns: [
     rule(MCS, "serviceimports", READ, "serves the names of Services"),
     rule("discovery.k8s.io", "endpointslices", READ, "serves the names of pods"),
+    rule("outlast.dev", "clustersets", READ, "watches the gateway's heartbeat"),
+    rule("outlast.dev", "clustersets/status", ["patch"], "reports that the gateway is down"),
   ],
 };
+
+/** What the DNS pods may also do in the cluster set's own namespace. */
+export const GATEWAY_WATCHDOG_RBAC_RULES: readonly RbacRule[] = [
+  rule("", "pods", READ, "checks that a gateway pod is ready"),
+];
 
 const labelsOf = (component: Component) => ({ [OPERATOR_LABELS.name]: CLUSTER_SET_COMPONENTS[component] });
 const metadataOf = (component: Component) => ({
@@ -69,6 +76,21 @@ function account(component: Component): readonly KubernetesObject[] {
       kind: "ClusterRoleBinding",
       metadata: { name, labels },
       roleRef: { apiGroup: RBAC, kind: "ClusterRole", name },
+      subjects: [{ kind: "ServiceAccount", name, namespace }],
+    },
+  ];
+}
+
+function watchdogRole(): readonly KubernetesObject[] {
+  const metadata = metadataOf("dns");
+  const { name, namespace, labels } = metadata;
+  return [
+    { ...clusterRole(name, labels, GATEWAY_WATCHDOG_RBAC_RULES), kind: "Role", metadata },
+    {
+      apiVersion: `${RBAC}/v1`,
+      kind: "RoleBinding",
+      metadata,
+      roleRef: { apiGroup: RBAC, kind: "Role", name },
       subjects: [{ kind: "ServiceAccount", name, namespace }],
     },
   ];
@@ -265,6 +287,7 @@ export const clusterSetManifests = (image: string): readonly KubernetesObject[] 
     metadata: { name: CLUSTER_SET_NAMESPACE, labels: { "pod-security.kubernetes.io/enforce": "privileged" } },
   },
   ...(["gateway", "node", "dns"] as const).flatMap(account),
+  ...watchdogRole(),
   ...teamRoles(),
   ...gateway(image),
   node(image),

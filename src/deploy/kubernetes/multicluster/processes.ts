@@ -12,6 +12,7 @@ import { gatewayDataPath } from "./gateway/data-path.ts";
 import { runGateway } from "./gateway/gateway.ts";
 import { runNodeAgent } from "./network/node-agent.ts";
 import { vxlanDevice } from "./network/vxlan-device.ts";
+import { startGatewayWatchdog } from "./watchdog/gateway-watchdog.ts";
 
 type Run = (context: {
   readonly api: KubernetesClient;
@@ -77,6 +78,7 @@ export const runDnsProcess = (
   options: ApiServerAccess & { readonly address: string },
   signal: AbortSignal,
 ): Promise<void> =>
-  runProcess("clusterset-dns", options, signal, (context) =>
-    runClusterSetDns({ ...context, host: options.address, port: CLUSTER_SET_PORTS.dns }, signal),
-  );
+  runProcess("clusterset-dns", options, signal, async (context) => {
+    await using _watchdog = startGatewayWatchdog(context);
+    await runClusterSetDns({ ...context, host: options.address, port: CLUSTER_SET_PORTS.dns }, signal);
+  });

@@ -15,6 +15,7 @@ import {
 } from "../../../../src/deploy/kubernetes/multicluster/cluster-set.ts";
 import { runGateway } from "../../../../src/deploy/kubernetes/multicluster/gateway/gateway.ts";
 import type { SliceObject } from "../../../../src/deploy/kubernetes/multicluster/services/summaries.ts";
+import { startGatewayWatchdog } from "../../../../src/deploy/kubernetes/multicluster/watchdog/gateway-watchdog.ts";
 import { type Clock, systemClock } from "../../../../src/platform/runtime/clock.ts";
 import { startLog } from "../../../../src/platform/runtime/log.ts";
 import { NET } from "../../../support/loopback.ts";
@@ -26,6 +27,7 @@ const SPEED = 20;
 const clock: Clock = {
   ...systemClock,
   nowMs: () => systemClock.nowMs() * SPEED,
+  wall: () => new Date(Date.UTC(2026, 0) + systemClock.nowMs() * SPEED).toISOString(),
   sleep: (ms, signal) => systemClock.sleep(ms / SPEED, signal),
 };
 const NETS = { paris: `127.${NET}.71`, london: `127.${NET}.72` } as const;
@@ -47,8 +49,7 @@ async function startCluster(name: Name, clusters: readonly object[]) {
   const stack = new AsyncDisposableStack();
   const server = stack.use(await startFakeApiServer());
   const api = stack.adopt(kubernetesClient(server.connection), (client) => client.close());
-  const stop = new AbortController();
-  const { signal } = stop;
+  const { signal } = new AbortController();
   const apply = (kind: string, metadata: object, more: object = {}) =>
     api.apply({ apiVersion: "v1", kind, metadata, ...more } as KubernetesObject, signal);
   const configure = (next: readonly object[]) =>
@@ -59,7 +60,7 @@ async function startCluster(name: Name, clusters: readonly object[]) {
     );
   const self = { pod: "gateway-1", address: `${NETS[name]}.2`, nodeAddress: "192.0.2.1" };
   await configure(clusters);
-  const addGatewayPod = (pod: string) =>
+  const addGatewayPod = (pod: string, ready = "True") =>
     apply(
       "Pod",
       {
@@ -67,7 +68,10 @@ async function startCluster(name: Name, clusters: readonly object[]) {
         name: pod,
         labels: { "app.kubernetes.io/name": CLUSTER_SET_COMPONENTS.gateway },
       },
-      { spec: { nodeName: "node" }, status: { podIPs: [{ ip: self.address }] } },
+      {
+        spec: { nodeName: "node" },
+        status: { podIPs: [{ ip: self.address }], conditions: [{ type: "Ready", status: ready }] },
+      },
     );
   await addGatewayPod(self.pod);
   const state = { isForwarding: false };
@@ -83,6 +87,7 @@ async function startCluster(name: Name, clusters: readonly object[]) {
   const status = async () =>
     ((await api.get(resourcePath("ClusterSet", null, "default"), signal)).body as ClusterSetObject).status;
   const logged: string[] = [];
+  const log = startLog("test", name, clock, (line) => void logged.push(JSON.stringify(line)));
   return {
     server,
     apply,
@@ -91,15 +96,18 @@ async function startCluster(name: Name, clusters: readonly object[]) {
     logged,
     state,
     addGatewayPod,
-    /** `api` replaces the gateway's client. */
+    startWatchdog: () => stack.use(startGatewayWatchdog({ api, clock, log })),
+    /** `client` replaces the gateway's. Returns a function that stops the gateway. */
     start(client = api) {
-      const log = startLog("test", name, clock, (line) => void logged.push(JSON.stringify(line)));
+      const stop = new AbortController();
       const options = { api: client, clock, log, self, dataPath, checkDns: async () => null };
-      const running = runGateway(options, signal);
-      stack.defer(async () => {
+      const running = runGateway(options, stop.signal);
+      const stopGateway = async () => {
         stop.abort();
         await running;
-      });
+      };
+      stack.defer(stopGateway);
+      return stopGateway;
     },
     api,
     /** `wanted` matches "Status Reason: message" of the condition Ready. */
@@ -222,4 +230,19 @@ test("a gateway stops forwarding when a newer gateway pod exists", async () => {
   await until("the gateway forwards", WITHIN_MS, () => paris.state.isForwarding);
   await paris.addGatewayPod("gateway-2");
   await until("the gateway stands by", WITHIN_MS, () => !paris.state.isForwarding);
+});
+
+test("the ClusterSet is not ready while its gateway is silent or has no ready pod", async () => {
+  await using paris = await startCluster("paris", [member("paris")]);
+  const stopGateway = paris.start();
+  paris.startWatchdog();
+  await paris.becomes(/^True/);
+  await stopGateway();
+  await paris.becomes(/^Unknown GatewaySilent: .*kubectl logs/);
+  await paris.addGatewayPod("gateway-1", "False");
+  await paris.becomes(/^False GatewayDown: .*kubectl describe/);
+  assert.ok((await paris.status())?.conditions?.every(({ status }) => status !== "True"));
+  await paris.addGatewayPod("gateway-1");
+  paris.start();
+  await paris.becomes(/^True/);
 });

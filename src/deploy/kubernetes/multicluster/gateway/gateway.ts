@@ -18,6 +18,7 @@ import {
   CLUSTER_SET_NAMESPACE,
   type ClusterSetObject,
   type ClusterSetSpec,
+  GATEWAY_HEARTBEAT_MS,
   type GatewayLocation,
   localPodRanges,
 } from "../cluster-set.ts";
@@ -55,7 +56,6 @@ const PASS_INTERVAL_MS = 2_000;
 /** Changes that arrive together are handled in one pass. */
 const SETTLE_MS = 100;
 const DNS_CHECK_MS = { working: 30_000, failing: 3_000 } as const;
-const HEARTBEAT_MS = 60_000;
 const NODE_SILENCE_MS = 3 * NODE_PROBE_INTERVAL_MS;
 
 /** What the loops have observed. */
@@ -267,7 +267,7 @@ async function writeStatus(
   const { active, gateway, lastHeartbeatTime: last = "" } = resource.status ?? {};
   const now = clock.wall();
   const lastHeartbeatTime =
-    Math.abs(Date.parse(now) - Date.parse(last)) < HEARTBEAT_MS ? last : `${now.slice(0, 19)}Z`;
+    Math.abs(Date.parse(now) - Date.parse(last)) < GATEWAY_HEARTBEAT_MS ? last : `${now.slice(0, 19)}Z`;
   const allConditions = withReadyCondition(conditions);
   const update = {
     apiVersion: CLUSTER_SET_API_VERSION,

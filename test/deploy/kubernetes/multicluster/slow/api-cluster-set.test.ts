@@ -11,14 +11,21 @@ import {
   type ResourceKind,
   resourcePath,
 } from "../../../../../src/deploy/kubernetes/api-client.ts";
-import type { KubernetesObject } from "../../../../../src/deploy/kubernetes/kubernetes-object.ts";
+import {
+  falseCondition,
+  type KubernetesObject,
+} from "../../../../../src/deploy/kubernetes/kubernetes-object.ts";
 import {
   CLUSTER_SET_COMPONENTS,
   CLUSTER_SET_NAMESPACE,
+  type ClusterSetObject,
 } from "../../../../../src/deploy/kubernetes/multicluster/cluster-set.ts";
 import { runClusterSetDns } from "../../../../../src/deploy/kubernetes/multicluster/dns/server.ts";
 import { runGateway } from "../../../../../src/deploy/kubernetes/multicluster/gateway/gateway.ts";
+import { writeChanges } from "../../../../../src/deploy/kubernetes/multicluster/gateway/write-changes.ts";
 import type { ImportObject } from "../../../../../src/deploy/kubernetes/multicluster/services/summaries.ts";
+import { absenceChanges } from "../../../../../src/deploy/kubernetes/multicluster/watchdog/gateway-absence.ts";
+import { startGatewayWatchdog } from "../../../../../src/deploy/kubernetes/multicluster/watchdog/gateway-watchdog.ts";
 import { systemClock as clock } from "../../../../../src/platform/runtime/clock.ts";
 import { startLog } from "../../../../../src/platform/runtime/log.ts";
 import { NET } from "../../../../support/loopback.ts";
@@ -113,7 +120,7 @@ async function startCluster(name: string, number: number) {
     return status === 200 ? (body as T) : null;
   };
   const address = `10.${number}.0.2`;
-  async function addGatewayPod(pod: string): Promise<void> {
+  async function addGatewayPod(pod: string, ready = "True"): Promise<void> {
     const metadata = {
       namespace: CLUSTER_SET_NAMESPACE,
       name: pod,
@@ -125,7 +132,11 @@ async function startCluster(name: string, number: number) {
       metadata,
       spec: { nodeName: "node", containers: [{ name: "gateway", image: "outlast" }] },
     });
-    const status = { podIP: address, podIPs: [{ ip: address }] };
+    const status = {
+      podIP: address,
+      podIPs: [{ ip: address }],
+      conditions: [{ type: "Ready", status: ready }],
+    };
     assert.equal(
       (
         await admin.apply(
@@ -145,6 +156,7 @@ async function startCluster(name: string, number: number) {
   stack.use(
     background((signal) => runClusterSetDns({ api: dnsApi, clock, log, host, port: DNS_PORT }, signal)),
   );
+  stack.use(startGatewayWatchdog({ api: dnsApi, clock, log }));
   function resolver(): Resolver {
     const uncached = new Resolver({ timeout: 1_000, tries: 1 });
     uncached.setServers([`${host}:${DNS_PORT}`]);
@@ -185,6 +197,7 @@ async function startCluster(name: string, number: number) {
   return {
     server,
     state,
+    dnsApi,
     kubectl,
     apply,
     read,
@@ -303,6 +316,25 @@ test("a restarted gateway changes no imported object", async () => {
   london.startGateway();
   await london.waitFor("ClusterSet", "/default", /^Ready=True/);
   assert.deepEqual(await london.versions(), before);
+});
+
+test("the DNS pods report a gateway that is down, keep the nodes' routes, and replace no newer status", async () => {
+  const read = async () => (await london.read<ClusterSetObject>("ClusterSet", "/default")) ?? assert.fail();
+  await london.stopGateway();
+  const before = await read();
+  await london.addGatewayPod("gateway-1", "False");
+  await london.waitFor("ClusterSet", "/default", /^Ready=False GatewayDown/);
+  assert.deepEqual({ ...(await read()).status, conditions: [] }, { ...before.status, conditions: [] });
+  await london.addGatewayPod("gateway-1");
+  london.startGateway();
+  await london.waitFor("ClusterSet", "/default", /^Ready=True/);
+
+  await london.stopGateway();
+  const current = await read();
+  const late = absenceChanges(before, falseCondition("GatewayDown", "late"), clock.wall());
+  assert.equal(await writeChanges(london.dnsApi, late, AbortSignal.timeout(WITHIN_MS)), null);
+  assert.deepEqual(await read(), current);
+  london.startGateway();
 });
 
 test("a silent cluster's endpoints expire, and return with it", async () => {

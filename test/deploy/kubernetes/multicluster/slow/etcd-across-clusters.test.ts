@@ -186,6 +186,21 @@ test("etcd forms its quorum through the pods' names", async () => {
   assert.equal((await memberAddresses("paris")).length, 3);
 });
 
+test("a cluster without a gateway pod is not ready", async () => {
+  const scale = (replicas: number) =>
+    lab.kubectl(
+      "london",
+      `--namespace=${CLUSTER_SET_NAMESPACE}`,
+      "scale",
+      `deployment/${CLUSTER_SET_COMPONENTS.gateway}`,
+      `--replicas=${replicas}`,
+    );
+  await scale(0);
+  await waitFor("london reports it", async () => (await readiness("london")).includes("GatewayDown"));
+  await scale(1);
+  for (const site of ["london", ...SITES]) await becomesReady(site);
+});
+
 test("a replaced gateway pod restores the path", async () => {
   const gatewayPod = () =>
     lab.kubectl("london", "get", "clusterset/default", "-o=jsonpath={.status.gateway.pod}");
