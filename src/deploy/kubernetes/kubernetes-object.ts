@@ -58,6 +58,9 @@ export const OPERATOR_ANNOTATIONS = {
   operator: "outlast.dev/operator",
   /** On a site's StatefulSet: the node that has the site's address. */
   node: "outlast.dev/node",
+  /** On the claim of a site with a tunnel: the overlay network and address to which its data is bound. */
+  overlayNetwork: "outlast.dev/overlay-network",
+  overlayAddress: "outlast.dev/overlay-address",
   /** On a plan: the size and storage class of its volume in this cluster. */
   storage: "outlast.dev/storage",
   storageClass: "outlast.dev/storage-class",

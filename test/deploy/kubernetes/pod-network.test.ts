@@ -7,7 +7,7 @@ import { parse } from "yaml";
 import type { TunnelStatus } from "../../../src/core/api/tunnel.ts";
 import { type ResourceKind, resourcePath } from "../../../src/deploy/kubernetes/api-client.ts";
 import { objectKey } from "../../../src/deploy/kubernetes/informer.ts";
-import type { KubernetesObject } from "../../../src/deploy/kubernetes/kubernetes-object.ts";
+import type { ConditionState, KubernetesObject } from "../../../src/deploy/kubernetes/kubernetes-object.ts";
 import type { PlanResourceStatus } from "../../../src/deploy/kubernetes/plan-status.ts";
 import type { ReconcileContext } from "../../../src/deploy/kubernetes/plan-turn.ts";
 import { newPlanMemory, reconcilePlan } from "../../../src/deploy/kubernetes/reconcile.ts";
@@ -17,7 +17,7 @@ import { EXAMPLE_SITES, silentResponse, siteResponse } from "../../failover/stat
 
 type Fields = Record<string, unknown>;
 const example = parse(readFileSync("examples/east-west.yaml", "utf8")) as KubernetesObject & {
-  spec: { sites: Fields[]; balancer: Fields };
+  spec: { sites: Fields[]; balancer: Fields; eastWest: Fields };
 };
 const NAME = siteNamespaceName("shop", "ledger");
 const GATEWAYS = `${NAME}-gateway`;
@@ -48,6 +48,7 @@ function newCluster() {
   const settings = {
     nowMs: 0,
     silent: [] as string[],
+    unsyncedReason: null as ConditionState | null,
     /** What a check prints, by container, or "search" for the long search of the repository. */
     printed: {} as Record<string, string>,
     storage: { size: "1Gi", className: null as string | null },
@@ -82,9 +83,9 @@ function newCluster() {
         claims: cached("PersistentVolumeClaim"),
         workloads: cached("StatefulSet"),
         pods: cached("Pod"),
-        unsyncedReason: () => null,
+        unsyncedReason: () => settings.unsyncedReason,
       }),
-      trafficConditions: () => ({}),
+      trafficConditions: async () => ({}),
       queryAgents: async () =>
         EXAMPLE_SITES.map((site) =>
           settings.silent.includes(site) ? silentResponse(site) : siteResponse(site),
@@ -289,6 +290,65 @@ test("a claim that is being deleted is reported while its pod still runs", async
   cluster.put({ ...claim, metadata: { ...claim.metadata, deletionTimestamp: "2026-01-01T00:00:00Z" } });
   await cluster.turn();
   assert.equal(cluster.condition("Applied").reason, "ClaimLost");
+});
+
+const addressOf = (name: string) => ({
+  sites: example.spec.sites.map((site) =>
+    site["name"] === name ? { ...site, address: "198.19.7.7" } : site,
+  ),
+});
+const OTHER_NETWORK = { eastWest: { ...example.spec.eastWest, network: "198.18.0.0/15" } };
+
+test("a changed overlay network or address of this site is refused until it is undone", async () => {
+  const cluster = await runningCluster();
+  const objects = () => [cluster.find("StatefulSet", NAME), cluster.find("PersistentVolumeClaim", NAME)];
+  const before = objects();
+  for (const [change, message] of [
+    [addressOf("paris"), /the address of site paris was changed from 198\.19\.\S+ to 198\.19\.7\.7.*Undo/],
+    [OTHER_NETWORK, /spec.eastWest.network was changed from 198.19.0.0\/16 to 198.18.0.0\/15/],
+  ] as const) {
+    await cluster.apply(change);
+    assert.match(cluster.condition("Applied").message, message);
+    assert.deepEqual(
+      [cluster.condition("Ready").status, cluster.condition("Ready").reason],
+      ["False", "NetworkChanged"],
+    );
+    assert.deepEqual(objects(), before);
+    assert.equal(cluster.serving("ledger-rw").length, 2);
+    await cluster.apply();
+    assert.equal(cluster.condition("Applied").reason, "Runs");
+  }
+  await cluster.apply(addressOf("london"));
+  assert.equal(cluster.condition("Applied").reason, "RunsAsBefore", "the operator of london decides");
+});
+
+test("the claim of a deleted plan keeps its overlay address, until the claim is deleted too", async () => {
+  const cluster = await runningCluster();
+  cluster.remove("StatefulSet", NAME);
+  cluster.remove("Pod", `${NAME}-0`);
+  await cluster.apply(addressOf("paris"));
+  assert.equal(cluster.condition("Applied").reason, "NetworkChanged");
+  assert.ok(!cluster.has("StatefulSet", NAME));
+  cluster.remove("PersistentVolumeClaim", NAME);
+  await cluster.turn();
+  assert.equal(cluster.condition("Applied").reason, "NoPodYet");
+});
+
+test("an earlier release's claim is bound to the overlay address of the running pod", async () => {
+  const cluster = await runningCluster();
+  const claim = cluster.find("PersistentVolumeClaim", NAME);
+  cluster.put({ ...claim, metadata: { ...claim.metadata, annotations: {} } });
+  const running = [cluster.find("StatefulSet", NAME), cluster.find("Pod", `${NAME}-0`)];
+  for (const { kind, metadata } of running) cluster.remove(kind, metadata.name);
+  cluster.settings.unsyncedReason = { status: "Unknown", reason: "NotKnown", message: "not listed yet" };
+  await cluster.apply(addressOf("paris"));
+  assert.ok(!cluster.has("StatefulSet", NAME), "nothing is applied while the pod is unknown");
+  cluster.settings.unsyncedReason = null;
+  for (const object of running) cluster.put(object);
+  await cluster.turn();
+  assert.equal(cluster.condition("Applied").reason, "NetworkChanged");
+  await cluster.apply();
+  assert.deepEqual(cluster.find("PersistentVolumeClaim", NAME), claim);
 });
 
 test("an existing claim keeps its class, and never shrinks", async () => {

@@ -15,7 +15,8 @@ import { findDeclaredSite, findLocalSite, networkChangedCondition, ownershipConf
 import { buildEndpointService, clusterAddressOf, lacksEndpoints } from "./endpoint-service.ts";
 import { buildGateways } from "./gateways.ts";
 import { buildSiteObjects, podPlanText, type SiteObjects, type SiteObjectsOptions } from "./objects.ts";
-import { podPlan } from "./observed-pod.ts";
+import { podPlan, runningPlan } from "./observed-pod.ts";
+import { hasOverlayAnnotations, overlayAnnotations, overlayChangedCondition } from "./overlay-binding.ts";
 import { runningCondition } from "./running-condition.ts";
 import { explainWithEvents } from "./warning-events.ts";
 
@@ -58,6 +59,22 @@ async function workloadsOnNode(
   return workloads;
 }
 
+function findOverlayChange(
+  { cluster }: PlanTurn,
+  options: SiteObjectsOptions,
+  claim: KubernetesObject | null,
+): ConditionState | null {
+  if (options.plan.eastWest === undefined) return null;
+  const cache = cluster.objectsIn(options.placement.namespace);
+  const key = placementKey(options.placement);
+  // With an empty cache, a changed address would be recorded on an earlier release's claim as that of its data.
+  const unsyncedReason = claim === null || hasOverlayAnnotations(claim) ? null : cache.unsyncedReason();
+  return (
+    unsyncedReason ??
+    overlayChangedCondition(options, claim, runningPlan(cache.workloads.get(key), cache.pods.get(`${key}-0`)))
+  );
+}
+
 /** Returns null if nothing that exists in the cluster forbids applying the site's objects. */
 async function findConflict(
   turn: PlanTurn,
@@ -78,7 +95,7 @@ async function findConflict(
     const changed = "stored" in other ? networkChangedCondition(other.stored, options.plan) : null;
     if (changed !== null) return changed;
   }
-  return ownershipConflict(
+  const conflict = ownershipConflict(
     {
       claim: lookup.stored,
       workload: workloads.get(objectKey(workload)) ?? null,
@@ -87,6 +104,7 @@ async function findConflict(
     { ...options, plan: options.plan.name },
     options.resource.metadata.namespace,
   );
+  return conflict ?? findOverlayChange(turn, options, lookup.stored);
 }
 
 /**
@@ -164,7 +182,7 @@ export async function applyLocalSite(turn: PlanTurn, plan: Plan): Promise<LocalS
   const options = { plan, resource, site, placement, image, storage, version, node };
   const built = buildSiteObjects(options, cache.claims.get(key));
   const { metadata } = built.claim;
-  const annotations = { ...metadata.annotations, ...owner.annotations };
+  const annotations = { ...metadata.annotations, ...owner.annotations, ...overlayAnnotations(plan, site) };
   const objects = { ...built, claim: { ...built.claim, metadata: { ...metadata, annotations } } };
   const endpoint =
     node === null ? buildEndpointService(options, podPlan(options, cache.pods.get(`${key}-0`))) : null;

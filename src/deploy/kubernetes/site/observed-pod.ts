@@ -60,6 +60,23 @@ export function podPlan(deployed: DeployedSite, pod: KubernetesObject | undefine
     : deployed.plan;
 }
 
+const withTemplate = z.object({
+  spec: z.object({
+    template: z.object({ metadata: z.object({ annotations: z.record(z.string(), z.string()) }) }),
+  }),
+});
+
+/** Returns the plan of the site's pod or, without a pod, of its StatefulSet. Null if there is no valid one. */
+export function runningPlan(
+  workload: KubernetesObject | undefined,
+  pod: KubernetesObject | undefined,
+): Plan | null {
+  const annotations =
+    pod?.metadata.annotations ?? withTemplate.safeParse(workload).data?.spec.template.metadata.annotations;
+  const parsed = parsePlan(annotations?.[OPERATOR_ANNOTATIONS.plan] ?? "", "plan.yaml");
+  return "plan" in parsed ? parsed.plan : null;
+}
+
 export function observePod(pod: KubernetesObject, family: IpFamily): ObservedPod {
   const { spec, status } = podSchema.parse(pod);
   const { phase, podIPs, conditions, initContainerStatuses, containerStatuses } = status;
