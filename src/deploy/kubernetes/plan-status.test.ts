@@ -52,7 +52,7 @@ test("a condition keeps its time until its status changes", () => {
   ).conditions;
   assert.deepEqual(
     later.map(({ lastTransitionTime }) => lastTransitionTime.slice(11)),
-    ["11:00:00Z", "10:00:00Z", "10:00:00Z", "10:00:00Z", "10:00:00Z", "11:00:00Z"], // The last is the heartbeat.
+    ["11:00:00Z", "11:00:00Z", "10:00:00Z", "10:00:00Z", "10:00:00Z", "11:00:00Z"], // Applied, Ready, …, the heartbeat.
   );
 });
 

@@ -44,25 +44,14 @@ const MIRRORED = ["Available", "Protected", "PeerReady"] as const;
 /** The maximum length of a condition's message in Kubernetes. */
 const MESSAGE_MAX = 32_768;
 
-/** The conditions of this cluster that Ready requires besides a healthy workload, if the plan has them. */
+/** The conditions of this cluster that Ready requires besides a healthy workload and Applied, if the plan has them. */
 export const REQUIRED_FOR_READY = ["Connected", "Routed", "RolesCreated", "BackedUp"] as const;
 
-/** A summary condition for GitOps tools and `kubectl wait --for=condition=Ready`. */
-function readyCondition(
-  workload: WorkloadStatus,
-  local: Readonly<Record<string, ConditionState>>,
-): ConditionState {
+function workloadHealth(workload: WorkloadStatus): ConditionState {
   const { conditions, next } = workload;
   const problems = workloadProblems(workload);
   const first = conditions.find(({ status }) => status !== "True");
   const status = READY_STATUS[`${isHealthy(problems)}`];
-  const unmet = REQUIRED_FOR_READY.flatMap((type) => {
-    const condition = local[type];
-    if (condition === undefined || condition.status === "True") return [];
-    return [{ ...condition, message: `${type}: ${condition.message}` }];
-  });
-  const worst = unmet.find((each) => each.status === "False") ?? unmet[0];
-  if (status === "True" && worst !== undefined) return worst;
   if (status === "True")
     return { status, reason: "AsPromised", message: "the workload is healthy and meets its objectives" };
   const message = [
@@ -75,6 +64,28 @@ function readyCondition(
     ...next,
   ];
   return { status, reason: first?.reason ?? "NotAsPromised", message: message.join("; ") };
+}
+
+/**
+ * A summary condition for GitOps tools and `kubectl wait --for=condition=Ready`. It repeats the first failure or, if
+ * there is none, the first unknown.
+ */
+function readyCondition({ workload, applied, localConditions }: PlanResourceStatusOptions): ConditionState {
+  const health = "conditions" in workload ? workloadHealth(workload) : workload;
+  // Users restart a site once the plan is ready, so a change that only waits for that restart must leave it ready.
+  const awaitsRestart = applied.reason === "RunsAsBefore";
+  const labelled = (type: string, condition: ConditionState | undefined): ConditionState[] =>
+    condition === undefined ? [] : [{ ...condition, message: `${type}: ${condition.message}` }];
+  const required = [
+    health,
+    ...(awaitsRestart ? [] : labelled("Applied", applied)),
+    ...REQUIRED_FOR_READY.flatMap((type) => labelled(type, localConditions[type])),
+  ];
+  return (
+    required.find(({ status }) => status === "False") ??
+    required.find(({ status }) => status === "Unknown") ??
+    (awaitsRestart ? { ...health, message: `${health.message}, but ${applied.message}` } : health)
+  );
 }
 
 export const HEARTBEAT_MS = 120_000;
@@ -96,11 +107,11 @@ function heartbeat({ previousConditions, generation, now }: PlanResourceStatusOp
 export function buildPlanResourceStatus(options: PlanResourceStatusOptions): PlanResourceStatus {
   const { workload, previousConditions, generation, now } = options;
   const byType: Record<string, ConditionState> = { Applied: options.applied, ...options.localConditions };
+  byType["Ready"] = readyCondition(options);
   if ("conditions" in workload) {
-    byType["Ready"] = readyCondition(workload, options.localConditions);
     for (const { type, status, reason, message } of workload.conditions)
       byType[type] = { status, reason, message };
-  } else for (const type of ["Ready", ...MIRRORED]) byType[type] = workload;
+  } else for (const type of MIRRORED) byType[type] = workload;
   const conditions = Object.entries(byType).map(([type, { status, reason, message }]): PlanCondition => {
     const last = previousConditions.find((each) => each.type === type);
     const since = last?.status === status ? last.lastTransitionTime : undefined;

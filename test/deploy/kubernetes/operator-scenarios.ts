@@ -158,6 +158,27 @@ export const waitForCondition = (admin: KubernetesClient, plan: string, type: st
     return status?.conditions.find((each) => each.type === type && each.reason === reason) ?? null;
   });
 
+/** Runs the pod of a site on the host network, as the StatefulSet controller and a kubelet would. */
+export async function startSitePod(
+  admin: KubernetesClient,
+  plan: string,
+  moreStatus: object = {},
+): Promise<void> {
+  const workload = await until(`${plan} has a StatefulSet`, 20_000, () =>
+    readObject(admin, "StatefulSet", `outlast-${plan}`),
+  );
+  const { template } = workload["spec"] as { template: KubernetesObject };
+  const metadata = { name: `outlast-${plan}-0`, namespace: NAMESPACE };
+  const pod = { apiVersion: "v1", kind: "Pod", metadata };
+  await applyObject(admin, {
+    ...pod,
+    metadata: { ...template.metadata, ...metadata },
+    spec: template["spec"],
+  });
+  const status = { phase: "Running", conditions: [{ type: "Ready", status: "True" }], ...moreStatus };
+  await applyObject(admin, { ...pod, status }, "status");
+}
+
 export async function addNode(admin: KubernetesClient, name: string, address: string): Promise<void> {
   const node = { apiVersion: "v1", kind: "Node", metadata: { name } };
   await applyObject(admin, node);
@@ -178,6 +199,8 @@ export function operatorScenarios(start: () => Promise<OperatorRig>, skip: strin
     const { admin, connection } = rig;
     await using operator = startOperator(connection);
     await applyObject(admin, planResourceNamed("ledger"));
+    assert.equal((await waitForCondition(admin, "ledger", "Ready", "NoPodYet")).status, "False");
+    await startSitePod(admin, "ledger");
     await waitForCondition(admin, "ledger", "Ready", "AsPromised");
     for (const [kind, name] of [
       ["PersistentVolumeClaim", "outlast-ledger"],
@@ -214,15 +237,14 @@ export function operatorScenarios(start: () => Promise<OperatorRig>, skip: strin
     let before: (string | undefined)[];
     {
       await using _operator = startOperator(connection);
-      await waitForCondition(admin, "still", "Ready", "AsPromised");
-      await waitForCondition(admin, "still", "Applied", "NoPodYet");
+      await waitForCondition(admin, "still", "Ready", "NoPodYet");
       before = await versions();
     }
     {
       await using operator = startOperator(connection);
       operator.answers(HEALTHY_SITES);
       await applyObject(admin, (await withNode(admin, "after-still"))());
-      await waitForCondition(admin, "after-still", "Ready", "AsPromised"); // "still" was reconciled before this plan
+      await waitForCondition(admin, "after-still", "Ready", "NoPodYet"); // "still" was reconciled before this plan
       assert.deepEqual(await versions(), before);
     }
   });
@@ -244,8 +266,7 @@ export function operatorScenarios(start: () => Promise<OperatorRig>, skip: strin
       }
       assert.equal(written.length, writes);
       await using _next = startOperator(connection);
-      await waitForCondition(admin, name, "Ready", "AsPromised");
-      await waitForCondition(admin, name, "Applied", "NoPodYet");
+      await waitForCondition(admin, name, "Ready", "NoPodYet");
       for (const [kind, end] of [
         ["PersistentVolumeClaim", ""],
         ["StatefulSet", ""],
@@ -288,16 +309,20 @@ export function operatorScenarios(start: () => Promise<OperatorRig>, skip: strin
     for (const [{ metadata }, reason] of cases) {
       const { status, message } = await waitForCondition(admin, metadata.name, "Applied", reason);
       assert.equal(status, "False", message);
+      assert.equal((await waitForCondition(admin, metadata.name, "Ready", reason)).status, "False");
       assert.equal(await readObject(admin, "StatefulSet", `outlast-${metadata.name}`), null);
     }
   });
 
-  test("making a plan invalid leaves the running site unchanged", { skip }, async () => {
+  test("making a plan invalid leaves the running site unchanged, and the plan not ready", {
+    skip,
+  }, async () => {
     const { admin, connection } = rig;
     const changed = await withNode(admin, "changed");
     await using _operator = startOperator(connection);
     await applyObject(admin, changed());
-    await waitForCondition(admin, "changed", "Applied", "NoPodYet");
+    await startSitePod(admin, "changed");
+    await waitForCondition(admin, "changed", "Ready", "AsPromised");
     const before = await readObject(admin, "StatefulSet", "outlast-changed");
     const objectives = [{ survive: "site", recoveryTime: "1ms", recoveryPoint: "0s" }];
     await applyObject(
@@ -306,6 +331,23 @@ export function operatorScenarios(start: () => Promise<OperatorRig>, skip: strin
     );
     await waitForCondition(admin, "changed", "Applied", "PlanRefused");
     assert.deepEqual(await readObject(admin, "StatefulSet", "outlast-changed"), before);
+    assert.equal((await waitForCondition(admin, "changed", "Ready", "PlanRefused")).status, "False");
+  });
+
+  test("a plan stays ready while an accepted change waits for a restart", { skip }, async () => {
+    const { admin, connection } = rig;
+    const pending = await withNode(admin, "pending");
+    await using _operator = startOperator(connection);
+    await applyObject(admin, pending());
+    await startSitePod(admin, "pending");
+    await applyObject(
+      admin,
+      pending((spec) => Object.assign(spec, { clientRoundTrip: "3ms" })),
+    );
+    await waitForCondition(admin, "pending", "Applied", "RunsAsBefore");
+    const { status, message } = await waitForCondition(admin, "pending", "Ready", "AsPromised");
+    assert.equal(status, "True");
+    assert.match(message, /previous configuration.*kubectl delete pod outlast-pending-0/);
   });
 
   test("an older operator does not modify a newer one's objects", { skip }, async () => {
@@ -326,7 +368,7 @@ export function operatorScenarios(start: () => Promise<OperatorRig>, skip: strin
     const [cut, afterCut] = [await withNode(admin, "cut"), await withNode(admin, "after-cut")];
     await using operator = startOperator(connection);
     await applyObject(admin, cut());
-    await waitForCondition(admin, "cut", "Ready", "AsPromised");
+    await waitForCondition(admin, "cut", "Ready", "NoPodYet");
     await rig.cut();
     operator.answers(EXAMPLE_SITES.map(silentResponse));
     await waitForCondition(admin, "cut", "Available", "NotKnown");

@@ -23,6 +23,7 @@ import {
   planResourceNamed,
   readObject,
   startOperator,
+  startSitePod,
 } from "./operator-scenarios.ts";
 
 operatorScenarios(async () => {
@@ -81,7 +82,7 @@ test("a plan that is being deleted is not reconciled", async () => {
   {
     await using _operator = startOperator(server.connection);
     await applyObject(admin, planResourceNamed("other"));
-    await waitForCondition(admin, "other", "Ready", "AsPromised");
+    await waitForCondition(admin, "other", "Applied", "NoPodYet");
     const before = process.cpuUsage();
     await sleep(1_000);
     const { user, system } = process.cpuUsage(before);
@@ -104,6 +105,7 @@ test("a plan is not ready while its DNS servers report a problem, even without D
   const { message } = await waitForCondition(admin, "ledger", "Ready", "NotAsPromised");
   assert.match(message, /NO_ROUTE/);
   problems.pop();
+  await startSitePod(admin, "ledger");
   await waitForCondition(admin, "ledger", "Ready", "AsPromised");
 });
 
@@ -131,15 +133,11 @@ test("a plan on the host network is ready only while its backups are known to me
     until(`Ready is ${reason} with ${message}`, 10_000, async () =>
       message.test((await waitForCondition(admin, "ledger", "Ready", reason)).message),
     );
+  await startSitePod(admin, "ledger");
   await ready("NotChecked", /backup-status container is not running/);
 
-  const labels = (await readObject(admin, "StatefulSet", "outlast-ledger"))?.metadata.labels ?? {};
-  await applyObject(admin, {
-    apiVersion: "v1",
-    kind: "Pod",
-    metadata: { name: "outlast-ledger-0", namespace: "shop", labels },
-    status: { containerStatuses: [{ name: BACKUP_EXPORTER.container, state: { running: {} } }] },
-  });
+  const containerStatuses = [{ name: BACKUP_EXPORTER.container, state: { running: {} } }];
+  await startSitePod(admin, "ledger", { containerStatuses });
   await ready("NotChecked", /ECONNREFUSED/);
 
   let metrics = "another program\n";

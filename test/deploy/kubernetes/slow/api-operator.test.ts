@@ -14,6 +14,7 @@ import {
   readObject,
   type OperatorRig,
   startOperator,
+  startSitePod,
   withNode,
 } from "../operator-scenarios.ts";
 import { type RealApiServer, startRealApiServer } from "../real-api-server.ts";
@@ -58,8 +59,9 @@ operatorScenarios(async () => {
 });
 
 test("kubectl shows the primary, whether the workload is protected, and the last proof of recovery", async () => {
+  await applyObject(rig.admin, (await withNode(rig.admin, "shown"))());
   await using _operator = startOperator(rig.connection);
-  await applyObject(rig.admin, planResourceNamed("shown"));
+  await startSitePod(rig.admin, "shown");
   await waitForCondition(rig.admin, "shown", "Ready", "AsPromised");
   const [head = "", row = ""] = (await kubectl("get", "recoveryplans", "shown", "--namespace=shop")).split(
     "\n",
@@ -70,8 +72,9 @@ test("kubectl shows the primary, whether the workload is protected, and the last
 });
 
 test("a brief API server hang is not treated as a failure", async () => {
+  await applyObject(rig.admin, (await withNode(rig.admin, "frozen"))());
   await using operator = startOperator(rig.connection);
-  await applyObject(rig.admin, planResourceNamed("frozen"));
+  await startSitePod(rig.admin, "frozen");
   await waitForCondition(rig.admin, "frozen", "Ready", "AsPromised");
   cluster.freeze(true);
   operator.answers(EXAMPLE_SITES.map(silentResponse));
