@@ -27,7 +27,10 @@ export interface ReconcileContext {
   /** Returns the cache that has the objects of this namespace. */
   readonly objectsIn: (namespace: string) => SiteObjectCache;
   /** Returns the additional conditions about a plan's applications. The key is "namespace/name". */
-  readonly trafficConditions: (key: string) => Readonly<Record<string, ConditionState>>;
+  readonly trafficConditions: (
+    key: string,
+    signal: AbortSignal,
+  ) => Promise<Readonly<Record<string, ConditionState>>>;
   /** Queries the agents. Throws OutlastError if no query can even be attempted. */
   readonly queryAgents: (plan: Plan, signal: AbortSignal) => Promise<readonly SiteResponse[]>;
   /** Queries the DNS servers and gateways. Returns an error message if no query can even be attempted. */

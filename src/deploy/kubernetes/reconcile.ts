@@ -1,9 +1,7 @@
 // Reconciles one plan: applies this cluster's objects if necessary, queries the agents, and writes the plan's status.
-import { z } from "zod";
 import type { Plan } from "../../core/plan/plan.ts";
 import { canonicalJson } from "../../core/text/canonical-json.ts";
 import { OutlastError } from "../../core/outcome.ts";
-import { parsePlan } from "../../plan/parse.ts";
 import { withConnector } from "../../platform/protocols/http/client.ts";
 import type { WorkloadStatus } from "../../failover/status/workload-status.ts";
 import type { KubernetesResponse } from "./api-client.ts";
@@ -11,6 +9,7 @@ import { invalidPlanCondition } from "./site/admission.ts";
 import { applyLocalSite, type LocalSiteResult, otherPlacement, placementKey } from "./site/apply-site.ts";
 import { checkSitePod } from "./site/checks/pod-checks.ts";
 import type { DeployedSite } from "./site/objects.ts";
+import { runningPlan } from "./site/observed-pod.ts";
 import {
   checkEndpoint,
   type Conditions,
@@ -19,12 +18,7 @@ import {
   siteConnector,
 } from "./site/serve-site.ts";
 import { objectKey } from "./informer.ts";
-import {
-  OPERATOR_ANNOTATIONS,
-  type KubernetesObject,
-  type ConditionState,
-  OPERATOR_LABELS,
-} from "./kubernetes-object.ts";
+import { type KubernetesObject, type ConditionState, OPERATOR_LABELS } from "./kubernetes-object.ts";
 import { isSuccess, objectWriter } from "./object-writer.ts";
 import { buildPlanResourceStatus, type PlanCondition } from "./plan-status.ts";
 import { parsePlanResource } from "./plan-cache.ts";
@@ -83,7 +77,7 @@ export async function reconcilePlan(
     site: localSite.site,
     version,
     applied: localSite.condition,
-    localConditions: { Permitted, ...conditions, ...cluster.trafficConditions(objectKey(resource)) },
+    localConditions: { Permitted, ...conditions },
     workload,
     previousConditions: storedStatus?.conditions ?? [],
     now: clock.wall(),
@@ -132,7 +126,7 @@ async function observeSite(
   const hasTunnel = deployed?.plan.eastWest !== undefined;
   memory.connector = deployed !== null && hasTunnel ? await siteConnector(turn, deployed) : NOT_DEPLOYED;
   const queriedPlan = deployed?.plan ?? plan;
-  const [agentStatus, links, checks, balancerFindings] = await Promise.all([
+  const [agentStatus, links, checks, balancerFindings, traffic] = await Promise.all([
     queriedPlan === null
       ? { ...localSite.condition, status: "Unknown" as const }
       : queryWorkloadStatus(turn, queriedPlan),
@@ -145,18 +139,13 @@ async function observeSite(
     queriedPlan === null
       ? null
       : reachSites(queriedPlan, memory, () => cluster.queryBalancers(queriedPlan, turn.signal)),
+    cluster.trafficConditions(objectKey(resource), turn.signal),
   ]);
   const workload = withBalancerFindings(agentStatus, balancerFindings);
-  if (deployed === null || !mayWrite) return { workload, conditions: links };
+  if (deployed === null || !mayWrite) return { workload, conditions: { ...links, ...traffic } };
   const Evictable = await protectSite(turn, deployed, "conditions" in agentStatus ? agentStatus : null);
-  return { workload, conditions: { ...links, ...checks, Evictable } };
+  return { workload, conditions: { ...links, ...checks, Evictable, ...traffic } };
 }
-
-const withTemplate = z.object({
-  spec: z.object({
-    template: z.object({ metadata: z.object({ annotations: z.record(z.string(), z.string()) }) }),
-  }),
-});
 
 /** Returns the site that an earlier version of the plan deployed, which a refused version leaves unchanged. */
 async function earlierSite(turn: PlanTurn): Promise<DeployedSite | null> {
@@ -171,12 +160,9 @@ async function earlierSite(turn: PlanTurn): Promise<DeployedSite | null> {
     if (isOwn && (await cluster.checkPermission({ ...resource, spec: {} }, turn.signal)).status !== "True")
       continue;
     if ("reason" in (await checkClaimOwner(cluster.api, placement, turn.signal))) continue;
-    const annotations =
-      pods.get(`${placementKey(placement)}-0`)?.metadata.annotations ??
-      withTemplate.safeParse(workload).data?.spec.template.metadata.annotations;
-    const parsed = parsePlan(annotations?.[OPERATOR_ANNOTATIONS.plan] ?? "", "plan.yaml");
-    if ("plan" in parsed && parsed.plan.sites.some(({ name }) => name === site))
-      return { plan: parsed.plan, resource, site, placement, version: cluster.version };
+    const plan = runningPlan(workload, pods.get(`${placementKey(placement)}-0`));
+    if (plan?.sites.some(({ name }) => name === site) === true)
+      return { plan, resource, site, placement, version: cluster.version };
   }
   return null;
 }

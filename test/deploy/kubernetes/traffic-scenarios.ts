@@ -16,12 +16,13 @@ import { sendOffer } from "../../../src/deploy/kubernetes/dns-server-client.ts";
 import { type Plan, PORTS } from "../../../src/core/plan/plan.ts";
 import type { KubernetesObject } from "../../../src/deploy/kubernetes/kubernetes-object.ts";
 import type { PlanResourceStatus } from "../../../src/deploy/kubernetes/plan-status.ts";
+import { planReport } from "../../../src/deploy/kubernetes/teams/plugin/plan-report.ts";
 import { parsePlan } from "../../../src/plan/parse.ts";
 import { requestJsonBody } from "../../../src/platform/protocols/http/client.ts";
 import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
 import { startLog } from "../../../src/platform/runtime/log.ts";
 import { NET } from "../../support/loopback.ts";
-import { until } from "../../support/until.ts";
+import { eventually, until } from "../../support/until.ts";
 import {
   addNode,
   applyObject,
@@ -31,6 +32,7 @@ import {
   readObject,
   type OperatorRig,
   startOperator,
+  startSitePod,
 } from "./operator-scenarios.ts";
 
 const ADDRESSES = {
@@ -196,6 +198,54 @@ export function trafficScenarios(start: () => Promise<TestClusters>, skip: strin
     await waitForDnsAnswers(names, hostnameInZone("web"), ["192.0.2.80"]);
     names.able("frankfurt");
     await waitForDnsAnswers(names, hostnameInZone("web"), ["198.51.100.80"]);
+  });
+
+  test("the status fails until every DNS server has the addresses, and while a name leads to an unready application", {
+    skip,
+  }, async () => {
+    const { paris, frankfurt } = clusters;
+    /** Waits for this result of `kubectl outlast status` in one cluster. */
+    const reports = ({ admin }: OperatorRig, exitCode: number, line: RegExp) =>
+      eventually(`exit code ${exitCode}`, 20_000, async () => {
+        const plan = (await readObject(admin, "RecoveryPlan", "ledger")) ?? assert.fail("no plan");
+        const report = planReport(plan, clock.wall());
+        const text = report.lines.join("\n");
+        assert.match(text, line);
+        assert.match(text, /^Ready +True/m);
+        assert.equal(report.exitCode, exitCode, text);
+        return true;
+      });
+    await using stack = new AsyncDisposableStack();
+    const servers = [stack.use(await startTestDnsBalancer("london"))];
+    for (const operator of startOperators(clusters)) stack.use(operator);
+    const annotations = { "outlast.dev/hostname": hostnameInZone("cart") };
+    await addService(paris, "cart", annotations, "192.0.2.85");
+    await addService(frankfurt, "cart", annotations, "198.51.100.85");
+    for (const { admin } of [paris, frankfurt]) await startSitePod(admin, "ledger");
+    await reports(paris, 1, /^Offered +False +PartlyOffered: .*DNS server of frankfurt .*port 7500/m);
+    for (const site of ["paris", "frankfurt"] as const)
+      servers.push(stack.use(await startTestDnsBalancer(site)));
+    await reports(paris, 0, /^Offered +True/m);
+
+    await addEndpointSlice(paris, "cart", false);
+    const unready =
+      /^ApplicationsReady +False +ApplicationNotReady: cart\.\S+ leads to paris, where Service shop\/cart is not ready.*switch over/m;
+    for (const cluster of [paris, frankfurt]) await reports(cluster, 1, unready);
+    for (const server of servers) server.able("frankfurt");
+    await reports(paris, 0, /^ApplicationsReady +True .*not ready for a failover to this cluster: cart\./m);
+    await reports(frankfurt, 0, /^ApplicationsReady +True/m);
+    await addEndpointSlice(paris, "cart", true);
+  });
+
+  test("the applications' state is unknown if no DNS server responds", { skip }, async () => {
+    const { paris } = clusters;
+    await using _operator = startOperator(paris.connection, { sendOffer });
+    await addService(paris, "web", { "outlast.dev/hostname": hostnameInZone("web") }, "192.0.2.80");
+    for (const type of ["Offered", "ApplicationsReady"])
+      assert.equal(
+        (await waitForCondition(paris.admin, "ledger", type, "NameServersSilent")).status,
+        "Unknown",
+      );
   });
 
   test("an unready application's clients move only if another site is equally good", {

@@ -1,5 +1,6 @@
 // Maintains the DNSEndpoint of each plan that requests one (dns-endpoint.ts), from the answers of this cluster's DNS
 // server.
+import type { DnsNamesResponse } from "../../../core/api/balancer.ts";
 import type { Plan } from "../../../core/plan/plan.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
@@ -8,13 +9,7 @@ import type { KubernetesClient } from "../api-client.ts";
 import { apiErrorCondition } from "../api-errors.ts";
 import { objectKey } from "../informer.ts";
 import { OPERATOR_ANNOTATIONS, type KubernetesObject, type ConditionState } from "../kubernetes-object.ts";
-import {
-  type AnsweredName,
-  answerEndpoints,
-  delegationEndpoints,
-  buildDnsEndpoint,
-  DNS_PUBLISH_MODES,
-} from "./dns-endpoint.ts";
+import { answerEndpoints, delegationEndpoints, buildDnsEndpoint, DNS_PUBLISH_MODES } from "./dns-endpoint.ts";
 import { passScheduler } from "./pass-scheduler.ts";
 
 /** Returns the answers of the DNS server of `site`, or an error message. `key` identifies the plan's resource. Never rejects. */
@@ -23,7 +18,7 @@ export type QueryRoutedNames = (
   site: string,
   signal: AbortSignal,
   key: string,
-) => Promise<readonly AnsweredName[] | string>;
+) => Promise<DnsNamesResponse["names"] | string>;
 
 export interface DnsPublication {
   readonly resource: KubernetesObject;

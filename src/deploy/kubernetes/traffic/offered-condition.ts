@@ -1,6 +1,7 @@
-// Computes a plan's `Offered` condition: whether its DNS servers know this cluster's applications, and why any were
-// rejected. Pure.
-import type { ConditionState } from "../kubernetes-object.ts";
+// Computes a plan's `Offered` condition: whether all its DNS servers know this cluster's applications, and why any
+// were rejected. Pure.
+import { PORTS } from "../../../core/plan/plan.ts";
+import { type ConditionState, falseCondition, unknownCondition } from "../kubernetes-object.ts";
 import { type ObjectCondition, describeAnnotatedObject } from "./offers.ts";
 import type { OfferDelivery } from "./offer-sender.ts";
 
@@ -44,7 +45,12 @@ export function offeredCondition(
       message: [...shown, ...(more > 0 ? [`and ${more} more`] : []), ...summary].join("; "),
     };
   }
-  return undelivered.length > 0 && undelivered.length === deliveries.length
-    ? { status: "Unknown", reason: "NameServersSilent", message: summary.join("; ") }
-    : { status: "True", reason: "Offered", message: summary.join("; ") };
+  const message = summary.join("; ");
+  if (undelivered.length === 0) return { status: "True", reason: "Offered", message };
+  if (undelivered.every(({ error }) => error === "")) return unknownCondition("OfferPending", message);
+  const withRemedy = `${message}. Check that the pods of those sites run, and that the operator reaches their port ${PORTS.balancer}`;
+  // A resolver may query any of the servers, so one that lacks the offer is enough to misdirect clients.
+  return undelivered.length === deliveries.length
+    ? unknownCondition("NameServersSilent", withRemedy)
+    : falseCondition("PartlyOffered", withRemedy);
 }

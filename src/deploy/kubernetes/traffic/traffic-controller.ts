@@ -9,6 +9,7 @@ import { whenAborted } from "../../../platform/runtime/aborted.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
+import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { KubernetesClient, ResourceKind } from "../api-client.ts";
 import { findDeclaredSite, findLocalSite } from "../site/admission.ts";
 import { startInformer, type Informer } from "../informer.ts";
@@ -16,6 +17,7 @@ import type { KubernetesObject, ConditionState } from "../kubernetes-object.ts";
 import type { NodesByAddress } from "../nodes.ts";
 import type { PermissionCheck } from "../teams/permission-check.ts";
 import { parsePlanResource } from "../plan-cache.ts";
+import { applicationsReadyCondition } from "./applications-ready-condition.ts";
 import { type ClusterOffers, computeOffers, type LocalPlan, type ObjectCondition } from "./offers.ts";
 import { startKubernetesEventRecorder } from "./event-recorder.ts";
 import { summarizeAnnotatedObject, summarizeGateway, summarizeEndpointSlice } from "./object-summaries.ts";
@@ -42,14 +44,15 @@ export interface TrafficControllerOptions {
 }
 
 export interface TrafficController extends AsyncDisposable {
-  /** Returns a plan's conditions by type. There are none if nothing in this cluster depends on the plan. */
-  conditions(plan: string): Readonly<Record<string, ConditionState>>;
+  /** Queries the DNS servers, and returns a plan's conditions by type. There are none if nothing in this cluster depends on the plan. */
+  conditions(plan: string, signal: AbortSignal): Promise<Readonly<Record<string, ConditionState>>>;
   plansChanged(): void;
 }
 
 /** The delay after a change, to batch related changes. */
 const DEBOUNCE_MS = 50;
 const RETRY_MS = 5_000;
+const QUERY_TIMEOUT_MS = 2_000;
 /** How long to parse plans before yielding to the event loop. */
 const READING_MS = 20;
 /** Periodic passes are needed because nodes are not watched and events expire. */
@@ -93,6 +96,7 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
   /** The last permitted version of each plan. Its annotations decide what is published. */
   const permitted = new Map<string, KubernetesObject>();
   let conditions: ReadonlyMap<string | null, readonly ObjectCondition[]> = new Map();
+  let offers: ClusterOffers["offers"] = new Map();
   let unsyncedReason: ConditionState | null = null;
   /** The last addresses of each application, keyed by UID. */
   let addresses: ClusterOffers["addresses"] = new Map();
@@ -156,16 +160,33 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
       plans: localPlans,
       addresses,
     });
-    ({ addresses } = computed);
+    ({ addresses, offers } = computed);
     events.record(computed.conditions);
     const previous = conditions;
     conditions = Map.groupBy(computed.conditions, ({ plan }) => plan);
     for (const key of offerSender.plans()) if (!localPlans.has(key)) offerSender.forget(key);
     for (const [key, plan] of localPlans) {
       if (plan === null || plan.site === null) continue;
-      offerSender.offer(key, plan.plan, plan.site, computed.offers.get(key) ?? []);
+      offerSender.offer(key, plan.plan, plan.site, offers.get(key) ?? []);
       if (textOf(previous.get(key)) !== textOf(conditions.get(key))) onChange(key);
     }
+  }
+
+  /** Returns null if this cluster advertises no application of the plan. */
+  async function checkApplications(key: string, turnSignal: AbortSignal): Promise<ConditionState | null> {
+    const localPlan = lastGoodPlans.get(key);
+    if (localPlan?.site == null || (offers.get(key) ?? []).length === 0) return null;
+    const { plan, site } = localPlan;
+    const servers = await Promise.all(
+      plan.sites.map(async ({ name }) => ({
+        site: name,
+        names: await withTimeout(QUERY_TIMEOUT_MS, turnSignal, (timeoutSignal) =>
+          options.queryNames(plan, name, timeoutSignal, key),
+        ),
+      })),
+    );
+    const objects = (conditions.get(key) ?? []).map(({ object }) => object);
+    return applicationsReadyCondition({ site, applications: offers.get(key) ?? [], objects }, servers);
   }
 
   async function run(): Promise<void> {
@@ -188,7 +209,8 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
   const running = run();
 
   return {
-    conditions(plan) {
+    async conditions(plan, turnSignal) {
+      const applicationsReady = await checkApplications(plan, turnSignal);
       const offered = offeredCondition(
         conditions.get(plan) ?? [],
         offerSender.deliveries(plan),
@@ -197,6 +219,7 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
       const published = publisher.condition(plan);
       return {
         ...(offered === null ? {} : { Offered: offered }),
+        ...(applicationsReady === null ? {} : { ApplicationsReady: applicationsReady }),
         ...(published === null ? {} : { Published: published }),
       };
     },

@@ -4,13 +4,18 @@ import { HEARTBEAT_MS, type PlanResourceStatus, REQUIRED_FOR_READY } from "../..
 
 export interface PlanReport {
   readonly lines: readonly string[];
-  /** 0 if the workload meets its objectives and this cluster runs the current plan, 1 if not, 5 if that is unknown. */
+  /**
+   * 0 if the workload meets its objectives, this cluster runs the current plan and the applications' names work, 1 if
+   * not, and 5 if that is unknown.
+   */
   readonly exitCode: 0 | 1 | 5;
 }
 
 /** Allows for a late heartbeat, and for clocks that differ. */
 const STALE_MS = 3 * HEARTBEAT_MS;
 const DECISIVE = ["Ready", "Applied"];
+/** Ready leaves out the applications, because they are often deployed only once the plan is ready. */
+const DECISIVE_IF_PRESENT = [...REQUIRED_FOR_READY, "Offered", "ApplicationsReady", "Published"];
 
 /** Returns why the status may no longer be true, or null if it is current. */
 function staleness({ metadata }: KubernetesObject, status: PlanResourceStatus, now: string): string | null {
@@ -51,7 +56,7 @@ export function planReport(plan: KubernetesObject, now: string): PlanReport {
     ...(status.lastProof === undefined ? [] : ["", `last proof: ${status.lastProof}`]),
   ];
   const stateOf = (type: string) => conditions.find((each) => each.type === type)?.status;
-  const states = [...DECISIVE.map(stateOf), ...REQUIRED_FOR_READY.flatMap((type) => stateOf(type) ?? [])];
+  const states = [...DECISIVE.map(stateOf), ...DECISIVE_IF_PRESENT.flatMap((type) => stateOf(type) ?? [])];
   if (stale !== null) return { lines, exitCode: 5 };
   return {
     lines,
