@@ -7,6 +7,19 @@ export interface ConditionReasons {
   readonly rows: readonly (readonly [string, string])[];
 }
 
+const READY: ConditionReasons = {
+  title: "Ready",
+  introduction: [
+    "Whether the workload meets all its objectives, and `Applied`, `Connected`, `Routed`, `RolesCreated` and `BackedUp` are true where the plan has them. Otherwise `Ready` repeats the reason of the first one that is false or, if none is, of the first that is unknown. A plan is therefore not ready while it is refused for any reason, while a newer operator's objects keep it from being applied, or while this cluster's pod or volume has a problem, even if the other sites serve the clients.",
+    "The one exception is `Applied` with the reason `RunsAsBefore`. The change has been accepted and the site works, so `Ready` stays true, and its message mentions the pending restart. A script can thus wait for `Ready` before each restart. To wait until a change is in effect, wait for `Applied` too. Restart requests and evictions depend on the workload's health, not on `Ready`.",
+    "`Offered`, `ApplicationsReady` and `Published` are not part of `Ready`, because applications are often deployed only once their database is ready. `kubectl outlast status` exits with 0 only if these, `Ready` and `Applied` are all true and current.",
+  ].join("\n\n"),
+  rows: [
+    ["AsPromised", "The plan is ready"],
+    ["NotAsPromised", "The workload does not meet its objectives; the message lists the problems"],
+  ],
+};
+
 const APPLIED: ConditionReasons = {
   title: "Applied",
   introduction: "Whether this cluster runs its site of the current plan.",
@@ -22,7 +35,10 @@ const APPLIED: ConditionReasons = {
       "A plan with `eastWest` needs the operator's `--site`, or the annotation `outlast.dev/site`",
     ],
     ["EndpointMissing", "No site has an endpoint, so only the endpoint's Service is created"],
-    ["NetworkChanged", "`eastWest` was added to or removed from a plan that has data"],
+    [
+      "NetworkChanged",
+      "The site has a volume, and `eastWest` was added or removed, or `eastWest.network` or this site's address in the tunnel was changed",
+    ],
     ["ClaimOfAnother", "The volume holds the data of another plan or site"],
     [
       "NamespaceRecreated",
@@ -174,17 +190,36 @@ const EVICTABLE: ConditionReasons = {
 const OFFERED: ConditionReasons = {
   title: "Offered",
   introduction:
-    "Whether the DNS servers know this cluster's applications. A problem is also recorded as an event on the annotated object.",
+    "Whether the DNS servers of all sites know this cluster's applications. An application's own problem is also recorded as an event on the annotated object.",
   rows: [
-    ["Offered", "The names are published"],
+    ["Offered", "Every DNS server has the names and their addresses"],
     ["NoAddressYet GatewayMissing AddressRefused", "No usable address; set `outlast.dev/addresses`"],
     ["NameMissing NameRefused OutsideZone", "The name is missing, invalid or outside the zone"],
     ["NameOfPlan NameTaken", "The plan or an older object uses the name"],
     ["BackendMissing", "None of the backend Services exists, so the application is not ready"],
     ["TooMany", "The plan has too many application names"],
     ["PlanMissing PlanNotNamed PlanRefused NotASite", "No usable plan in this cluster"],
-    ["NameServersSilent", "No DNS server was reached"],
+    ["OfferPending", "Unknown: a DNS server has not been contacted yet"],
+    ["PartlyOffered", "A DNS server does not respond or rejects the addresses, so its answers may be wrong"],
+    ["NameServersSilent", "Unknown: no DNS server was reached"],
     ["Forbidden", "The operator lacks a permission; published names remain"],
+  ],
+};
+
+const APPLICATIONS_READY: ConditionReasons = {
+  title: "ApplicationsReady",
+  introduction:
+    "In a cluster that advertises an application: whether the names of the plan's applications lead only to clusters where they are ready. The operator queries the DNS servers of all sites. An application is ready if it has an address and one of its backend Services has a ready endpoint.",
+  rows: [
+    [
+      "ApplicationsReady",
+      "No name leads to an application that is not ready. The message names those that are not ready here but get no clients, as in a standby cluster that is scaled to zero",
+    ],
+    [
+      "ApplicationNotReady",
+      "A name leads to a cluster, this one or another, where its application is not ready. Repair the application there, or switch over",
+    ],
+    ["NameServersSilent", "Unknown: no DNS server responds"],
   ],
 };
 
@@ -201,8 +236,10 @@ const PUBLISHED: ConditionReasons = {
 const CLUSTER_SET: ConditionReasons = {
   title: "ClusterSet",
   introduction:
-    "`Ready` is true if `Accepted`, `Synced`, `Connected`, `NodesConnected` and `DNSForwarded` are, and otherwise repeats the first problem. If `status.lastHeartbeatTime` is more than two minutes old, the gateway is not running and the conditions are stale.",
+    "`Ready` is true if `Accepted`, `Synced`, `Connected`, `NodesConnected` and `DNSForwarded` are, and otherwise repeats the first problem. The gateway writes them. If it fails, the cluster set's DNS pods report that in `Ready`, and set the other conditions to `Unknown`. If the DNS pods are down too, only the age of `status.lastHeartbeatTime`, which the gateway renews every minute, shows that the conditions are stale.",
   rows: [
+    ["GatewayDown", "No gateway pod has been ready for 10 seconds"],
+    ["GatewaySilent", "Unknown: the gateway has not renewed its heartbeat for three minutes"],
     ["Invalid NotAMember EndpointMissing", "The spec is refused; the one in `status.active` stays in effect"],
     ["OverlappingRanges", "A range overlaps another one, or contains an address that this cluster uses"],
     ["PodRangeMismatch", "The gateway pod is outside the pod ranges of `localCluster`"],
@@ -258,6 +295,7 @@ const API_ERRORS: ConditionReasons = {
 };
 
 export const CONDITION_REASONS: readonly ConditionReasons[] = [
+  READY,
   APPLIED,
   PERMITTED,
   OBSERVED,
@@ -268,6 +306,7 @@ export const CONDITION_REASONS: readonly ConditionReasons[] = [
   BACKED_UP,
   EVICTABLE,
   OFFERED,
+  APPLICATIONS_READY,
   PUBLISHED,
   REQUESTS,
   CLUSTER_SET,

@@ -6,7 +6,10 @@ import {
   TEAM_SECRET_RBAC_RULES,
 } from "../../src/deploy/kubernetes/manifests/rbac.ts";
 import { OPERATOR_ANNOTATIONS } from "../../src/deploy/kubernetes/kubernetes-object.ts";
-import { CLUSTER_SET_RBAC_RULES } from "../../src/deploy/kubernetes/multicluster/manifests.ts";
+import {
+  CLUSTER_SET_RBAC_RULES,
+  GATEWAY_WATCHDOG_RBAC_RULES,
+} from "../../src/deploy/kubernetes/multicluster/manifests.ts";
 import { teamSecretNames } from "../../src/deploy/kubernetes/teams/placement.ts";
 import { z } from "zod";
 import { chartValues } from "../../src/deploy/kubernetes/manifests/helm-chart.ts";
@@ -142,7 +145,7 @@ const routing = (): string[] => [
   "## Application routing",
   "The DNS servers prefer clusters that can commit, then those that are reachable, then those where the application has a ready endpoint. `spec.balancer.policy` breaks ties. The first two criteria come from [Outlast gateways](../how-to/route-clients.md); without a gateway, the policy alone decides and answers have TTL 0.",
   "A cluster's last published addresses stay in effect while its operator is down. `outlast route -f plan.yaml` shows their age, and `GET /v1/names` on port 7500 explains each answer. An application that loses its address keeps the previous one, marked not ready, until the operator restarts. To withdraw a name, remove the annotations.",
-  "Problems appear as events on the object and in the plan's `Offered` condition.",
+  "Problems appear as events on the object and in the plan's `Offered` condition. If a name leads to a cluster where its application is not ready, the condition `ApplicationsReady` is false.",
   "### external-dns",
   "The plan annotation `outlast.dev/external-dns` creates a `DNSEndpoint` for external-dns with `--source=crd`. The `Published` condition reports the result.",
   "Prefer `delegation`. With `answers`, failover waits for external-dns and the DNS provider, and all clusters need the same record types. An isolated site omits unconfirmed answers, but if its API server is also down, external-dns may republish stale ones. If you remove the annotation, delete the `DNSEndpoint` yourself.",
@@ -172,7 +175,7 @@ const clusterSets = (): string[] => [
 
 const conditions = (): string[] => [
   "## Conditions",
-  "A plan's `Available`, `Protected` and `PeerReady` match [`outlast status`](../how-to/monitoring.md). `Ready` means that the workload meets all its objectives and that `Connected`, `Routed`, `RolesCreated` and `BackedUp` are true where the plan has them. Each condition's message gives the cause and the remedy.",
+  "A plan's `Available`, `Protected` and `PeerReady` match [`outlast status`](../how-to/monitoring.md). Each condition's message gives the cause and the remedy.",
   ...CONDITION_REASONS.flatMap(({ title, introduction, rows }) => [
     `### ${title}`,
     introduction,
@@ -202,6 +205,8 @@ const permissions = (): string[] => [
     `\`deploy/cluster-set.yaml\` grants the cluster set's ${code(component)} pods these in all namespaces:`,
     ruleTable(rules),
   ]),
+  "It also grants the `dns` pods this in the cluster set's namespace only:",
+  ruleTable(GATEWAY_WATCHDOG_RBAC_RULES),
 ];
 
 const planPermissions = (): string[] => [
