@@ -85,6 +85,16 @@ export const routeSchema = z.object({
   held: z.boolean(),
 });
 
+/** The result of one DNS server's probes of another's DNS port. */
+const peerDnsStatusSchema = z.object({
+  site: z.string(),
+  /** Empty if every transport works. Null before the first result, and while the peer's control API is silent too. */
+  failures: z.array(z.object({ transport: z.string(), because: z.string() })).nullable(),
+  /** The peer has responded over at least one transport since this balancer started. */
+  wasReached: z.boolean(),
+});
+export type PeerDnsStatus = z.infer<typeof peerDnsStatusSchema>;
+
 export const balancerStatusSchema = z.object({
   /** A DNS server's site, or "gateway/REGION". */
   place: z.string(),
@@ -107,6 +117,8 @@ export const balancerStatusSchema = z.object({
   settings: z.record(z.string(), z.string()).optional(),
   /** Absent on a balancer of an earlier release, which ignores drains. */
   drains: drainStatusSchema.optional(),
+  /** Absent on a gateway, in a pod with its own network, and on a balancer of an earlier release. */
+  peerDns: z.array(peerDnsStatusSchema).optional(),
   planes: z.array(
     z.object({
       plane: z.string(),

@@ -49,6 +49,20 @@ export const STATUS_ERRORS = {
     remedy:
       "Check that UDP port 53 is open, that no other DNS server uses the address, and that the balancer runs the current plan.",
   },
+  DNS_PORT_BLOCKED: {
+    exitCodes: [],
+    meaning:
+      "A DNS server is running, but queries to its port 53 fail over UDP or TCP, from another site or from this machine. Resolvers need TCP after a truncated response.",
+    remedy:
+      "Open UDP and TCP port 53 to the clients' resolvers, the other sites and the machines that run `outlast status`, also in any security group.",
+  },
+  DNS_PORT_UNCHECKED: {
+    exitCodes: [],
+    meaning:
+      "No other DNS server has been able to test a DNS server's port 53, so a firewall may be blocking it. This is normal for a few seconds after a start.",
+    remedy:
+      "Repeat the command. If this lasts, check that the balancers may connect to port 7500 of each other.",
+  },
   FAILOVER_NOT_READY: {
     exitCodes: [],
     meaning:

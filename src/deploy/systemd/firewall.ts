@@ -29,7 +29,20 @@ const DNS_RULES: readonly FirewallRule[] = [
     purpose: "DNS server, large responses",
   },
   { port: `${PORTS.dns}/udp`, allowedFrom: OPERATORS, purpose: "status checks the DNS server" },
+  { port: `${PORTS.dns}/tcp`, allowedFrom: OPERATORS, purpose: "status checks the DNS server" },
 ];
+
+/** The DNS servers probe each other, because none can test its own firewall. */
+function dnsProbeRules(sites: RoutingPlan["sites"], ownSite: string): readonly FirewallRule[] {
+  const peers = sites.flatMap(({ name, address }) =>
+    name === ownSite || address === null ? [] : [{ name, address }],
+  );
+  return (peers.length === 0 ? [] : ["udp", "tcp"]).map((transport) => ({
+    port: `${PORTS.dns}/${transport}`,
+    allowedFrom: formatAddresses(peers),
+    purpose: "probes of the DNS port",
+  }));
+}
 
 /** DNS servers exchange drains with each other and with gateways. Gateways do not contact each other. */
 function balancerRules({ sites, regions }: RoutingPlan, target: InstallTarget): readonly FirewallRule[] {
@@ -43,7 +56,7 @@ function balancerRules({ sites, regions }: RoutingPlan, target: InstallTarget): 
     })),
   ].flatMap(({ name, address }) => (address === null ? [] : [{ name, address }]));
   return [
-    ...(isGateway ? [] : DNS_RULES),
+    ...(isGateway ? [] : [...DNS_RULES, ...dnsProbeRules(sites, target.name)]),
     ...(others.length === 0
       ? []
       : [{ port, allowedFrom: formatAddresses(others), purpose: "health reports and drains" }]),

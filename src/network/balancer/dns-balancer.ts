@@ -39,6 +39,7 @@ import { healthReportMaxAgeMs, regionView, type ReceivedHealthReport } from "./r
 import type { ReachabilityRow } from "../../core/routing/health.ts";
 import { startDnsObserver, verdictMetrics } from "./health/dns-observer.ts";
 import { failedAddressesKey, withoutFailedAddresses } from "./health/failed-addresses.ts";
+import { startPeerDnsMonitor } from "./health/peer-dns-monitor.ts";
 import { newHealthReportStore } from "./health/report-store.ts";
 import { openTargetCheck } from "./health/target-check.ts";
 import { settingDigests } from "./status/settings.ts";
@@ -199,6 +200,21 @@ export async function startDnsBalancer(options: DnsBalancerOptions): Promise<Dns
           }),
         );
 
+  // Resolvers reach a pod through a Service, which a peer's probe would bypass. With port 0, the peers' ports are unknown.
+  const peerDns =
+    options.dnsHost !== undefined || options.dnsPort === 0
+      ? null
+      : stack.use(
+          startPeerDnsMonitor({
+            plan,
+            site,
+            dnsPort: dns.port,
+            controlPort,
+            isInUse: () => !hasWorkload(plan) || reportStore.received(clock.nowMs()).length > 0,
+            clock,
+          }),
+        );
+
   const settings = settingDigests(plan);
   const control = await startBalancerApi({
     host,
@@ -258,6 +274,7 @@ export async function startDnsBalancer(options: DnsBalancerOptions): Promise<Dns
       drains: drains.status((drained) =>
         clientsRoutedTo(drained, routeTracker.current(), { readers, applications }),
       ),
+      ...(peerDns === null ? {} : { peerDns: peerDns.current() }),
       planes: [
         { plane: "dns", state: "answering", serial: servedSerial },
         ...clients.planes(),

@@ -1,14 +1,15 @@
 // Decides whether a plan that consists of a balancer alone is healthy. Pure.
 //
 // It is healthy only if every observer finds every target up, every DNS server has a fresh report from every observer
-// and answers a query with the plan's targets, and all have this plan and the same route. A known problem takes
-// precedence over an unknown state.
+// and answers a query with the plan's targets, its DNS port is open to this machine and to the other DNS servers, and
+// all have this plan and the same route. A known problem takes precedence over an unknown state.
 import type { BalancerStatus } from "../../../core/api/balancer.ts";
 import { isHealthy, worstFirst } from "../../../core/problem.ts";
 import { PORTS, type RoutingPlan, hasWorkload } from "../../../core/plan/plan.ts";
 import { siteTargets } from "../../../core/plan/site-address.ts";
 import type { ReachabilityRow, SiteHealth } from "../../../core/routing/health.ts";
 import type { RouteGroup } from "../../../core/routing/route.ts";
+import type { DnsReachability } from "../../../platform/protocols/dns/probe.ts";
 import { canonicalAddress } from "../../../platform/protocols/ip-address.ts";
 import type { BalancerReply } from "../balancer-client.ts";
 import { sitesReportedDrained, drainWarning } from "../drains/format-drains.ts";
@@ -19,6 +20,12 @@ import { eligibleSites } from "../routing/policy.ts";
 import { planDifference } from "./settings.ts";
 import type { SiteTunnelProblem } from "../../east-west/plan/query.ts";
 import { type BalancerProblem, balancerProblem } from "./balancer-problem.ts";
+import {
+  blockedPeerProblems,
+  isProbedByPeer,
+  tcpProbeProblems,
+  uncheckedPeerProblems,
+} from "./dns-port-problems.ts";
 import { newestRows } from "./newest-reports.ts";
 import { lacksRoute, ownBalancerProblems } from "./own-problems.ts";
 
@@ -30,6 +37,10 @@ export interface BalancerObservation {
   readonly reply: BalancerReply<BalancerStatus>;
   /** Null for a gateway. */
   readonly dns: DnsProbeResult | null;
+  /** Absent for a gateway. */
+  readonly tcp?: DnsReachability;
+  /** The DNS server runs on this machine, so the queries did not pass its firewall. */
+  readonly isLocal?: boolean;
 }
 
 export interface BalancerOnlyStatus {
@@ -47,6 +58,8 @@ export interface BalancerOnlyStatus {
     readonly responds: boolean;
     readonly dns: DnsProbeResult | null;
   }[];
+  /** The DNS servers that no other machine has queried, such as a plan's only one if it runs on this machine. */
+  readonly dnsCheckedOnlyLocally: readonly string[];
   /** From the first DNS server that has a route. */
   readonly routes: readonly RouteGroup[];
   readonly problems: readonly BalancerProblem[];
@@ -80,6 +93,8 @@ export function assessBalancers(
       .map(({ code, place: location, definite, cause, remedy }) =>
         balancerProblem(definite)(code, location, cause, remedy),
       ),
+    ...blockedPeerProblems(plan, servers),
+    ...uncheckedPeerProblems(servers),
     ...routeProblems(servers),
   ]);
   return {
@@ -96,6 +111,9 @@ export function assessBalancers(
       responds: reply.kind === "answered",
       dns,
     })),
+    dnsCheckedOnlyLocally: observations
+      .filter(({ reply, isLocal = false }) => isLocal && !isProbedByPeer(reply.balancer.name, servers))
+      .map(({ reply }) => reply.balancer.name),
     routes: servers.find(({ route }) => route !== null)?.route?.groups ?? [],
     problems,
   };
@@ -108,6 +126,7 @@ export function localBalancerProblems(plan: RoutingPlan, status: BalancerStatus)
   return [
     ...verdicts.flatMap((verdict) => siteProblems(verdict, rows)),
     ...ownBalancerProblems(plan, status),
+    ...blockedPeerProblems(plan, [status]),
   ];
 }
 
@@ -189,7 +208,7 @@ function siteProblems(verdict: SiteHealth, rows: readonly ReachabilityRow[]): Ba
 
 function balancerProblems(
   plan: RoutingPlan,
-  { reply, dns }: BalancerObservation,
+  { reply, dns, tcp }: BalancerObservation,
   servers: readonly BalancerStatus[],
 ): BalancerProblem[] {
   const { name: balancerName, address } = reply.balancer;
@@ -234,6 +253,7 @@ function balancerProblems(
             `see 'outlast route --from ${balancerName}', and check that UDP port ${PORTS.dns} is open`,
           ),
         ]),
+    ...tcpProbeProblems(balancerName, tcp),
     ...ownBalancerProblems(plan, reply.value),
   ];
 }

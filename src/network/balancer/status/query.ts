@@ -1,9 +1,13 @@
 // Collects the status of a plan that consists of a balancer alone: it queries every balancer's control API, and sends
-// every DNS server a real query, as a resolver would.
+// every DNS server a real query, as a resolver would, over UDP and over TCP.
 import { Resolver } from "node:dns/promises";
 import { BALANCER_ROUTES, balancerStatusSchema } from "../../../core/api/balancer.ts";
 import { PORTS, type RoutingPlan } from "../../../core/plan/plan.ts";
+import { dnsZoneOf } from "../../../core/routing/application-offer.ts";
 import { hostPort } from "../../../core/text/host-port.ts";
+import { probeDnsServer } from "../../../platform/protocols/dns/probe.ts";
+import { canonicalAddress } from "../../../platform/protocols/ip-address.ts";
+import { localAddresses } from "../../../platform/runtime/local-addresses.ts";
 import { callBalancer, planBalancers } from "../balancer-client.ts";
 import { assessBalancers, type BalancerOnlyStatus, type DnsProbeResult } from "./assess.ts";
 import { queryTunnelProblems } from "../../east-west/plan/query.ts";
@@ -21,13 +25,18 @@ export async function queryBalancerOnlyStatus(
   { timeoutMs, signal, controlPort = PORTS.balancer, dnsPort = PORTS.dns }: BalancerQueryOptions,
 ): Promise<BalancerOnlyStatus> {
   const observations = planBalancers(plan, controlPort).map(async (balancer) => {
-    const [reply, dns] = await Promise.all([
-      callBalancer(balancer, BALANCER_ROUTES.status.path, balancerStatusSchema, { timeoutMs, signal }),
-      balancer.kind === "dns"
-        ? queryName(hostPort(balancer.address, dnsPort), plan.balancer.hostname, timeoutMs, signal)
-        : null,
+    const { kind, address } = balancer;
+    const request = callBalancer(balancer, BALANCER_ROUTES.status.path, balancerStatusSchema, {
+      timeoutMs,
+      signal,
+    });
+    if (kind !== "dns") return { reply: await request, dns: null };
+    const [reply, dns, tcp] = await Promise.all([
+      request,
+      queryName(hostPort(address, dnsPort), plan.balancer.hostname, timeoutMs, signal),
+      probeDnsServer({ address, port: dnsPort, zone: dnsZoneOf(plan.balancer) }, "tcp", timeoutMs, signal),
     ]);
-    return { reply, dns };
+    return { reply, dns, tcp, isLocal: localAddresses().includes(canonicalAddress(address)) };
   });
   const tunnelProblems = await queryTunnelProblems(plan, { timeoutMs, signal });
   return assessBalancers(plan, await Promise.all(observations), tunnelProblems);

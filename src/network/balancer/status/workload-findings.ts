@@ -1,5 +1,5 @@
-// Asks a workload's balancers what its agents cannot know: routes, DNS providers, drains, outdated plans, and gateways that
-// are silent or cannot reach an agent.
+// Asks a workload's balancers what its agents cannot know: routes, DNS providers, drains, outdated plans, blocked DNS
+// ports, and gateways that are silent or cannot reach an agent.
 import { BALANCER_ROUTES, type BalancerStatus, balancerStatusSchema } from "../../../core/api/balancer.ts";
 import { PORTS, type RoutingPlan } from "../../../core/plan/plan.ts";
 import type { ProblemSeverity } from "../../../core/problem.ts";
@@ -13,6 +13,7 @@ import {
 import { sitesReportedDrained, drainWarning } from "../drains/format-drains.ts";
 import { type ProviderProblem, providerProblems } from "../providers/provider-status.ts";
 import { senderOf } from "../health/observers.ts";
+import { blockedPeerProblems } from "./dns-port-problems.ts";
 import { newestRows } from "./newest-reports.ts";
 import { planDifference } from "./settings.ts";
 import { isUnusedDnsServer, ownBalancerProblems } from "./own-problems.ts";
@@ -152,6 +153,7 @@ export function balancerFindings(
     warnings: [
       ...ownProblems.filter((problem) => !failing.includes(problem)),
       ...silence.warnings,
+      ...blockedPeerProblems(plan, servers),
       ...sitesReportedDrained(servers).map(
         (site) => ({ place: site, code: "SITE_DRAINED", ...drainWarning(site) }) as const,
       ),
