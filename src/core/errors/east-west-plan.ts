@@ -27,10 +27,10 @@ export const EAST_WEST_PLAN_ERRORS = {
   },
   EAST_WEST_PLAN_DIFFERS: {
     meaning:
-      "A member's tunnel has another MTU, address or list of members than the plan. A tunnel reads its plan only when it starts.",
+      "A member's tunnel has another MTU, address, endpoint, key lifetime or list of members than the plan. A tunnel reads its plan only when it starts.",
     exitCodes: [],
     remedy:
-      "Give every member the same plan, and run 'systemctl restart outlast-eastwest', which keeps the links up.",
+      "Give every member the current plan, and run 'systemctl restart outlast-eastwest', which keeps the links up.",
   },
   EAST_WEST_PROBES_LOST: {
     meaning:

@@ -64,8 +64,9 @@ export const TUNNEL_ERRORS = {
   TUNNEL_SECRET_INVALID: {
     exitCodes: [3],
     meaning:
-      "The tunnel's secret file is missing, unreadable or malformed. A running tunnel keeps the secrets that it last read.",
-    remedy: "Create the file once with `outlast eastwest init`, and copy it to every member.",
+      "The tunnel's secret file is missing, unreadable or malformed, or other users of the server have access to it. A running tunnel keeps the secrets that it last read.",
+    remedy:
+      "Create the file once with `outlast eastwest init`, and copy it to every member. On a server it must belong to root and have mode 600. If another user may have read the secret, replace it.",
   },
   TUNNEL_SECRET_MISMATCH: {
     exitCodes: [4],

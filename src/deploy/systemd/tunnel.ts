@@ -1,8 +1,7 @@
 // The parts of an installation that concern a plan's tunnel: its member, and what the machine needs to run it.
-import { stat } from "node:fs/promises";
 import { definiteError, orThrow } from "../../core/outcome.ts";
 import { type EastWestPlan, planMember, planMembers } from "../../network/east-west/plan/plan-members.ts";
-import { readTunnelSecrets } from "../../network/east-west/secret.ts";
+import { checkSecretIsPrivate, readTunnelSecrets } from "../../network/east-west/secret.ts";
 import { fileSize } from "../../platform/runtime/files/files.ts";
 import { findExecutable, runCommand } from "../../platform/runtime/process.ts";
 import { type InstallTarget, tunnelMemberName } from "./layout.ts";
@@ -46,13 +45,5 @@ export async function checkWireGuard(): Promise<void> {
 /** The service has no capability to read another user's file. Throws TUNNEL_SECRET_INVALID (exit 3). */
 export async function checkTunnelSecret(path: string): Promise<void> {
   orThrow(await readTunnelSecrets(path));
-  const { uid, mode } = await stat(path);
-  if (uid === 0 && (mode & 0o077) === 0) return;
-  throw definiteError(
-    "TUNNEL_SECRET_INVALID",
-    3,
-    "the tunnel's secret file must belong to root, and be readable by nobody else",
-    path,
-    `run 'chown root: ${path} && chmod 600 ${path}'`,
-  );
+  await checkSecretIsPrivate(path);
 }

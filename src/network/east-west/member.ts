@@ -1,6 +1,12 @@
 // The members of a tunnel, and the names that a member's tunnel has in the kernel.
 import { createHash } from "node:crypto";
-import { formatPrefix, hostPrefix, parsePrefix } from "../../platform/protocols/ip-address.ts";
+import { hostPort } from "../../core/text/host-port.ts";
+import {
+  canonicalAddress,
+  formatPrefix,
+  hostPrefix,
+  parsePrefix,
+} from "../../platform/protocols/ip-address.ts";
 
 export interface UdpEndpoint {
   /** An IP address without brackets, or a host name. */
@@ -20,6 +26,10 @@ export interface TunnelMember {
   /** The address is reachable through the tunnel only. A gateway's is also used by its local clients. */
   readonly tunnelOnly?: boolean;
 }
+
+/** Returns HOST:PORT in one spelling, so that endpoints can be compared as text. */
+export const canonicalEndpoint = ({ endpoint }: Pick<TunnelMember, "endpoint">): string | null =>
+  endpoint === null ? null : hostPort(canonicalAddress(endpoint.host.toLowerCase()), endpoint.port);
 
 export const MEMBER_NAME_MAX = 128;
 

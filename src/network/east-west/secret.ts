@@ -1,7 +1,8 @@
 // The shared secret that authenticates a tunnel's members. The file has one secret per line: the first signs, and all
 // are accepted, so that the secret can be replaced without downtime.
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
-import { done, type Outcome } from "../../core/outcome.ts";
+import { stat } from "node:fs/promises";
+import { definiteError, done, type Failure, type Outcome, OutlastError } from "../../core/outcome.ts";
 import { readUserText } from "../../platform/runtime/files/files.ts";
 
 export type TunnelSecrets = readonly [signing: Buffer, ...accepted: Buffer[]];
@@ -31,23 +32,38 @@ export function parseTunnelSecrets(text: string): TunnelSecrets | string {
     : [signing, ...accepted];
 }
 
+const unusableSecret = (path: string, reason: string): Failure => ({
+  code: "TUNNEL_SECRET_INVALID",
+  definite: true,
+  what: `the tunnel's secret file is not usable: ${reason}`,
+  where: path,
+  next: "create the file once with 'outlast eastwest init', and copy it to every member",
+});
+
 /** Fails with TUNNEL_SECRET_INVALID. */
 export async function readTunnelSecrets(path: string): Promise<Outcome<TunnelSecrets>> {
   const parsed = await readUserText(path).then(
     parseTunnelSecrets,
     (cause: NodeJS.ErrnoException) => `it cannot be read (${cause.code ?? cause.message})`,
   );
-  if (typeof parsed !== "string") return done(parsed);
-  return {
-    kind: "failed",
-    failure: {
-      code: "TUNNEL_SECRET_INVALID",
-      definite: true,
-      what: `the tunnel's secret file is not usable: ${parsed}`,
-      where: path,
-      next: "create the file once with 'outlast eastwest init', and copy it to every member",
-    },
-  };
+  return typeof parsed === "string"
+    ? { kind: "failed", failure: unusableSecret(path, parsed) }
+    : done(parsed);
+}
+
+/** Throws TUNNEL_SECRET_INVALID (exit 3) if a user other than root and `ownerUid` has access to the file. */
+export async function checkSecretIsPrivate(path: string, ownerUid = 0): Promise<void> {
+  const { uid, mode } = await stat(path).catch((cause: NodeJS.ErrnoException) => {
+    throw new OutlastError(unusableSecret(path, `it cannot be read (${cause.code ?? cause.message})`));
+  });
+  if ((uid === 0 || uid === ownerUid) && (mode & 0o077) === 0) return;
+  throw definiteError(
+    "TUNNEL_SECRET_INVALID",
+    3,
+    `the tunnel's secret file must belong to root, and be readable by nobody else, but it has owner ${uid} and mode ${(mode & 0o777).toString(8)}`,
+    path,
+    `run 'chown ${ownerUid === 0 ? "root:" : ownerUid} ${path} && chmod 600 ${path}'; if another user may have read the secret, replace it on every member`,
+  );
 }
 
 /** A signature is valid for one tunnel and one purpose only. */

@@ -7,6 +7,7 @@ import { type Now, stampWallMs } from "./exchange/identity.ts";
 import { ROTATION_RETRY_MS, ROTATION_TIMEOUT_MS } from "./exchange/schedule.ts";
 import type { ExchangeState } from "./exchange/state.ts";
 import { problemSamples } from "../../core/problem.ts";
+import { canonicalEndpoint } from "./member.ts";
 import { reportedTunnelProblems } from "./problems.ts";
 
 const dateOf = (wallMs: number): string => new Date(wallMs).toISOString();
@@ -25,6 +26,7 @@ export function tunnelStatus(
       address: link.member.address,
       ...linkHealth(state, link, base.mtu, now.ms),
       endpoint: devicePeer?.endpoint ?? null,
+      configuredEndpoint: canonicalEndpoint(link.member),
       lastHandshakeAt: devicePeer?.handshakeSeconds ? dateOf(devicePeer.handshakeSeconds * 1_000) : null,
       receivedBytes: devicePeer?.receivedBytes ?? 0,
       sentBytes: devicePeer?.sentBytes ?? 0,
@@ -40,6 +42,8 @@ export function tunnelStatus(
     ...base,
     member: state.self.name,
     address: state.self.address,
+    configuredEndpoint: canonicalEndpoint(state.self),
+    rotateKeysEveryMs: state.rotateKeysEveryMs,
     state: state.memberState,
     publicKey: state.identity.publicKey,
     keyCreatedAt: dateOf(keyCreatedMs),

@@ -9,7 +9,7 @@ import type { ExchangeState } from "./exchange/state.ts";
 const SETTLE_MS = 3_000;
 
 /** In order of precedence. The first two keep the member from carrying traffic. */
-const PARTS = ["wireguard", "network", "volume", "secret"] as const;
+const PARTS = ["wireguard", "network", "volume", "secret", "permission"] as const;
 type Part = (typeof PARTS)[number];
 
 export interface TunnelLog {

@@ -21,7 +21,7 @@ import { lockInstance } from "./instance-lock.ts";
 import { measurePath, startPinger } from "./measure-path.ts";
 import { areLinked, MEMBER_NAME_MAX, routedPrefixes, type TunnelMember } from "./member.ts";
 import { rotateKey } from "./rotate-key.ts";
-import { isSignedWithSecret, readTunnelSecrets } from "./secret.ts";
+import { checkSecretIsPrivate, isSignedWithSecret, readTunnelSecrets } from "./secret.ts";
 import { openExchangeSocket, openProbeSocket } from "./sockets.ts";
 import { tunnelMetrics, tunnelStatus } from "./status.ts";
 import { startTunnelApi } from "./tunnel-api.ts";
@@ -42,6 +42,8 @@ export interface TunnelOptions {
   readonly mtu: number;
   readonly rotateKeysEveryMs: number;
   readonly secretFile: string;
+  /** If true, the status has a problem while other users have access to the file. The secret stays in use. */
+  readonly requiresPrivateSecret?: boolean;
   /** On the member's volume. An empty directory makes this a new incarnation, which retires any earlier one. */
   readonly directory: string;
   /** Further addresses on which the status is served, such as "0.0.0.0" in a pod. */
@@ -192,6 +194,10 @@ export async function startTunnel(options: TunnelOptions): Promise<Tunnel> {
   };
   save();
 
+  const auditSecretPermissions = async (): Promise<void> => {
+    if (options.requiresPrivateSecret === true)
+      await tunnelLog.attempt("permission", () => checkSecretIsPrivate(secretFile, process.geteuid?.()));
+  };
   const stopped = new AbortController();
   const auditing = (async () => {
     for (;;) {
@@ -200,6 +206,7 @@ export async function startTunnel(options: TunnelOptions): Promise<Tunnel> {
       secrets =
         (await tunnelLog.attempt("secret", async () => orThrow(await readTunnelSecrets(secretFile)))) ??
         secrets;
+      await auditSecretPermissions();
       if (tunnelLog.problem(["volume"]) !== null) save();
       if (loop.state().memberState !== "active" && tunnelLog.problem(["wireguard"]) !== null)
         await tunnelLog.attempt("wireguard", device.shutDown);
@@ -216,6 +223,7 @@ export async function startTunnel(options: TunnelOptions): Promise<Tunnel> {
   let reading: ReturnType<ExchangeLoop["inspect"]> | null = null;
   const status = async (): Promise<TunnelStatus> => {
     const deviceReading = await (reading ??= loop.inspect().finally(() => (reading = null)));
+    await auditSecretPermissions();
     const base = { network, mtu, implementation: device.implementation(), problem: tunnelLog.problem() };
     return tunnelStatus(base, loop.state(), deviceReading, readNow());
   };

@@ -125,8 +125,35 @@ test("a retired member reports that, and not each of its links", () => {
 });
 
 test("a member that runs with another plan is a problem", () => {
-  for (const own of [{ mtu: 1420 }, { links: [] }, { address: "198.19.0.1" }])
+  for (const own of [
+    { mtu: 1420 },
+    { links: [] },
+    { address: "198.19.0.1" },
+    { rotateKeysEveryMs: 1 },
+    { configuredEndpoint: "192.0.2.1:7420" },
+  ])
     assert.deepEqual(summary({ paris: report("paris", {}, own) }), [false, "paris - EAST_WEST_PLAN_DIFFERS"]);
+});
+
+test("a member with an outdated endpoint of a peer is a problem, but a gateway pod may have its own for its site", () => {
+  const podPlan = { ...plan, eastWest: { ...plan.eastWest, gatewayPods: 1 } };
+  const differences = (member: string, peer: string) => {
+    const { address } = planMember(podPlan, member);
+    const status = orThrow(report("gateway/eu-west"));
+    const links = status.links.map((link) =>
+      link.peer === peer ? { ...link, configuredEndpoint: "192.0.2.1:7420" } : link,
+    );
+    return assessEastWest(podPlan, new Map([[member, done({ ...status, member, address, links })]]))
+      .problems.filter(({ code }) => code === "EAST_WEST_PLAN_DIFFERS")
+      .map(({ what }) => what)
+      .join();
+  };
+  assert.match(
+    differences("gateway/eu-west", "paris"),
+    /the endpoint of paris is 192\.0\.2\.1:7420 instead of/,
+  );
+  assert.match(differences("gateway/paris/0", "london"), /the endpoint of london/);
+  assert.doesNotMatch(differences("gateway/paris/0", "paris"), /endpoint/);
 });
 
 test("a member that still admits a machine that was removed from the plan is a problem", () => {

@@ -5,7 +5,7 @@
 // counts.
 import type { TunnelLinkStatus, TunnelStatus } from "../../../core/api/tunnel.ts";
 import type { Outcome } from "../../../core/outcome.ts";
-import { areLinked } from "../member.ts";
+import { areLinked, canonicalEndpoint } from "../member.ts";
 import { type EastWestPlan, type PlanMember, planMembers } from "./plan-members.ts";
 import { isHealthy, worstFirst } from "../../../core/problem.ts";
 import { type EastWestProblem, eastWestProblem, reportedTunnelProblems } from "../problems.ts";
@@ -70,6 +70,20 @@ function assessLink(reports: MemberReports, one: string, other: string): EastWes
   };
 }
 
+/** Compares only what the member reports, because it may run an earlier release. */
+function endpointDifferences(plan: EastWestPlan, self: PlanMember, status: TunnelStatus): string[] {
+  return planMembers(plan).flatMap((member) => {
+    // A gateway pod reaches its own site at a cluster IP, which the operator writes into the pod's plan.
+    if (self.kind === "gateway-pod" && self.name.startsWith(`gateway/${member.name}/`)) return [];
+    const reported =
+      member.name === self.name ? status : status.links.find(({ peer }) => peer === member.name);
+    const [running, planned] = [reported?.configuredEndpoint, canonicalEndpoint(member)];
+    return running === undefined || running === planned
+      ? []
+      : [`the endpoint of ${member.name} is ${running ?? "unset"} instead of ${planned ?? "unset"}`];
+  });
+}
+
 /** Returns how the running member differs from the plan, which it reads only when it starts. */
 function differencesFromPlan(
   plan: EastWestPlan,
@@ -77,7 +91,8 @@ function differencesFromPlan(
   status: TunnelStatus,
   peers: readonly PlanMember[],
 ): string[] {
-  const { mtu } = plan.eastWest;
+  const { mtu, rotateKeysEveryMs } = plan.eastWest;
+  const { rotateKeysEveryMs: runningRotationMs = rotateKeysEveryMs } = status;
   const missing = peers.filter(({ name }) => !status.links.some(({ peer }) => peer === name));
   const planned = new Set(planMembers(plan).map(({ name }) => name));
   const removed = status.links.map(({ peer }) => peer).filter((peer) => !planned.has(peer));
@@ -86,6 +101,8 @@ function differencesFromPlan(
     ...(status.address === self.address
       ? []
       : [`its address is ${status.address} instead of ${self.address}`]),
+    ...endpointDifferences(plan, self, status),
+    ...(runningRotationMs === rotateKeysEveryMs ? [] : ["it has another value of rotateKeysEvery"]),
     ...(missing.length === 0 || status.state !== "active"
       ? []
       : [`it does not list ${missing.map(({ name }) => name).join(", ")}`]),
@@ -115,7 +132,7 @@ function memberProblems(
   const outdated = {
     code: "EAST_WEST_PLAN_DIFFERS",
     what: `the tunnel runs with another plan: ${differences.join("; ")}`,
-    next: "give every member the same plan, and restart the tunnel, which keeps its links up",
+    next: "give every member the current plan, and restart the tunnel, which keeps its links up",
   };
   return [
     ...reportedTunnelProblems(status, ({ peer }) => peers.some(({ name }) => name === peer)),

@@ -38,6 +38,8 @@ export async function runTunnelMember(
     mtu,
     rotateKeysEveryMs,
     secretFile: options.secretFile ?? secretFile,
+    // A mounted Secret is private to its pod, and the kubelet decides its owner and mode, as for an fsGroup.
+    requiresPrivateSecret: !("KUBERNETES_SERVICE_HOST" in process.env),
     directory: resolve(options.state ?? defaultTunnelDirectory(plan.name)),
     statusHosts: options.statusHost ?? [],
     log,

@@ -8,7 +8,7 @@ import { rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Clock } from "../../../platform/runtime/clock.ts";
-import { makeDirectory, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
+import { makeDirectory, OWNER_ONLY, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { outlastCommand, signalProcess } from "../../../platform/runtime/process.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { applyIpBatches, removeLabHost, tuneLabHost } from "../apply-network.ts";
@@ -28,7 +28,13 @@ import {
 } from "../disks/disks.ts";
 import type { LinkDriverKind, LinkFidelity } from "../link.ts";
 import { storedLabChange } from "../stored-change.ts";
-import { type LabMachine, type LabHost, labHostOf, type LabTopology } from "../topology.ts";
+import {
+  LAB_TUNNEL_SECRET,
+  type LabMachine,
+  type LabHost,
+  labHostOf,
+  type LabTopology,
+} from "../topology.ts";
 import { startNetemLinks } from "../netem/netem-links.ts";
 import { namespaceBatch, hostBatches } from "../network.ts";
 import { startRelayLinks } from "../relay/relay-links.ts";
@@ -130,7 +136,11 @@ export async function startLabSupervisor(
   await writeFileAtomic(LAB_PLAN_FILE, config.planText);
   for (const [path, text] of Object.entries(config.files)) {
     await makeDirectory(dirname(join(LAB_DIRECTORY, path)));
-    await writeFileAtomic(join(LAB_DIRECTORY, path), text);
+    await writeFileAtomic(
+      join(LAB_DIRECTORY, path),
+      text,
+      path === LAB_TUNNEL_SECRET ? OWNER_ONLY : undefined,
+    );
   }
 
   const driver = stack.use(await startLinks(config, log));
