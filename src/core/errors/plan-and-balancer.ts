@@ -42,7 +42,7 @@ export const PLAN_AND_BALANCER_ERRORS = {
     exitCodes: [],
     meaning: "An operator has drained the site, so it gets new clients only if all other sites fail.",
     remedy:
-      "`outlast history` shows who drained it, and why. To end the drain, run `outlast route enable SITE`.",
+      "`outlast history` shows who drained it, and why. To end the drain, run `outlast route enable SITE -f plan.yaml`.",
   },
   BALANCER_SILENT: {
     exitCodes: [3],

@@ -72,7 +72,7 @@ export const TUNNEL_ERRORS = {
     exitCodes: [4],
     meaning: "A peer's messages, or a request to rotate a key, are not signed with this member's secret.",
     remedy:
-      "Copy the same secret file to every member; no restart is needed. To change the secret without downtime, add the new one as a second line everywhere, then move it to the first line everywhere, then delete the old one.",
+      "Copy the same secret file to every member that you trust; no restart is needed. Never copy it to a machine that is being locked out: remove that machine from the plan. To change the secret without downtime, add the new one as a second line everywhere, then move it to the first line everywhere, then delete the old one.",
   },
   TUNNEL_STATE_INVALID: {
     exitCodes: [3],

@@ -61,6 +61,7 @@ test("the status of a workload warns of a drained site, and of DNS servers that 
   await writeFile(rig.planFile, edited);
   const text = await status();
   assert.match(text, /warning on paris: the site is drained.*SITE_DRAINED/);
+  assert.match(text, /'outlast route enable paris -f plan\.yaml'/);
   assert.match(
     text,
     /warning on paris, frankfurt, london: .* in spec\.balancer\.policy\b.*BALANCER_PLAN_DIFFERS/,

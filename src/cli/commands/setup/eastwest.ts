@@ -38,7 +38,12 @@ async function init({
     (file === undefined ? DEFAULT_SECRET_FILE : (await loadTunnelPlan(file)).eastWest.secretFile);
   const isNew = (await ensureTunnelSecret(path)) === "created";
   printLine(isNew ? `created ${path}` : `${path} already exists, and was kept`);
-  printProgress("next: copy it to spec.eastWest.secretFile on every member, readable by root only");
+  printProgress(
+    "next, on servers: copy it to spec.eastWest.secretFile on every member, readable by root only",
+  );
+  printProgress(
+    "next, on Kubernetes: store it in every cluster, in the Secret outlast-PLAN-east-west (for a cluster set, outlast-clusterset)",
+  );
 }
 
 async function query({ file, timeout, state }: QueryOptions) {

@@ -30,7 +30,7 @@ export const sitesReportedDrained = (
 
 export const drainWarning = (site: string): { readonly cause: string; readonly remedy: string } => ({
   cause: "the site is drained",
-  remedy: `when it may serve again, run 'outlast route enable ${site}'`,
+  remedy: `when it may serve again, run 'outlast route enable ${site} -f plan.yaml'`,
 });
 
 /** A drain moves clients from its site, and enabling moves them to it. */

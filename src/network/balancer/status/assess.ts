@@ -250,7 +250,7 @@ function balancerProblems(
             "DNS_ANSWER_WRONG",
             balancerName,
             `a DNS query for the host name failed: ${dns.because}`,
-            `see 'outlast route --from ${balancerName}', and check that UDP port ${PORTS.dns} is open`,
+            `see 'outlast route -f plan.yaml --from ${balancerName}', and check that UDP port ${PORTS.dns} is open`,
           ),
         ]),
     ...tcpProbeProblems(balancerName, tcp),
@@ -288,7 +288,7 @@ function routeProblems(servers: readonly BalancerStatus[]): BalancerProblem[] {
   const reference = servers.find(({ route }) => route !== null);
   return servers.flatMap((server) => {
     const { place: balancerName } = server;
-    const routeHint = `see 'outlast route --from ${balancerName}'`;
+    const routeHint = `see 'outlast route -f plan.yaml --from ${balancerName}'`;
     return lacksRoute(server) || reference === undefined || weightsOf(server) === weightsOf(reference)
       ? []
       : [

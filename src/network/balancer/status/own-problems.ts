@@ -27,6 +27,11 @@ export function ownBalancerProblems(plan: RoutingPlan, status: BalancerStatus): 
   const cause = `the balancer ${route === null ? "has no route" : "knows no site that is up for some clients"}`;
   return [
     ...planeProblems,
-    balancerProblem(true)("NO_ROUTE", balancerName, cause, `see 'outlast route --from ${balancerName}'`),
+    balancerProblem(true)(
+      "NO_ROUTE",
+      balancerName,
+      cause,
+      `see 'outlast route -f plan.yaml --from ${balancerName}'`,
+    ),
   ];
 }

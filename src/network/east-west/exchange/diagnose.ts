@@ -65,7 +65,7 @@ function diagnoseDownLink({ self }: ExchangeState, link: Link, nowMs: number): D
     return [
       "TUNNEL_SECRET_MISMATCH",
       `${name}${endpointSuffix} signs its messages with another secret, or belongs to a tunnel of another name`,
-      "copy the same secret file to both members; no restart is needed",
+      `if ${name} is being locked out, do not give it the secret: remove it from the plan, or move it to another machine. If you trust both members, give them the same secret file; no restart is needed`,
     ];
   if (refusal?.reason === "recipient")
     return [

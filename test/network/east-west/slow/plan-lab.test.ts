@@ -207,7 +207,12 @@ test("a wrong secret is reported before and after a restart, and the site joins 
     deadlineMs: 1_000,
   });
   await eventually("london", "eastwest status", 1, /TUNNEL_SECRET_MISMATCH.* down /s);
-  await eventually("paris", "status", 1, /london.*TUNNEL_SECRET_MISMATCH/);
+  await eventually(
+    "paris",
+    "status",
+    1,
+    /london.*TUNNEL_SECRET_MISMATCH.*locked out, do not give it the secret/s,
+  );
   await shell("london", "umount /run/outlast/east-west.secret");
   await healthyTunnel();
 });
