@@ -119,9 +119,10 @@ export function build(): Command {
     .addOption(
       hiddenOption("--status-host <address>", "also serve status on this address").argParser(collect),
     )
-    .action(async (options: RunMemberOptions & { readonly file: string }) => {
+    .action(async (options: Omit<RunMemberOptions, "isInPod"> & { readonly file: string }) => {
       const signal = interruptSignal();
-      await runTunnelMember(await loadTunnelPlan(options.file), options, signal);
+      const isInPod = "KUBERNETES_SERVICE_HOST" in process.env;
+      await runTunnelMember(await loadTunnelPlan(options.file), { ...options, isInPod }, signal);
     });
   queryCommand(
     "status",

@@ -18,6 +18,7 @@ export interface RunMemberOptions {
   readonly listenPort?: number;
   readonly secretFile?: string;
   readonly statusHost?: readonly string[];
+  readonly isInPod: boolean;
 }
 
 export async function runTunnelMember(
@@ -39,7 +40,7 @@ export async function runTunnelMember(
     rotateKeysEveryMs,
     secretFile: options.secretFile ?? secretFile,
     // A mounted Secret is private to its pod, and the kubelet decides its owner and mode, as for an fsGroup.
-    requiresPrivateSecret: !("KUBERNETES_SERVICE_HOST" in process.env),
+    requiresPrivateSecret: !options.isInPod,
     directory: resolve(options.state ?? defaultTunnelDirectory(plan.name)),
     statusHosts: options.statusHost ?? [],
     log,
