@@ -64,14 +64,15 @@ export const TUNNEL_ERRORS = {
   TUNNEL_SECRET_INVALID: {
     exitCodes: [3],
     meaning:
-      "The tunnel's secret file is missing, unreadable or malformed. A running tunnel keeps the secrets that it last read.",
-    remedy: "Create the file once with `outlast eastwest init`, and copy it to every member.",
+      "The tunnel's secret file is missing, unreadable or malformed, or other users of the server have access to it. A running tunnel keeps the secrets that it last read.",
+    remedy:
+      "Create the file once with `outlast eastwest init`, and copy it to every member. On a server it must belong to root and have mode 600. If another user may have read the secret, replace it.",
   },
   TUNNEL_SECRET_MISMATCH: {
     exitCodes: [4],
     meaning: "A peer's messages, or a request to rotate a key, are not signed with this member's secret.",
     remedy:
-      "Copy the same secret file to every member; no restart is needed. To change the secret without downtime, add the new one as a second line everywhere, then move it to the first line everywhere, then delete the old one.",
+      "Copy the same secret file to every member that you trust; no restart is needed. Never copy it to a machine that is being locked out: remove that machine from the plan. To change the secret without downtime, add the new one as a second line everywhere, then move it to the first line everywhere, then delete the old one.",
   },
   TUNNEL_STATE_INVALID: {
     exitCodes: [3],

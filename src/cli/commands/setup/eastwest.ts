@@ -38,7 +38,12 @@ async function init({
     (file === undefined ? DEFAULT_SECRET_FILE : (await loadTunnelPlan(file)).eastWest.secretFile);
   const isNew = (await ensureTunnelSecret(path)) === "created";
   printLine(isNew ? `created ${path}` : `${path} already exists, and was kept`);
-  printProgress("next: copy it to spec.eastWest.secretFile on every member, readable by root only");
+  printProgress(
+    "next, on servers: copy it to spec.eastWest.secretFile on every member, readable by root only",
+  );
+  printProgress(
+    "next, on Kubernetes: store it in every cluster, in the Secret outlast-PLAN-east-west (for a cluster set, outlast-clusterset)",
+  );
 }
 
 async function query({ file, timeout, state }: QueryOptions) {
@@ -114,9 +119,10 @@ export function build(): Command {
     .addOption(
       hiddenOption("--status-host <address>", "also serve status on this address").argParser(collect),
     )
-    .action(async (options: RunMemberOptions & { readonly file: string }) => {
+    .action(async (options: Omit<RunMemberOptions, "isInPod"> & { readonly file: string }) => {
       const signal = interruptSignal();
-      await runTunnelMember(await loadTunnelPlan(options.file), options, signal);
+      const isInPod = "KUBERNETES_SERVICE_HOST" in process.env;
+      await runTunnelMember(await loadTunnelPlan(options.file), { ...options, isInPod }, signal);
     });
   queryCommand(
     "status",

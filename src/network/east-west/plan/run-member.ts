@@ -18,6 +18,7 @@ export interface RunMemberOptions {
   readonly listenPort?: number;
   readonly secretFile?: string;
   readonly statusHost?: readonly string[];
+  readonly isInPod: boolean;
 }
 
 export async function runTunnelMember(
@@ -38,6 +39,8 @@ export async function runTunnelMember(
     mtu,
     rotateKeysEveryMs,
     secretFile: options.secretFile ?? secretFile,
+    // A mounted Secret is private to its pod, and the kubelet decides its owner and mode, as for an fsGroup.
+    requiresPrivateSecret: !options.isInPod,
     directory: resolve(options.state ?? defaultTunnelDirectory(plan.name)),
     statusHosts: options.statusHost ?? [],
     log,
