@@ -113,6 +113,8 @@ export const balancerStatusSchema = z.object({
   offers: z
     .array(z.object({ site: z.string(), ageMs: z.number(), applications: z.number().int() }))
     .optional(),
+  /** The host names that a DNS server answers with a site where the application is not ready. */
+  unreadyApplications: z.array(z.string()).optional(),
   /** Plan key → a digest of the value with which the balancer runs. Absent on a balancer of an earlier release. */
   settings: z.record(z.string(), z.string()).optional(),
   /** Absent on a balancer of an earlier release, which ignores drains. */

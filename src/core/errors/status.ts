@@ -49,6 +49,13 @@ export const STATUS_ERRORS = {
     remedy:
       "Check that UDP port 53 is open, that no other DNS server uses the address, and that the balancer runs the current plan.",
   },
+  APPLICATION_NOT_READY: {
+    exitCodes: [],
+    meaning:
+      "A DNS server answers an application's host name with a Kubernetes cluster in which the application has no ready pod, because no healthier cluster runs it.",
+    remedy:
+      "Start or repair the application's pods in that cluster, or switch over to a site where it is ready.",
+  },
   DNS_PORT_BLOCKED: {
     exitCodes: [],
     meaning:

@@ -14,6 +14,7 @@ import {
   NO_APPLICATIONS,
   type RegionSites,
   regionSites,
+  unreadyApplications,
 } from "./routing/applications.ts";
 import { clientsRoutedTo, drainObjection } from "./drains/affected-clients.ts";
 import { openDrainReplica } from "./drains/drain-replica.ts";
@@ -271,6 +272,7 @@ export async function startDnsBalancer(options: DnsBalancerOptions): Promise<Dns
         ageMs: Math.round(ageMs),
         applications: offer.applications.length,
       })),
+      unreadyApplications: unreadyApplications(applications),
       drains: drains.status((drained) =>
         clientsRoutedTo(drained, routeTracker.current(), { readers, applications }),
       ),

@@ -17,6 +17,7 @@ import { type Plan, PORTS } from "../../../src/core/plan/plan.ts";
 import type { KubernetesObject } from "../../../src/deploy/kubernetes/kubernetes-object.ts";
 import type { PlanResourceStatus } from "../../../src/deploy/kubernetes/plan-status.ts";
 import { planReport } from "../../../src/deploy/kubernetes/teams/plugin/plan-report.ts";
+import { localBalancerProblems } from "../../../src/network/balancer/status/assess.ts";
 import { parsePlan } from "../../../src/plan/parse.ts";
 import { requestJsonBody } from "../../../src/platform/protocols/http/client.ts";
 import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
@@ -231,9 +232,18 @@ export function trafficScenarios(start: () => Promise<TestClusters>, skip: strin
     const unready =
       /^ApplicationsReady +False +ApplicationNotReady: cart\.\S+ leads to paris, where Service shop\/cart is not ready.*switch over/m;
     for (const cluster of [paris, frankfurt]) await reports(cluster, 1, unready);
+    const serverReports = (codes: string) =>
+      until(`the DNS servers' problems are [${codes}]`, 20_000, async () => {
+        const statuses = await Promise.all(servers.map((server) => server.status()));
+        const codesOf = (status: BalancerStatus) =>
+          localBalancerProblems(trafficPlan, status).map(({ code }) => code);
+        return statuses.every((status) => codesOf(status).join() === codes);
+      });
+    await serverReports("APPLICATION_NOT_READY");
     for (const server of servers) server.able("frankfurt");
     await reports(paris, 0, /^ApplicationsReady +True .*not ready for a failover to this cluster: cart\./m);
     await reports(frankfurt, 0, /^ApplicationsReady +True/m);
+    await serverReports("");
     await addEndpointSlice(paris, "cart", true);
   });
 

@@ -77,6 +77,17 @@ export function regionSites(
   });
 }
 
+/** Returns the host names that lead some region's clients to a site where the application is not ready. */
+export const unreadyApplications = (applications: RoutedApplications): string[] =>
+  [...applications.values()]
+    .filter(({ offered, regions }) =>
+      [...regions.values()].some(({ weights }) =>
+        Object.keys(weights).some((site) => offered.get(site)?.ready === false),
+      ),
+    )
+    .map(({ hostname }) => hostname)
+    .toSorted();
+
 /** `offers`: site → its applications. */
 export function routeApplications(
   plan: RoutingPlan,

@@ -16,17 +16,37 @@ export const isUnusedDnsServer = (plan: RoutingPlan, { route, rows, health }: Ba
   rows.length + health.length === 0 &&
   (route?.groups ?? []).every(({ weights }) => Object.keys(weights).length === 0);
 
+function applicationProblems({
+  place: balancerName,
+  unreadyApplications = [],
+}: BalancerStatus): BalancerProblem[] {
+  const [hostname, ...others] = unreadyApplications;
+  if (hostname === undefined) return [];
+  const more = others.length === 0 ? "" : `, as do ${others.length} more names`;
+  return [
+    balancerProblem(true)(
+      "APPLICATION_NOT_READY",
+      balancerName,
+      `${hostname} leads to a site where its application has no ready pod${more}`,
+      "start or repair the application's pods, or switch over to a site where it is ready; 'kubectl outlast status' names the site",
+    ),
+  ];
+}
+
 /** DNS providers are left to ../providers/provider-status.ts. */
 export function ownBalancerProblems(plan: RoutingPlan, status: BalancerStatus): BalancerProblem[] {
   const { place: balancerName, route, planes } = status;
   const providers = (plan.balancer.dnsProviders ?? []).map(dnsProviderName);
-  const planeProblems = planes.flatMap(({ plane, problem }) =>
-    problem == null || providers.includes(plane) ? [] : balancerProblemFrom(balancerName, problem),
-  );
-  if (!lacksRoute(status) || isUnusedDnsServer(plan, status)) return planeProblems;
+  const reportedProblems = [
+    ...planes.flatMap(({ plane, problem }) =>
+      problem == null || providers.includes(plane) ? [] : balancerProblemFrom(balancerName, problem),
+    ),
+    ...applicationProblems(status),
+  ];
+  if (!lacksRoute(status) || isUnusedDnsServer(plan, status)) return reportedProblems;
   const cause = `the balancer ${route === null ? "has no route" : "knows no site that is up for some clients"}`;
   return [
-    ...planeProblems,
+    ...reportedProblems,
     balancerProblem(true)(
       "NO_ROUTE",
       balancerName,
