@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { DEFAULT_LEASE_TIMINGS, SHORTEST_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
+import type { Strategy } from "../../../core/plan/plan.ts";
 import { storeTimings } from "./local-member.ts";
 
-const timings = (roundTripMs: number, jitterMs = 0) => {
+const timings = (roundTripMs: number, jitterMs = 0, strategy: Partial<Strategy> = {}) => {
   const between = ["one", "two"] as const;
   const link = { between, roundTripMs, jitterMs, lossRatio: 0, bandwidthBitsPerSecond: null };
-  const { heartbeatMs, electionTimeoutMs } = storeTimings({ links: [link] });
+  const { heartbeatMs, electionTimeoutMs } = storeTimings({ links: [link], strategy: strategy as Strategy });
   return [heartbeatMs, electionTimeoutMs];
 };
 
@@ -15,4 +17,14 @@ test("the store's election timeout is at least 150 ms, or five round trips betwe
   assert.deepEqual(timings(60), [50, 300]);
   assert.deepEqual(timings(50, 5), [50, 300]);
   assert.deepEqual(timings(61), [51, 306]);
+});
+
+test("a longer lease relaxes the store's timings, but a tolerance alone does not, because the fence would close", () => {
+  const withLease = (fenceMs: number, renewalMs: number) =>
+    timings(10, 0, { lease: { ...DEFAULT_LEASE_TIMINGS, fenceMs, renewalMs }, toleranceMs: 5_000 });
+  assert.deepEqual(withLease(600, 200), [25, 150]);
+  assert.deepEqual(withLease(1_000, 200), [50, 300]);
+  assert.deepEqual(withLease(4_000, 1_000), [100, 600]);
+  assert.deepEqual(timings(10, 0, { lease: { ...DEFAULT_LEASE_TIMINGS, fenceMs: 4_000 } }), [32, 192]);
+  assert.deepEqual(timings(10, 0, { lease: SHORTEST_LEASE_TIMINGS }), [25, 150]);
 });

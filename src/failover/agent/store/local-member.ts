@@ -1,6 +1,7 @@
 // Runs the local store member, with its own directory and ports. It is started, adopted and bootstrapped like a member
 // of any distributed cluster (member/consensus-member.ts).
 import { join } from "node:path";
+import { leaseTimingsOf } from "../../../core/failover/lease-timings.ts";
 import { type Plan, longestRoundTripMs } from "../../../core/plan/plan.ts";
 import type { Outcome } from "../../../core/outcome.ts";
 import type { Engine, EngineInstallation, MemberSpec } from "../../../engines/contracts/engine.ts";
@@ -102,6 +103,10 @@ export async function startStoreMember(options: StoreMemberOptions): Promise<Sto
 // two surviving members sometimes split the vote and need a second election: 7 times in 60 (bench/store-leader).
 
 const ELECTION_MIN_MS = 150;
+/** A longer lease allows a longer election timeout, in the proportion of the default lease: 150 ms of 600 ms - 200 ms. */
+const LEASE_SHARE = 3 / 8;
+/** The limit for that. Its heartbeat is still well within the shortest election timeout, which a member with an older plan may have. */
+const ELECTION_RELAXED_MS = 600;
 /** A pre-vote and a vote take one round trip each. The rest allows for the members' disk writes. */
 const ROUND_TRIPS = 5;
 /**
@@ -115,10 +120,15 @@ const HEARTBEATS = 6;
  * ignored here.
  */
 export function storeTimings(
-  plan: Pick<Plan, "links">,
+  plan: Pick<Plan, "links" | "strategy">,
 ): Pick<Plan["workload"], "heartbeatMs" | "electionTimeoutMs"> {
+  const { fenceMs, silenceMs, renewalMs } = leaseTimingsOf(plan.strategy);
+  const affordableMs = Math.min(
+    ELECTION_RELAXED_MS,
+    (Math.min(fenceMs, silenceMs) - renewalMs) * LEASE_SHARE,
+  );
   const heartbeatMs = Math.ceil(
-    Math.max(ELECTION_MIN_MS, ROUND_TRIPS * longestRoundTripMs(plan)) / HEARTBEATS,
+    Math.max(ELECTION_MIN_MS, affordableMs, ROUND_TRIPS * longestRoundTripMs(plan)) / HEARTBEATS,
   );
   return { heartbeatMs, electionTimeoutMs: HEARTBEATS * heartbeatMs };
 }
