@@ -17,9 +17,9 @@ export const ENGINES_CHECKS_ERRORS = {
   ACKNOWLEDGEMENT_FOREIGN: {
     exitCodes: [],
     meaning:
-      "MariaDB's semi-synchronous replication settings differ from any that Outlast sets, so Outlast cannot tell which standbys commits wait for, or a replica that Outlast does not manage acknowledges commits. On PostgreSQL, another replication client uses the name of a site and acknowledges commits in its place.",
+      "MariaDB's semi-synchronous replication settings differ from any that Outlast sets, so Outlast cannot tell which standbys commits wait for, or a replica that is not one of Outlast's synchronous standbys acknowledges commits. On PostgreSQL, another replication client uses the name of a site and acknowledges commits in its place.",
     remedy:
-      "Undo manual changes to the rpl_semi_sync_master variables and to the replication accounts, and turn off rpl_semi_sync_slave_enabled on your own replicas. On PostgreSQL, give the client another application_name.",
+      "Undo manual changes to the rpl_semi_sync_master variables and to the replication accounts, and turn off rpl_semi_sync_slave_enabled on the replica that the message names. On PostgreSQL, give the client another application_name.",
   },
   AGENT_PORT_BLOCKED: {
     exitCodes: [],

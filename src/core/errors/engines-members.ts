@@ -236,8 +236,14 @@ export const ENGINES_MEMBERS_ERRORS = {
   REPLICA_DIVERGED: {
     exitCodes: [],
     meaning:
-      "A MariaDB replica has transactions of its own, a GTID position that the primary does not know, or has used a replication filter or another source. It is not promoted. A replica whose rows differ from the primary's for another reason is promoted only as a last resort.",
+      "A MariaDB replica has transactions of its own, a GTID position that the primary does not know, or has used a replication filter, another source, or a setting that skips or alters changes, such as slave_exec_mode=IDEMPOTENT. It is not promoted. A replica whose rows differ from the primary's for another reason is promoted only as a last resort.",
     remedy: "Reseed the replica with `outlast reinitialise`.",
+  },
+  REPLICATION_SETTING_UNSAFE: {
+    exitCodes: [],
+    meaning:
+      "The slave_type_conversions of a MariaDB replica includes ALL_LOSSY. If a column's type differs from the primary's, the replica truncates values instead of stopping.",
+    remedy: "Run `SET GLOBAL slave_type_conversions = ''` on the replica.",
   },
   REPLICATION_SOURCE_FOREIGN: {
     exitCodes: [],

@@ -75,6 +75,8 @@ const USER_DATABASE_SETTINGS: MariadbSettings = {
   "slave-skip-errors": "OFF",
   "replicate-events-marked-for-skip": "REPLICATE", // any session can set skip_replication
   "slave-exec-mode": "STRICT",
+  "slave-run-triggers-for-rbr": "NO",
+  "slave-type-conversions": "",
   "innodb-doublewrite": "ON",
   "max-statement-time": "0", // a timeout would end a commit's wait for a standby and report success
 };

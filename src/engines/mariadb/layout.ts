@@ -2,7 +2,7 @@
 //
 //   data/               MariaDB's data directory: data, binlog, relay log, PID and socket file
 //   data/outlast.json   the cluster's identity, readable while the server is stopped (data/identity.ts)
-//   data/outlast.altered   exists if a replica has used a replication filter or another source (status/replication-overrides.ts)
+//   data/outlast.altered   exists if a replica has used a filter, another source or an unsafe setting (status/replication-overrides.ts)
 //   outlast.cnf         user databases only: includes the user's settings (config/user-config.ts)
 //   socket/             user databases only: the socket for local administrators, and certificates
 //   follow.sql          sets the source at every start (config/settings.ts); outside data/, so that it is never cloned

@@ -1,6 +1,9 @@
 // Changes roles after statements that make MariaDB's positions and thread states misleading.
 import assert from "node:assert/strict";
+import { appendFile, rm } from "node:fs/promises";
 import { test } from "node:test";
+import { userOptionFile } from "../../../src/engines/mariadb/config/user-config.ts";
+import { mariadbLayout } from "../../../src/engines/mariadb/layout.ts";
 import { NET } from "../../support/loopback.ts";
 import {
   expectDone,
@@ -15,18 +18,21 @@ import { administer, connectAsRoot } from "./administer.ts";
 const ASYNCHRONOUS = { count: 0, members: [] };
 const NOTES = "SELECT * FROM shop.notes ORDER BY n";
 
-async function startPair(subnet: number) {
+async function startShop(subnet: number, sites = [1, 2]) {
   const engine = await loadLocalEngine("mariadb");
   const installed = expectDone(await engine.provision(null, AbortSignal.timeout(120_000)));
-  const addresses = [1, 2].map((last) => `127.${NET}.${subnet}.${last}`);
+  const addresses = sites.map((last) => `127.${NET}.${subnet}.${last}`);
   const cluster = await startTestCluster(engine, installed, addresses, { hasUserDatabases: true });
   const [first, second] = cluster.members as [TestMember, TestMember];
   await administer(first, "CREATE DATABASE shop", "CREATE TABLE shop.notes (n int)");
   return { cluster, first, second };
 }
 
+const causesAt = async (member: TestMember) =>
+  ((await waitUntilResponding(member)).problems ?? []).map(({ cause }) => cause).join();
+
 test("a primary's position includes transactions that carry another server's ID", async (t) => {
-  const { cluster, first, second } = await startPair(107);
+  const { cluster, first, second } = await startShop(107);
   await using _cluster = cluster;
   // The output of mariadb-binlog sets these variables.
   const imported = (member: TestMember, n: number) =>
@@ -80,7 +86,7 @@ test("a primary's position includes transactions that carry another server's ID"
 });
 
 test("a replica is promoted although its primary failed during a two-phase ALTER", async () => {
-  const { cluster, first, second } = await startPair(108);
+  const { cluster, first, second } = await startShop(108);
   await using _cluster = cluster;
   const [reader, altering] = [await connectAsRoot(first), await connectAsRoot(first)];
   for (const statement of ["BEGIN", NOTES]) await reader.query(statement);
@@ -109,7 +115,7 @@ test("a replica is promoted although its primary failed during a two-phase ALTER
 });
 
 test("a primary shuts down cleanly after its status counters were reset during a commit", async () => {
-  const { cluster, first, second } = await startPair(109);
+  const { cluster, first, second } = await startShop(109);
   await using _cluster = cluster;
   expectDone(await second.perform({ kind: "follow", source: null }));
   const committed = administer(first, "INSERT INTO shop.notes VALUES (1)");
@@ -126,10 +132,8 @@ test("a primary shuts down cleanly after its status counters were reset during a
 });
 
 test("an administrator's changes to replication are noticed, however brief", async (t) => {
-  const { cluster, first, second } = await startPair(119);
+  const { cluster, first, second } = await startShop(119);
   await using _cluster = cluster;
-  const causesAt = async (member: TestMember) =>
-    ((await waitUntilResponding(member)).problems ?? []).map(({ cause }) => cause).join();
 
   await t.test("semi-synchronous replication was switched off", async () => {
     const suspensions = async () =>
@@ -164,4 +168,82 @@ test("an administrator's changes to replication are noticed, however brief", asy
     for (const _again of [false, true])
       assert.match(await causesAt(second), /has replicated with sql_slave_skip_counter/);
   });
+});
+
+test("a replica whose applier skips or alters changes is not promotable", async (t) => {
+  const { cluster, first, second } = await startShop(121);
+  await using _cluster = cluster;
+  const { alteredMarker } = mariadbLayout(second.spec.memberDirectory);
+
+  for (const [name, value] of Object.entries({
+    slave_exec_mode: "IDEMPOTENT",
+    gtid_strict_mode: "OFF",
+    slave_run_triggers_for_rbr: "ENFORCE",
+    replicate_events_marked_for_skip: "FILTER_ON_SLAVE",
+  }))
+    await t.test(`${name}=${value} is reported, also after it was undone`, async () => {
+      const [{ before }] = (await administer(second, `SELECT @@global.${name} AS \`before\``)) as [
+        { before: string | number },
+      ];
+      const set = (to: string | number) =>
+        administer(second, "STOP SLAVE", `SET GLOBAL ${name} = ${to}`, "START SLAVE");
+      await set(value);
+      const whileSet = await causesAt(second);
+      await set(before);
+      const afterwards = await causesAt(second);
+      await rm(alteredMarker, { force: true });
+      for (const causes of [whileSet, afterwards])
+        assert.match(causes, new RegExp(`has replicated with ${name}=${value}`));
+      assert.equal(await causesAt(second), "");
+    });
+
+  await t.test("lossy type conversions are reported for as long as they are allowed", async () => {
+    await administer(second, "SET GLOBAL slave_type_conversions = 'ALL_NON_LOSSY,ALL_LOSSY'");
+    const whileSet = await causesAt(second);
+    await administer(second, "SET GLOBAL slave_type_conversions = 'ALL_NON_LOSSY'");
+    assert.match(whileSet, /slave_type_conversions/);
+    assert.equal(await causesAt(second), "");
+  });
+
+  await t.test("the user's settings have no effect on the applier, nor has a primary's", async () => {
+    await administer(first, "SET GLOBAL slave_exec_mode = IDEMPOTENT, slave_type_conversions = ALL_LOSSY");
+    assert.equal(await causesAt(first), "");
+    await second.stop();
+    await appendFile(
+      userOptionFile(second.spec.memberDirectory),
+      "slave_exec_mode=IDEMPOTENT\nslave_run_triggers_for_rbr=ENFORCE\nslave_type_conversions=ALL_LOSSY\n",
+    );
+    await second.start("existing");
+    assert.equal(await causesAt(second), "");
+    const settings = "@@slave_exec_mode, @@slave_run_triggers_for_rbr, @@slave_type_conversions";
+    assert.deepEqual(await administer(second, `SELECT CONCAT_WS(' ', ${settings}) AS settings`), [
+      { settings: "STRICT NO " },
+    ]);
+  });
+});
+
+test("a replica that acknowledges commits before it is synchronous is reported", async () => {
+  const { cluster, first, second } = await startShop(122, [1, 2, 3]);
+  await using _cluster = cluster;
+  const third = cluster.members[2] as TestMember;
+  const acknowledgement = { count: 1, members: [second.spec.name] };
+  expectDone(await first.perform({ kind: "acknowledge", acknowledgement }));
+  for (const source of [null, first.spec]) expectDone(await third.perform({ kind: "follow", source }));
+  assert.equal(await causesAt(first), "");
+
+  const reconnect = ["STOP SLAVE IO_THREAD", "START SLAVE IO_THREAD"];
+  await administer(third, "SET GLOBAL rpl_semi_sync_slave_enabled = ON", ...reconnect);
+  expectDone(await second.perform({ kind: "follow", source: null }));
+  await administer(first, "INSERT INTO shop.notes VALUES (1)");
+  assert.deepEqual(await administer(second, NOTES), [], "the only synchronous standby lacks the commit");
+  const { problems = [], replication } = await waitUntilResponding(first);
+  assert.equal(replication?.bypass?.isOngoing, true);
+  assert.deepEqual(
+    problems.map(({ code }) => code),
+    ["ACKNOWLEDGEMENT_FOREIGN"],
+  );
+  assert.match(await causesAt(first), /site3/);
+
+  await administer(third, "SET GLOBAL rpl_semi_sync_slave_enabled = OFF", ...reconnect);
+  await cluster.until("the remedy has worked", 20_000, async () => (await causesAt(first)) === "" || null);
 });

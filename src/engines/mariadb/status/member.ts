@@ -20,6 +20,7 @@ import {
   divergenceProblems,
   foreignReplicaProblems,
   namedConnectionProblems,
+  typeConversionProblems,
 } from "./problems.ts";
 import {
   gtidPositionSchema,
@@ -31,7 +32,11 @@ import {
   replicatedPositionOf,
   writtenPositionOf,
 } from "./replica-position.ts";
-import { type ReplicationOverrides, replicationOverridesOf } from "./replication-overrides.ts";
+import {
+  APPLIER_SETTINGS_SQL,
+  type ReplicationOverrides,
+  replicationOverridesOf,
+} from "./replication-overrides.ts";
 import type { StandbyProgress, BinlogStream, StandbyPositions } from "./standby-progress.ts";
 
 const OBSERVE_TIMEOUT_MS = 500;
@@ -55,6 +60,8 @@ const OBSERVE = `SELECT JSON_OBJECT(
   'durable', @@global.sync_binlog = 1 AND @@global.innodb_flush_log_at_trx_commit = 1 AND @@global.sync_relay_log = 1,
   'logError', COALESCE(@@global.log_error, ''),
   'binlogFormat', @@global.binlog_format,
+  'typeConversions', @@global.slave_type_conversions,
+  'applierSettings', ${APPLIER_SETTINGS_SQL},
   'statementTimeS', @@global.max_statement_time,
   'accounts', (SELECT JSON_ARRAYAGG(JSON_OBJECT('account', User, 'locked',
       COALESCE(JSON_VALUE(Priv, '$.account_locked'), 0) IN ('1', 'true')) ORDER BY User)
@@ -91,6 +98,8 @@ const serverRowSchema = positionsSchema.extend({
   statementTimeS: z.number(),
   logError: z.string().optional(),
   binlogFormat: z.string().optional(),
+  typeConversions: z.string().optional(),
+  applierSettings: z.record(z.string(), z.string()).optional(),
   accounts: z.array(z.object({ account: z.string(), locked: flagSchema })).nullable(),
   threads: z
     .array(
@@ -145,6 +154,19 @@ export async function queryMariadbStatus(
   connections: MariadbPool,
   signal: AbortSignal,
 ): Promise<Reading<MariadbStatus>> {
+  const status = await queryStatusOnce(connections, signal);
+  // A standby that connects between the first two queries is counted but not listed, as if another replica acknowledged.
+  const hasUnlistedClient =
+    status.kind === "known" &&
+    status.value.status.Rpl_semi_sync_master_clients >
+      binlogStreamsOf(status.value).filter(({ acknowledges }) => acknowledges).length;
+  return hasUnlistedClient ? await queryStatusOnce(connections, signal) : status;
+}
+
+async function queryStatusOnce(
+  connections: MariadbPool,
+  signal: AbortSignal,
+): Promise<Reading<MariadbStatus>> {
   const results: (readonly MariadbRow[])[] = [];
   // Run the queries in sequence, so that a position from a later one is never older than one from an earlier one.
   for (const text of [OBSERVE, STATUS, "SHOW ALL SLAVES STATUS", APPLIED]) {
@@ -166,7 +188,8 @@ export async function queryMariadbStatus(
       appliedSince: appliedRows[0]?.["position"],
     });
   if (parsed.success) {
-    const [written, overrides] = [writtenPositionOf(parsed.data), replicationOverridesOf(replicaRows)];
+    const written = writtenPositionOf(parsed.data);
+    const overrides = replicationOverridesOf(replicaRows, parsed.data.applierSettings);
     const received = `${parsed.data.slave?.Gtid_IO_Pos ?? ""},${parsed.data.appliedSince}`;
     const ownWritesWithForeignId = ownWritesWithForeignIdOf(
       parsed.data,
@@ -349,7 +372,11 @@ export function mariadbObservation(
     alarms: alarmsOf(status, member.hasUserDatabases === true),
     problems: [
       ...(inRecovery
-        ? [...applierProblems(status), ...divergenceProblems(status, member.name)]
+        ? [
+            ...applierProblems(status),
+            ...divergenceProblems(status, member.name),
+            ...typeConversionProblems(status),
+          ]
         : foreignProblems),
       ...namedConnectionProblems(status),
       ...binlogFormatProblems(status),

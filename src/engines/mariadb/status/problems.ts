@@ -40,27 +40,32 @@ export function applierProblems(status: ReplicationStatus): SiteProblem[] {
   return [unpromotableProblem("REPLICATION_STOPPED", "the replica's SQL thread is stopped", remedy)];
 }
 
-/** MariaDB accepts an acknowledgement from any semi-synchronous binlog client, and reports only their number. */
+/**
+ * MariaDB accepts an acknowledgement from any semi-synchronous binlog client, and reports only their number. Besides a
+ * user's own replica, that can be a standby that is still catching up, on which a user has enabled acknowledgements.
+ */
 export function foreignReplicaProblems(status: ReplicationStatus, sites: readonly string[]): SiteProblem[] {
   const streams = (status.threads ?? []).filter(({ command }) => command === "Binlog Dump");
-  const foreignStreams = streams.filter(
-    ({ account }) => !sites.includes(standbyOfAccount(account)?.name ?? ""),
-  );
-  const managedStreams = streams.filter(
-    (each) => !foreignStreams.includes(each) && standbyOfAccount(each.account)?.counts,
+  const siteOf = (account: string) => sites.find((site) => site === standbyOfAccount(account)?.name);
+  const uncounted = streams.filter(
+    ({ account }) => siteOf(account) === undefined || standbyOfAccount(account)?.counts !== true,
   );
   if (
     !status.semiSync ||
-    foreignStreams.length === 0 ||
-    status.status.Rpl_semi_sync_master_clients <= managedStreams.length
+    uncounted.length === 0 ||
+    status.status.Rpl_semi_sync_master_clients <= streams.length - uncounted.length
   )
     return [];
-  const accounts = [...new Set(foreignStreams.map(({ account }) => account))].join(" or ");
+  const suspects = uncounted.map(({ account }) =>
+    siteOf(account) === undefined
+      ? `a semi-synchronous replica that Outlast does not manage (account ${account})`
+      : `the replica ${siteOf(account)}, which is not a synchronous standby,`,
+  );
   return [
     blockingProblem(
       "ACKNOWLEDGEMENT_FOREIGN",
-      `a semi-synchronous replica that Outlast does not manage (account ${accounts}) acknowledges commits, so a failover may lose them and needs --allow-data-loss`,
-      "on that replica, set rpl_semi_sync_slave_enabled = OFF, then run STOP SLAVE and START SLAVE",
+      `${[...new Set(suspects)].join(" or ")} acknowledges commits, so a failover may lose them and needs --allow-data-loss`,
+      "on that replica, set rpl_semi_sync_slave_enabled = OFF, then run STOP SLAVE IO_THREAD and START SLAVE IO_THREAD",
     ),
   ];
 }
@@ -124,3 +129,19 @@ export const binlogFormatProblems = ({
           "run SET GLOBAL binlog_format = ROW, and reconnect the sessions that were opened since the change",
         ),
       ];
+
+/** A conversion happens only if a column's definition already differs, so the setting alone does not call for a reseed. */
+export const typeConversionProblems = ({
+  typeConversions = "",
+}: {
+  readonly typeConversions?: string | undefined;
+}): SiteProblem[] =>
+  typeConversions.split(",").includes("ALL_LOSSY")
+    ? [
+        blockingProblem(
+          "REPLICATION_SETTING_UNSAFE",
+          "slave_type_conversions includes ALL_LOSSY, so this replica truncates values instead of stopping if a column's type differs from the primary's",
+          "run SET GLOBAL slave_type_conversions = '' on this replica",
+        ),
+      ]
+    : [];
