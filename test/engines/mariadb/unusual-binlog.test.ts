@@ -9,11 +9,13 @@ import {
   expectDone,
   promoteAndWait,
   startTestCluster,
+  type TestCluster,
   type TestMember,
   waitUntilResponding,
 } from "../cluster.ts";
 import { loadLocalEngine } from "../local-engine.ts";
 import { administer, connectAsRoot } from "./administer.ts";
+import { waitForReplica } from "./rigs/member-pair.ts";
 
 const ASYNCHRONOUS = { count: 0, members: [] };
 const NOTES = "SELECT * FROM shop.notes ORDER BY n";
@@ -85,9 +87,8 @@ test("a primary's position includes transactions that carry another server's ID"
   });
 });
 
-test("a replica is promoted although its primary failed during a two-phase ALTER", async () => {
-  const { cluster, first, second } = await startShop(108);
-  await using _cluster = cluster;
+/** Kills `first` between the two phases of an ALTER, and promotes `second`. */
+async function failOverDuringAlter(cluster: TestCluster, first: TestMember, second: TestMember) {
   const [reader, altering] = [await connectAsRoot(first), await connectAsRoot(first)];
   for (const statement of ["BEGIN", NOTES]) await reader.query(statement);
   await altering.query("SET binlog_alter_two_phase = ON");
@@ -109,9 +110,61 @@ test("a replica is promoted although its primary failed during a two-phase ALTER
     async () => (await waitUntilResponding(second)).replication?.replaying === false || null,
   );
   await promoteAndWait(second, ASYNCHRONOUS);
-  await administer(second, "INSERT INTO shop.notes VALUES (1)");
-  assert.deepEqual(await administer(second, NOTES), [{ n: 1 }]);
-  assert.deepEqual(await administer(second, "SELECT n FROM shop.later"), [{ n: 1 }]);
+}
+
+test("the replicas continue although their primary failed during a two-phase ALTER", async (t) => {
+  const { cluster, first, second } = await startShop(108, [1, 2, 3, 4, 5]);
+  await using _cluster = cluster;
+  const [current, lagging, sealed] = cluster.members.slice(2) as [TestMember, TestMember, TestMember];
+  for (const replica of [lagging, sealed]) {
+    await waitForReplica(cluster, first, replica);
+    expectDone(await replica.perform({ kind: "follow", source: null }));
+  }
+  await failOverDuringAlter(cluster, first, second);
+  const follow = async (replica: TestMember) =>
+    expectDone(await replica.perform({ kind: "follow", source: second.spec }));
+  async function assertCatchesUp(replica: TestMember) {
+    await waitForReplica(cluster, second, replica);
+    assert.deepEqual(await administer(replica, NOTES), [{ n: 1 }, { n: 2 }]);
+    await cluster.until("it has no problem", 5_000, async () => (await causesAt(replica)) === "" || null);
+  }
+
+  await t.test("the promoted replica rolls the ALTER back", async () => {
+    for (const n of [1, 2]) await administer(second, `INSERT INTO shop.notes VALUES (${n})`);
+    assert.deepEqual(await administer(second, NOTES), [{ n: 1 }, { n: 2 }]);
+    assert.deepEqual(await administer(second, "SELECT n FROM shop.later"), [{ n: 1 }]);
+  });
+
+  await t.test("so does a replica that had begun it", async () => {
+    await follow(current);
+    await assertCatchesUp(current);
+  });
+
+  await t.test("so does a replica that receives it from the new primary", async () => {
+    await follow(lagging);
+    await assertCatchesUp(lagging);
+  });
+
+  await t.test("a blocked replica without a source keeps its relay log, and names a remedy", async () => {
+    await follow(sealed);
+    const blocked = "SELECT 1 FROM information_schema.PROCESSLIST WHERE STATE LIKE '%metadata lock'";
+    await cluster.until(
+      "it is blocked",
+      20_000,
+      async () => ((await administer(sealed, blocked)) as unknown[])[0] ?? null,
+    );
+    await administer(sealed, "STOP SLAVE IO_THREAD");
+    expectDone(await sealed.perform({ kind: "follow", source: null }));
+    await cluster.until("it is reported", 20_000, async () => /two-phase/.exec(await causesAt(sealed)));
+    const { flushed = 0, replayed = 0 } = (await waitUntilResponding(sealed)).replication ?? {};
+    assert.ok(flushed > replayed);
+    await administer(sealed, "SHUTDOWN");
+    await sealed.stop();
+    await sealed.start("existing");
+    await waitUntilResponding(sealed);
+    await follow(sealed);
+    await assertCatchesUp(sealed);
+  });
 });
 
 test("a primary shuts down cleanly after its status counters were reset during a commit", async () => {

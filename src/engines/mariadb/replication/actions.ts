@@ -61,6 +61,7 @@ import { rememberAlteration } from "../status/replication-overrides.ts";
 import { watchReplayBlockers } from "../../shared/replay-blockers.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { endReplayBlockers } from "./replay-blockers.ts";
+import { watchOrphanedAlters } from "./orphaned-alter.ts";
 import { startLivenessCheck } from "./liveness.ts";
 import { startUserDatabaseMaintenance, type UserDatabaseMaintenance } from "./user-database-maintenance.ts";
 import {
@@ -91,11 +92,13 @@ export function attachReplicatedMariadb(
   const rowComparison = member.hasUserDatabases === true ? startRowComparison(member, clock) : null;
   const unlessStalled = guardCloneStalls(member, clock);
   const hasSkippedEvents = watchSkippedEvents(member.memberDirectory);
+  const orphanedAlters = watchOrphanedAlters(member, clock);
   const changeAccounts = serialQueue();
   const unblockReplay = watchReplayBlockers(clock, (signal) => endReplayBlockers(connections, signal));
   /** Until then, this member's first transaction as the primary may be in its binlog but not yet in its tables. */
   let promotingUntilMs = Number.NEGATIVE_INFINITY;
   async function amend(status: MariadbStatus): Promise<MariadbStatus> {
+    orphanedAlters.note(status);
     if (!isMariadbStandby(status)) return status;
     if (status.slave === null && clock.nowMs() < promotingUntilMs) return { ...status, wasLastPrimary: true };
     const hasSkipped = await hasSkippedEvents(status.logError ?? "");
@@ -142,14 +145,16 @@ export function attachReplicatedMariadb(
       case "rewind":
         return await rewindMariadb(context, action);
       case "follow":
-        return await followMariadbSource(context, action.source);
+        return await orphanedAlters.exclusively(signal, () => followMariadbSource(context, action.source));
       case "stop":
         return await stop(context);
       case "promote":
         promotingUntilMs = Number.POSITIVE_INFINITY;
-        return await promote(context, action.acknowledgement, userDatabases).finally(() => {
-          promotingUntilMs = clock.nowMs() + STATUS_QUERY_TIMEOUT_MS; // for observations that have already begun
-        });
+        return await orphanedAlters
+          .exclusively(signal, () => promote(context, action.acknowledgement, userDatabases))
+          .finally(() => {
+            promotingUntilMs = clock.nowMs() + STATUS_QUERY_TIMEOUT_MS; // for observations that have already begun
+          });
       case "acknowledge":
         return await changeAccounts(() => setSemiSyncStandbys(context, action.acknowledgement));
       case "keep": {
@@ -203,7 +208,13 @@ export function attachReplicatedMariadb(
           ...observation,
           value: {
             ...observation.value,
-            problems: [...problems, ...definitionProblems, ...rowProblems, ...blockers],
+            problems: [
+              ...problems,
+              ...definitionProblems,
+              ...rowProblems,
+              ...blockers,
+              ...orphanedAlters.problems(),
+            ],
           },
         };
       }
@@ -219,6 +230,7 @@ export function attachReplicatedMariadb(
     [Symbol.asyncDispose]: async () => {
       await definitionWatcher?.[Symbol.asyncDispose]();
       await rowComparison?.[Symbol.asyncDispose]();
+      await orphanedAlters[Symbol.asyncDispose]();
       await unloggedConnections[Symbol.asyncDispose]();
       await liveness[Symbol.asyncDispose]();
       await attached[Symbol.asyncDispose]();
