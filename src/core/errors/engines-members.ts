@@ -15,6 +15,13 @@ export const ENGINES_MEMBERS_ERRORS = {
     remedy:
       "Run `SET GLOBAL binlog_format = ROW`, and reconnect the sessions that were opened since the change.",
   },
+  BINLOG_RESET: {
+    exitCodes: [],
+    meaning:
+      "The GTID position of a MariaDB primary is lower than it was at its promotion, usually because of RESET MASTER. It cannot be compared with the replicas' positions.",
+    remedy:
+      "Wait until every replica has been reseeded, then run the statements that `outlast status` prints. Use `PURGE BINARY LOGS` to free disk space.",
+  },
   CACHE_NOT_WRITABLE: {
     exitCodes: [3],
     meaning: "Outlast cannot write to the cache directory in which it installs engines and tools.",

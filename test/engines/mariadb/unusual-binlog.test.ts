@@ -87,8 +87,9 @@ test("a primary's position includes transactions that carry another server's ID"
   });
 });
 
-/** Kills `first` between the two phases of an ALTER, and promotes `second`. */
-async function failOverDuringAlter(cluster: TestCluster, first: TestMember, second: TestMember) {
+/** Kills the first member between the two phases of an ALTER, which the next two have received, and promotes the second. */
+async function failOverDuringAlter(cluster: TestCluster) {
+  const [first, second, third] = cluster.members as [TestMember, TestMember, TestMember];
   const [reader, altering] = [await connectAsRoot(first), await connectAsRoot(first)];
   for (const statement of ["BEGIN", NOTES]) await reader.query(statement);
   await altering.query("SET binlog_alter_two_phase = ON");
@@ -100,6 +101,8 @@ async function failOverDuringAlter(cluster: TestCluster, first: TestMember, seco
     async () => (await waitUntilResponding(second)).position > before || null,
   );
   await administer(first, "CREATE TABLE shop.later (n int)", "INSERT INTO shop.later VALUES (1)");
+  // Either replica may have acknowledged those writes.
+  for (const replica of [second, third]) await waitForReplica(cluster, first, replica, "flushed");
   reader.on("error", () => undefined);
   await first.kill();
   await interrupted;
@@ -120,7 +123,7 @@ test("the replicas continue although their primary failed during a two-phase ALT
     await waitForReplica(cluster, first, replica);
     expectDone(await replica.perform({ kind: "follow", source: null }));
   }
-  await failOverDuringAlter(cluster, first, second);
+  await failOverDuringAlter(cluster);
   const follow = async (replica: TestMember) =>
     expectDone(await replica.perform({ kind: "follow", source: second.spec }));
   async function assertCatchesUp(replica: TestMember) {
@@ -299,4 +302,33 @@ test("a replica that acknowledges commits before it is synchronous is reported",
 
   await administer(third, "SET GLOBAL rpl_semi_sync_slave_enabled = OFF", ...reconnect);
   await cluster.until("the remedy has worked", 20_000, async () => (await causesAt(first)) === "" || null);
+});
+
+test("after RESET MASTER on the primary, the problems name that cause and a remedy that works", async () => {
+  const { cluster, first, second } = await startShop(123);
+  await using _cluster = cluster;
+  expectDone(await first.perform({ kind: "stop" }));
+  await promoteAndWait(second, ASYNCHRONOUS);
+  expectDone(await first.perform({ kind: "follow", source: second.spec }));
+  await first.start("existing");
+  await waitForReplica(cluster, second, first);
+  assert.equal(await causesAt(second), "");
+
+  await administer(first, "STOP SLAVE");
+  await administer(second, "RESET MASTER", "INSERT INTO shop.notes VALUES (1)");
+  await administer(first, "START SLAVE");
+  assert.match(
+    await cluster.until("it is reported", 20_000, async () => (await causesAt(first)) || null),
+    /RESET MASTER on the primary/,
+  );
+  const [problem] = (await waitUntilResponding(second)).problems ?? [];
+  assert.equal(problem?.code, "BINLOG_RESET");
+
+  await first.stop();
+  expectDone(await first.perform({ kind: "reseed", source: second.spec }));
+  await first.start("existing");
+  await administer(second, ...problem.remedy.replace(/^.*: /, "").split("; "));
+  await waitForReplica(cluster, second, first);
+  assert.deepEqual([await causesAt(first), await causesAt(second)], ["", ""]);
+  assert.deepEqual(await administer(first, NOTES), [{ n: 1 }]);
 });

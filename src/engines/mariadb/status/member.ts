@@ -17,6 +17,7 @@ import { standbyOfAccount } from "../layout.ts";
 import {
   applierProblems,
   binlogFormatProblems,
+  binlogResetProblems,
   divergenceProblems,
   foreignReplicaProblems,
   namedConnectionProblems,
@@ -377,7 +378,7 @@ export function mariadbObservation(
             ...divergenceProblems(status, member.name),
             ...typeConversionProblems(status),
           ]
-        : foreignProblems),
+        : [...foreignProblems, ...binlogResetProblems(status)]),
       ...namedConnectionProblems(status),
       ...binlogFormatProblems(status),
     ],

@@ -5,8 +5,9 @@ import {
   unpromotableProblem,
   warningProblem,
 } from "../../../core/failover/site-problem.ts";
+import { serverIdOf } from "../config/server-id.ts";
 import { standbyOfAccount } from "../layout.ts";
-import { type Gtid, gtidSequenceOf, gtidText } from "../replication/gtid.ts";
+import { type Gtid, type GtidTimeline, gtidSequenceOf, gtidText, parseGtids } from "../replication/gtid.ts";
 import { type MemberPositions, ownWritesOf, neverAppliedGtidsOf } from "./replica-position.ts";
 import type { ReplicationOverrides } from "./replication-overrides.ts";
 
@@ -71,7 +72,7 @@ export function foreignReplicaProblems(status: ReplicationStatus, sites: readonl
 }
 
 interface ReplicaStatus extends MemberPositions {
-  readonly slave: { readonly Last_IO_Error: string } | null;
+  readonly slave: { readonly Master_Host: string; readonly Last_IO_Error: string } | null;
   readonly overrides?: ReplicationOverrides;
 }
 
@@ -95,13 +96,40 @@ export function divergenceProblems(status: ReplicaStatus, site: string): SitePro
       `${site} is a replica, but has transactions of its own that the primary lacks (up to GTID ${ownWrites})`,
       `${reinitialise}, which sets the old data aside, and write only to the primary`,
     );
-  const unknownGtids =
-    list(neverAppliedGtidsOf(status)) || POSITION_REJECTED.exec(status.slave?.Last_IO_Error ?? "")?.[1];
+  const rejected = POSITION_REJECTED.exec(status.slave?.Last_IO_Error ?? "")?.[1];
+  const isFromSource = (gtid: Gtid) =>
+    gtidText(gtid) === rejected && gtid.server === serverIdOf(status.slave?.Master_Host ?? "");
+  // The replica's binlog shows that it has applied the transaction, so its position was not set by hand.
+  if (parseGtids(status.logged ?? "").some(isFromSource))
+    return problem(
+      `the primary's binlog has lost GTID ${rejected}, which ${site} received from that server, as happens after RESET MASTER on the primary`,
+      `let the agent reseed ${site}, or ${reinitialise}; to free disk space, use PURGE BINARY LOGS instead`,
+    );
+  const unknownGtids = list(neverAppliedGtidsOf(status)) || rejected;
   if (unknownGtids === undefined) return [];
   return problem(
     `the GTID position of ${site} contains ${unknownGtids}, which is not in the primary's history`,
     `${reinitialise}, and do not set gtid_slave_pos`,
   );
+}
+
+/** Reports a primary whose GTIDs have begun again, for as long as they are below the start of its timeline. */
+export function binlogResetProblems({
+  written,
+  timelines,
+}: {
+  readonly written: string;
+  readonly timelines: readonly GtidTimeline[];
+}): SiteProblem[] {
+  const began = timelines.at(-1)?.began ?? 0;
+  if (gtidSequenceOf(written) >= began) return [];
+  return [
+    blockingProblem(
+      "BINLOG_RESET",
+      `the primary's GTID position is before the start of its timeline (${began}), as happens after RESET MASTER, so it cannot be compared with the replicas' positions`,
+      `wait until every replica has been reseeded, then run on the primary: SET gtid_seq_no = ${began}; UPDATE outlast.life SET times = times + 1`,
+    ),
+  ];
 }
 
 /** Outlast neither moves a named connection to the next primary nor restarts it. */
