@@ -15,6 +15,13 @@ export const ENGINES_MEMBERS_ERRORS = {
     remedy:
       "Run `SET GLOBAL binlog_format = ROW`, and reconnect the sessions that were opened since the change.",
   },
+  BINLOG_RESET: {
+    exitCodes: [],
+    meaning:
+      "The GTID position of a MariaDB primary is lower than it was at its promotion, usually because of RESET MASTER. It cannot be compared with the replicas' positions.",
+    remedy:
+      "Wait until every replica has been reseeded, then run the statements that `outlast status` prints. Use `PURGE BINARY LOGS` to free disk space.",
+  },
   CACHE_NOT_WRITABLE: {
     exitCodes: [3],
     meaning: "Outlast cannot write to the cache directory in which it installs engines and tools.",
@@ -236,8 +243,14 @@ export const ENGINES_MEMBERS_ERRORS = {
   REPLICA_DIVERGED: {
     exitCodes: [],
     meaning:
-      "A MariaDB replica has transactions of its own, a GTID position that the primary does not know, or has used a replication filter or another source. It is not promoted. A replica whose rows differ from the primary's for another reason is promoted only as a last resort.",
+      "A MariaDB replica has transactions of its own, a GTID position that the primary does not know, or has used a replication filter, another source, or a setting that skips or alters changes, such as slave_exec_mode=IDEMPOTENT. It is not promoted. A replica whose rows differ from the primary's for another reason is promoted only as a last resort.",
     remedy: "Reseed the replica with `outlast reinitialise`.",
+  },
+  REPLICATION_SETTING_UNSAFE: {
+    exitCodes: [],
+    meaning:
+      "The slave_type_conversions of a MariaDB replica includes ALL_LOSSY. If a column's type differs from the primary's, the replica truncates values instead of stopping.",
+    remedy: "Run `SET GLOBAL slave_type_conversions = ''` on the replica.",
   },
   REPLICATION_SOURCE_FOREIGN: {
     exitCodes: [],

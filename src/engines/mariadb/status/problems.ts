@@ -5,8 +5,9 @@ import {
   unpromotableProblem,
   warningProblem,
 } from "../../../core/failover/site-problem.ts";
+import { serverIdOf } from "../config/server-id.ts";
 import { standbyOfAccount } from "../layout.ts";
-import { type Gtid, gtidSequenceOf, gtidText } from "../replication/gtid.ts";
+import { type Gtid, type GtidTimeline, gtidSequenceOf, gtidText, parseGtids } from "../replication/gtid.ts";
 import { type MemberPositions, ownWritesOf, neverAppliedGtidsOf } from "./replica-position.ts";
 import type { ReplicationOverrides } from "./replication-overrides.ts";
 
@@ -40,33 +41,38 @@ export function applierProblems(status: ReplicationStatus): SiteProblem[] {
   return [unpromotableProblem("REPLICATION_STOPPED", "the replica's SQL thread is stopped", remedy)];
 }
 
-/** MariaDB accepts an acknowledgement from any semi-synchronous binlog client, and reports only their number. */
+/**
+ * MariaDB accepts an acknowledgement from any semi-synchronous binlog client, and reports only their number. Besides a
+ * user's own replica, that can be a standby that is still catching up, on which a user has enabled acknowledgements.
+ */
 export function foreignReplicaProblems(status: ReplicationStatus, sites: readonly string[]): SiteProblem[] {
   const streams = (status.threads ?? []).filter(({ command }) => command === "Binlog Dump");
-  const foreignStreams = streams.filter(
-    ({ account }) => !sites.includes(standbyOfAccount(account)?.name ?? ""),
-  );
-  const managedStreams = streams.filter(
-    (each) => !foreignStreams.includes(each) && standbyOfAccount(each.account)?.counts,
+  const siteOf = (account: string) => sites.find((site) => site === standbyOfAccount(account)?.name);
+  const uncounted = streams.filter(
+    ({ account }) => siteOf(account) === undefined || standbyOfAccount(account)?.counts !== true,
   );
   if (
     !status.semiSync ||
-    foreignStreams.length === 0 ||
-    status.status.Rpl_semi_sync_master_clients <= managedStreams.length
+    uncounted.length === 0 ||
+    status.status.Rpl_semi_sync_master_clients <= streams.length - uncounted.length
   )
     return [];
-  const accounts = [...new Set(foreignStreams.map(({ account }) => account))].join(" or ");
+  const suspects = uncounted.map(({ account }) =>
+    siteOf(account) === undefined
+      ? `a semi-synchronous replica that Outlast does not manage (account ${account})`
+      : `the replica ${siteOf(account)}, which is not a synchronous standby,`,
+  );
   return [
     blockingProblem(
       "ACKNOWLEDGEMENT_FOREIGN",
-      `a semi-synchronous replica that Outlast does not manage (account ${accounts}) acknowledges commits, so a failover may lose them and needs --allow-data-loss`,
-      "on that replica, set rpl_semi_sync_slave_enabled = OFF, then run STOP SLAVE and START SLAVE",
+      `${[...new Set(suspects)].join(" or ")} acknowledges commits, so a failover may lose them and needs --allow-data-loss`,
+      "on that replica, set rpl_semi_sync_slave_enabled = OFF, then run STOP SLAVE IO_THREAD and START SLAVE IO_THREAD",
     ),
   ];
 }
 
 interface ReplicaStatus extends MemberPositions {
-  readonly slave: { readonly Last_IO_Error: string } | null;
+  readonly slave: { readonly Master_Host: string; readonly Last_IO_Error: string } | null;
   readonly overrides?: ReplicationOverrides;
 }
 
@@ -90,13 +96,40 @@ export function divergenceProblems(status: ReplicaStatus, site: string): SitePro
       `${site} is a replica, but has transactions of its own that the primary lacks (up to GTID ${ownWrites})`,
       `${reinitialise}, which sets the old data aside, and write only to the primary`,
     );
-  const unknownGtids =
-    list(neverAppliedGtidsOf(status)) || POSITION_REJECTED.exec(status.slave?.Last_IO_Error ?? "")?.[1];
+  const rejected = POSITION_REJECTED.exec(status.slave?.Last_IO_Error ?? "")?.[1];
+  const isFromSource = (gtid: Gtid) =>
+    gtidText(gtid) === rejected && gtid.server === serverIdOf(status.slave?.Master_Host ?? "");
+  // The replica's binlog shows that it has applied the transaction, so its position was not set by hand.
+  if (parseGtids(status.logged ?? "").some(isFromSource))
+    return problem(
+      `the primary's binlog has lost GTID ${rejected}, which ${site} received from that server, as happens after RESET MASTER on the primary`,
+      `let the agent reseed ${site}, or ${reinitialise}; to free disk space, use PURGE BINARY LOGS instead`,
+    );
+  const unknownGtids = list(neverAppliedGtidsOf(status)) || rejected;
   if (unknownGtids === undefined) return [];
   return problem(
     `the GTID position of ${site} contains ${unknownGtids}, which is not in the primary's history`,
     `${reinitialise}, and do not set gtid_slave_pos`,
   );
+}
+
+/** Reports a primary whose GTIDs have begun again, for as long as they are below the start of its timeline. */
+export function binlogResetProblems({
+  written,
+  timelines,
+}: {
+  readonly written: string;
+  readonly timelines: readonly GtidTimeline[];
+}): SiteProblem[] {
+  const began = timelines.at(-1)?.began ?? 0;
+  if (gtidSequenceOf(written) >= began) return [];
+  return [
+    blockingProblem(
+      "BINLOG_RESET",
+      `the primary's GTID position is before the start of its timeline (${began}), as happens after RESET MASTER, so it cannot be compared with the replicas' positions`,
+      `wait until every replica has been reseeded, then run on the primary: SET gtid_seq_no = ${began}; UPDATE outlast.life SET times = times + 1`,
+    ),
+  ];
 }
 
 /** Outlast neither moves a named connection to the next primary nor restarts it. */
@@ -124,3 +157,19 @@ export const binlogFormatProblems = ({
           "run SET GLOBAL binlog_format = ROW, and reconnect the sessions that were opened since the change",
         ),
       ];
+
+/** A conversion happens only if a column's definition already differs, so the setting alone does not call for a reseed. */
+export const typeConversionProblems = ({
+  typeConversions = "",
+}: {
+  readonly typeConversions?: string | undefined;
+}): SiteProblem[] =>
+  typeConversions.split(",").includes("ALL_LOSSY")
+    ? [
+        blockingProblem(
+          "REPLICATION_SETTING_UNSAFE",
+          "slave_type_conversions includes ALL_LOSSY, so this replica truncates values instead of stopping if a column's type differs from the primary's",
+          "run SET GLOBAL slave_type_conversions = '' on this replica",
+        ),
+      ]
+    : [];
