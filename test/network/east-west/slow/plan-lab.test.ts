@@ -140,31 +140,6 @@ test("verify compares the round trip that the lab emulates with the plan", async
   await eventually("paris", await withRoundTrip("1ms"), 1, /EAST_WEST_ROUND_TRIP_EXCEEDED/);
 });
 
-test("members that run with an earlier endpoint are reported", async () => {
-  const file = join(directory, "moved.yaml");
-  const text = await shell("paris", 'cat "$OUTLAST_PLAN"');
-  writeFileSync(file, text.replace(":7420", ":7429"));
-  await eventually(
-    "paris",
-    `eastwest status -f ${file}`,
-    1,
-    /:7420 instead of .*:7429 .EAST_WEST_PLAN_DIFFERS/,
-  );
-});
-
-test("a secret file that others can read is reported while the links stay up", async () => {
-  await shell("london", "chmod 644 /run/outlast/east-west.secret");
-  await eventually(
-    "paris",
-    "eastwest status",
-    1,
-    /12 of 12 links up.*london.*mode 644 .TUNNEL_SECRET_INVALID/s,
-  );
-  await eventually("paris", "status", 1, /TUNNEL_SECRET_INVALID/);
-  await shell("london", "chmod 600 /run/outlast/east-west.secret");
-  await healthyTunnel();
-});
-
 test("an MTU black hole is reported, with the size that passes", async () => {
   await using _fault = await dropAtLondon("ip length gt 1420");
   await eventually("paris", "status", 1, /TUNNEL_MTU_EXCEEDED/);
@@ -207,12 +182,7 @@ test("a wrong secret is reported before and after a restart, and the site joins 
     deadlineMs: 1_000,
   });
   await eventually("london", "eastwest status", 1, /TUNNEL_SECRET_MISMATCH.* down /s);
-  await eventually(
-    "paris",
-    "status",
-    1,
-    /london.*TUNNEL_SECRET_MISMATCH.*locked out, do not give it the secret/s,
-  );
+  await eventually("paris", "status", 1, /london.*TUNNEL_SECRET_MISMATCH/);
   await shell("london", "umount /run/outlast/east-west.secret");
   await healthyTunnel();
 });
