@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import { provideTunnelTools } from "../../../../src/network/east-west/device/tools.ts";
 import { removeTree } from "../../../../src/platform/runtime/files/files.ts";
@@ -68,13 +68,13 @@ const SCRIPT = `
   expect plan.yaml 1 'remedy: if frankfurt is being locked out, do not give it the secret'`;
 
 test("status reports an outdated endpoint, a secret that is exposed outside a pod, and a locked-out member", async () => {
-  await provideTunnelTools(["wg", "wireguard-go"], AbortSignal.timeout(300_000));
+  const tools = await provideTunnelTools(["wg", "wireguard-go"], AbortSignal.timeout(300_000));
   await writeFile(join(directory, "plan.yaml"), PLAN);
   await writeFile(join(directory, "moved.yaml"), PLAN.replace("192.0.2.20", "192.0.2.21"));
   const { env, unshare } = await privateNamespaces(false);
   const { code, stdout, stderr } = await runCommand([...unshare, "sh", "-ec", SCRIPT], {
     cwd: directory,
-    env,
+    env: { PATH: [...Object.values(tools).map(dirname), env.PATH].join(":") },
     timeoutMs: 400_000,
   });
   assert.equal(code, 0, stdout + stderr);
