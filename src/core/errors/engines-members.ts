@@ -18,9 +18,9 @@ export const ENGINES_MEMBERS_ERRORS = {
   BINLOG_RESET: {
     exitCodes: [],
     meaning:
-      "The GTID position of a MariaDB primary is lower than it was at its promotion, usually because of RESET MASTER. It cannot be compared with the replicas' positions.",
+      "The GTID position of a MariaDB primary is lower than it once was, usually because of RESET MASTER. It cannot be compared with the replicas' positions.",
     remedy:
-      "Wait until every replica has been reseeded, then run the statements that `outlast status` prints. Use `PURGE BINARY LOGS` to free disk space.",
+      "Wait until every running replica has been reseeded, then run the statements that `outlast status` prints. Use `PURGE BINARY LOGS` to free disk space.",
   },
   CACHE_NOT_WRITABLE: {
     exitCodes: [3],

@@ -8,10 +8,10 @@ import { hasMariadbData, readMariadbDataVersion } from "./data/initialise.ts";
 import { mariadbPasswordFile } from "./connection/credentials.ts";
 import { removeMariadbData, setMariadbDataAside } from "./data/discard.ts";
 import { mariadbLaunch } from "./launch.ts";
-import { attachMariadb } from "./status/member.ts";
 import { MARIADB_PORTS } from "./ports.ts";
 import { provisionMariadb } from "./provision.ts";
 import { attachReplicatedMariadb } from "./replication/actions.ts";
+import { attachMariadb } from "./status/attach.ts";
 import { startStandbyProgress } from "./status/standby-progress.ts";
 
 export function mariadbEngine(options: ProvisionOptions & { readonly clock?: Clock }): Engine {

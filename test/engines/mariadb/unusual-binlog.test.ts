@@ -332,3 +332,28 @@ test("after RESET MASTER on the primary, the problems name that cause and a reme
   assert.deepEqual([await causesAt(first), await causesAt(second)], ["", ""]);
   assert.deepEqual(await administer(first, NOTES), [{ n: 1 }]);
 });
+
+test("after RESET MASTER on a first primary, no standby is relied on, and one that was down does not resume", async () => {
+  const { cluster, first, second } = await startShop(124);
+  await using _cluster = cluster;
+  const notes = (from: number) => [1, 2, 3].map((n) => `INSERT INTO shop.notes VALUES (${from + n})`);
+  await administer(first, ...notes(0));
+  await waitForReplica(cluster, first, second);
+  await waitUntilResponding(first);
+  await second.stop();
+
+  await administer(first, "RESET MASTER", "SET GLOBAL rpl_semi_sync_master_enabled = OFF", ...notes(10));
+  const { problems: [problem] = [], replication } = await waitUntilResponding(first);
+  assert.deepEqual([problem?.code, replication?.bypass?.isOngoing], ["BINLOG_RESET", true]);
+  await administer(first, ...(problem?.remedy.replace(/^.*: /, "").split("; ") ?? []), ...notes(20));
+  assert.equal(await causesAt(first), "");
+
+  await second.start("existing");
+  const error = await cluster.until(
+    "the primary rejects its position",
+    20_000,
+    async () => (await waitUntilResponding(second)).replicationError ?? null,
+  );
+  assert.equal(error.isPermanent, true, error.message);
+  assert.deepEqual(await administer(second, NOTES), [{ n: 1 }, { n: 2 }, { n: 3 }]);
+});

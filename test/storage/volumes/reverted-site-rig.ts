@@ -31,7 +31,7 @@ async function revert(
   agents: RigAgents,
   site: string,
   files: readonly string[],
-  runningSites: readonly string[] = VOLUME_SITES,
+  runningSites: readonly Site[] = VOLUME_SITES,
 ): Promise<string[]> {
   const copy = async (from: string, to: string) => {
     for (const name of files) await removeTree(join(to, name));

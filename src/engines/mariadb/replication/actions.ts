@@ -17,6 +17,7 @@ import { LEDGER_EMPTY_GRACE_MS, trackSustainedCondition } from "../../shared/sus
 import { notObservedFailure, observeReplication, notRespondingFailure } from "../../shared/running-member.ts";
 import { describeMemberData } from "../../shared/stopped-member.ts";
 import { startMariadbAgentPool } from "../connection/agent-pool.ts";
+import { attachMariadb } from "../status/attach.ts";
 import {
   setSemiSyncStandbys,
   admitStandbys,
@@ -37,7 +38,6 @@ import {
   semiSyncStandbysOf,
   type MariadbStatus,
   queryMariadbStatus,
-  attachMariadb,
   hasWaitingCommits,
   isMariadbStandby,
   receivedPositionOf,

@@ -2,15 +2,7 @@
 // also work on a standby that has lost its source and on a primary whose commits are all waiting.
 import { z } from "zod";
 import type { Reading } from "../../../core/outcome.ts";
-import type { Clock } from "../../../platform/runtime/clock.ts";
-import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
-import type {
-  SyncStandbyConfig,
-  ObservedMember,
-  MemberSpec,
-  MemberObservation,
-} from "../../contracts/engine.ts";
-import { startMariadbAgentPool } from "../connection/agent-pool.ts";
+import type { SyncStandbyConfig, MemberSpec, MemberObservation } from "../../contracts/engine.ts";
 import type { MariadbPool, MariadbRow } from "../connection/pool.ts";
 import { gtidAncestors, gtidSequenceOf } from "../replication/gtid.ts";
 import { standbyOfAccount } from "../layout.ts";
@@ -38,9 +30,8 @@ import {
   type ReplicationOverrides,
   replicationOverridesOf,
 } from "./replication-overrides.ts";
-import type { StandbyProgress, BinlogStream, StandbyPositions } from "./standby-progress.ts";
+import type { BinlogStream, StandbyPositions } from "./standby-progress.ts";
 
-const OBSERVE_TIMEOUT_MS = 500;
 /** A shorter semi-synchronous timeout counts as an automatic fallback to asynchronous replication. */
 const TIMEOUT_MIN_MS = 365 * 24 * 3_600_000;
 /** How the state of a session begins while its commit waits for a standby. */
@@ -143,6 +134,8 @@ export type MariadbStatus = z.infer<typeof serverRowSchema> &
     readonly status: z.infer<typeof semiSyncCountersSchema>;
     readonly slave: z.infer<typeof replicaStatusSchema> | null;
     readonly overrides?: ReplicationOverrides;
+    /** The highest position that this primary had in its timeline before the status was requested. */
+    readonly earlierPosition?: number;
     /** Like `applied`, but read after the received position. */
     readonly appliedSince?: string | undefined;
   };
@@ -202,52 +195,6 @@ async function queryStatusOnce(
   const fields = parsed.error.issues.map(({ path }) => path.join(".")).join(", ");
   const reason = `the server reports a status that Outlast cannot interpret (${fields}): check its GTID positions and the database 'outlast', or reinitialise this site`;
   return { kind: "unknown", reason, sinceMs: 0 };
-}
-
-export function attachMariadb(
-  member: Pick<
-    MemberSpec,
-    "name" | "address" | "listenAddress" | "members" | "passwordFile" | "hasUserDatabases"
-  >,
-  clock: Clock,
-  progress: StandbyProgress,
-  connections: MariadbPool = startMariadbAgentPool(member),
-  maintenanceFindings: () => Pick<MemberObservation, "leavesBehind" | "undecided" | "problems"> = () => ({}),
-  /** Adds what only the local agent knows to each status. */
-  amend: (status: MariadbStatus) => Promise<MariadbStatus> = async (status) => status,
-): ObservedMember & AsyncDisposable {
-  let standbyUntil = clock.wall();
-  return {
-    async observe(signal): Promise<Reading<MemberObservation>> {
-      const sinceMs = clock.nowMs();
-      const result = await withTimeout(OBSERVE_TIMEOUT_MS, signal, (deadline) =>
-        queryMariadbStatus(connections, deadline),
-      );
-      if (result.kind === "unknown") return { ...result, sinceMs };
-      const value = mariadbObservation(
-        await amend(result.value),
-        member,
-        progress.positionsOf(binlogStreamsOf(result.value)),
-      );
-      if (value.role !== "leader") {
-        standbyUntil = clock.wall();
-        return { kind: "known", value, atMs: clock.nowMs() };
-      }
-      const findings = maintenanceFindings();
-      const problems = [...(value.problems ?? []), ...(findings.problems ?? [])];
-      // A leader of a group commit waits for all its members, so the count includes sessions that nobody cancelled.
-      const count = result.value.status.Rpl_semi_sync_master_no_tx;
-      const cancelled =
-        member.hasUserDatabases === true
-          ? { cancelledCommits: { count, since: standbyUntil, because: null } }
-          : {};
-      return { kind: "known", value: { ...value, ...findings, ...cancelled, problems }, atMs: clock.nowMs() };
-    },
-    [Symbol.asyncDispose]: async () => {
-      await progress[Symbol.asyncDispose]();
-      await connections[Symbol.asyncDispose]();
-    },
-  };
 }
 
 /** Lists the standbys that stream from this member. If a standby has several streams, the latest is used. */
@@ -353,10 +300,14 @@ export function mariadbObservation(
   const synchronousCount = standbys.filter(
     ({ state, synchronous }) => synchronous && state === "streaming",
   ).length;
-  const foreignProblems = foreignReplicaProblems(
-    status,
-    member.members.map(({ name }) => name),
-  );
+  /** With either problem, the standbys' positions do not show which commits they have. */
+  const primaryProblems = [
+    ...foreignReplicaProblems(
+      status,
+      member.members.map(({ name }) => name),
+    ),
+    ...binlogResetProblems(status),
+  ];
   const leader = inRecovery
     ? sourceHost === null
       ? null
@@ -378,7 +329,7 @@ export function mariadbObservation(
             ...divergenceProblems(status, member.name),
             ...typeConversionProblems(status),
           ]
-        : [...foreignProblems, ...binlogResetProblems(status)]),
+        : primaryProblems),
       ...namedConnectionProblems(status),
       ...binlogFormatProblems(status),
     ],
@@ -402,7 +353,7 @@ export function mariadbObservation(
         : {
             bypass: {
               count: status.status.Rpl_semi_sync_master_no_tx,
-              isOngoing: foreignProblems.length > 0,
+              isOngoing: primaryProblems.length > 0,
               suspensions: status.status.Rpl_semi_sync_master_no_times,
             },
           }),

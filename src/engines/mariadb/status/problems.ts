@@ -113,21 +113,26 @@ export function divergenceProblems(status: ReplicaStatus, site: string): SitePro
   );
 }
 
-/** Reports a primary whose GTIDs have begun again, for as long as they are below the start of its timeline. */
+/**
+ * Reports a primary whose GTIDs have begun again, for as long as they are below a position that it has had. The remedy skips
+ * the rest of those, so that a replica that was down cannot resume from a GTID that has been used twice.
+ */
 export function binlogResetProblems({
   written,
   timelines,
+  earlierPosition = 0,
 }: {
   readonly written: string;
   readonly timelines: readonly GtidTimeline[];
+  readonly earlierPosition?: number;
 }): SiteProblem[] {
-  const began = timelines.at(-1)?.began ?? 0;
-  if (gtidSequenceOf(written) >= began) return [];
+  const highest = Math.max(timelines.at(-1)?.began ?? 0, earlierPosition);
+  if (gtidSequenceOf(written) >= highest) return [];
   return [
     blockingProblem(
       "BINLOG_RESET",
-      `the primary's GTID position is before the start of its timeline (${began}), as happens after RESET MASTER, so it cannot be compared with the replicas' positions`,
-      `wait until every replica has been reseeded, then run on the primary: SET gtid_seq_no = ${began}; UPDATE outlast.life SET times = times + 1`,
+      `the primary's GTID position has gone back from ${highest}, as happens after RESET MASTER, so it cannot be compared with the replicas' positions`,
+      `wait until every running replica has been reseeded, then run on the primary: SET gtid_seq_no = ${highest + 1}; UPDATE outlast.life SET times = times + 1`,
     ),
   ];
 }

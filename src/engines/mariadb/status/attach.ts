@@ -1,0 +1,65 @@
+// Observes a MariaDB member over time: each status, with what earlier ones have shown.
+import type { Reading } from "../../../core/outcome.ts";
+import type { Clock } from "../../../platform/runtime/clock.ts";
+import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
+import type { ObservedMember, MemberSpec, MemberObservation } from "../../contracts/engine.ts";
+import { startMariadbAgentPool } from "../connection/agent-pool.ts";
+import type { MariadbPool } from "../connection/pool.ts";
+import { gtidSequenceOf } from "../replication/gtid.ts";
+import type { StandbyProgress } from "./standby-progress.ts";
+import { binlogStreamsOf, mariadbObservation, type MariadbStatus, queryMariadbStatus } from "./member.ts";
+
+const OBSERVE_TIMEOUT_MS = 500;
+
+export function attachMariadb(
+  member: Pick<
+    MemberSpec,
+    "name" | "address" | "listenAddress" | "members" | "passwordFile" | "hasUserDatabases"
+  >,
+  clock: Clock,
+  progress: StandbyProgress,
+  connections: MariadbPool = startMariadbAgentPool(member),
+  maintenanceFindings: () => Pick<MemberObservation, "leavesBehind" | "undecided" | "problems"> = () => ({}),
+  /** Adds what only the local agent knows to each status. */
+  amend: (status: MariadbStatus) => Promise<MariadbStatus> = async (status) => status,
+): ObservedMember & AsyncDisposable {
+  let standbyUntil = clock.wall();
+  let highest: { readonly timeline: number | undefined; readonly position: number } | null = null;
+  return {
+    async observe(signal): Promise<Reading<MemberObservation>> {
+      const sinceMs = clock.nowMs();
+      const earlier = highest; // observations can overlap
+      const result = await withTimeout(OBSERVE_TIMEOUT_MS, signal, (deadline) =>
+        queryMariadbStatus(connections, deadline),
+      );
+      if (result.kind === "unknown") return { ...result, sinceMs };
+      const timeline = result.value.timelines.at(-1)?.timeline;
+      const positionIn = (mark: typeof highest) =>
+        mark !== null && mark.timeline === timeline ? mark.position : 0;
+      const value = mariadbObservation(
+        { ...(await amend(result.value)), earlierPosition: positionIn(earlier) },
+        member,
+        progress.positionsOf(binlogStreamsOf(result.value)),
+      );
+      if (value.role !== "leader") {
+        standbyUntil = clock.wall();
+        highest = null;
+        return { kind: "known", value, atMs: clock.nowMs() };
+      }
+      highest = { timeline, position: Math.max(positionIn(highest), gtidSequenceOf(result.value.written)) };
+      const findings = maintenanceFindings();
+      const problems = [...(value.problems ?? []), ...(findings.problems ?? [])];
+      // A leader of a group commit waits for all its members, so the count includes sessions that nobody cancelled.
+      const count = result.value.status.Rpl_semi_sync_master_no_tx;
+      const cancelled =
+        member.hasUserDatabases === true
+          ? { cancelledCommits: { count, since: standbyUntil, because: null } }
+          : {};
+      return { kind: "known", value: { ...value, ...findings, ...cancelled, problems }, atMs: clock.nowMs() };
+    },
+    [Symbol.asyncDispose]: async () => {
+      await progress[Symbol.asyncDispose]();
+      await connections[Symbol.asyncDispose]();
+    },
+  };
+}
