@@ -100,6 +100,10 @@ function sendSwap(
   };
 }
 
+/** The leader of an epoch that has not opened holds the lease too, but does not serve. */
+export const isServing = ({ view, holder }: FailoverState): boolean =>
+  view?.epoch?.value.phase === "opened" && holder.kind !== "none";
+
 /**
  * Starts a failover at this site without waiting for a silence. The old lease must still expire. This also restarts a
  * failover that is waiting for seals, because an epoch with an accepted loss needs fewer.
@@ -111,7 +115,7 @@ export function startFailover(
   leaseRevision: number | null,
   nowMs: number,
 ): FailoverDecision {
-  const { view, pendingSwap, holder } = state;
+  const { view, pendingSwap } = state;
   const noChange: FailoverDecision = { state, actions: [] };
   if (view?.epoch == null || view.lease === null || view.opened === null || pendingSwap !== null)
     return noChange;
@@ -119,8 +123,7 @@ export function startFailover(
   const epochRecord = view.epoch.value;
   // A site that serves, or is about to, must hand over instead. A site that is only waiting for seals has no open
   // fence.
-  if (epochRecord.phase === "named" || (epochRecord.phase === "opened" && holder.kind !== "none"))
-    return noChange;
+  if (epochRecord.phase === "named" || isServing(state)) return noChange;
   const nextRecord: EpochRecord = {
     epoch: epochRecord.epoch + 1,
     phase: "sealing",

@@ -6,7 +6,7 @@ import type { FailoverState, MemberReport } from "./site-state.ts";
 const stateWith = (member: Partial<MemberReport>, publishedIn = 4, primary = "paris") =>
   ({
     site: "paris",
-    member: { followedEpoch: null, ...member },
+    member: { followedEpoch: null, logHistory: [{ branch: 4, upTo: 100 }], ...member },
     view: {
       opened: { value: { epoch: 4, primary } },
       flushCounters: {
@@ -47,6 +47,10 @@ test("the counter of degraded flushes is compared at the primary only", () => {
   assert.equal(isReverted(stateWith({ flushCounter: 7, degradedFlushCounter: 2 })), true);
   assert.equal(isReverted(stateWith({ flushCounter: 7, degradedFlushCounter: 3 })), false);
   assert.equal(isReverted(stateWith({ flushCounter: 7, degradedFlushCounter: 0 }, 4, "london")), false);
+  assert.equal(
+    isReverted(stateWith({ degradedFlushCounter: 0, logHistory: [{ branch: 5, upTo: 1 }] })),
+    false,
+  );
 });
 
 test("a log is shortened if it ends before its published position, on the opened epoch's branch", () => {
@@ -61,15 +65,39 @@ test("a log is shortened if it ends before its published position, on the opened
   assert.equal(isKnownShortened(stateWith({ ...standby, followedEpoch: 4 })), false);
 });
 
-test("published positions outlast a standby's connection, but not the epoch or the primary's own log", () => {
-  const streaming = (name: string, replayed: number) =>
-    ({ name, state: "streaming", synchronous: true, flushed: replayed + 5, replayed }) as const;
-  const standbys = [streaming("london", 80), streaming("rome", 60)];
-  const first = nextFlushCounters(undefined, "paris", 4, { flushed: 100, standbys });
+const streaming = (name: string, replayed: number, synchronous = true) =>
+  ({ name, state: "streaming", synchronous, flushed: replayed + 5, replayed }) as const;
+const logAt = (flushed: number, ...standbys: ReturnType<typeof streaming>[]) => ({
+  flushed,
+  standbys,
+  acknowledgement: { count: 1, members: ["london", "rome"] },
+});
+const first = nextFlushCounters(
+  undefined,
+  "paris",
+  4,
+  logAt(100, streaming("london", 80), streaming("rome", 60)),
+);
+
+test("published positions outlast a standby's connection, but not the epoch", () => {
   assert.deepEqual(first.positions, { paris: 80, london: 80, rome: 60 });
-  const after = (epoch: number, flushed: number) =>
-    nextFlushCounters(first, "paris", epoch, { flushed, standbys: [streaming("rome", 10)] }).positions;
-  assert.deepEqual(after(4, 120), first.positions);
-  assert.deepEqual(after(4, 70), { paris: 70, london: 70, rome: 60 });
-  assert.deepEqual(after(5, 120), { paris: 10, rome: 10 });
+  const inEpoch = (epoch: number) =>
+    nextFlushCounters(first, "paris", epoch, logAt(120, streaming("rome", 10)));
+  assert.deepEqual(inEpoch(4).positions, first.positions);
+  assert.deepEqual(inEpoch(5).positions, { paris: 10, rome: 10 });
+});
+
+test("a standby that is not synchronous raises the primary's position only if none is required", () => {
+  const log = logAt(120, streaming("rome", 110, false));
+  assert.deepEqual(nextFlushCounters(first, "paris", 4, log).positions, { paris: 80, london: 80, rome: 110 });
+  const asynchronous = { ...log, acknowledgement: { count: 0, members: [] } };
+  assert.equal(nextFlushCounters(first, "paris", 4, asynchronous).positions?.["paris"], 110);
+});
+
+test("after the primary's log has gone back, no site counts until it has passed the old end", () => {
+  const reset = nextFlushCounters(first, "paris", 4, logAt(5, streaming("rome", 5)));
+  const never = Number.MAX_SAFE_INTEGER;
+  assert.deepEqual(reset.positions, { paris: 80, london: never, rome: never });
+  const repaired = nextFlushCounters(reset, "paris", 4, logAt(101, streaming("rome", 101)));
+  assert.deepEqual(repaired.positions, { paris: 101, london: 101, rome: 101 });
 });

@@ -9,32 +9,48 @@ import type { FailoverState } from "./site-state.ts";
 
 type LocalState = Pick<FailoverState, "site" | "member" | "view">;
 
-/**
- * Returns the record that the primary `site` publishes after an observation. A standby's position is the one that it has
- * replayed, because what it has flushed can end inside a record, which a restart discards. The primary has whatever it
- * has sent. A position stays when its standby disconnects, and goes back only with the primary's own, as when a DBA drops a
- * GTID domain.
- */
+type PrimaryLog = Pick<ReplicationView, "flushed" | "standbys" | "flushCounters" | "acknowledgement">;
+
+/** Returns the record that the primary `site` publishes after an observation. */
 export function nextFlushCounters(
   previous: FlushCountersRecord | undefined,
   site: string,
   epoch: number,
-  { flushed, standbys, flushCounters }: Pick<ReplicationView, "flushed" | "standbys" | "flushCounters">,
+  log: PrimaryLog,
 ): FlushCountersRecord {
-  if (flushCounters !== undefined) {
-    const { peers, ownOnDisk, degradedOnDisk } = flushCounters;
-    const degradedField = degradedOnDisk === undefined ? {} : { degradedCounter: degradedOnDisk };
-    return { epoch, counters: { ...peers, [site]: ownOnDisk }, ...degradedField };
+  if (log.flushCounters === undefined) {
+    const earlier = previous?.epoch === epoch ? previous.positions : undefined;
+    return { epoch, counters: {}, positions: nextPositions(earlier ?? {}, site, log) };
   }
-  const positions = new Map(
-    Object.entries((previous?.epoch === epoch ? previous.positions : undefined) ?? {}),
-  );
-  for (const { name, state, replayed } of standbys)
-    if (state === "streaming")
-      for (const holder of [name, site])
-        positions.set(holder, Math.max(positions.get(holder) ?? 0, replayed));
-  const bounded = [...positions].map(([holder, position]) => [holder, Math.min(position, flushed)]);
-  return { epoch, counters: {}, positions: Object.fromEntries(bounded) };
+  const { peers, ownOnDisk, degradedOnDisk } = log.flushCounters;
+  const degradedField = degradedOnDisk === undefined ? {} : { degradedCounter: degradedOnDisk };
+  return { epoch, counters: { ...peers, [site]: ownOnDisk }, ...degradedField };
+}
+
+/**
+ * A standby's position is the one that it has replayed, because what it has flushed can end inside a record, which a restart
+ * discards. It stays when the standby disconnects. The primary has whatever it has sent, but only what a synchronous standby
+ * has is sure to outlast a rewind. If the primary's own log goes back, as with MariaDB's RESET MASTER, no position proves
+ * anything until that log has passed its old end.
+ */
+function nextPositions(
+  earlier: Readonly<Record<string, number>>,
+  site: string,
+  { flushed, standbys, acknowledgement }: PrimaryLog,
+): Record<string, number> {
+  const positions = new Map(Object.entries(earlier));
+  const raise = (holder: string, position: number) =>
+    positions.set(holder, Math.max(positions.get(holder) ?? 0, position));
+  for (const { name, state, synchronous, replayed } of standbys) {
+    if (state !== "streaming") continue;
+    raise(name, replayed);
+    if (synchronous || acknowledgement?.count === 0) raise(site, Math.min(replayed, flushed));
+  }
+  const isReset = flushed < (positions.get(site) ?? 0);
+  for (const [holder, position] of positions)
+    if (holder !== site)
+      positions.set(holder, isReset ? Number.MAX_SAFE_INTEGER : Math.min(position, flushed));
+  return Object.fromEntries(positions);
 }
 
 /** Once a later epoch has opened, the loss has been accepted or another site has the writes. */
@@ -49,9 +65,12 @@ const isBelow = (own: number | undefined, published = 0): boolean => own !== und
 function isBelowPublished(state: LocalState): boolean {
   const { site, member, view } = state;
   const published = publishedInOpenedEpoch(state);
+  // A replica that has followed a later epoch may be a replacement, whose counter of degraded flushes starts at 0.
+  const isLastPrimary =
+    site === view?.opened?.value.primary && member.logHistory.at(-1)?.branch === published?.epoch;
   return (
     isBelow(member.flushCounter, published?.counters[site]) ||
-    (site === view?.opened?.value.primary && isBelow(member.degradedFlushCounter, published?.degradedCounter))
+    (isLastPrimary && isBelow(member.degradedFlushCounter, published?.degradedCounter))
   );
 }
 

@@ -135,6 +135,13 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>
     const { primary } = await agents.untilHealthy(120_000);
     return { missing: (await agents.missing(primary, acknowledged)).length };
   },
+  async "postgresql-last-site"(agents) {
+    const { primary: reverted } = await agents.untilHealthy(120_000);
+    await revert(agents, reverted, ["data"]);
+    await agents.comeBack(reverted);
+    await decisionIsNeeded(agents, reverted);
+    return { exitCodes: await acceptLoss(agents) };
+  },
   async "postgresql-standby"(agents) {
     const reverted = peerOf((await agents.untilHealthy(120_000)).primary);
     await revert(agents, reverted, ["data"]);

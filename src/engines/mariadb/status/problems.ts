@@ -5,6 +5,7 @@ import {
   unpromotableProblem,
   warningProblem,
 } from "../../../core/failover/site-problem.ts";
+import { binlogResetProblem } from "../../shared/binlog-reset.ts";
 import { serverIdOf } from "../config/server-id.ts";
 import { standbyOfAccount } from "../layout.ts";
 import { type Gtid, type GtidTimeline, gtidSequenceOf, gtidText, parseGtids } from "../replication/gtid.ts";
@@ -113,10 +114,7 @@ export function divergenceProblems(status: ReplicaStatus, site: string): SitePro
   );
 }
 
-/**
- * Reports a primary whose GTIDs have begun again, for as long as they are below a position that it has had. The remedy skips
- * the rest of those, so that a replica that was down cannot resume from a GTID that has been used twice.
- */
+/** Reports a primary whose GTIDs have begun again, for as long as they are below a position that it has had. */
 export function binlogResetProblems({
   written,
   timelines,
@@ -127,14 +125,7 @@ export function binlogResetProblems({
   readonly earlierPosition?: number;
 }): SiteProblem[] {
   const highest = Math.max(timelines.at(-1)?.began ?? 0, earlierPosition);
-  if (gtidSequenceOf(written) >= highest) return [];
-  return [
-    blockingProblem(
-      "BINLOG_RESET",
-      `the primary's GTID position has gone back from ${highest}, as happens after RESET MASTER, so it cannot be compared with the replicas' positions`,
-      `wait until every running replica has been reseeded, then run on the primary: SET gtid_seq_no = ${highest + 1}; UPDATE outlast.life SET times = times + 1`,
-    ),
-  ];
+  return gtidSequenceOf(written) < highest ? [binlogResetProblem(highest)] : [];
 }
 
 /** Outlast neither moves a named connection to the next primary nor restarts it. */

@@ -3,6 +3,7 @@
 import { hasUserDatabases, type Plan, READERS_LAG_MAX_MS } from "../../../core/plan/plan.ts";
 import type { OutlastError } from "../../../core/outcome.ts";
 import { fenceHoldMs, leaseWaitMs } from "../../../core/failover/lease-timings.ts";
+import { binlogResetProblem } from "../../../engines/shared/binlog-reset.ts";
 import { THROTTLING_LOG_SAMPLES_MAX, LOG_SAMPLES_MAX } from "../../state-machine/data-loss/primary-log.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import type { AgentContext } from "../loop/site-resources.ts";
@@ -115,7 +116,17 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
     close: () => holderActions.perform({ do: "close", epoch: 0 }, 0),
     endReads: readGate.end,
     acceptsReaders: () => (hasUserDatabases(fullPlan) ? readGate.acceptsReaders() : null),
-    recordObservation: logPublisher.recordObservation,
+    recordObservation(reading, requestedAtMs, state) {
+      logPublisher.recordObservation(reading, requestedAtMs, state);
+      const resetFrom = logPublisher.resetFrom();
+      const isReported =
+        reading.kind === "known" &&
+        reading.value.problems?.some(({ code }) => code === "BINLOG_RESET") === true;
+      problems.report(
+        "log-position",
+        resetFrom === null || isReported ? [] : [binlogResetProblem(resetFrom)],
+      );
+    },
     throttleReason: writeGate.throttleReason,
     lapseCount: lapseCount.count,
     run: () =>

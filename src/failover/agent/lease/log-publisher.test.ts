@@ -137,3 +137,13 @@ test("whenBehind block: the data loss bound meets the RPO objective whenever the
     }),
   );
 });
+
+test("a restarted agent notices from the store that the primary's log has gone back", () => {
+  const flushCounters = { epoch: 1, counters: {}, positions: { paris: 900 } };
+  const restarted = { ...state("opened"), view: { ...view("opened", 1), flushCounters } };
+  const publisher = startLogPublisher("paris", DEFAULT_LEASE_TIMINGS);
+  publisher.recordObservation(seen(50), 1_000, restarted);
+  assert.equal(publisher.resetFrom(), 900);
+  publisher.recordObservation(seen(901), 1_300, restarted);
+  assert.equal(publisher.resetFrom(), null);
+});

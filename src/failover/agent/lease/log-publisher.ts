@@ -53,6 +53,8 @@ export interface LogPublisher {
    * The time since the most advanced standby was caught up, according to the samples. Null if this site is not serving.
    */
   lagMs(nowMs: number): number | null;
+  /** The position from which this serving primary's log has gone back, or null if it has not. */
+  resetFrom(): number | null;
 }
 
 /** Returns the epoch that this site serves, or null if there is none. */
@@ -77,6 +79,7 @@ export function startLogPublisher(
   let closesAtMs = Number.NEGATIVE_INFINITY;
   let flushCounters: FlushCountersRecord | undefined;
   let areCountersPublished = true;
+  let lastPosition = 0;
   return {
     recordObservation(reading, requestedAtMs, state) {
       const epoch = servingEpoch(state);
@@ -94,6 +97,7 @@ export function startLogPublisher(
       bestStandbyPosition = Math.max(bestStandbyPosition, ...standbys.map(({ flushed }) => flushed));
       const sample = { atMs: Math.floor(requestedAtMs), position: replication.flushed };
       samples = addLogSample(samples, sample, samplesMax, rpoObjectiveMs);
+      lastPosition = replication.flushed;
       const publishedCounters = state.view?.flushCounters;
       flushCounters = nextFlushCounters(flushCounters ?? publishedCounters, site, epoch, replication);
       areCountersPublished = isDeepStrictEqual(flushCounters, publishedCounters);
@@ -114,6 +118,11 @@ export function startLogPublisher(
         { key: LOG_POSITIONS_KEY, value: JSON.stringify(published) },
         ...(areCountersPublished ? [] : [{ key: FLUSH_COUNTERS_KEY, value: JSON.stringify(flushCounters) }]),
       ];
+    },
+    resetFrom() {
+      const earlierPosition =
+        flushCounters?.epoch === sampledEpoch ? flushCounters.positions?.[site] : undefined;
+      return earlierPosition !== undefined && lastPosition < earlierPosition ? earlierPosition : null;
     },
     lagMs(nowMs) {
       const first = samples[0];

@@ -105,7 +105,7 @@ export async function startStoreMember(options: StoreMemberOptions): Promise<Sto
 const ELECTION_MIN_MS = 150;
 /** A longer lease allows a longer election timeout, in the proportion of the default lease: 150 ms of 600 ms - 200 ms. */
 const LEASE_SHARE = 3 / 8;
-/** The limit for that. Its heartbeat is still well within the shortest election timeout, which a member with an older plan may have. */
+/** The limit for that. Its heartbeat is still within the shortest election timeout, which a member with an older plan may have. */
 const ELECTION_RELAXED_MS = 600;
 /** A pre-vote and a vote take one round trip each. The rest allows for the members' disk writes. */
 const ROUND_TRIPS = 5;

@@ -1,6 +1,7 @@
 // Drives the running workflow together with the other agents. Each step runs on the site that it concerns. Other steps
 // run on the coordinator, or on any site if the coordinator is silent. src/failover/state-machine/workflows/orphaned-step.ts finishes the steps of a
 // silent site, and src/failover/state-machine/workflows/advance.ts chooses each action.
+import { isServing } from "../../state-machine/next-swap.ts";
 import {
   advanceWorkflow,
   currentWorkflowStep,
@@ -96,7 +97,7 @@ export async function driveWorkflows(
             hasThirdSite: await isAnyResponding(
               sites.filter((other) => other !== site && other !== stepSite),
             ),
-            isServing: decisions.state().holder.kind !== "none",
+            isServing: isServing(decisions.state()),
           })
         : anySiteDecision;
     if (decision === "wait") return { do: "wait", reason: "the step belongs to another site" };

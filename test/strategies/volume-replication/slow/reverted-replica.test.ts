@@ -55,3 +55,9 @@ test("a PostgreSQL standby that was rolled back is promoted only when an operato
 }, async () => {
   assert.deepEqual(await runScenario("postgresql-standby"), [{ exitCodes: [4, 0] }]);
 });
+
+test("a PostgreSQL primary that was rolled back and is the last site is promoted when an operator accepts the loss", {
+  skip,
+}, async () => {
+  assert.deepEqual(await runScenario("postgresql-last-site"), [{ exitCodes: [4, 0] }]);
+});
