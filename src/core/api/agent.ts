@@ -284,3 +284,7 @@ export type AgentStatus = z.infer<typeof agentStatusSchema>;
  */
 export const runsAsStandby = ({ member: { observed } }: AgentStatus): boolean =>
   observed.kind === "known" && observed.value.role === "follower";
+
+/** Returns the epoch record that an agent reports, whose field keeps its released name. */
+export const reportedEpochOf = (status: Pick<AgentStatus, "recovery"> | null | undefined) =>
+  status?.recovery?.primaryship ?? null;

@@ -1,6 +1,7 @@
 // Releases a site's PostgreSQL, whether adopted or created by Outlast, as a standalone server.
 import { rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { reportedEpochOf } from "../../core/api/agent.ts";
 import { rejectUnknownSites } from "../../core/plan/known-sites.ts";
 import { hasUserDatabases, type Plan } from "../../core/plan/plan.ts";
 import { shellQuote } from "../../core/text/shell-quote.ts";
@@ -64,7 +65,7 @@ async function respondingSites(plan: Plan, site: string, signal: AbortSignal) {
   return responses.flatMap(({ site: other, status }) =>
     other === site || status.kind === "unknown"
       ? []
-      : [{ site: other, primary: status.value.recovery?.primaryship?.primary ?? null }],
+      : [{ site: other, primary: reportedEpochOf(status.value)?.primary ?? null }],
   );
 }
 

@@ -1,5 +1,5 @@
 // Checks, after a workflow has moved the primary, that the right site serves and that a client gets through to it.
-import { type AgentStatus, agentStatusSchema } from "../../core/api/agent.ts";
+import { type AgentStatus, agentStatusSchema, reportedEpochOf } from "../../core/api/agent.ts";
 import { AGENT_ROUTES } from "../../core/api/agent-routes.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { printProgress } from "../../platform/runtime/print.ts";
@@ -32,7 +32,7 @@ export async function verifyNewPrimary(
   { to, from }: { readonly to: string | undefined; readonly from: string | undefined },
   signal: AbortSignal,
 ): Promise<string> {
-  const primary = (await readStatus(baseUrl, signal))?.recovery?.primaryship?.primary;
+  const primary = reportedEpochOf(await readStatus(baseUrl, signal))?.primary;
   if (primary != null && (to === undefined ? primary !== from : primary === to)) return primary;
   throw primary == null
     ? agentClientError(

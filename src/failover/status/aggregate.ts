@@ -1,6 +1,6 @@
 // Combines the agents' responses, collected at about the same time, into the workload's status. A site that does not
 // respond is unknown, disagreements are reported, and the newest epoch read from the store is authoritative.
-import type { AgentStatus } from "../../core/api/agent.ts";
+import { type AgentStatus, reportedEpochOf } from "../../core/api/agent.ts";
 import type { FailureDomain, Plan } from "../../core/plan/plan.ts";
 import { siteDifferenceAdvice } from "./advice/site-differences.ts";
 import { inDoubtTransactionAdvice } from "./advice/in-doubt-transactions.ts";
@@ -240,7 +240,7 @@ function siteStatus(
     because,
     role: status === null ? "unknown" : role,
     ableToCommit: report?.ableToCommit ?? null,
-    epoch: status?.recovery?.primaryship?.epoch ?? report?.epoch ?? null,
+    epoch: reportedEpochOf(status)?.epoch ?? report?.epoch ?? null,
     data: siteRedundancy?.data ?? "unknown",
     vote: siteRedundancy?.vote ?? "unknown",
     lagBytes: lag?.lagBytes ?? backlog?.bytes ?? null,

@@ -1,6 +1,6 @@
 // Decides the answer of each health endpoint. Paths, query parameters and status codes follow Patroni's REST API, so that existing load
 // balancer configurations keep working (docs/how-to/route-clients.md#haproxy). Pure.
-import { type AgentStatus, runsAsStandby } from "../../../core/api/agent.ts";
+import { type AgentStatus, runsAsStandby, reportedEpochOf } from "../../../core/api/agent.ts";
 import type { SiteHealthReport } from "../../../core/routing/health.ts";
 
 export interface HealthCheckInputs {
@@ -69,7 +69,7 @@ const replica: Check = (health, query) => {
 };
 
 function isSynchronous({ status }: HealthCheckInputs): boolean {
-  const epochStatus = status.recovery?.primaryship ?? null;
+  const epochStatus = reportedEpochOf(status);
   return (
     epochStatus !== null && epochStatus.acknowledgements > 0 && epochStatus.standbys.includes(status.site)
   );
@@ -129,7 +129,7 @@ export function healthResponse(
     body: {
       site,
       role: recovery?.role === "primary" ? "primary" : runsAsStandby(health.status) ? "replica" : "unknown",
-      epoch: recovery?.primaryship?.epoch ?? null,
+      epoch: reportedEpochOf(health.status)?.epoch ?? null,
       ...(health.lagBytes === null ? {} : { lagBytes: health.lagBytes }),
       ...(reason === null ? {} : { reason }),
     },

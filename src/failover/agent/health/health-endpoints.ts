@@ -7,7 +7,7 @@ import { fetchPeerStatus } from "../loop/peer-status.ts";
 import type { FailoverAgent } from "../failover-agent.ts";
 import { healthResponse } from "./checks.ts";
 import { startHealthServer } from "./server.ts";
-import { type AgentStatus, runsAsStandby } from "../../../core/api/agent.ts";
+import { type AgentStatus, runsAsStandby, reportedEpochOf } from "../../../core/api/agent.ts";
 import type { Reading } from "../../../core/outcome.ts";
 import type { MemberObservation } from "../../../engines/contracts/engine.ts";
 
@@ -70,8 +70,8 @@ export function replayLagMeter(options: ReplayLagOptions): () => Promise<number 
   let cached: { readonly atMs: number; readonly response: Promise<AgentStatus | null> } | null = null;
   return async () => {
     const status = options.status();
-    const { engine, recovery } = status;
-    const epochStatus = recovery?.primaryship ?? null;
+    const { engine } = status;
+    const epochStatus = reportedEpochOf(status);
     // Other engines count positions in transactions or snapshots, not in bytes.
     if (engine.kind !== "postgresql" || !runsAsStandby(status) || epochStatus?.primary == null) return null;
     if (cached === null || clock.nowMs() - cached.atMs >= REUSE_MS)

@@ -1,4 +1,5 @@
 // Watches an agent's role and calls the plan's hook when it changes. It only reads the agent's status, so no failover waits for it.
+import { reportedEpochOf } from "../../../core/api/agent.ts";
 import type { Plan, RoleChangeHook } from "../../../core/plan/plan.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
@@ -44,7 +45,7 @@ export function startRoleChangeHook({
           site: status.site,
           oldRole,
           newRole: tracked.role,
-          epoch: status.recovery?.primaryship?.epoch ?? null,
+          epoch: reportedEpochOf(status)?.epoch ?? null,
           at: clock.wall(),
         });
       await coalescedSleep(clock, POLL_MS, stop.signal);

@@ -1,6 +1,6 @@
 // Defines the event that a hook receives, and derives its role from an agent's status. A stall that the plan tolerates
 // is not a role change.
-import { type AgentStatus, runsAsStandby } from "../../../core/api/agent.ts";
+import { type AgentStatus, runsAsStandby, reportedEpochOf } from "../../../core/api/agent.ts";
 
 /** This is also the JSON body of a webhook (docs/how-to/operate.md). */
 export interface RoleChange {
@@ -38,7 +38,7 @@ export function trackRole(
   const { site, recovery } = status;
   if (recovery?.fenceOpenFor != null) return { role: "primary", downSinceMs: null };
   if (runsAsStandby(status)) return { role: "replica", downSinceMs: null };
-  const recordedPrimary = recovery?.primaryship?.primary ?? null;
+  const recordedPrimary = reportedEpochOf(status)?.primary ?? null;
   // A promoted standby waits for the old lease to expire before its fence opens.
   if (previous.role === "replica" && recovery?.role === "primary" && recordedPrimary === site)
     return previous;

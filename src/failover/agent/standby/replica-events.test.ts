@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ReplicationView } from "../../../engines/contracts/engine.ts";
-import { standbysKeepingUp, replicaChangeLogger } from "./replica-events.ts";
+import { upToDateStandbys, replicaChangeLogger } from "./replica-events.ts";
 import { testReplication } from "../../state-machine/test-records.ts";
 
 const view = (change: Partial<ReplicationView> = {}) =>
@@ -16,14 +16,14 @@ const standby = (name: string, flushed: number, state: "streaming" | "catchup" =
 
 test("a standby keeps up if it has flushed the primary's position from the previous sample", () => {
   const now = view({ flushed: 300, standbys: [standby("frankfurt", 200), standby("london", 199)] });
-  assert.deepEqual(standbysKeepingUp(view({ flushed: 200 }), now), ["frankfurt"]);
-  assert.deepEqual(standbysKeepingUp(view(), view({ standbys: [standby("london", 100, "catchup")] })), []);
+  assert.deepEqual(upToDateStandbys(view({ flushed: 200 }), now), ["frankfurt"]);
+  assert.deepEqual(upToDateStandbys(view(), view({ standbys: [standby("london", 100, "catchup")] })), []);
 });
 
 test("with snapshot replication, a standby keeps up if it lacks only the snapshots in transit", () => {
   const standbys = [standby("frankfurt", 8), standby("london", 7)];
   assert.deepEqual(
-    standbysKeepingUp(view({ flushed: 10, steps: 2 }), view({ flushed: 10, steps: 2, standbys })),
+    upToDateStandbys(view({ flushed: 10, steps: 2 }), view({ flushed: 10, steps: 2, standbys })),
     ["frankfurt"],
   );
 });

@@ -9,7 +9,7 @@ import type { Log } from "../../../platform/runtime/log.ts";
 const SAMPLE_INTERVAL_MS = 200;
 
 /** Returns the sorted names of the standbys that keep up. */
-export const standbysKeepingUp = (previous: ReplicationView, current: ReplicationView): string[] =>
+export const upToDateStandbys = (previous: ReplicationView, current: ReplicationView): string[] =>
   current.standbys
     .filter(
       ({ state, flushed }) => state === "streaming" && flushed >= previous.flushed - (previous.steps ?? 0),
@@ -42,7 +42,7 @@ export function replicaChangeLogger(
     const previousSample = lastSample;
     lastSample = { replication, atMs: reading.atMs };
     if (previousSample === null || previousSample.replication.timeline !== replication.timeline) return;
-    const upToDate = standbysKeepingUp(previousSample.replication, replication);
+    const upToDate = upToDateStandbys(previousSample.replication, replication);
     const behind = standbySites.filter((name) => !upToDate.includes(name));
     const epoch = reading.value.term;
     const key = `${epoch} ${behind.join()}`;

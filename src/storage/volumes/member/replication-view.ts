@@ -56,7 +56,7 @@ export function volumeReplicationView(
     source: role === "follows" && link !== "away" ? peer.address : null,
     acknowledgement,
     ...(status.copies === undefined ? {} : { steps: EXPECTED_SNAPSHOT_LAG }),
-    standbys: isServing ? standbysOf({ standing: status, acknowledgement }, peer) : [],
+    standbys: isServing ? standbysOf(status, acknowledgement, peer) : [],
   };
 }
 
@@ -66,7 +66,8 @@ const withPeerName = (
 ): NonNullable<ReplicationView["flushCounters"]> => ({ ...own, peers: { [name]: seenOfPeer } });
 
 function standbysOf(
-  { standing: status, acknowledgement }: Pick<ObservedReplica, "standing" | "acknowledgement">,
+  status: ObservedReplica["standing"],
+  acknowledgement: ObservedReplica["acknowledgement"],
   peer: Peer,
 ): ReplicationView["standbys"] {
   const { life: history, link, copies: secondaries } = status;

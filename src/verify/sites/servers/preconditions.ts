@@ -1,5 +1,6 @@
 // Decides whether a drill may isolate a site of live servers now. The workload must be healthy and able to survive the
 // loss, and no other operation may be running. Anything unknown is a refusal. Pure.
+import { reportedEpochOf } from "../../../core/api/agent.ts";
 import type { Plan } from "../../../core/plan/plan.ts";
 import { isBlocking } from "../../../failover/status/readiness.ts";
 import type { SiteResponse } from "../../../failover/status/site-response.ts";
@@ -48,7 +49,8 @@ export function primaryOrLeaderSite(responses: readonly SiteResponse[]): string 
   for (const { site, status } of responses) {
     if (status.kind === "unknown") continue;
     const { recovery, member } = status.value;
-    if (recovery?.primaryship?.primary != null) return recovery.primaryship.primary;
+    const primary = reportedEpochOf(status.value)?.primary;
+    if (primary != null) return primary;
     if (recovery === undefined && member.observed.kind === "known" && member.observed.value.role === "leader")
       return site;
   }
