@@ -40,6 +40,9 @@ export const CLUSTER_SET_RBAC_RULES: Readonly<Record<Component, readonly RbacRul
     rule("discovery.k8s.io", "endpointslices", READ, "serves the names of pods"),
     rule("outlast.dev", "clustersets", READ, "watches the gateway's heartbeat"),
     rule("outlast.dev", "clustersets/status", ["patch"], "reports that the gateway is down"),
+    rule(MCS, "serviceexports", READ, "finds the exports that depend on that gateway"),
+    rule(MCS, "serviceexports/status", ["patch"], "reports that they are not known to be ready"),
+    rule(MCS, "serviceimports/status", ["patch"], "reports the same of the imports"),
   ],
 };
 

@@ -1,4 +1,4 @@
-// Decides whether a ClusterSet's status must say that its gateway is down, which the gateway cannot report itself. Pure.
+// Decides whether the status of a ClusterSet and its Services must say that the gateway is down, which it cannot report itself. Pure.
 import { type ConditionState, falseCondition, type KubernetesObject } from "../../kubernetes-object.ts";
 import { type ApiChange, statusIfChanged, unknownCondition } from "../api-changes.ts";
 import {
@@ -8,6 +8,8 @@ import {
   type ClusterSetObject,
   GATEWAY_HEARTBEAT_MS,
 } from "../cluster-set.ts";
+import { MCS_API_VERSION } from "../services/import-objects.ts";
+import type { ExportObject, ImportObject } from "../services/summaries.ts";
 
 /** The kubelet reports a pod as ready somewhat later than its gateway starts to work. */
 const POD_GRACE_MS = 10_000;
@@ -74,7 +76,6 @@ export function absenceChanges(
   now: string,
 ): ApiChange[] {
   const { active, gateway, lastHeartbeatTime } = resource.status ?? {};
-  const { resourceVersion = "" } = resource.metadata;
   const unverified = unknownCondition(absence.reason, "the gateway does not report; see the condition Ready");
   return statusIfChanged(resource, {
     apiVersion: CLUSTER_SET_API_VERSION,
@@ -84,8 +85,34 @@ export function absenceChanges(
       Ready: absence,
     },
     now,
-  }).map(({ kind, object }) => ({
+  }).map(unlessChanged(resource));
+}
+
+const unlessChanged =
+  ({ metadata: { resourceVersion = "" } }: KubernetesObject) =>
+  ({ kind, object }: ApiChange): ApiChange => ({
     kind,
     object: { ...object, metadata: { ...object.metadata, resourceVersion } },
-  }));
+  });
+
+/** While the ClusterSet reports the gateway's absence, no export or import is known to be ready. The rest of each status stays. */
+export function unverifiedServiceChanges(
+  { status }: ClusterSetObject,
+  services: readonly (ExportObject | ImportObject)[],
+  now: string,
+): ApiChange[] {
+  const reason = status?.conditions?.find(({ type }) => type === "Ready")?.reason;
+  if (reason !== GATEWAY_DOWN.reason && reason !== GATEWAY_SILENT.reason) return [];
+  const unverified = unknownCondition(reason, "this cluster's gateway does not report; see the ClusterSet");
+  return services.flatMap((service) => {
+    const { conditions = [], ...fields } = service.status ?? {};
+    if (!conditions.some(({ type, status }) => type === "Ready" && status === "True")) return [];
+    const current = Object.fromEntries(conditions.map((each) => [each.type, each as ConditionState]));
+    return statusIfChanged(service, {
+      apiVersion: MCS_API_VERSION,
+      fields,
+      conditions: { ...current, Ready: unverified },
+      now,
+    }).map(unlessChanged(service));
+  });
 }

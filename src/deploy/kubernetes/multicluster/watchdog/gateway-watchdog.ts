@@ -1,9 +1,10 @@
-// Reports in the ClusterSet's status that the gateway is down. It runs in the DNS pods, which do not depend on the gateway.
+// Reports in the status of the ClusterSet and its Services that the gateway is down. It runs in the DNS pods, which do not depend on the gateway.
 import type { Clock } from "../../../../platform/runtime/clock.ts";
 import type { Log } from "../../../../platform/runtime/log.ts";
 import type { KubernetesClient } from "../../api-client.ts";
 import { startInformer } from "../../informer.ts";
 import { OPERATOR_LABELS } from "../../kubernetes-object.ts";
+import type { ApiChange } from "../api-changes.ts";
 import { clusterSetApiError } from "../api-error-condition.ts";
 import {
   CLUSTER_SET_COMPONENTS,
@@ -13,7 +14,14 @@ import {
 } from "../cluster-set.ts";
 import { writeChanges } from "../gateway/write-changes.ts";
 import { describeError } from "../problem-log.ts";
-import { absenceChanges, type GatewaySigns, isReadyPod, observeGateway } from "./gateway-absence.ts";
+import type { ExportObject, ImportObject } from "../services/summaries.ts";
+import {
+  absenceChanges,
+  type GatewaySigns,
+  isReadyPod,
+  observeGateway,
+  unverifiedServiceChanges,
+} from "./gateway-absence.ts";
 
 export interface GatewayWatchdogOptions {
   readonly api: KubernetesClient;
@@ -48,17 +56,31 @@ async function watchGateway({ api, clock, log }: GatewayWatchdogOptions, signal:
     namespace: CLUSTER_SET_NAMESPACE,
     selector: `${OPERATOR_LABELS.name}=${CLUSTER_SET_COMPONENTS.gateway}`,
   });
+  const everywhere = { ...watching, namespace: null, selector: "" };
+  await using exports = startInformer<ExportObject>({ ...everywhere, kind: "ServiceExport" });
+  await using imports = startInformer<ImportObject>({ ...everywhere, kind: "ServiceImport" });
+  let lastServiceError: string | null = null;
+
+  /** Returns the error, or null if there was none. */
+  const write = (changes: readonly ApiChange[]): Promise<string | null> =>
+    writeChanges(api, changes, signal).then((refusal) => refusal?.message ?? null, describeError);
+
+  async function markServices(resource: ClusterSetObject): Promise<void> {
+    const services = [...exports.objects.values(), ...imports.objects.values()];
+    const error = await write(unverifiedServiceChanges(resource, services, clock.wall()));
+    if (error !== null && error !== lastServiceError && !signal.aborted)
+      log.warning(`cannot report that the exports and imports are not ready: ${error}`);
+    lastServiceError = error;
+  }
 
   async function check(previous: GatewaySigns | null): Promise<GatewaySigns | null> {
     const resource = sets.objects.get(`/${CLUSTER_SET_NAME}`);
     if (resource === undefined || sets.staleReason() !== null) return null; // The informer logs why.
     const hasReadyPod = pods.staleReason() === null ? [...pods.objects.values()].some(isReadyPod) : null;
+    await markServices(resource);
     const { signs, absence } = observeGateway(previous, resource, hasReadyPod, clock.nowMs());
     if (absence === null) return signs;
-    const error = await writeChanges(api, absenceChanges(resource, absence, clock.wall()), signal).then(
-      (refusal) => refusal?.message ?? null,
-      describeError,
-    );
+    const error = await write(absenceChanges(resource, absence, clock.wall()));
     if (!signal.aborted)
       log.warning(error === null ? absence.message : `cannot report ${absence.reason}: ${error}`);
     // The timeouts start again, because a gateway cannot renew its heartbeat either while the API server is down.

@@ -320,14 +320,23 @@ test("a restarted gateway changes no imported object", async () => {
 
 test("the DNS pods report a gateway that is down, keep the nodes' routes, and replace no newer status", async () => {
   const read = async () => (await london.read<ClusterSetObject>("ClusterSet", "/default")) ?? assert.fail();
+  await london.waitFor("ServiceExport", "shop/db", /^Ready=True/);
   await london.stopGateway();
   const before = await read();
   await london.addGatewayPod("gateway-1", "False");
   await london.waitFor("ClusterSet", "/default", /^Ready=False GatewayDown/);
   assert.deepEqual({ ...(await read()).status, conditions: [] }, { ...before.status, conditions: [] });
+  await london.waitFor("ServiceImport", "shop/web", /^Ready=Unknown GatewayDown/);
+  assert.deepEqual((await london.read("ServiceImport", "shop/web"))?.status?.clusters, [
+    { cluster: "paris" },
+  ]);
+  await london.waitFor("ServiceExport", "shop/db", /^Ready=Unknown GatewayDown/);
+  await london.waitFor("ServiceExport", "shop/db", /^Conflict=False/);
   await london.addGatewayPod("gateway-1");
   london.startGateway();
   await london.waitFor("ClusterSet", "/default", /^Ready=True/);
+  await london.waitFor("ServiceImport", "shop/web", /^Ready=True/);
+  await london.waitFor("ServiceExport", "shop/db", /^Ready=True/);
 
   await london.stopGateway();
   const current = await read();
