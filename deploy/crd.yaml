@@ -32,6 +32,10 @@ spec:
           type: string
           jsonPath: .status.conditions[?(@.type=="Protected")].status
           description: Whether acknowledged writes would survive the failures in the plan's objectives
+        - name: Ready
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Ready")].status
+          description: Whether the plan is applied, and the workload meets its objectives
         - name: Last proof
           type: string
           jsonPath: .status.lastProof

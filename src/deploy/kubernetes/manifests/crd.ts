@@ -169,6 +169,12 @@ const COLUMNS: readonly Column[] = [
     description: "Whether acknowledged writes would survive the failures in the plan's objectives",
   },
   {
+    name: "Ready",
+    type: "string",
+    jsonPath: condition("Ready"),
+    description: "Whether the plan is applied, and the workload meets its objectives",
+  },
+  {
     name: "Last proof",
     type: "string",
     jsonPath: ".status.lastProof",

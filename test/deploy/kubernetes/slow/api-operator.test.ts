@@ -66,8 +66,12 @@ test("kubectl shows the primary, whether the workload is protected, and the last
   const [head = "", row = ""] = (await kubectl("get", "recoveryplans", "shown", "--namespace=shop")).split(
     "\n",
   );
-  assert.match(head, /^NAME +SERVES +PROTECTED +LAST PROOF +AGE$/);
-  assert.match(row, /^shown +paris +True +failover: paris became the primary of epoch 7 +\d+s$/);
+  assert.match(head, /^NAME +SERVES +PROTECTED +READY +LAST PROOF +AGE$/);
+  assert.match(row, /^shown +paris +True +True +failover: paris became the primary of epoch 7 +\d+s$/);
+  assert.equal(
+    await kubectl("get", "rplan/shown", "--namespace=shop", "-o=jsonpath={.status.serving}"),
+    "paris",
+  );
   await kubectl("wait", "--for=condition=Ready", "rplan/shown", "--namespace=shop", "--timeout=5s");
 });
 
