@@ -182,14 +182,23 @@ describe("exact MariaDB replicas", () => {
   });
 
   test("a clone has the source's prepared XA transactions", async () => {
-    const prepare = (xid: string, n: number) =>
-      sql(
+    const prepare = async (xid: string, n: number) => {
+      const [session] = await sql(
         primary,
         `XA START ${xid}`,
         `INSERT INTO shop.notes VALUES (${n})`,
         `XA END ${xid}`,
         `XA PREPARE ${xid}`,
+        "SELECT CONNECTION_ID() AS id",
       );
+      // Another session can end the transaction only after the server has noticed the disconnection.
+      const isListed = `SELECT 1 FROM information_schema.processlist WHERE id = ${session?.["id"]}`;
+      await cluster.until(
+        "the session has ended",
+        WITHIN_MS,
+        async () => (await sql(primary, isListed)).length === 0 || null,
+      );
+    };
     await prepare("'kept'", 1);
     await sql(primary, "XA ROLLBACK 'kept'");
     await prepare("'kept'", 2);
