@@ -289,6 +289,15 @@ test("a replica that acknowledges commits before it is synchronous is reported",
 
   const reconnect = ["STOP SLAVE IO_THREAD", "START SLAVE IO_THREAD"];
   await administer(third, "SET GLOBAL rpl_semi_sync_slave_enabled = ON", ...reconnect);
+  // The primary's count of acknowledging replicas does not show this exchange.
+  await administer(second, "SET GLOBAL rpl_semi_sync_slave_enabled = OFF", ...reconnect);
+  await cluster.until(
+    "the standby reports it",
+    20_000,
+    async () => /acknowledges no commit/.test(await causesAt(second)) || null,
+  );
+  await administer(second, "SET GLOBAL rpl_semi_sync_slave_enabled = ON", ...reconnect);
+  assert.equal(await causesAt(second), "");
   expectDone(await second.perform({ kind: "follow", source: null }));
   await administer(first, "INSERT INTO shop.notes VALUES (1)");
   assert.deepEqual(await administer(second, NOTES), [], "the only synchronous standby lacks the commit");

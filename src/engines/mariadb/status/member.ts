@@ -14,6 +14,7 @@ import {
   foreignReplicaProblems,
   namedConnectionProblems,
   typeConversionProblems,
+  acknowledgementProblems,
 } from "./problems.ts";
 import {
   gtidPositionSchema,
@@ -53,6 +54,7 @@ const OBSERVE = `SELECT JSON_OBJECT(
   'logError', COALESCE(@@global.log_error, ''),
   'binlogFormat', @@global.binlog_format,
   'typeConversions', @@global.slave_type_conversions,
+  'acknowledges', @@global.rpl_semi_sync_slave_enabled = 1,
   'applierSettings', ${APPLIER_SETTINGS_SQL},
   'statementTimeS', @@global.max_statement_time,
   'accounts', (SELECT JSON_ARRAYAGG(JSON_OBJECT('account', User, 'locked',
@@ -67,7 +69,8 @@ const STATUS = "SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_master_%'";
 /**
  * Queried last. Otherwise a standby under steady writes would always seem to have received more than it has applied.
  */
-const APPLIED = "SELECT @@global.gtid_slave_pos AS position";
+const APPLIED =
+  "SELECT @@global.gtid_slave_pos AS position, @@global.rpl_semi_sync_slave_enabled AS acknowledges";
 
 const flagSchema = z
   .union([z.boolean(), z.literal(0), z.literal(1)])
@@ -91,6 +94,7 @@ const serverRowSchema = positionsSchema.extend({
   logError: z.string().optional(),
   binlogFormat: z.string().optional(),
   typeConversions: z.string().optional(),
+  acknowledges: flagSchema.optional(),
   applierSettings: z.record(z.string(), z.string()).optional(),
   accounts: z.array(z.object({ account: z.string(), locked: flagSchema })).nullable(),
   threads: z
@@ -117,6 +121,7 @@ const semiSyncCountersSchema = z.object({
 /** The status of the default replication connection. It has no row if no source is configured. */
 const replicaStatusSchema = z.object({
   Master_Host: z.string(),
+  Master_User: z.string().optional(),
   Slave_IO_Running: z.string(),
   Slave_SQL_Running: z.string(),
   /** Empty after a change of source, until the new source has begun to send its binlog. */
@@ -184,13 +189,19 @@ async function queryStatusOnce(
   if (parsed.success) {
     const written = writtenPositionOf(parsed.data);
     const overrides = replicationOverridesOf(replicaRows, parsed.data.applierSettings);
+    // The agent changes this setting together with the account, so it counts as off only if it was before and after that was read.
+    const acknowledges = parsed.data.acknowledges !== false || Number(appliedRows[0]?.["acknowledges"]) !== 0;
     const received = `${parsed.data.slave?.Gtid_IO_Pos ?? ""},${parsed.data.appliedSince}`;
     const ownWritesWithForeignId = ownWritesWithForeignIdOf(
       parsed.data,
       received,
       parsed.data.timelines.map(({ server }) => server),
     );
-    return { kind: "known", value: { ...parsed.data, written, ownWritesWithForeignId, overrides }, atMs: 0 };
+    return {
+      kind: "known",
+      value: { ...parsed.data, written, acknowledges, ownWritesWithForeignId, overrides },
+      atMs: 0,
+    };
   }
   const fields = parsed.error.issues.map(({ path }) => path.join(".")).join(", ");
   const reason = `the server reports a status that Outlast cannot interpret (${fields}): check its GTID positions and the database 'outlast', or reinitialise this site`;
@@ -328,6 +339,7 @@ export function mariadbObservation(
             ...applierProblems(status),
             ...divergenceProblems(status, member.name),
             ...typeConversionProblems(status),
+            ...acknowledgementProblems(status),
           ]
         : primaryProblems),
       ...namedConnectionProblems(status),

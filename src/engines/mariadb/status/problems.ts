@@ -169,3 +169,23 @@ export const typeConversionProblems = ({
         ),
       ]
     : [];
+
+/** The primary only counts its acknowledging replicas, so a standby that has stopped acknowledging would hide one that has begun to. */
+export const acknowledgementProblems = ({
+  acknowledges,
+  slave,
+}: {
+  readonly acknowledges?: boolean | undefined;
+  readonly slave: { readonly Master_User?: string | undefined; readonly Slave_IO_Running: string } | null;
+}): SiteProblem[] =>
+  acknowledges === false &&
+  slave?.Slave_IO_Running === "Yes" &&
+  standbyOfAccount(slave.Master_User ?? "")?.counts === true
+    ? [
+        blockingProblem(
+          "ACKNOWLEDGEMENT_FOREIGN",
+          "this replica is connected as a synchronous standby, but rpl_semi_sync_slave_enabled is OFF, so it acknowledges no commit",
+          "on this replica, set rpl_semi_sync_slave_enabled = ON, then run STOP SLAVE IO_THREAD and START SLAVE IO_THREAD",
+        ),
+      ]
+    : [];
