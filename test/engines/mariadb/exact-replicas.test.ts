@@ -192,7 +192,7 @@ describe("exact MariaDB replicas", () => {
         "SELECT CONNECTION_ID() AS id",
       );
       // Another session can end the transaction only after the server has noticed the disconnection.
-      const isListed = `SELECT 1 FROM information_schema.processlist WHERE id = ${session?.["id"]}`;
+      const isListed = `SELECT 1 FROM information_schema.processlist WHERE id = ${Number(session?.["id"])}`;
       await cluster.until(
         "the session has ended",
         WITHIN_MS,
