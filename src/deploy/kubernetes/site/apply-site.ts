@@ -65,10 +65,11 @@ function findOverlayChange(
   claim: KubernetesObject | null,
 ): ConditionState | null {
   if (options.plan.eastWest === undefined) return null;
+  if (claim !== null && hasOverlayAnnotations(claim)) return overlayChangedCondition(options, claim, null);
   const cache = cluster.objectsIn(options.placement.namespace);
   const key = placementKey(options.placement);
   // With an empty cache, a changed address would be recorded on an earlier release's claim as that of its data.
-  const unsyncedReason = claim === null || hasOverlayAnnotations(claim) ? null : cache.unsyncedReason();
+  const unsyncedReason = claim === null ? null : cache.unsyncedReason();
   return (
     unsyncedReason ??
     overlayChangedCondition(options, claim, runningPlan(cache.workloads.get(key), cache.pods.get(`${key}-0`)))

@@ -44,6 +44,9 @@ export function isReadyPod(pod: KubernetesObject): boolean {
   );
 }
 
+const readyReasonOf = (status: ClusterSetObject["status"]): string | undefined =>
+  status?.conditions?.find(({ type }) => type === "Ready")?.reason;
+
 /** `hasReadyPod` is null if the pods cannot be listed. `absence` is the Ready condition to write, if one is due. */
 export function observeGateway(
   previous: GatewaySigns | null,
@@ -51,7 +54,7 @@ export function observeGateway(
   hasReadyPod: boolean | null,
   nowMs: number,
 ): { readonly signs: GatewaySigns | null; readonly absence: ConditionState | null } {
-  const reason = status?.conditions?.find(({ type }) => type === "Ready")?.reason;
+  const reason = readyReasonOf(status);
   // Only the gateway replaces this reason, so several observers never undo each other's writes.
   if (reason === GATEWAY_DOWN.reason) return { signs: null, absence: null };
   const heartbeat = status?.lastHeartbeatTime;
@@ -101,7 +104,7 @@ export function unverifiedServiceChanges(
   services: readonly (ExportObject | ImportObject)[],
   now: string,
 ): ApiChange[] {
-  const reason = status?.conditions?.find(({ type }) => type === "Ready")?.reason;
+  const reason = readyReasonOf(status);
   if (reason !== GATEWAY_DOWN.reason && reason !== GATEWAY_SILENT.reason) return [];
   const unverified = unknownCondition(reason, "this cluster's gateway does not report; see the ClusterSet");
   return services.flatMap((service) => {
