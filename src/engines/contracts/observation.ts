@@ -188,6 +188,11 @@ export interface ReplicationView {
   readonly bypass?: { readonly count: number; readonly isOngoing: boolean; readonly suspensions?: number };
   /** The position on disk. On a standby, the greater of received and replayed, because a restart forgets the former. */
   readonly flushed: number;
+  /**
+   * On a primary: a position that its log is certain to reach after a crash, which `flushed` is not. Absent if none is
+   * known at present.
+   */
+  readonly durable?: number;
   /** The position that is visible to readers. */
   readonly replayed: number;
   /** The address that the member streams from; null if it is not streaming. */
@@ -210,6 +215,8 @@ export interface ReplicationView {
     /** Whether the standby's acknowledgement counts for a commit. */
     readonly synchronous: boolean;
     readonly flushed: number;
+    /** As for the primary. */
+    readonly durable?: number;
     readonly replayed: number;
     /**
      * The time from a write here to its flush on the standby, as last measured by the engine; null if there is no

@@ -94,6 +94,20 @@ test("a standby that is not synchronous raises the primary's position only if no
   assert.equal(nextFlushCounters(first, "paris", 4, asynchronous).positions?.["paris"], 110);
 });
 
+test("a primary that commits alone publishes its durable position, and one that waits only what a standby has", () => {
+  const positionsAfter = (log: Parameters<typeof nextFlushCounters>[3]) =>
+    nextFlushCounters(first, "paris", 4, log).positions;
+  const alone = { ...logAt(150), acknowledgement: { count: 0, members: [] } };
+  assert.deepEqual(positionsAfter({ ...alone, durable: 140 }), { paris: 140, london: 80, rome: 60 });
+  assert.deepEqual(positionsAfter(alone), first.positions);
+  assert.deepEqual(positionsAfter({ ...logAt(150), durable: 140 }), first.positions);
+
+  const lagging = { ...streaming("rome", 60), flushed: 130 };
+  const log = { ...logAt(150, lagging), durable: 140 };
+  assert.deepEqual(positionsAfter(log), { paris: 130, london: 80, rome: 60 });
+  assert.equal(positionsAfter({ ...log, standbys: [{ ...lagging, durable: 130 }] })?.["rome"], 130);
+});
+
 test("after the primary's log has gone back, no site counts until it has passed the old end", () => {
   const reset = nextFlushCounters(first, "paris", 4, logAt(5, streaming("rome", 5)));
   const never = Number.MAX_SAFE_INTEGER;

@@ -9,7 +9,10 @@ import type { FailoverState } from "./site-state.ts";
 
 type LocalState = Pick<FailoverState, "site" | "member" | "view">;
 
-type PrimaryLog = Pick<ReplicationView, "flushed" | "standbys" | "flushCounters" | "acknowledgement">;
+type PrimaryLog = Pick<
+  ReplicationView,
+  "flushed" | "durable" | "standbys" | "flushCounters" | "acknowledgement"
+>;
 
 /** Returns the record that the primary `site` publishes after an observation. */
 export function nextFlushCounters(
@@ -28,23 +31,27 @@ export function nextFlushCounters(
 }
 
 /**
- * A standby's position is the one that it has replayed, because what it has flushed can end inside a record, which a restart
- * discards. It stays when the standby disconnects. The primary has whatever it has sent, but only what a synchronous standby
- * has is sure to outlast a rewind. If the primary's own log goes back, as with MariaDB's RESET MASTER, no position proves
+ * Only replayed and durable positions count, because a flushed one can end inside a record, which a restart discards. A
+ * standby's position stays when it disconnects. The primary's own covers only what it may have acknowledged, because a rewind
+ * removes the rest on purpose. If the primary's own log goes back, as with MariaDB's RESET MASTER, no position proves
  * anything until that log has passed its old end.
  */
 function nextPositions(
   earlier: Readonly<Record<string, number>>,
   site: string,
-  { flushed, standbys, acknowledgement }: PrimaryLog,
+  { flushed, durable = 0, standbys, acknowledgement }: PrimaryLog,
 ): Record<string, number> {
   const positions = new Map(Object.entries(earlier));
   const raise = (holder: string, position: number) =>
     positions.set(holder, Math.max(positions.get(holder) ?? 0, position));
-  for (const { name, state, synchronous, replayed } of standbys) {
-    if (state !== "streaming") continue;
-    raise(name, replayed);
-    if (synchronous || acknowledgement?.count === 0) raise(site, Math.min(replayed, flushed));
+  const commitsAlone = acknowledgement?.count === 0;
+  if (commitsAlone) raise(site, durable);
+  for (const standby of standbys) {
+    if (standby.state !== "streaming") continue;
+    const position = Math.max(standby.replayed, standby.synchronous ? (standby.durable ?? 0) : 0);
+    raise(standby.name, position);
+    if (standby.synchronous || commitsAlone)
+      raise(site, Math.min(Math.max(position, durable), standby.flushed, flushed));
   }
   const isReset = flushed < (positions.get(site) ?? 0);
   for (const [holder, position] of positions)

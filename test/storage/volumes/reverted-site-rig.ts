@@ -142,6 +142,14 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>
     await decisionIsNeeded(agents, reverted);
     return { exitCodes: await acceptLoss(agents) };
   },
+  async "postgresql-alone"(agents) {
+    const { primary: reverted } = await agents.untilHealthy(120_000);
+    await agents.lose(peerOf(reverted));
+    await revert(agents, reverted, ["data"], [reverted]);
+    await agents.comeBack(reverted);
+    await decisionIsNeeded(agents, reverted);
+    return { exitCodes: await acceptLoss(agents) };
+  },
   async "postgresql-standby"(agents) {
     const reverted = peerOf((await agents.untilHealthy(120_000)).primary);
     await revert(agents, reverted, ["data"]);

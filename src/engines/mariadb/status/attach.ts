@@ -2,10 +2,16 @@
 import type { Reading } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
-import type { ObservedMember, MemberSpec, MemberObservation } from "../../contracts/engine.ts";
+import type {
+  ObservedMember,
+  MemberSpec,
+  MemberObservation,
+  ReplicationView,
+} from "../../contracts/engine.ts";
 import { startMariadbAgentPool } from "../connection/agent-pool.ts";
 import type { MariadbPool } from "../connection/pool.ts";
 import { gtidSequenceOf } from "../replication/gtid.ts";
+import { startBinlogSync } from "./binlog-sync.ts";
 import type { StandbyProgress } from "./standby-progress.ts";
 import { binlogStreamsOf, mariadbObservation, type MariadbStatus, queryMariadbStatus } from "./member.ts";
 
@@ -25,6 +31,13 @@ export function attachMariadb(
 ): ObservedMember & AsyncDisposable {
   let standbyUntil = clock.wall();
   let highest: { readonly timeline: number | undefined; readonly position: number } | null = null;
+  const binlogSync = startBinlogSync(startMariadbAgentPool(member, 1));
+  /** A primary sends only what it has synced. A synchronous one acknowledges nothing more than that. */
+  const durablePositionOf = ({ timeline, flushed, standbys, acknowledgement }: ReplicationView): number =>
+    Math.max(
+      acknowledgement?.count === 0 ? binlogSync.syncedUpTo({ timeline, position: flushed }) : 0,
+      ...standbys.map((standby) => Math.min(standby.flushed, flushed)),
+    );
   return {
     async observe(signal): Promise<Reading<MemberObservation>> {
       const sinceMs = clock.nowMs();
@@ -55,9 +68,18 @@ export function attachMariadb(
         member.hasUserDatabases === true
           ? { cancelledCommits: { count, since: standbyUntil, because: null } }
           : {};
-      return { kind: "known", value: { ...value, ...findings, ...cancelled, problems }, atMs: clock.nowMs() };
+      const log =
+        value.replication !== undefined && result.value.durable
+          ? { replication: { ...value.replication, durable: durablePositionOf(value.replication) } }
+          : {};
+      return {
+        kind: "known",
+        value: { ...value, ...log, ...findings, ...cancelled, problems },
+        atMs: clock.nowMs(),
+      };
     },
     [Symbol.asyncDispose]: async () => {
+      await binlogSync[Symbol.asyncDispose]();
       await progress[Symbol.asyncDispose]();
       await connections[Symbol.asyncDispose]();
     },

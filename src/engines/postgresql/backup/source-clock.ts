@@ -1,7 +1,7 @@
 // Relates WAL positions to the primary's time. A standby's own clock says nothing about how fresh its data is: its time is that of the last
 // transaction it has replayed, unless the primary itself confirms a later one. What cannot be verified never counts as fresh.
 import { OutlastError } from "../../../core/outcome.ts";
-import { lsnToBytes } from "../data/control-data.ts";
+import { lsnToBytes, WAL_PAGE_BYTES } from "../data/control-data.ts";
 import type { TargetHost } from "../../connection-string/target-url.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { querySourceRow, type SourceSession, type PostgresqlBackupSource } from "./source.ts";
@@ -59,7 +59,6 @@ interface Row extends Pick<WalSample, "notAfterUs" | "checkpointUs" | "flushMs">
   readonly sender: TargetHost | null;
 }
 
-const PAGE_BYTES = 8_192;
 const PAGE_HEADER_BYTES = 24;
 const SEGMENT_HEADER_BYTES = 40;
 const CASCADE_MAX = 4;
@@ -69,9 +68,9 @@ async function readSample(session: SourceSession, segmentBytes: number) {
   const row = await querySourceRow<Row>(session, SAMPLE_QUERY);
   const insert = lsnToBytes(row.position);
   // The insert position skips the header of a page on which nothing has been written yet, such as after a WAL switch.
-  const headerBytes = insert % segmentBytes < PAGE_BYTES ? SEGMENT_HEADER_BYTES : PAGE_HEADER_BYTES;
+  const headerBytes = insert % segmentBytes < WAL_PAGE_BYTES ? SEGMENT_HEADER_BYTES : PAGE_HEADER_BYTES;
   const position =
-    row.timeline !== null && insert % PAGE_BYTES === headerBytes ? insert - headerBytes : insert;
+    row.timeline !== null && insert % WAL_PAGE_BYTES === headerBytes ? insert - headerBytes : insert;
   const timeline = row.timeline === null ? null : Number.parseInt(row.timeline, 16);
   return { ...row, own: { atUs: row.atUs, position, timeline }, flushed: lsnToBytes(row.flushed) };
 }

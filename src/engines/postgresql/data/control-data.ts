@@ -95,3 +95,6 @@ export async function postmasterStatus(data: string, socketDirectory: string): P
   const lines = ((await readText(join(data, "postmaster.pid"))) ?? "").split("\n");
   return lines[4] === socketDirectory ? (lines[7] ?? "") : "";
 }
+
+/** PostgreSQL flushes WAL up to the end of a record, or of a page in the middle of a record. */
+export const WAL_PAGE_BYTES = 8_192;

@@ -12,6 +12,7 @@ import type {
   CollationMismatch,
 } from "../../contracts/engine.ts";
 import { type PostgresqlAgentPool, startAgentRolePool } from "../connection/agent-pool.ts";
+import { WAL_PAGE_BYTES } from "../data/control-data.ts";
 import {
   type WalEpochs,
   HAS_EPOCH_TABLE_SQL,
@@ -240,6 +241,13 @@ export function attachPostgresql(
   };
 }
 
+/**
+ * Crash recovery discards an incomplete record. WAL is flushed and sent up to the end of either a page or a record
+ * (XLogFlush, XLogBackgroundFlush and XLogSendPhysical), so a flush position inside a page is the end of a record.
+ */
+const durableField = (flushed: number): { durable?: number } =>
+  flushed % WAL_PAGE_BYTES === 0 ? {} : { durable: flushed };
+
 /** Converts PostgreSQL's status to a MemberObservation. Pure. */
 export function postgresqlObservation(
   status: PostgresqlStatus,
@@ -249,7 +257,9 @@ export function postgresqlObservation(
 ): MemberObservation {
   const { system, inRecovery, timeline, source } = status;
   // Base backups and replicas that are not members do not count as standbys.
-  const standbys = status.standbys.filter(({ name }) => member.members.some((each) => each.name === name));
+  const standbys = status.standbys
+    .filter(({ name }) => member.members.some((each) => each.name === name))
+    .map((standby) => ({ ...standby, ...durableField(standby.flushed) }));
   const acknowledgement = parseStandbyNames(status.names);
   const flushed = status.flushed ?? 0;
   const replayed = status.replayed ?? 0;
@@ -303,6 +313,7 @@ export function postgresqlObservation(
       replaying: status.replaying,
       ...(status.delay == null ? {} : { delay: status.delay }),
       flushed,
+      ...(inRecovery ? {} : durableField(flushed)),
       replayed,
       source,
       ...(status.heard == null ? {} : { heard: status.heard }),

@@ -2,36 +2,16 @@
 // with real agents. Prints one JSON line for each part.
 import { readlink } from "node:fs/promises";
 import { join } from "node:path";
-import { createConnection, type RowDataPacket } from "mysql2/promise";
 import { listDirectory } from "../../../../src/platform/runtime/files/files.ts";
 import type { RigAgents } from "../../../support/rig/agents.ts";
 import { runRigDrill } from "../../../support/rig/rig-drill.ts";
 import { type RigSiteName, RIG_SITES } from "../../../support/rig/sites.ts";
 import { until } from "../../../support/until.ts";
 import { patient } from "./patient-plan.ts";
+import { problemAt, rootSessions, standbysOf } from "./rig-sites.ts";
 
 const [, , directory = ""] = process.argv.slice(2);
-const connect = (site: RigSiteName) =>
-  createConnection({ socketPath: join(directory, site, "member", "socket", "mariadb.sock"), user: "root" });
-const standbysOf = (primary: RigSiteName) =>
-  RIG_SITES.filter((site) => site !== primary) as [RigSiteName, RigSiteName];
-
-/** Runs the statements as root, and returns the first value of the last result. */
-async function administer(site: RigSiteName, ...statements: string[]): Promise<unknown> {
-  const connection = await connect(site);
-  try {
-    let rows: RowDataPacket[] = [];
-    for (const text of statements) [rows] = await connection.query<RowDataPacket[]>(text);
-    return Object.values(rows[0] ?? {})[0];
-  } finally {
-    await connection.end();
-  }
-}
-
-const problemAt = (agents: RigAgents, site: RigSiteName, wanted: string) =>
-  until(`${site} reports ${wanted}`, 30_000, async () =>
-    ((await agents.status(site))?.recovery?.readiness?.problems ?? []).some(({ code }) => code === wanted),
-  );
+const { connect, administer } = rootSessions(directory);
 
 async function globalLock(agents: RigAgents) {
   const before = await agents.untilHealthy(240_000);

@@ -61,3 +61,9 @@ test("a PostgreSQL primary that was rolled back and is the last site is promoted
 }, async () => {
   assert.deepEqual(await runScenario("postgresql-last-site"), [{ exitCodes: [4, 0] }]);
 });
+
+test("a PostgreSQL primary that was rolled back while it ran alone is promoted only when an operator accepts the loss", {
+  skip,
+}, async () => {
+  assert.deepEqual(await runScenario("postgresql-alone"), [{ exitCodes: [4, 0] }]);
+});

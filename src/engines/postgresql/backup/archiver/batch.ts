@@ -11,6 +11,7 @@ import {
 } from "../../../backup/timeline-branch.ts";
 import type { LogArchiverTask } from "../../../backup/contract.ts";
 import { microsToTimestamp, timestampToMicros } from "../../../backup/timestamp.ts";
+import { WAL_PAGE_BYTES } from "../../data/control-data.ts";
 import type { BranchRecord } from "./choose-branch.ts";
 import { walMarkStart, computeWalMark, rangeOfWalMark, type WalRange } from "../wal/mark.ts";
 import { walStreamError } from "./replication-protocol.ts";
@@ -27,8 +28,6 @@ export interface ConfirmedWal {
   readonly isPrimaryClock: boolean;
 }
 
-/** PostgreSQL flushes WAL up to the end of a record, or of a page in the middle of a record. */
-const PAGE_BYTES = 8_192;
 const RECORD_MAX_BYTES = 2 ** 30;
 
 export interface SpoolArchive {
@@ -131,7 +130,7 @@ export function spoolArchiveOf(
       const to = staged === null ? null : await scan(staged);
       if (staged === null || to === null || (confirmed === null && to <= (lastBatch?.to ?? 0))) return null;
       const unreadBytes = (confirmed?.position ?? to) - to;
-      if (unreadBytes > ((to + unreadBytes) % PAGE_BYTES === 0 ? RECORD_MAX_BYTES : 0))
+      if (unreadBytes > ((to + unreadBytes) % WAL_PAGE_BYTES === 0 ? RECORD_MAX_BYTES : 0))
         throw walStreamError(
           `the record at ${formatLsn(to)} on timeline ${timeline.timeline} is not valid`,
           spool.spoolDirectory,

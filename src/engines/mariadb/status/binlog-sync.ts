@@ -1,0 +1,45 @@
+// Finds out how much of an asynchronous primary's binlog is on disk.
+//
+// gtid_binlog_pos advances before the binlog is synced, but both happen under LOCK_log, which SHOW MASTER STATUS takes too
+// (sql/log.cc). A position is therefore on disk once a later SHOW MASTER STATUS has returned. That statement can wait for a
+// large transaction or a slow disk, so it runs in the background, on a connection of its own.
+import type { MariadbPool } from "../connection/pool.ts";
+
+const QUERY_TIMEOUT_MS = 30_000;
+
+export interface BinlogPosition {
+  readonly timeline: number;
+  readonly position: number;
+}
+
+export interface BinlogSync extends AsyncDisposable {
+  /** Returns the highest position up to `written` that is known to be on disk, or 0. Starts to confirm the rest. */
+  syncedUpTo(written: BinlogPosition): number;
+}
+
+export function startBinlogSync(connections: MariadbPool): BinlogSync {
+  const closing = new AbortController();
+  let synced: BinlogPosition | null = null;
+  let confirming: Promise<void> | null = null;
+
+  /** After a failure, the next observation tries again. It also reports a server that does not respond. */
+  async function confirm(written: BinlogPosition): Promise<void> {
+    const bounded = AbortSignal.any([closing.signal, AbortSignal.timeout(QUERY_TIMEOUT_MS)]);
+    const reply = await connections.query({ text: "SHOW MASTER STATUS", readOnly: true }, bounded);
+    if (reply.kind === "done") synced = written;
+    confirming = null;
+  }
+
+  return {
+    syncedUpTo(written) {
+      const position = synced?.timeline === written.timeline ? synced.position : 0;
+      if (position !== written.position) confirming ??= confirm(written);
+      return Math.min(position, written.position);
+    },
+    [Symbol.asyncDispose]: async () => {
+      closing.abort();
+      await confirming;
+      await connections[Symbol.asyncDispose]();
+    },
+  };
+}

@@ -1,0 +1,112 @@
+// Runs inside the namespaces of test/support/rig/run-rig.ts: a MariaDB primary with real agents loses part of its binlog.
+// The last argument names the scenario. Prints one JSON line.
+import { join } from "node:path";
+import type { Plan } from "../../../../src/core/plan/plan.ts";
+import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
+import { removeTree } from "../../../../src/platform/runtime/files/files.ts";
+import { runCommandOk } from "../../../../src/platform/runtime/process.ts";
+import type { RigAgents } from "../../../support/rig/agents.ts";
+import { runRigDrill } from "../../../support/rig/rig-drill.ts";
+import { RIG_SITES, type RigSiteName } from "../../../support/rig/sites.ts";
+import { until } from "../../../support/until.ts";
+import { patient } from "./patient-plan.ts";
+import { problemAt, rootSessions, standbysOf } from "./rig-sites.ts";
+
+const [, , directory = "", scenario = ""] = process.argv.slice(2);
+const { administer } = rootSessions(directory);
+const ROWS = 50;
+const SNAPSHOT = join(directory, "snapshot");
+const memberOf = (site: RigSiteName) => join(directory, site, "member");
+
+async function createTable(agents: RigAgents): Promise<RigSiteName> {
+  const { primary } = await agents.untilHealthy(240_000);
+  await administer(primary, "CREATE DATABASE shop", "CREATE TABLE shop.notes (id INT PRIMARY KEY)");
+  return primary;
+}
+
+/** The writes span several lease renewals. */
+async function insertRows(primary: RigSiteName): Promise<void> {
+  for (let id = 0; id < ROWS; id += 1) {
+    await administer(primary, `INSERT INTO shop.notes VALUES (${id})`);
+    await clock.sleep(100);
+  }
+}
+
+/** Leaves every site down, and the primary with its data as it was before the rows were inserted. */
+async function rollBack(agents: RigAgents, primary: RigSiteName, running: readonly RigSiteName[]) {
+  await runCommandOk(["cp", "--archive", join(memberOf(primary), "data"), SNAPSHOT]);
+  await insertRows(primary);
+  await Promise.all(running.map(agents.lose));
+  await removeTree(join(memberOf(primary), "data"));
+  await runCommandOk(["cp", "--archive", SNAPSHOT, join(memberOf(primary), "data")]);
+}
+
+/** Waits until the sites need an operator, and returns the exit codes of a failover without and with the flag. */
+async function acceptLoss(agents: RigAgents, sites: readonly RigSiteName[]): Promise<unknown> {
+  const waitingSite = await until("the failover is decided", 90_000, async () => {
+    const states = (await Promise.all(sites.map(agents.status))).map((status) => status?.recovery);
+    if (states.some((state) => state?.fenceOpenFor != null)) throw new Error("promoted without an operator");
+    if (states.some((state) => state?.logEpoch == null)) return null;
+    return sites[states.findIndex((state) => state?.loss?.within === false)] ?? null;
+  });
+  const refused = await agents.runCli(waitingSite, "failover", "--reason", "a test");
+  const accepted = await agents.runCli(waitingSite, "failover", "--allow-data-loss", "--reason", "a test");
+  return { exitCodes: [refused.code, accepted.code] };
+}
+
+const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>>> = {
+  async synchronous(agents) {
+    const primary = await createTable(agents);
+    await rollBack(agents, primary, RIG_SITES);
+    const [first, second] = standbysOf(primary);
+    await Promise.all([primary, first].map(agents.comeBack));
+    await until("the failover waits", 90_000, async () => {
+      const { recovery } = (await agents.status(primary)) ?? {};
+      return recovery?.logShortened === true;
+    });
+    await agents.comeBack(second);
+    await acceptLoss(agents, RIG_SITES);
+    await agents.untilHealthy(180_000);
+    return await Promise.all(RIG_SITES.map((site) => administer(site, "SELECT COUNT(*) FROM shop.notes")));
+  },
+  async asynchronous(agents) {
+    const primary = await createTable(agents);
+    // The standbys' stores keep running, so the primary keeps its lease.
+    for (const site of standbysOf(primary)) {
+      agents.killAgent(site);
+      await administer(site, "STOP SLAVE");
+    }
+    await rollBack(agents, primary, RIG_SITES);
+    await Promise.all(RIG_SITES.map(agents.comeBack));
+    return await acceptLoss(agents, RIG_SITES);
+  },
+  async reset(agents) {
+    const primary = await createTable(agents);
+    await insertRows(primary);
+    await administer(primary, "RESET MASTER");
+    await problemAt(agents, primary, "BINLOG_RESET");
+    await clock.sleep(2_000); // several lease renewals
+    await agents.lose(primary);
+    return await acceptLoss(agents, standbysOf(primary));
+  },
+};
+
+function asynchronous(plan: Plan): Plan {
+  if (plan.strategy.kind !== "transaction-replication") throw new RangeError(plan.strategy.kind);
+  return {
+    ...plan,
+    strategy: { ...plan.strategy, acknowledgements: 0, trigger: "automatic" },
+    objectives: plan.objectives.map((objective) => ({ ...objective, recoveryPointMs: 3_000 })),
+  };
+}
+
+await runRigDrill(
+  directory,
+  {
+    frontend: false,
+    listRole: [],
+    example: "mariadb-yours",
+    change: (plan) => patient(scenario === "asynchronous" ? asynchronous(plan) : plan),
+  },
+  async (agents) => await SCENARIOS[scenario]?.(agents),
+);

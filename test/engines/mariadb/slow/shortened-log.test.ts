@@ -1,0 +1,19 @@
+// A primary that has lost part of its binlog must not make a failover look free of loss.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { runRig } from "../../../support/rig/run-rig.ts";
+
+const runScenario = (name: string) =>
+  runRig("test/engines/mariadb/rigs/shortened-log-rig.ts", [name], 480_000, "mariadb");
+
+test("a primary that was rolled back does not vouch for restarted replicas, and their rows survive", async () => {
+  assert.deepEqual(await runScenario("synchronous"), [[50, 50, 50]]);
+});
+
+test("an asynchronous primary that was rolled back while no replica followed needs an operator", async () => {
+  assert.deepEqual(await runScenario("asynchronous"), [{ exitCodes: [4, 0] }]);
+});
+
+test("after RESET MASTER, a failover needs an operator", async () => {
+  assert.deepEqual(await runScenario("reset"), [{ exitCodes: [4, 0] }]);
+});
