@@ -50,7 +50,22 @@ async function querySiteTunnels(
   return new Map(await fetchAll([self, ...sites], options));
 }
 
-/** Also queries the other members that this machine reaches. Throws EAST_WEST_NOT_RUNNING (exit 3). */
+/** Queries the members that this machine reaches, and that `reports` lacks. */
+async function queryOtherMembers(
+  plan: EastWestPlan,
+  self: PlanMember | null,
+  reports: MemberReports,
+  options: TunnelQueryOptions,
+): Promise<[string, Outcome<TunnelStatus>][]> {
+  const ownReport = self === null ? undefined : reports.get(self.name);
+  const links = ownReport?.kind === "done" ? ownReport.value.links : [];
+  const others = planMembers(plan).filter(
+    ({ name }) => !reports.has(name) && links.some(({ peer, state }) => peer === name && state !== "down"),
+  );
+  return await fetchAll(others, options);
+}
+
+/** Queries every member that this machine reaches. Throws EAST_WEST_NOT_RUNNING (exit 3). */
 export async function queryTunnelMembers(
   plan: EastWestPlan,
   options: TunnelQueryOptions,
@@ -58,12 +73,7 @@ export async function queryTunnelMembers(
   const self = findLocalMember(plan);
   const reports = await querySiteTunnels(plan, self, options);
   if (reports === null) throw new OutlastError(tunnelNotRunning(plan));
-  const ownReport = self === null ? undefined : reports.get(self.name);
-  const links = ownReport?.kind === "done" ? ownReport.value.links : [];
-  const others = planMembers(plan).filter(
-    ({ name }) => !reports.has(name) && links.some(({ peer, state }) => peer === name && state !== "down"),
-  );
-  return new Map([...reports, ...(await fetchAll(others, options))]);
+  return new Map([...reports, ...(await queryOtherMembers(plan, self, reports, options))]);
 }
 
 /** A problem of the tunnel, as `outlast status` shows it for the site `place`. */
@@ -78,15 +88,22 @@ export async function queryTunnelProblems(
   options: TunnelQueryOptions,
 ): Promise<SiteTunnelProblem[]> {
   if (!hasEastWest(plan)) return [];
-  const reports = await querySiteTunnels(plan, findLocalMember(plan), options);
+  const self = findLocalMember(plan);
+  const reports = await querySiteTunnels(plan, self, options);
   const sites = plan.sites.map(({ name }) => name);
   if (reports === null) {
     const { code, what, next } = tunnelNotRunning(plan);
     return sites.map((site) => ({ place: site, definite: false, code, cause: what, remedy: next }));
   }
-  return assessEastWest(plan, reports).problems.flatMap(({ member, peer, definite, code, what, next }) => {
+  // A host may be switched off, and the sites report their links to a gateway. What remains is a member's report on itself.
+  const others = new Map(await queryOtherMembers(plan, self, reports, options));
+  const othersProblems = assessEastWest(plan, others).problems.filter(
+    ({ member, peer }) => peer === null && others.get(member)?.kind === "done",
+  );
+  const problems = [...assessEastWest(plan, reports).problems, ...othersProblems];
+  return problems.flatMap(({ member, peer, definite, code, what, next }) => {
     const isOfSite = sites.includes(member);
-    // A problem of this workstation or gateway only explains why sites are unknown.
+    // A problem of a workstation or gateway is no proof that a site has failed.
     const affectedSites = isOfSite ? [member] : sites.filter((site) => peer === null || site === peer);
     const cause = `tunnel${isOfSite ? "" : ` of ${member}`}: ${what}`;
     return affectedSites.map((site) => ({

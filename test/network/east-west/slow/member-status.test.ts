@@ -17,7 +17,7 @@ const PLAN = `apiVersion: outlast.dev/v1alpha1
 kind: RecoveryPlan
 metadata: { name: ledger }
 spec:
-  eastWest: { tunnel: wireguard }
+  eastWest: { tunnel: wireguard, hosts: [{ name: admin }] }
   sites:
     - { name: paris, region: eu, endpoint: "192.0.2.10:7420" }
     - { name: frankfurt, region: eu, endpoint: "192.0.2.20:7420" }
@@ -64,10 +64,25 @@ const SCRIPT = `
   expect plan.yaml 1 'on paris: .*owner 1000 .*TUNNEL_SECRET_INVALID'
   chown 0 secret
   expect plan.yaml 0 'healthy, 1 of 1 links up'
+  unshare --net sleep 600 & admin=$!
+  while [ "$(readlink /proc/$admin/ns/net)" = "$(readlink /proc/$$/ns/net)" ]; do sleep 0.05; done
+  at_admin="nsenter --net=/proc/$admin/ns/net"
+  ip link add eth1 type veth peer name eth0 netns $admin
+  ip address add 198.51.100.10/24 dev eth1; ip link set eth1 up
+  $at_admin sh -ec 'ip link set lo up; ip address add 198.51.100.30/24 dev eth0; ip link set eth0 up; ip route add default via 198.51.100.10'
+  cp secret copied
+  $at_admin ${OUTLAST} eastwest run -f plan.yaml --member host/admin --state admin --secret-file copied > admin.log & host=$!
+  expect plan.yaml 1 'admin .* active'
+  chmod 644 copied
+  expect plan.yaml 1 'on host/admin: .*mode 644 .TUNNEL_SECRET_INVALID'
+  ${OUTLAST} status -f plan.yaml -o json | grep 'tunnel of host/admin: .*mode 644'
+  kill $host; wait $host
+  ${OUTLAST} status -f plan.yaml -o json > status.json || grep -q '"problems"' status.json
+  if grep 'tunnel of host/admin' status.json; then exit 1; fi
   ${OUTLAST} eastwest init --secret-file new; mv new secret
   expect plan.yaml 1 'remedy: if frankfurt is being locked out, do not give it the secret'`;
 
-test("status reports an outdated endpoint, a secret that is exposed outside a pod, and a locked-out member", async () => {
+test("status reports an outdated endpoint, a secret that is exposed on a site or a host, and a locked-out member", async () => {
   const tools = await provideTunnelTools(["wg", "wireguard-go"], AbortSignal.timeout(300_000));
   await writeFile(join(directory, "plan.yaml"), PLAN);
   await writeFile(join(directory, "moved.yaml"), PLAN.replace("192.0.2.20", "192.0.2.21"));
