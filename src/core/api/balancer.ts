@@ -90,8 +90,6 @@ const peerDnsStatusSchema = z.object({
   site: z.string(),
   /** Empty if every transport works. Null before the first result, and while the peer's control API is silent too. */
   failures: z.array(z.object({ transport: z.string(), because: z.string() })).nullable(),
-  /** The peer has responded over at least one transport since this balancer started. */
-  wasReached: z.boolean(),
 });
 export type PeerDnsStatus = z.infer<typeof peerDnsStatusSchema>;
 

@@ -95,3 +95,11 @@ export const clientNetwork = (address: IpAddress): IpPrefix =>
 /** The bits of byte `at` that lie within the first `length` bits. */
 const byteMask = (length: number, at: number): number =>
   (0xff00 >> Math.min(8, Math.max(0, length - at * 8))) & 0xff;
+
+/** Returns false for a host name. */
+export function isLoopbackAddress(text: string): boolean {
+  const address = parseAddress(text);
+  return (
+    address !== null && (address.family === 4 ? address.bytes[0] === 127 : formatAddress(address) === "::1")
+  );
+}

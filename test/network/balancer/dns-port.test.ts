@@ -6,7 +6,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { balancerStatusSchema, type PeerDnsStatus } from "../../../src/core/api/balancer.ts";
-import type { RoutingPlan } from "../../../src/core/plan/plan.ts";
 import { planBalancers } from "../../../src/network/balancer/balancer-client.ts";
 import { exampleBalancerPlan } from "../../../src/network/balancer/plan-example.ts";
 import { assessBalancers, localBalancerProblems } from "../../../src/network/balancer/status/assess.ts";
@@ -38,7 +37,7 @@ const OUTLAST = outlastCommand()
   .map((word) => `'${word}'`)
   .join(" ");
 
-/** The script runs at paris. `expect CODE PATTERN` repeats `outlast status` there until both match. */
+/** The script runs at paris. `expect CODE PATTERN` repeats `outlast status` there, or with the prefix `$from`, until both match. */
 const PRELUDE = `
   ip link set lo up
   unshare --net sleep 600 & frankfurt=$!
@@ -51,7 +50,7 @@ const PRELUDE = `
   expect() {
     deadline=$(($(date +%s) + 60))
     while [ $(date +%s) -lt $deadline ]; do
-      code=0; ${OUTLAST} status -f plan.yaml --timeout 3000 > status.txt || code=$?
+      code=0; $from ${OUTLAST} status -f plan.yaml --timeout 3000 > status.txt || code=$?
       [ $code = $1 ] && grep -Eq "$2" status.txt && return
     done
     echo "expected exit code $1 and $2, but got $code"; cat status.txt; exit 1
@@ -87,14 +86,15 @@ test("status on a server reports that server's own firewall, and does not take a
     sleep 12 # Paris probes the stopped server within this time, and has nothing to show for it.
     expect 1 'frankfurt: .*BALANCER_SILENT'`,
   );
-  assert.doesNotMatch(last, /DNS_PORT_/);
+  assert.doesNotMatch(last, /DNS_PORT_BLOCKED/);
 });
 
 test("a single DNS server is queried over TCP too, and status admits that it has not passed the firewall", async () => {
   await runAtParis(
     planText(""),
     `
-    expect 0 'paris: port 53 was checked only locally'
+    expect 5 'unknown paris: port 53 was checked only locally.*DNS_PORT_UNCHECKED'
+    from=$at_frankfurt; expect 0 'shop: healthy'; from=
     firewall 'tcp dport 53 reject with tcp reset'
     expect 1 'problem paris: .* from this machine to TCP port 53 .*DNS_PORT_BLOCKED'
     firewall 'tcp dport 53 drop'
@@ -133,27 +133,17 @@ test("a port that no peer has tested yet is unknown, unless the peers run an ear
         repliesWith(result).map((reply) => ({ reply, dns: null })),
       ).problems,
     );
-  assert.deepEqual(codesOf({ failures: null, wasReached: false }), ["DNS_PORT_UNCHECKED"]);
-  assert.deepEqual(codesOf({ failures: [], wasReached: true }), []);
+  assert.deepEqual(codesOf({ failures: null }), ["DNS_PORT_UNCHECKED"]);
+  assert.deepEqual(codesOf({ failures: [] }), []);
   assert.deepEqual(codesOf(null), []);
 });
 
-test("a workload warns of a blocked port, unless it has never been open and the plan names no zone", () => {
+test("a workload warns of a blocked port, in its status and in the balancers' metrics", () => {
   const failures = ["udp", "tcp"].map((transport) => ({ transport, because: "ECONNREFUSED" }));
-  const warningCount = (plan: RoutingPlan, wasReached: boolean) => {
-    const replies = repliesWith({ failures, wasReached });
-    const { problems, warnings } = balancerFindings(plan, replies);
-    const exported = replies.flatMap(({ value }) => localBalancerProblems(plan, value));
-    assert.deepEqual(portCodes(problems), []);
-    assert.deepEqual(
-      portCodes(exported.filter(({ severity }) => severity === "warning")),
-      portCodes(warnings),
-    );
-    return portCodes(warnings).length;
-  };
-  const delegated = { ...workloadPlan, balancer: { ...workloadPlan.balancer, dnsZone: "example.test" } };
-  assert.deepEqual(
-    [warningCount(workloadPlan, true), warningCount(workloadPlan, false), warningCount(delegated, false)],
-    [2, 0, 2],
-  );
+  const replies = repliesWith({ failures });
+  const { problems, warnings } = balancerFindings(workloadPlan, replies);
+  const exported = replies.flatMap(({ value }) => localBalancerProblems(workloadPlan, value));
+  assert.deepEqual(portCodes(problems), []);
+  assert.deepEqual(portCodes(warnings), ["DNS_PORT_BLOCKED", "DNS_PORT_BLOCKED"]);
+  assert.deepEqual(portCodes(exported.filter(({ severity }) => severity === "warning")), portCodes(warnings));
 });

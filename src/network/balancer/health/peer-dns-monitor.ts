@@ -42,7 +42,7 @@ export function startPeerDnsMonitor(options: PeerDnsMonitorOptions): PeerDnsMoni
   const { signal } = stopped;
   const results = new Map<string, PeerDnsStatus>();
 
-  async function check(peer: BalancerLocation, wasReached: boolean): Promise<PeerDnsStatus> {
+  async function check(peer: BalancerLocation): Promise<PeerDnsStatus> {
     const target = { address: peer.address, port: dnsPort, zone };
     const probe = async () => {
       const outcomes = await Promise.all(
@@ -56,20 +56,20 @@ export function startPeerDnsMonitor(options: PeerDnsMonitorOptions): PeerDnsMoni
     let failures = await probe();
     if (failures.length > 0) {
       const reply = await callBalancer(peer, BALANCER_ROUTES.live.path, z.unknown(), { timeoutMs, signal });
-      if (reply.kind === "failed") return { site: peer.name, failures: null, wasReached };
+      if (reply.kind === "failed") return { site: peer.name, failures: null };
       const first = failures;
       failures = (await probe()).filter((each) =>
         first.some(({ transport }) => transport === each.transport),
       );
     }
-    return { site: peer.name, failures, wasReached: wasReached || failures.length < TRANSPORTS.length };
+    return { site: peer.name, failures };
   }
 
   async function monitor(peer: BalancerLocation): Promise<void> {
-    let result: PeerDnsStatus = { site: peer.name, failures: null, wasReached: false };
+    let result: PeerDnsStatus = { site: peer.name, failures: null };
     results.set(peer.name, result);
     while (!signal.aborted) {
-      if (isInUse()) result = await check(peer, result.wasReached);
+      if (isInUse()) result = await check(peer);
       if (signal.aborted) return;
       results.set(peer.name, result);
       const isSettled = hasWorkload(plan) || result.failures?.length === 0;

@@ -22,7 +22,8 @@ import type { SiteTunnelProblem } from "../../east-west/plan/query.ts";
 import { type BalancerProblem, balancerProblem } from "./balancer-problem.ts";
 import {
   blockedPeerProblems,
-  isProbedByPeer,
+  checkedOnlyLocallyProblem,
+  hasProbingPeer,
   tcpProbeProblems,
   uncheckedPeerProblems,
 } from "./dns-port-problems.ts";
@@ -39,7 +40,7 @@ export interface BalancerObservation {
   readonly dns: DnsProbeResult | null;
   /** Absent for a gateway. */
   readonly tcp?: DnsReachability;
-  /** The DNS server runs on this machine, so the queries did not pass its firewall. */
+  /** The DNS server runs on this machine, so the queries did not pass the firewall that other machines' queries do. */
   readonly isLocal?: boolean;
 }
 
@@ -58,8 +59,6 @@ export interface BalancerOnlyStatus {
     readonly responds: boolean;
     readonly dns: DnsProbeResult | null;
   }[];
-  /** The DNS servers that no other machine has queried, such as a plan's only one if it runs on this machine. */
-  readonly dnsCheckedOnlyLocally: readonly string[];
   /** From the first DNS server that has a route. */
   readonly routes: readonly RouteGroup[];
   readonly problems: readonly BalancerProblem[];
@@ -95,6 +94,12 @@ export function assessBalancers(
       ),
     ...blockedPeerProblems(plan, servers),
     ...uncheckedPeerProblems(servers),
+    ...observations
+      .filter(
+        ({ reply, isLocal = false }) =>
+          isLocal && reply.kind === "answered" && !hasProbingPeer(reply.balancer.name, servers),
+      )
+      .map(({ reply }) => checkedOnlyLocallyProblem(reply.balancer.name)),
     ...routeProblems(servers),
   ]);
   return {
@@ -111,9 +116,6 @@ export function assessBalancers(
       responds: reply.kind === "answered",
       dns,
     })),
-    dnsCheckedOnlyLocally: observations
-      .filter(({ reply, isLocal = false }) => isLocal && !isProbedByPeer(reply.balancer.name, servers))
-      .map(({ reply }) => reply.balancer.name),
     routes: servers.find(({ route }) => route !== null)?.route?.groups ?? [],
     problems,
   };

@@ -20,19 +20,15 @@ export const tcpProbeProblems = (site: string, tcp: DnsReachability | undefined)
         ),
       ];
 
-/**
- * A workload's DNS servers are optional, so their problems are warnings. Unless the plan names a zone to delegate, a port
- * that has never been open is taken to be closed on purpose.
- */
+/** A workload's DNS servers are optional, so their problems are warnings. */
 export function blockedPeerProblems(
   plan: RoutingPlan,
   servers: readonly BalancerStatus[],
 ): BalancerProblem[] {
-  const mustBeOpen = !hasWorkload(plan) || plan.balancer.dnsZone !== undefined;
   const failures = servers.flatMap(({ place: observer, peerDns = [] }) =>
-    peerDns
-      .filter(({ wasReached }) => mustBeOpen || wasReached)
-      .flatMap(({ site, failures }) => (failures ?? []).map((failure) => ({ ...failure, site, observer }))),
+    peerDns.flatMap(({ site, failures }) =>
+      (failures ?? []).map((failure) => ({ ...failure, site, observer })),
+    ),
   );
   return plan.sites.flatMap(({ name }) => {
     const ofSite = failures.filter(({ site }) => site === name);
@@ -53,13 +49,25 @@ export function blockedPeerProblems(
 const peerResults = (site: string, servers: readonly BalancerStatus[]) =>
   servers.flatMap(({ peerDns = [] }) => peerDns.filter((peer) => peer.site === site));
 
-export const isProbedByPeer = (site: string, servers: readonly BalancerStatus[]): boolean =>
+const isProbedByPeer = (site: string, servers: readonly BalancerStatus[]): boolean =>
   peerResults(site, servers).some(({ failures }) => failures !== null);
 
-/** A single DNS server has no peer, and peers of an earlier release do not probe. Neither is a problem. */
+export const hasProbingPeer = (site: string, servers: readonly BalancerStatus[]): boolean =>
+  peerResults(site, servers).length > 0;
+
+/** For a DNS server on this machine that has no probing peer. */
+export const checkedOnlyLocallyProblem = (site: string): BalancerProblem =>
+  balancerProblem(false)(
+    "DNS_PORT_UNCHECKED",
+    site,
+    `port ${PORTS.dns} was checked only locally, which does not pass this server's firewall`,
+    "run this command on another machine",
+  );
+
+/** A single DNS server has no peer, and peers of an earlier release do not probe. This machine's own query tests those. */
 export const uncheckedPeerProblems = (servers: readonly BalancerStatus[]): BalancerProblem[] =>
   servers
-    .filter(({ place: site }) => peerResults(site, servers).length > 0 && !isProbedByPeer(site, servers))
+    .filter(({ place: site }) => hasProbingPeer(site, servers) && !isProbedByPeer(site, servers))
     .map(({ place: site }) =>
       balancerProblem(false)(
         "DNS_PORT_UNCHECKED",

@@ -1,7 +1,6 @@
 // Presents the status of a plan that consists of a balancer alone as text, an exit code and metrics. Pure.
 import type { MetricSample } from "../../../core/api/metrics-text.ts";
 import type { ExitCode } from "../../../core/outcome.ts";
-import { PORTS } from "../../../core/plan/plan.ts";
 import { problemSamples, problemsExitCode } from "../../../core/problem.ts";
 import { textTable } from "../../../core/text/text-table.ts";
 import type { BalancerOnlyStatus, DnsProbeResult } from "./assess.ts";
@@ -19,7 +18,7 @@ const table = (titles: readonly string[], rows: readonly (readonly string[])[]):
   ).trimEnd();
 
 export function balancerStatusText(status: BalancerOnlyStatus): string {
-  const { name, healthy, sites, balancers, dnsCheckedOnlyLocally, routes, problems } = status;
+  const { name, healthy, sites, balancers, routes, problems } = status;
   return [
     `${name}: ${healthy === null ? "health unknown" : healthy ? "healthy" : "not healthy"}`,
     table(
@@ -34,12 +33,6 @@ export function balancerStatusText(status: BalancerOnlyStatus): string {
         describeDnsAnswer(dns),
       ]),
     ),
-    dnsCheckedOnlyLocally
-      .map(
-        (site) =>
-          `${site}: port ${PORTS.dns} was checked only locally; to test its firewall, run this command on another machine`,
-      )
-      .join("\n"),
     routes
       .map(({ region, weights }) => `${region} → ${Object.keys(weights).join(", ") || "no site"}`)
       .join("\n"),

@@ -6,7 +6,7 @@ import { PORTS, type RoutingPlan } from "../../../core/plan/plan.ts";
 import { dnsZoneOf } from "../../../core/routing/application-offer.ts";
 import { hostPort } from "../../../core/text/host-port.ts";
 import { probeDnsServer } from "../../../platform/protocols/dns/probe.ts";
-import { canonicalAddress } from "../../../platform/protocols/ip-address.ts";
+import { canonicalAddress, isLoopbackAddress } from "../../../platform/protocols/ip-address.ts";
 import { localAddresses } from "../../../platform/runtime/local-addresses.ts";
 import { callBalancer, planBalancers } from "../balancer-client.ts";
 import { assessBalancers, type BalancerOnlyStatus, type DnsProbeResult } from "./assess.ts";
@@ -36,7 +36,9 @@ export async function queryBalancerOnlyStatus(
       queryName(hostPort(address, dnsPort), plan.balancer.hostname, timeoutMs, signal),
       probeDnsServer({ address, port: dnsPort, zone: dnsZoneOf(plan.balancer) }, "tcp", timeoutMs, signal),
     ]);
-    return { reply, dns, tcp, isLocal: localAddresses().includes(canonicalAddress(address)) };
+    // No other machine can query a loopback address.
+    const isLocal = localAddresses().includes(canonicalAddress(address)) && !isLoopbackAddress(address);
+    return { reply, dns, tcp, isLocal };
   });
   const tunnelProblems = await queryTunnelProblems(plan, { timeoutMs, signal });
   return assessBalancers(plan, await Promise.all(observations), tunnelProblems);
