@@ -39,41 +39,38 @@ async function queryWithoutAddress(
     : null;
 }
 
-/** Queries the local member and the sites that it has links to. Returns null if this machine is not a member. */
-async function querySiteTunnels(
+/**
+ * Queries the local member, the sites that it has links to, and the other members whose links to it are not down. Returns
+ * null if this machine is not a member.
+ */
+async function queryReachableMembers(
   plan: EastWestPlan,
   self: PlanMember | null,
   options: TunnelQueryOptions,
 ): Promise<MemberReports | null> {
   if (self === null) return await queryWithoutAddress(plan, options);
-  const sites = planMembers(plan).filter((member) => member.kind === "site" && areLinked(self, member));
-  return new Map(await fetchAll([self, ...sites], options));
+  const peers = planMembers(plan).filter((member) => areLinked(self, member));
+  const querySelfAndOthers = async () => {
+    const own = await fetchTunnelStatus({ address: self.address }, bounded(options));
+    const links = own.kind === "done" ? own.value.links : [];
+    const others = peers.filter(
+      ({ name, kind }) =>
+        kind !== "site" && links.some(({ peer, state }) => peer === name && state !== "down"),
+    );
+    return [[self.name, own] as const, ...(await fetchAll(others, options))];
+  };
+  const sites = peers.filter(({ kind }) => kind === "site");
+  return new Map((await Promise.all([querySelfAndOthers(), fetchAll(sites, options)])).flat());
 }
 
-/** Queries the members that this machine reaches, and that `reports` lacks. */
-async function queryOtherMembers(
-  plan: EastWestPlan,
-  self: PlanMember | null,
-  reports: MemberReports,
-  options: TunnelQueryOptions,
-): Promise<[string, Outcome<TunnelStatus>][]> {
-  const ownReport = self === null ? undefined : reports.get(self.name);
-  const links = ownReport?.kind === "done" ? ownReport.value.links : [];
-  const others = planMembers(plan).filter(
-    ({ name }) => !reports.has(name) && links.some(({ peer, state }) => peer === name && state !== "down"),
-  );
-  return await fetchAll(others, options);
-}
-
-/** Queries every member that this machine reaches. Throws EAST_WEST_NOT_RUNNING (exit 3). */
+/** Throws EAST_WEST_NOT_RUNNING (exit 3). */
 export async function queryTunnelMembers(
   plan: EastWestPlan,
   options: TunnelQueryOptions,
 ): Promise<MemberReports> {
-  const self = findLocalMember(plan);
-  const reports = await querySiteTunnels(plan, self, options);
+  const reports = await queryReachableMembers(plan, findLocalMember(plan), options);
   if (reports === null) throw new OutlastError(tunnelNotRunning(plan));
-  return new Map([...reports, ...(await queryOtherMembers(plan, self, reports, options))]);
+  return reports;
 }
 
 /** A problem of the tunnel, as `outlast status` shows it for the site `place`. */
@@ -89,18 +86,24 @@ export async function queryTunnelProblems(
 ): Promise<SiteTunnelProblem[]> {
   if (!hasEastWest(plan)) return [];
   const self = findLocalMember(plan);
-  const reports = await querySiteTunnels(plan, self, options);
+  const reports = await queryReachableMembers(plan, self, options);
   const sites = plan.sites.map(({ name }) => name);
   if (reports === null) {
     const { code, what, next } = tunnelNotRunning(plan);
     return sites.map((site) => ({ place: site, definite: false, code, cause: what, remedy: next }));
   }
-  // A host may be switched off, and the sites report their links to a gateway. What remains is a member's report on itself.
-  const others = new Map(await queryOtherMembers(plan, self, reports, options));
-  const othersProblems = assessEastWest(plan, others).problems.filter(
-    ({ member, peer }) => peer === null && others.get(member)?.kind === "done",
+  const isSiteOrSelf = (member: string): boolean => member === self?.name || sites.includes(member);
+  const siteReports = new Map([...reports].filter(([member]) => isSiteOrSelf(member)));
+  const isHost = (member: string): boolean =>
+    planMembers(plan).some(({ name, kind }) => name === member && kind === "host");
+  // The sites report their own links. Another workstation may be asleep or have an old plan, which harms no site.
+  const ofOthers = assessEastWest(plan, reports).problems.filter(
+    ({ member, peer, definite, code }) =>
+      !isSiteOrSelf(member) &&
+      peer === null &&
+      (!isHost(member) || (definite && code !== "EAST_WEST_PLAN_DIFFERS")),
   );
-  const problems = [...assessEastWest(plan, reports).problems, ...othersProblems];
+  const problems = [...assessEastWest(plan, siteReports).problems, ...ofOthers];
   return problems.flatMap(({ member, peer, definite, code, what, next }) => {
     const isOfSite = sites.includes(member);
     // A problem of a workstation or gateway is no proof that a site has failed.
