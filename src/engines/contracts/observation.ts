@@ -226,6 +226,13 @@ export interface ReplicationView {
   }[];
 }
 
+/** Whether a primary requires no standby, or has acknowledged commits without one. */
+export const mayCommitAlone = ({
+  acknowledgement,
+  bypass,
+}: Pick<ReplicationView, "acknowledgement" | "bypass">): boolean =>
+  acknowledgement?.count === 0 || (bypass !== undefined && (bypass.isOngoing || bypass.count > 0));
+
 export interface ObservedMember {
   observe(signal: AbortSignal): Promise<Reading<MemberObservation>>;
 }

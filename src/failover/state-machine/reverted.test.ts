@@ -101,6 +101,8 @@ test("a primary that commits alone publishes its durable position, and one that 
   assert.deepEqual(positionsAfter({ ...alone, durable: 140 }), { paris: 140, london: 80, rome: 60 });
   assert.deepEqual(positionsAfter(alone), first.positions);
   assert.deepEqual(positionsAfter({ ...logAt(150), durable: 140 }), first.positions);
+  const bypass = { count: 1, isOngoing: false };
+  assert.equal(positionsAfter({ ...logAt(150), durable: 140, bypass })?.["paris"], 140);
 
   const lagging = { ...streaming("rome", 60), flushed: 130 };
   const log = { ...logAt(150, lagging), durable: 140 };

@@ -5,13 +5,14 @@
 //   published[site] <= the member's own value, unless the member has lost something that it had synced
 import type { FlushCountersRecord } from "../../core/failover/epoch-records.ts";
 import type { ReplicationView } from "../../engines/contracts/engine.ts";
+import { mayCommitAlone } from "../../engines/contracts/observation.ts";
 import type { FailoverState } from "./site-state.ts";
 
 type LocalState = Pick<FailoverState, "site" | "member" | "view">;
 
 type PrimaryLog = Pick<
   ReplicationView,
-  "flushed" | "durable" | "standbys" | "flushCounters" | "acknowledgement"
+  "flushed" | "durable" | "standbys" | "flushCounters" | "acknowledgement" | "bypass"
 >;
 
 /** Returns the record that the primary `site` publishes after an observation. */
@@ -39,12 +40,13 @@ export function nextFlushCounters(
 function nextPositions(
   earlier: Readonly<Record<string, number>>,
   site: string,
-  { flushed, durable = 0, standbys, acknowledgement }: PrimaryLog,
+  log: PrimaryLog,
 ): Record<string, number> {
+  const { flushed, durable = 0, standbys } = log;
   const positions = new Map(Object.entries(earlier));
   const raise = (holder: string, position: number) =>
     positions.set(holder, Math.max(positions.get(holder) ?? 0, position));
-  const commitsAlone = acknowledgement?.count === 0;
+  const commitsAlone = mayCommitAlone(log);
   if (commitsAlone) raise(site, durable);
   for (const standby of standbys) {
     if (standby.state !== "streaming") continue;

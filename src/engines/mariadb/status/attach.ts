@@ -8,6 +8,7 @@ import type {
   MemberObservation,
   ReplicationView,
 } from "../../contracts/engine.ts";
+import { mayCommitAlone } from "../../contracts/observation.ts";
 import { startMariadbAgentPool } from "../connection/agent-pool.ts";
 import type { MariadbPool } from "../connection/pool.ts";
 import { gtidSequenceOf } from "../replication/gtid.ts";
@@ -32,11 +33,11 @@ export function attachMariadb(
   let standbyUntil = clock.wall();
   let highest: { readonly timeline: number | undefined; readonly position: number } | null = null;
   const binlogSync = startBinlogSync(startMariadbAgentPool(member, 1));
-  /** A primary sends only what it has synced. A synchronous one acknowledges nothing more than that. */
-  const durablePositionOf = ({ timeline, flushed, standbys, acknowledgement }: ReplicationView): number =>
+  /** A primary sends only what it has synced. The rest matters only if it can acknowledge commits that no standby has. */
+  const durablePositionOf = (view: ReplicationView): number =>
     Math.max(
-      acknowledgement?.count === 0 ? binlogSync.syncedUpTo({ timeline, position: flushed }) : 0,
-      ...standbys.map((standby) => Math.min(standby.flushed, flushed)),
+      mayCommitAlone(view) ? binlogSync.syncedUpTo({ timeline: view.timeline, position: view.flushed }) : 0,
+      ...view.standbys.map(({ flushed }) => Math.min(flushed, view.flushed)),
     );
   return {
     async observe(signal): Promise<Reading<MemberObservation>> {

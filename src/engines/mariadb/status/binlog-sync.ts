@@ -1,11 +1,10 @@
-// Finds out how much of an asynchronous primary's binlog is on disk.
+// Finds out how much of a primary's binlog is on disk.
 //
 // gtid_binlog_pos advances before the binlog is synced, but both happen under LOCK_log, which SHOW MASTER STATUS takes too
 // (sql/log.cc). A position is therefore on disk once a later SHOW MASTER STATUS has returned. That statement can wait for a
-// large transaction or a slow disk, so it runs in the background, on a connection of its own.
+// large transaction, a full disk or a missing standby, so it runs in the background, on a connection of its own. It has no
+// timeout, because each abandoned attempt would keep a session on the server.
 import type { MariadbPool } from "../connection/pool.ts";
-
-const QUERY_TIMEOUT_MS = 30_000;
 
 export interface BinlogPosition {
   readonly timeline: number;
@@ -24,8 +23,7 @@ export function startBinlogSync(connections: MariadbPool): BinlogSync {
 
   /** After a failure, the next observation tries again. It also reports a server that does not respond. */
   async function confirm(written: BinlogPosition): Promise<void> {
-    const bounded = AbortSignal.any([closing.signal, AbortSignal.timeout(QUERY_TIMEOUT_MS)]);
-    const reply = await connections.query({ text: "SHOW MASTER STATUS", readOnly: true }, bounded);
+    const reply = await connections.query({ text: "SHOW MASTER STATUS", readOnly: true }, closing.signal);
     if (reply.kind === "done") synced = written;
     confirming = null;
   }
