@@ -5,7 +5,10 @@ import { after, before, describe, test } from "node:test";
 import type { EngineInstallation } from "../../../../src/engines/contracts/engine.ts";
 import { postgresqlChecks } from "../../../../src/engines/postgresql/checks/checks.ts";
 import { systemClock } from "../../../../src/platform/runtime/clock.ts";
-import { standbySlotName } from "../../../../src/engines/postgresql/replication/standby-slots.ts";
+import {
+  standbySlotName,
+  IS_STANDBY_SLOT_SQL,
+} from "../../../../src/engines/postgresql/replication/standby-slots.ts";
 import { readUserConfigPaths } from "../../../../src/engines/postgresql/config/user-config.ts";
 import {
   waitUntilResponding,
@@ -75,7 +78,12 @@ function failoverSlotTests(series: 17 | 18): void {
   test("is not synchronised, which is reported, until the sites are configured for it", async () => {
     assert.equal(await reportsLostSlot(primary), true);
     await set(primary, "sync_replication_slots = on", "hot_standby_feedback = on");
-    expectDone(await primary.perform({ kind: "keep", isOnlyUpgradedAgent: false }));
+    // A reload is asynchronous, and an agent repeats this action.
+    await cluster.until("the standbys' slots exist", 30_000, async () => {
+      expectDone(await primary.perform({ kind: "keep", isOnlyUpgradedAgent: false }));
+      const slots = await sql(primary, `SELECT FROM pg_replication_slots WHERE ${IS_STANDBY_SLOT_SQL}`);
+      return slots.length === 2 ? true : null;
+    });
     await cluster.until("the standby reports it", 30_000, async () =>
       /^SLOT_NOT_SYNCHRONISED .* slot audit: this standby is not configured/.test(
         await lacking(next, primary),
