@@ -13,6 +13,9 @@ export interface EventStamp {
   readonly place: string;
 }
 
+/** Returns where the event was logged. Logs and evidence hold events unchanged, so the field keeps its released name. */
+export const eventLocationOf = (event: Pick<EventStamp, "place">): string => event.place;
+
 export type EventBody =
   | { readonly event: "started"; readonly pid: number; readonly version: string }
   | { readonly event: "stopping"; readonly because: string }

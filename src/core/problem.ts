@@ -15,17 +15,33 @@ export interface Problem {
   readonly code: ErrorCode;
   readonly severity: ProblemSeverity;
   /** A site, "gateway/REGION" or a workload of a backup group. Null if the problem concerns the whole subject. */
-  readonly place: string | null;
+  readonly location: string | null;
   readonly cause: string;
   readonly remedy: string;
 }
+
+/** A problem as JSON and YAML output spell it. */
+export type ProblemJson<P extends Problem = Problem> = Omit<P, "location"> & {
+  readonly place: P["location"];
+};
+
+export const problemJson = <P extends Problem>({ code, severity, location, ...fields }: P): ProblemJson<P> =>
+  ({ code, severity, place: location, ...fields }) as unknown as ProblemJson<P>;
+
+/** Converts a status or a report that lists problems to its JSON form. */
+export const withJsonProblems = <T extends { readonly problems: readonly Problem[] }>(
+  report: T,
+): Omit<T, "problems"> & { readonly problems: ProblemJson<T["problems"][number]>[] } => ({
+  ...report,
+  problems: report.problems.map(problemJson<T["problems"][number]>),
+});
 
 const problemOf =
   (severity: ProblemSeverity) =>
   (code: ErrorCode, cause: string, remedy: string): Problem => ({
     code,
     severity,
-    place: null,
+    location: null,
     cause,
     remedy,
   });
@@ -57,7 +73,7 @@ export function problemsExitCode(problems: readonly Problem[]): ExitCode {
 
 const LABELS = { failing: "problem", unknown: "unknown", warning: "warning" } as const;
 
-export const problemLines = ({ code, severity, place: location, cause, remedy }: Problem): string[] => [
+export const problemLines = ({ code, severity, location, cause, remedy }: Problem): string[] => [
   `${LABELS[severity]}: ${location === null ? "" : `${location}: `}${cause} (${code})`,
   `  remedy: ${remedy}`,
 ];
@@ -65,7 +81,7 @@ export const problemLines = ({ code, severity, place: location, cause, remedy }:
 /** Prometheus rejects a scrape that has the same series twice. */
 export function problemSamples(subject: ProblemSubject, problems: readonly Problem[]): MetricSample[] {
   const distinct = new Map(
-    problems.map(({ code, severity, place: location }) => [
+    problems.map(({ code, severity, location }) => [
       `${code} ${severity} ${location}`,
       { subject, code, severity, ...(location === null ? {} : { place: location }) },
     ]),

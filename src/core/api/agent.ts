@@ -288,3 +288,9 @@ export const runsAsStandby = ({ member: { observed } }: AgentStatus): boolean =>
 /** Returns the epoch record that an agent reports, whose field keeps its released name. */
 export const reportedEpochOf = (status: Pick<AgentStatus, "recovery"> | null | undefined) =>
   status?.recovery?.primaryship ?? null;
+
+type RecoveryStatus = NonNullable<AgentStatus["recovery"]>;
+
+/** Returns the problem that `recovery` or `recovery.store` reports, whose field keeps its released name. */
+export const reportedProblemOf = (part: Pick<RecoveryStatus, "complaint"> | undefined): string | null =>
+  part?.complaint ?? null;

@@ -151,6 +151,9 @@ export interface BalancerStatus
   }[];
 }
 
+/** Returns a DNS server's site, or "gateway/REGION". The field keeps its released name. */
+export const balancerNameOf = (status: Pick<BalancerStatus, "place">): string => status.place;
+
 export const apiErrorSchema = z.object({
   error: z.object({ code: z.string(), definite: z.boolean(), what: z.string(), next: z.string() }),
 });

@@ -39,3 +39,6 @@ export const routeExplanationSchema = z.object({
   sites: z.array(siteFactsSchema),
 });
 export type RouteExplanation = z.infer<typeof routeExplanationSchema>;
+
+/** Returns the site of the DNS server that has answered. The field keeps its released name. */
+export const answeringSiteOf = (explanation: RouteExplanation): string => explanation.place;

@@ -51,10 +51,10 @@ export const warningProblem = (code: ErrorCode, cause: string, remedy: string): 
 });
 
 /** Converts a site's problem to an entry of the list of problems. */
-export function problemAtSite(location: Problem["place"], problem: SiteProblem): Problem {
+export function problemAtSite(location: Problem["location"], problem: SiteProblem): Problem {
   const buildProblem =
     problem.severity === "blocking" ? failing : problem.unverified === true ? unverified : warning;
-  return { ...buildProblem(problem.code, problem.cause, problem.remedy), place: location };
+  return { ...buildProblem(problem.code, problem.cause, problem.remedy), location };
 }
 
 /** A readiness check that is older than this no longer counts as verification. */

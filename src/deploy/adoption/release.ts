@@ -136,7 +136,7 @@ export async function releaseServer(
   });
   const series = await seriesOf(memberDirectory, adoptionRecord);
   const installed = adoptionResultOrThrow(await engine.provision(series, signal));
-  const isBootstrapped = adoptionRecord === null || adoptionRecord.founded;
+  const isBootstrapped = adoptionRecord === null || adoptionRecord.isBootstrapped;
   const locationRequest = {
     plan,
     site,

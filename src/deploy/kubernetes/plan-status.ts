@@ -58,9 +58,7 @@ function workloadHealth(workload: WorkloadStatus): ConditionState {
     first === undefined ? "the workload does not meet its objectives" : `${first.type}: ${first.message}`,
     ...problems
       .filter(({ severity }) => severity !== "warning")
-      .map(({ code, place: location, cause }) =>
-        location === null ? code : `${location}: ${cause} (${code})`,
-      ),
+      .map(({ code, location, cause }) => (location === null ? code : `${location}: ${cause} (${code})`)),
     ...next,
   ];
   return { status, reason: first?.reason ?? "NotAsPromised", message: message.join("; ") };

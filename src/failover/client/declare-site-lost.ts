@@ -1,6 +1,11 @@
 // Implements `--lost`, with which an operator declares one of two sites to be down. The surviving site rebuilds the
 // consensus store from its copy (ADR 7), after which a normal failover can run.
-import { type AgentStatus, agentStatusSchema } from "../../core/api/agent.ts";
+import {
+  type AgentStatus,
+  agentStatusSchema,
+  reportedEpochOf,
+  reportedProblemOf,
+} from "../../core/api/agent.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { agentClientError, agentRefusalError, type AgentSession, callAgent } from "./call-agent.ts";
 import { AGENT_ROUTES } from "../../core/api/agent-routes.ts";
@@ -71,17 +76,14 @@ const waiting = (waitReason: string): SurvivorState => ({ kind: "waits", reason:
 function survivorState(status: AgentStatus | null, site: string, generation: number): SurvivorState {
   const recovery = status?.recovery;
   if (recovery === undefined) return waiting("the agent does not respond");
-  const {
-    store,
-    primaryship: epochStatus,
-    fenceOpenFor,
-    distrust: distrustReason,
-    complaint: problem,
-  } = recovery;
+  const { store, fenceOpenFor, distrust: distrustReason } = recovery;
+  const epochStatus = reportedEpochOf(status);
   if (distrustReason !== null) return waiting(distrustReason);
   if ((store.generation ?? 1) < generation || store.readAgeMs === null || epochStatus === null)
-    return waiting(store.complaint ?? "the agent has not read the new consensus store yet");
+    return waiting(reportedProblemOf(store) ?? "the agent has not read the new consensus store yet");
   if (epochStatus.phase !== "opened") return waiting(FAILOVER_IN_PROGRESS);
   if (epochStatus.primary !== site) return { kind: "standby" };
-  return fenceOpenFor === null ? waiting(problem ?? "the site is still fenced") : { kind: "serves" };
+  return fenceOpenFor === null
+    ? waiting(reportedProblemOf(recovery) ?? "the site is still fenced")
+    : { kind: "serves" };
 }

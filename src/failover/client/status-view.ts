@@ -1,10 +1,16 @@
 // Formats and watches the result of `outlast status`, for a plan with or without a workload.
 import { stringify } from "yaml";
 import type { BalancerOnlyStatus } from "../../network/balancer/status/assess.ts";
-import { balancerStatusChangeKey, balancerStatusText } from "../../network/balancer/status/format.ts";
+import {
+  balancerStatusChangeKey,
+  balancerStatusText,
+  balancerStatusJson,
+} from "../../network/balancer/status/format.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { formatPlanBackupStatus } from "../../storage/backup/output/plan-backup-status.ts";
 import { statusLines } from "../status/status-lines.ts";
+import { problemJson } from "../../core/problem.ts";
+import { backupGroupStatusJson } from "../../storage/backup/catalogue/group-status.ts";
 import { reportProblems, statusChangeKey, type StatusReport } from "./status-report.ts";
 
 export type StatusOutput = "text" | "json" | "yaml";
@@ -36,15 +42,15 @@ export const workloadView = ({ status, backups }: StatusReport): StatusView => (
     ...(backups === null ? [] : formatPlanBackupStatus(backups, status.name)),
   ].join("\n"),
   document: documentOf("WorkloadStatus", status, {
-    problems: reportProblems({ status, backups }),
-    ...(backups === null ? {} : { backups }),
+    problems: reportProblems({ status, backups }).map(problemJson),
+    ...(backups === null ? {} : { backups: "unknown" in backups ? backups : backupGroupStatusJson(backups) }),
   }),
   changeKey: statusChangeKey({ status, backups }),
 });
 
 export const balancerView = (status: BalancerOnlyStatus): StatusView => ({
   text: balancerStatusText(status),
-  document: documentOf("BalancerStatus", status),
+  document: documentOf("BalancerStatus", balancerStatusJson(status)),
   changeKey: balancerStatusChangeKey(status),
 });
 

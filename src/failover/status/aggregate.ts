@@ -1,6 +1,6 @@
 // Combines the agents' responses, collected at about the same time, into the workload's status. A site that does not
 // respond is unknown, disagreements are reported, and the newest epoch read from the store is authoritative.
-import { type AgentStatus, reportedEpochOf } from "../../core/api/agent.ts";
+import { type AgentStatus, reportedEpochOf, reportedProblemOf } from "../../core/api/agent.ts";
 import type { FailureDomain, Plan } from "../../core/plan/plan.ts";
 import { siteDifferenceAdvice } from "./advice/site-differences.ts";
 import { inDoubtTransactionAdvice } from "./advice/in-doubt-transactions.ts";
@@ -264,7 +264,8 @@ function remarkOf({ site, member, recovery, drill }: AgentStatus): string | null
     return `cloning from ${clone.source}: ${megabytes(clone.bytes)}${totalText} MB`;
   }
   if (member.pid === null && member.data !== "empty") return member.because;
-  if (recovery?.complaint != null) return recovery.complaint;
+  const reportedProblem = reportedProblemOf(recovery);
+  if (reportedProblem !== null) return reportedProblem;
   const unreplicated = recovery?.leavesBehind ?? [];
   const { unwaiting: asynchronous = [], damaged = [] } =
     member.observed.kind === "known" ? member.observed.value : {};

@@ -1,7 +1,7 @@
 // Chooses the authoritative epoch record among the agents' reports: the newest epoch, from the agent that read the
 // store most recently. A partitioned site reports its last read and that read's age. Disagreements between agents are
 // reported.
-import type { AgentStatus } from "../../core/api/agent.ts";
+import { type AgentStatus, reportedEpochOf } from "../../core/api/agent.ts";
 import type { SiteResponse } from "./site-response.ts";
 
 type Recovery = NonNullable<AgentStatus["recovery"]>;
@@ -26,9 +26,10 @@ export function currentEpochOf(responses: readonly SiteResponse[]): CurrentEpoch
   const age = (each: CurrentEpoch) => each.readAgeMs ?? Number.POSITIVE_INFINITY;
   return (
     failoverStatuses(responses)
-      .flatMap(([reportedBy, { primaryship: epochStatus, store }]) =>
-        epochStatus === null ? [] : [{ record: epochStatus, reportedBy, readAgeMs: store.readAgeMs }],
-      )
+      .flatMap(([reportedBy, recovery]) => {
+        const record = reportedEpochOf({ recovery });
+        return record === null ? [] : [{ record, reportedBy, readAgeMs: recovery.store.readAgeMs }];
+      })
       .toSorted((a, b) => b.record.epoch - a.record.epoch || age(a) - age(b))[0] ?? null
   );
 }
@@ -55,9 +56,9 @@ export function epochDisagreements(
   currentEpoch: CurrentEpoch | null,
 ): string[] {
   const disagreements: string[] = [];
-  for (const [site, { primaryship: epochStatus, store, distrust: distrustReason }] of failoverStatuses(
-    responses,
-  )) {
+  for (const [site, recovery] of failoverStatuses(responses)) {
+    const { store, distrust: distrustReason } = recovery;
+    const epochStatus = reportedEpochOf({ recovery });
     if (distrustReason !== null)
       disagreements.push(`${site} has suspended all cluster actions: ${distrustReason}`);
     if (currentEpoch === null || epochStatus === null || epochStatus.epoch === currentEpoch.record.epoch)

@@ -4,7 +4,7 @@ import type { WorkloadStatus } from "./workload-status.ts";
 
 export interface ExternalProblem extends Pick<SiteProblem, "code" | "cause" | "remedy"> {
   /** A site. */
-  readonly place: string;
+  readonly location: string;
   /** If false, the workload's health is unknown, unless another problem is known. */
   readonly definite: boolean;
   /** The problem is only a warning while the site's agent is silent, because the objectives decide whether the site may be lost. */
@@ -27,10 +27,10 @@ export function withExternalProblems(
     );
   // A gateway cannot tell a blocked port from an agent that is down.
   const relevant = problems.filter(
-    ({ code, place: siteName }) => code !== "AGENT_PORT_BLOCKED" || responds(siteName),
+    ({ code, location }) => code !== "AGENT_PORT_BLOCKED" || responds(location),
   );
   const dueToSiteLoss = relevant.filter(
-    ({ followsFromSiteLoss = false, place: siteName }) => followsFromSiteLoss && !responds(siteName),
+    ({ followsFromSiteLoss = false, location }) => followsFromSiteLoss && !responds(location),
   );
   const unexplained = relevant.filter((problem) => !dueToSiteLoss.includes(problem));
   const definite = unexplained.filter((problem) => problem.definite);
@@ -41,7 +41,7 @@ export function withExternalProblems(
     buildProblem: typeof warningProblem,
   ): SiteProblem[] =>
     all
-      .filter(({ place: siteName }) => siteName === site)
+      .filter(({ location }) => location === site)
       .map(({ code, cause, remedy }) => buildProblem(code, cause, remedy));
   const healthIfNotFailing = unexplained.length === 0 ? status.asPromised : null;
   return {

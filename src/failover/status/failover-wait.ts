@@ -1,6 +1,6 @@
 // Names the step that a failover has reached, and the sites that it is waiting for. The steps are those of
 // `outlast history` (../state-machine/workflows/steps.ts). Pure.
-import type { AgentStatus } from "../../core/api/agent.ts";
+import { type AgentStatus, reportedProblemOf } from "../../core/api/agent.ts";
 import type { Plan } from "../../core/plan/plan.ts";
 import type { ReportedEpoch } from "./current-epoch.ts";
 import { agentStatusOf, type SiteResponse } from "./site-response.ts";
@@ -10,7 +10,8 @@ function obstacleOf(status: AgentStatus | null, defaultText: string): string {
   if (status === null) return "its agent does not answer";
   const { member, recovery } = status;
   if (recovery?.copy != null) return `it is being cloned from ${recovery.copy.source}`;
-  if (recovery?.complaint != null) return recovery.complaint;
+  const reportedProblem = reportedProblemOf(recovery);
+  if (reportedProblem !== null) return reportedProblem;
   if (member.observed.kind === "unknown") return member.because;
   if (recovery?.role !== "down") return defaultText;
   return member.observed.value.alarms.includes("REPLAY_PAUSED")

@@ -1,5 +1,5 @@
 // Turns the state that an agent reports, or its silence, into problems with a remedy. Pure.
-import type { AgentStatus } from "../../core/api/agent.ts";
+import { type AgentStatus, reportedEpochOf } from "../../core/api/agent.ts";
 import { PORTS } from "../../core/plan/plan.ts";
 import { blockingProblem, type SiteProblem, warningProblem } from "../../core/failover/site-problem.ts";
 import type { SiteResponse } from "./site-response.ts";
@@ -60,7 +60,7 @@ function absenceProblems({ site, member, recovery }: AgentStatus): SiteProblem[]
       warningProblem(
         "DATABASE_DOWN",
         `the database does not answer (${member.observed.reason})`,
-        `correct what member.log in the agent's directory reports; if it cannot be repaired, ${lastResort(site, recovery.primaryship?.primary === site)}`,
+        `correct what member.log in the agent's directory reports; if it cannot be repaired, ${lastResort(site, reportedEpochOf({ recovery })?.primary === site)}`,
       ),
     );
   return problems;

@@ -97,9 +97,7 @@ function problemLines(sites: readonly SiteStatus[], severity: SiteProblem["sever
 /** The lines of conditions and objectives describe their problems without the codes that alerts name. */
 function codesLine(problems: readonly Problem[]): string[] {
   const codes = new Set(
-    problems
-      .filter(({ place: location }) => location === null)
-      .map(({ severity, code }) => `${code} (${severity})`),
+    problems.filter(({ location }) => location === null).map(({ severity, code }) => `${code} (${severity})`),
   );
   return codes.size === 0 ? [] : [`  problem codes: ${[...codes].join(", ")}`];
 }

@@ -242,10 +242,7 @@ export async function startDnsBalancer(options: DnsBalancerOptions): Promise<Dns
       explain: (query) => {
         decide(); // A report may have gone stale since the last decision.
         const reports = reportStore.byRegion(clock.nowMs());
-        return explainAnswer(
-          { plan, place: site, zone, reports, drains: drains.records(), usesSubnets },
-          query,
-        );
+        return explainAnswer({ plan, site, zone, reports, drains: drains.records(), usesSubnets }, query);
       },
     },
     onProbeRequest: null,

@@ -1,5 +1,10 @@
 // Queries a running balancer for its route and the reasons for it, and formats them.
-import { BALANCER_ROUTES, type BalancerStatus, balancerStatusSchema } from "../../core/api/balancer.ts";
+import {
+  BALANCER_ROUTES,
+  type BalancerStatus,
+  balancerStatusSchema,
+  balancerNameOf,
+} from "../../core/api/balancer.ts";
 import { hasWorkload, type RoutingPlan } from "../../core/plan/plan.ts";
 import { planeLabel } from "../../core/results/profile-label.ts";
 import type { SiteHealth } from "../../core/routing/health.ts";
@@ -23,9 +28,10 @@ export function formatBalancerStatus(status: BalancerStatus, plan: RoutingPlan):
   const { route } = status;
   const drains = formatDrains(status.drains);
   const health = status.health.map((each) => healthLine(each, plan));
-  if (route === null) return [`${status.place}: no route (${status.routeFrom})`, ...drains, ...health];
+  if (route === null)
+    return [`${balancerNameOf(status)}: no route (${status.routeFrom})`, ...drains, ...health];
   const epoch = hasWorkload(plan) ? `epoch ${route.epoch ?? "unknown"}, ` : "";
-  const head = `${status.place}: serial ${route.serial}, ${epoch}${route.held ? "held, " : ""}${status.routeFrom}`;
+  const head = `${balancerNameOf(status)}: serial ${route.serial}, ${epoch}${route.held ? "held, " : ""}${status.routeFrom}`;
   const groups = route.groups.map(({ region, weights, because }) => {
     const sites = Object.entries(weights).map(([site, weight]) =>
       weight === 1 ? site : `${site} (${weight})`,

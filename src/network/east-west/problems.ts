@@ -3,7 +3,7 @@ import type { TunnelLinkStatus, TunnelProblem, TunnelStatus } from "../../core/a
 import { externalCode } from "../../core/outcome.ts";
 import { type Problem, problemFromFailure } from "../../core/problem.ts";
 
-/** `member`, `what`, `next` and `definite` are the earlier JSON fields for the place, cause, remedy and severity. */
+/** `member`, `what`, `next` and `definite` are the earlier JSON fields for the location, cause, remedy and severity. */
 export interface EastWestProblem extends Problem, Pick<TunnelProblem, "what" | "next"> {
   /** The member that has reported the problem, or that did not answer. */
   readonly member: string;
@@ -18,7 +18,7 @@ export const eastWestProblem = (
   { code, what, next }: Omit<TunnelProblem, "where">,
 ): EastWestProblem => ({
   ...problemFromFailure(severity, { code: externalCode(code), what, next }),
-  place: member,
+  location: member,
   member,
   peer,
   definite: severity === "failing",

@@ -7,6 +7,7 @@
 // The two chains run in parallel. With the `distributed` strategy the engine elects its own leader, so the second chain
 // is null. If clients succeed before the route changes, there is no reconnect phase.
 import type { RecoveryBreakdown, DrillMark, TimelineEvent } from "../../core/results/drill-result.ts";
+import { eventLocationOf } from "../../core/event.ts";
 
 export interface BreakdownInput {
   readonly region: string;
@@ -64,7 +65,7 @@ export function rtoBreakdown(timeline: readonly TimelineEvent[], input: Breakdow
     ({ atMs }) => atMs >= input.faultAtMs && (input.healAtMs === null || atMs < input.healAtMs),
   );
   const gatewayEvents = events.filter(
-    ({ component, place: source }) => component === "balancer" && source === `gateway/${input.region}`,
+    (event) => event.component === "balancer" && eventLocationOf(event) === `gateway/${input.region}`,
   );
   const detectedAtMs = gatewayEvents.find(
     (event) =>

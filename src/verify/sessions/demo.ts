@@ -16,7 +16,7 @@ import { loseSite } from "../sites/lab/faults/lose-site.ts";
 import { isolateSite } from "../sites/lab/faults/partitions.ts";
 import type { LabDrillRequest, LabDrillContext } from "../sites/lab/request.ts";
 import { drillInLab, openDrillLab, prepareDrillSession } from "./lab-drill.ts";
-import type { OutlastEvent } from "../../core/event.ts";
+import { type OutlastEvent, eventLocationOf } from "../../core/event.ts";
 import { OutlastError } from "../../core/outcome.ts";
 import { followLabLogs } from "../lab/follow-logs.ts";
 import { LAB_LOGS_DIRECTORY } from "../lab/supervisor/supervisor.ts";
@@ -143,7 +143,7 @@ async function replanGateways(
     if (event.component !== "balancer" || BigInt(event.at) < sinceNs) return;
     // The old process applies nothing once it is told to stop, and the new one may apply a route before it logs
     // "started".
-    if (event.event === "route-applied" && event.plane === "kernel") routed.add(event.place);
+    if (event.event === "route-applied" && event.plane === "kernel") routed.add(eventLocationOf(event));
   };
   await Promise.all(gateways.map((gateway) => lab.call("stopProcess", { host: gateway, name: "balancer" })));
   using logs = followLabLogs(lab.pathOf(LAB_LOGS_DIRECTORY), onEvent, clock);

@@ -66,25 +66,27 @@ const clientsOf = (directory: string): Promise<string | null> =>
   readText(join(directory, EVIDENCE_FILES.clients));
 
 const settingsSchema = z.object({
-  measure: z.object({
-    target: z.string(),
-    run: z.string().regex(/^[a-z0-9]+$/),
-    place: z.string(),
-    clients: z.array(z.enum(ALL_CLIENT_KINDS)),
-    ratePerSecond: z.number(),
-    deadlineMs: z.number(),
-    seed: z.number(),
-    replicas: z.array(z.object({ name: z.string(), target: z.string() })),
-    application: z.string().nullable(),
-    asked: z.object({
-      recoveryTimeMs: z.number().nullable(),
-      poolRecoveryTimeMs: z.number().optional(),
-      loss: z.object({ unit: z.enum(["ms", "writes"]), most: z.number() }).nullable(),
-      consistency: z
-        .object({ name: z.string(), models: z.union([z.literal("all"), z.array(z.string())]) })
-        .nullable(),
-    }),
-  }),
+  measure: z
+    .object({
+      target: z.string(),
+      run: z.string().regex(/^[a-z0-9]+$/),
+      place: z.string(),
+      clients: z.array(z.enum(ALL_CLIENT_KINDS)),
+      ratePerSecond: z.number(),
+      deadlineMs: z.number(),
+      seed: z.number(),
+      replicas: z.array(z.object({ name: z.string(), target: z.string() })),
+      application: z.string().nullable(),
+      asked: z.object({
+        recoveryTimeMs: z.number().nullable(),
+        poolRecoveryTimeMs: z.number().optional(),
+        loss: z.object({ unit: z.enum(["ms", "writes"]), most: z.number() }).nullable(),
+        consistency: z
+          .object({ name: z.string(), models: z.union([z.literal("all"), z.array(z.string())]) })
+          .nullable(),
+      }),
+    })
+    .transform(({ place: location, ...fields }) => ({ location, ...fields })),
 });
 
 export interface UnfinishedMeasurement {

@@ -1,6 +1,6 @@
 // Prints a drill's progress to standard error, one line per event, readable with or without a terminal.
 import pc from "picocolors";
-import type { OutlastEvent } from "../../core/event.ts";
+import { type OutlastEvent, eventLocationOf } from "../../core/event.ts";
 import { printProgress } from "../../platform/runtime/print.ts";
 import { describeEvent } from "../evidence/text/events.ts";
 import type { DrillProgress } from "../sites/contract.ts";
@@ -31,7 +31,7 @@ function isShownLive(event: OutlastEvent): boolean {
     case "term-changed":
       return event.leader !== null;
     case "route-changed":
-      return event.place.startsWith("gateway/");
+      return eventLocationOf(event).startsWith("gateway/");
     case "log":
       return event.level === "error";
     default:
@@ -48,8 +48,8 @@ export function liveOutput(): (update: DrillProgress) => void {
   const repeatsReadiness = (event: OutlastEvent): boolean => {
     if (event.event !== "readiness-changed") return false;
     const state = `${event.where} ${event.because.split(/, got |: /, 1).join("")}`;
-    const isRepeated = !event.ready && readiness.get(event.place) === state;
-    readiness.set(event.place, state);
+    const isRepeated = !event.ready && readiness.get(eventLocationOf(event)) === state;
+    readiness.set(eventLocationOf(event), state);
     return isRepeated;
   };
   const print = (line: string) => {
@@ -76,7 +76,7 @@ export function liveOutput(): (update: DrillProgress) => void {
         const { text, tone } = describeEvent({ atMs: 0, ...event });
         const colour =
           tone === "bad" ? pc.red : tone === "good" ? pc.green : tone === "change" ? pc.yellow : pc.dim;
-        return print(`${stamp(BigInt(event.at), faultNs)}  ${colour(`${event.place}: ${text}`)}`);
+        return print(`${stamp(BigInt(event.at), faultNs)}  ${colour(`${eventLocationOf(event)}: ${text}`)}`);
       }
       default:
         return update satisfies never;

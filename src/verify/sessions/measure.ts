@@ -14,7 +14,11 @@ import { prepareEvidenceRoot } from "../evidence/prepare-root.ts";
 import { type DrillObjectives, NO_OBJECTIVES } from "../sites/contract.ts";
 import { externalSites } from "../sites/external/external-sites.ts";
 import type { CoordinatorAddress } from "../sites/external/locations/coordinator-server.ts";
-import type { MeasurementClientKind, MeasureSettings } from "../sites/external/measurement.ts";
+import {
+  type MeasurementClientKind,
+  type MeasureSettings,
+  storedMeasureSettings,
+} from "../sites/external/measurement.ts";
 import { unfinishedSites } from "../sites/external/finish-measurement.ts";
 import { clientKindsFor } from "../sites/external/start-clients.ts";
 import { exerciseFromOptions, type ExerciseOptions } from "./fault-commands.ts";
@@ -73,7 +77,7 @@ export async function runMeasurement(url: string, options: MeasurementOptions): 
   const settings: MeasureSettings = {
     target: target.displayUrl,
     run,
-    place: location,
+    location,
     clients: clientKindsFor(target, options.clients),
     ratePerSecond: options.rate,
     deadlineMs: options.deadline,
@@ -94,7 +98,7 @@ export async function runMeasurement(url: string, options: MeasurementOptions): 
   return await runDrill(
     externalSites({
       settings,
-      settingsText: stringify({ measure: settings }),
+      settingsText: stringify(storedMeasureSettings(settings)),
       target,
       replicas,
       exercise: exerciseFromOptions(options, markerSource, clock, (line) =>

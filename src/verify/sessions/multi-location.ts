@@ -84,7 +84,7 @@ export async function joinMeasurement(url: string, options: JoinMeasurementOptio
     await using validationStack = new AsyncDisposableStack();
     await openTargets({ ...targetOptions, run: "join" }, validationStack);
   }
-  const joinRequest = { place: location, version: outlastVersion(), attempt: newId() };
+  const joinRequest = { location, version: outlastVersion(), attempt: newId() };
   const joinResponse = orThrow(await coordinator.join(joinRequest, signal));
   await using leaveOnFailure = new AsyncDisposableStack();
   leaveOnFailure.defer(

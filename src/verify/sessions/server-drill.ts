@@ -124,7 +124,7 @@ export async function drillOnServers(
       settings: {
         target: target.displayUrl,
         run,
-        place: normaliseLocationName(hostname()),
+        location: normaliseLocationName(hostname()),
         clients: options.clients,
         ratePerSecond: options.rate,
         deadlineMs: options.deadline,

@@ -6,7 +6,12 @@ import { test } from "node:test";
 import { formatMetrics } from "../../../src/core/api/metrics-text.ts";
 import { ERROR_CATALOGUE } from "../../../src/core/errors/catalogue.ts";
 import { externalCode } from "../../../src/core/outcome.ts";
-import { PROBLEM_SEVERITIES, type Problem, problemSamples } from "../../../src/core/problem.ts";
+import {
+  PROBLEM_SEVERITIES,
+  type Problem,
+  problemSamples,
+  type ProblemJson,
+} from "../../../src/core/problem.ts";
 import { buildPlanResourceStatus } from "../../../src/deploy/kubernetes/plan-status.ts";
 import { reportProblemSamples, statusExitCode } from "../../../src/failover/client/status-report.ts";
 import { balancerView, workloadView } from "../../../src/failover/client/status-view.ts";
@@ -53,7 +58,7 @@ const PROBLEMS = [...ERROR_CATALOGUE.keys()].flatMap((code) =>
   PROBLEM_SEVERITIES.map((severity) => ({
     code: externalCode(code),
     severity,
-    place: "london",
+    location: "london",
     cause: "a cause",
     remedy: "a remedy",
   })),
@@ -82,11 +87,15 @@ function assertArrives(
   outputs: Omit<ReturnType<typeof outputsOf>, "changeKey">,
 ) {
   const { text, document, exitCode, metrics, page } = outputs;
-  const { problems } = (document as { status: { problems: Problem[] } }).status;
+  const { problems } = (document as { status: { problems: ProblemJson[] } }).status;
   const arrived = {
     headline: HEADLINES[severity].test(text.split("\n")[0] ?? ""),
     text: text.includes(`(${code})`) || text.includes(`${code} (${severity})`),
     json: problems.some((each) => each.code === code && each.severity === severity),
+    releasedKeys: problems.every(
+      (each) => Object.keys(each).slice(0, 5).join() === "code,severity,place,cause,remedy",
+    ),
+    noInternalKey: !JSON.stringify(document).includes('"location"'),
     exitCode: exitCode === EXIT_CODES[severity],
     metrics: metrics.includes(`code="${code}",severity="${severity}"`),
     page: page.includes(`(${code})`) && page.includes(`>${BADGES[severity]}</span>`),
@@ -225,7 +234,13 @@ test("a pending repair makes the health unknown", () => {
 });
 
 test("a broken tunnel is shown although no agent answers, and keeps a plan from being ready", () => {
-  const problem = { place: "paris", code: "TUNNEL_RETIRED", definite: true, cause: "", remedy: "" } as const;
+  const problem = {
+    location: "paris",
+    code: "TUNNEL_RETIRED",
+    definite: true,
+    cause: "",
+    remedy: "",
+  } as const;
   const silent = aggregateStatus(examplePostgresPlan(), [], { wall: at });
   const status = withExternalProblems(silent, { problems: [problem], warnings: [] });
   assertArrives({ ...problem, severity: "failing" }, outputsOf(status, []));

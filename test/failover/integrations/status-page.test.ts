@@ -44,7 +44,6 @@ const BACKUPS = {
   provenAt: null,
   provenAgeMs: null,
   proofEveryMs: null,
-  amiss: [],
   problems: [],
 };
 function worstOf(snapshot: StatusPageSnapshot): string {

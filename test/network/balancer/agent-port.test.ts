@@ -62,7 +62,7 @@ async function statusOf(asked: typeof plan, silentSite?: string) {
   );
   return workloadProblems(status)
     .filter(({ cause }) => cause.startsWith("gateway/eu-west"))
-    .map(({ place: location, code, severity }) => `${location} ${code} ${severity}`)
+    .map(({ location, code, severity }) => `${location} ${code} ${severity}`)
     .join();
 }
 

@@ -107,7 +107,7 @@ const answered = (addresses: readonly string[], sites = [1, 2, 3]): Promise<true
   });
 
 const causes = ({ problems }: BalancerOnlyStatus): string =>
-  problems.map(({ place: location, cause }) => `${location}: ${cause}`).join("\n");
+  problems.map(({ location, cause }) => `${location}: ${cause}`).join("\n");
 
 test("without a gateway, the DNS servers withhold a failed address, leave a failed site, hold, and return", async () => {
   await using world = await startWorld();
@@ -145,8 +145,7 @@ test("the others fail over when a site is lost with its DNS server, and status i
   await world.servers.get("paris")?.disposeAsync();
   await world.status("the stopped DNS server is a known problem", ({ problems }) =>
     problems.some(
-      ({ place: location, definite, cause }) =>
-        location === "paris" && definite && /does not respond/.test(cause),
+      ({ location, definite, cause }) => location === "paris" && definite && /does not respond/.test(cause),
     ),
   );
   world.failing.add(PARIS).add(PARIS_2);
@@ -167,7 +166,7 @@ test("a gateway checks the same targets, and the DNS servers carry on without it
       dnsServerControlPort: PORTS.controlPort,
     });
     const { balancers } = await world.status("healthy", (status) => status.healthy === true);
-    assert.equal(balancers.at(-1)?.place, "gateway/eu");
+    assert.equal(balancers.at(-1)?.name, "gateway/eu");
   }
   world.failing.add(PARIS).add(PARIS_2);
   await answered([FRANKFURT]);

@@ -15,6 +15,7 @@ import {
   type DrainOrder,
   requestDrain,
   requireConfirmedDrain,
+  drainResultJson,
 } from "../../../src/network/balancer/drains/request-drain.ts";
 import { fetchBalancerStatus } from "../../../src/network/balancer/status-client.ts";
 import { requestComponent, requestJson } from "../../../src/platform/protocols/http/client.ts";
@@ -263,7 +264,10 @@ test("invalid requests change nothing, and a repeated request is recorded once",
 
 test("if a DNS provider has not applied a drain, the error points to the balancers' reasons", () => {
   const record = { action: "drain", site: "paris" } as DrainRecord;
-  const balancers = [{ place: "london", state: "applying", because: "route53/Z1: AccessDenied" }] as const;
+  const balancers = [{ name: "london", state: "applying", because: "route53/Z1: AccessDenied" }] as const;
+  assert.deepEqual(drainResultJson({ record, balancers }).balancers, [
+    { place: "london", state: "applying", because: "route53/Z1: AccessDenied" },
+  ]);
   assert.throws(
     () => requireConfirmedDrain({ record, balancers }),
     (error: OutlastError) => error.exitCode === 5 && error.failure.next.startsWith("see the reason"),

@@ -85,7 +85,7 @@ test("a workload fails if no DNS server has a route, and warns of a single one t
           : reply,
       ),
     );
-    return [problems, warnings].map((list) => list.map(({ place: location, code }) => `${location} ${code}`));
+    return [problems, warnings].map((list) => list.map(({ location, code }) => `${location} ${code}`));
   };
   assert.deepEqual(findingsWithoutRouteAt("paris"), [[], ["paris NO_ROUTE", "london BALANCER_SILENT"]]);
   assert.deepEqual(findingsWithoutRouteAt("paris", "frankfurt"), [
@@ -96,7 +96,7 @@ test("a workload fails if no DNS server has a route, and warns of a single one t
 
 test("a workload is not healthy while a provider is failing or unverified", () => {
   const unknown = aggregateStatus(exampleBalancerPlan(), [], { wall: "2026-01-01T00:00:00Z" });
-  const problem = { place: "paris", code: "DNS_PROVIDER_UNVERIFIED", cause: "", remedy: "" } as const;
+  const problem = { location: "paris", code: "DNS_PROVIDER_UNVERIFIED", cause: "", remedy: "" } as const;
   const health = (asPromised: boolean, ...definite: readonly boolean[]) =>
     withExternalProblems(
       { ...unknown, asPromised },

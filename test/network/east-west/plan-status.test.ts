@@ -186,7 +186,7 @@ test("a path is judged by the plan's loss, round trip and MTU", () => {
 test("a site that this machine cannot query is listed, and not only counted as unknown", () => {
   const { problems } = assessEastWest(plan, new Map([["paris", report("paris")]]));
   assert.deepEqual(
-    problems.map(({ place: location, severity }) => `${location} ${severity}`),
+    problems.map(({ location, severity }) => `${location} ${severity}`),
     ["frankfurt unknown", "london unknown"],
   );
 });

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { EXAMPLE_BACKUP_RECORD } from "../../support/example-backup-record.ts";
 import { openResticRepository } from "../../../src/storage/backup/repository/restic-repository.ts";
 import { outdatedRecords } from "../../../src/storage/backup/catalogue/retention.ts";
-import { backupStatus } from "../../../src/storage/backup/catalogue/status.ts";
+import { backupStatus, backupStatusJson } from "../../../src/storage/backup/catalogue/status.ts";
 import { verifyRepository } from "../../../src/storage/backup/repository/verify.ts";
 import { defaultCacheDirectory } from "../../../src/platform/runtime/directories.ts";
 import { orThrow, OutlastError } from "../../../src/core/outcome.ts";
@@ -44,11 +44,12 @@ test("status fails from a verification that finds a pack file missing until one 
     const records = await repository.records(null, signal);
     const nowMs = Date.parse(EXAMPLE_BACKUP_RECORD.at);
     assert.deepEqual(outdatedRecords(records, { last: 1, days: 0 }, nowMs), []);
-    return backupStatus(
+    const status = backupStatus(
       records,
       { schedule: { kind: "every", ms: 86_400_000 }, recoveryPointMs: 60_000, proof: null },
       nowMs,
-    ).amiss;
+    );
+    return backupStatusJson(status).amiss;
   };
 
   for (const pack of packs) {

@@ -308,7 +308,7 @@ test("a snapshot with an unreadable record is not promoted, and is preserved whe
   orThrow(await back.promote(2)); // the report must also end on a primary, which receives no snapshots
   const problems = () =>
     secondaryObservation(
-      { standing: back.status(), engine: "none", acknowledgement: { count: 0, members: [] } },
+      { replica: back.status(), engine: "none", acknowledgement: { count: 0, members: [] } },
       { name: "paris", address: "192.0.2.1" },
     ).problems ?? [];
   const [problem] = problems();

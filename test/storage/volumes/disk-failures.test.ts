@@ -40,7 +40,7 @@ async function imageOnDisk(undo: AsyncDisposableStack, { directory }: { readonly
 
 const observationOf = (volume: SyncReplica) =>
   secondaryObservation(
-    { standing: volume.status(), engine: "none", acknowledgement: { count: 0, members: [] } },
+    { replica: volume.status(), engine: "none", acknowledgement: { count: 0, members: [] } },
     { name: "peer", address: "192.0.2.1" },
   );
 

@@ -10,7 +10,7 @@ import { defaultCacheDirectory } from "../../../src/platform/runtime/directories
 import { runCommand, runCommandOk } from "../../../src/platform/runtime/process.ts";
 import { btrfsDiskObstacle } from "../../../src/storage/volumes/asynchronous/disk.ts";
 import { serveAsyncReplica } from "../../../src/storage/volumes/asynchronous/replica.ts";
-import { callVolumeHost } from "../../../src/storage/volumes/member/host-api.ts";
+import { callVolumeHost, queryVolumeHostStatus } from "../../../src/storage/volumes/member/host-api.ts";
 import { startVolumeHost, type VolumeHost } from "../../../src/storage/volumes/member/host.ts";
 import { volumeMemberLayout } from "../../../src/storage/volumes/member/layout.ts";
 import { loadVolumeMode } from "../../../src/storage/volumes/member/modes.ts";
@@ -78,7 +78,7 @@ async function site(undo: AsyncDisposableStack, isAsynchronous: boolean, under =
         ...more,
       ]),
     async problems() {
-      const status = await callVolumeHost(directory, "look", {}, around.signal);
+      const status = await queryVolumeHostStatus(directory, around.signal);
       const { problems = [] } = secondaryObservation(status, { name: "rome", address: "192.0.2.1" });
       return problems.map(({ severity, code }) => `${severity} ${code}`).join();
     },
@@ -167,6 +167,7 @@ test("errors in a synchronous volume's file system are a blocking problem until 
     WITHIN_MS,
     async () => (await status()).space !== undefined,
   );
+  assert.equal((await status()).standing.role, "leads");
   assert.equal(await problems(), "");
   assert.deepEqual(
     (await readSyncMetadata(replicaDirectory))?.points,

@@ -29,7 +29,7 @@ before(async () => {
     settings: {
       target: "memory://shared",
       run: "r1",
-      place: "here",
+      location: "here",
       clients: ["pool"],
       ratePerSecond: 1,
       deadlineMs: 100,

@@ -86,7 +86,7 @@ export function startSkewedMeasurement(waitMs: number): SkewedMeasurement {
   const settings: MeasureSettings = {
     target: "memory://shared",
     run: SKEWED_RUN,
-    place: "here",
+    location: "here",
     clients: ["new-connection"],
     ratePerSecond: 80,
     deadlineMs: 1_000,
@@ -164,7 +164,7 @@ export function startSkewedMeasurement(waitMs: number): SkewedMeasurement {
     first: { mark: markers.mark, result },
     async join(location, itsClock, unreachableTimeoutMs, changed = (same) => same) {
       const coordinator = changed(coordinatorClient(await invited.promise, token));
-      const joinRequest = { place: location, version: VERSION, attempt: newId() };
+      const joinRequest = { location, version: VERSION, attempt: newId() };
       const answer = orThrow(await coordinator.join(joinRequest, stopping.signal));
       const remoteMarkers = manualMarkers(itsClock);
       const historyPath = join(root, `.${location}.jsonl`);

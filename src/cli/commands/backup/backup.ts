@@ -2,7 +2,10 @@
 import { Argument, Command, InvalidArgumentError } from "commander";
 import { printJson, printLine, printLines, printProgress } from "../../../platform/runtime/print.ts";
 import { readBackupCatalogue } from "../../../engines/backup/read-catalogue.ts";
-import { formatBackupGroupStatus } from "../../../storage/backup/catalogue/group-status.ts";
+import {
+  formatBackupGroupStatus,
+  backupGroupStatusJson,
+} from "../../../storage/backup/catalogue/group-status.ts";
 import {
   backupMetricSamples,
   recordedDamageProblems,
@@ -179,7 +182,7 @@ async function status(options: StatusOptions): Promise<void> {
     inspectRepository(repository, inspectionMs, signal),
   ]);
   const currentStatus = withProblems(catalogueStatus, problems);
-  if (options.output === "json") printJson(currentStatus);
+  if (options.output === "json") printJson(backupGroupStatusJson(currentStatus));
   else {
     printLines(formatBackupGroupStatus(currentStatus, workload ?? ""));
     if (protection !== null) printLine(`deletion protection: ${protection}`);

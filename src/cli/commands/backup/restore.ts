@@ -25,7 +25,7 @@ import {
 } from "../../../storage/backup/restore/recovery-target.ts";
 import { isRealRoot } from "../../../platform/linux/real-root.ts";
 import { useStandardUmask } from "../../../platform/runtime/standard-environment.ts";
-import { printRestoreResult } from "../../../storage/backup/output/restore-messages.ts";
+import { printRestoreResult, restoreResultJson } from "../../../storage/backup/output/restore-messages.ts";
 import { outputOption } from "../../options/shared.ts";
 import { problemsExitCode } from "../../../core/problem.ts";
 
@@ -122,7 +122,8 @@ async function restore(options: Options): Promise<void> {
   };
   const outcome = await restoreFromRepository(await selectBackups(options), request, signal);
   if (outcome.kind === "restored") process.exitCode = problemsExitCode(outcome.report.problems ?? []);
-  if (options.output === "json") return printJson(outcome.report);
+  if (options.output === "json")
+    return printJson(outcome.kind === "restored" ? restoreResultJson(outcome.report) : outcome.report);
   if (outcome.kind === "planned") return;
   if (outcome.canRestoreRows)
     printProgress(

@@ -54,7 +54,7 @@ const drainAction = (action: drains.DrainOrder["action"]) => async (site: string
   const record = await drains.requestDrain(plan, selectBalancers(plan, undefined), order);
   printProgress("The request is recorded. Waiting for the balancers to apply it.");
   const result = await drains.confirmDrain(record, planBalancers(plan), systemClock);
-  print(options, result, drains.formatDrainResult(plan, result));
+  print(options, drains.drainResultJson(result), drains.formatDrainResult(plan, result));
   drains.requireConfirmedDrain(result);
 };
 

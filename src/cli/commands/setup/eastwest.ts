@@ -15,7 +15,7 @@ import { printJson, printLine, printProgress } from "../../../platform/runtime/p
 import { interruptSignal } from "../../../platform/runtime/process.ts";
 import { collect, numberBetween, parsePort } from "../../options/parsers.ts";
 import { hiddenOption, outputOption, planOption } from "../../options/shared.ts";
-import { problemsExitCode } from "../../../core/problem.ts";
+import { problemsExitCode, withJsonProblems } from "../../../core/problem.ts";
 
 interface QueryOptions {
   readonly file: string;
@@ -55,7 +55,7 @@ async function query({ file, timeout, state }: QueryOptions) {
 async function status(options: QueryOptions): Promise<void> {
   const { plan, reports, signal } = await query(options);
   const assessment = assessEastWest(plan, reports);
-  if (options.output === "json") printJson(assessment);
+  if (options.output === "json") printJson(withJsonProblems(assessment));
   else process.stdout.write(formatEastWestStatus(assessment));
   process.exitCode = signal.aborted ? 130 : problemsExitCode(assessment.problems);
 }
@@ -63,7 +63,7 @@ async function status(options: QueryOptions): Promise<void> {
 async function verify(options: QueryOptions): Promise<void> {
   const { plan, reports, signal } = await query(options);
   const verification = await verifyEastWest(plan, reports, signal);
-  if (options.output === "json") printJson(verification);
+  if (options.output === "json") printJson(withJsonProblems(verification));
   else process.stdout.write(formatEastWestVerification(verification));
   process.exitCode = signal.aborted ? 130 : problemsExitCode(verification.problems);
 }

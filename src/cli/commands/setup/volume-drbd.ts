@@ -2,7 +2,7 @@
 // site.
 import { type Command, InvalidArgumentError } from "commander";
 import { definiteError } from "../../../core/outcome.ts";
-import { problemsExitCode } from "../../../core/problem.ts";
+import { problemsExitCode, withJsonProblems } from "../../../core/problem.ts";
 import { loadAddressedPlan } from "../../../plan/load.ts";
 import { readText } from "../../../platform/runtime/files/files.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
@@ -73,7 +73,7 @@ export function addDrbdCommands(volume: Command): void {
       const problems = drbdProblems(status);
       process.stdout.write(
         options.json === true
-          ? `${JSON.stringify({ ...status, problems })}\n`
+          ? `${JSON.stringify(withJsonProblems({ ...status, problems }))}\n`
           : formatDrbdStatus(status, problems),
       );
       process.exitCode = problemsExitCode(problems);

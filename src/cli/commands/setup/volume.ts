@@ -1,7 +1,7 @@
 // `outlast volume`: replicates a block device between two sites, for any application.
 import { Command, InvalidArgumentError } from "commander";
 import { orThrow } from "../../../core/outcome.ts";
-import { problemsExitCode } from "../../../core/problem.ts";
+import { problemsExitCode, withJsonProblems } from "../../../core/problem.ts";
 import { parseSize } from "../../../core/text/units.ts";
 import { serveMetrics } from "../../../platform/protocols/metrics-server.ts";
 import { whenAborted } from "../../../platform/runtime/aborted.ts";
@@ -62,7 +62,9 @@ async function showStatus({ folder: directory, json, listen }: StatusOptions): P
   if (listen !== undefined)
     return await serveMetrics(directory, listen, () => readVolumeSamples(directory, signal), signal);
   const status = await readVolumeStatus(directory, signal);
-  process.stdout.write(json === true ? `${JSON.stringify(status)}\n` : formatVolumeStatus(status));
+  process.stdout.write(
+    json === true ? `${JSON.stringify(withJsonProblems(status))}\n` : formatVolumeStatus(status),
+  );
   process.exitCode = problemsExitCode(status.problems);
 }
 

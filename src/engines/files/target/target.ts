@@ -22,7 +22,7 @@ const OWN_FILE = /^(?:journal-[0-9a-f-]{36}|probe|\.?(?:nfs|cifs|__smb|fuse_hidd
 const START: ReadPosition = { offset: 0, carried: "" };
 
 /** The files that remain to be read, and the place in the first. */
-type Cursor = readonly [files: readonly string[], place: ReadPosition];
+type Cursor = readonly [files: readonly string[], position: ReadPosition];
 
 const errorCodeOf = (outcome: Outcome<unknown>): string | undefined =>
   outcome.kind === "done" ? undefined : (outcome.failure.cause as NodeJS.ErrnoException | undefined)?.code;

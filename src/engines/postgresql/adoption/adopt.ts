@@ -74,7 +74,7 @@ const newRecord = ({ data, server }: Adoption): AdoptionRecord => ({
   altered: autoConfConflicts(data.autoConf),
   startConf: data.debian?.startConf ?? null,
   entries: false,
-  founded: false,
+  isBootstrapped: false,
   adopted: false,
   leaving: null,
 });

@@ -49,7 +49,7 @@ export const adoptionRecordFor = ({
   altered: [],
   startConf: null,
   entries: true,
-  founded: true,
+  isBootstrapped: true,
   adopted: true,
   leaving: releasedRole,
 });

@@ -18,7 +18,7 @@ const adopted: AdoptionRecord = {
   altered: [],
   startConf: null,
   entries: true,
-  founded: false,
+  isBootstrapped: false,
   adopted: true,
   leaving: null,
 };

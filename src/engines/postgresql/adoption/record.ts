@@ -50,10 +50,15 @@ const storedRecord = z.object({
     .nullable()
     .default(null),
 });
-const record = storedRecord.transform(({ place: dataPath, ...fields }) => ({ dataPath, ...fields }));
-const toStored = ({ dataPath, ...fields }: AdoptionRecord): z.input<typeof storedRecord> => ({
+const record = storedRecord.transform(({ place: dataPath, founded: isBootstrapped, ...fields }) => ({
+  dataPath,
+  isBootstrapped,
+  ...fields,
+}));
+const toStored = ({ dataPath, isBootstrapped, ...fields }: AdoptionRecord): z.input<typeof storedRecord> => ({
   place: dataPath,
   ...fields,
+  founded: isBootstrapped,
 });
 export type AdoptionRecord = z.infer<typeof record>;
 

@@ -80,7 +80,7 @@ export function describeRelease({
     adoptionRecord.access,
   ].map((path) => (home === null ? path : pathOutsideSubdirectory(home, path)));
   // Debian's tools move the configuration of a server that Outlast bootstrapped, so the command names it at the end.
-  const configuredBy = adoptionRecord.founded ? "" : `, configured by ${settings} and ${access}`;
+  const configuredBy = adoptionRecord.isBootstrapped ? "" : `, configured by ${settings} and ${access}`;
   const restoredLines = releasedRole.kind === "primary" && adoptionRecord.followed === null ? altered : [];
   return [
     `PostgreSQL in ${dataPath} is no longer part of the plan: it is now an unmanaged ${releasedRole.kind === "primary" ? "server" : "standby"}${configuredBy}.`,

@@ -1,6 +1,6 @@
 // Tracks how long each fact in an agent's status has had its value. Ages are reported instead of times, because clocks
 // on different machines are not comparable. They reset when the agent restarts, so they are lower bounds.
-import type { AgentStatus } from "../../../core/api/agent.ts";
+import { type AgentStatus, reportedProblemOf } from "../../../core/api/agent.ts";
 import { STREAMING_FACT_PREFIX } from "../../../core/failover/status-facts.ts";
 import type { SiteHealthReport } from "../../../core/routing/health.ts";
 
@@ -17,7 +17,7 @@ export function statusFacts(
     member: member.observed.kind === "known" && member.observed.value.quorum,
   };
   if (recovery === undefined) return facts;
-  facts["store"] = recovery.store.complaint === null && recovery.store.readAgeMs !== null;
+  facts["store"] = reportedProblemOf(recovery.store) === null && recovery.store.readAgeMs !== null;
   for (const { site } of recovery.lags ?? [])
     facts[STREAMING_FACT_PREFIX + site] = recovery.standbys.some(
       (each) => each.site === site && each.state === "streaming",

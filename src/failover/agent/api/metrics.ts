@@ -1,5 +1,5 @@
 // Converts an agent's status to metrics.
-import type { AgentStatus } from "../../../core/api/agent.ts";
+import { type AgentStatus, reportedEpochOf } from "../../../core/api/agent.ts";
 import { formatMetrics, type MetricSample } from "../../../core/api/metrics-text.ts";
 import type { SiteHealthReport } from "../../../core/routing/health.ts";
 import { type Problem, problemSamples } from "../../../core/problem.ts";
@@ -55,7 +55,8 @@ function databaseSamples({ member, recovery }: AgentStatus): MetricSample[] {
 }
 
 function recoverySamples(site: string, recovery: NonNullable<AgentStatus["recovery"]>): MetricSample[] {
-  const { primaryship: epochStatus, store, standbys, spareStandbys, lags = [] } = recovery;
+  const { store, standbys, spareStandbys, lags = [] } = recovery;
+  const epochStatus = reportedEpochOf({ recovery });
   const isStreaming = (name: string) =>
     standbys.some((each) => each.site === name && each.state === "streaming");
   const isPrimary = recovery.role === "primary";

@@ -22,7 +22,7 @@ export function renderBalancerPage(status: BalancerOnlyStatus, at: string): stri
     at,
     ageMs: 0,
     findings: problems.map((problem) =>
-      findingOf(problem, `${problem.definite ? "Problem" : "Unverified"} at ${problem.place}`),
+      findingOf(problem, `${problem.definite ? "Problem" : "Unverified"} at ${problem.location}`),
     ),
     healthy: "Every target passes its health check, and all DNS servers give the same answers.",
     facts: null,
@@ -41,7 +41,7 @@ export function renderBalancerPage(status: BalancerOnlyStatus, at: string): stri
     )}${section(
       "Balancers",
       ["Balancer", "Responds", "DNS answer for this machine"],
-      balancers.map(({ place: location, responds, dns }) => [
+      balancers.map(({ name: location, responds, dns }) => [
         location,
         responds ? "yes" : "no",
         describeDnsAnswer(dns),

@@ -17,7 +17,7 @@ const TITLES: Readonly<Partial<Record<string, readonly [certain: string, unknown
   WORKLOAD_UNHEALTHY: ["Objectives are not verified as met"],
 };
 
-function workloadTitle({ code, severity, place: location }: Problem): string {
+function workloadTitle({ code, severity, location }: Problem): string {
   if (code === "AGENT_SILENT") return `The agent at ${location} does not answer`;
   const [certain, unknown = certain] = TITLES[code] ?? [];
   const ofSite = `${{ failing: "Problem", unknown: "Unverified", warning: "Warning" }[severity]} at ${location}`;
@@ -43,7 +43,7 @@ function ofBackups({ backups }: StatusPageSnapshot): PageFinding[] {
     return [{ severity: "unknown", title: BACKUP_TITLES.unknown, detail: backups.reason }];
   return backups.value.problems.map((problem) =>
     findingOf(
-      problem.place === null ? problem : { ...problem, cause: `${problem.place}: ${problem.cause}` },
+      problem.location === null ? problem : { ...problem, cause: `${problem.location}: ${problem.cause}` },
       BACKUP_TITLES[problem.severity],
     ),
   );
@@ -59,7 +59,7 @@ export function pageFindings(snapshot: StatusPageSnapshot): readonly PageFinding
   const isSilent = status.sites.every(({ answers: isResponding }) => !isResponding);
   // One finding stands for all that follows from the silence, but the tunnel or a balancer may know its cause.
   const problems = workloadProblems(status).filter(
-    ({ place: location, code }) => !isSilent || (location !== null && code !== "AGENT_SILENT"),
+    ({ location, code }) => !isSilent || (location !== null && code !== "AGENT_SILENT"),
   );
   const workloadFindings: PageFinding[] = [
     ...(isSilent ? [{ severity: "unknown", title: "No agent answers", detail } as const] : []),

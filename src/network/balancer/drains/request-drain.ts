@@ -37,7 +37,7 @@ export interface DrainOrder {
 
 export interface DrainResult {
   readonly record: DrainRecord;
-  readonly balancers: readonly (DrainProgress & { readonly place: string })[];
+  readonly balancers: readonly (DrainProgress & { readonly name: string })[];
 }
 
 /** Returns the accepted record. Throws OutlastError: exit 2, 3, 4 (refused) or 5 (it may have been recorded). */
@@ -150,18 +150,24 @@ export async function confirmDrain(
           ? drainProgress(record, reply.value)
           : { state: "unknown", because: reply.reason };
       const waitedMs = clock.nowMs() - startMs;
-      if (waitedMs >= (STATE_TIMEOUT_MS[progress.state] ?? 0)) return { place: balancer.name, ...progress };
+      if (waitedMs >= (STATE_TIMEOUT_MS[progress.state] ?? 0)) return { name: balancer.name, ...progress };
       await clock.sleep(Math.max(POLL_MS, waitedMs / 20));
     }
   };
   return { record, balancers: await Promise.all(balancers.map(pollProgress)) };
 }
 
+/** The result as JSON and YAML output spell it. */
+export const drainResultJson = ({ record, balancers }: DrainResult) => ({
+  record,
+  balancers: balancers.map(({ name, ...progress }) => ({ place: name, ...progress })),
+});
+
 export function formatDrainResult(plan: RoutingPlan, { record, balancers }: DrainResult): string[] {
   return [
     `${record.site}: ${describeDrain(record)}`,
     ...balancers.map(
-      ({ place: name, state, because }) => `  ${name}: ${state === "unknown" ? "unknown: " : ""}${because}`,
+      ({ name, state, because }) => `  ${name}: ${state === "unknown" ? "unknown: " : ""}${because}`,
     ),
     record.action === "drain"
       ? `Existing connections stay open, and resolvers may cache the previous answer for ${plan.balancer.dnsTtlSeconds} s.`
@@ -180,7 +186,7 @@ export function requireConfirmedDrain({ record, balancers }: DrainResult): void 
         code: "DRAIN_UNCONFIRMED",
         definite: false,
         what: `the request to ${record.action} ${record.site} is in effect, but no balancer has saved it, so it is lost if they all restart`,
-        where: balancers.map(({ place: name }) => name).join(", "),
+        where: balancers.map(({ name }) => name).join(", "),
         next: "give each balancer a writable --state directory, and repeat the command",
       },
       1,
@@ -193,7 +199,7 @@ export function requireConfirmedDrain({ record, balancers }: DrainResult): void 
       code: "DRAIN_UNCONFIRMED",
       definite: false,
       what: `the request to ${record.action} ${record.site} is recorded, but only ${balancers.length - unconfirmed.length} of ${balancers.length} balancers confirm its effect`,
-      where: unconfirmed.map(({ place: name }) => name).join(", "),
+      where: unconfirmed.map(({ name }) => name).join(", "),
       next:
         isIneffective || unconfirmed.some(({ state }) => state === "applying")
           ? "see the reason for each balancer, and 'outlast route --from BALANCER'"

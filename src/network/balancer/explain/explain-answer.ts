@@ -28,7 +28,7 @@ import { type ReceivedHealthReport, type RegionView, regionView } from "../routi
 /** A DNS server's state at one time. */
 export interface RoutingFacts {
   readonly plan: RoutingPlan;
-  readonly place: string;
+  readonly site: string;
   readonly zone: DnsZone;
   readonly reports: ReadonlyMap<string, ReceivedHealthReport>;
   readonly drains: DrainLog;
@@ -38,7 +38,7 @@ export interface RoutingFacts {
 
 /** Returns a message instead if the query is not valid, or its name is not routed. */
 export function explainAnswer(facts: RoutingFacts, query: ExplainQuery): RouteExplanation | string {
-  const { plan, place: ownSite, zone, reports, usesSubnets } = facts;
+  const { plan, site: ownSite, zone, reports, usesSubnets } = facts;
   const name = normaliseDnsName(query.name);
   const source = parseAddress(query.source);
   const querySubnet = query.subnet === undefined ? null : parsePrefix(query.subnet);

@@ -4,6 +4,7 @@ import {
   type RouteExplanation,
   routeExplanationSchema,
   type SiteFacts,
+  answeringSiteOf,
 } from "../../../core/api/route-explanation.ts";
 import { definiteError, usageError } from "../../../core/outcome.ts";
 import type { RoutingPlan } from "../../../core/plan/plan.ts";
@@ -98,7 +99,7 @@ export function formatExplanation({ answers, failures }: ExplainedAnswers): stri
   const agreeing = others.filter((other) => describeRecords(other) === describeRecords(first));
   return [
     `${first.name}: ${describeRecords(first)}`,
-    `  answered by: ${[first, ...agreeing].map(({ place: serverName }) => serverName).join(", ")}`,
+    `  answered by: ${[first, ...agreeing].map(answeringSiteOf).join(", ")}`,
     `  client: ${describeClient(first)}`,
     ...first.rules.map((rule) => `  rule: ${rule}`),
     `  facts: ${first.basis}`,
@@ -106,7 +107,7 @@ export function formatExplanation({ answers, failures }: ExplainedAnswers): stri
     ...others
       .filter((other) => !agreeing.includes(other))
       .flatMap((other) => [
-        `${other.place} answers differently: ${describeRecords(other)}`,
+        `${answeringSiteOf(other)} answers differently: ${describeRecords(other)}`,
         `  client: ${describeClient(other)}`,
         ...other.rules.map((rule) => `  rule: ${rule}`),
       ]),

@@ -8,7 +8,7 @@ import type { BalancerReply } from "../balancer-client.ts";
 
 export interface ProviderProblem {
   /** The site whose DNS server has the problem. */
-  readonly place: string;
+  readonly location: string;
   readonly code: ErrorCode;
   /** False if the provider's records could not be verified. */
   readonly definite: boolean;
@@ -23,7 +23,7 @@ export function providerProblems(plan: RoutingPlan, reply: BalancerReply<Balance
   return names.flatMap((name): ProviderProblem[] => {
     const unverified = (because: string, remedy: string): ProviderProblem[] => [
       {
-        place: site,
+        location: site,
         code: "DNS_PROVIDER_UNVERIFIED",
         definite: false,
         cause: `the DNS provider ${name} is not verified: ${because}`,
@@ -47,7 +47,7 @@ export function providerProblems(plan: RoutingPlan, reply: BalancerReply<Balance
       // Throttling is routine, and normally ends with the next attempt.
       return [
         {
-          place: site,
+          location: site,
           code: externalCode(code),
           definite: code !== "DNS_PROVIDER_THROTTLED",
           cause,

@@ -3,7 +3,7 @@
 // It is healthy only if every observer finds every target up, every DNS server has a fresh report from every observer
 // and answers a query with the plan's targets, its DNS port is open to this machine and to the other DNS servers, and
 // all have this plan and the same route. A known problem takes precedence over an unknown state.
-import type { BalancerStatus } from "../../../core/api/balancer.ts";
+import { type BalancerStatus, balancerNameOf } from "../../../core/api/balancer.ts";
 import { isHealthy, worstFirst } from "../../../core/problem.ts";
 import { PORTS, type RoutingPlan, hasWorkload } from "../../../core/plan/plan.ts";
 import { siteTargets } from "../../../core/plan/site-address.ts";
@@ -55,7 +55,7 @@ export interface BalancerOnlyStatus {
     readonly because: string;
   }[];
   readonly balancers: readonly {
-    readonly place: string;
+    readonly name: string;
     readonly responds: boolean;
     readonly dns: DnsProbeResult | null;
   }[];
@@ -89,7 +89,7 @@ export function assessBalancers(
     ...observations
       .flatMap(({ reply }) => (reply.kind === "answered" ? providerProblems(plan, reply) : []))
       .concat(tunnelProblems)
-      .map(({ code, place: location, definite, cause, remedy }) =>
+      .map(({ code, location, definite, cause, remedy }) =>
         balancerProblem(definite)(code, location, cause, remedy),
       ),
     ...blockedPeerProblems(plan, servers),
@@ -112,7 +112,7 @@ export function assessBalancers(
       because: verdict.because,
     })),
     balancers: observations.map(({ reply, dns }) => ({
-      place: reply.balancer.name,
+      name: reply.balancer.name,
       responds: reply.kind === "answered",
       dns,
     })),
@@ -216,7 +216,7 @@ function balancerProblems(
   const { name: balancerName, address } = reply.balancer;
   const missedBy = servers
     .filter(({ rows }) => !rows.some(({ row, fresh }) => fresh && senderOf(row) === balancerName))
-    .map((server) => server.place);
+    .map(balancerNameOf);
   const serviceHint = `check outlast-balancer.service on ${address}`;
   if (reply.kind === "failed") {
     const cause = `the balancer does not respond: ${reply.reason}`;
@@ -289,7 +289,7 @@ function routeProblems(servers: readonly BalancerStatus[]): BalancerProblem[] {
     );
   const reference = servers.find(({ route }) => route !== null);
   return servers.flatMap((server) => {
-    const { place: balancerName } = server;
+    const balancerName = balancerNameOf(server);
     const routeHint = `see 'outlast route -f plan.yaml --from ${balancerName}'`;
     return lacksRoute(server) || reference === undefined || weightsOf(server) === weightsOf(reference)
       ? []
@@ -297,7 +297,7 @@ function routeProblems(servers: readonly BalancerStatus[]): BalancerProblem[] {
           unknownProblem(
             "ROUTES_DIFFER",
             balancerName,
-            `its route differs from that of ${reference.place}`,
+            `its route differs from that of ${balancerNameOf(reference)}`,
             `if this lasts, ${routeHint}`,
           ),
         ];

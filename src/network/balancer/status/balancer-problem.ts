@@ -7,7 +7,7 @@ import { type Problem, problemFromFailure } from "../../../core/problem.ts";
 type ReportedFailure = Omit<NonNullable<BalancerStatus["planes"][number]["problem"]>, "where">;
 
 export interface BalancerProblem extends Problem {
-  readonly place: string;
+  readonly location: string;
   /** False if the severity is "unknown". */
   readonly definite: boolean;
 }
@@ -23,6 +23,6 @@ export const balancerProblemFrom = (
   { code, what, next, definite = true }: ReportedFailure,
 ): BalancerProblem => ({
   ...problemFromFailure(definite ? "failing" : "unknown", { code: externalCode(code), what, next }),
-  place: location,
+  location,
   definite,
 });

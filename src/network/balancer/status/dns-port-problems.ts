@@ -1,5 +1,5 @@
 // Lists the DNS servers whose port 53 cannot be reached, from this machine or from the other DNS servers. Pure.
-import type { BalancerStatus } from "../../../core/api/balancer.ts";
+import { type BalancerStatus, balancerNameOf } from "../../../core/api/balancer.ts";
 import { hasWorkload, PORTS, type RoutingPlan } from "../../../core/plan/plan.ts";
 import type { DnsReachability } from "../../../platform/protocols/dns/probe.ts";
 import { type BalancerProblem, balancerProblem } from "./balancer-problem.ts";
@@ -25,9 +25,9 @@ export function blockedPeerProblems(
   plan: RoutingPlan,
   servers: readonly BalancerStatus[],
 ): BalancerProblem[] {
-  const failures = servers.flatMap(({ place: observer, peerDns = [] }) =>
-    peerDns.flatMap(({ site, failures }) =>
-      (failures ?? []).map((failure) => ({ ...failure, site, observer })),
+  const failures = servers.flatMap((server) =>
+    (server.peerDns ?? []).flatMap(({ site, failures }) =>
+      (failures ?? []).map((failure) => ({ ...failure, site, observer: balancerNameOf(server) })),
     ),
   );
   return plan.sites.flatMap(({ name }) => {
@@ -67,8 +67,9 @@ export const checkedOnlyLocallyProblem = (site: string): BalancerProblem =>
 /** A single DNS server has no peer, and peers of an earlier release do not probe. This machine's own query tests those. */
 export const uncheckedPeerProblems = (servers: readonly BalancerStatus[]): BalancerProblem[] =>
   servers
-    .filter(({ place: site }) => hasProbingPeer(site, servers) && !isProbedByPeer(site, servers))
-    .map(({ place: site }) =>
+    .map(balancerNameOf)
+    .filter((site) => hasProbingPeer(site, servers) && !isProbedByPeer(site, servers))
+    .map((site) =>
       balancerProblem(false)(
         "DNS_PORT_UNCHECKED",
         site,

@@ -1,7 +1,7 @@
-// Presents the status of a plan that consists of a balancer alone as text, an exit code and metrics. Pure.
+// Presents the status of a plan that consists of a balancer alone as text, JSON, an exit code and metrics. Pure.
 import type { MetricSample } from "../../../core/api/metrics-text.ts";
 import type { ExitCode } from "../../../core/outcome.ts";
-import { problemSamples, problemsExitCode } from "../../../core/problem.ts";
+import { problemSamples, problemsExitCode, withJsonProblems } from "../../../core/problem.ts";
 import { textTable } from "../../../core/text/text-table.ts";
 import type { BalancerOnlyStatus, DnsProbeResult } from "./assess.ts";
 
@@ -27,8 +27,8 @@ export function balancerStatusText(status: BalancerOnlyStatus): string {
     ),
     table(
       ["balancer", "responds", "DNS answer for this machine"],
-      balancers.map(({ place: location, responds, dns }) => [
-        location,
+      balancers.map(({ name: balancerName, responds, dns }) => [
+        balancerName,
         responds ? "yes" : "no",
         describeDnsAnswer(dns),
       ]),
@@ -38,7 +38,7 @@ export function balancerStatusText(status: BalancerOnlyStatus): string {
       .join("\n"),
     problems
       .map(
-        ({ code, place: location, definite, cause, remedy }) =>
+        ({ code, location, definite, cause, remedy }) =>
           `${definite ? "problem" : "unknown"} ${location}: ${cause} (${code})\n  do: ${remedy}`,
       )
       .join("\n"),
@@ -47,6 +47,12 @@ export function balancerStatusText(status: BalancerOnlyStatus): string {
     .join("\n\n");
 }
 
+/** The status as JSON and YAML output spell it. */
+export const balancerStatusJson = (status: BalancerOnlyStatus) => ({
+  ...withJsonProblems(status),
+  balancers: status.balancers.map(({ name, ...fields }) => ({ place: name, ...fields })),
+});
+
 /** The fields that count as a change of status. Reasons are excluded, because they count probes. */
 export const balancerStatusChangeKey = (status: BalancerOnlyStatus): string =>
   JSON.stringify([
@@ -54,7 +60,7 @@ export const balancerStatusChangeKey = (status: BalancerOnlyStatus): string =>
     status.sites.map(({ state }) => state),
     status.balancers.map(({ responds, dns }) => [responds, dns?.kind]),
     status.routes.map(({ weights }) => weights),
-    status.problems.map(({ place: location, remedy }) => [location, remedy]),
+    status.problems.map(({ location, remedy }) => [location, remedy]),
   ]);
 
 export const balancerStatusSamples = ({ healthy, problems }: BalancerOnlyStatus): MetricSample[] => [

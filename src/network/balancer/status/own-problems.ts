@@ -1,5 +1,5 @@
 // Lists the problems that one balancer can tell from its own status, without asking its peers. Pure.
-import type { BalancerStatus } from "../../../core/api/balancer.ts";
+import { type BalancerStatus, balancerNameOf } from "../../../core/api/balancer.ts";
 import { dnsProviderName } from "../../../core/plan/dns-provider.ts";
 import { hasWorkload, type RoutingPlan } from "../../../core/plan/plan.ts";
 import { isRouteHeld } from "../routing/decide-route.ts";
@@ -16,17 +16,14 @@ export const isUnusedDnsServer = (plan: RoutingPlan, { route, rows, health }: Ba
   rows.length + health.length === 0 &&
   (route?.groups ?? []).every(({ weights }) => Object.keys(weights).length === 0);
 
-function applicationProblems({
-  place: balancerName,
-  unreadyApplications = [],
-}: BalancerStatus): BalancerProblem[] {
-  const [hostname, ...others] = unreadyApplications;
+function applicationProblems(status: BalancerStatus): BalancerProblem[] {
+  const [hostname, ...others] = status.unreadyApplications ?? [];
   if (hostname === undefined) return [];
   const more = others.length === 0 ? "" : `, as do ${others.length} more names`;
   return [
     balancerProblem(true)(
       "APPLICATION_NOT_READY",
-      balancerName,
+      balancerNameOf(status),
       `${hostname} leads to a site where its application has no ready pod${more}`,
       "start or repair the application's pods, or switch over to a site where it is ready; 'kubectl outlast status' names the site",
     ),
@@ -35,7 +32,8 @@ function applicationProblems({
 
 /** DNS providers are left to ../providers/provider-status.ts. */
 export function ownBalancerProblems(plan: RoutingPlan, status: BalancerStatus): BalancerProblem[] {
-  const { place: balancerName, route, planes } = status;
+  const { route, planes } = status;
+  const balancerName = balancerNameOf(status);
   const providers = (plan.balancer.dnsProviders ?? []).map(dnsProviderName);
   const reportedProblems = [
     ...planes.flatMap(({ plane, problem }) =>

@@ -1,6 +1,11 @@
 // Asks a workload's balancers what its agents cannot know: routes, DNS providers, drains, outdated plans, blocked DNS
 // ports, and gateways that are silent or cannot reach an agent.
-import { BALANCER_ROUTES, type BalancerStatus, balancerStatusSchema } from "../../../core/api/balancer.ts";
+import {
+  BALANCER_ROUTES,
+  type BalancerStatus,
+  balancerStatusSchema,
+  balancerNameOf,
+} from "../../../core/api/balancer.ts";
 import { PORTS, type RoutingPlan } from "../../../core/plan/plan.ts";
 import type { ProblemSeverity } from "../../../core/problem.ts";
 import type { SiteHealth } from "../../../core/routing/health.ts";
@@ -19,7 +24,7 @@ import { planDifference } from "./settings.ts";
 import { isUnusedDnsServer, ownBalancerProblems } from "./own-problems.ts";
 
 interface WorkloadBalancerProblem extends ProviderProblem {
-  /** The problem is only a warning while the agent at `place` is silent. */
+  /** The problem is only a warning while the agent at `location` is silent. */
   readonly followsFromSiteLoss?: boolean;
 }
 
@@ -56,9 +61,7 @@ const statusesOf = (
 const gatewayViews = (replies: readonly BalancerReply<BalancerStatus>[]): GatewayViews =>
   new Map([
     ...newestRows(statusesOf(replies, "dns")).map((row) => [senderOf(row), row.sites] as const),
-    ...statusesOf(replies, "gateway").map(
-      ({ place: balancerName, health }) => [balancerName, health] as const,
-    ),
+    ...statusesOf(replies, "gateway").map((gateway) => [balancerNameOf(gateway), gateway.health] as const),
   ]);
 
 const agentPortProblems = (views: GatewayViews): ProviderProblem[] =>
@@ -67,7 +70,7 @@ const agentPortProblems = (views: GatewayViews): ProviderProblem[] =>
       agentError === undefined
         ? []
         : {
-            place: site,
+            location: site,
             code: "AGENT_PORT_BLOCKED" as const,
             definite: true,
             cause: `${gateway} cannot reach the agent's port ${PORTS.agent} (${agentError})`,
@@ -114,7 +117,7 @@ function silenceFindings(
     );
     const problem: WorkloadBalancerProblem = {
       // A workload's problems belong to sites, so a gateway's is listed at a site of its region, or else at the first.
-      place: (site ?? plan.sites[0])?.name ?? balancerName,
+      location: (site ?? plan.sites[0])?.name ?? balancerName,
       code: "BALANCER_SILENT",
       definite: severity === "failing",
       followsFromSiteLoss: site !== undefined,
@@ -155,13 +158,13 @@ export function balancerFindings(
       ...silence.warnings,
       ...blockedPeerProblems(plan, servers),
       ...sitesReportedDrained(servers).map(
-        (site) => ({ place: site, code: "SITE_DRAINED", ...drainWarning(site) }) as const,
+        (site) => ({ location: site, code: "SITE_DRAINED", ...drainWarning(site) }) as const,
       ),
       ...servers.flatMap((server) => {
         const difference = planDifference(plan, server);
         return difference === null
           ? []
-          : [{ place: server.place, code: "BALANCER_PLAN_DIFFERS", ...difference } as const];
+          : [{ location: balancerNameOf(server), code: "BALANCER_PLAN_DIFFERS", ...difference } as const];
       }),
     ],
   };

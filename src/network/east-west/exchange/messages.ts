@@ -30,6 +30,9 @@ const announcementSchema = z.object({
   echo: nonce.nullable(),
 });
 export type Announcement = z.infer<typeof announcementSchema>;
+
+/** Returns the recipient's identity as the sender has configured it. The field keeps its released name. */
+export const recipientIdentityOf = (announcement: Announcement) => announcement.yours;
 export type Nonce = z.infer<typeof nonce>;
 
 /** Answers a challenge that cannot be accepted. It serves only to explain why a link is down. */

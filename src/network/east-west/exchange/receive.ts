@@ -10,7 +10,7 @@ import {
   stampWallMs,
 } from "./identity.ts";
 import { announce, challenge, installPeer, markKeyChange, probe } from "./link-steps.ts";
-import type { Announcement, ExchangeMessage, Refusal } from "./messages.ts";
+import { type Announcement, type ExchangeMessage, type Refusal, recipientIdentityOf } from "./messages.ts";
 import { type Link, NEVER, type Step } from "./state.ts";
 
 const NONCE_LIFETIME_MS = 5_000;
@@ -58,8 +58,9 @@ function refuse(
 
 function accept(step: Step, link: Link, message: Announcement, source: UdpEndpoint): void {
   const { state } = step;
-  if (message.yours !== null && compareIdentities(message.yours, state.identity) > 0)
-    resolveRival(step, message.yours);
+  const recipientIdentity = recipientIdentityOf(message);
+  if (recipientIdentity !== null && compareIdentities(recipientIdentity, state.identity) > 0)
+    resolveRival(step, recipientIdentity);
   if (state.memberState !== "active") return;
   const previousIdentity = link.identity;
   const comparison = compareIdentities(message.identity, previousIdentity);
@@ -120,7 +121,7 @@ function updateLink(
 ): void {
   const { state } = step;
   const isChanged = link.identity !== previousIdentity;
-  const hasOurIdentity = compareIdentities(message.yours, state.identity) === 0;
+  const hasOurIdentity = compareIdentities(recipientIdentityOf(message), state.identity) === 0;
   const isRotation = isChanged && link.remoteEndpoint !== null;
   link.hasOurKey ||= hasOurIdentity;
   link.dialled ||= hasOurIdentity && message.dialled;

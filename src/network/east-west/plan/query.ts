@@ -76,9 +76,9 @@ export async function queryTunnelMembers(
   return new Map([...reports, ...(await queryOtherMembers(plan, self, reports, options))]);
 }
 
-/** A problem of the tunnel, as `outlast status` shows it for the site `place`. */
+/** A problem of the tunnel, as `outlast status` shows it for the site in `location`. */
 export interface SiteTunnelProblem extends Pick<SiteProblem, "code" | "cause" | "remedy"> {
-  readonly place: string;
+  readonly location: string;
   readonly definite: boolean;
 }
 
@@ -93,7 +93,7 @@ export async function queryTunnelProblems(
   const sites = plan.sites.map(({ name }) => name);
   if (reports === null) {
     const { code, what, next } = tunnelNotRunning(plan);
-    return sites.map((site) => ({ place: site, definite: false, code, cause: what, remedy: next }));
+    return sites.map((site) => ({ location: site, definite: false, code, cause: what, remedy: next }));
   }
   // A host may be switched off, and the sites report their links to a gateway. What remains is a member's report on itself.
   const others = new Map(await queryOtherMembers(plan, self, reports, options));
@@ -107,7 +107,7 @@ export async function queryTunnelProblems(
     const affectedSites = isOfSite ? [member] : sites.filter((site) => peer === null || site === peer);
     const cause = `tunnel${isOfSite ? "" : ` of ${member}`}: ${what}`;
     return affectedSites.map((site) => ({
-      place: site,
+      location: site,
       definite: definite && isOfSite,
       code,
       cause,

@@ -13,7 +13,7 @@ import {
 } from "../../../engines/backup/timeline-branch.ts";
 import { chooseBackup, restorablePeriods } from "./catalogue.ts";
 import { dueBackupWork } from "../scheduler/due-work.ts";
-import { backupStatus } from "./status.ts";
+import { backupStatus, backupStatusJson } from "./status.ts";
 import { latestPointAmbiguity } from "./ambiguous-latest.ts";
 import { EXAMPLE_BACKUP_RECORD } from "../../../../test/support/example-backup-record.ts";
 import { expiredRecords, outdatedRecords } from "./retention.ts";
@@ -198,7 +198,7 @@ test("a new timeline needs a base backup only if none leads to it; until then th
   const apart = [...old, record("log", fork(ROOT, 20), [25, 30], [11, 20])];
   assert.notEqual(dueBackupWork(apart, "7", rules, T0 + 21_000).backupReason, null);
   const problems = (records: BackupRecord[]) =>
-    backupStatus(records, { ...rules, recoveryPointMs: 1e6 }, T0 + 21_000).amiss.length;
+    backupStatusJson(backupStatus(records, { ...rules, recoveryPointMs: 1e6 }, T0 + 21_000)).amiss.length;
   const afterGap = [...old, record("log", ROOT, [950, 990], [0, 20])];
   assert.deepEqual(
     [joined, apart, afterGap].map(problems),

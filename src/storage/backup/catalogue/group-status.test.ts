@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type BackupSpec, backupGroupOf, inDependencyOrder } from "../../../core/backup.ts";
-import { backupGroupStatus, formatBackupGroupStatus } from "./group-status.ts";
+import { backupGroupStatus, formatBackupGroupStatus, backupGroupStatusJson } from "./group-status.ts";
 import { EXAMPLE_BACKUP_RECORD } from "../../../../test/support/example-backup-record.ts";
 
 const T0 = Date.parse("2026-01-01T00:00:00Z");
@@ -38,7 +38,7 @@ const files = { workload: "uploads", engine: "files" };
 test("the group's RPO is that of its weakest member, which is named", () => {
   const records = [copy(0), copy(30, { kind: "log", id: "log", from: 0 }), copy(20, files)];
   const now = backupGroupStatus(group, records, T0 + 30.5 * MINUTE);
-  assert.deepEqual(now.amiss, []);
+  assert.deepEqual(backupGroupStatusJson(now).amiss, []);
   assert.equal(now.together?.latest, timeAt(20));
   assert.equal(now.together?.weakest, "uploads");
   assert.match(
@@ -49,8 +49,18 @@ test("the group's RPO is that of its weakest member, which is named", () => {
 
 test("a member's problem is reported for the group, under the member's name", () => {
   const now = backupGroupStatus(group, [copy(0)], T0);
-  assert.deepEqual(now.amiss, ["uploads: there is no backup"]);
+  assert.deepEqual(backupGroupStatusJson(now).amiss, ["uploads: there is no backup"]);
   assert.equal(now.together?.latest, null);
+  const json = backupGroupStatusJson(now);
+  assert.deepEqual(Object.keys(json).slice(-4), ["problems", "amiss", "with", "together"]);
+  assert.deepEqual(
+    json.problems.map(({ place }) => place),
+    ["uploads"],
+  );
+  assert.deepEqual(
+    json.with?.map(({ name, problems, amiss }) => [name, problems.map(({ place }) => place), amiss]),
+    [["uploads", [null], ["there is no backup"]]],
+  );
 });
 
 test("a group of one has the status of its only workload", () => {

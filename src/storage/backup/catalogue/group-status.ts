@@ -7,6 +7,7 @@ import {
   backupStatus,
   formatBackupStatus,
   withProblems,
+  backupStatusJson,
 } from "./status.ts";
 import { chooseCommonRecoveryPoint } from "./common-recovery-point.ts";
 
@@ -44,7 +45,7 @@ export function backupGroupStatus(
   const commonPoint = chooseCommonRecoveryPoint(members, null);
   const latest = "refused" in commonPoint ? null : commonPoint.targetTime;
   const problems = members.flatMap(({ name, status }) =>
-    status.problems.map((each) => ({ ...each, place: name })),
+    status.problems.map((each) => ({ ...each, location: name })),
   );
   return {
     ...withProblems({ ...first.status, problems }, []),
@@ -57,6 +58,13 @@ export function backupGroupStatus(
     },
   };
 }
+
+/** The status as JSON and YAML output spell it. */
+export const backupGroupStatusJson = ({ with: others, together, ...ownStatus }: BackupGroupStatus) => ({
+  ...backupStatusJson(ownStatus),
+  ...(others === undefined ? {} : { with: others.map(backupStatusJson) }),
+  ...(together === undefined ? {} : { together }),
+});
 
 export function formatBackupGroupStatus(status: BackupGroupStatus, name: string): string[] {
   const { with: others, together: commonPoint, problems, ...ownStatus } = status;

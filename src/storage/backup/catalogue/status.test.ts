@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { BackupRecord } from "../../../core/backup.ts";
-import { backupStatus } from "./status.ts";
+import { backupStatus, backupStatusJson } from "./status.ts";
 import { EXAMPLE_BACKUP_RECORD } from "../../../../test/support/example-backup-record.ts";
 
 const NOW = Date.parse("2026-01-02T00:00:00Z");
@@ -19,7 +19,8 @@ const record = (kind: BackupRecord["kind"], hoursAgo: number): BackupRecord => {
 };
 const schedule = { kind: "every", ms: 86_400_000 } as const;
 const rules = { schedule, recoveryPointMs: 7_200_000, proof: { everyMs: 4 * 3_600_000, queries: [] } };
-const problemText = (...records: BackupRecord[]) => backupStatus(records, rules, NOW).amiss.join("; ");
+const problemText = (...records: BackupRecord[]) =>
+  backupStatusJson(backupStatus(records, rules, NOW)).amiss.join("; ");
 
 test("the status meets its objectives or lists each problem", () => {
   assert.equal(problemText(), "there is no backup");
@@ -48,10 +49,10 @@ test("without a log archive, a backup is late once the next one should have been
       NOW,
     );
   };
-  assert.deepEqual(statusOf(5.9, 1_000).amiss, []);
-  assert.deepEqual(statusOf(6.01, 1_000).amiss, [], "it is being taken");
-  assert.match(statusOf(6.1, 1_000).amiss.join(), /^the recovery point is 6 h old/);
-  assert.deepEqual(statusOf(6.1, 600_000).amiss, [], "the last one took ten minutes");
-  assert.deepEqual(statusOf(11, 1_000, 12).amiss, [], "twice the schedule was promised");
+  assert.deepEqual(backupStatusJson(statusOf(5.9, 1_000)).amiss, []);
+  assert.deepEqual(backupStatusJson(statusOf(6.01, 1_000)).amiss, [], "it is being taken");
+  assert.match(backupStatusJson(statusOf(6.1, 1_000)).amiss.join(), /^the recovery point is 6 h old/);
+  assert.deepEqual(backupStatusJson(statusOf(6.1, 600_000)).amiss, [], "the last one took ten minutes");
+  assert.deepEqual(backupStatusJson(statusOf(11, 1_000, 12)).amiss, [], "twice the schedule was promised");
   assert.equal(statusOf(1, 1_000).recoveryPointMs, 6 * 3_600_000 + 60_000, "what alerts compare with");
 });

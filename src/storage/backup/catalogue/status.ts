@@ -7,6 +7,7 @@ import {
   problemFromFailure,
   problemLines,
   worstFirst,
+  withJsonProblems,
 } from "../../../core/problem.ts";
 import { nextCronRunMs } from "../../../platform/runtime/cron.ts";
 import { backupReaches } from "./catalogue.ts";
@@ -29,21 +30,23 @@ export interface BackupStatus {
   readonly proofEveryMs: number | null;
   /** The worst first. Empty if all objectives are met. */
   readonly problems: readonly Problem[];
-  /** The problems other than warnings, as messages. */
-  readonly amiss: readonly string[];
 }
 
-/** Adds problems to a status, and derives `amiss` from all of them. */
-export function withProblems<T extends Pick<BackupStatus, "problems">>(
+export const withProblems = <T extends Pick<BackupStatus, "problems">>(
   status: T,
   more: readonly Problem[],
-): T & Pick<BackupStatus, "amiss"> {
-  const problems = worstFirst([...status.problems, ...more]);
-  const messages = problems
+): T => ({
+  ...status,
+  problems: worstFirst([...status.problems, ...more]),
+});
+
+/** The status as JSON and YAML output spell it. `amiss` lists the problems other than warnings, as messages. */
+export const backupStatusJson = <T extends BackupStatus>(status: T) => ({
+  ...withJsonProblems(status),
+  amiss: status.problems
     .filter(({ severity }) => severity !== "warning")
-    .map(({ place: workload, cause }) => (workload === null ? cause : `${workload}: ${cause}`));
-  return { ...status, problems, amiss: messages };
-}
+    .map(({ location: workload, cause }) => (workload === null ? cause : `${workload}: ${cause}`)),
+});
 
 /** A restore test takes long, and other work may be running when it is due. */
 const RESTORE_TEST_LATE_FACTOR = 1.5;

@@ -1,5 +1,5 @@
 // Formats the output of a restore: its plan, its result, or why it is refused.
-import { isHealthy, problemLines } from "../../../core/problem.ts";
+import { isHealthy, problemLines, problemJson } from "../../../core/problem.ts";
 import { lastTimeline, formatLsn } from "../../../engines/backup/timeline-branch.ts";
 import { printLine, printProgress } from "../../../platform/runtime/print.ts";
 import {
@@ -186,3 +186,7 @@ export function printRestoreResult(
       : `next: the restore is complete and the server is stopped; start it with: ${start}`,
   );
 }
+
+/** A restore's result as `-o json` spells it. */
+export const restoreResultJson = (result: RestoreResult) =>
+  result.problems === undefined ? result : { ...result, problems: result.problems.map(problemJson) };

@@ -16,7 +16,12 @@ import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { makeOwnedDirectory } from "../../../platform/runtime/files/files.ts";
 import { foreignOwner } from "../../../platform/runtime/files/file-owner.ts";
 import { defaultCacheDirectory, driverEnvironment } from "../../../platform/runtime/directories.ts";
-import { restorePlanJson, restoreRefusalError, printRestoreResult } from "../output/restore-messages.ts";
+import {
+  restorePlanJson,
+  restoreRefusalError,
+  printRestoreResult,
+  restoreResultJson,
+} from "../output/restore-messages.ts";
 
 interface GroupRestoreOptions {
   readonly withDeleted?: string | true;
@@ -99,7 +104,7 @@ export async function restoreGroup(
         backup: choice.backup.id,
         folder: claimed.directory,
         tookMs: testRecord.tookMs,
-        ...restored,
+        ...restoreResultJson(restored),
       });
     else {
       printLine(`${name}:`);

@@ -10,7 +10,9 @@ const HELLO = z.object({
   site: z.string(),
   copies: z.literal("moments"),
 });
-const WELCOME = z.object({ whole: z.array(z.string()) });
+const WELCOME = z
+  .object({ whole: z.array(z.string()) })
+  .transform(({ whole: completeSnapshots }) => ({ completeSnapshots }));
 const SNAPSHOT_HEADER = z.object({
   name: z.string(),
   /** The base of an incremental transfer; null for a full one. */
@@ -29,5 +31,8 @@ export const parseSnapshotHeader = jsonFrameParser(SNAPSHOT_HEADER);
 export const parseSnapshotReceipt = jsonFrameParser(SNAPSHOT_RECEIPT);
 
 export const encodeAsyncMessage = (
-  message: AsyncHello | AsyncWelcome | SnapshotHeader | SnapshotReceipt,
+  message: AsyncHello | z.input<typeof WELCOME> | SnapshotHeader | SnapshotReceipt,
 ): Buffer => Buffer.from(JSON.stringify(message));
+
+export const encodeAsyncWelcome = ({ completeSnapshots }: AsyncWelcome): Buffer =>
+  encodeAsyncMessage({ whole: completeSnapshots });

@@ -20,7 +20,7 @@ import {
   parseAsyncHello,
   parseSnapshotHeader,
   parseSnapshotReceipt,
-  encodeAsyncMessage,
+  encodeAsyncWelcome,
 } from "./messages.ts";
 
 export interface AsyncSecondaryTask {
@@ -128,7 +128,11 @@ export function startAsyncSecondary(task: AsyncSecondaryTask): AsyncSecondary {
     }
     await disconnect(new Error("replaced by a newer connection"));
     primary = { connection, site: hello.site };
-    connection.send("welcome", number, encodeAsyncMessage({ whole: [...(await task.listComplete())] }));
+    connection.send(
+      "welcome",
+      number,
+      encodeAsyncWelcome({ completeSnapshots: [...(await task.listComplete())] }),
+    );
   };
 
   const handleFrame = async (

@@ -82,7 +82,7 @@ export function startSnapshotSender(task: SnapshotSenderTask): SnapshotSender {
   };
 
   const replicate = async (requests: PeerRequests): Promise<never> => {
-    const { whole: completeAtPeer } = parseAsyncWelcome(
+    const { completeSnapshots: completeAtPeer } = parseAsyncWelcome(
       await requests.request("hello", "welcome", encodeAsyncMessage(hello)),
     );
     const peerSnapshots = new Set(completeAtPeer);

@@ -54,7 +54,7 @@ export function attachVolumeMember(
 
   const proof = async (what: string, signal: AbortSignal): Promise<Outcome<ActionProof>> => {
     const hostStatus = await look(signal);
-    const { epochs = [], position = 0 } = hostStatus?.standing.life ?? {};
+    const { epochs = [], position = 0 } = hostStatus?.replica.life ?? {};
     return done({ what, timeline: epochs.at(-1)?.epoch ?? 0, position });
   };
 

@@ -24,8 +24,12 @@ export type ServedReplicaStatus = VolumeReplicaStatus & {
   readonly host?: Pick<VolumeHostStatus, "space" | "fileSystemErrors">;
 };
 
+/** Takes an entry of `copies`, whose field keeps its released name. */
+export const hasCompleteSnapshot = (secondary: NonNullable<VolumeReplicaStatus["copies"]>[number]): boolean =>
+  secondary.isWhole;
+
 export interface VolumeHostStatus {
-  readonly standing: VolumeReplicaStatus;
+  readonly replica: VolumeReplicaStatus;
   /** "starting" means that the engine runs on the primary's disk, but no client is admitted yet. */
   readonly engine: "none" | "starting" | "serves";
   readonly acknowledgement: SyncStandbyConfig;
@@ -34,6 +38,14 @@ export interface VolumeHostStatus {
   /** The errors that ext4 has recorded since its last check. Present with `space`. */
   readonly fileSystemErrors?: number;
 }
+
+/** The status as a volume host sends it. The agent may be of another release, so the released key stays. */
+type HostStatusMessage = Omit<VolumeHostStatus, "replica"> & { readonly standing: VolumeReplicaStatus };
+
+export const hostStatusMessage = ({ replica, ...fields }: VolumeHostStatus): HostStatusMessage => ({
+  standing: replica,
+  ...fields,
+});
 
 export interface VolumePromotion {
   readonly epoch: number;
@@ -44,7 +56,7 @@ export interface VolumePromotion {
 export interface VolumeHostMethods {
   /** The same call as for a manually managed volume, used by `outlast volume status`. */
   standing: { input: Record<string, never>; output: ServedReplicaStatus };
-  look: { input: Record<string, never>; output: VolumeHostStatus };
+  look: { input: Record<string, never>; output: HostStatusMessage };
   /**
    * Promotes the replica and starts the engine. Until `serve`, flushes do not wait for the peer, since no client is
    * admitted.
@@ -81,3 +93,12 @@ export const callVolumeHost = <Name extends keyof VolumeHostMethods>(
     signal,
     withinMs: null,
   }) as never;
+
+/** Rejects with RpcError if the volume host does not respond. */
+export async function queryVolumeHostStatus(
+  directory: string,
+  signal: AbortSignal,
+): Promise<VolumeHostStatus> {
+  const { standing: replica, ...fields } = await callVolumeHost(directory, "look", {}, signal);
+  return { replica, ...fields };
+}

@@ -20,7 +20,7 @@ import {
   isProcessRunning,
 } from "../../../platform/runtime/process-identity.ts";
 import { type ManagedProcess, signalProcess, startProcess } from "../../../platform/runtime/process.ts";
-import { serveVolumeHostApi, type VolumePromotion } from "./host-api.ts";
+import { serveVolumeHostApi, type VolumePromotion, hostStatusMessage } from "./host-api.ts";
 import type { MountedVolume, VolumeHostTask, VolumeHostContext } from "./mode.ts";
 import { loadVolumeMode } from "./modes.ts";
 import { volumeMemberLayout } from "./layout.ts";
@@ -153,7 +153,7 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
           status.disk?.failure == null ? "a newer epoch has begun" : "the replica's disk failed",
         );
       const engine = running === null ? "none" : running.isServing ? "serves" : "starting";
-      return { standing: status, engine, acknowledgement, ...fileSystemStatus() };
+      return hostStatusMessage({ replica: status, engine, acknowledgement, ...fileSystemStatus() });
     },
     begin: (promotion) => serialize(() => asOutcome(() => begin(promotion))),
     serve: (input) => serialize(() => serve(input.acknowledgement)),

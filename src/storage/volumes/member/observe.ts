@@ -12,11 +12,11 @@ import type { Clock } from "../../../platform/runtime/clock.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import { readText } from "../../../platform/runtime/files/files.ts";
 import { queryPeerStatus } from "../synchronous/peer-status.ts";
-import { callVolumeHost, type VolumeHostStatus } from "./host-api.ts";
+import { queryVolumeHostStatus, type VolumeHostStatus } from "./host-api.ts";
 import { secondaryObservation, primaryObservation, blockedFlushObservation } from "./replication-view.ts";
 import { volumePeerOf, volumeSecretFile } from "./peers.ts";
 
-export const areFlushesWaiting = ({ acknowledgement, standing: status }: VolumeHostStatus): boolean =>
+export const areFlushesWaiting = ({ acknowledgement, replica: status }: VolumeHostStatus): boolean =>
   acknowledgement.count > 0 && status.link !== "whole";
 
 /** Observes another site's replica over the network. */
@@ -38,14 +38,14 @@ export function remoteVolumeObserver(member: MemberLocation, clock: Clock): Obse
           clock,
           signal,
         );
-        const replica = {
-          standing: { life: history, content, link: "away", role: leads ? "leads" : "follows" },
+        const observed = {
+          replica: { life: history, content, link: "away", role: leads ? "leads" : "follows" },
           engine: leads ? "serves" : "none",
           acknowledgement: { count: 0, members: [] },
         } as const;
         return {
           kind: "known",
-          value: secondaryObservation(replica, volumePeerOf(member)),
+          value: secondaryObservation(observed, volumePeerOf(member)),
           atMs: clock.nowMs(),
         };
       } catch (cause) {
@@ -67,10 +67,10 @@ export function localVolumeObserver(
   engine: ReplicatedMember,
   clock: Clock,
 ): LocalVolumeObserver {
-  const peerOf = (host: VolumeHostStatus) => volumePeerOf(member, host.standing.source);
+  const peerOf = (host: VolumeHostStatus) => volumePeerOf(member, host.replica.source);
   const hostStatus = (signal: AbortSignal): Promise<VolumeHostStatus | null> =>
     // oxlint-disable-next-line outlast/no-discarded-error -- The observation then says that the volume host does not answer.
-    callVolumeHost(member.memberDirectory, "look", {}, signal).catch(() => null);
+    queryVolumeHostStatus(member.memberDirectory, signal).catch(() => null);
 
   async function observe(signal: AbortSignal): Promise<Reading<MemberObservation>> {
     const sinceMs = clock.nowMs();

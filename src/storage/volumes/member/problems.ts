@@ -61,11 +61,11 @@ const corruptionProblem = (errors: number): SiteProblem =>
 
 /** After a disk failure, only the last primary is still consistent, and it is promoted only as a last resort. */
 export function volumeProblems({
-  standing: { disk, unreadable = [], lostImage = null },
+  replica: { disk, unreadable = [], lostImage = null },
   space,
   fileSystemErrors = 0,
 }: Pick<VolumeHostStatus, "space" | "fileSystemErrors"> & {
-  readonly standing: Pick<VolumeReplicaStatus, "disk" | "unreadable" | "lostImage">;
+  readonly replica: Pick<VolumeReplicaStatus, "disk" | "unreadable" | "lostImage">;
 }): SiteProblem[] {
   const problem = disk === undefined ? null : diskProblemOf(disk);
   return [

@@ -17,7 +17,7 @@ const leads = (
   position: number,
   acknowledgement = WITH_ROME,
 ): ObservedReplica => ({
-  standing: {
+  replica: {
     role: "leads",
     content: "whole",
     link,
@@ -43,12 +43,12 @@ test("a replica has the primary's position only if it has every flush", () => {
 });
 
 test("with asynchronous replication, each replica is at its newest snapshot and may lag by those in transit", () => {
-  const { standing: status, ...rest } = leads("whole", 9, NOBODY);
+  const { replica: status, ...rest } = leads("whole", 9, NOBODY);
   const copies = [
     { site: "rome", position: 8, isWhole: true },
     { site: "oslo", position: 0, isWhole: false },
   ];
-  const seen = { ...rest, standing: { ...status, copies, trouble: "the disk is full" } };
+  const seen = { ...rest, replica: { ...status, copies, trouble: "the disk is full" } };
   const { standbys, steps } = volumeReplicationView(seen, rome);
   assert.equal(steps, 2);
   assert.deepEqual(
@@ -84,7 +84,7 @@ test("a replica is a standby until its engine serves, and one in a resync decide
   for (const content of ["between", "empty"] as const) {
     const side = leads("comparing", 0, NOBODY);
     const seen = secondaryObservation(
-      { ...side, engine: "none", standing: { ...side.standing, role: "follows", content } },
+      { ...side, engine: "none", replica: { ...side.replica, role: "follows", content } },
       rome,
     );
     assert.equal(seen.replication?.replaying, true, content);

@@ -6,7 +6,7 @@ import type {
   MemberObservation,
   ReplicationView,
 } from "../../../engines/contracts/engine.ts";
-import type { VolumeHostStatus, VolumeReplicaStatus } from "./host-api.ts";
+import { type VolumeHostStatus, type VolumeReplicaStatus, hasCompleteSnapshot } from "./host-api.ts";
 import { volumeProblems } from "./problems.ts";
 
 type Peer = Pick<MemberLocation, "name" | "address">;
@@ -16,7 +16,7 @@ export const EXPECTED_SNAPSHOT_LAG = 2;
 
 export interface ObservedReplica
   extends Pick<VolumeHostStatus, "engine" | "acknowledgement" | "space" | "fileSystemErrors"> {
-  readonly standing: Pick<
+  readonly replica: Pick<
     VolumeReplicaStatus,
     | "life"
     | "content"
@@ -33,7 +33,7 @@ export interface ObservedReplica
 }
 
 export function volumeReplicationView(
-  { standing: status, engine, acknowledgement }: ObservedReplica,
+  { replica: status, engine, acknowledgement }: ObservedReplica,
   peer: Peer,
 ): ReplicationView {
   const { life: history, content, link, role, flushCounters, revertedEpoch = 0 } = status;
@@ -66,7 +66,7 @@ const withPeerName = (
 ): NonNullable<ReplicationView["flushCounters"]> => ({ ...own, peers: { [name]: seenOfPeer } });
 
 function standbysOf(
-  status: ObservedReplica["standing"],
+  status: ObservedReplica["replica"],
   acknowledgement: ObservedReplica["acknowledgement"],
   peer: Peer,
 ): ReplicationView["standbys"] {
@@ -79,8 +79,8 @@ function standbysOf(
     replayed: position,
   });
   if (secondaries !== undefined)
-    return secondaries.map(({ site, isWhole: isComplete, position }) =>
-      standbyOf(site, isComplete, position),
+    return secondaries.map((secondary) =>
+      standbyOf(secondary.site, hasCompleteSnapshot(secondary), secondary.position),
     );
   return link === "away"
     ? []
@@ -88,10 +88,10 @@ function standbysOf(
 }
 
 /** The observation of a replica on which no engine is serving. */
-export function secondaryObservation(replica: ObservedReplica, peer: Peer): MemberObservation {
-  const replication = volumeReplicationView(replica, peer);
+export function secondaryObservation(observed: ObservedReplica, peer: Peer): MemberObservation {
+  const replication = volumeReplicationView(observed, peer);
   const isFollowing = replication.source !== null;
-  const { content, trouble: replicationError = null } = replica.standing;
+  const { content, trouble: replicationError = null } = observed.replica;
   const missing = [
     ...(content === "whole"
       ? []
@@ -100,7 +100,7 @@ export function secondaryObservation(replica: ObservedReplica, peer: Peer): Memb
         ]),
     ...(replicationError === null ? [] : [`recent snapshots of the volume: ${replicationError}`]),
   ];
-  const problems = volumeProblems(replica);
+  const problems = volumeProblems(observed);
   return {
     role: "follower",
     term: replication.timeline,
@@ -127,13 +127,13 @@ export const blockedFlushObservation = (name: string): MemberObservation => ({
 /** `engine` is the observation by the engine's own driver, which knows nothing of other sites. */
 export function primaryObservation(
   engine: MemberObservation,
-  replica: ObservedReplica,
+  observed: ObservedReplica,
   peer: Peer,
 ): MemberObservation {
-  const replication = volumeReplicationView(replica, peer);
+  const replication = volumeReplicationView(observed, peer);
   const { cancelledCommits: _none, ...observation } = engine; // a waiting flush cannot be cancelled
-  const { trouble: replicationError = null } = replica.standing;
-  const problems = [...(observation.problems ?? []), ...volumeProblems(replica)];
+  const { trouble: replicationError = null } = observed.replica;
+  const problems = [...(observation.problems ?? []), ...volumeProblems(observed)];
   return {
     ...observation,
     ...(problems.length === 0 ? {} : { problems }),
@@ -144,7 +144,7 @@ export function primaryObservation(
         }),
     term: replication.timeline,
     position: replication.flushed,
-    quorum: replica.acknowledgement.count === 0 || replica.standing.link === "whole",
+    quorum: observed.acknowledgement.count === 0 || observed.replica.link === "whole",
     replication,
   };
 }

@@ -9,7 +9,7 @@ import {
   worstFirst,
 } from "../../../core/problem.ts";
 import type { DiskState } from "../../../platform/runtime/files/disk-state.ts";
-import type { ServedReplicaStatus } from "../member/host-api.ts";
+import { type ServedReplicaStatus, hasCompleteSnapshot } from "../member/host-api.ts";
 import { volumeProblems } from "../member/problems.ts";
 
 export type VolumeFileSystem =
@@ -77,7 +77,7 @@ const snapshotProblems = ({
   [
     ...disconnected.map((site) => `${site} is disconnected`),
     ...secondaries
-      .filter(({ isWhole: hasSnapshot }) => !hasSnapshot)
+      .filter((secondary) => !hasCompleteSnapshot(secondary))
       .map(({ site }) => `${site} has not received a snapshot yet`),
     ...(replicationError === null ? [] : [`snapshot replication fails: ${replicationError}`]),
   ].map((cause) => failing("WRITES_UNPROTECTED", cause, MANAGED_REMEDY));
@@ -117,7 +117,7 @@ function mountProblems(fileSystem: VolumeFileSystem): Problem[] {
 export function volumeStatusOf(replica: ServedReplicaStatus, fileSystem: VolumeFileSystem): VolumeStatus {
   const space = fileSystem.kind === "writable" ? { space: fileSystem.space } : {};
   const problems = [
-    ...volumeProblems({ standing: replica, ...space }).map((problem) => problemAtSite(null, problem)),
+    ...volumeProblems({ replica, ...space }).map((problem) => problemAtSite(null, problem)),
     ...mountProblems(fileSystem),
     ...replicationProblems(replica).map((problem) =>
       replica.host === undefined ? problem : { ...problem, remedy: MANAGED_REMEDY },

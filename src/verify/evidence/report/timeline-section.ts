@@ -4,6 +4,7 @@ import type { TimelineEvent } from "../../../core/results/drill-result.ts";
 import { type EventTone, describeEvent } from "../text/events.ts";
 import { isRoutineEvent } from "../timeline.ts";
 import { type Html, html } from "../../../core/text/html.ts";
+import { eventLocationOf } from "../../../core/event.ts";
 import { markLabels } from "./mark-labels.ts";
 import { markLayer, axisPercent, formatSinceFault, type TimeAxis, tickRow, isOnAxis } from "./time-axis.ts";
 
@@ -50,7 +51,7 @@ function lane(axis: TimeAxis, location: string, events: readonly ListedEvent[]):
 
 function lanes(axis: TimeAxis, title: string, listed: readonly ListedEvent[]): Html {
   const visible = listed.filter(({ event }) => isOnAxis(axis, event.atMs));
-  const locations = [...new Set(visible.map(({ event }) => event.place))].sort((a, b) =>
+  const locations = [...new Set(visible.map(({ event }) => eventLocationOf(event)))].sort((a, b) =>
     locationSortKey(a).localeCompare(locationSortKey(b), "en"),
   );
   return html`<h3>${title}</h3><div aria-hidden="true"><div class="row axis"><div class="name"></div>${markLabels(axis)}</div>${locations.map(
@@ -58,14 +59,14 @@ function lanes(axis: TimeAxis, title: string, listed: readonly ListedEvent[]): H
       lane(
         axis,
         location,
-        visible.filter(({ event }) => event.place === location),
+        visible.filter(({ event }) => eventLocationOf(event) === location),
       ),
   )}<div class="row axis"><div class="name"></div>${tickRow(axis)}</div></div>`;
 }
 
 function listRow(axis: TimeAxis, { id, event, text, tone }: ListedEvent): Html {
   const className = event.event === "fault-applied" ? "fault" : event.event === "fault-healed" ? "heal" : "";
-  return html`<tr id="e${id}" class="${className}" data-place="${event.place}" data-component="${event.component}"><td class="number">${formatSinceFault(axis, event.atMs)}</td><td class="nowrap">${event.place}</td><td class="nowrap">${event.component}</td><td><span class="tone ${tone}"></span>${text}</td></tr>
+  return html`<tr id="e${id}" class="${className}" data-place="${eventLocationOf(event)}" data-component="${event.component}"><td class="number">${formatSinceFault(axis, event.atMs)}</td><td class="nowrap">${eventLocationOf(event)}</td><td class="nowrap">${event.component}</td><td><span class="tone ${tone}"></span>${text}</td></tr>
 `;
 }
 
@@ -92,7 +93,7 @@ export function timelineSection(
 ${zoom === null ? null : lanes(zoom, "Around the fault", listed)}
 ${lanes(axis, "The whole drill", listed)}
 <h3>All events</h3>
-<div class="controls"><label>Location <select id="by-place"><option value="">all</option>${distinct(({ place: location }) => location).map(option)}</select></label><label>Component <select id="by-component"><option value="">all</option>${distinct(({ component }) => component).map(option)}</select></label><label>Containing <input id="by-text" type="search"></label><span id="shown" role="status"></span></div>
+<div class="controls"><label>Location <select id="by-place"><option value="">all</option>${distinct(eventLocationOf).map(option)}</select></label><label>Component <select id="by-component"><option value="">all</option>${distinct(({ component }) => component).map(option)}</select></label><label>Containing <input id="by-text" type="search"></label><span id="shown" role="status"></span></div>
 <div class="scroll tall" tabindex="0" role="region" aria-label="All events"><table id="events"><caption>${listed.length} events, time counted from ${axis.zeroLabel}</caption><thead><tr><th scope="col" class="number">Time</th><th scope="col">Location</th><th scope="col">Component</th><th scope="col">Event</th></tr></thead><tbody>
 ${listed.map((listedEvent) => listRow(axis, listedEvent))}</tbody></table></div>
 </section>`;

@@ -44,7 +44,7 @@ export function externalSites(measurement: NewMeasurement): OpenDrillSites {
 
 function sitesOf(measurement: NewMeasurement, originNs: bigint): DrillSites {
   const { settings, target, exercise, otherLocations, clock, signal, onProgress, announce } = measurement;
-  const { place: location, clients, ratePerSecond, deadlineMs, seed } = settings;
+  const { location, clients, ratePerSecond, deadlineMs, seed } = settings;
   const load = { ratePerSecond, deadlineMs, profiles: clients };
   const nowNs = () => Number(clock.nowNs() - originNs);
   const stopController = new AbortController();

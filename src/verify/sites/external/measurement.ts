@@ -20,7 +20,7 @@ export interface MeasureSettings {
   /** Part of the name of everything that the run creates in the target. */
   readonly run: string;
   /** The name of these clients' location. */
-  readonly place: string;
+  readonly location: string;
   readonly clients: readonly MeasurementClientKind[];
   readonly ratePerSecond: number;
   readonly deadlineMs: number;
@@ -30,6 +30,11 @@ export interface MeasureSettings {
   readonly application: string | null;
   readonly asked: DrillObjectives;
 }
+
+/** The settings as evidence stores them. ../../sessions/find-measurements.ts reads them back. */
+export const storedMeasureSettings = ({ target, run, location, ...fields }: MeasureSettings) => ({
+  measure: { target, run, place: location, ...fields },
+});
 
 export interface Measurement {
   readonly settings: MeasureSettings;
@@ -73,11 +78,11 @@ export interface NewMeasurement extends Measurement {
 
 /** The same settings always yield the same operations. */
 export const measurementSchedule = (
-  settings: Pick<MeasureSettings, "seed" | "place" | "clients" | "ratePerSecond" | "run">,
+  settings: Pick<MeasureSettings, "seed" | "location" | "clients" | "ratePerSecond" | "run">,
   appendsOnly: boolean,
 ): ScheduleSettings => ({
   seed: settings.seed,
-  region: settings.place,
+  region: settings.location,
   regions: 1,
   profiles: settings.clients.length,
   ratePerSecond: settings.ratePerSecond,

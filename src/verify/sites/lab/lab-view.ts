@@ -1,6 +1,6 @@
 // Folds the lab's events into its current state. Pure. The state is used to wait for conditions and to display
 // progress; no measurement depends on it.
-import type { OutlastEvent } from "../../../core/event.ts";
+import { type OutlastEvent, eventLocationOf } from "../../../core/event.ts";
 import { dataSites, type Plan } from "../../../core/plan/plan.ts";
 import type { RedundancyView } from "../../../strategies/contract.ts";
 import { strategyOf } from "../../../strategies/table.ts";
@@ -44,15 +44,18 @@ function withReadiness(view: LabView, site: string, able: boolean, atNs: bigint,
 export function applyLabEvent(view: LabView, event: OutlastEvent): LabView {
   switch (event.event) {
     case "able-changed":
-      return withReadiness(view, event.place, event.able, BigInt(event.at), event.because);
+      return withReadiness(view, eventLocationOf(event), event.able, BigInt(event.at), event.because);
     case "member-ready":
-      return { ...view, memberReadyNs: withEntry(view.memberReadyNs, event.place, BigInt(event.at)) };
+      return {
+        ...view,
+        memberReadyNs: withEntry(view.memberReadyNs, eventLocationOf(event), BigInt(event.at)),
+      };
     case "epoch-changed":
       return event.phase === "opened" && event.epoch >= view.term && event.primary !== null
         ? { ...view, term: event.epoch, leader: event.primary }
         : view;
     case "term-changed":
-      if (event.member !== event.place) return view; // The consensus store's term, not the workload's.
+      if (event.member !== eventLocationOf(event)) return view; // The consensus store's term, not the workload's.
       // A returning member may report an older term, so the highest wins.
       return event.term >= view.term && event.leader !== null
         ? { ...view, term: event.term, leader: event.leader }
@@ -66,7 +69,8 @@ export function applyLabEvent(view: LabView, event: OutlastEvent): LabView {
       return isOlder ? view : { ...view, standbyReport: { primary, epoch, laggingSites, atNs } };
     }
     case "route-changed": {
-      const region = event.place.startsWith("gateway/") ? event.place.slice("gateway/".length) : null;
+      const location = eventLocationOf(event);
+      const region = location.startsWith("gateway/") ? location.slice("gateway/".length) : null;
       const group = event.groups.find((candidate) => candidate.region === region);
       return region === null || group === undefined
         ? view

@@ -1,6 +1,6 @@
 // Folds the events of a recipe's lab into its current state. Pure. The state decides how long a drill waits; no
 // measurement depends on it. Logs are read one after another, so every entry keeps its time, and the newest wins.
-import type { OutlastEvent } from "../../../core/event.ts";
+import { type OutlastEvent, eventLocationOf } from "../../../core/event.ts";
 import { stoppedBy } from "../lab/lab-view.ts";
 
 type EventOf<Name extends OutlastEvent["event"]> = Extract<OutlastEvent, { event: Name }>;
@@ -45,7 +45,7 @@ const withNewest = <E extends OutlastEvent>(
 export function applyRecipeEvent(view: RecipeView, event: OutlastEvent): RecipeView {
   switch (event.event) {
     case "readiness-changed":
-      return { ...view, readiness: withNewest(view.readiness, event.place, event) };
+      return { ...view, readiness: withNewest(view.readiness, eventLocationOf(event), event) };
     case "leadership-changed":
       return {
         ...view,
@@ -53,7 +53,7 @@ export function applyRecipeEvent(view: RecipeView, event: OutlastEvent): RecipeV
       };
     case "member-exited":
     case "start-failed":
-      return { ...view, failures: withNewest(view.failures, event.place, event) };
+      return { ...view, failures: withNewest(view.failures, eventLocationOf(event), event) };
     case "fault-applied":
       return {
         ...view,

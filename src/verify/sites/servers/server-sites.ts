@@ -10,7 +10,7 @@ import { throwIfInterrupted } from "../../../platform/runtime/interrupted.ts";
 import type { SiteResponse } from "../../../failover/status/site-response.ts";
 import type { OpenDrillSites, DrillSites } from "../contract.ts";
 import { objectivesFor } from "../lab/lab-criteria.ts";
-import type { NewMeasurement } from "../external/measurement.ts";
+import { type NewMeasurement, storedMeasureSettings } from "../external/measurement.ts";
 import { externalSites } from "../external/external-sites.ts";
 import { downtimeTracker } from "./downtime-tracker.ts";
 import { isolationExercise, type IsolationExerciseOptions } from "./isolation.ts";
@@ -148,7 +148,7 @@ export const serverSites =
         return { ...spec, scenario: FAULT.kind, site: chosen.site };
       },
       async startClients(files) {
-        const settingsJson = JSON.stringify({ measure: settings }, null, 2);
+        const settingsJson = JSON.stringify(storedMeasureSettings(settings), null, 2);
         await writeFileAtomic(join(dirname(files.historyPath), EVIDENCE_FILES.clients), `${settingsJson}\n`);
         await clients.startClients(files);
       },

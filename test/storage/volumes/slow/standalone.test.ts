@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { test } from "node:test";
 import { orThrow } from "../../../../src/core/outcome.ts";
-import type { Problem } from "../../../../src/core/problem.ts";
+import type { ProblemJson } from "../../../../src/core/problem.ts";
 import { captureTail } from "../../../../src/platform/runtime/pipeline/pipeline.ts";
 import {
   outlastCommand,
@@ -49,7 +49,7 @@ async function assertProblems(
   const json = await runCommand(command("status", directory, "--json"));
   const text = await runCommand(command("status", directory));
   for (const { code } of [json, text]) assert.equal(code, exitCode, text.stdout);
-  const { problems = [] } = JSON.parse(json.stdout) as { problems?: Problem[] };
+  const { problems = [] } = JSON.parse(json.stdout) as { problems?: ProblemJson[] };
   assert.deepEqual(
     problems.map(({ code }) => code),
     codes,

@@ -9,7 +9,7 @@ const running: JoinAdmission = {
   ownLocation: "here",
   attemptByLocation: new Map([["paris", "first"]]),
 };
-const request = { place: "rome", version: "0.3.0", attempt: "second" };
+const request = { location: "rome", version: "0.3.0", attempt: "second" };
 const full = new Map(Array.from({ length: LOCATIONS_MAX }, (_, index) => [`p${index}`, "first"]));
 
 test("a machine is admitted to a measurement, or refused with the reason", () => {
@@ -18,14 +18,14 @@ test("a machine is admitted to a measurement, or refused with the reason", () =>
   assert.deepEqual(
     {
       another: codeOf({}),
-      "the same, whose answer was lost": codeOf({}, { place: "paris", attempt: "first" }),
-      "another of the same name": codeOf({}, { place: "paris" }),
-      "of the first one's name": codeOf({}, { place: "here" }),
+      "the same, whose answer was lost": codeOf({}, { location: "paris", attempt: "first" }),
+      "another of the same name": codeOf({}, { location: "paris" }),
+      "of the first one's name": codeOf({}, { location: "here" }),
       "of another version": codeOf({}, { version: "0.4.0" }),
       "too early": codeOf({ phase: "preparing" }),
       "too late": codeOf({ phase: "ended" }),
       "one too many": codeOf({ attemptByLocation: full }),
-      "the last, again": codeOf({ attemptByLocation: full }, { place: "p31", attempt: "first" }),
+      "the last, again": codeOf({ attemptByLocation: full }, { location: "p31", attempt: "first" }),
     },
     {
       another: null,

@@ -35,7 +35,7 @@ export function joinRefusal(
       what: "the measurement has not started: the first machine's clients have had no successful request yet",
       next: "join after the first machine prints the join command",
     };
-  const { place: location } = request;
+  const { location } = request;
   const knownAttempt = attemptByLocation.get(location);
   if (location === ownLocation || (knownAttempt !== undefined && knownAttempt !== request.attempt))
     return {

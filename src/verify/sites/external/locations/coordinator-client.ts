@@ -21,6 +21,7 @@ import {
   type TimeResponse,
   timeResponseSchema,
   type MarkerRequest,
+  requestBody,
 } from "./messages.ts";
 
 export interface CoordinatorClient {
@@ -94,14 +95,15 @@ export function coordinatorClient({ host, port }: CoordinatorAddress, token: str
     address,
     async join(request, signal) {
       for (let tries = 1; ; tries += 1) {
-        const response = await call(COORDINATOR_PATHS.join, joinResponseSchema, signal, request);
+        const response = await call(COORDINATOR_PATHS.join, joinResponseSchema, signal, requestBody(request));
         if (response.kind !== "unknown" || tries === JOIN_TRIES || signal.aborted) return response;
       }
     },
-    leave: ({ place: location, attempt }, signal) =>
-      call(COORDINATOR_PATHS.leave, z.object({}), signal, { place: location, attempt }),
+    leave: ({ location, attempt }, signal) =>
+      call(COORDINATOR_PATHS.leave, z.object({}), signal, requestBody({ location, attempt })),
     time: (signal) => call(COORDINATOR_PATHS.time, timeResponseSchema, signal),
-    sendMarker: (request, signal) => call(COORDINATOR_PATHS.marker, z.object({}), signal, request),
+    sendMarker: (request, signal) =>
+      call(COORDINATOR_PATHS.marker, z.object({}), signal, requestBody(request)),
     async uploadHistory(location, historyPath, signal) {
       const stalled = new AbortController();
       const timer = setTimeout(() => stalled.abort(new Error("the upload stalled")), STALLED_MS);

@@ -91,9 +91,9 @@ export async function startCoordinatorServer(
     return refusal === null ? reply.send({}) : refuse(reply, 409, refusal);
   });
   app.post(
-    `${COORDINATOR_PATHS.history}/:place`,
-    async (request: FastifyRequest<{ Params: { place: string } }>, reply) => {
-      const location = locationSchema.safeParse(request.params.place);
+    `${COORDINATOR_PATHS.history}/:location`,
+    async (request: FastifyRequest<{ Params: { location: string } }>, reply) => {
+      const location = locationSchema.safeParse(request.params.location);
       if (!location.success || request.headers["content-type"] !== HISTORY_CONTENT_TYPE)
         return notUnderstood(reply);
       try {

@@ -68,8 +68,11 @@ export async function startCoordinator(options: CoordinatorOptions): Promise<Mea
   const nowNs = () => (run === null ? 0 : Number(clock.nowNs() - run.originNs));
 
   const join = async (request: JoinRequest): Promise<JoinResponse | CoordinatorRefusal> => {
-    const refusal = joinRefusal({ phase, version, ownLocation: settings.place, attemptByLocation }, request);
-    const { place: location, attempt } = request;
+    const refusal = joinRefusal(
+      { phase, version, ownLocation: settings.location, attemptByLocation },
+      request,
+    );
+    const { location, attempt } = request;
     if (refusal !== null || run === null) return refusal ?? notJoined(location);
     if (!attemptByLocation.has(location)) {
       attemptByLocation.set(location, attempt);
@@ -82,7 +85,7 @@ export async function startCoordinator(options: CoordinatorOptions): Promise<Mea
     return { id: run.id, run: settings.run, clients: [...clients], ratePerSecond, deadlineMs, seed, origin };
   };
 
-  const leave = async ({ place: location, attempt }: LeaveRequest) => {
+  const leave = async ({ location, attempt }: LeaveRequest) => {
     if (run === null || attemptByLocation.get(location) !== attempt) return;
     attemptByLocation.delete(location);
     stopWaitingFor(location);
@@ -103,12 +106,7 @@ export async function startCoordinator(options: CoordinatorOptions): Promise<Mea
     report(`received the history of ${location}`);
   };
 
-  const receiveMarker = ({
-    place: location,
-    word: kind,
-    atNs,
-    by,
-  }: MarkerRequest): CoordinatorRefusal | null => {
+  const receiveMarker = ({ location, word: kind, atNs, by }: MarkerRequest): CoordinatorRefusal | null => {
     if (run === null || !attemptByLocation.has(location)) return notJoined(location);
     markerCount += 1; // Markers beyond the limit still arrive with the history.
     if (markerCount <= MARKERS_MAX)

@@ -86,7 +86,7 @@ export async function openMergedHistory(options: MergedHistoryOptions): Promise<
   await rm(mergedPath, { force: true }); // Left over from a killed attempt.
   const endedNs = killed
     ? timeOrNull.parse(header.meta?.["endedNs"])
-    : await lastDueNs(ownPath, settings.place);
+    : await lastDueNs(ownPath, settings.location);
   const locationsMeta =
     Object.keys(uncertaintyByLocation).length === 0 ? {} : { places: uncertaintyByLocation };
   const writer = await openHistoryWriter(mergedPath, {
@@ -139,7 +139,7 @@ export async function openMergedHistory(options: MergedHistoryOptions): Promise<
       for (const mark of batch.marks) marks.push(mark);
       for (const operation of batch.operations) {
         if (operation.profile === "read-back" || operation.process >= FIRST_UNRECORDED) continue; // From an earlier attempt.
-        if (operation.region === settings.place) recorded.record(operation);
+        if (operation.region === settings.location) recorded.record(operation);
         if (killed) options.onOperation(operation); // Otherwise it was seen when it happened.
         write(operation);
       }
@@ -185,10 +185,7 @@ export async function openMergedHistory(options: MergedHistoryOptions): Promise<
   }
 
   function recordedOf(location: string) {
-    return recordedOperations(
-      measurementSchedule({ ...settings, place: location }, appendsOnly),
-      settings.clients,
-    );
+    return recordedOperations(measurementSchedule({ ...settings, location }, appendsOnly), settings.clients);
   }
 }
 

@@ -25,16 +25,29 @@ export const locationSchema = z.string().regex(/^[a-z0-9](?:[a-z0-9-]{0,28}[a-z0
 const timeNs = z.number().int().min(0).max(Number.MAX_SAFE_INTEGER);
 const versionSchema = z.string().regex(/^\d{1,5}\.\d{1,5}\.\d{1,5}[0-9A-Za-z.+-]{0,40}$/);
 
-export const joinRequestSchema = z.strictObject({
+/** Requests name their location with the released key `place`. */
+export const requestBody = <T extends { readonly location: string }>({ location, ...fields }: T) => ({
+  place: location,
+  ...fields,
+});
+const fromRequestBody = <T extends { readonly place: string }>({ place: location, ...fields }: T) => ({
+  location,
+  ...fields,
+});
+
+const joinBodySchema = z.strictObject({
   place: locationSchema,
   version: versionSchema,
   /** Stays the same when a join is retried after no response. */
   attempt: z.uuid(),
 });
+export const joinRequestSchema = joinBodySchema.transform(fromRequestBody);
 export type JoinRequest = z.output<typeof joinRequestSchema>;
 
 /** Sent by a machine whose clients never started, so that no history is expected from it. */
-export const leaveRequestSchema = joinRequestSchema.pick({ place: true, attempt: true });
+export const leaveRequestSchema = joinBodySchema
+  .pick({ place: true, attempt: true })
+  .transform(fromRequestBody);
 export type LeaveRequest = z.output<typeof leaveRequestSchema>;
 
 export const joinResponseSchema = z.object({
@@ -53,13 +66,15 @@ export type JoinResponse = z.output<typeof joinResponseSchema>;
 export const timeResponseSchema = z.object({ nowNs: timeNs, ended: z.boolean() });
 export type TimeResponse = z.output<typeof timeResponseSchema>;
 
-export const markerRequestSchema = z.strictObject({
-  place: locationSchema,
-  word: z.enum(["fault", "heal"]),
-  /** On the first machine's time axis. Clock error can make it negative. */
-  atNs: z.number().int().min(-1e12).max(Number.MAX_SAFE_INTEGER),
-  by: z.string().regex(/^[a-z ]{1,40}$/),
-});
+export const markerRequestSchema = z
+  .strictObject({
+    place: locationSchema,
+    word: z.enum(["fault", "heal"]),
+    /** On the first machine's time axis. Clock error can make it negative. */
+    atNs: z.number().int().min(-1e12).max(Number.MAX_SAFE_INTEGER),
+    by: z.string().regex(/^[a-z ]{1,40}$/),
+  })
+  .transform(fromRequestBody);
 export type MarkerRequest = z.output<typeof markerRequestSchema>;
 
 /** The body of the first machine's error responses. A 401 has no body. */

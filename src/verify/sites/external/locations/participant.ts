@@ -78,7 +78,7 @@ export async function runParticipant(options: ParticipantOptions): Promise<Failu
       mark({ mark: kind, at, name: "told", detail: { by: source } });
       report(`${kind} marked by ${source}`);
       if (pendingMarkers.length < MARKERS_MAX)
-        pendingMarkers.push({ place: location, word: kind, atNs: at, by: source });
+        pendingMarkers.push({ location, word: kind, atNs: at, by: source });
     };
     using _ = options.listen(onMarker, options.markerDirectory);
     const polling = pollCoordinator(
@@ -102,7 +102,7 @@ export async function runParticipant(options: ParticipantOptions): Promise<Failu
     try {
       await runLoad(
         {
-          settings: measurementSchedule({ ...joinResponse, place: location }, !target.supportsRegisters),
+          settings: measurementSchedule({ ...joinResponse, location }, !target.supportsRegisters),
           profiles: startedClients.profiles,
           deadlineMs,
           originNs,

@@ -40,7 +40,7 @@ export function fromClientRegion(
   verb: string,
   args: readonly string[],
   { plan, outlast }: Pick<LabDrillContext, "plan" | "outlast">,
-): [place: string, name: string, argv: readonly string[]] {
+): [host: string, name: string, argv: readonly string[]] {
   const identityArguments = ["--token-file", LAB_TOKEN_FILE, "--by", "drill"];
   return [
     `clients/${plan.regions[0]?.name}`,
