@@ -3,7 +3,7 @@
 import { OutlastError } from "../../core/outcome.ts";
 import { type RpcError, callSocketRpc } from "../../platform/protocols/rpc/socket-rpc.ts";
 import type { LabControlMethod, LabControlMethods } from "./supervisor/control-socket.ts";
-import { LAB_CONTROL_SOCKET } from "./supervisor/supervisor.ts";
+import { LAB_CONTROL_SOCKET, type LabStatus } from "./supervisor/supervisor.ts";
 
 export interface LabSupervisorClient {
   /** The supervisor's PID in this process's namespace. */
@@ -41,3 +41,6 @@ export function connectLabSupervisor(name: string, supervisorPid: number): LabSu
       }) as never,
   };
 }
+
+/** Returns a lab's hosts. `outlast lab status -o json` prints the status unchanged, so the field keeps its released name. */
+export const labHostsOf = (status: Pick<LabStatus, "places">) => status.places;

@@ -8,7 +8,7 @@ import { waitUntil } from "../../platform/runtime/poll.ts";
 import { outlastCommand, runCommand } from "../../platform/runtime/process.ts";
 import { onLabHost } from "../lab/apply-network.ts";
 import { LAB_OUTPUT_DIRECTORY } from "../lab/disks/disks.ts";
-import type { LabSupervisorClient } from "../lab/supervisor-client.ts";
+import { type LabSupervisorClient, labHostsOf } from "../lab/supervisor-client.ts";
 import { logNameOf } from "../lab/supervisor/host.ts";
 import { LAB_LOGS_DIRECTORY } from "../lab/supervisor/supervisor.ts";
 import { adminKubeconfigOf, adminKubectlArguments, KUBECTL_CACHE } from "../sites/kubernetes/cluster.ts";
@@ -24,12 +24,14 @@ const notFound = (what: string, where: string, next: string): OutlastError =>
 
 async function findLabHost(supervisor: LabSupervisorClient, name: string) {
   const status = await supervisor.call("status", {}, AbortSignal.timeout(RESPONSE_TIMEOUT_MS));
-  const hostStatus = status.places.find((candidate) => candidate.name === name);
+  const hostStatus = labHostsOf(status).find((candidate) => candidate.name === name);
   if (hostStatus === undefined)
     throw notFound(
       `the lab has no host "${name}"`,
       `lab ${status.name}`,
-      `use one of: ${status.places.map((one) => one.name).join(", ")}`,
+      `use one of: ${labHostsOf(status)
+        .map((one) => one.name)
+        .join(", ")}`,
     );
   return { hostStatus, status };
 }
@@ -50,8 +52,8 @@ export function formatLabReport(
 ): string[] {
   const lines: string[] = [];
   lines.push(`${pc.bold(status.name)}  plan ${status.plan}, supervisor pid ${supervisorPid}`);
-  const width = Math.max(...status.places.map((hostStatus) => hostStatus.name.length));
-  for (const hostStatus of status.places) {
+  const width = Math.max(...labHostsOf(status).map((hostStatus) => hostStatus.name.length));
+  for (const hostStatus of labHostsOf(status)) {
     const processes = hostStatus.processes
       .map((one) => `${one.name}${one.restarts > 0 ? ` (restarted ${one.restarts}×)` : ""}`)
       .join(", ");

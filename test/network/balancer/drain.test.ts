@@ -83,7 +83,9 @@ test("when the command succeeds, every balancer has moved new clients, and the h
     /^4 DRAIN_REFUSED .*no other site can serve .*already drained: paris, frankfurt/,
   );
   await assertWestGoesTo(rig, "london");
-  assert.equal((await outlast("route", "enable", "paris", "--by", "ada")).code, 0);
+  const enabled = await outlast("route", "enable", "paris", "--by", "ada", "-o", "json");
+  assert.equal(enabled.code, 0);
+  assert.match(enabled.stdout, /"place": "paris",\s+"state": "confirmed"/);
   await assertWestGoesTo(rig, "paris");
 
   const history = await outlast("history");

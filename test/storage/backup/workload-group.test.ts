@@ -20,6 +20,7 @@ let plan: string;
 const outlast = (...args: string[]) => runCommand(outlastCommand(...args), { signal, timeoutMs: 60_000 });
 
 interface GroupStatusJson {
+  readonly problems: readonly { readonly place: string | null }[];
   readonly amiss: readonly string[];
   readonly together: { readonly latest: string | null; readonly weakest: string };
 }
@@ -67,6 +68,10 @@ test("one scheduler backs up all workloads, and the one with the weakest RPO is 
     (await outlast("backup", "status", "-f", plan, "-o", "json")).stdout,
   ) as GroupStatusJson;
   assert.deepEqual(before.amiss, ["shop: there is no backup", "uploads: there is no backup"]);
+  assert.deepEqual(
+    before.problems.map(({ place }) => place),
+    ["shop", "uploads"],
+  );
   await using _runner = await startProcess(
     outlastCommand("backup", "run", "-f", plan, "--folder", join(root, "spool")),
     {

@@ -148,6 +148,10 @@ test("promotion and demotion are never forced", async () => {
     /^shop {2}secondary; disk is UpToDate\n {2}frankfurt is Inconsistent, with 3 MiB out/,
   );
   assert.match(status.output, /problem: frankfurt: .*WRITES_UNPROTECTED/);
+  assert.match(
+    (await run(["status", "--json"], follows.env)).output,
+    /"severity":"failing","place":"frankfurt"/,
+  );
   assert.deepEqual(await run(["follow"], follows.env), { code: 0, output: "" });
   assert.equal(follows.called(), "");
   assert.deepEqual(await run(["lead"], follows.env), { code: 0, output: "" });

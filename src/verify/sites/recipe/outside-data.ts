@@ -4,7 +4,7 @@ import { readdir } from "node:fs/promises";
 import { filesOpenForWriting } from "../../../platform/linux/open-files.ts";
 import type { LabChange } from "../../lab/changes.ts";
 import { LAB_DIRECTORY } from "../../lab/disks/disks.ts";
-import type { LabSupervisorClient } from "../../lab/supervisor-client.ts";
+import { type LabSupervisorClient, labHostsOf } from "../../lab/supervisor-client.ts";
 
 const LISTED_MAX = 3;
 
@@ -38,7 +38,7 @@ export async function outsideDataReasons(
 ): Promise<string[]> {
   const sites = sitesWithDiskFault(changes);
   if (sites.length === 0) return [];
-  const { places: hosts } = await lab.call("status", {});
+  const hosts = labHostsOf(await lab.call("status", {}));
   const files: string[] = [];
   for (const site of sites) {
     const initPid = hosts.find(({ name }) => name === site)?.initPid;
