@@ -70,7 +70,7 @@ test("a blocked port is a problem in the metrics too, and availability is unknow
     workloadSamples(status, null).flatMap(({ name, labels }) =>
       name === "outlast_site_problem" ? [labels] : [],
     ),
-    [{ location: "paris", code: "CLIENT_PORT_BLOCKED", severity: "blocking" }],
+    [{ place: "paris", code: "CLIENT_PORT_BLOCKED", severity: "blocking" }],
   );
   const partly = statusWith({ blockedFrom: ["london"], reachedFrom: ["frankfurt"] }, [BLOCKED]);
   assert.deepEqual(partly.summary, [false, "True", "PrimaryServes", "outside"]);
