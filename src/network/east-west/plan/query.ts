@@ -73,9 +73,9 @@ export async function queryTunnelMembers(
   return reports;
 }
 
-/** A problem of the tunnel, as `outlast status` shows it for the site `place`. */
+/** A problem of the tunnel, as `outlast status` shows it for the site in `location`. */
 export interface SiteTunnelProblem extends Pick<SiteProblem, "code" | "cause" | "remedy"> {
-  readonly place: string;
+  readonly location: string;
   readonly definite: boolean;
 }
 
@@ -90,7 +90,7 @@ export async function queryTunnelProblems(
   const sites = plan.sites.map(({ name }) => name);
   if (reports === null) {
     const { code, what, next } = tunnelNotRunning(plan);
-    return sites.map((site) => ({ place: site, definite: false, code, cause: what, remedy: next }));
+    return sites.map((site) => ({ location: site, definite: false, code, cause: what, remedy: next }));
   }
   const isSiteOrSelf = (member: string): boolean => member === self?.name || sites.includes(member);
   const siteReports = new Map([...reports].filter(([member]) => isSiteOrSelf(member)));
@@ -110,7 +110,7 @@ export async function queryTunnelProblems(
     const affectedSites = isOfSite ? [member] : sites.filter((site) => peer === null || site === peer);
     const cause = `tunnel${isOfSite ? "" : ` of ${member}`}: ${what}`;
     return affectedSites.map((site) => ({
-      place: site,
+      location: site,
       definite: definite && isOfSite,
       code,
       cause,
