@@ -56,6 +56,15 @@ export function anchorsOf(text: string): Set<string> {
   return anchors;
 }
 
+/** The targets of reference-style links, by label. */
+export const linkDefinitionsOf = (text: string): Map<string, string> =>
+  new Map(
+    [...text.replaceAll(BLOCK, "").matchAll(/^\[([^\]]+)\]: (\S+)$/gm)].map(([, label = "", target = ""]) => [
+      label,
+      target,
+    ]),
+  );
+
 /** The targets of links and images within the repository. */
 export const linksOf = (text: string): string[] =>
   [
@@ -65,6 +74,7 @@ export const linksOf = (text: string): string[] =>
       .matchAll(/\]\(([^)\s]+)\)/g),
   ]
     .map(([, target = ""]) => target)
+    .concat([...linkDefinitionsOf(text).values()])
     .filter((target) => !/^[a-z]+:/.test(target));
 
 /** Whether the whole output is what a page shows. `...` stands for any text within a line, or alone on a line for any lines. */
