@@ -61,7 +61,7 @@ export const STATUS_ERRORS = {
     meaning:
       "A DNS server is running, but queries to its port 53 fail over UDP or TCP, from another site or from this machine. Resolvers need TCP after a truncated response.",
     remedy:
-      "Open UDP and TCP port 53 to the clients' resolvers, the other sites and the machines that run `outlast status`, also in any security group.",
+      "Open UDP and TCP port 53 to the clients' resolvers, the other sites and the machines that run `outlast status`, also in any security group. If it is open, check the outbound rules of the querying site, and that no NAT rule redirects the port to another DNS server.",
   },
   DNS_PORT_UNCHECKED: {
     exitCodes: [],

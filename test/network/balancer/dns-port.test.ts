@@ -1,15 +1,19 @@
 // Tests that `outlast status` notices a firewall in front of a DNS server. The two sites have private network namespaces,
 // joined by a veth pair, so that a server's own queries take the loopback interface as they do on a real machine.
 import assert from "node:assert/strict";
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
 import { mkdtemp, readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { AUTHORITATIVE_ANSWER, encode, RECURSION_AVAILABLE } from "dns-packet";
 import { balancerStatusSchema, type PeerDnsStatus } from "../../../src/core/api/balancer.ts";
 import { planBalancers } from "../../../src/network/balancer/balancer-client.ts";
 import { exampleBalancerPlan } from "../../../src/network/balancer/plan-example.ts";
 import { assessBalancers, localBalancerProblems } from "../../../src/network/balancer/status/assess.ts";
 import { balancerFindings } from "../../../src/network/balancer/status/workload-findings.ts";
+import { probeDnsServer } from "../../../src/platform/protocols/dns/probe.ts";
 import { removeTree } from "../../../src/platform/runtime/files/files.ts";
 import { outlastCommand, runCommand } from "../../../src/platform/runtime/process.ts";
 import { privateNamespaces } from "../../support/private-namespaces.ts";
@@ -144,6 +148,22 @@ test("a workload warns of a blocked port, in its status and in the balancers' me
   const { problems, warnings } = balancerFindings(workloadPlan, replies);
   const exported = replies.flatMap(({ value }) => localBalancerProblems(workloadPlan, value));
   assert.deepEqual(portCodes(problems), []);
+  assert.match(warnings.map(({ remedy }) => remedy).join(), /outbound rules of frankfurt.*NAT rule/);
   assert.deepEqual(portCodes(warnings), ["DNS_PORT_BLOCKED", "DNS_PORT_BLOCKED"]);
   assert.deepEqual(portCodes(exported.filter(({ severity }) => severity === "warning")), portCodes(warnings));
+});
+
+test("a resolver that has taken the port over fails the probe, even if it has local data for the zone", async () => {
+  await using server = createSocket("udp4");
+  server.bind(0, "127.0.0.1");
+  await once(server, "listening");
+  const probeWith = (flags: number) => {
+    server.removeAllListeners("message").on("message", (query, { port, address }) => {
+      server.send(encode({ type: "response", id: query.readUInt16BE(0), flags }), port, address);
+    });
+    const target = { address: "127.0.0.1", port: server.address().port, zone: "shop.test" };
+    return probeDnsServer(target, "udp", 10_000, AbortSignal.timeout(10_000));
+  };
+  assert.equal((await probeWith(AUTHORITATIVE_ANSWER)).kind, "reached");
+  assert.equal((await probeWith(AUTHORITATIVE_ANSWER | RECURSION_AVAILABLE)).kind, "failed");
 });

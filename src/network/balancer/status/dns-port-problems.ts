@@ -39,7 +39,7 @@ export function blockedPeerProblems(
         "DNS_PORT_BLOCKED",
         name,
         `the DNS server runs, but queries from ${observers} to ${transport} port ${PORTS.dns} fail: ${reasons}`,
-        openPortRemedy(transport, "the other sites"),
+        `${openPortRemedy(transport, "the other sites")}; if it is open, check the outbound rules of ${observers}, and that no NAT rule redirects the port`,
       );
       return hasWorkload(plan) ? { ...problem, severity: "warning" as const } : problem;
     });

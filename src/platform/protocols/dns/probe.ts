@@ -4,7 +4,7 @@ import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { addAbortSignal } from "node:stream";
-import { AUTHORITATIVE_ANSWER, encode, TRUNCATED_RESPONSE } from "dns-packet";
+import { AUTHORITATIVE_ANSWER, encode, RECURSION_AVAILABLE, TRUNCATED_RESPONSE } from "dns-packet";
 import { errorMessage } from "../../runtime/error-message.ts";
 import { withTimeout } from "../../runtime/with-timeout.ts";
 import { familyOf } from "../ip-address.ts";
@@ -55,7 +55,10 @@ function evaluateResponse(query: Buffer, response: Buffer): DnsReachability {
   const flags = response.length < HEADER_BYTES ? 0 : response.readUInt16BE(2);
   if ((flags & IS_RESPONSE) === 0 || response.readUInt16BE(0) !== query.readUInt16BE(0))
     return { kind: "failed", because: "the reply is not a response to the query" };
-  // A rate limit truncates responses. A resolver that intercepts the port sets neither flag.
+  // A resolver that intercepts the port is authoritative for its local data, but Outlast never offers recursion.
+  if ((flags & RECURSION_AVAILABLE) !== 0)
+    return { kind: "failed", because: "a recursive resolver responds in its place" };
+  // A rate limit truncates responses.
   return (flags & (AUTHORITATIVE_ANSWER | TRUNCATED_RESPONSE)) === 0
     ? { kind: "failed", because: `the response, ${rcodeName(response)}, is not authoritative` }
     : { kind: "reached" };
