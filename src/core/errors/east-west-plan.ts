@@ -30,7 +30,7 @@ export const EAST_WEST_PLAN_ERRORS = {
       "A member's tunnel has another MTU, address, endpoint, key lifetime or list of members than the plan. A tunnel reads its plan only when it starts.",
     exitCodes: [],
     remedy:
-      "Give every member the current plan, and run 'systemctl restart outlast-eastwest', which keeps the links up.",
+      "Give every member the current plan. On a server, repeat 'outlast install' with that plan, then run 'systemctl restart outlast-eastwest', which keeps the links up.",
   },
   EAST_WEST_PROBES_LOST: {
     meaning:

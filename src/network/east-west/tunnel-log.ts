@@ -8,8 +8,11 @@ import type { ExchangeState } from "./exchange/state.ts";
 /** Links are normally down for a moment after a start or a new key. */
 const SETTLE_MS = 3_000;
 
-/** In order of precedence. The first two keep the member from carrying traffic. */
-const PARTS = ["wireguard", "network", "volume", "secret", "permission"] as const;
+/**
+ * In order of precedence. The first two keep the member from carrying traffic. A secret file with the wrong owner is also
+ * unreadable, and only the permission problem names the remedy.
+ */
+const PARTS = ["wireguard", "network", "volume", "permission", "secret"] as const;
 type Part = (typeof PARTS)[number];
 
 export interface TunnelLog {

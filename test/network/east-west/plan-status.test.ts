@@ -133,6 +133,9 @@ test("a member that runs with another plan is a problem", () => {
     { configuredEndpoint: "192.0.2.1:7420" },
   ])
     assert.deepEqual(summary({ paris: report("paris", {}, own) }), [false, "paris - EAST_WEST_PLAN_DIFFERS"]);
+  // The service reads the installed copy of the plan, so a restart alone changes nothing.
+  const [outdated] = assess({ paris: report("paris", {}, { mtu: 1420 }) }).problems;
+  assert.match(outdated?.next ?? "", /'outlast install'.*'systemctl restart outlast-eastwest'/);
 });
 
 test("a member with an outdated endpoint of a peer is a problem, but a gateway pod may have its own for its site", () => {

@@ -132,7 +132,7 @@ function memberProblems(
   const outdated = {
     code: "EAST_WEST_PLAN_DIFFERS",
     what: `the tunnel runs with another plan: ${differences.join("; ")}`,
-    next: "give every member the current plan, and restart the tunnel, which keeps its links up",
+    next: "give every member the current plan, and restart the tunnel, which keeps its links up; on a server, repeat 'outlast install' with that plan, then run 'systemctl restart outlast-eastwest'",
   };
   return [
     ...reportedTunnelProblems(status, ({ peer }) => peers.some(({ name }) => name === peer)),

@@ -53,7 +53,9 @@ const SCRIPT = `
   }
   ${OUTLAST} eastwest init --secret-file secret
   cp secret mounted; chmod 440 mounted
-  ${OUTLAST} eastwest run -f plan.yaml --member paris --state paris --secret-file secret > paris.log &
+  # As under systemd, root cannot read another user's file.
+  setpriv --bounding-set -dac_override,-dac_read_search \\
+    ${OUTLAST} eastwest run -f plan.yaml --member paris --state paris --secret-file secret > paris.log 2>&1 &
   KUBERNETES_SERVICE_HOST=192.0.2.20 $at_frankfurt ${OUTLAST} eastwest run -f plan.yaml --member frankfurt \\
     --state frankfurt --secret-file mounted > frankfurt.log &
   expect plan.yaml 0 'healthy, 1 of 1 links up'
@@ -61,6 +63,7 @@ const SCRIPT = `
   chmod 644 secret
   expect plan.yaml 1 'on paris: .*mode 644 .TUNNEL_SECRET_INVALID'
   chmod 600 secret; chown 1000 secret
+  timeout 60 sh -c 'until grep -q EACCES paris.log; do sleep 0.2; done'
   expect plan.yaml 1 'on paris: .*owner 1000 .*TUNNEL_SECRET_INVALID'
   chown 0 secret
   expect plan.yaml 0 'healthy, 1 of 1 links up'
