@@ -22,7 +22,7 @@ const linkStatusSchema = z.object({
   peer: z.string(),
   /** The peer's overlay address. */
   address: z.string(),
-  /** "up": probes of the full MTU return through the tunnel. "degraded": only small ones do, or the key exchange is refused. */
+  /** "up": probes of the full MTU return through the tunnel. "degraded": only small ones do, the key exchange is refused, or the configured endpoint is dead. */
   state: z.enum(["up", "degraded", "down"]),
   /** The UDP address that WireGuard currently sends to. */
   endpoint: z.string().nullable(),

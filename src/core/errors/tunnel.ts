@@ -31,7 +31,7 @@ export const TUNNEL_ERRORS = {
   TUNNEL_NO_RESPONSE: {
     exitCodes: [],
     meaning:
-      "Nothing arrives from a peer. Its host or its tunnel process is down, or a firewall, NAT gateway or load balancer drops the UDP datagrams.",
+      "A peer does not answer at its endpoint. Its host or its tunnel process is down, its address has changed, or a firewall, NAT gateway or load balancer drops the UDP datagrams.",
     remedy:
       "Check that the peer's tunnel is running, and allow UDP to the endpoint's port, with its replies.",
   },

@@ -9,6 +9,8 @@ import type { ExchangeState, Link } from "./state.ts";
 /** A link is down after about three lost probes. */
 const ANSWER_LIFETIME_MS = 3_000;
 const REFUSAL_LIFETIME_MS = 5_000;
+/** About half a minute. */
+const UNANSWERED_CHECKS_MAX = 6;
 
 type Diagnosis = readonly [code: ErrorCode, what: string, next: string];
 
@@ -35,12 +37,39 @@ export function linkHealth(state: ExchangeState, link: Link, mtu: number, nowMs:
   const isExchangeSilent = nowMs > link.echo.atMs + CHALLENGE_INTERVAL_MS + CONTACT_MS;
   if (isExchangeSilent && recentRefusal(link, nowMs) !== null)
     return { state: "degraded", roundTripMs, problem: problem(diagnoseDownLink(state, link, nowMs)) };
+  const outdatedEndpoint = diagnoseEndpoint(link);
+  if (outdatedEndpoint !== null)
+    return { state: "degraded", roundTripMs, problem: problem(outdatedEndpoint) };
   if (link.fullSizeAnsweredAtMs >= link.probeAnswer.atMs - ANSWER_LIFETIME_MS)
     return { state: "up", roundTripMs, problem: null };
   const what = `packets of ${mtu} bytes do not pass between ${state.self.name} and ${name}, although small ones do`;
   const next =
     "measure the largest packet with 'outlast eastwest verify', and lower the tunnel's MTU to that";
   return { state: "degraded", roundTripMs, problem: problem(["TUNNEL_MTU_EXCEEDED", what, next]) };
+}
+
+/** For a link that works. Returns null unless a new member would fail to reach the peer. */
+function diagnoseEndpoint({
+  member: { name, endpoint },
+  endpointCheck,
+  resolveProblem,
+}: Link): Diagnosis | null {
+  if (endpoint === null) return null;
+  const consequence = `the link works, but a new or restarted member could not reach ${name}`;
+  const configured = hostPort(endpoint.host, endpoint.port);
+  // Any other failure of a lookup is an outage of DNS, which may be over before it matters.
+  if (resolveProblem === "ENOTFOUND")
+    return [
+      "TUNNEL_ENDPOINT_UNRESOLVED",
+      `the endpoint of ${name} at ${configured} no longer resolves: ${consequence}`,
+      "correct the endpoint or its DNS record",
+    ];
+  if (endpointCheck.unanswered <= UNANSWERED_CHECKS_MAX) return null;
+  return [
+    "TUNNEL_NO_RESPONSE",
+    `${name} answers from another address, but not at ${configured}: ${consequence}`,
+    `if ${name} has moved, correct its endpoint or its DNS record; otherwise check the firewall and the forwarding of UDP port ${endpoint.port}`,
+  ];
 }
 
 function diagnoseDownLink({ self }: ExchangeState, link: Link, nowMs: number): Diagnosis {

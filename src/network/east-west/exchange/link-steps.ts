@@ -1,7 +1,7 @@
 // The steps that the key exchange takes on one link. Each changes the decision's copy of the state and adds actions.
 import { routedPrefixes, type UdpEndpoint } from "../member.ts";
 import type { Announcement, Nonce } from "./messages.ts";
-import { isChallengeUnanswered } from "./schedule.ts";
+import { CHALLENGE_INTERVAL_MS, isChallengeUnanswered } from "./schedule.ts";
 import type { Link, Step } from "./state.ts";
 
 /** The latest replacement and one other peer at random, which keeps a datagram small enough for any path. */
@@ -18,9 +18,10 @@ export function announce(
   link: Link,
   to: UdpEndpoint,
   echo: Nonce | null,
-  isChallenge: boolean,
+  /** Makes the announcement a challenge. */
+  session: string | null,
 ): void {
-  const { self, identity, session } = step.state;
+  const { self, identity } = step.state;
   const message: Announcement = {
     kind: "announcement",
     from: self.name,
@@ -30,7 +31,7 @@ export function announce(
     yours: link.identity,
     dialled: link.dialled,
     others: gossip(step, link.member.name),
-    nonce: isChallenge ? { session, atMs: step.now.ms } : null,
+    nonce: session === null ? null : { session, atMs: step.now.ms },
     echo,
   };
   step.actions.push({ kind: "send", message, to });
@@ -48,8 +49,27 @@ export function challenge(step: Step, link: Link): void {
       : isChallengeUnanswered(link)
         ? [remoteEndpoint, ...configured]
         : [remoteEndpoint];
-  for (const to of targets) announce(step, link, to, null, true);
+  for (const to of targets) announce(step, link, to, null, step.state.session);
+  if (remoteEndpoint !== null && !isChallengeUnanswered(link)) {
+    const answersAsConfigured = configured.length === 0 || configured.length < resolvedEndpoints.length;
+    if (answersAsConfigured) link.endpointCheck = { sentMs: step.now.ms, unanswered: 0 };
+    else checkEndpoint(step, link);
+  }
   link.challengedAtMs = step.now.ms;
+}
+
+/** Stands for the session in the nonce of an endpoint check, whose answer must not change the link's address. */
+export const ENDPOINT_CHECK = "endpoint";
+
+/**
+ * A link follows a peer that has moved, but a new member would depend on the configured endpoint. The addresses cannot
+ * be compared, because NAT and load balancers change the source of a reply.
+ */
+function checkEndpoint(step: Step, link: Link): void {
+  const { sentMs, unanswered } = link.endpointCheck;
+  if (step.now.ms < sentMs + CHALLENGE_INTERVAL_MS) return;
+  for (const to of link.resolvedEndpoints) announce(step, link, to, null, ENDPOINT_CHECK);
+  link.endpointCheck = { sentMs: step.now.ms, unanswered: unanswered + 1 };
 }
 
 export function probe({ actions, now }: Step, link: Link): void {

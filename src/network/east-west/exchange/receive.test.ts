@@ -90,3 +90,50 @@ test("a working link is degraded once the peer's messages have only had another 
   assert.deepEqual(health(5_000), ["up", undefined]);
   assert.deepEqual(health(7_000), ["degraded", "TUNNEL_SECRET_MISMATCH"]);
 });
+
+/** Runs a working link for two minutes. The peer answers from SOURCE, whatever is sent to one of `listensAt`. */
+function afterTwoMinutes(
+  host: string,
+  listensAt: readonly string[],
+  lookUp = (_ms: number): string[] | string => [host],
+) {
+  const members = [SELF, { ...PEER, endpoint: { host, port: SOURCE.port } }];
+  let state = after({ kind: "members", members }, announcement({}));
+  let ms = NOW.ms;
+  const submit = (event: ExchangeEvent): void => {
+    const decision = decideExchange(state, event, { ...NOW, ms });
+    state = decision.state;
+    for (const action of decision.actions)
+      if (action.kind === "probe")
+        submit({ kind: "probe-answered", peer: "b", sentMs: ms, isFullSize: true });
+      else if (action.kind === "resolve")
+        submit({ ...action, kind: "resolved", result: lookUp(ms - NOW.ms) });
+      else if (
+        action.kind === "send" &&
+        action.message.kind === "announcement" &&
+        listensAt.includes(action.to.host)
+      )
+        submit(announcement({ echo: action.message.nonce, dialled: true }));
+  };
+  submit({ kind: "resolved", peer: "b", host, result: lookUp(0) });
+  for (ms += 250; ms < NOW.ms + 120_000; ms += 250) submit({ kind: "tick" });
+  assert.deepEqual(linkOf(state).remoteEndpoint, SOURCE);
+  const { state: name, problem } = linkHealth(state, linkOf(state), 1_280, ms);
+  return problem?.code ?? name;
+}
+
+test("a working link is degraded if the peer has left its configured endpoint, but not if NAT changes its source", () => {
+  assert.equal(afterTwoMinutes(SOURCE.host, [SOURCE.host]), "up");
+  assert.equal(afterTwoMinutes("203.0.113.9", [SOURCE.host, "203.0.113.9"]), "up");
+  assert.equal(afterTwoMinutes("203.0.113.9", [SOURCE.host]), "TUNNEL_NO_RESPONSE");
+});
+
+test("a working link is degraded if the peer's DNS record goes wrong, but not by an outage of DNS", () => {
+  const afterChangeTo = (result: string[] | string) =>
+    afterTwoMinutes("b.example.test", [SOURCE.host], (ms) => (ms < 10_000 ? [SOURCE.host] : result));
+  assert.deepEqual([["203.0.113.9"], "ENOTFOUND", "EAI_AGAIN"].map(afterChangeTo), [
+    "TUNNEL_NO_RESPONSE",
+    "TUNNEL_ENDPOINT_UNRESOLVED",
+    "up",
+  ]);
+});

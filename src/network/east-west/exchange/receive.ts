@@ -9,7 +9,7 @@ import {
   nextStamp,
   stampWallMs,
 } from "./identity.ts";
-import { announce, challenge, installPeer, markKeyChange, probe } from "./link-steps.ts";
+import { announce, challenge, ENDPOINT_CHECK, installPeer, markKeyChange, probe } from "./link-steps.ts";
 import { type Announcement, type ExchangeMessage, type Refusal, recipientIdentityOf } from "./messages.ts";
 import { type Link, NEVER, type Step } from "./state.ts";
 
@@ -67,7 +67,8 @@ function accept(step: Step, link: Link, message: Announcement, source: UdpEndpoi
   if (comparison > 0) adopt(step, link, message.identity);
   // An older instance gets only the response, from which it learns that it has been replaced.
   if (comparison >= 0) updateLink(step, link, message, source, previousIdentity);
-  if (message.nonce !== null) announce(step, link, source, message.nonce, message.echo === null);
+  if (message.nonce !== null)
+    announce(step, link, source, message.nonce, message.echo === null ? state.session : null);
   const replaced =
     previousIdentity !== null && comparison > 0 && !isSameRun(previousIdentity, message.identity)
       ? [link]
@@ -125,6 +126,8 @@ function updateLink(
   const isRotation = isChanged && link.remoteEndpoint !== null;
   link.hasOurKey ||= hasOurIdentity;
   link.dialled ||= hasOurIdentity && message.dialled;
+  if (message.echo?.session === ENDPOINT_CHECK && message.echo.atMs === link.endpointCheck.sentMs)
+    link.endpointCheck = { ...link.endpointCheck, unanswered: 0 };
   const isFresh = takeEcho(step, link, message, source);
   if (isFresh && hasOurIdentity && state.unacceptedStamp !== null) {
     state.unacceptedStamp = null;

@@ -10,6 +10,7 @@ const RETRY_MS = 500;
 /** After a change or the first lost probe, messages are repeated quickly for this long. */
 const EAGER_MS = 2_000;
 const RESOLVE_INTERVAL_MS = 2_000;
+const REFRESH_INTERVAL_MS = 60_000;
 const INSPECT_INTERVAL_MS = 5_000;
 const ROTATION_INSPECT_INTERVAL_MS = 1_000;
 /** A peer that has answered no challenge for this long is not stalled, but unreachable. */
@@ -47,13 +48,13 @@ export function challengeDueMs(state: ExchangeState, link: Link): number {
   return Math.min(regularMs, Math.max(silentSinceMs + answerTimeoutMs(link), challengedAtMs + RETRY_MS));
 }
 
-/** A host name is looked up again only while the peer does not answer. */
+/** A host name is looked up often while the peer does not answer, and otherwise only so that its record is checked. */
 export function resolveDueMs(link: Link): number {
   if (!isHostName(link.member.endpoint?.host ?? null) || link.resolvedAtMs === null) return NOT_DUE;
   const dueMs = link.resolvedAtMs + RESOLVE_INTERVAL_MS;
   if (link.remoteEndpoint === null) return dueMs;
   const silentMs = link.echo.atMs + CHALLENGE_INTERVAL_MS + RETRY_MS;
-  if (!isChallengeUnanswered(link)) return NOT_DUE;
+  if (!isChallengeUnanswered(link)) return link.resolvedAtMs + REFRESH_INTERVAL_MS;
   return Math.max(dueMs, Math.min(silentMs, (link.silentSinceMs ?? NOT_DUE) + CONTACT_MS));
 }
 

@@ -24,6 +24,8 @@ export interface Link {
   resolvedAtMs: number | null;
   /** The address from which the peer's current run last answered a challenge. */
   remoteEndpoint: UdpEndpoint | null;
+  /** While the peer answers from another address than its configured one: the last check of that, and how many in a row were lost. */
+  endpointCheck: { readonly sentMs: number; readonly unanswered: number };
   /** The overlay address that the peer last claimed. */
   claimedAddress: string | null;
   refusal: { readonly reason: Refusal["reason"]; readonly by: string; readonly atMs: number } | null;
@@ -136,11 +138,12 @@ export interface Step {
 /** The fields of a link that follow from the peer's configuration. */
 export const configuredFields = (
   member: TunnelMember,
-): Pick<Link, "member" | "resolvedEndpoints" | "resolveProblem" | "resolvedAtMs"> => ({
+): Pick<Link, "member" | "resolvedEndpoints" | "resolveProblem" | "resolvedAtMs" | "endpointCheck"> => ({
   member,
   resolvedEndpoints: member.endpoint === null || isHostName(member.endpoint.host) ? [] : [member.endpoint],
   resolveProblem: null,
   resolvedAtMs: NEVER,
+  endpointCheck: { sentMs: NEVER, unanswered: 0 },
 });
 
 export const newLink = (member: TunnelMember, identity: Identity | null, nowMs: number): Link => ({

@@ -107,7 +107,9 @@ export async function queryTunnelProblems(
   return problems.flatMap(({ member, peer, definite, code, what, next }) => {
     const isOfSite = sites.includes(member);
     // A problem of a workstation or gateway is no proof that a site has failed.
-    const affectedSites = isOfSite ? [member] : sites.filter((site) => peer === null || site === peer);
+    const unverifiedSites = sites.filter((site) => peer === null || site === peer);
+    // A workload's problems belong to sites, so that of another gateway or host is listed once, at the first.
+    const affectedSites = isOfSite ? [member] : member === self?.name ? unverifiedSites : sites.slice(0, 1);
     const cause = `tunnel${isOfSite ? "" : ` of ${member}`}: ${what}`;
     return affectedSites.map((site) => ({
       location: site,
