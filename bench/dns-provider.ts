@@ -4,6 +4,7 @@
 //   npm run -s bench -- dns-provider [--runs 5]
 import { parseArgs } from "node:util";
 import type { DrillStatus } from "../src/core/results/drill-result.ts";
+import { whyImprecise } from "../src/verify/evidence/run-figures.ts";
 import { worstOf } from "../src/verify/evidence/summary.ts";
 import { drillHeadline } from "../src/verify/evidence/text/headline.ts";
 import { drillInNewLab } from "../src/verify/sessions/lab-drill.ts";
@@ -26,12 +27,12 @@ for (let index = 0; index < Number(values.runs); index += 1) {
 }
 
 /** The gap of all clients together, because the gap of the worst client would include the DNS delay that is measured. */
-const writeGaps = runs.map(({ conclusive, writeGapMs }) =>
-  conclusive ? (writeGapMs?.allClients ?? null) : null,
+const writeGaps = runs.map((status) =>
+  whyImprecise(status) === null ? (status.writeGapMs?.allClients ?? null) : null,
 );
-const downtimes = runs.map(({ conclusive, recoveryTimeMs }) =>
-  conclusive
-    ? worstOf(Object.values(recoveryTimeMs.byRegion).map((profiles) => profiles["dns"] ?? null))
+const downtimes = runs.map((status) =>
+  whyImprecise(status) === null
+    ? worstOf(Object.values(status.recoveryTimeMs.byRegion).map((profiles) => profiles["dns"] ?? null))
     : null,
 );
 const delays = downtimes.map((downtime, index) => {

@@ -16,6 +16,7 @@ import { readText } from "../src/platform/runtime/files/files.ts";
 import { printProgress } from "../src/platform/runtime/print.ts";
 import { interruptSignal } from "../src/platform/runtime/process.ts";
 import { strategyOf } from "../src/strategies/table.ts";
+import { whyImprecise } from "../src/verify/evidence/run-figures.ts";
 import { runDrillSeries } from "../src/verify/sessions/drill-series.ts";
 import { loseSite } from "../src/verify/sites/lab/faults/lose-site.ts";
 import {
@@ -130,7 +131,7 @@ for (const example of examples) {
       rtoMs: rtosMs[run] ?? null,
       writeGapMs: rounded(status.writeGapMs?.worst ?? null),
       predictedMs: status.predicted?.recoveryTimeMs ?? null,
-      conclusive: status.conclusive,
+      conclusive: whyImprecise(status) === null,
     })),
     error,
   };

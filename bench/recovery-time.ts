@@ -9,6 +9,7 @@
 // figures. `--resume` reuses the completed site-loss drills in the given evidence directory.
 import { parseArgs } from "node:util";
 import type { DrillResult } from "../src/core/results/drill-result.ts";
+import { whyImprecise } from "../src/verify/evidence/run-figures.ts";
 import { drillInNewLab } from "../src/verify/sessions/lab-drill.ts";
 import { etcdTimings } from "../src/engines/etcd/cluster/timings.ts";
 import type { LabFault } from "../src/verify/sites/lab/faults/fault.ts";
@@ -70,7 +71,7 @@ function runOf(result: DrillResult): Run {
   return {
     id: result.metadata.id,
     site: spec.site,
-    conclusive: status.conclusive,
+    conclusive: whyImprecise(status) === null,
     reasons: status.reasons,
     lost: status.lostAcknowledgedWrites,
     surviving: each(others),

@@ -1,4 +1,5 @@
 // Summarises one active/active drill as a storable record, and computes the results of many.
+import { whyImprecise } from "../../src/verify/evidence/run-figures.ts";
 import {
   assertPurchasesCounted,
   type DivergenceDrillResult,
@@ -34,13 +35,13 @@ function whyOtherwise(drilled: DivergenceDrillResult): string | null {
 
 export function runOf(drilled: DivergenceDrillResult): Omit<ApartRun, "plan" | "scenario" | "commit"> {
   const { result, divergence } = drilled;
-  const { marks, recoveryTimeMs, conclusive } = result.status;
+  const { marks, recoveryTimeMs } = result.status;
   const failed = Object.values(recoveryTimeMs.byRegion).flatMap((profiles) => Object.values(profiles));
   const healAtMs = marks.findLast(({ mark }) => mark === "heal")?.atMs ?? Number.NaN;
   const { agreedAtMs, different, differed, acknowledged, overwritten } = divergence;
   return {
     id: result.metadata.id,
-    conclusive,
+    conclusive: whyImprecise(result.status) === null,
     failedMs: failed.includes(null) ? null : Math.max(...failed.map(Number)),
     agreedMs: different.length > 0 ? null : Math.max(0, (agreedAtMs ?? healAtMs) - healAtMs),
     differed: differed.length,

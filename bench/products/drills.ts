@@ -5,7 +5,7 @@ import type { ClientImpact } from "../../src/core/results/client-impact.ts";
 import type { DrillResult } from "../../src/core/results/drill-result.ts";
 import { loadRecipePlan } from "../../src/plan/recipe/load.ts";
 import { errorMessage } from "../../src/platform/runtime/error-message.ts";
-import { runFigures } from "../../src/verify/evidence/run-figures.ts";
+import { runFigures, whyImprecise } from "../../src/verify/evidence/run-figures.ts";
 import { worstOf } from "../../src/verify/evidence/summary.ts";
 import type { MeasuredScenario, ProductRun } from "../../src/verify/products/measurement.ts";
 import { drillRecipe, openRecipeLab, prepareRecipeSession } from "../../src/verify/sessions/recipe-lab.ts";
@@ -40,7 +40,7 @@ function figuresOf(plan: RecipePlan, { spec, status }: DrillResult): Figures {
     otherRegionsWriteGapMs: worstOf(others.map(writeGapBeforeHeal)),
     lostWrites: status.lostAcknowledgedWrites,
     commitLatencyMs: status.steadyState?.latency.latencyMs?.p50 ?? null,
-    inconclusive: status.conclusive ? null : status.reasons.join("; "),
+    inconclusive: whyImprecise(status),
   };
 }
 

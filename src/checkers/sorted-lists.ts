@@ -1,7 +1,7 @@
 // Looks up values in sorted lists.
 
 /** The length of the prefix for which `isBefore` holds, by binary search. It must be false for all later elements. */
-export function partitionPoint<T>(sorted: readonly T[], isBefore: (element: T) => boolean): number {
+export function partitionPoint<T>(sorted: ArrayLike<T>, isBefore: (element: T) => boolean): number {
   let [low, high] = [0, sorted.length];
   while (low < high) {
     const middle = (low + high) >> 1;

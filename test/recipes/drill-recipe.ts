@@ -91,7 +91,7 @@ export async function drillRecipe(t: TestContext, options: RecipeDrillOptions): 
     idleMs: recorded.idleMs,
     reportedMs,
     generatorLateMs: status.environment?.generatorLatenessMs?.max ?? 0,
-    reasons: status.reasons,
+    reasons: [...status.reasons, ...(status.imprecision ?? [])],
   });
   t.diagnostic(`${lost.length} of ${recorded.acknowledged.length} acknowledged writes lost. ${gaps.summary}`);
   if (options.compareGaps !== false)

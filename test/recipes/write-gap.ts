@@ -16,7 +16,7 @@ export interface WriteGapInput {
   readonly idleMs: number;
   /** The longest scheduling delay of Outlast's clients during the fault. */
   readonly generatorLateMs: number;
-  /** The drill's `status.reasons`. */
+  /** The drill's `status.reasons` and `status.imprecision`. */
   readonly reasons: readonly string[];
 }
 

@@ -30,6 +30,8 @@ export interface ClientOutage {
   readonly requests: number;
   /** The outage ended only when the fault was healed, so it does not show that the workload recovers by itself. */
   readonly untilHealed: boolean;
+  /** The longest scheduling delay of a request that was due within one timeout of the outage. Absent from older results. */
+  readonly stallMs?: number;
   /** The most frequent error. */
   readonly error: RequestError | null;
 }
@@ -59,6 +61,8 @@ export interface ClientImpact {
   readonly rtoMs: number | null;
   /** The longest time without an acknowledged write, or null if these clients sent no writes. */
   readonly writeGapMs: number | null;
+  /** The longest scheduling delay of a request since the first fault, or in the whole run if none was marked. */
+  readonly stallMs?: number;
   readonly outageCount: number;
   /** The longest 100, in order of time. */
   readonly outages: readonly ClientOutage[];

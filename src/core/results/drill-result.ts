@@ -224,6 +224,13 @@ export interface DrillStatus {
   readonly errors?: readonly ErrorGroup[];
   /** RFC 3339: the wall clock when `atMs` was 0. */
   readonly origin?: string;
+  /**
+   * The true RTO and write gap are within this much of the measured ones, given how late the load generator and the relay
+   * ran. Absent from older results.
+   */
+  readonly marginOfErrorMs?: number;
+  /** Why the times are too imprecise for a benchmark or a comparison, even if the run is conclusive. Absent if they are not. */
+  readonly imprecision?: readonly string[];
   /** Absent if no command failed. */
   readonly failedCommands?: readonly FailedCommand[];
   readonly recoveryTimeMs: RecoveryTime;

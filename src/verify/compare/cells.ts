@@ -36,6 +36,8 @@ export function markOf(outcome: DrillOutcome): Mark {
   if (missedGuarantee !== undefined)
     return { status: "failed", reason: describeMissedObjective(missedGuarantee, status) };
   if (!status.conclusive) return { status: "inconclusive", reason: firstReason };
+  const [imprecision] = status.imprecision ?? [];
+  if (imprecision !== undefined) return { status: "inconclusive", reason: imprecision };
   const figures = runFigures(status);
   if (figures.failingClients.some(({ counted }) => counted) || recoveredOnlyAfterHeal(status, figures))
     return { status: "failed", reason: "clients did not recover while the site was down" };

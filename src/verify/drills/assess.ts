@@ -21,6 +21,7 @@ import { type Disruption, disruptionsOf, longestLossMs } from "./data-loss.ts";
 import type { DrillFindings } from "./findings.ts";
 import type { JournalSummary } from "./journal-summary.ts";
 import {
+  isMissedTime,
   type MeasuredLoss,
   objectiveMet,
   objectiveResults,
@@ -29,7 +30,8 @@ import {
   timeObjectiveResult,
 } from "./objectives.ts";
 import { shardObjectives } from "./shards.ts";
-import { inconclusiveReasons } from "./inconclusive.ts";
+import { imprecisionOf, instrumentFaults } from "./instruments.ts";
+import { doubtAboutRto, marginOfErrorMs } from "./margin-of-error.ts";
 import { type ClientStream, roundedMs, recoveryByRegion, worstRecovery } from "./clients/requests.ts";
 
 export interface AssessInput {
@@ -65,8 +67,13 @@ export function assessDrill(input: AssessInput): DrillStatus {
   const countedStreams = clientStreams.filter((stream) => countsTowardsRto(stream, criteria));
   const slowest = worstRecovery(countedStreams);
   const countedClients = impact.clients.filter((client) => client.counted);
-  const recovery = measuredRecovery(countedClients, fault !== null);
-  const poolRecovery = measuredRecovery(impact.clients.filter(isPooledClient), fault !== null);
+  const pooledClients = impact.clients.filter(isPooledClient);
+  const relayLateness = input.environment.relayLatenessMs ?? { p999: 0, max: 0 };
+  const recoveryOf = (clients: readonly ClientImpact[]) => ({
+    ...measuredRecovery(clients, fault !== null),
+    marginOfErrorMs: marginOfErrorMs(clients, relayLateness),
+  });
+  const [recovery, poolRecovery] = [recoveryOf(countedClients), recoveryOf(pooledClients)];
   const faultsAtMs = marks.flatMap(({ mark, at }) => (mark === "fault" ? [roundedMs(at)] : []));
   const loss = {
     ...lossOf(findings, criteria, disruptionsOf(faultsAtMs, countedClients)),
@@ -82,10 +89,20 @@ export function assessDrill(input: AssessInput): DrillStatus {
     ...(shards === undefined ? [] : shardObjectives(shards, criteria.load.deadlineMs)),
     ...(criteria.unmetRequirements ?? []),
   ];
-  const allInconclusiveReasons = [
-    ...input.inconclusiveReasons,
-    ...inconclusiveReasonsOf(input, countedStreams, countedClients),
-  ];
+  const { faults, imprecision } = checkInstruments(input, countedStreams, countedClients);
+  const doubtAbout = (clients: readonly ClientImpact[], limitMs: number | null = null) =>
+    (limitMs === null ? null : doubtAboutRto(clients, relayLateness, limitMs, criteria.load.deadlineMs)) ??
+    [];
+  // The margin of error does not cover the other times, such as a shard's outage.
+  const isOtherTimeMissed = objectiveOutcomes.some(
+    (result) => isMissedTime(result) && !(result.name.endsWith("recovery time") && result.asked !== "any"),
+  );
+  const delayReasons = [
+    doubtAbout(countedClients, objectives.recoveryTimeMs),
+    doubtAbout(pooledClients, objectives.poolRecoveryTimeMs),
+    isOtherTimeMissed ? imprecision : [],
+  ].flat();
+  const allInconclusiveReasons = [...input.inconclusiveReasons, ...faults, ...new Set(delayReasons)];
   const status: DrillStatus = {
     phase: "complete",
     objectiveMet: objectiveMet(objectiveOutcomes, allInconclusiveReasons),
@@ -98,6 +115,8 @@ export function assessDrill(input: AssessInput): DrillStatus {
     clients: impact.clients,
     errors: impact.errors,
     origin: input.originWallTime,
+    marginOfErrorMs: recovery.marginOfErrorMs,
+    ...(imprecision.length === 0 ? {} : { imprecision }),
     ...(failedCommands.length === 0 ? {} : { failedCommands }),
     recoveryTimeMs: {
       worst: slowest.ms,
@@ -244,7 +263,8 @@ function newestLoss(journal: JournalSummary, faultAtNs: number | null): Partial<
     : { newestLossBeforeFaultMs: roundedMs(faultAtNs - newestAckNs) };
 }
 
-function inconclusiveReasonsOf(
+/** `faults` make the run inconclusive. */
+function checkInstruments(
   {
     environment,
     findings,
@@ -253,7 +273,7 @@ function inconclusiveReasonsOf(
   }: AssessInput,
   countedStreams: readonly ClientStream[],
   clients: readonly ClientImpact[],
-): string[] {
+): { readonly faults: string[]; readonly imprecision: string[] } {
   const recoveryTimesMs = countedStreams.map(({ recoveryTimeMs }) => recoveryTimeMs);
   const worstRecoveryMs = Math.max(0, ...recoveryTimesMs.map((ms) => ms ?? 0));
   // An outage is measured from the requests scheduled until all clients have been served for a whole window.
@@ -283,7 +303,7 @@ function inconclusiveReasonsOf(
   const failedFaultReasons = failedCommands
     .filter(({ command }) => command === "fault" && !isFaultNoticed)
     .map((failed) => `no client noticed a fault, and ${describeFailedCommand(failed)}`);
-  const timingReasons = inconclusiveReasons({
+  const readings = {
     relayLatenessMs: environment.linkDriver === null ? undefined : environment.relayLatenessMs,
     generatorLatenessMs: findings.generatorLatenessMs(fromNs, untilNs),
     requestIntervalMs: 1000 / load.ratePerSecond,
@@ -291,8 +311,11 @@ function inconclusiveReasonsOf(
     outageMs: isFaultNoticed || isRtoMissed ? longestMs : 0,
     marginMs,
     links: environment.links,
-  });
-  return [...failedFaultReasons, ...timingReasons];
+  };
+  return {
+    faults: [...failedFaultReasons, ...instrumentFaults(readings)],
+    imprecision: imprecisionOf(readings),
+  };
 }
 
 /** Zero loss can be claimed only after a complete read-back, but known losses count even after a partial one. */

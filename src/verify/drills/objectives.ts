@@ -21,6 +21,8 @@ export interface MeasuredRecovery {
   readonly onlyOnceHealed: boolean;
   /** Set if there was no fault, or the run ended too soon after one. Holds the longest outage observed. */
   readonly undecided?: { readonly atLeastMs: number };
+  /** How much longer the longest outage may have been. */
+  readonly marginOfErrorMs?: number;
 }
 
 /** `hadFault`: a fault was marked, or counted clients failed. */
@@ -37,12 +39,12 @@ export function measuredRecovery(clients: readonly ClientImpact[], hadFault: boo
 }
 
 function recoveredInTime(
-  { longestOutageMs, onlyOnceHealed, undecided }: MeasuredRecovery,
+  { longestOutageMs, onlyOnceHealed, undecided, marginOfErrorMs = 0 }: MeasuredRecovery,
   limitMs: number,
 ): boolean | null {
   if (undecided !== undefined) return undecided.atLeastMs > limitMs ? false : null;
   if (longestOutageMs === null || longestOutageMs > limitMs) return false;
-  return onlyOnceHealed ? null : true;
+  return onlyOnceHealed || longestOutageMs + marginOfErrorMs > limitMs ? null : true;
 }
 
 export function objectiveResults(
@@ -130,13 +132,19 @@ function consistencyResult(
   ];
 }
 
+/** The objectives that limit the data loss, as opposed to those that check an estimate of it. */
+const LOSS_OBJECTIVES = ["recovery point", "age of what was restored"];
+
+/** Whether the objective was missed by a time that late instruments can lengthen. */
+export const isMissedTime = ({ name, met, unit, asked: limit }: ObjectiveResult): boolean =>
+  met === false && unit === "ms" && limit !== 0 && !LOSS_OBJECTIVES.includes(name);
+
 /** Data loss and inconsistency fail the drill even if its timing is in doubt. A missed time is then inconclusive. */
 export function objectiveMet(
   results: readonly ObjectiveResult[],
   inconclusiveReasons: readonly string[],
 ): boolean | null {
-  if (results.some(({ met, unit, asked: limit }) => met === false && (unit !== "ms" || limit === 0)))
-    return false;
+  if (results.some((result) => result.met === false && !isMissedTime(result))) return false;
   if (inconclusiveReasons.length > 0) return null;
   if (results.some(({ met }) => met === false)) return false;
   return results.some(({ met }) => met === null) ? null : true;

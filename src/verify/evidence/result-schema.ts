@@ -147,6 +147,8 @@ const status = z.looseObject({
   reasons: z.array(z.string()),
   rtoMs: ms.optional(),
   rpoMs: ms.optional(),
+  marginOfErrorMs: z.number().optional(),
+  imprecision: z.array(z.string()).optional(),
   failedCommands: z.array(z.looseObject({ command: z.enum(["fault", "heal"]), exitCode: ms })).optional(),
   writeGapMs: z.looseObject({ worst: ms, allClients: ms }).optional(),
   clients: z.array(client).optional(),

@@ -96,3 +96,8 @@ export function lostWritesOf({
 }: Pick<DrillStatus, "lostAcknowledgedWrites" | "lostAcknowledgedUpdates">): number | null {
   return updates === undefined ? inserts : (inserts ?? 0) + updates;
 }
+
+/** Returns why a benchmark or a comparison cannot use the run's times, or null if it can. */
+export function whyImprecise({ conclusive, reasons, imprecision }: DrillStatus): string | null {
+  return conclusive ? (imprecision?.join("; ") ?? null) : reasons.join("; ");
+}

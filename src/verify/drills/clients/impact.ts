@@ -1,4 +1,5 @@
 // Computes what each client type experienced over a whole run: outages, write gaps, brown-outs and errors. Pure.
+import { partitionPoint } from "../../../checkers/sorted-lists.ts";
 import type {
   ClientImpact,
   ClientOutage,
@@ -117,11 +118,21 @@ function mayFailAgain({ at, ok }: ClientRequests, marks: readonly HistoryMark[])
   return (at.at(-1) ?? 0) - last < MEDIAN_GAP_FACTOR * (median(gapsNs) ?? 0);
 }
 
+/** The longest scheduling delay of the requests that were due in this span. */
+function stallMs({ at, delayNs }: ClientRequests, fromNs: number, toNs: number): number {
+  let longestNs = 0;
+  const firstIndex = partitionPoint(at, (time) => time < fromNs);
+  for (let index = firstIndex; index < at.length && (at[index] as number) <= toNs; index += 1)
+    longestNs = Math.max(longestNs, delayNs(index));
+  return roundedMs(longestNs);
+}
+
 function impactOn(requests: ClientRequests, errors: ErrorColumn, input: ImpactInput): ClientImpact {
   const { region, profile, at } = requests;
   const faults = input.marks.filter(({ mark }) => mark === "fault");
   const spans = outageSpans(requests, faults);
   const healedSpans = endedByHeal(requests, spans, input);
+  const deadlineNs = input.deadlineMs * 1e6;
   const outages = spans.map(
     (span): ClientOutage => ({
       fromAtMs: roundedMs(span.fromNs),
@@ -129,6 +140,7 @@ function impactOn(requests: ClientRequests, errors: ErrorColumn, input: ImpactIn
       lengthMs: roundedMs(span.toNs - span.fromNs),
       requests: span.endIndex - span.firstIndex,
       untilHealed: healedSpans.has(span),
+      stallMs: stallMs(requests, span.fromNs - deadlineNs, span.toNs + deadlineNs),
       ...failuresBetween(requests, errors, span),
     }),
   );
@@ -150,6 +162,7 @@ function impactOn(requests: ClientRequests, errors: ErrorColumn, input: ImpactIn
     state,
     rtoMs: state === "served" ? Math.max(0, ...longestOutages.map(({ lengthMs }) => lengthMs)) : null,
     writeGapMs: writeGapMs([requests]),
+    stallMs: stallMs(requests, (faults[0]?.at ?? 0) - deadlineNs, Number.POSITIVE_INFINITY),
     outageCount: outages.length,
     outages: longestOutages,
     brownouts: keepLongest(

@@ -96,11 +96,13 @@ export interface ClientRequests extends RequestSamples {
   readonly succeededAtNs: (index: number) => number;
   /** Latency from the scheduled time, in ns. */
   readonly latencyNs: (index: number) => number;
+  /** How long after its scheduled time the request was sent or abandoned, in ns. */
+  readonly delayNs: (index: number) => number;
 }
 
 /** Sorted by region and profile. */
 export function requestsByClient(columns: OperationColumns, deadlineMs: number): ClientRequests[] {
-  const { groups, completed } = columns;
+  const { groups, invoked, completed } = columns;
   const clients = new Map<string, { region: string; profile: string; isOwnGroup: boolean[] }>();
   for (const [index, group] of groups.entries()) {
     const { region, profile } = group;
@@ -128,6 +130,7 @@ export function requestsByClient(columns: OperationColumns, deadlineMs: number):
         isWrite: (index) => WRITES.has(groupAt(index).op),
         succeededAtNs,
         latencyNs: (index) => succeededAtNs(index) - (at[index] as number),
+        delayNs: (index) => (invoked[historyRow[index] as number] as number) - (at[index] as number),
       };
     })
     .filter(({ at }) => at.length > 0)

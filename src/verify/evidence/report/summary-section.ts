@@ -51,6 +51,7 @@ function rtoFact({ status }: DrillResult, figures: RunFigures): Html {
   );
   const caption = [
     ...(worst.length === 0 ? [] : [`longest outage of ${describeClients(worst, clients)}`]),
+    ...(status.marginOfErrorMs === undefined ? [] : [`±${formatDuration(status.marginOfErrorMs)}`]),
     ...(typeof objective?.asked === "number" ? [`objective ${formatDuration(objective.asked)}`] : []),
   ];
   const failed = failingClients.some(({ counted }) => counted) || objective?.met === false;

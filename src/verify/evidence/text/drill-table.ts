@@ -160,6 +160,9 @@ export function drillText(result: DrillResult): string {
     ...incidentTables(result, ROWS_MAX).map((table) => tableText(table, table.columns.length)),
     violationLines(result),
     writeGapLine(result),
+    status.marginOfErrorMs === undefined || status.marginOfErrorMs === 0
+      ? ""
+      : `Margin      ±${formatDuration(status.marginOfErrorMs)} on the RTO and the write gap, from delays in the measurement\n`,
     predicted === null || (predicted.recoveryTimeMs === null && predictedLossLine(result) === "")
       ? ""
       : `Predicted   RTO ${formatDuration(predicted.recoveryTimeMs)}${predictedLossLine(result)} (recorded before the fault)\n`,

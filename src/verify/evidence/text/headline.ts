@@ -114,6 +114,12 @@ function brownoutSentence({ clients }: RunFigures): string[] {
   ];
 }
 
+/** A small margin is left to the details. */
+const marginSentence = ({ marginOfErrorMs, imprecision }: DrillStatus): string[] =>
+  marginOfErrorMs === undefined || imprecision === undefined
+    ? []
+    : [`Margin of error ±${formatDuration(marginOfErrorMs)}.`];
+
 export function describeRpo(status: DrillStatus): string {
   const [ms, lost] = [rpoMsOf(status), lostWritesOf(status)];
   return ms === null || lost === null ? "unknown" : formatRpo(ms, lost);
@@ -181,6 +187,7 @@ export function describeFindings(result: DrillResult): string {
     ...verdictSentences(status),
     ...othersSentence(figures, spec.load.deadlineMs),
     ...brownoutSentence(figures),
+    ...marginSentence(status),
   ].join(" ");
 }
 

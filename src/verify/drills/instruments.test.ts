@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { inconclusiveReasons, type ConclusivenessInput } from "./inconclusive.ts";
+import { imprecisionOf, type InstrumentReadings, instrumentFaults } from "./instruments.ts";
 import { generatorDelay } from "./clients/requests.ts";
 import { toOperationColumns } from "../../checkers/columns/operation-columns.ts";
 
 const lateness = (p999: number) => ({ p50: 0, p99: 0, p999, max: p999 });
-const good: ConclusivenessInput = {
+const good: InstrumentReadings = {
   relayLatenessMs: lateness(5),
   generatorLatenessMs: lateness(5),
   requestIntervalMs: 10,
@@ -14,39 +14,39 @@ const good: ConclusivenessInput = {
   marginMs: 4_000,
   links: [{ between: ["paris", "london"], plannedRoundTripMs: 10, medianRoundTripMs: 10.6 }],
 };
-const firstReason = (input: ConclusivenessInput): string => inconclusiveReasons(input)[0] ?? "";
+const firstReason = (input: InstrumentReadings): string => imprecisionOf(input)[0] ?? "";
 
-test("scheduling delays within 5% of the outage and 20% of the margin are conclusive", () => {
-  assert.deepEqual(inconclusiveReasons(good), []);
-  assert.deepEqual(inconclusiveReasons({ ...good, relayLatenessMs: lateness(50) }), []);
+test("scheduling delays within 5% of the outage and 20% of the margin are precise", () => {
+  assert.deepEqual(imprecisionOf(good), []);
+  assert.deepEqual(imprecisionOf({ ...good, relayLatenessMs: lateness(50) }), []);
 });
 
-test("a late relay, a late load generator or an unknown delay makes a run inconclusive", () => {
+test("a late relay or load generator makes a run imprecise, and an unknown delay inconclusive", () => {
   assert.match(firstReason({ ...good, relayLatenessMs: lateness(51) }), /relay was late/);
   assert.match(firstReason({ ...good, generatorLatenessMs: lateness(51) }), /generator was late/);
   assert.match(firstReason({ ...good, marginMs: 20 }), /tolerates 4.0 ms/);
-  assert.match(firstReason({ ...good, relayLatenessMs: null }), /is unknown/);
+  assert.match(instrumentFaults({ ...good, relayLatenessMs: null }).join(), /is unknown/);
 });
 
 test("the load generator may be late by one request interval, but the relay may not", () => {
   const rare = { ...good, requestIntervalMs: 67 };
-  assert.deepEqual(inconclusiveReasons({ ...rare, generatorLatenessMs: lateness(67) }), []);
+  assert.deepEqual(imprecisionOf({ ...rare, generatorLatenessMs: lateness(67) }), []);
   assert.match(firstReason({ ...rare, generatorLatenessMs: lateness(68) }), /tolerates 67 ms/);
   assert.match(firstReason({ ...rare, relayLatenessMs: lateness(67) }), /tolerates 50 ms/);
   assert.match(firstReason({ ...rare, generatorLatenessMs: lateness(67), marginMs: 100 }), /tolerates 20 ms/);
 });
 
-test("with an unending outage, a delay beyond the client timeout is inconclusive", () => {
+test("with an unending outage, a delay beyond the client timeout is imprecise", () => {
   const endless = { ...good, outageMs: null, marginMs: null };
-  assert.deepEqual(inconclusiveReasons({ ...endless, generatorLatenessMs: lateness(999) }), []);
+  assert.deepEqual(imprecisionOf({ ...endless, generatorLatenessMs: lateness(999) }), []);
   assert.match(firstReason({ ...endless, generatorLatenessMs: lateness(1_001) }), /tolerates 1.00 s/);
 });
 
 test("a link more than 10% faster or slower than planned makes a run inconclusive", () => {
   const link = (medianRoundTripMs: number) =>
-    ({ ...good, links: [{ ...good.links[0], medianRoundTripMs }] }) as ConclusivenessInput;
-  assert.equal(inconclusiveReasons(link(11.1)).length, 1);
-  assert.equal(inconclusiveReasons(link(8.9)).length, 1);
+    ({ ...good, links: [{ ...good.links[0], medianRoundTripMs }] }) as InstrumentReadings;
+  assert.equal(instrumentFaults(link(11.1)).length, 1);
+  assert.equal(instrumentFaults(link(8.9)).length, 1);
 });
 
 test("scheduling delay is measured within a span, and is null without requests", () => {

@@ -1,9 +1,9 @@
-// Decides whether a run is conclusive. Scheduling delay in the relay or the load generator, or a link that differs from
-// the plan, makes it inconclusive: neither passed nor failed (docs/how-to/drills.md). Pure.
+// Checks a run's instruments. An unknown delay, or a link that differs from the plan, makes the run inconclusive. A known
+// delay is allowed for (margin-of-error.ts), but can make the times too imprecise for a benchmark. Pure.
 import type { SchedulingLateness } from "../../core/results/drill-result.ts";
 import { formatDuration } from "../../core/text/quantities.ts";
 
-export interface ConclusivenessInput {
+export interface InstrumentReadings {
   /** undefined if there was no relay. */
   readonly relayLatenessMs: SchedulingLateness | null | undefined;
   readonly generatorLatenessMs: SchedulingLateness | null;
@@ -26,22 +26,14 @@ const MARGIN_SHARE = 0.2;
 const OUTAGE_SHARE = 0.05;
 const LINK_SHARE = 0.1;
 
-/** Returns the reasons why the run is inconclusive; empty if it is conclusive. */
-export function inconclusiveReasons(input: ConclusivenessInput): string[] {
-  const marginMs = input.marginMs !== null && input.marginMs > 0 ? input.marginMs * MARGIN_SHARE : Infinity;
-  const outageMs = input.outageMs !== null && input.outageMs > 0 ? input.outageMs * OUTAGE_SHARE : Infinity;
-  const delayReasons = (
-    component: string,
-    lateness: SchedulingLateness | null | undefined,
-    boundMs: number,
-  ): string[] => {
-    if (lateness === undefined) return [];
-    if (lateness === null) return [`the scheduling delay of the ${component} is unknown`];
-    if (lateness.p999 <= boundMs) return [];
-    return [
-      `the ${component} was late by ${formatDuration(lateness.p999)} (p99.9), and this run tolerates ${formatDuration(boundMs)}; repeat it on a less busy machine`,
-    ];
-  };
+/** Returns the reasons why the run is inconclusive; empty if the instruments give none. */
+export function instrumentFaults(input: InstrumentReadings): string[] {
+  const unknownDelays = Object.entries({
+    relay: input.relayLatenessMs,
+    "load generator": input.generatorLatenessMs,
+  }).flatMap(([component, lateness]) =>
+    lateness === null ? [`the scheduling delay of the ${component} is unknown`] : [],
+  );
   const linkReasons = input.links.flatMap(({ between: [a, b], plannedRoundTripMs, medianRoundTripMs }) => {
     if (medianRoundTripMs === null) return [];
     const deviation = Math.abs(medianRoundTripMs - plannedRoundTripMs) / plannedRoundTripMs;
@@ -51,6 +43,23 @@ export function inconclusiveReasons(input: ConclusivenessInput): string[] {
           `the median round trip of link ${a}–${b} was ${medianRoundTripMs.toFixed(1)} ms, but the plan specifies ${plannedRoundTripMs} ms`,
         ];
   });
+  return [...unknownDelays, ...linkReasons];
+}
+
+/** Returns the reasons why the times are imprecise; empty if they are fit for a benchmark. */
+export function imprecisionOf(input: InstrumentReadings): string[] {
+  const marginMs = input.marginMs !== null && input.marginMs > 0 ? input.marginMs * MARGIN_SHARE : Infinity;
+  const outageMs = input.outageMs !== null && input.outageMs > 0 ? input.outageMs * OUTAGE_SHARE : Infinity;
+  const delayReasons = (
+    component: string,
+    lateness: SchedulingLateness | null | undefined,
+    boundMs: number,
+  ): string[] =>
+    lateness == null || lateness.p999 <= boundMs
+      ? []
+      : [
+          `the ${component} was late by ${formatDuration(lateness.p999)} (p99.9), and a precise measurement tolerates ${formatDuration(boundMs)}; repeat it on a less busy machine`,
+        ];
   return [
     ...delayReasons("relay", input.relayLatenessMs, Math.min(marginMs, outageMs)),
     // The resolution of an outage is limited by the request interval.
@@ -59,6 +68,5 @@ export function inconclusiveReasons(input: ConclusivenessInput): string[] {
       input.generatorLatenessMs,
       Math.min(marginMs, input.deadlineMs, Math.max(outageMs, input.requestIntervalMs)),
     ),
-    ...linkReasons,
   ];
 }

@@ -1,0 +1,58 @@
+// Derives the margin of error of a run's outages from the instruments' stalls, and decides whether it leaves an RTO
+// objective in doubt (docs/adr/0070). Pure.
+//
+// A request that was due during an outage, but was sent or forwarded after it, succeeds. One that was due before it fails. So
+//
+//   |true length - measured length| <= the load generator's stall around the outage + the relay's
+//
+// and an outage as long as any other stall may have gone unnoticed.
+import { type ClientImpact, longestOutage } from "../../core/results/client-impact.ts";
+import type { SchedulingLateness } from "../../core/results/drill-result.ts";
+import { formatDuration } from "../../core/text/quantities.ts";
+
+type MeasuredClient = Pick<ClientImpact, "outages" | "stallMs">;
+
+/** The relay's figures cover the whole run. */
+export type RelayLateness = Pick<SchedulingLateness, "p999" | "max">;
+
+/** A request that has lost this share of its timeout to the instruments can fail although the workload serves. */
+const TIMEOUT_SHARE = 0.5;
+
+/** Applies to the longest outage of these clients, and to the write gap that it causes. */
+export function marginOfErrorMs(clients: readonly MeasuredClient[], relay: RelayLateness): number {
+  const longest = longestOutage(clients);
+  const worstMs = Math.max(
+    0,
+    ...clients.map(({ stallMs = 0, outages }) =>
+      Math.max(stallMs, ...outages.map(({ lengthMs, stallMs: nearMs = 0 }) => lengthMs + nearMs)),
+    ),
+  );
+  const marginMs = Math.max(worstMs - (longest?.lengthMs ?? 0), longest?.stallMs ?? 0) + relay.max;
+  return Math.ceil(marginMs);
+}
+
+/** Returns why delay leaves the result against `limitMs` in doubt, or null if it does not. */
+export function doubtAboutRto(
+  clients: readonly MeasuredClient[],
+  relay: RelayLateness,
+  limitMs: number,
+  deadlineMs: number,
+): string | null {
+  const advice = "repeat the run on a less busy machine";
+  const marginMs = marginOfErrorMs(clients, relay);
+  const longestMs = longestOutage(clients)?.lengthMs ?? 0;
+  const couldChangeVerdict = `the load generator or the relay was late by ${formatDuration(marginMs)}, and the longest outage, ${formatDuration(longestMs)}, is within that margin of the objective, ${formatDuration(limitMs)}; ${advice}`;
+  // An outage that has not ended misses any objective.
+  const misses = clients
+    .flatMap(({ outages }) => outages)
+    .filter(({ lengthMs, toAtMs }) => lengthMs > limitMs || toAtMs === null);
+  if (misses.length === 0) return longestMs + marginMs <= limitMs ? null : couldChangeVerdict;
+  const clearMisses = misses.filter(
+    ({ lengthMs, toAtMs, stallMs = 0 }) => toAtMs === null || lengthMs - stallMs - relay.max > limitMs,
+  );
+  if (clearMisses.length === 0) return couldChangeVerdict;
+  const leastStallMs = Math.max(relay.p999, Math.min(...clearMisses.map(({ stallMs = 0 }) => stallMs)));
+  return leastStallMs < deadlineMs * TIMEOUT_SHARE
+    ? null
+    : `the load generator or the relay was late by ${formatDuration(leastStallMs)}, which could have caused the outage that misses the objective; ${advice}`;
+}
