@@ -1,11 +1,12 @@
 // Checks this release against the files that were recorded from earlier releases. See README.md in this directory.
 import assert from "node:assert/strict";
-import { cpSync, existsSync, globSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { cpSync, globSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { test } from "node:test";
 import { type Argument, type Command, Option } from "commander";
 import { METRICS } from "../../src/core/api/metric-table.ts";
+import type { TimeSeriesSet } from "../../src/verify/evidence/series.ts";
 import { standardVerb } from "../../src/cli/aliases.ts";
 import { buildProgram } from "../../src/cli/program.ts";
 import { VERBS } from "../../src/cli/verbs.ts";
@@ -172,7 +173,13 @@ for (const release of RECORDED_RELEASES) {
       assert.ok(list.includes(id));
       const storedResult: unknown = JSON.parse(readFileSync(join(directory, "result.json"), "utf8"));
       assert.partialDeepStrictEqual((JSON.parse(shown) as { items: unknown[] }).items[0], storedResult);
-      assert.ok(existsSync(join(directory, "report.html")));
+      const page = readFileSync(join(directory, "report.html"), "utf8");
+      const data = /<script type="application\/json" id="data">(.*?)<\/script>/.exec(page)?.[1] ?? "";
+      const { series } = JSON.parse(data) as TimeSeriesSet;
+      assert.ok(
+        series.some(({ ok, failed }) => (ok[0] ?? 0) + (failed[0] ?? 0) > 0),
+        "the charts begin when the clients do",
+      );
       assert.equal((JSON.parse(verdict) as { verdict: string }).verdict, "valid");
     } finally {
       rmSync(evidence, { recursive: true, force: true });

@@ -8,16 +8,24 @@ import { writeFileAtomic } from "../../platform/runtime/files/files.ts";
 import { EVIDENCE_FILES } from "./write-evidence.ts";
 import { type LoadedEvidence, listEvidence, loadEvidence } from "./load-evidence.ts";
 import { reportPage } from "./report/page.ts";
-import { collectSeries, type TimeSeriesSet } from "./series.ts";
+import { collectSeries, isCharted, type TimeSeriesSet } from "./series.ts";
 import { drillResultList } from "./summary.ts";
 
 async function seriesOfHistory(path: string, { status, spec }: DrillResult): Promise<TimeSeriesSet> {
   let lastNs = Math.max(0, ...status.marks.map(({ atMs }) => atMs * 1e6));
+  let firstNs = Infinity;
   for await (const { operations } of readHistory(path))
-    for (const { region, scheduled, invoked } of operations)
-      if (region !== undefined) lastNs = Math.max(lastNs, scheduled ?? invoked);
+    for (const operation of operations) {
+      const atNs = operation.scheduled ?? operation.invoked;
+      if (operation.region !== undefined) lastNs = Math.max(lastNs, atNs);
+      if (isCharted(operation)) firstNs = Math.min(firstNs, atNs);
+    }
+  // The charts begin with the clients, because time 0 is before the lab's start-up.
+  const faultsAtMs = status.marks.flatMap(({ mark, atMs }) => (mark === "fault" ? [atMs] : []));
+  const fromMs = firstNs === Infinity ? 0 : Math.max(0, Math.floor(Math.min(firstNs / 1e6, ...faultsAtMs)));
   const { add, finish } = collectSeries({
-    durationMs: lastNs / 1e6 + 1,
+    fromMs,
+    durationMs: lastNs / 1e6 + 1 - fromMs,
     deadlineMs: spec.load.deadlineMs,
   });
   for await (const { operations } of readHistory(path)) for (const operation of operations) add(operation);
@@ -42,7 +50,7 @@ export async function runsOfSeries(root: string, result: DrillResult): Promise<r
  */
 export async function buildReport(loaded: LoadedEvidence, runs: readonly DrillResult[]): Promise<string> {
   let { result } = loaded;
-  let series: TimeSeriesSet = { bucketMs: 1_000, buckets: 1, series: [] };
+  let series: TimeSeriesSet = { fromMs: 0, bucketMs: 1_000, buckets: 1, series: [] };
   try {
     if (loaded.historyPath !== null) series = await seriesOfHistory(loaded.historyPath, result);
   } catch (cause) {

@@ -34,6 +34,15 @@ test("an operation counts where it was scheduled, not where it was sent or answe
   assert.equal(series[0]?.p50Ms[1], null);
 });
 
+test("buckets count from the start of the span", () => {
+  const { fromMs, series } = seriesOf([operation(20_010), operation(20_250)], {
+    fromMs: 20_000,
+    durationMs: 300,
+    deadlineMs: 200,
+  });
+  assert.deepEqual([fromMs, series[0]?.ok, series[0]?.p50Ms[0]], [20_000, [1, 0, 1], 5]);
+});
+
 test("late, failed and unknown operations are failures", () => {
   const { series } = seriesOf(
     [

@@ -16,6 +16,8 @@ export interface TimeSeries {
 }
 
 export interface TimeSeriesSet {
+  /** The start of the first bucket, on the history's time axis. */
+  readonly fromMs: number;
   readonly bucketMs: number;
   readonly buckets: number;
   readonly series: readonly TimeSeries[];
@@ -42,12 +44,18 @@ function quantile(sorted: readonly number[], q: number): number | null {
 }
 
 export interface SeriesSpan {
+  /** Default: time 0 of the history. */
+  readonly fromMs?: number;
   readonly durationMs: number;
   readonly deadlineMs: number;
 }
 
-/** Collects the series incrementally. Operations without a region, and read-backs, are skipped. */
-export function collectSeries({ durationMs, deadlineMs }: SeriesSpan): {
+/** Operations without a region, and read-backs, are not drawn. */
+export const isCharted = (operation: Operation): operation is Operation & { readonly region: string } =>
+  operation.region !== undefined && operation.from === undefined;
+
+/** Collects the series incrementally. */
+export function collectSeries({ fromMs = 0, durationMs, deadlineMs }: SeriesSpan): {
   add(operation: Operation): void;
   finish(): TimeSeriesSet;
 } {
@@ -58,10 +66,10 @@ export function collectSeries({ durationMs, deadlineMs }: SeriesSpan): {
     { region: string; profile: string; failed: number[]; latencies: number[][] }
   >();
   const add = (operation: Operation): void => {
+    if (!isCharted(operation)) return;
     const { region, profile = "clients" } = operation;
-    if (region === undefined || operation.from !== undefined) return;
     const scheduledMs = (operation.scheduled ?? operation.invoked) / 1e6;
-    const bucket = Math.floor(scheduledMs / bucketMs);
+    const bucket = Math.floor((scheduledMs - fromMs) / bucketMs);
     if (bucket < 0 || bucket >= buckets) return;
     const key = `${region}\u0000${profile}`;
     let row = rows.get(key);
@@ -91,7 +99,7 @@ export function collectSeries({ durationMs, deadlineMs }: SeriesSpan): {
       };
     });
     series.sort((a, b) => a.region.localeCompare(b.region, "en") || a.profile.localeCompare(b.profile, "en"));
-    return { bucketMs, buckets, series };
+    return { fromMs, bucketMs, buckets, series };
   };
   return { add, finish };
 }

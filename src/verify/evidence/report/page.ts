@@ -57,8 +57,8 @@ export function reportPage(input: ReportInput): string {
   const { result, series } = input;
   const { marks } = result.status;
   const axis: TimeAxis = {
-    fromMs: 0,
-    toMs: series.buckets * series.bucketMs, // must match the width of the plots, or the marks would be misaligned
+    fromMs: series.fromMs,
+    toMs: series.fromMs + series.buckets * series.bucketMs, // must match the width of the plots, or the marks would be misaligned
     zeroMs: timeOriginMs(result.status),
     zeroLabel: describeTimeOrigin(result.status),
     marks,

@@ -40,7 +40,7 @@ export const REPORT_SCRIPT = `"use strict";
         return one.region + ", " + one.profile + ": " + one.ok[bucket] + " of " + total + " succeeded" +
           "\\n   median " + ms(one.p50Ms[bucket]) + ", p99 " + ms(one.p99Ms[bucket]);
       });
-      tip.textContent = since(bucket * data.bucketMs) + " (" + data.bucketMs + " ms)\\n" + rows.join("\\n");
+      tip.textContent = since(data.fromMs + bucket * data.bucketMs) + " (" + data.bucketMs + " ms)\\n" + rows.join("\\n");
       place(event);
     });
     plot.addEventListener("pointerleave", hide);
