@@ -1,34 +1,23 @@
-// Renders the RTO breakdown: objective, prediction and measurement side by side, and the phases from recorded events.
-// Pure.
-import {
-  RECOVERY_PHASES,
-  type RecoveryPhase,
-  type DrillResult,
-  type TimelineEvent,
-} from "../../../core/results/drill-result.ts";
-import { profileLabel } from "../../../core/results/profile-label.ts";
+// Renders the RTO breakdown: objective, prediction and measurement side by side, and the timeline of the outage. Pure.
+import type { DrillResult, TimelineEvent } from "../../../core/results/drill-result.ts";
 import { breakdownByRegion } from "../breakdown.ts";
 import { formatDuration } from "../../../core/text/quantities.ts";
+import { describeOtherOutage, milestonesOf, rtoTimeline, type TimelinePartName } from "../rto-timeline.ts";
 import { objectiveOf, runFigures } from "../run-figures.ts";
 import { type Html, html } from "../../../core/text/html.ts";
 
-/** Each phase, and the phase that it follows. */
-const TERMS: Readonly<
-  Record<RecoveryPhase, { readonly after: RecoveryPhase | null; readonly description: string }>
-> = {
-  detect: {
-    after: null,
-    description: "from the fault until the gateway's health check marked the site as down",
-  },
-  decide: { after: null, description: "from the fault until an agent began the failover" },
-  fence: {
-    after: "decide",
-    description: "until the standbys had fenced off the old primary and a new primary was chosen",
-  },
-  promote: { after: "fence", description: "until the new primary was promoted and accepted clients" },
-  route: { after: "detect", description: "until the gateway changed its route" },
-  reconnect: { after: "route", description: "until the first successful client request" },
-};
+/** What ends each part of the timeline. */
+const PART_DESCRIPTIONS = {
+  "in flight": "until the fault, which also failed requests that were already under way",
+  detect: "until the gateway's health check marked the site as down",
+  decide: "until an agent began the failover",
+  fence: "until the standbys had fenced off the old primary and a new primary was chosen",
+  promote: "until the new primary was promoted and accepted clients",
+  route: "until the gateway changed its route",
+  heal: "until the fault was healed",
+  recover: "until the clients' requests succeeded again",
+  "not recovered": "until the end of the run, when requests were still failing",
+} as const satisfies Record<TimelinePartName, string>;
 
 /** Display names of predicted phases. The stored names are covered by the prediction's digest and cannot change. */
 const PHASE_NAMES: ReadonlyMap<string, string> = new Map([
@@ -84,46 +73,54 @@ function predictedTerms({ status }: DrillResult): Html {
   )}</tbody></table><p class="note">Recorded at ${predicted.writtenAt}, digest <code>${predicted.digest}</code>. Phases may overlap, so they need not add up to the total.</p></div>`;
 }
 
-/** Renders the phases that were recorded; null if there are none. */
-function measuredTerms({ status: { breakdownMs, recoveryTimeMs } }: DrillResult): Html | null {
-  const endOf = (term: RecoveryPhase | null): number =>
-    term === null ? 0 : endOf(TERMS[term].after) + (breakdownMs[term] ?? 0);
-  const total = Math.max(1, ...RECOVERY_PHASES.map(endOf));
-  const rows = RECOVERY_PHASES.flatMap((term) => {
-    const ms = breakdownMs[term];
-    if (ms === null) return [];
-    const { after, description } = TERMS[term];
-    return html`<tr><th scope="row">${term}</th><td class="number">${formatDuration(ms)}</td><td>${bar(ms / total, "", endOf(after) / total)}<span class="note">${description}</span></td></tr>`;
-  });
-  if (rows.length === 0) return null;
-  const { worstAt } = recoveryTimeMs;
-  const regionNote =
-    worstAt === null
-      ? ""
-      : ` The gateway and clients are those of ${worstAt.region} (${profileLabel(worstAt.profile)}).`;
-  return html`<div><table class="gantt"><caption>Measured, from recorded events</caption><thead><tr><th scope="col">Phase</th><th scope="col" class="number">Time</th><th scope="col">Interval</th></tr></thead><tbody>${rows}</tbody></table><p class="note">Each phase is the time between two recorded events; phases may overlap.${regionNote}</p></div>`;
+/** Renders the outage as one timeline; null if no phase was recorded. */
+function measuredTimeline({ status }: DrillResult): Html | null {
+  const timeline = rtoTimeline(status);
+  if (timeline === null) return null;
+  const { parts, totalMs } = timeline;
+  const rows = parts.map(
+    ({ name, fromMs, lengthMs }) =>
+      html`<tr><th scope="row">${name}</th><td class="number">${formatDuration(lengthMs)}</td><td>${bar(lengthMs / totalMs, "", fromMs / totalMs)}<span class="note">${PART_DESCRIPTIONS[name]}</span></td></tr>`,
+  );
+  const { worstAt } = status.recoveryTimeMs;
+  const notes = [
+    "Each part begins where the previous one ends.",
+    worstAt === null ? [] : `The gateway is that of ${worstAt.region}.`,
+    describeOtherOutage(timeline) ?? [],
+  ].flat();
+  return html`<div><table class="gantt"><caption>Measured, from recorded events</caption><thead><tr><th scope="col">Phase</th><th scope="col" class="number">Time</th><th scope="col">Interval</th></tr></thead><tbody>${rows}<tr><th scope="row">total</th><td class="number">${formatDuration(totalMs)}</td><td>${bar(1, "")}</td></tr></tbody></table><p class="note">${notes.join(" ")}</p></div>`;
 }
 
-/** The routing phases for each region's gateway and its slowest client profile. */
+const GATEWAY_COLUMNS = [
+  { milestone: "detect", title: "Site marked as down" },
+  { milestone: "route", title: "Route changed" },
+] as const;
+
+/** When each region's gateway reacted. */
 function gatewayTable({ spec, status }: DrillResult, events: readonly TimelineEvent[]): Html | null {
   if (spec.site === null) return null;
   const regions = Object.keys(status.recoveryTimeMs.byRegion);
-  const rows = Object.entries(breakdownByRegion(events, regions, spec.site, status.marks));
-  const shownPhases = (["detect", "route", "reconnect"] as const).filter((term) =>
-    rows.some(([, terms]) => terms[term] !== null),
+  const rows = Object.entries(breakdownByRegion(events, regions, spec.site, status.marks)).map(
+    ([region, phases]) => ({
+      region,
+      times: new Map(
+        milestonesOf(phases).map(({ name, sinceFaultMs }) => [name, formatDuration(sinceFaultMs)]),
+      ),
+    }),
   );
-  if (shownPhases.length === 0) return null;
-  return html`<div class="scroll" tabindex="0" role="region" aria-label="Breakdown per region"><table><caption>Breakdown per region (gateway and slowest clients)</caption><thead><tr><th scope="col">Region</th>${shownPhases.map(
-    (term) => html`<th scope="col" class="number">${term}</th>`,
+  const columns = GATEWAY_COLUMNS.filter(({ milestone }) => rows.some(({ times }) => times.has(milestone)));
+  if (columns.length === 0) return null;
+  return html`<div class="scroll" tabindex="0" role="region" aria-label="Gateways"><table><caption>Each region's gateway, in time since the fault</caption><thead><tr><th scope="col">Region</th>${columns.map(
+    ({ title }) => html`<th scope="col" class="number">${title}</th>`,
   )}</tr></thead><tbody>${rows.map(
-    ([region, terms]) =>
-      html`<tr><th scope="row">${region}</th>${shownPhases.map((term) => html`<td class="number">${terms[term] === null ? "—" : formatDuration(terms[term])}</td>`)}</tr>`,
+    ({ region, times }) =>
+      html`<tr><th scope="row">${region}</th>${columns.map(({ milestone }) => html`<td class="number">${times.get(milestone) ?? "—"}</td>`)}</tr>`,
   )}</tbody></table></div>`;
 }
 
 export const recoverySection = (result: DrillResult, events: readonly TimelineEvent[]): Html =>
   html`<section class="long" aria-labelledby="recovery"><h2 id="recovery">RTO breakdown</h2>
 ${comparison(result)}
-<div class="columns" style="margin-top:20px">${measuredTerms(result)}${predictedTerms(result)}</div>
+<div class="columns" style="margin-top:20px">${measuredTimeline(result)}${predictedTerms(result)}</div>
 <div class="columns" style="margin-top:20px">${gatewayTable(result, events)}</div>
 </section>`;

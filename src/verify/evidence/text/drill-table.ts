@@ -1,12 +1,8 @@
 // Formats drill results as text: one drill in full, or a table of runs with the median and worst of all that were
 // started. Pure.
-import {
-  RECOVERY_PHASES,
-  type DrillResult,
-  type DrillResultList,
-  type ReplicaReadBack,
-} from "../../../core/results/drill-result.ts";
+import type { DrillResult, DrillResultList, ReplicaReadBack } from "../../../core/results/drill-result.ts";
 import { profileLabel } from "../../../core/results/profile-label.ts";
+import { describeOtherOutage, rtoTimeline } from "../rto-timeline.ts";
 import { explainVerdict, verdictLabel } from "./consistency.ts";
 import { describeDivergence } from "./divergence.ts";
 import {
@@ -79,10 +75,11 @@ function writeGapLine({ status: { writeGapMs, clients = [] } }: DrillResult): st
 }
 
 function breakdownLine({ status }: DrillResult): string {
-  const recordedPhases = RECOVERY_PHASES.filter((term) => status.breakdownMs[term] !== null);
-  if (recordedPhases.length === 0) return "";
-  const terms = recordedPhases.map((term) => `${term} ${formatDuration(status.breakdownMs[term])}`);
-  return `Breakdown   ${terms.join(" · ")}\n`;
+  const timeline = rtoTimeline(status);
+  if (timeline === null) return "";
+  const parts = timeline.parts.map(({ name, lengthMs }) => `${name} ${formatDuration(lengthMs)}`);
+  const remark = describeOtherOutage(timeline);
+  return `Breakdown   ${parts.join(" + ")} = ${formatDuration(timeline.totalMs)}\n${remark === null ? "" : `            ${remark}\n`}`;
 }
 
 /**
