@@ -2,8 +2,7 @@
 
 const STORY = [
   /^Outlast:/,
-  /^\d+ sites,/,
-  /^a gateway and clients/,
+  /^Starting \d+ /,
   /^Act \d/,
   /^\s*\+0\.00 s/,
   / lost\. | partitioned from the other sites\. /,
@@ -13,12 +12,8 @@ const STORY = [
   /^Report:/,
   /^Next:/,
 ];
-/**
- * Marks a repeated drill. The inconclusive attempt's two lines, its fault and its headline, are left out of the
- * transcript.
- */
-const ONCE_MORE = /^\s*Inconclusive: .* Repeating it .*:$/;
-const LINES_OF_ONE = 2;
+/** The headline of an inconclusive attempt, which is left out of the transcript. */
+const ONCE_MORE = / Repeating it .*:$/;
 // biome-ignore format: one pattern
 const COLOUR = /\x1b\[\d+m/g; // oxlint-disable-line no-control-regex
 
@@ -27,11 +22,7 @@ export function storyOf(output: string): string[] {
   return output
     .replace(COLOUR, "")
     .split("\n")
-    .filter((line) => [...STORY, ONCE_MORE].some((pattern) => pattern.test(line)))
-    .reduce<string[]>(
-      (story, line) => (ONCE_MORE.test(line) ? story.slice(0, -LINES_OF_ONE) : [...story, line]),
-      [],
-    )
+    .filter((line) => STORY.some((pattern) => pattern.test(line)) && !ONCE_MORE.test(line))
     .map((line) =>
       line
         .trimEnd()

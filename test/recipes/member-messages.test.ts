@@ -58,7 +58,7 @@ test("a long response is cut to what the pattern is about, or else to both ends"
 
 test("a probe that keeps failing in the same way is printed once", (t) => {
   const write = t.mock.method(process.stderr, "write", () => true);
-  const live = liveOutput();
+  const live = liveOutput({ verbose: true });
   const offset = (bytes: number) =>
     notReady(`expected the response to match /up/, got "down, offset: ${bytes}"`);
   const ready = inParis({ event: "readiness-changed", ready: true, because: "all probes pass" });

@@ -10,6 +10,7 @@ const JOIN_OPTIONS: ReadonlySet<string> = new Set([
   "place",
   "evidence",
   "application",
+  "verbose",
 ]);
 const REQUIRED_OPTION: Readonly<Record<string, string>> = { token: "join", alone: "join", wait: "listen" };
 

@@ -23,6 +23,9 @@ export const outputOption = (formats: readonly string[] = ["text", "json"]): Opt
 export const evidenceOption = (): Option =>
   new Option("--evidence <directory>", "evidence directory (default: $OUTLAST_EVIDENCE or ./evidence)");
 
+export const verboseOption = (): Option =>
+  new Option("--verbose", "also print each site's events, and the clients' results every second");
+
 /** Returns the names of the options that were given on the command line. */
 export const givenOptions = (command: Command): string[] =>
   Object.keys(command.opts()).filter((name) => command.getOptionValueSource(name) === "cli");

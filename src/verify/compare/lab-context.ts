@@ -14,7 +14,7 @@ const COPIES_IN_MEMORY = 5;
 
 function printPhase(progress: DrillProgress): void {
   if (progress.kind === "phase") printProgress(`  ${progress.phase}`);
-  else if (progress.kind === "fault") printProgress(`  ${progress.description}`);
+  else if (progress.kind === "fault" || progress.kind === "heal") printProgress(`  ${progress.description}`);
 }
 
 export const labComparisonContext = (signal: AbortSignal): ComparisonContext => ({

@@ -196,7 +196,7 @@ const BACKUPS_NOT_RESUMED: ObjectiveResult = {
   measured: "not resumed",
   met: false,
 };
-const UNTIL_HEALED =
+export const UNTIL_HEALED =
   "clients recovered only around the time the fault was healed, which does not show that the workload recovers by itself; hold the fault longer";
 const ENDED_TOO_SOON =
   "the run ended too soon after a fault or after recurring failures to confirm that all clients recovered; let it run longer";

@@ -54,7 +54,7 @@ export async function runDrill(
   const drill = await startEvidence(spec);
   const { evidence } = drill;
   return await withAbortRecorded(drill, options, async () => {
-    onProgress({ kind: "phase", phase: (sites.progressMessages ?? PHASES).startClients });
+    onProgress({ kind: "phase", phase: (sites.progressMessages ?? PHASES).startClients, isRoutine: true });
     await sites.startClients(evidence);
     throwIfInterrupted(signal);
     const estimate = sites.predict();
@@ -100,10 +100,10 @@ async function finish(
   observations: Pick<Parameters<typeof concludeDrill>[0], "prediction" | "redundancyRestoredAtMs">,
 ): Promise<DrillResult> {
   const { readBack } = drill.sites.progressMessages ?? PHASES;
-  if (readBack !== null) onProgress({ kind: "phase", phase: readBack });
+  if (readBack !== null) onProgress({ kind: "phase", phase: readBack, isRoutine: true });
   const { failures } = await drill.sites.readBack(drill.evidence);
   throwIfInterrupted(signal);
-  onProgress({ kind: "phase", phase: "checking the history" });
+  onProgress({ kind: "phase", phase: "checking the history", isRoutine: true });
   return await concludeDrill({ ...drill, ...observations, readBackFailures: failures, evidenceRoot });
 }
 

@@ -12,6 +12,7 @@ import { newSeed } from "../../platform/runtime/random.ts";
 import { partitionPair } from "../sites/lab/faults/partitions.ts";
 import type { LabDrillRequest } from "../sites/lab/request.ts";
 import { drillInNewLab, prepareDrillSession } from "./lab-drill.ts";
+import { liveOutput, type VerboseOption } from "./live-output.ts";
 import { DEMO_PLAN_FILE } from "../../platform/runtime/directories.ts";
 
 const example = (name: string): string => join(dirname(DEMO_PLAN_FILE), name);
@@ -31,7 +32,7 @@ const RULES: Readonly<Record<DemoConflictRule, string>> = {
 
 /** Returns whether the objectives were met, or null if that is unknown. */
 export async function demonstrateActiveActive(
-  options: {
+  options: VerboseOption & {
     readonly evidence?: string;
     readonly seed?: number;
     readonly conflicts: DemoConflictRule;
@@ -52,6 +53,7 @@ export async function demonstrateActiveActive(
   const session = await prepareDrillSession(plan, { file, evidence: options.evidence }, signal);
   const result = await drillInNewLab({
     ...session,
+    onProgress: liveOutput(options),
     request: {
       fault: partitionPair,
       site: first.name,

@@ -1,4 +1,5 @@
-// The demo: fails a site and partitions another in one lab, and narrates what the clients see.
+// The demo: fails a site and partitions another in one lab, and narrates what the clients see. Without
+// --verbose it fits in 40 lines, including the four that npm prints and one for each repeated act.
 import pc from "picocolors";
 import type { Plan } from "../../core/plan/plan.ts";
 import type { DrillResult } from "../../core/results/drill-result.ts";
@@ -7,15 +8,20 @@ import { loadPlan } from "../../plan/load.ts";
 import { DEMO_PLAN_FILE } from "../../platform/runtime/directories.ts";
 import { printLine, printProgress } from "../../platform/runtime/print.ts";
 import { newSeed } from "../../platform/runtime/random.ts";
+import { UNTIL_HEALED } from "../drills/assess.ts";
+import { objectiveOf } from "../evidence/run-figures.ts";
 import { objectiveOverRuns } from "../evidence/summary.ts";
 import { compareClients } from "../evidence/text/client-comparison.ts";
 import { drillHeadline } from "../evidence/text/headline.ts";
+import { describeMissedObjective } from "../evidence/text/objectives.ts";
 import { EVIDENCE_FILES } from "../evidence/write-evidence.ts";
 import type { LabTopology } from "../lab/topology.ts";
 import { loseSite } from "../sites/lab/faults/lose-site.ts";
 import { isolateSite } from "../sites/lab/faults/partitions.ts";
 import type { LabDrillRequest, LabDrillContext } from "../sites/lab/request.ts";
 import { drillInLab, openDrillLab, prepareDrillSession } from "./lab-drill.ts";
+import type { StoryTopic } from "./drill-story.ts";
+import { liveOutput, type VerboseOption } from "./live-output.ts";
 import { type OutlastEvent, eventLocationOf } from "../../core/event.ts";
 import { OutlastError } from "../../core/outcome.ts";
 import { followLabLogs } from "../lab/follow-logs.ts";
@@ -28,8 +34,27 @@ const DEADLINE_MS = 1000;
 /** The seed offset of a repeated run, larger than the distance between the acts' seeds. */
 const REPEATED_SEED = 100;
 
-const printAct = (title: string, explanation: string) =>
-  printProgress(`\n${pc.bold(title)}\n${pc.dim(explanation)}`);
+const ACT_TOPICS: readonly StoryTopic[] = ["outage", "notice"];
+
+/** Prints the headline, and the reasons that it does not already give. */
+function printOutcome(result: DrillResult): DrillResult {
+  const headline = drillHeadline(result);
+  printProgress(pc.bold(`  ${headline}`));
+  const others = result.status.reasons.filter((reason) => !headline.includes(reason));
+  if (others.length > 0) printProgress(pc.dim(`  ${others.join("; ")}`));
+  return result;
+}
+
+/** With a port check, the outage is meant to last until the heal, so neither that nor a missed RTO needs a remark. */
+function withoutExpectedReasons(result: DrillResult): DrillResult {
+  const { status } = result;
+  const rto = objectiveOf(status, "recovery time");
+  const expected = [UNTIL_HEALED, ...(rto?.met === false ? [describeMissedObjective(rto, status)] : [])];
+  return {
+    ...result,
+    status: { ...status, reasons: status.reasons.filter((reason) => !expected.includes(reason)) },
+  };
+}
 
 function requestOf(
   part: Pick<LabDrillRequest, "fault" | "site" | "seed">,
@@ -51,42 +76,39 @@ const daemonPlan = ({ balancer }: Plan, topology: LabTopology<Plan>): string =>
 
 /** Returns whether the objectives were met, or null if that is unknown. */
 export async function demonstrateSiteFailure(
-  { evidence, seed }: { readonly evidence?: string; readonly seed?: number },
+  { evidence, seed, verbose = false }: VerboseOption & { readonly evidence?: string; readonly seed?: number },
   signal: AbortSignal,
 ): Promise<boolean | null> {
   const plan = await loadPlan(DEMO_PLAN_FILE);
   printProgress(pc.bold("Outlast: fail a site and measure what its clients see"));
   printProgress(
-    `3 sites, ${plan.links.map((link) => link.roundTripMs).join("/")} ms apart, each with etcd, a front-end, an agent and a DNS server;`,
-  );
-  printProgress(
-    `a gateway and clients in ${plan.regions.length} regions; ${RATE_PER_SECOND} operations/s per region and client type, with a ${DEADLINE_MS / 1000} s timeout`,
+    `Starting 3 etcd sites, ${plan.links.map((link) => link.roundTripMs).join("/")} ms apart, and clients in ${plan.regions.length} regions (${RATE_PER_SECOND} operations/s per client type, ${DEADLINE_MS / 1000} s timeout)`,
   );
   const session = await prepareDrillSession(plan, { file: DEMO_PLAN_FILE, evidence }, signal);
   const firstSeed = seed ?? newSeed();
   await using lab = await openDrillLab(session, { seed: firstSeed });
   const { context } = lab;
   const { topology } = context;
-  const finish = (result: DrillResult) => {
-    printProgress(pc.bold(`\n  ${drillHeadline(result)}`));
-    for (const reason of result.status.reasons) printProgress(pc.dim(`  ${reason}`));
-    return result;
-  };
+  const printAct = (title: string, explanation: string) =>
+    printProgress(verbose ? `${pc.bold(title)}\n${pc.dim(explanation)}` : pc.bold(title));
+  // The acts are the demo's phases. Each drill has its own printer, so that its stamps count from its own fault.
+  const drill = (request: LabDrillRequest, inContext = context, topics = ACT_TOPICS) =>
+    drillInLab(request, { ...inContext, onProgress: liveOutput({ verbose }, topics) });
 
   /** An inconclusive run is reported and kept, then repeated once at half the load. */
   const measure = async (request: LabDrillRequest): Promise<DrillResult> => {
-    const first = finish(await drillInLab(request, context));
-    if (first.status.conclusive || first.status.objectiveMet === false) return first;
-    printProgress(
-      pc.dim("  Inconclusive: the measurement was delayed or inaccurate. Repeating it at half the load:"),
-    );
+    const first = await drill(request);
+    if (first.status.conclusive || first.status.objectiveMet === false) return printOutcome(first);
+    printProgress(pc.dim(`  ${drillHeadline(first)} Repeating it at half the load:`));
     const load = { ...request.load, ratePerSecond: request.load.ratePerSecond / 2 };
-    return finish(await drillInLab({ ...request, load, seed: request.seed + REPEATED_SEED }, context));
+    return printOutcome(
+      await drill({ ...request, load, seed: request.seed + REPEATED_SEED }, context, ["notice"]),
+    );
   };
 
   printAct(
-    "Act 1: a site fails",
-    "Every process at the etcd leader's site is killed at once, including its DNS server.",
+    "Act 1: the site of the etcd leader fails",
+    "Every process there is killed at once: etcd, the front-end, the agent and the DNS server.",
   );
   const siteLoss = await measure(requestOf({ fault: loseSite, site: null, seed: firstSeed }, 3_000, 4_500));
   const isolatedSite = plan.sites.find((site) => site.name !== siteLoss.spec.site);
@@ -94,6 +116,7 @@ export async function demonstrateSiteFailure(
   const isolation = (actSeed: number) =>
     requestOf({ fault: isolateSite, site: isolatedSite.name, seed: actSeed }, 2_000, 3_500);
 
+  printProgress("");
   printAct(
     "Act 2, first half: a site is partitioned, and the health check asks “is the port open?”",
     "Its clients can still reach it, but it cannot reach a majority. Its port stays open.",
@@ -101,8 +124,10 @@ export async function demonstrateSiteFailure(
   const portPlan: Plan = { ...plan, balancer: { ...plan.balancer, check: { kind: "tcp" } } };
   await replanGateways(daemonPlan(portPlan, topology), context);
   const withPortCheck = { ...context, plan: portPlan, planText: formatPlan(portPlan) };
-  const portCheck = finish(await drillInLab(isolation(firstSeed + 1), withPortCheck));
+  const portCheck = await drill(isolation(firstSeed + 1), withPortCheck);
+  printOutcome(withoutExpectedReasons(portCheck));
 
+  printProgress("");
   printAct(
     "Act 2, second half: the same partition, and the health check asks “can this site commit?”",
     "This measures the paper's argument (“if the health check is sophisticated enough”).",

@@ -17,10 +17,10 @@ import type { PositiveControl } from "../sites/lab/positive-controls.ts";
 import { checkScenarioSupport } from "../sites/lab/scenario-support.ts";
 import { chooseHold } from "./hold.ts";
 import { drillInNewLab, type DrillSession, prepareDrillSession } from "./lab-drill.ts";
-import { liveOutput } from "./live-output.ts";
+import { liveOutput, type VerboseOption } from "./live-output.ts";
 
 /** The options of a drill wherever it runs. `deadline` is in milliseconds, and the phases are in seconds. */
-export interface DrillCommandOptions {
+export interface DrillCommandOptions extends VerboseOption {
   readonly file: string;
   readonly site?: string;
   readonly seed?: number;
@@ -94,7 +94,7 @@ export async function runDrillSeries(
     drillInNewLab({
       ...session,
       ...(restoreDrill === null ? {} : { restoreDrill }),
-      onProgress: liveOutput(),
+      onProgress: liveOutput(options),
       request: {
         fault,
         site: options.site ?? null,

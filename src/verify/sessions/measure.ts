@@ -23,13 +23,13 @@ import { unfinishedSites } from "../sites/external/finish-measurement.ts";
 import { clientKindsFor } from "../sites/external/start-clients.ts";
 import { exerciseFromOptions, type ExerciseOptions } from "./fault-commands.ts";
 import { importJoinedHistory, loadUnfinishedMeasurement, runsInProgress } from "./find-measurements.ts";
-import { liveOutput } from "./live-output.ts";
+import { liveOutput, type VerboseOption } from "./live-output.ts";
 import { combineMarkerSources, startInterruptions } from "./markers.ts";
 import { readApplicationFile } from "../../plan/application/read-file.ts";
 import { openTargets } from "./open-targets.ts";
 import { describeThisMachine, newRunName, normaliseLocationName, runStartTime } from "./run-identity.ts";
 
-export interface MeasurementOptions extends ExerciseOptions {
+export interface MeasurementOptions extends ExerciseOptions, VerboseOption {
   readonly rate: number;
   readonly deadline: number;
   readonly clients: readonly MeasurementClientKind[];
@@ -59,10 +59,10 @@ export async function runMeasurement(url: string, options: MeasurementOptions): 
   const evidenceRoot = options.evidence ?? evidenceDirectory();
   const location = normaliseLocationName(options.place ?? hostname());
   if (options.join !== undefined) {
-    const { join, token = "", alone } = options;
+    const { join, token = "", alone, verbose } = options;
     const { joinMeasurement } = await importMultiLocation();
     const application = await readApplicationFile(options.application);
-    await joinMeasurement(url, { join, token, alone, location, evidenceRoot, application });
+    await joinMeasurement(url, { join, token, alone, location, evidenceRoot, application, verbose });
     return null;
   }
   const { signal, listen } = startInterruptions(clock);
@@ -94,7 +94,7 @@ export async function runMeasurement(url: string, options: MeasurementOptions): 
         );
   const commands = [options.fault ?? "", options.heal ?? "", url];
   const markerSource = otherLocations === null ? listen : combineMarkerSources(listen, otherLocations.listen);
-  const onProgress = liveOutput();
+  const onProgress = liveOutput(options);
   return await runDrill(
     externalSites({
       settings,

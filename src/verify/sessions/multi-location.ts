@@ -14,7 +14,7 @@ import { checkJoinedTarget, runParticipant } from "../sites/external/locations/p
 import { type MeasurementCoordinator, startCoordinator } from "../sites/external/locations/coordinator.ts";
 import type { CoordinatorAddress } from "../sites/external/locations/coordinator-server.ts";
 import type { MeasureSettings } from "../sites/external/measurement.ts";
-import { liveOutput } from "./live-output.ts";
+import { liveOutput, type VerboseOption } from "./live-output.ts";
 import { openTargets } from "./open-targets.ts";
 import { startInterruptions } from "./markers.ts";
 import { outlastVersion } from "../../platform/runtime/version.ts";
@@ -61,7 +61,7 @@ export function listenForMachines(
   });
 }
 
-export interface JoinMeasurementOptions {
+export interface JoinMeasurementOptions extends VerboseOption {
   readonly join: CoordinatorAddress;
   readonly token: string;
   readonly location: string;
@@ -128,7 +128,7 @@ export async function joinMeasurement(url: string, options: JoinMeasurementOptio
     listen,
     clock,
     signal,
-    onProgress: liveOutput(),
+    onProgress: liveOutput(options),
   }).catch(async (error: unknown) => {
     await evidence.abort([String(error)]);
     throw error;

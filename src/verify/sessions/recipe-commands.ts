@@ -57,7 +57,7 @@ export async function runRecipeSeries(
   const disks = disksFor(fault, options.disks);
   const session = await prepareRecipeSession(plan, options, signal);
   return await repeatDrill(options, session.evidenceRoot, async ({ seed, series }) => {
-    await using lab = await openRecipeLab({ ...session, onProgress: liveOutput() }, { seed, disks });
+    await using lab = await openRecipeLab({ ...session, onProgress: liveOutput(options) }, { seed, disks });
     return await drillRecipe(lab, {
       fault,
       seed,

@@ -108,7 +108,7 @@ export async function drillOnServers(
   // The isolation of live servers is never longer than the user asked for.
   const { notice } = await chooseHold(plan, isolateSite, { hold: options.hold, profiles: [] });
   if (notice !== null) printProgress(notice);
-  const onProgress = liveOutput();
+  const onProgress = liveOutput(options);
   return await runDrill(
     serverSites({
       plan,

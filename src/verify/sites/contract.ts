@@ -151,7 +151,9 @@ export interface RestoredBackup {
 
 /** A progress update to display during the drill. */
 export type DrillProgress =
-  | { readonly kind: "phase"; readonly phase: string }
+  /** `isRoutine`: every drill in a lab has this phase, so the demo need not repeat it in each act. */
+  | { readonly kind: "phase"; readonly phase: string; readonly isRoutine?: true }
   | { readonly kind: "fault"; readonly description: string; readonly atNs: bigint }
+  | { readonly kind: "heal"; readonly description: string; readonly atNs: bigint }
   | { readonly kind: "target"; readonly targetSite: string; readonly leader: string | null }
   | { readonly kind: "event"; readonly event: OutlastEvent };

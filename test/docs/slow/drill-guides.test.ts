@@ -212,7 +212,7 @@ async function measureGuide(t: TestContext): Promise<void> {
   const paris = await begin(listen);
   const [, token = ""] = await paris.waitForOutput(/--token (\w+)$/m);
   const london = await begin(joining.replace(/--token \w+/, `--token ${token}`), join(directory, "london"));
-  await london.waitForOutput(/ [1-9]\d* ok/); // A location without any request is not in the report.
+  await london.waitForOutput(/requests are (succeeding|failing)/); // A location without any request is not in the report.
   await shell.type(["outlast measure mark end"]);
   await Promise.all([paris, london].map(assertSucceeds));
   const { byRegion } = lossless(await newResults()).status.recoveryTimeMs;

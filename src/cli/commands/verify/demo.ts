@@ -4,7 +4,7 @@ import { Command, Option } from "commander";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
 import { demonstrateSiteFailure } from "../../../verify/sessions/demo.ts";
 import { objectiveExitCode } from "../../../verify/sessions/format-drills.ts";
-import { evidenceOption, seedOption } from "../../options/shared.ts";
+import { evidenceOption, seedOption, verboseOption } from "../../options/shared.ts";
 
 function activeActive(): Command {
   return new Command("active-active")
@@ -27,8 +27,11 @@ export function build(): Command {
     .description("Run a one-minute site failure demo on this machine")
     .addOption(evidenceOption())
     .addOption(seedOption())
-    .action(async (options: { readonly evidence?: string; readonly seed?: number }) => {
-      process.exitCode = objectiveExitCode(await demonstrateSiteFailure(options, interruptSignal()));
-    })
+    .addOption(verboseOption())
+    .action(
+      async (options: { readonly evidence?: string; readonly seed?: number; readonly verbose?: boolean }) => {
+        process.exitCode = objectiveExitCode(await demonstrateSiteFailure(options, interruptSignal()));
+      },
+    )
     .addCommand(activeActive());
 }

@@ -29,6 +29,7 @@ import {
   outputOption,
   planOption,
   seedOption,
+  verboseOption,
   TOKEN_VARIABLE,
 } from "../../options/shared.ts";
 import { suggestValues } from "../../completion/suggest.ts";
@@ -143,6 +144,7 @@ export function build(): Command {
     )
     .option("--after <s>", "seconds of load after recovery", numberBetween(2, 600), 4)
     .addOption(evidenceOption())
+    .addOption(verboseOption())
     .option(
       "--target <url>",
       "with --on servers: URL that the clients connect to (default: the plan's host name)",

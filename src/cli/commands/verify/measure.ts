@@ -27,6 +27,7 @@ import {
   givenOptions,
   outputOption,
   seedOption,
+  verboseOption,
 } from "../../options/shared.ts";
 import { printDrills } from "../../print-drills.ts";
 
@@ -172,6 +173,7 @@ export function build(): Command {
     )
     .addOption(evidenceOption())
     .addOption(seedOption())
+    .addOption(verboseOption())
     .addOption(outputOption(DRILL_OUTPUTS))
     .action(measure)
     .addCommand(

@@ -206,8 +206,9 @@ function sitesOf(measurement: NewMeasurement, originNs: bigint): DrillSites {
                   atNs,
                 }
               : {
-                  kind: "phase",
-                  phase: injectedFault === undefined ? `healed, marked by ${source}` : "healed",
+                  kind: "heal",
+                  description: injectedFault === undefined ? `healed, marked by ${source}` : "healed",
+                  atNs,
                 },
           );
         },

@@ -67,8 +67,9 @@ export async function injectFault(
   throwIfInterrupted(signal);
   const fidelity = await lab.call("fidelity", { reset: false }, signal);
   const healed = await lab.call("heal", { id, because: "the hold time elapsed" }, signal);
-  onProgress({ kind: "phase", phase: "healed; waiting for all sites to catch up" });
-  return { ...injection, changes, appliedNs, healedNs: BigInt(healed.beforeNs), fidelity };
+  const healedNs = BigInt(healed.beforeNs);
+  onProgress({ kind: "heal", description: "healed; waiting for all sites to catch up", atNs: healedNs });
+  return { ...injection, changes, appliedNs, healedNs, fidelity };
 }
 
 /** Returns the history's marks of the fault and of its heal. */

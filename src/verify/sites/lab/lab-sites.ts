@@ -23,10 +23,10 @@ import { type FaultTarget, affectsAllSites } from "./faults/fault.ts";
 import { memberProcess } from "./faults/processes.ts";
 import { faultMarks, injectFault, lostSites, syncSiteDisks } from "./inject-fault.ts";
 import { labDrillCriteria, worstCountedClients } from "./lab-criteria.ts";
-import { isLabRedundantSince } from "./lab-view.ts";
+import { describeNotServing, isLabRedundantSince } from "./lab-view.ts";
 import type { LabDrillRequest, LabDrillContext } from "./request.ts";
 import { benchmarkWrites, countWideAreaTraffic } from "./steady-state.ts";
-import { type LabWatcher, servesWithinMs, waitUntilServing, watchLab } from "./watch.ts";
+import { type LabWatcher, servesWithinMs, waitUntilServing, watchLab, waitWithNotice } from "./watch.ts";
 import type { RecoveryPredictor } from "../../../strategies/contract.ts";
 import { strategyOf } from "../../../strategies/table.ts";
 import { loadHistory } from "../../../checkers/history/read.ts";
@@ -103,7 +103,7 @@ function sitesOfLab(
     planText: context.planText,
     requestedSpec: specOf(request, request.site),
     async waitUntilReady() {
-      context.onProgress({ kind: "phase", phase: "waiting for all sites to be ready" });
+      context.onProgress({ kind: "phase", phase: "waiting for all sites to be ready", isRoutine: true });
       predictRecovery = await strategy.loadPredictor();
       await runbook.prepare();
       await waitUntilServing(watch, context);
@@ -160,7 +160,13 @@ function sitesOfLab(
       const isRedundantAgain = () =>
         isLabRedundantSince(currentView(), plan, lostSiteNames, injected.healedNs);
       const isRedundant = await (runbook.waitUntilProtected() ??
-        logs.until(isRedundantAgain, servesWithinMs(plan), signal));
+        waitWithNotice(logs, context, isRedundantAgain, servesWithinMs(plan), () =>
+          describeNotServing(
+            currentView(),
+            plan,
+            `not caught up: ${lostSiteNames.join(", ") || "a replica"}`,
+          ),
+        ));
       const redundancyRestoredAtMs = isRedundant ? Number(clock.nowNs() - originNs) / 1e6 : null;
       throwIfInterrupted(signal);
       await clock.sleep(phasesMs.after, signal);

@@ -141,7 +141,7 @@ export function isLabServing(view: LabView, plan: Plan): boolean {
 }
 
 /** Describes what `isLabServing` is still waiting for. */
-export function describeNotServing(view: LabView, plan: Plan): string {
+export function describeNotServing(view: LabView, plan: Plan, otherwise = "nothing"): string {
   const unrouted = plan.regions
     .filter((region) => (view.routes.get(region.name) ?? []).length === 0)
     .map((region) => `${region.name} has no route`);
@@ -150,6 +150,6 @@ export function describeNotServing(view: LabView, plan: Plan): string {
     .join("; ");
   const leader = view.leader === null ? [reasons === "" ? "no leader" : `no leader (${reasons})`] : [];
   return (
-    [...leader, ...strategyOf(plan).drillRules.redundancyGaps(view), ...unrouted].join(", ") || "nothing"
+    [...leader, ...strategyOf(plan).drillRules.redundancyGaps(view), ...unrouted].join(", ") || otherwise
   );
 }

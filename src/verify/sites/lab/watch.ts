@@ -42,14 +42,32 @@ export function servesWithinMs({ workload }: Plan): number {
   return ("startupTimeoutMs" in facts ? facts.startupTimeoutMs : undefined) ?? SERVING_WITHIN_MS;
 }
 
+const NOTICE_AFTER_MS = 20_000;
+
+/** Returns whether the condition came true in time. A long wait reports what it is waiting for. */
+export async function waitWithNotice(
+  logs: Pick<LogFollower, "until">,
+  { signal, onProgress }: Pick<LabDrillContext, "signal" | "onProgress">,
+  isDone: () => boolean,
+  withinMs: number,
+  describeObstacle: () => string,
+): Promise<boolean> {
+  if (await logs.until(isDone, Math.min(withinMs, NOTICE_AFTER_MS), signal)) return true;
+  if (signal.aborted || withinMs <= NOTICE_AFTER_MS) return false;
+  onProgress({ kind: "phase", phase: `still waiting: ${describeObstacle()}` });
+  return await logs.until(isDone, withinMs - NOTICE_AFTER_MS, signal);
+}
+
 /** Throws LAB_NOT_SERVING. */
 export async function waitUntilServing(
   { logs, currentView }: LabWatcher,
-  { plan, signal }: LabDrillContext,
+  { plan, signal, onProgress }: LabDrillContext,
   isReady = (): boolean => isLabServing(currentView(), plan),
   withinMs = servesWithinMs(plan),
 ): Promise<void> {
-  const isServing = await logs.until(isReady, withinMs, signal);
+  const isServing = await waitWithNotice(logs, { signal, onProgress }, isReady, withinMs, () =>
+    describeNotServing(currentView(), plan, "the sites are not ready"),
+  );
   throwIfInterrupted(signal);
   if (isServing) return;
   throw new OutlastError({

@@ -10,7 +10,11 @@ import { outlastCommand, runCommand } from "../../../../src/platform/runtime/pro
 
 const golden = readFileSync("test/cli/golden/demo.txt", "utf8");
 
-test("the demo matches the tutorial's transcript, loses no data and keeps its evidence", async () => {
+const LINES_MAX = 40;
+/** `npm run` prints the script's name and command between two blank lines. */
+const LINES_OF_NPM = 4;
+
+test("the demo matches the tutorial's transcript, fits in 40 lines, loses no data and keeps its evidence", async (t) => {
   const root = mkdtempSync(join(tmpdir(), "outlast-demo-"));
   try {
     const finished = await runCommand(outlastCommand("demo", "--evidence", join(root, "evidence")), {
@@ -22,7 +26,13 @@ test("the demo matches the tutorial's transcript, loses no data and keeps its ev
       finished.code === 0 || finished.code === 5,
       `exit ${finished.code}\n${finished.stderr.slice(-4_000)}`,
     );
-    const story = storyOf(finished.stderr + finished.stdout).map(sameInEveryRun);
+    const output = finished.stderr + finished.stdout;
+    t.diagnostic(output);
+    assert.ok(LINES_OF_NPM + output.trimEnd().split("\n").length <= LINES_MAX, output);
+    assert.doesNotMatch(output, /hold the fault longer/);
+    for (const act of output.split(/^Act /m).slice(1))
+      assert.equal(/^ *([+−][\d.]+) s /m.exec(act)?.[1], "+0.00", "an act's stamps begin at its own fault");
+    const story = storyOf(output).map(sameInEveryRun);
     assert.deepEqual(story, golden.trimEnd().split("\n").map(sameInEveryRun));
     const found = await listEvidence(join(root, "evidence"));
     const repeated = finished.stderr.match(/ Repeating it .*:$/gm) ?? [];

@@ -1,0 +1,126 @@
+// Prints a drill's progress for --verbose: one line per event of note, and the clients' results once a second.
+import pc from "picocolors";
+import { type OutlastEvent, eventLocationOf } from "../../core/event.ts";
+import { printProgress } from "../../platform/runtime/print.ts";
+import { describeEvent } from "../evidence/text/events.ts";
+import type { DrillProgress } from "../sites/contract.ts";
+import { describeTarget } from "./drill-story.ts";
+import { progressLine } from "./progress-line.ts";
+
+/** Selects the events that are shown live. */
+function isShownLive(event: OutlastEvent): boolean {
+  switch (event.event) {
+    case "connections-reset":
+      return event.count > 0;
+    case "able-changed":
+    case "readiness-changed":
+    case "leadership-changed":
+    case "start-failed":
+    case "member-exited":
+    case "member-replaced":
+    case "loss-judged":
+    case "plane-repaired":
+      return true;
+    case "term-changed":
+      return event.leader !== null;
+    case "route-changed":
+      return eventLocationOf(event).startsWith("gateway/");
+    case "log":
+      return event.level === "error";
+    default:
+      return false;
+  }
+}
+
+export function verboseOutput(): (update: DrillProgress) => void {
+  let faultNs: bigint | null = null;
+  let lastLine = "";
+  let load = NO_LOAD_PROGRESS;
+  const readiness = new Map<string, string>();
+  /** A probe that keeps failing in the same way is shown once, even if the response that it quotes changes. */
+  const repeatsReadiness = (event: OutlastEvent): boolean => {
+    if (event.event !== "readiness-changed") return false;
+    const state = `${event.where} ${event.because.split(/, got |: /, 1).join("")}`;
+    const isRepeated = !event.ready && readiness.get(eventLocationOf(event)) === state;
+    readiness.set(eventLocationOf(event), state);
+    return isRepeated;
+  };
+  const print = (line: string) => {
+    if (line !== lastLine) printProgress(line);
+    lastLine = line;
+  };
+  return (update) => {
+    switch (update.kind) {
+      case "phase":
+        return print(progressLine(null, update.phase, "plain"));
+      case "heal":
+        return print(progressLine(null, update.description, "plain"));
+      case "target":
+        return print(progressLine(null, describeTarget(update)));
+      case "fault":
+        faultNs = update.atNs;
+        return print(progressLine(0, update.description, "fault"));
+      case "event": {
+        const { event } = update;
+        const sinceFaultMs = faultNs === null ? null : Number((BigInt(event.at) - faultNs) / 1_000_000n);
+        const counted = countLoad(load, event);
+        load = counted.state;
+        if (counted.line !== null) print(progressLine(sinceFaultMs, counted.line));
+        if (!isShownLive(event) || repeatsReadiness(event)) return;
+        const { text, tone } = describeEvent({ atMs: 0, ...event });
+        return print(progressLine(sinceFaultMs, `${eventLocationOf(event)}: ${text}`, tone));
+      }
+      default:
+        return update satisfies never;
+    }
+  };
+}
+
+interface Counts {
+  readonly ok: number;
+  readonly failed: number;
+}
+
+interface LoadProgress {
+  /** Start of the second that is being counted, ns. */
+  readonly sinceNs: bigint | null;
+  readonly counts: ReadonlyMap<string, Counts>;
+}
+
+const NO_LOAD_PROGRESS: LoadProgress = { sinceNs: null, counts: new Map() };
+const SECOND_NS = 1_000_000_000n;
+
+/**
+ * Summarises the results of all regions' clients in one line per second, with each region's successes and failures. A
+ * pure fold. Returns the next state, and a line if a second is complete.
+ */
+function countLoad(state: LoadProgress, event: OutlastEvent): { state: LoadProgress; line: string | null } {
+  if (event.event !== "load-progress") return { state, line: null };
+  const atNs = BigInt(event.at);
+  const isSecondComplete = state.sinceNs !== null && atNs - state.sinceNs >= SECOND_NS;
+  const base = isSecondComplete ? new Map<string, Counts>() : state.counts;
+  const before = base.get(event.region) ?? { ok: 0, failed: 0 };
+  const counts = event.profiles.reduce(
+    (sum, { ok, fail, unknown }) => ({ ok: sum.ok + ok, failed: sum.failed + fail + unknown }),
+    before,
+  );
+  const next = {
+    sinceNs: isSecondComplete || state.sinceNs === null ? atNs : state.sinceNs,
+    counts: new Map([...base, [event.region, counts]]),
+  };
+  return { state: next, line: isSecondComplete ? lineOf(state.counts) : null };
+}
+
+const BAR_WIDTH = 10;
+
+function lineOf(counts: ReadonlyMap<string, Counts>): string {
+  return [...counts]
+    .sort(([a], [b]) => a.localeCompare(b))
+    .map(([region, { ok, failed }]) => {
+      const share = ok + failed === 0 ? 0 : ok / (ok + failed);
+      const okWidth = Math.round(share * BAR_WIDTH);
+      const bar = pc.green("█".repeat(okWidth)) + pc.red("░".repeat(BAR_WIDTH - okWidth));
+      return `${region} ${bar} ${String(ok).padStart(4)} ok${failed === 0 ? "".padEnd(12) : pc.red(` ${String(failed).padStart(4)} failed`)}`;
+    })
+    .join("  ");
+}
