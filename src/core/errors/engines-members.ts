@@ -249,8 +249,8 @@ export const ENGINES_MEMBERS_ERRORS = {
   REPLICATION_SETTING_UNSAFE: {
     exitCodes: [],
     meaning:
-      "The slave_type_conversions of a MariaDB replica includes ALL_LOSSY. If a column's type differs from the primary's, the replica truncates values instead of stopping.",
-    remedy: "Run `SET GLOBAL slave_type_conversions = ''` on the replica.",
+      "The slave_type_conversions of a MariaDB replica includes ALL_LOSSY. If a column's type differs from the primary's, the replica truncates values instead of stopping. Or the replica's sync_relay_log, sync_binlog or innodb_flush_log_at_trx_commit is not 1, so it can lose commits in a power loss.",
+    remedy: "Run the `SET GLOBAL` statement that `outlast status` prints on the replica.",
   },
   REPLICATION_SOURCE_FOREIGN: {
     exitCodes: [],

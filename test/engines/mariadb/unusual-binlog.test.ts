@@ -261,6 +261,15 @@ test("a replica whose applier skips or alters changes is not promotable", async 
     assert.equal(await causesAt(second), "");
   });
 
+  for (const name of ["sync_relay_log", "sync_binlog", "innodb_flush_log_at_trx_commit"])
+    await t.test(`a replica is reported for as long as it has ${name} = 0`, async () => {
+      await administer(second, `SET GLOBAL ${name} = 0`);
+      const whileSet = await causesAt(second);
+      await administer(second, `SET GLOBAL ${name} = 1`);
+      assert.match(whileSet, new RegExp(name));
+      assert.equal(await causesAt(second), "");
+    });
+
   await t.test("the user's settings have no effect on the applier, nor has a primary's", async () => {
     await administer(first, "SET GLOBAL slave_exec_mode = IDEMPOTENT, slave_type_conversions = ALL_LOSSY");
     assert.equal(await causesAt(first), "");

@@ -11,6 +11,7 @@ import {
   binlogFormatProblems,
   binlogResetProblems,
   divergenceProblems,
+  durabilityProblems,
   foreignReplicaProblems,
   namedConnectionProblems,
   typeConversionProblems,
@@ -288,7 +289,7 @@ export function hasAppliedAll(status: MariadbStatus): boolean {
 /** Converts MariaDB's status to a MemberObservation. Pure. */
 export function mariadbObservation(
   status: MariadbStatus,
-  member: Pick<MemberSpec, "name" | "members" | "hasUserDatabases">,
+  member: Pick<MemberSpec, "name" | "members" | "hasUserDatabases" | "unsafeNoFsync">,
   progress: ReadonlyMap<string, StandbyPositions>,
 ): MemberObservation {
   const inRecovery = isMariadbStandby(status);
@@ -339,6 +340,7 @@ export function mariadbObservation(
             ...applierProblems(status),
             ...divergenceProblems(status, member.name),
             ...typeConversionProblems(status),
+            ...(member.unsafeNoFsync === true ? [] : durabilityProblems(status)),
             ...acknowledgementProblems(status),
           ]
         : primaryProblems),

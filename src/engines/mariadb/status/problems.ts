@@ -170,6 +170,18 @@ export const typeConversionProblems = ({
       ]
     : [];
 
+/** A replica that does not sync its logs acknowledges commits that are not on its disk. */
+export const durabilityProblems = ({ durable }: { readonly durable: boolean }): SiteProblem[] =>
+  durable
+    ? []
+    : [
+        blockingProblem(
+          "REPLICATION_SETTING_UNSAFE",
+          "sync_relay_log, sync_binlog or innodb_flush_log_at_trx_commit is not 1, so this replica can lose commits that it has acknowledged or applied",
+          "run SET GLOBAL sync_relay_log = 1, sync_binlog = 1, innodb_flush_log_at_trx_commit = 1 on this replica",
+        ),
+      ];
+
 /** The primary only counts its acknowledging replicas, so a standby that has stopped acknowledging would hide one that has begun to. */
 export const acknowledgementProblems = ({
   acknowledges,
