@@ -1,6 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isKnownReverted, isKnownShortened, isReverted, isShortened, nextFlushCounters } from "./reverted.ts";
+import {
+  divergentCountToRecord,
+  isKnownReverted,
+  isKnownShortened,
+  isReverted,
+  isShortened,
+  nextFlushCounters,
+} from "./reverted.ts";
 import type { FailoverState, MemberReport } from "./site-state.ts";
 
 const stateWith = (member: Partial<MemberReport>, publishedIn = 4, primary = "paris") =>
@@ -114,4 +121,24 @@ test("after the primary's log has gone back, no site counts until it has passed 
   assert.deepEqual(reset.positions, { paris: 80, london: never, rome: never });
   const repaired = nextFlushCounters(reset, "paris", 4, logAt(101, streaming("rome", 101)));
   assert.deepEqual(repaired.positions, { paris: 101, london: 101, rome: 101 });
+});
+
+test("after an accepted loss, a site that was rolled back cannot count what was lost", () => {
+  const countWith = (seal: object, acceptedLoss: object | null) =>
+    divergentCountToRecord(
+      {
+        site: "paris",
+        view: {
+          epoch: { value: { epoch: 5, acceptedLoss } },
+          seals: { paris: { value: { epoch: 5, ...seal } } },
+        },
+      } as unknown as FailoverState,
+      { epoch: 5, divergent: 0 },
+    );
+  const accepted = { by: "root", reason: "snapshot restored" };
+  assert.equal(countWith({ shortened: true }, accepted), null);
+  assert.equal(countWith({ reverted: true }, accepted), null);
+  assert.equal(countWith({}, accepted), 0);
+  assert.equal(countWith({ shortened: true }, null), 0, "another site had every write");
+  assert.equal(countWith({ shortened: true, epoch: 4 }, accepted), 0, "the seal is of an earlier failover");
 });

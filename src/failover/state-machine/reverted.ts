@@ -100,3 +100,16 @@ export function isShortened(state: LocalState): boolean {
 /** Like `isShortened`, for any member. The report on one whose log is growing can be older than the published position. */
 export const isKnownShortened = (state: LocalState): boolean =>
   state.member.role === "standby" && state.member.followedEpoch === null && isShortened(state);
+
+/**
+ * Returns the number of divergent transactions to record for a rejoin in `epoch`, or null if it is unknown. Writes that
+ * were rolled back are in no log, so after an accepted loss the count of a rolled-back site proves nothing.
+ */
+export function divergentCountToRecord(
+  { site, view }: Pick<LocalState, "site" | "view">,
+  { epoch, divergent }: { readonly epoch: number; readonly divergent: number | null },
+): number | null {
+  const seal = view?.seals[site]?.value;
+  const wasRolledBack = seal?.epoch === epoch && (seal.reverted === true || seal.shortened === true);
+  return wasRolledBack && view?.epoch?.value.acceptedLoss !== null ? null : divergent;
+}

@@ -17,6 +17,7 @@ import type {
 } from "../../../engines/contracts/engine.ts";
 import type { Fence } from "../../fence/contract.ts";
 import { OutlastError } from "../../../core/outcome.ts";
+import { divergentCountToRecord } from "../../state-machine/reverted.ts";
 import type { FailoverAction, FailoverState } from "../../state-machine/site-state.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
@@ -122,7 +123,10 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
     setAside: options.policy.hasColdSites === true ? coldSite.setAside : null,
     onFollows(rejoinResult) {
       isSealing = false;
-      options.onFollows(rejoinResult);
+      options.onFollows({
+        ...rejoinResult,
+        divergent: divergentCountToRecord(options.state(), rejoinResult),
+      });
     },
   });
 
