@@ -2,10 +2,18 @@
 // because only the agent finds the earlier position in the store after it has restarted.
 import { blockingProblem, type SiteProblem } from "../../core/failover/site-problem.ts";
 
-/** The remedy skips the GTIDs that were already used, so that a replica that was down cannot resume from one of them. */
+/** Covers the transactions between the last observation and the reset. */
+const SKIP_MARGIN = 1_000_000;
+
+/** For one session. A replica that was down cannot then resume from a GTID that has been used twice. */
+export const skipUsedGtidsStatements = (highestPosition: number): string[] => [
+  `SET gtid_seq_no = ${highestPosition + SKIP_MARGIN}`,
+  "UPDATE outlast.life SET times = times + 1",
+];
+
 export const binlogResetProblem = (highestPosition: number): SiteProblem =>
   blockingProblem(
     "BINLOG_RESET",
     `the primary's GTID position has gone back from ${highestPosition}, as happens after RESET MASTER, so it cannot be compared with the replicas' positions`,
-    `wait until every running replica has been reseeded, then run on the primary: SET gtid_seq_no = ${highestPosition + 1}; UPDATE outlast.life SET times = times + 1`,
+    `wait until a replica has been reseeded, and if this problem remains, run on the primary: ${skipUsedGtidsStatements(highestPosition).join("; ")}`,
   );

@@ -322,56 +322,64 @@ test("a replica that acknowledges commits before it is synchronous is reported",
   await cluster.until("the remedy has worked", 20_000, async () => (await causesAt(first)) === "" || null);
 });
 
-test("after RESET MASTER on the primary, the problems name that cause and a remedy that works", async () => {
-  const { cluster, first, second } = await startShop(123);
-  await using _cluster = cluster;
-  expectDone(await first.perform({ kind: "stop" }));
-  await promoteAndWait(second, ASYNCHRONOUS);
-  expectDone(await first.perform({ kind: "follow", source: second.spec }));
-  await first.start("existing");
-  await waitForReplica(cluster, second, first);
-  assert.equal(await causesAt(second), "");
+for (const [index, activity] of ["idle", "busy"].entries())
+  test(`after RESET MASTER on an asynchronous primary that is ${activity}, a replica that was down does not resume`, async () => {
+    const { cluster, first, second } = await startShop(123 + 2 * index);
+    await using _cluster = cluster;
+    expectDone(await first.perform({ kind: "stop" }));
+    await promoteAndWait(second, ASYNCHRONOUS);
+    expectDone(await first.perform({ kind: "follow", source: second.spec }));
+    await first.start("existing");
+    await waitForReplica(cluster, second, first);
+    assert.equal(await causesAt(second), "");
+    const { position } = await waitUntilResponding(second);
+    await first.stop();
 
-  await administer(first, "STOP SLAVE");
-  await administer(second, "RESET MASTER", "INSERT INTO shop.notes VALUES (1)");
-  await administer(first, "START SLAVE");
-  assert.match(
-    await cluster.until("it is reported", 20_000, async () => (await causesAt(first)) || null),
-    /RESET MASTER on the primary/,
-  );
-  const [problem] = (await waitUntilResponding(second)).problems ?? [];
-  assert.equal(problem?.code, "BINLOG_RESET");
+    await administer(
+      second,
+      "RESET MASTER",
+      ...(activity === "busy" ? ["INSERT INTO shop.notes VALUES (0)"] : []),
+    );
+    const { problems: [problem] = [], replication } = await waitUntilResponding(second);
+    assert.deepEqual([problem?.code, replication?.bypass?.isOngoing], ["BINLOG_RESET", true]);
+    await cluster.until("the GTIDs are skipped", 20_000, async () => (await causesAt(second)) === "" || null);
+    const notes = Array.from({ length: position }, (_, n) => `INSERT INTO shop.notes VALUES (${n + 1})`);
+    await administer(second, ...notes);
 
-  await first.stop();
-  expectDone(await first.perform({ kind: "reseed", source: second.spec }));
-  await first.start("existing");
-  await administer(second, ...problem.remedy.replace(/^.*: /, "").split("; "));
-  await waitForReplica(cluster, second, first);
-  assert.deepEqual([await causesAt(first), await causesAt(second)], ["", ""]);
-  assert.deepEqual(await administer(first, NOTES), [{ n: 1 }]);
-});
+    await first.start("existing");
+    assert.match(
+      await cluster.until("it is reported", 20_000, async () => (await causesAt(first)) || null),
+      /RESET MASTER on the primary/,
+    );
+    assert.deepEqual(await administer(first, NOTES), []);
+    await first.stop();
+    expectDone(await first.perform({ kind: "reseed", source: second.spec }));
+    await first.start("existing");
+    await waitForReplica(cluster, second, first);
+    assert.deepEqual([await causesAt(first), await causesAt(second)], ["", ""]);
+    assert.deepEqual(await administer(first, NOTES), await administer(second, NOTES));
+  });
 
-test("after RESET MASTER on a first primary, no standby is relied on, and one that was down does not resume", async () => {
+test("after RESET MASTER on a synchronous primary, a replica's position is rejected, and the printed remedy works", async () => {
   const { cluster, first, second } = await startShop(124);
   await using _cluster = cluster;
-  const notes = (from: number) => [1, 2, 3].map((n) => `INSERT INTO shop.notes VALUES (${from + n})`);
-  await administer(first, ...notes(0));
+  await administer(first, ...[1, 2, 3].map((n) => `INSERT INTO shop.notes VALUES (${n})`));
   await waitForReplica(cluster, first, second);
   await waitUntilResponding(first);
-  await second.stop();
+  await administer(second, "STOP SLAVE");
 
-  await administer(first, "RESET MASTER", "SET GLOBAL rpl_semi_sync_master_enabled = OFF", ...notes(10));
-  const { problems: [problem] = [], replication } = await waitUntilResponding(first);
-  assert.deepEqual([problem?.code, replication?.bypass?.isOngoing], ["BINLOG_RESET", true]);
-  await administer(first, ...(problem?.remedy.replace(/^.*: /, "").split("; ") ?? []), ...notes(20));
-  assert.equal(await causesAt(first), "");
-
-  await second.start("existing");
-  const error = await cluster.until(
-    "the primary rejects its position",
-    20_000,
-    async () => (await waitUntilResponding(second)).replicationError ?? null,
+  await administer(first, "RESET MASTER");
+  const { problems: [problem] = [] } = await waitUntilResponding(first);
+  assert.equal(problem?.code, "BINLOG_RESET");
+  // The primary checks a position only once its binlog has a transaction.
+  const waitingCommit = administer(first, "INSERT INTO shop.notes VALUES (4)");
+  await administer(second, "START SLAVE");
+  assert.match(
+    await cluster.until("it is reported", 20_000, async () => (await causesAt(second)) || null),
+    /RESET MASTER on the primary/,
   );
-  assert.equal(error.isPermanent, true, error.message);
-  assert.deepEqual(await administer(second, NOTES), [{ n: 1 }, { n: 2 }, { n: 3 }]);
+  const remedy = problem.remedy.replace(/^.*: /, "").split("; ");
+  await administer(first, "SET GLOBAL rpl_semi_sync_master_enabled = OFF", ...remedy);
+  await waitingCommit;
+  assert.equal(await causesAt(first), "");
 });

@@ -18,6 +18,7 @@ import { notObservedFailure, observeReplication, notRespondingFailure } from "..
 import { describeMemberData } from "../../shared/stopped-member.ts";
 import { startMariadbAgentPool } from "../connection/agent-pool.ts";
 import { attachMariadb } from "../status/attach.ts";
+import { startBinlogResetRepair } from "./binlog-reset-repair.ts";
 import {
   setSemiSyncStandbys,
   admitStandbys,
@@ -113,7 +114,16 @@ export function attachReplicatedMariadb(
     const findings = userDatabases.findings();
     return { ...findings, problems: [...(findings.problems ?? []), ...liveness.problems()] };
   }
-  const attached = attachMariadb(member, clock, progress, connections, maintenanceFindings, amend);
+  const resetRepair = startBinlogResetRepair(startMariadbAgentPool(member, 1));
+  const attached = attachMariadb(
+    member,
+    clock,
+    progress,
+    connections,
+    maintenanceFindings,
+    amend,
+    resetRepair,
+  );
   const perform = async (action: ReplicationAction, signal: AbortSignal): Promise<Outcome<ActionProof>> => {
     const context: ActionContext = {
       installed,

@@ -173,7 +173,12 @@ async function releaseReceivedCommits(context: ActionContext): Promise<Outcome<n
     if (standby === undefined) continue;
     await using standbyConnections = startMariadbAgentPool(mariadbPeerOptions(member, standby), 1);
     const standbyStatus = await queryMariadbStatus(standbyConnections, signal);
-    if (standbyStatus.kind === "known" && receivedPositionOf(standbyStatus.value) >= writtenPosition)
+    const receivedPosition = standbyStatus.kind === "known" ? receivedPositionOf(standbyStatus.value) : 0;
+    if (receivedPosition < writtenPosition) continue;
+    // A standby that is ahead of the primary has its position from before a RESET MASTER.
+    const later = await context.queryStatus();
+    if (later.kind !== "done") return later;
+    if (receivedPosition <= gtidSequenceOf(later.value.written))
       return await killWaiting(context, waiting.value);
   }
   return done(0);

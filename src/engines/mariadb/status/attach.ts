@@ -11,8 +11,10 @@ import type {
 import { mayCommitAlone } from "../../contracts/observation.ts";
 import { startMariadbAgentPool } from "../connection/agent-pool.ts";
 import type { MariadbPool } from "../connection/pool.ts";
+import type { BinlogResetRepair } from "../replication/binlog-reset-repair.ts";
 import { gtidSequenceOf } from "../replication/gtid.ts";
 import { startBinlogSync } from "./binlog-sync.ts";
+import { binlogResetFrom } from "./problems.ts";
 import type { StandbyProgress } from "./standby-progress.ts";
 import { binlogStreamsOf, mariadbObservation, type MariadbStatus, queryMariadbStatus } from "./member.ts";
 
@@ -29,6 +31,8 @@ export function attachMariadb(
   maintenanceFindings: () => Pick<MemberObservation, "leavesBehind" | "undecided" | "problems"> = () => ({}),
   /** Adds what only the local agent knows to each status. */
   amend: (status: MariadbStatus) => Promise<MariadbStatus> = async (status) => status,
+  /** Only the local agent repairs its member. */
+  resetRepair: BinlogResetRepair | null = null,
 ): ObservedMember & AsyncDisposable {
   let standbyUntil = clock.wall();
   let highest: { readonly timeline: number | undefined; readonly position: number } | null = null;
@@ -61,6 +65,9 @@ export function attachMariadb(
         return { kind: "known", value, atMs: clock.nowMs() };
       }
       highest = { timeline, position: Math.max(positionIn(highest), gtidSequenceOf(result.value.written)) };
+      const resetFrom = binlogResetFrom({ ...result.value, earlierPosition: positionIn(earlier) });
+      if (resetFrom !== null && value.replication !== undefined)
+        resetRepair?.advance(value.replication, binlogStreamsOf(result.value), resetFrom);
       const findings = maintenanceFindings();
       const problems = [...(value.problems ?? []), ...(findings.problems ?? [])];
       // A leader of a group commit waits for all its members, so the count includes sessions that nobody cancelled.
@@ -80,6 +87,7 @@ export function attachMariadb(
       };
     },
     [Symbol.asyncDispose]: async () => {
+      await resetRepair?.[Symbol.asyncDispose]();
       await binlogSync[Symbol.asyncDispose]();
       await progress[Symbol.asyncDispose]();
       await connections[Symbol.asyncDispose]();

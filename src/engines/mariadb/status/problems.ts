@@ -79,6 +79,7 @@ interface ReplicaStatus extends MemberPositions {
 
 /** The primary's reply to a position that is not part of its history. A purged binlog has another message. */
 const POSITION_REJECTED = /requested to start from GTID (\d+-\d+-\d+), which is not in the master's binlog/;
+const POSITION_SKIPPED = /binlog on the master is missing the GTID/;
 
 /** Reports a replica whose data or position is not a prefix of the primary's. */
 export function divergenceProblems(status: ReplicaStatus, site: string): SiteProblem[] {
@@ -97,6 +98,11 @@ export function divergenceProblems(status: ReplicaStatus, site: string): SitePro
       `${site} is a replica, but has transactions of its own that the primary lacks (up to GTID ${ownWrites})`,
       `${reinitialise}, which sets the old data aside, and write only to the primary`,
     );
+  if (POSITION_SKIPPED.test(status.slave?.Last_IO_Error ?? ""))
+    return problem(
+      `the primary's binlog skips the position of ${site}, as happens after RESET MASTER on the primary`,
+      `${reinitialise}; to free disk space, use PURGE BINARY LOGS instead`,
+    );
   const rejected = POSITION_REJECTED.exec(status.slave?.Last_IO_Error ?? "")?.[1];
   const isFromSource = (gtid: Gtid) =>
     gtidText(gtid) === rejected && gtid.server === serverIdOf(status.slave?.Master_Host ?? "");
@@ -114,18 +120,25 @@ export function divergenceProblems(status: ReplicaStatus, site: string): SitePro
   );
 }
 
-/** Reports a primary whose GTIDs have begun again, for as long as they are below a position that it has had. */
-export function binlogResetProblems({
-  written,
-  timelines,
-  earlierPosition = 0,
-}: {
+interface PrimaryPositions {
   readonly written: string;
   readonly timelines: readonly GtidTimeline[];
   readonly earlierPosition?: number;
-}): SiteProblem[] {
+}
+
+/** Returns the position from which a primary's GTIDs have gone back, for as long as they are below it. */
+export function binlogResetFrom({
+  written,
+  timelines,
+  earlierPosition = 0,
+}: PrimaryPositions): number | null {
   const highest = Math.max(timelines.at(-1)?.began ?? 0, earlierPosition);
-  return gtidSequenceOf(written) < highest ? [binlogResetProblem(highest)] : [];
+  return gtidSequenceOf(written) < highest ? highest : null;
+}
+
+export function binlogResetProblems(positions: PrimaryPositions): SiteProblem[] {
+  const resetFrom = binlogResetFrom(positions);
+  return resetFrom === null ? [] : [binlogResetProblem(resetFrom)];
 }
 
 /** Outlast neither moves a named connection to the next primary nor restarts it. */

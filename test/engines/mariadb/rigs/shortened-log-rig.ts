@@ -83,11 +83,41 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>
   async reset(agents) {
     const primary = await createTable(agents);
     await insertRows(primary);
+    // Without their agents, the replicas are not reseeded before the primary fails.
+    for (const site of standbysOf(primary)) agents.killAgent(site);
     await administer(primary, "RESET MASTER");
     await problemAt(agents, primary, "BINLOG_RESET");
     await clock.sleep(2_000); // several lease renewals
     await agents.lose(primary);
+    await Promise.all(standbysOf(primary).map(agents.reviveAgent));
     return await acceptLoss(agents, standbysOf(primary));
+  },
+  /** The second reset keeps the binlog's file name, which the first has set. */
+  async "reset-twice"(agents) {
+    const primary = await createTable(agents);
+    for (const id of [1, 2]) {
+      await administer(primary, "RESET MASTER");
+      await administer(primary, `INSERT INTO shop.notes VALUES (${id})`);
+      // A replica that is being reseeded refuses connections.
+      const hasRow = async (site: RigSiteName) =>
+        (await administer(site, "SELECT COUNT(*) FROM shop.notes").catch(String)) === id;
+      await until("a replica has the row", 3_000, async () =>
+        (await Promise.all(standbysOf(primary).map(hasRow))).includes(true),
+      );
+      for (const site of standbysOf(primary))
+        await until(`${site} is reseeded`, 90_000, async () => {
+          const { problems = [] } = (await agents.status(site))?.recovery?.readiness ?? {};
+          if (problems.some(({ cause }) => cause.includes("binlog skips")))
+            await agents.runCli(null, "reinitialise", site, "--reason", "a test");
+          return await hasRow(site);
+        });
+      await agents.untilHealthy(60_000);
+      await until("the GTIDs are skipped", 30_000, async () => {
+        const { problems = [] } = (await agents.status(primary))?.recovery?.readiness ?? {};
+        return !problems.some(({ code }) => code === "BINLOG_RESET");
+      });
+    }
+    return await Promise.all(RIG_SITES.map((site) => administer(site, "SELECT COUNT(*) FROM shop.notes")));
   },
 };
 

@@ -17,3 +17,7 @@ test("an asynchronous primary that was rolled back while no replica followed nee
 test("after RESET MASTER, a failover needs an operator", async () => {
   assert.deepEqual(await runScenario("reset"), [{ exitCodes: [4, 0] }]);
 });
+
+test("after RESET MASTER, a commit returns only once a reseeded replica has it, and the cluster recovers", async () => {
+  assert.deepEqual(await runScenario("reset-twice"), [[2, 2, 2]]);
+});
