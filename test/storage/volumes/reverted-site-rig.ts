@@ -32,12 +32,13 @@ async function revert(
   site: string,
   files: readonly string[],
   runningSites: readonly Site[] = VOLUME_SITES,
+  parent = replicaOf(site),
 ): Promise<string[]> {
   const copy = async (from: string, to: string) => {
     for (const name of files) await removeTree(join(to, name));
     await runCommandOk(["cp", "--archive", "--sparse=always", ...files.map((name) => join(from, name)), to]);
   };
-  await copy(replicaOf(site), directory);
+  await copy(parent, directory);
   const acknowledged: string[] = [];
   const client = await startClientProcess<WriteAttempt>([process.execPath, self, "write"], (one) => {
     if (one.outcome === "ok") acknowledged.push(one.key);
@@ -46,7 +47,7 @@ async function revert(
   await until("writes are acknowledged", 60_000, () => acknowledged.length >= 125);
   await client.stop();
   await Promise.all(runningSites.map((each) => agents.lose(each)));
-  await copy(directory, replicaOf(site));
+  await copy(directory, parent);
   logProgress(`${site} is reverted`);
   return acknowledged;
 }
@@ -149,6 +150,20 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>
     await agents.comeBack(reverted);
     await decisionIsNeeded(agents, reverted);
     return { exitCodes: await acceptLoss(agents) };
+  },
+  async "postgresql-whole-site"(agents) {
+    const reverted = peerOf((await agents.untilHealthy(120_000)).primary);
+    await revert(agents, reverted, ["member", "store"], [reverted], join(directory, reverted));
+    await agents.comeBack(reverted);
+    await agents.untilHealthy(120_000);
+    await until(
+      "its member of the store is back",
+      90_000,
+      async () => (await recoveryOf(agents, reverted))?.store.inContact === true,
+    );
+    return {
+      isReplaced: (await readFile(join(directory, `${reverted}.jsonl`), "utf8")).includes("member-replaced"),
+    };
   },
   async "postgresql-standby"(agents) {
     const reverted = peerOf((await agents.untilHealthy(120_000)).primary);

@@ -32,6 +32,9 @@ test("a member whose log stays unreadable is replaced, but only while a quorum a
   const decide = (membership: Reading<MembershipState>, ...startFailures: string[]) =>
     decideMemberStart({ dataState: "present", membership, peers: [], startFailures }).kind;
   assert.equal(decide(known("started"), unreadable, unreadable, unreadable), "replace");
+  const rolledBack =
+    "panic: tocommit(399) is out of range [lastIndex(212)]. Was the raft log corrupted, truncated, or lost?";
+  assert.equal(decide(known("started"), rolledBack, rolledBack, rolledBack), "replace");
   assert.equal(decide(unknown, unreadable, unreadable, unreadable), "start");
   assert.equal(decide(known("started"), unreadable, unreadable), "start");
   assert.equal(decide(known("started"), unreadable, "address already in use", unreadable), "start");

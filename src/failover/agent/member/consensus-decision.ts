@@ -17,8 +17,11 @@ export interface MemberStartInputs {
   readonly startFailures?: readonly string[];
 }
 
-/** What etcd prints if its log cannot be read, as after a failed sync, or does not match its checksums. */
-const UNREADABLE_LOG = /\.wal: input\/output error|walpb: crc mismatch/;
+/**
+ * What etcd prints if its log cannot be read, as after a failed sync, does not match its checksums, or lacks entries that
+ * the member has acknowledged, as after a rollback to a snapshot.
+ */
+const UNREADABLE_LOG = /\.wal: input\/output error|walpb: crc mismatch|tocommit\(\d+\) is out of range/;
 /** One failure may be a passing fault of the disk. */
 export const UNREADABLE_STARTS_MIN = 3;
 
@@ -44,7 +47,10 @@ export function decideMemberStart({
 }: MemberStartInputs): MemberStartDecision {
   // A known standing comes from a quorum of the other members, which has everything that was committed.
   if (dataState !== "empty" && membership.kind === "known" && isUnreadable(startFailures))
-    return { kind: "replace", because: "this member's log is unreadable, and the others have a quorum" };
+    return {
+      kind: "replace",
+      because: "this member's log is unreadable or incomplete, and the others have a quorum",
+    };
   if (dataState !== "empty")
     return membership.kind === "known" && membership.value === "absent"
       ? { kind: "replace", because: "this member has been removed from the cluster" }

@@ -67,3 +67,7 @@ test("a PostgreSQL primary that was rolled back while it ran alone is promoted o
 }, async () => {
   assert.deepEqual(await runScenario("postgresql-alone"), [{ exitCodes: [4, 0] }]);
 });
+
+test("a standby that was rolled back with its member of the store rejoins by itself", { skip }, async () => {
+  assert.deepEqual(await runScenario("postgresql-whole-site"), [{ isReplaced: true }]);
+});
