@@ -11,7 +11,8 @@ export const STATUS_ERRORS = {
     exitCodes: [],
     meaning:
       "The agents report different epochs, primaries or consensus stores. The newest epoch is authoritative.",
-    remedy: "If this lasts, check the network between the sites, and the log of the agent that is behind.",
+    remedy:
+      "If this lasts, check the network between the sites, and the log of the agent that is behind. An agent that does not trust the store needs `outlast unfence`.",
   },
   BACKUP_CHECK_UNFINISHED: {
     exitCodes: [],

@@ -54,6 +54,14 @@ function absenceProblems({ site, member, recovery }: AgentStatus): SiteProblem[]
         `check that etcd runs there and is not stopped, and that ports ${PORTS.storeClient} and ${PORTS.storePeer} are open between the sites`,
       ),
     );
+  if (recovery.distrust?.includes("consensus store") === true)
+    problems.push(
+      warningProblem(
+        "AGENTS_DISAGREE",
+        `the agent does not trust the consensus store: ${recovery.distrust}`,
+        `on this site, run 'outlast unfence --site ${site} --reason TEXT'; if a host was restored from a snapshot, first see "After restoring the consensus store" in docs/how-to/failover.md`,
+      ),
+    );
   if (member.data === "empty" || recovery.role === "witness" || recovery.doing !== null) return problems;
   if (member.observed.kind === "unknown")
     problems.push(

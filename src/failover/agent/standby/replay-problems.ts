@@ -85,7 +85,7 @@ export function replayProblems(replayState: ReplayState): SiteProblem[] {
     {
       code: "REPLAY_BEHIND",
       severity: backlogMs > replayState.recoveryTimeMs ? severity : "warning",
-      cause: `WAL replay is ${backlogBytes} bytes and ${Math.round(backlogMs / 1_000)} s behind what this standby has received, and a promotion has to replay it first${effect}`,
+      cause: `replay is ${Math.round(backlogMs / 1_000)} s behind what this standby has received (${backlogBytes} bytes of WAL, or transactions for MariaDB), and a promotion has to replay it first${effect}`,
       remedy:
         "end queries on this standby that block replay (max_standby_streaming_delay), or reduce the primary's write load",
     },

@@ -117,6 +117,9 @@ export function assessFailoverLoss(
     nowMs,
   );
   const isWithinRpo = checkLossBudget(estimate, rpoObjectiveMs, null).kind === "within";
+  const rolledBack = logs
+    .filter((log) => log.reverted === true || log.shortened === true)
+    .map(({ site }) => site);
   const primaryAnswers = logs.some(({ site }) => site === synchronousSet.primary);
   return {
     estimate,
@@ -125,6 +128,7 @@ export function assessFailoverLoss(
     complete: hasAllWrites,
     primaryAnswers,
     highest: mostAdvanced,
+    ...(rolledBack.length === 0 ? {} : { rolledBack }),
     leaseRevision,
   };
 }
@@ -151,6 +155,7 @@ export function describeLoss({
   within: isWithinRpo,
   complete: hasAllWrites,
   highest: mostAdvanced,
+  rolledBack = [],
 }: LossAssessment): string {
   if (hasAllWrites) return "no acknowledged writes would be lost (RPO 0)";
   const { ms, bytes, lastKnown } = estimate;
@@ -159,6 +164,7 @@ export function describeLoss({
       ? "the data loss (RPO) is unknown"
       : `up to ${Math.ceil(ms)} ms of acknowledged writes would be lost`;
   const details = [
+    ...rolledBack.map((site) => `${site} has lost flushed writes`),
     ...(bytes === null
       ? []
       : [`the primary was ahead by at least ${bytes} (bytes of WAL; transactions for MariaDB)`]),
@@ -167,7 +173,7 @@ export function describeLoss({
       : `the most advanced site is ${mostAdvanced.site}, at log position ${mostAdvanced.position}`,
     lastKnown === null
       ? "the primary's last log position is unknown"
-      : `the primary was at log position ${lastKnown.position} when last seen ${Math.round(lastKnown.ageMs)} ms ago`,
+      : `the primary was at log position ${lastKnown.position} when last seen, at least ${Math.round(lastKnown.ageMs)} ms ago`,
     `the RPO objective is ${rpoObjectiveMs} ms${isWithinRpo ? "" : " and is not met"}`,
   ];
   return `${summary}; ${details.join("; ")}`;

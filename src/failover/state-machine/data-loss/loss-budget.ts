@@ -53,6 +53,8 @@ export interface LossAssessment {
     readonly position: number;
     readonly reverted?: true | undefined;
   } | null;
+  /** The responding sites that have lost flushed writes. Absent if there are none. */
+  readonly rolledBack?: readonly string[] | undefined;
   readonly leaseRevision: number | null;
 }
 
