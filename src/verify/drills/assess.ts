@@ -81,19 +81,20 @@ export function assessDrill(input: AssessInput): DrillStatus {
     failoverEstimateMs: criteria.failoverLossEstimateMs(input.timeline, roundedMs(faultAtNs ?? 0)),
   };
   const restoredAgeMs = restoredDataAgeMs(criteria, faultAtNs);
+  const longestStallMs = Math.max(0, ...impact.clients.map(({ stallMs = 0 }) => stallMs)) + relayLateness.max;
   const objectiveOutcomes = [
     ...objectiveResults(objectives, recovery, loss, verdicts),
     ...timeObjectiveResult("pool recovery time", objectives.poolRecoveryTimeMs ?? null, poolRecovery),
     ...restoredResults(criteria, restoredAgeMs, recovery),
     ...(restoredAgeMs !== null && input.redundancyRestoredAtMs === null ? [BACKUPS_NOT_RESUMED] : []),
-    ...(shards === undefined ? [] : shardObjectives(shards, criteria.load.deadlineMs)),
+    ...(shards === undefined ? [] : shardObjectives(shards, criteria.load.deadlineMs, longestStallMs)),
     ...(criteria.unmetRequirements ?? []),
   ];
   const { faults, imprecision } = checkInstruments(input, countedStreams, countedClients);
   const doubtAbout = (clients: readonly ClientImpact[], limitMs: number | null = null) =>
     (limitMs === null ? null : doubtAboutRto(clients, relayLateness, limitMs, criteria.load.deadlineMs)) ??
     [];
-  // The margin of error does not cover the other times, such as a shard's outage.
+  // Delay may also have caused the miss of another time, such as a shard's outage.
   const isOtherTimeMissed = objectiveOutcomes.some(
     (result) => isMissedTime(result) && !(result.name.endsWith("recovery time") && result.asked !== "any"),
   );

@@ -55,5 +55,6 @@ test("the objective is missed if another shard fails too, and unproven if the st
   assert.equal(met({ "shard-s2": [[10, 20]], "shard-s1": [[12, 15]] }), false);
   assert.equal(met({ "shard-s2": [[10, 20]], "shard-s1": [[19, null]] }), false);
   assert.equal(met({}), null);
+  assert.equal(shardObjectives(resultsOf({ "shard-s2": [[10, 20]] }), 1_000, 1_001)[0]?.met, null);
   assert.deepEqual(shardObjectives(resultsOf({}, null), 1_000), []);
 });

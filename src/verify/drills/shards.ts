@@ -78,6 +78,7 @@ export const shardResults = (input: ShardInput): ShardResults => ({
 export function shardObjectives(
   { byShard, failedShard }: ShardResults,
   deadlineMs: number,
+  marginOfErrorMs = 0,
 ): ObjectiveResult[] {
   if (failedShard === null) return [];
   const otherShards = byShard.filter(({ name }) => name !== failedShard);
@@ -91,7 +92,8 @@ export function shardObjectives(
       unit: "ms",
       asked: deadlineMs,
       measured: Number.isFinite(worstMs) ? worstMs : null,
-      met: worstMs > deadlineMs ? false : isConclusive ? true : null,
+      met:
+        worstMs > deadlineMs ? false : isConclusive && worstMs + marginOfErrorMs <= deadlineMs ? true : null,
     },
   ];
 }

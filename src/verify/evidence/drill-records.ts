@@ -80,6 +80,7 @@ async function recordOf(entry: EvidenceEntry): Promise<DrillRecord | DamagedEvid
   )
     return damaged(`${EVIDENCE_FILES.result} contradicts itself about the objectives`);
   const lostWrites = lostWritesOf(status) ?? 0;
+  const { rtoMs = status.recoveryTimeMs.worst } = status;
   return {
     id,
     planName: metadata.planName,
@@ -93,7 +94,7 @@ async function recordOf(entry: EvidenceEntry): Promise<DrillRecord | DamagedEvid
     promoted: status.breakdownMs.promote !== null,
     inLab: status.environment?.linkDriver != null,
     passed: passedOf(entry.result),
-    rtoMs: status.rtoMs === undefined ? status.recoveryTimeMs.worst : status.rtoMs,
+    rtoMs: rtoMs === null || status.imprecision === undefined ? rtoMs : rtoMs + (status.marginOfErrorMs ?? 0),
     ...(lostWrites === 0 ? {} : { lostWrites }),
     ...(recipe === null ? {} : { recipe }),
   };
