@@ -153,7 +153,12 @@ export type ReplicationAction =
    * Running primary: recreates dropped objects of Outlast and its ledger, and migrates those that an earlier release
    * kept elsewhere. Nothing is migrated while this agent is `isOnlyUpgradedAgent` in knowing the new location.
    */
-  | { readonly kind: "keep"; readonly isOnlyUpgradedAgent: boolean }
+  | {
+      readonly kind: "keep";
+      readonly isOnlyUpgradedAgent: boolean;
+      /** A position that the store shows the primary to have had in this epoch. */
+      readonly publishedPosition?: number;
+    }
   /** Running primary: makes a small commit as a liveness check. `here` waits for no standby. */
   | { readonly kind: "commit"; readonly acknowledged: "here" | "as configured" }
   /** Running primary: flushes its memory to disk, so that a shutdown is quick. */

@@ -5,8 +5,14 @@ import { blockingProblem, type SiteProblem } from "../../core/failover/site-prob
 /** Covers the transactions between the last observation and the reset. */
 const SKIP_MARGIN = 1_000_000;
 
-/** For one session. A replica that was down cannot then resume from a GTID that has been used twice. */
+/**
+ * For one session. A replica that was down cannot then resume from a GTID that has been used twice. A source accepts its
+ * own gtid_slave_pos whatever its binlog holds, so that is cleared too, which strict mode would refuse.
+ */
 export const skipUsedGtidsStatements = (highestPosition: number): string[] => [
+  "SET GLOBAL gtid_strict_mode = OFF",
+  "SET GLOBAL gtid_slave_pos = TRIM(BOTH ',' FROM REGEXP_REPLACE(@@global.gtid_slave_pos, '(^|,)0-[0-9-]+', ''))",
+  "SET GLOBAL gtid_strict_mode = ON",
   `SET gtid_seq_no = ${highestPosition + SKIP_MARGIN}`,
   "UPDATE outlast.life SET times = times + 1",
 ];

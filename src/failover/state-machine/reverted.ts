@@ -69,6 +69,12 @@ const isReportedByPeer = ({ member, view }: LocalState): boolean =>
 const publishedInOpenedEpoch = ({ view }: LocalState): FlushCountersRecord | undefined =>
   view?.flushCounters?.epoch === view?.opened?.value.epoch ? view?.flushCounters : undefined;
 
+/** Returns the position that the local member has published as the opened epoch's primary, or 0. */
+export const publishedPositionOf = (state: LocalState): number =>
+  state.member.promotedEpoch === publishedInOpenedEpoch(state)?.epoch
+    ? (publishedInOpenedEpoch(state)?.positions?.[state.site] ?? 0)
+    : 0;
+
 const isBelow = (own: number | undefined, published = 0): boolean => own !== undefined && own < published;
 
 function isBelowPublished(state: LocalState): boolean {

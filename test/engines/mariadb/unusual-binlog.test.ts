@@ -322,18 +322,20 @@ test("a replica that acknowledges commits before it is synchronous is reported",
   await cluster.until("the remedy has worked", 20_000, async () => (await causesAt(first)) === "" || null);
 });
 
-for (const [index, activity] of ["idle", "busy"].entries())
+for (const [index, activity] of ["idle", "busy", "newly promoted"].entries())
   test(`after RESET MASTER on an asynchronous primary that is ${activity}, a replica that was down does not resume`, async () => {
-    const { cluster, first, second } = await startShop(123 + 2 * index);
+    const { cluster, first, second } = await startShop(125 + index);
     await using _cluster = cluster;
     expectDone(await first.perform({ kind: "stop" }));
     await promoteAndWait(second, ASYNCHRONOUS);
     expectDone(await first.perform({ kind: "follow", source: second.spec }));
-    await first.start("existing");
-    await waitForReplica(cluster, second, first);
+    if (activity !== "newly promoted") {
+      await first.start("existing");
+      await waitForReplica(cluster, second, first);
+      await first.stop();
+    }
     assert.equal(await causesAt(second), "");
     const { position } = await waitUntilResponding(second);
-    await first.stop();
 
     await administer(
       second,
@@ -349,7 +351,7 @@ for (const [index, activity] of ["idle", "busy"].entries())
     await first.start("existing");
     assert.match(
       await cluster.until("it is reported", 20_000, async () => (await causesAt(first)) || null),
-      /RESET MASTER on the primary/,
+      activity === "newly promoted" ? /not in the primary's history/ : /RESET MASTER on the primary/,
     );
     assert.deepEqual(await administer(first, NOTES), []);
     await first.stop();

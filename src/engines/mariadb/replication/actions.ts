@@ -168,6 +168,7 @@ export function attachReplicatedMariadb(
       case "acknowledge":
         return await changeAccounts(() => setSemiSyncStandbys(context, action.acknowledgement));
       case "keep": {
+        attached.rememberPosition(action.publishedPosition ?? 0);
         const readmitted = await changeAccounts(() => readmitLockedOutStandbys(context));
         return readmitted.kind === "done"
           ? await repairMariadbObjects(context, readmitted.value, staysEmpty, userDatabases)

@@ -19,21 +19,27 @@ export interface BinlogResetRepair extends AsyncDisposable {
 export function startBinlogResetRepair(connections: MariadbPool): BinlogResetRepair {
   const closing = new AbortController();
   let step: Promise<unknown> | null = null;
+  /** Standby → the reset after which its stream was restarted. */
+  const restartedFor = new Map<string, number>();
   return {
     advance({ flushed, standbys, acknowledgement }, streams, highestPosition) {
       // The file name may be the same after a reset. A stream then waits for ever for data beyond its old offset.
-      const staleStreams = streams.filter((stream) =>
-        standbys.some((standby) => standby.name === stream.name && standby.flushed > flushed),
+      const staleStreams = streams.filter(
+        ({ name }) =>
+          restartedFor.get(name) !== highestPosition &&
+          standbys.some((standby) => standby.name === name && standby.flushed > flushed),
       );
       const canCommit =
         acknowledgement?.count === 0 ||
         standbys.some((standby) => standby.synchronous && standby.flushed > 0 && standby.flushed <= flushed);
       const repair = async () => {
-        await killSessions(
+        const killed = await killSessions(
           connections,
           staleStreams.map(({ id }) => id),
           closing.signal,
         );
+        if (killed.kind === "done")
+          for (const { name } of staleStreams) restartedFor.set(name, highestPosition);
         if (canCommit)
           await runStatements(connections, skipUsedGtidsStatements(highestPosition), closing.signal);
         step = null;

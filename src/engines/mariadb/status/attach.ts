@@ -33,7 +33,7 @@ export function attachMariadb(
   amend: (status: MariadbStatus) => Promise<MariadbStatus> = async (status) => status,
   /** Only the local agent repairs its member. */
   resetRepair: BinlogResetRepair | null = null,
-): ObservedMember & AsyncDisposable {
+): ObservedMember & AsyncDisposable & { rememberPosition(position: number): void } {
   let standbyUntil = clock.wall();
   let highest: { readonly timeline: number | undefined; readonly position: number } | null = null;
   const binlogSync = startBinlogSync(startMariadbAgentPool(member, 1));
@@ -44,6 +44,10 @@ export function attachMariadb(
       ...view.standbys.map(({ flushed }) => Math.min(flushed, view.flushed)),
     );
   return {
+    /** Takes a position that this primary had before its agent restarted. */
+    rememberPosition(position) {
+      if (highest !== null && highest.position < position) highest = { ...highest, position };
+    },
     async observe(signal): Promise<Reading<MemberObservation>> {
       const sinceMs = clock.nowMs();
       const earlier = highest; // observations can overlap

@@ -147,3 +147,18 @@ test("a restarted agent notices from the store that the primary's log has gone b
   publisher.recordObservation(seen(901), 1_300, restarted);
   assert.equal(publisher.resetFrom(), null);
 });
+
+test("a log that has gone back does not make a lagging standby look caught up", () => {
+  const flushCounters = { epoch: 1, counters: {}, positions: { paris: 900 } };
+  const serving = { ...state("opened"), view: { ...view("opened", 1), flushCounters } };
+  const publisher = startLogPublisher("paris", DEFAULT_LEASE_TIMINGS);
+  for (const [atMs, position] of [
+    [1_000, 950],
+    [2_000, 3],
+    [3_000, 1_000_950],
+  ] as const)
+    publisher.recordObservation(seen(position), atMs, serving);
+  const published = parseLogPositions(publisher.writes(1, 3_100)[0]?.value ?? undefined);
+  assert.ok(published !== null);
+  assert.equal(coveredUntilMs(published, 100), null);
+});

@@ -80,6 +80,11 @@ export function startLogPublisher(
   let flushCounters: FlushCountersRecord | undefined;
   let areCountersPublished = true;
   let lastPosition = 0;
+  function resetFrom(): number | null {
+    const earlierPosition =
+      flushCounters?.epoch === sampledEpoch ? flushCounters.positions?.[site] : undefined;
+    return earlierPosition !== undefined && lastPosition < earlierPosition ? earlierPosition : null;
+  }
   return {
     recordObservation(reading, requestedAtMs, state) {
       const epoch = servingEpoch(state);
@@ -95,12 +100,20 @@ export function startLogPublisher(
       const promotable = promotableSites(state.settings.candidateSites, state.view);
       const standbys = replication.standbys.filter(({ name }) => promotable.includes(name));
       bestStandbyPosition = Math.max(bestStandbyPosition, ...standbys.map(({ flushed }) => flushed));
-      const sample = { atMs: Math.floor(requestedAtMs), position: replication.flushed };
-      samples = addLogSample(samples, sample, samplesMax, rpoObjectiveMs);
       lastPosition = replication.flushed;
       const publishedCounters = state.view?.flushCounters;
       flushCounters = nextFlushCounters(flushCounters ?? publishedCounters, site, epoch, replication);
       areCountersPublished = isDeepStrictEqual(flushCounters, publishedCounters);
+      // A log that has gone back would make every standby look caught up, so it counts as beyond its old end.
+      const oldEnd = resetFrom();
+      const position =
+        oldEnd === null ? replication.flushed : Math.max(oldEnd, samples.at(-1)?.position ?? 0) + 1;
+      samples = addLogSample(
+        samples,
+        { atMs: Math.floor(requestedAtMs), position },
+        samplesMax,
+        rpoObjectiveMs,
+      );
     },
     writes(epoch, nowMs, opensFence = true) {
       if (sampledEpoch !== epoch || samples.length === 0) return [];
@@ -119,11 +132,7 @@ export function startLogPublisher(
         ...(areCountersPublished ? [] : [{ key: FLUSH_COUNTERS_KEY, value: JSON.stringify(flushCounters) }]),
       ];
     },
-    resetFrom() {
-      const earlierPosition =
-        flushCounters?.epoch === sampledEpoch ? flushCounters.positions?.[site] : undefined;
-      return earlierPosition !== undefined && lastPosition < earlierPosition ? earlierPosition : null;
-    },
+    resetFrom,
     lagMs(nowMs) {
       const first = samples[0];
       if (sampledEpoch === null || first === undefined) return null;

@@ -9,6 +9,7 @@ import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
+import { publishedPositionOf } from "../../state-machine/reverted.ts";
 import type { DataMember } from "./data-member.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
 import { fetchPeerStatus } from "../loop/peer-status.ts";
@@ -87,7 +88,11 @@ export function startEngineMaintenance(options: EngineMaintenanceOptions): Engin
     }
     hasOldAgents &&= !(await allSupportNewFormat(timeoutSignal));
     await perform(
-      { kind: "keep", isOnlyUpgradedAgent: hasOldAgents },
+      {
+        kind: "keep",
+        isOnlyUpgradedAgent: hasOldAgents,
+        publishedPosition: publishedPositionOf(decisions.state()),
+      },
       "cannot recreate Outlast's objects in the database",
       timeoutSignal,
     );
