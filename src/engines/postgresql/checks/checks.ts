@@ -95,10 +95,7 @@ function notExamined(
   if (isStorageError(error))
     return { kind: "examined", problems: [], writeError: failure.what, processes: [], walHolders: [] };
   if (code === NOT_ACCEPTING || code === "ECONNREFUSED") return { kind: "closed", cause: failure.what };
-  // A primary keeps serving its existing sessions, but a standby without free connections cannot be followed after a
-  // promotion.
-  if (code === TOO_MANY_CONNECTIONS)
-    return examined(connectionsExhausted(isPrimary ? "warning" : "blocking"));
+  if (code === TOO_MANY_CONNECTIONS) return examined(connectionsExhausted(isPrimary));
   if (isLoginRefused(code) || code === INSUFFICIENT_PRIVILEGE)
     return examined(
       blockingProblem(

@@ -1,7 +1,12 @@
 // Defines one query about a server's ability to serve and to be promoted, and derives problems from its result. Pure.
 import { z } from "zod";
 import { formatMegabytes } from "../../../core/text/units.ts";
-import { blockingProblem, type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import {
+  blockingProblem,
+  impairmentProblem,
+  type SiteProblem,
+  warningProblem,
+} from "../../../core/failover/site-problem.ts";
 import type { WalHolder } from "../../contracts/engine.ts";
 import { AGENT_ROLE, OUTLAST_DATABASE } from "../layout.ts";
 import { postgresqlLiteral } from "../literal.ts";
@@ -171,7 +176,7 @@ export function serverProblems(facts: ServerFacts, environment: ServerEnvironmen
         "stop a consumer (see pg_stat_replication), or raise max_wal_senders",
       ),
     );
-  if (facts.freeConnections <= 0) problems.push(connectionsExhausted("warning"));
+  if (facts.freeConnections <= 0) problems.push(connectionsExhausted(!facts.inRecovery));
   if (facts.foreignStandbys.length > 0)
     problems.push(
       blockingProblem(
@@ -199,9 +204,10 @@ export function serverProblems(facts: ServerFacts, environment: ServerEnvironmen
   return [...problems, ...walProblems(facts)];
 }
 
-export const connectionsExhausted = (severity: SiteProblem["severity"]): SiteProblem => ({
-  code: "CONNECTIONS_EXHAUSTED",
-  severity,
-  cause: "all connections are in use, and PostgreSQL refuses new clients",
-  remedy: "end idle sessions (see pg_stat_activity), or raise max_connections",
-});
+/** A primary keeps serving its existing sessions, but a standby would admit none of the clients after a promotion. */
+export const connectionsExhausted = (isPrimary: boolean): SiteProblem =>
+  (isPrimary ? warningProblem : impairmentProblem)(
+    "CONNECTIONS_EXHAUSTED",
+    "all connections are in use, and PostgreSQL refuses new clients",
+    "end idle sessions (see pg_stat_activity), or raise max_connections",
+  );
