@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { DrillStatus } from "../../../src/core/results/drill-result.ts";
+import { whyImprecise } from "../../../src/verify/evidence/run-figures.ts";
 import { drillText } from "../../../src/verify/evidence/text/drill-table.ts";
 import { drillRecipe } from "../drill-recipe.ts";
 
@@ -52,7 +53,7 @@ test("if one shard loses its majority, only its keys and the transactions fail",
     (healthy ?? 0) > 0.9 && (failed ?? 1) < 0.3 && (across ?? 1) < 0.3,
     JSON.stringify(status.shards),
   );
-  if (status.conclusive) assert.equal(status.objectiveMet, true, status.reasons.join("; "));
+  if (whyImprecise(status) === null) assert.equal(status.objectiveMet, true, status.reasons.join("; "));
 });
 
 test("positive control: transfers whose halves commit separately are caught", async (t) => {

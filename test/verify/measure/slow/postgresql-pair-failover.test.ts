@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
+import { whyImprecise } from "../../../../src/verify/evidence/run-figures.ts";
 import { until } from "../../../support/until.ts";
 import { acknowledgedIds, measureWhile, type RunningExercise } from "../exercise.ts";
 import { startIndependentClient } from "../independent-client.ts";
@@ -60,7 +61,7 @@ test("asynchronous: exactly the acknowledged writes that only the old primary ha
   assert.equal(result.status.lostAcknowledgedWrites, expected.length);
   // Exit code 5 (inconclusive) comes from a busy machine. Exit code 1 would be a missed objective.
   assert.ok(code === 0 || code === 5, `exit ${code}: ${result.status.reasons.join("; ")}`);
-  if (code === 5) return; // the measured times are then meaningless
+  if (whyImprecise(result.status) !== null) return; // the times cannot then be compared
   // Each client counts from when it learned of the fault. Those times differ by a process start-up, so compare the end
   // times.
   const marked = result.status.marks.find(({ mark }) => mark === "fault")?.atMs ?? 0;
