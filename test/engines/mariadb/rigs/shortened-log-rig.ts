@@ -74,6 +74,11 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>
     // The standbys' stores keep running, so the primary keeps its lease.
     for (const site of standbysOf(primary)) {
       agents.killAgent(site);
+      await until(
+        `the agent at ${site} has exited`,
+        30_000,
+        async () => (await agents.status(site)) === null,
+      );
       await administer(site, "STOP SLAVE");
     }
     await rollBack(agents, primary, RIG_SITES);
