@@ -76,7 +76,8 @@ export const ENGINES_CHECKS_ERRORS = {
   },
   CONNECTIONS_EXHAUSTED: {
     exitCodes: [],
-    meaning: "All PostgreSQL connection slots are in use, and new clients are refused. A standby in this state is promoted only as a last resort.",
+    meaning:
+      "All PostgreSQL connection slots are in use, and new clients are refused. A standby in this state is promoted only as a last resort.",
     remedy: "Close idle sessions (see pg_stat_activity), or raise max_connections.",
   },
   DATABASE_NOT_READ: {
