@@ -92,8 +92,7 @@ export function assessDrill(input: AssessInput): DrillStatus {
   ];
   const { faults, imprecision } = checkInstruments(input, countedStreams, countedClients);
   const doubtAbout = (clients: readonly ClientImpact[], limitMs: number | null = null) =>
-    (limitMs === null ? null : doubtAboutRto(clients, relayLateness, limitMs, criteria.load.deadlineMs)) ??
-    [];
+    limitMs === null ? [] : (doubtAboutRto(clients, relayLateness, limitMs, criteria.load.deadlineMs) ?? []);
   // Delay may also have caused the miss of another time, such as a shard's outage.
   const isOtherTimeMissed = objectiveOutcomes.some(
     (result) => isMissedTime(result) && !(result.name.endsWith("recovery time") && result.asked !== "any"),

@@ -75,7 +75,7 @@ function described(event: OutlastEvent): Pick<StoryLine, "text" | "tone"> {
   return { text: `${eventLocationOf(event)}: ${text}`, tone };
 }
 
-const isAtGateway = (event: OutlastEvent): boolean => eventLocationOf(event).startsWith("gateway/");
+export const isAtGateway = (event: OutlastEvent): boolean => eventLocationOf(event).startsWith("gateway/");
 
 /** Returns the site that the event names as the workload's leader. The leader of the agents' own store is not one. */
 function leaderIn(event: OutlastEvent): string | null {
@@ -190,6 +190,9 @@ function deferUntilFault(story: DrillStory, event: OutlastEvent): Step {
   return followRecovery({ ...story, recentEvents: [...others, event] }, oldest);
 }
 
+/** A probe that keeps failing in the same way is printed once, even if the response that it quotes changes. */
+export const withoutQuotedResponse = (because: string): string => because.split(/, got |: /, 1).join("");
+
 /** Prints why a member is not ready, once the drill has been waiting for it for a while after the heal. */
 function followReadiness(story: DrillStory, event: OutlastEvent): Step {
   const notReady = new Map(story.notReady);
@@ -202,8 +205,7 @@ function followReadiness(story: DrillStory, event: OutlastEvent): Step {
   if (story.healAtMs === null || atMs - story.healAtMs < NOT_READY_PRINTED_AFTER_MS)
     return { story: next, lines: [] };
   return inTurn(next, [...notReady], (current, [location, cause]) => {
-    // A probe that keeps failing in the same way is printed once, even if the response that it quotes changes.
-    const reason = cause.event === "readiness-changed" ? cause.because.split(/, got |: /, 1).join("") : "";
+    const reason = cause.event === "readiness-changed" ? withoutQuotedResponse(cause.because) : "";
     return printOnce(current, { key: `${location} ${reason}`, topic: "notice", ...described(cause) }, atMs);
   });
 }

@@ -4,7 +4,7 @@ import { type OutlastEvent, eventLocationOf } from "../../core/event.ts";
 import { printProgress } from "../../platform/runtime/print.ts";
 import { describeEvent } from "../evidence/text/events.ts";
 import type { DrillProgress } from "../sites/contract.ts";
-import { describeTarget } from "./drill-story.ts";
+import { describeTarget, isAtGateway, withoutQuotedResponse } from "./drill-story.ts";
 import { progressLine } from "./progress-line.ts";
 
 /** Selects the events that are shown live. */
@@ -24,7 +24,7 @@ function isShownLive(event: OutlastEvent): boolean {
     case "term-changed":
       return event.leader !== null;
     case "route-changed":
-      return eventLocationOf(event).startsWith("gateway/");
+      return isAtGateway(event);
     case "log":
       return event.level === "error";
     default:
@@ -37,10 +37,9 @@ export function verboseOutput(): (update: DrillProgress) => void {
   let lastLine = "";
   let load = NO_LOAD_PROGRESS;
   const readiness = new Map<string, string>();
-  /** A probe that keeps failing in the same way is shown once, even if the response that it quotes changes. */
   const repeatsReadiness = (event: OutlastEvent): boolean => {
     if (event.event !== "readiness-changed") return false;
-    const state = `${event.where} ${event.because.split(/, got |: /, 1).join("")}`;
+    const state = `${event.where} ${withoutQuotedResponse(event.because)}`;
     const isRepeated = !event.ready && readiness.get(eventLocationOf(event)) === state;
     readiness.set(eventLocationOf(event), state);
     return isRepeated;
