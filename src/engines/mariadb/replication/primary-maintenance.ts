@@ -173,7 +173,8 @@ async function releaseReceivedCommits(context: ActionContext): Promise<Outcome<n
     if (standby === undefined) continue;
     await using standbyConnections = startMariadbAgentPool(mariadbPeerOptions(member, standby), 1);
     const standbyStatus = await queryMariadbStatus(standbyConnections, signal);
-    const receivedPosition = standbyStatus.kind === "known" ? receivedPositionOf(standbyStatus.value) : 0;
+    if (standbyStatus.kind !== "known") continue;
+    const receivedPosition = receivedPositionOf(standbyStatus.value);
     if (receivedPosition < writtenPosition) continue;
     // A standby that is ahead of the primary has its position from before a RESET MASTER.
     const later = await context.queryStatus();
