@@ -32,6 +32,11 @@ async function insertRows(primary: RigSiteName): Promise<void> {
   }
 }
 
+async function killAgentAndWait(agents: RigAgents, site: RigSiteName): Promise<void> {
+  agents.killAgent(site);
+  await until(`the agent at ${site} has exited`, 30_000, async () => (await agents.status(site)) === null);
+}
+
 /** Leaves every site down, and the primary with its data as it was before the rows were inserted. */
 async function rollBack(agents: RigAgents, primary: RigSiteName, running: readonly RigSiteName[]) {
   await runCommandOk(["cp", "--archive", join(memberOf(primary), "data"), SNAPSHOT]);
@@ -73,12 +78,7 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>
     const primary = await createTable(agents);
     // The standbys' stores keep running, so the primary keeps its lease.
     for (const site of standbysOf(primary)) {
-      agents.killAgent(site);
-      await until(
-        `the agent at ${site} has exited`,
-        30_000,
-        async () => (await agents.status(site)) === null,
-      );
+      await killAgentAndWait(agents, site);
       await administer(site, "STOP SLAVE");
     }
     await rollBack(agents, primary, RIG_SITES);
@@ -89,7 +89,7 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>
     const primary = await createTable(agents);
     await insertRows(primary);
     // Without their agents, the replicas are not reseeded before the primary fails.
-    for (const site of standbysOf(primary)) agents.killAgent(site);
+    for (const site of standbysOf(primary)) await killAgentAndWait(agents, site);
     await administer(primary, "RESET MASTER");
     await problemAt(agents, primary, "BINLOG_RESET");
     await clock.sleep(2_000); // several lease renewals
