@@ -258,7 +258,8 @@ export const FENCE_DRILLS: Readonly<Record<string, FenceDrill>> = {
     await openFence(stage);
     const before = await works(client, "forgotten", ports.readWrite);
     await stopRenewing(stage);
-    await inSite("conntrack", "-D", "-p", "tcp");
+    // A flush is one request. "-D" deletes entry by entry, and fails if one of an earlier drill expires meanwhile.
+    await inSite("conntrack", "-F");
     await openFence(stage, epoch + 1);
     const { answered, error } = await client.ask(request("forgotten"));
     const fresh = await works(client, "fresh", ports.readWrite);

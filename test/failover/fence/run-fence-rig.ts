@@ -18,11 +18,14 @@ export interface FenceRun {
   readonly only?: string;
 }
 
+/** Leaves out the results of finished drills, so that a shortened log still shows the error. */
+const withoutProgress = (stderr: string) => stderr.replace(/^.* \/ .*: \{"held":.*\n/gm, "").slice(-3_000);
+
 export async function runFenceRig({ kind, userNamespace, only = "" }: FenceRun): Promise<FenceDrillResults> {
   const { env, unshare } = await privateNamespaces(userNamespace);
   const argv = [...unshare, process.execPath, RIG, "main", only, kind];
   const { code, stdout, stderr } = await runCommand(argv, { env, timeoutMs: 240_000 });
-  if (code !== 0) throw new Error(`the rig failed: ${stderr.slice(-3_000)}`);
+  if (code !== 0) throw new Error(`the rig failed: ${withoutProgress(stderr)}`);
   return JSON.parse(stdout) as FenceDrillResults;
 }
 
@@ -34,6 +37,6 @@ export async function runFenceRigOnDebian(
   const binds = { [process.cwd()]: process.cwd(), "/usr/local/bin/node": process.execPath };
   const argv = ["unshare", "--net", "node", RIG, "main", "", kind];
   const { code, stdout, stderr } = await runInDebianRoot(root, argv, { binds });
-  if (code !== 0) throw new Error(`the rig failed on Debian ${root.release}: ${stderr.slice(-3_000)}`);
+  if (code !== 0) throw new Error(`the rig failed on Debian ${root.release}: ${withoutProgress(stderr)}`);
   return JSON.parse(stdout) as FenceDrillResults;
 }
