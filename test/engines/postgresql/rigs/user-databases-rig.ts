@@ -86,6 +86,13 @@ async function refusedWith(user: string, password: string): Promise<string> {
   return messages[0] ?? "nothing";
 }
 
+/** Standbys restart one at a time to apply a higher limit, and refuse connections meanwhile. */
+const untilLimitIsRaised = (standbys: readonly RigSiteName[]) =>
+  until(`max_connections is raised at ${standbys.join(", ")}`, 60_000, async () => {
+    const limits = await Promise.all(standbys.map((site) => maxConnectionsOf(directory, site)));
+    return limits.every((connections) => connections >= 120) ? limits : null;
+  });
+
 const thoughts: string[] = [];
 
 async function drill(agents: RigAgents): Promise<unknown> {
@@ -99,12 +106,7 @@ async function drill(agents: RigAgents): Promise<unknown> {
     "ALTER SYSTEM SET max_connections = 120", // more than the standbys have
     "SELECT pg_reload_conf()",
   );
-  // The standbys restart one at a time to apply the limit, and refuse connections meanwhile.
-  const standbys = RIG_SITES.filter((site) => site !== at);
-  await until("the standbys have as much room", 60_000, async () => {
-    const has = await Promise.all(standbys.map((site) => maxConnectionsOf(directory, site)));
-    return has.every((connections) => connections >= 120) ? has : null;
-  });
+  await untilLimitIsRaised(RIG_SITES.filter((site) => site !== at));
   await administer(at, "shop", "CREATE EXTENSION pgcrypto");
   for (const site of RIG_SITES) {
     const userConfigFile = (name: string) => join(rigMemberDirectory(directory, site), "yours", name);
@@ -136,6 +138,7 @@ async function drill(agents: RigAgents): Promise<unknown> {
   logProgress(`cut: served after ${Math.round(served.atMs - atMs)} ms`);
   await clock.sleep(1_000);
   await reconnectRigSite(at);
+  await untilLimitIsRaised([at]); // It rejoins with the limit that it had as the primary.
   const after = await agents.untilHealthy(60_000);
   const rewound = { ...after, missing: await missing(acknowledged), same: await sameAs(before) };
   logProgress(JSON.stringify(rewound));
