@@ -1,5 +1,5 @@
 // The routes of the agent's HTTP API, shared by the agent and its clients.
-import { z } from "zod";
+import * as z from "zod";
 import { operationResponseSchema, settingsResponseSchema } from "./operations.ts";
 import { agentSiteReportSchema, agentStatusSchema } from "./agent.ts";
 import { probeTargetsSchema } from "./client-path.ts";

@@ -1,5 +1,5 @@
 // The agent's request and response schemas for workflows, rebuilding a two-site store, and the failover history.
-import { z } from "zod";
+import * as z from "zod";
 
 export const workflowResponseSchema = z.object({
   id: z.string(),

@@ -1,5 +1,5 @@
 // The schemas of an agent's status and readiness report. agent-routes.ts lists the routes that serve them.
-import { z } from "zod";
+import * as z from "zod";
 import type { ErrorCode } from "../errors/catalogue.ts";
 import { servedPortSchema } from "./client-path.ts";
 import { drillReservationSchema } from "./drill.ts";

@@ -4,7 +4,7 @@
 // application with other targets is therefore listed in `extendedApplications`, and its IPv4 addresses, if it has any,
 // also in `applications`.
 import { isIPv4 } from "node:net";
-import { z } from "zod";
+import * as z from "zod";
 import {
   type ApplicationOffer,
   isValidDnsName,

@@ -1,5 +1,5 @@
 // The schemas and routes of the balancer's control API, shared by the balancer and its clients.
-import { z } from "zod";
+import * as z from "zod";
 import type { ReachabilityRow, SiteHealth } from "../routing/health.ts";
 import { drainStatusSchema } from "./drains.ts";
 import type { Route } from "../routing/route.ts";

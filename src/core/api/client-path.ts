@@ -1,5 +1,5 @@
 // The schemas with which other hosts probe a site's client ports, and with which its agent reports the results.
-import { z } from "zod";
+import * as z from "zod";
 
 /** What a port serves. The first two are the engine's, behind the fence. */
 export const clientServiceSchema = z.enum(["read-write", "read-only", "front-end"]);

@@ -1,5 +1,5 @@
 // The schemas with which operators drain and enable sites, and balancers exchange their drain logs.
-import { z } from "zod";
+import * as z from "zod";
 import { DRAIN_LOG_MAX } from "../routing/drain-log.ts";
 
 export const DRAIN_OBJECTION_MAX = 1_000;

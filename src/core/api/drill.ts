@@ -2,7 +2,7 @@
 // reserved while it is open, and it is the only connection exempt from the partition, so closing it ends the partition.
 //
 //   reserve ─► stay … ─► cut ─► stay … ─► heal
-import { z } from "zod";
+import * as z from "zod";
 
 /** The longest partition, regardless of the downtime that the plan allows. */
 export const PARTITION_MAX_MS = 600_000;

@@ -1,7 +1,7 @@
 // The schemas and routes of the ledger's HTTP API. They are its only definition: the server validates requests with
 // them, clients parse responses with them, and `openapi.ts` generates the document.
 // docs/explanation/drills-and-checkers.md explains the API.
-import { z } from "zod";
+import * as z from "zod";
 
 /** Names of registers, journal entries and accounts: one path segment, no encoding needed. */
 export const ledgerNameSchema = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9_.:~-]{0,127}$/);

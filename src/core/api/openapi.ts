@@ -1,5 +1,5 @@
 // Routes table → OpenAPI 3.1 document. Pure: the same table gives the same document.
-import { z } from "zod";
+import * as z from "zod";
 import { ledgerErrorSchema, type ApiRoute } from "./ledger.ts";
 
 type Json = Record<string, unknown>;

@@ -1,6 +1,6 @@
 // The request and response schemas of routine operations: restarts, reloads, configuration changes and scheduled
 // switchovers.
-import { z } from "zod";
+import * as z from "zod";
 import { SETTING_NAME } from "../failover/setting-changes.ts";
 
 export const settingName = z.string().max(128).regex(SETTING_NAME);

@@ -1,5 +1,5 @@
 // The schemas with which a DNS server explains one of its answers.
-import { z } from "zod";
+import * as z from "zod";
 
 export const explainQuerySchema = z.object({
   name: z.string().min(1).max(254),

@@ -1,5 +1,5 @@
 // The schemas and routes of a tunnel member's API, shared by the member and its clients.
-import { z } from "zod";
+import * as z from "zod";
 
 export const TUNNEL_ROUTES = {
   status: "/v1/status",

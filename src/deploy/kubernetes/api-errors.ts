@@ -1,5 +1,5 @@
 // Translates an API server error into a cause and a remedy. Pure.
-import { z } from "zod";
+import * as z from "zod";
 import { type ConditionState, falseCondition } from "./kubernetes-object.ts";
 
 /** The Kubernetes `Status` object. All fields are optional, because some responses have only a status code. */

@@ -3,7 +3,7 @@
 import { randomBytes } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { addAbortSignal, type Duplex } from "node:stream";
-import { z } from "zod";
+import * as z from "zod";
 import { type HttpRequestOptions, https } from "../../platform/protocols/http/request.ts";
 import { parseJsonOrNull } from "../../core/text/parse-json.ts";
 

@@ -2,7 +2,7 @@
 // version, and an expired one triggers a new list. While the API server is unavailable, the cache keeps its last state.
 // For kinds with thousands of objects, only the needed fields are kept.
 import { isDeepStrictEqual } from "node:util";
-import { z } from "zod";
+import * as z from "zod";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
 import type { Log } from "../../platform/runtime/log.ts";

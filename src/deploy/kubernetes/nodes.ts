@@ -1,5 +1,5 @@
 // Maps addresses to nodes. Nodes are numerous and change often, so they are listed periodically instead of watched.
-import { z } from "zod";
+import * as z from "zod";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import { type KubernetesResponse, type KubernetesClient, resourcePath } from "./api-client.ts";
 import { apiErrorCondition } from "./api-errors.ts";

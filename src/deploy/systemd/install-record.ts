@@ -2,7 +2,7 @@
 // is created, so whatever an interrupted install leaves behind is known to be ours. Listed items may therefore not
 // exist.
 import { createHash } from "node:crypto";
-import { z } from "zod";
+import * as z from "zod";
 import { OutlastError } from "../../core/outcome.ts";
 import { SERVICE_ACCOUNT, INSTALL_PATHS } from "./layout.ts";
 import { ENGINE_KINDS } from "../../core/plan/plan.ts";

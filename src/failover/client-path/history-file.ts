@@ -1,7 +1,7 @@
 // Keeps what a restart must not forget about the client ports: who was admitted, and who is blocked
 // (docs/reference/formats.md).
 import { join } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import { clientServiceSchema, probeReportSchema } from "../../core/api/client-path.ts";
 import { parseJsonOrNull } from "../../core/text/parse-json.ts";
 import { orDiskFailure } from "../../platform/runtime/files/disk-failure.ts";

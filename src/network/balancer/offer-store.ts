@@ -3,7 +3,7 @@
 // the limits of an offer (api/application-offer.ts).
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { z } from "zod";
+import * as z from "zod";
 import {
   applicationOfferSchema as offerSchema,
   decodeOffer,

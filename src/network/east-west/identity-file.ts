@@ -1,6 +1,6 @@
 // Stores a member's identity, and the identities that it knows of its peers, in `identity.json` on its volume.
 import { join } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import { definiteError } from "../../core/outcome.ts";
 import { parseJsonOrNull } from "../../core/text/parse-json.ts";
 import { readText, writeFileAtomic } from "../../platform/runtime/files/files.ts";

@@ -1,5 +1,5 @@
 // Defines the schema and defaults of the application file.
-import { z } from "zod";
+import * as z from "zod";
 import type { JsonValue } from "../../core/plan/application.ts";
 import { expected } from "../../platform/yaml/expected.ts";
 

@@ -1,5 +1,5 @@
 // Tells a plan that consists of a balancer alone from other plans, before either is validated. Pure.
-import { z } from "zod";
+import * as z from "zod";
 import { readYaml } from "../../platform/yaml/read-yaml.ts";
 import { findPlan } from "../find-plan.ts";
 

@@ -1,5 +1,5 @@
 // Defines the schema of a plan that consists of a balancer alone. It differs from other plans in its health check.
-import { z } from "zod";
+import * as z from "zod";
 import { expected } from "../../platform/yaml/expected.ts";
 import { planDocumentSchema } from "../schema/document.ts";
 import { positiveDuration, text } from "../schema/scalars.ts";

@@ -1,6 +1,6 @@
 // Looks up a plan's host names, and keeps their last addresses in a file. This is the only place where site names are resolved.
 import { dirname } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import { type IpFamily, planFamily } from "../../core/plan/site-address.ts";
 import { formatAddress, parseAddress } from "../../platform/protocols/ip-address.ts";
 import { definiteError, OutlastError } from "../../core/outcome.ts";

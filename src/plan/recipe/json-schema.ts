@@ -1,6 +1,6 @@
 // The JSON Schema for editors, which also accepts plans that name a recipe. The CRD does not, because they run only in a lab.
 // docs/plan.schema.json is its output (npm run docs; a test compares them).
-import { z } from "zod";
+import * as z from "zod";
 import { annotated, planJsonSchema, type SchemaNode } from "../schema/json-schema.ts";
 import { recipePlanSchema } from "./schema.ts";
 

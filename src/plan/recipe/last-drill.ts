@@ -1,6 +1,6 @@
 // Decides whether past drills still apply to a plan that names a recipe. Pure.
 import { createHash } from "node:crypto";
-import { z } from "zod";
+import * as z from "zod";
 import type { RecipePlan } from "../../core/plan/recipe-plan.ts";
 import type { RecipeSettings } from "../../core/plan/recipe.ts";
 import { formatDurationMs } from "../../core/text/units.ts";

@@ -1,5 +1,5 @@
 // Tells a plan that names a recipe from other plans, before either is validated. Pure.
-import { z } from "zod";
+import * as z from "zod";
 import { findPlan } from "../find-plan.ts";
 import { readYaml } from "../../platform/yaml/read-yaml.ts";
 

@@ -1,5 +1,5 @@
 // Defines the schema of a plan that names a recipe. Sites, regions, links and objectives are as in other plans.
-import { z } from "zod";
+import * as z from "zod";
 import { RECIPE_PRESETS } from "../../core/plan/recipe.ts";
 import { planDocumentSchema } from "../schema/document.ts";
 import { positiveDuration } from "../schema/scalars.ts";

@@ -1,6 +1,6 @@
 // Defines the schemas of a plan's IP addresses and prefixes. IPv6 is rewritten in its canonical form (RFC 5952), because
 // addresses are compared as text with those that the kernel, the databases and earlier runs report.
-import { z } from "zod";
+import * as z from "zod";
 import { canonicalAddress, familyOf, parseAddress } from "../../platform/protocols/ip-address.ts";
 import { expected } from "../../platform/yaml/expected.ts";
 

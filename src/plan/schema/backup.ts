@@ -1,5 +1,5 @@
 // Defines the schema of `spec.backup`.
-import { z } from "zod";
+import * as z from "zod";
 import { backedUpSchemes, minimumRpoMs, defaultRpoMs } from "../../storage/backup/drivers.ts";
 import { parseRepositoryLocation, type BackupSchedule } from "../../core/backup.ts";
 import { cronProblem } from "../../platform/runtime/cron.ts";

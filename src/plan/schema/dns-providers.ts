@@ -1,6 +1,6 @@
 // Defines `spec.balancer.dns.providers`, and converts it to and from a plan. Validation across keys is in
 // src/plan/rules/dns-providers.ts.
-import { z } from "zod";
+import * as z from "zod";
 import type { DnsProviderSpec } from "../../core/plan/dns-provider.ts";
 import type { BalancerSpec } from "../../core/plan/plan.ts";
 import { isIpAddress, parseTargetName } from "../../core/routing/dns-records.ts";

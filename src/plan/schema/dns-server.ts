@@ -1,5 +1,5 @@
 // Defines the keys of `spec.balancer.dns` that configure the DNS servers, and converts them to the parsed plan.
-import { z } from "zod";
+import * as z from "zod";
 import type { DnsServerSpec } from "../../core/plan/dns-server.ts";
 import { expected } from "../../platform/yaml/expected.ts";
 import { prefixSchema } from "./addresses.ts";

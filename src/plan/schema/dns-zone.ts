@@ -1,6 +1,6 @@
 // Defines the keys that describe the content of the balancer's zone, and converts them to and from a plan. Validation
 // across keys is in src/plan/rules/dns-zone.ts.
-import { z } from "zod";
+import * as z from "zod";
 import { type BalancerSpec, STATIC_RECORD_TYPES } from "../../core/plan/plan.ts";
 import { isIpAddress, parseTargetName, RECORD_NAME_PATTERN } from "../../core/routing/dns-records.ts";
 import { OFFER_ADDRESSES_MAX } from "../../core/routing/application-offer.ts";

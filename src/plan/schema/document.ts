@@ -1,6 +1,6 @@
 // Defines the schema and defaults of the plan file. Cross-field validation (names, links, quorums, timings) is in
 // src/plan/rules/ and src/strategies/.
-import { z } from "zod";
+import * as z from "zod";
 import { addressSchema, prefixSchema, siteAddressSchema } from "./addresses.ts";
 import { CONSISTENCY_LEVELS } from "../../core/plan/consistency-level.ts";
 import { SERVER_DRILLS, ENGINE_KINDS } from "../../core/plan/plan.ts";

@@ -1,5 +1,5 @@
 // Defines `spec.eastWest` and the members' endpoints, and converts them to and from the parsed plan.
-import { z } from "zod";
+import * as z from "zod";
 import {
   DEFAULT_OVERLAY_NETWORK,
   DEFAULT_SECRET_FILE,

@@ -1,6 +1,6 @@
 // The JSON Schema of the plan file, with descriptions and aliases. Editors, the CRD and the plan reference are all made from it.
 // ../recipe/json-schema.ts adds the plans that name a recipe, for docs/plan.schema.json.
-import { z } from "zod";
+import * as z from "zod";
 import { KEY_ALIASES } from "./aliases.ts";
 import { describeKey } from "../descriptions/table.ts";
 import { documentedPlanSchema } from "../balancer-only/schema.ts";

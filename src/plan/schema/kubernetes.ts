@@ -1,5 +1,5 @@
 // Defines `spec.kubernetes`. The parsed plan holds it as it is written.
-import { z } from "zod";
+import * as z from "zod";
 import { type ContainerRole, SERVICE_TYPES } from "../../core/plan/kubernetes.ts";
 import { expected } from "../../platform/yaml/expected.ts";
 import { integer, oneOf } from "../../platform/yaml/scalars.ts";

@@ -1,5 +1,5 @@
 // Defines the schema of `spec.workload.program`, an application for which Outlast has no driver.
-import { z } from "zod";
+import * as z from "zod";
 import type { ProgramSpec } from "../../core/plan/program.ts";
 import { parseDurationMs, POSITIVE_DURATION_PATTERN } from "../../core/text/units.ts";
 import { expected } from "../../platform/yaml/expected.ts";

@@ -1,5 +1,5 @@
 // Defines the keys of `spec.balancer` that refine its policy, and converts them to and from the parsed plan.
-import { z } from "zod";
+import * as z from "zod";
 import { AREA_KINDS, CONTINENT_CODES, type RoutingOptions } from "../../core/plan/routing-policy.ts";
 import { formatDurationMs, formatRatio, PERCENT_TO_100_PATTERN, parseRatio } from "../../core/text/units.ts";
 import { expected } from "../../platform/yaml/expected.ts";

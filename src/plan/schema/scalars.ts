@@ -1,5 +1,5 @@
 // Defines the schemas of the scalar values that plans use, with their error messages.
-import { z } from "zod";
+import * as z from "zod";
 import { DURATION_PATTERN, POSITIVE_DURATION_PATTERN, parseDurationMs } from "../../core/text/units.ts";
 import { expected } from "../../platform/yaml/expected.ts";
 

@@ -1,7 +1,7 @@
 // Records the values that sysctls had before a service changed them, so that uninstalling can restore them. A record
 // applies to one boot, because the kernel's values do.
 import { join } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import { parseJsonOrNull } from "../../core/text/parse-json.ts";
 import { orDiskFailure } from "../runtime/files/disk-failure.ts";
 import { readText, removeTree, writeFileAtomic } from "../runtime/files/files.ts";

@@ -1,5 +1,5 @@
 // Defines the schemas of single values that plans and recipes share, with their error messages.
-import { z } from "zod";
+import * as z from "zod";
 import { expected } from "./expected.ts";
 
 /** `what` describes a valid value in errors. */

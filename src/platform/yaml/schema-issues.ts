@@ -1,6 +1,6 @@
 // Converts zod issues into readable messages with paths. Unknown keys get a suggestion, and for a union only the
 // closest branch is reported.
-import { z } from "zod";
+import * as z from "zod";
 import { didYouMean } from "../../core/text/suggest.ts";
 import type { YamlPath } from "./finding.ts";
 

@@ -4,7 +4,7 @@
 //    evidence/ID/      the ordinary evidence of each drill
 //    result.json, report.html   derived from the above, and never read
 import { join } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import { definiteError, OutlastError } from "../../core/outcome.ts";
 import { API_VERSION, type DrillResult } from "../../core/results/drill-result.ts";
 import { canonicalJson } from "../../core/text/canonical-json.ts";

@@ -2,7 +2,7 @@
 // "running" after its writer has exited is reported as aborted.
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import type { DrillResult, TimelineEvent } from "../../core/results/drill-result.ts";
 import { definiteError, OutlastError } from "../../core/outcome.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";

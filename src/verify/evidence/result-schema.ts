@@ -1,6 +1,6 @@
 // Validates result.json, which may come from another version or another user. Unknown fields are kept, and invalid ones
 // make the evidence unreadable. Never throws.
-import { z } from "zod";
+import * as z from "zod";
 import type { DrillResult } from "../../core/results/drill-result.ts";
 import { PARTITION_REQUEST_KINDS } from "../../core/results/partition-table.ts";
 

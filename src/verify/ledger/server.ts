@@ -3,7 +3,7 @@
 //    client ─HTTP─► route (validated) ─► handler ─► engine call, once ─► own member
 //                                           └─ ?from=SITE ─► that site's member, replica mode
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
-import { z } from "zod";
+import * as z from "zod";
 import { hostPort } from "../../core/text/host-port.ts";
 import {
   EPOCH_HEADER,

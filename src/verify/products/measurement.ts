@@ -1,5 +1,5 @@
 // The drills that `npm run bench -- products` records for a recipe, and their summary. Pure.
-import { z } from "zod";
+import * as z from "zod";
 import { formatCount, formatDuration, formatPlural } from "../../core/text/quantities.ts";
 import { median, worstOf } from "../evidence/summary.ts";
 

@@ -2,7 +2,7 @@
 // and their recorded figures (recipes/products/measured.json).
 import { join } from "node:path";
 import { parse } from "yaml";
-import { z } from "zod";
+import * as z from "zod";
 import { builtInRecipeNames, RECIPES_DIRECTORY } from "../../engines/recipe/load.ts";
 import { readText } from "../../platform/runtime/files/files.ts";
 import { measurementsSchema, type RecipeMeasurement } from "./measurement.ts";

@@ -2,7 +2,7 @@
 import { createReadStream } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
-import { z } from "zod";
+import * as z from "zod";
 import type { DrillResult } from "../../core/results/drill-result.ts";
 import { definiteError, OutlastError } from "../../core/outcome.ts";
 import { EVIDENCE_FILES } from "../evidence/write-evidence.ts";

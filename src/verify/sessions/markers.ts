@@ -3,7 +3,7 @@
 import { appendFile } from "node:fs/promises";
 import { closeSync, openSync, readSync } from "node:fs";
 import { join } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import type { ListenForMarkers, ExerciseMarker, MarkerKind } from "../sites/external/exercise.ts";
 import { parseJsonOrNull } from "../../core/text/parse-json.ts";

@@ -1,7 +1,7 @@
 // `outlast agent`: supervises one site until SIGTERM.
 import { resolve } from "node:path";
 import { Command, InvalidArgumentError } from "commander";
-import { z } from "zod";
+import * as z from "zod";
 import type { EngineInstallation } from "../../../engines/contracts/engine.ts";
 import { ENGINE_KINDS } from "../../../core/plan/plan.ts";
 import { loadPinnedPlan } from "../../../plan/hosts/pinned-plan.ts";

@@ -1,6 +1,6 @@
 // Decides what a lab's cloud provider does for a managed cluster: which Services get the load balancer's address, to
 // which node each port leads, and which objects it creates. Pure.
-import { z } from "zod";
+import * as z from "zod";
 import { STORAGE_CLASS } from "../../../verify/sites/kubernetes/cloud/cloud-setup.ts";
 import { type ForwardedPort, NAT_PORTS } from "../../../verify/sites/kubernetes/cloud/network.ts";
 import {

@@ -1,5 +1,5 @@
 // Defines the CRDs of the teams' requests, and the roles that give teams access to them and to their plans.
-import { z } from "zod";
+import * as z from "zod";
 import { TEAM_ROLE } from "../teams/permissions.ts";
 import {
   REQUEST_KIND_NAMES,

@@ -1,5 +1,5 @@
 // Translates an API server error into a cause and a remedy for the cluster set, which has its own manifests. Pure.
-import { z } from "zod";
+import * as z from "zod";
 import { apiErrorCondition, type KubernetesStatusResponse } from "../api-errors.ts";
 import type { ConditionState } from "../kubernetes-object.ts";
 

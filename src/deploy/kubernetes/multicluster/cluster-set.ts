@@ -1,5 +1,5 @@
 // Defines the ClusterSet resource, with which an administrator lists the clusters, and checks it. Pure.
-import { z } from "zod";
+import * as z from "zod";
 import { parseDurationMs, POSITIVE_DURATION_PATTERN } from "../../../core/text/units.ts";
 import { deriveOverlayAddress } from "../../../network/east-west/plan/overlay-address.ts";
 import { formatPrefix, parsePrefix } from "../../../platform/protocols/ip-address.ts";

@@ -1,6 +1,6 @@
 // Defines the CRDs in deploy/cluster-set-crds.yaml: Outlast's ClusterSet, and ServiceExport and ServiceImport with the
 // fields of the Multi-Cluster Services API. A cluster can keep upstream CRDs that have all of these fields.
-import { z } from "zod";
+import * as z from "zod";
 import {
   type JsonSchema,
   type StructuralSchema,

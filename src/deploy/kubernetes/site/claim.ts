@@ -1,5 +1,5 @@
 // Builds the PersistentVolumeClaim of a site. Pure.
-import { z } from "zod";
+import * as z from "zod";
 import { type KubernetesObject, type ObjectMetadata, OPERATOR_ANNOTATIONS } from "../kubernetes-object.ts";
 
 export interface SiteStorage {

@@ -1,6 +1,6 @@
 // Builds the UDP Service at which other sites reach this site's tunnel, and checks it against the plan. Pure.
 import { isDeepStrictEqual } from "node:util";
-import { z } from "zod";
+import * as z from "zod";
 import type { TunnelStatus } from "../../../core/api/tunnel.ts";
 import { EAST_WEST_PORT, gatewayPodMemberName } from "../../../core/plan/east-west.ts";
 import { siteKubernetes } from "../../../core/plan/kubernetes.ts";

@@ -2,7 +2,7 @@
 // connections that arrive at its pod address. Pure.
 //
 // They are a StatefulSet, because a member's name and overlay address must belong to one pod at a time.
-import { z } from "zod";
+import * as z from "zod";
 import { EAST_WEST_PORT, gatewayPodMemberName } from "../../../core/plan/east-west.ts";
 import { type Plan, siteOf } from "../../../core/plan/plan.ts";
 import { planFamily } from "../../../core/plan/site-address.ts";

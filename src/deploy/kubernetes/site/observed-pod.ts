@@ -1,5 +1,5 @@
 // Reads from a pod what the operator needs in order to route to it and to query it. Pure.
-import { z } from "zod";
+import * as z from "zod";
 import type { Plan } from "../../../core/plan/plan.ts";
 import { familyOf, type IpFamily } from "../../../core/plan/site-address.ts";
 import { parsePlan } from "../../../plan/parse.ts";

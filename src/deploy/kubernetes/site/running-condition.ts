@@ -1,6 +1,6 @@
 // Determines from the claim and the pod whether this cluster runs the applied plan. Pure. The operator restarts a pod
 // only on request, so the message says what the user must do.
-import { z } from "zod";
+import * as z from "zod";
 import {
   OPERATOR_ANNOTATIONS,
   OPERATOR_LABELS,

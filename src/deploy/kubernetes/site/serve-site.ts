@@ -1,6 +1,6 @@
 // Maintains what a deployed site needs whether or not its latest plan can be applied: the clients' Services, the
 // operator's way to the other sites, and the disruption budgets.
-import { z } from "zod";
+import * as z from "zod";
 import { siteKubernetes } from "../../../core/plan/kubernetes.ts";
 import { planFamily } from "../../../core/plan/site-address.ts";
 import type { WorkloadStatus } from "../../../failover/status/workload-status.ts";

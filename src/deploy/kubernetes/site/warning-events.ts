@@ -1,6 +1,6 @@
 // Adds the cause to a condition when Kubernetes records it only as an event: a pod that admission rejects, a volume that
 // cannot be mounted, or a probe that fails.
-import { z } from "zod";
+import * as z from "zod";
 import { type KubernetesClient, resourcePath } from "../api-client.ts";
 import { apiErrorCondition } from "../api-errors.ts";
 import { type ConditionState, falseCondition, type KubernetesObject } from "../kubernetes-object.ts";

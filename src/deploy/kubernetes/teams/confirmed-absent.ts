@@ -1,5 +1,5 @@
 // Tells the API server's own "not found" from any other 404. Pure.
-import { z } from "zod";
+import * as z from "zod";
 import type { KubernetesStatusResponse } from "../api-errors.ts";
 
 const notFound = z.object({ reason: z.literal("NotFound"), details: z.object({ name: z.string() }) });

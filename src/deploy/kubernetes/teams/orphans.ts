@@ -1,7 +1,7 @@
 // Deletes the objects of deleted plans from the site namespace, where Kubernetes cannot do so: an owner reference does
 // not cross namespaces. Claims are never deleted. A finalizer is not used, because it would block the deletion of a
 // team's namespace whenever the operator is down.
-import { z } from "zod";
+import * as z from "zod";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import type { Log } from "../../../platform/runtime/log.ts";

@@ -3,7 +3,7 @@
 // Only the Secrets that the site's pods mount are read, and their names follow from the plan's name. A plan therefore
 // cannot make the operator disclose any other Secret. If a team deletes a Secret, its copy stays for the running pods.
 import { isDeepStrictEqual } from "node:util";
-import { z } from "zod";
+import * as z from "zod";
 import { type KubernetesClient, resourcePath } from "../api-client.ts";
 import { apiErrorCondition } from "../api-errors.ts";
 import {

@@ -1,6 +1,6 @@
 // Reduces Services, Ingresses, HTTPRoutes, Gateways and EndpointSlices to the few fields needed, because a cluster has
 // thousands of them. Pure.
-import { z } from "zod";
+import * as z from "zod";
 import { OPERATOR_ANNOTATIONS, type KubernetesObject } from "../kubernetes-object.ts";
 
 /** An object that has one of Outlast's annotations. */

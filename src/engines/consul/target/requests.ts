@@ -1,5 +1,5 @@
 // Translates the test client's requests, and the listing of a prefix, into calls of Consul's KV API.
-import { z } from "zod";
+import * as z from "zod";
 import { done, mapOutcome, type Outcome } from "../../../core/outcome.ts";
 import type { TestRequest, TestResponse } from "../../contracts/target.ts";
 import { definiteFailure, failureOutcome } from "../../shared/failures.ts";

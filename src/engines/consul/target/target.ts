@@ -1,5 +1,5 @@
 // Measures Consul's key/value store from outside, through the HTTP API of its agents.
-import { z } from "zod";
+import * as z from "zod";
 import { done, mapOutcome, type Outcome } from "../../../core/outcome.ts";
 import { parseTargetHost } from "../../connection-string/syntax.ts";
 import { redactedUrl } from "../../connection-string/target-url.ts";

@@ -3,7 +3,7 @@
 // their version through their agent.
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import type { Failure } from "../../../core/outcome.ts";
 import { compareVersions } from "../../../core/text/version-number.ts";
 import { requestJsonBody } from "../../../platform/protocols/http/client.ts";

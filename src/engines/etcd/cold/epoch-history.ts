@@ -1,7 +1,7 @@
 // Stores the system identifier and epoch history of an etcd that is backed up for a cold site. The file in the data
 // directory is authoritative. A key holds a copy, so that every snapshot includes it.
 import { join } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import type { ReplicationView } from "../../contracts/engine.ts";
 

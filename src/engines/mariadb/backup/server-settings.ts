@@ -1,5 +1,5 @@
 // The server settings that are stored with a base backup, and which of them each kind of restored server gets.
-import { z } from "zod";
+import * as z from "zod";
 import type { MariadbRowQuery } from "./rows/tables.ts";
 
 /** The file's name in the repository. */

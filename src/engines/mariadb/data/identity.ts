@@ -1,6 +1,6 @@
 // Stores a cluster's identity in a file in the data directory, so that it can be read while the server is stopped. The
 // positions in the file may be older than the data.
-import { z } from "zod";
+import * as z from "zod";
 import { listDirectory, readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import type { GtidTimeline } from "../replication/gtid.ts";
 import { BINLOG_NAME, mariadbLayout } from "../layout.ts";

@@ -1,6 +1,6 @@
 // Observes a running MariaDB member, whether or not Outlast manages it. The queries are served from memory, so they
 // also work on a standby that has lost its source and on a primary whose commits are all waiting.
-import { z } from "zod";
+import * as z from "zod";
 import type { Reading } from "../../../core/outcome.ts";
 import type { SyncStandbyConfig, MemberSpec, MemberObservation } from "../../contracts/engine.ts";
 import type { MariadbPool, MariadbRow } from "../connection/pool.ts";

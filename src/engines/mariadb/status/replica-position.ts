@@ -3,7 +3,7 @@
 // Only the server that began a log's last timeline may write to it. On any other, in every domain,
 //   gtid_current_pos = gtid_slave_pos
 // and a follow never moves gtid_slave_pos past a write of the replica's own (../config/settings.ts).
-import { z } from "zod";
+import * as z from "zod";
 import { type Gtid, GTID_POSITION_PATTERN, gtidsAhead, gtidText, parseGtids } from "../replication/gtid.ts";
 
 /** A member's positions, for JSON_OBJECT. They are read in the order in which replication advances them last. */

@@ -1,7 +1,7 @@
 // Tracks the positions of a primary's standbys. A MariaDB primary does not know them, because an acknowledgement shows
 // only that some standby has a position. Each standby is therefore polled in the background. A reported position stays
 // on its disk, so an old response is a safe lower bound as long as the same stream lasts.
-import { z } from "zod";
+import * as z from "zod";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { MemberSpec } from "../../contracts/engine.ts";
 import { startMariadbAgentPool, mariadbPeerOptions } from "../connection/agent-pool.ts";

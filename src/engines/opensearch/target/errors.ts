@@ -4,7 +4,7 @@
 // (ReroutePhase in TransportReplicationAction). An error from the routing phase or later, such as
 // unavailable_shards_exception, cluster_block_exception or a rejection with status 429, can therefore follow an attempt
 // that was applied. Only the errors raised before that phase are definite.
-import { z } from "zod";
+import * as z from "zod";
 import { externalCode, type Outcome } from "../../../core/outcome.ts";
 import { failureOutcome } from "../../shared/failures.ts";
 import { type ApiResponse, parseJsonAs } from "../../shared/http-api.ts";

@@ -4,7 +4,7 @@
 //
 // A search sees only refreshed documents, and a deposed primary still serves searches. A copy on which a new write is
 // visible has neither problem. Sequence numbers survive a failover, so the pages may come from different primaries.
-import { z } from "zod";
+import * as z from "zod";
 import { done, mapOutcome, type Outcome } from "../../../core/outcome.ts";
 import { parseTargetHost, type TargetHost } from "../../connection-string/syntax.ts";
 import { definiteFailure } from "../../shared/failures.ts";

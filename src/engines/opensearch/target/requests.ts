@@ -1,5 +1,5 @@
 // Translates the test client's requests into calls of the document API of OpenSearch and Elasticsearch.
-import { z } from "zod";
+import * as z from "zod";
 import { done, externalCode, mapOutcome, type Outcome } from "../../../core/outcome.ts";
 import type { TestRequest, TestResponse } from "../../contracts/target.ts";
 import { definiteFailure, failureOutcome } from "../../shared/failures.ts";

@@ -1,5 +1,5 @@
 // Measures OpenSearch or Elasticsearch from outside, through the REST API that they have in common.
-import { z } from "zod";
+import * as z from "zod";
 import { done, externalCode, mapOutcome, type Outcome } from "../../../core/outcome.ts";
 import { endpointOrigin } from "../../../platform/protocols/http/connection.ts";
 import { redactedUrl } from "../../connection-string/target-url.ts";

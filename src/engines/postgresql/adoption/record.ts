@@ -2,7 +2,7 @@
 // first change, so that an interrupted adoption can resume and a release can undo everything.
 import { lchown, stat } from "node:fs/promises";
 import { dirname } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import { definiteError } from "../../../core/outcome.ts";
 import { foreignOwner } from "../../../platform/runtime/files/file-owner.ts";
 import { OWNER_ONLY, readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";

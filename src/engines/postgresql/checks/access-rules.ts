@@ -1,5 +1,5 @@
 // Compares the pg_hba.conf rules of two sites: a client that the primary admits has to be admitted by the next primary too. Pure.
-import { z } from "zod";
+import * as z from "zod";
 import {
   familyOf,
   type IpFamily,

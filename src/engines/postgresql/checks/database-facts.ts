@@ -1,7 +1,7 @@
 // Defines the queries that show whether a site can serve a database, and derives problems from their results. Pure.
 //
 // Replication copies the catalogs, but not what they refer to on the host: locales, libraries and directories.
-import { z } from "zod";
+import * as z from "zod";
 import { impairmentProblem, type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
 import { OUTLAST_DATABASE } from "../layout.ts";
 

@@ -1,6 +1,6 @@
 // Compares a standby's replication slots with the failover slots of its primary (docs/how-to/operate.md). The primary's
 // settings alone do not show that a slot has reached a standby. Pure.
-import { z } from "zod";
+import * as z from "zod";
 import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
 import { postgresqlLiteral } from "../literal.ts";
 import { SYNCS_SLOTS_SQL, slotFlagSql, standbySlotName } from "../replication/standby-slots.ts";

@@ -1,5 +1,5 @@
 // Defines one query about a server's ability to serve and to be promoted, and derives problems from its result. Pure.
-import { z } from "zod";
+import * as z from "zod";
 import { formatMegabytes } from "../../../core/text/units.ts";
 import {
   blockingProblem,

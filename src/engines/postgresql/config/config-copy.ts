@@ -2,7 +2,7 @@
 // it (src/engines/postgresql/layout.ts), so backups would lack them, and a restored site needs them. The copy includes keys, so only the
 // engine's user may read it.
 import { join } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import { done, type Outcome } from "../../../core/outcome.ts";
 import { readText } from "../../../platform/runtime/files/files.ts";
 import { engineOwnedDirectory, foreignOwner } from "../../../platform/runtime/files/file-owner.ts";

@@ -2,7 +2,7 @@
 // or from defaults. Files that they refer to in the same directory are copied too. Files elsewhere are machine-specific
 // and must already exist.
 import { basename, dirname, join, relative } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import { done, type Outcome } from "../../../core/outcome.ts";
 import { makeDirectory, readText, fileSize, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { engineOwnedDirectory, foreignOwner } from "../../../platform/runtime/files/file-owner.ts";

@@ -2,7 +2,7 @@
 // The overrides are the last lines of postgresql.auto.conf. ALTER SYSTEM drops that file's comments, so they are identified by name and value.
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { type PostgresqlSettings, parseSettingLine } from "./setting-lines.ts";
 

@@ -1,7 +1,7 @@
 // Reads the effective user settings at this site, so that sites can be compared (src/failover/status/advice/site-differences.ts) and standbys get the
 // highest limits that any site requests (standby-limits.ts). The query makes PostgreSQL read its files, so it also sees changes
 // that have not been reloaded.
-import { z } from "zod";
+import * as z from "zod";
 import { done, type Outcome } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { SiteSettings } from "../../contracts/engine.ts";

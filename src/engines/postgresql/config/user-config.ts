@@ -7,7 +7,7 @@
 //
 // ALTER SYSTEM overrides both settings files, and only the command line overrides ALTER SYSTEM.
 import { dirname, join } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import { readText } from "../../../platform/runtime/files/files.ts";
 import { engineOwnedDirectory } from "../../../platform/runtime/files/file-owner.ts";
 import { AGENT_ROLE } from "../layout.ts";

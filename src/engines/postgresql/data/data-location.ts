@@ -3,7 +3,7 @@
 //
 //   member/data ─► /var/lib/postgresql/15/main         a clone is staged in …/main.new and renamed when complete
 import { chmod, chown, readlink, rename, rm, symlink } from "node:fs/promises";
-import { z } from "zod";
+import * as z from "zod";
 import { makeDirectory, makeOwnedDirectory, readText } from "../../../platform/runtime/files/files.ts";
 import {
   engineOwnedDirectory,

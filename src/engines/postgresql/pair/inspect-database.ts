@@ -1,6 +1,6 @@
 // Collects the facts about a database that matter for an active/active pair (findings.ts), whoever manages it. It only
 // reads.
-import { z } from "zod";
+import * as z from "zod";
 import { OutlastError, orThrow } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";

@@ -1,6 +1,6 @@
 // Observes one server of an active/active pair: whether it accepts writes, and its replication backlog for the other
 // site.
-import { z } from "zod";
+import * as z from "zod";
 import type { Reading } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type {

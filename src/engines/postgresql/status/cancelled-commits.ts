@@ -3,7 +3,7 @@
 // only in the server log. The log is therefore tailed wherever the user's settings put it, provided that it is a file
 // and in English.
 import { isAbsolute, join } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { fileId, tailFile, type TailedFile } from "../../../platform/runtime/files/tail-file.ts";
 import type { CancelledCommits, MemberSpec } from "../../contracts/engine.ts";

@@ -1,6 +1,6 @@
 // Observes a running PostgreSQL member, whether or not Outlast manages it. Its one query is served from memory, so it
 // also works on a standby that has lost its source and on a primary whose commits are all waiting.
-import { z } from "zod";
+import * as z from "zod";
 import { keepsFormerUpstream } from "../adoption/record.ts";
 import { done, type Outcome, type Reading } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";

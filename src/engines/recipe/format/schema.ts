@@ -1,5 +1,5 @@
 // Defines the keys of a recipe file. The descriptions become docs/reference/recipes.md.
-import { z } from "zod";
+import * as z from "zod";
 import { POSITIVE_DURATION_PATTERN, SIZE_PATTERN } from "../../../core/text/units.ts";
 import { expected } from "../../../platform/yaml/expected.ts";
 import { integer, oneOf } from "../../../platform/yaml/scalars.ts";

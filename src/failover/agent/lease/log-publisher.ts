@@ -2,7 +2,7 @@
 // (src/failover/state-machine/data-loss/primary-log.ts). The information about a failed primary is therefore as recent as its lease.
 // What each site has on disk is published in the same way, whenever it has changed (src/failover/state-machine/reverted.ts).
 import { isDeepStrictEqual } from "node:util";
-import { z } from "zod";
+import * as z from "zod";
 import type { Reading } from "../../../core/outcome.ts";
 import type { FlushCountersRecord, LeaseTimings } from "../../../core/failover/epoch-records.ts";
 import type { MemberObservation } from "../../../engines/contracts/engine.ts";

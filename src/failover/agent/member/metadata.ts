@@ -1,6 +1,6 @@
 // Persists the agent's durable state in one file: the sealed epoch, the replication source, the promotion, the known
 // store and the reserved nonces. Every change is on disk before it is announced.
-import { z } from "zod";
+import * as z from "zod";
 import { definiteError } from "../../../core/outcome.ts";
 import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";

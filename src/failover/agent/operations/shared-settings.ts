@@ -1,7 +1,7 @@
 // Applies the settings in the store to this site's server. Each change is applied once, even if the site was down when
 // it was made. A later ALTER SYSTEM on this site is the user's decision: it is reported, not undone.
 import { join } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import type { SiteProblem } from "../../../core/failover/site-problem.ts";
 import type { EngineConfiguration } from "../../../engines/contracts/engine.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";

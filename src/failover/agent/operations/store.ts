@@ -4,7 +4,7 @@
 //   operations/scheduled   the one scheduled switchover
 //   operations/settings    what `outlast config` has set and unset
 //   operations/ended/ID    the last ENDED_MAX operations, for `outlast history`
-import { z } from "zod";
+import * as z from "zod";
 import { operationSchema } from "../../../core/api/operations.ts";
 import { type RoutineOperation, OPERATION_STEP_KINDS } from "../../state-machine/operations/operation.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";

@@ -1,7 +1,7 @@
 // Decides which of two stores is authoritative when only one site votes (ADR 7). An operator may rebuild the store at
 // the surviving site. Each rebuild is a new generation, and a site that finds a newer generation abandons its own
 // store.
-import { z } from "zod";
+import * as z from "zod";
 import type { Reading } from "../../../core/outcome.ts";
 import { LOG_POSITIONS_KEY } from "../lease/log-publisher.ts";
 import { ENDED_WORKFLOWS_PREFIX, RUNNING_WORKFLOW_KEY, STATE_PREFIX } from "./state-records.ts";

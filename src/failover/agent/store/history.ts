@@ -1,6 +1,6 @@
 // Stores history entries for opened epochs and rejoined members, each written once under its own key. At most HISTORY_ENTRIES_MAX
 // of each kind are kept, and the oldest are deleted first.
-import { z } from "zod";
+import * as z from "zod";
 import type { EpochOpenedRecord, RejoinRecord } from "../../state-machine/workflows/history.ts";
 import { newId } from "../../../platform/runtime/random.ts";
 import type { StoreEntry } from "../../store/contract.ts";

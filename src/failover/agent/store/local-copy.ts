@@ -1,7 +1,7 @@
 // Keeps a local copy of the store's keys, in case the other of two sites fails together with the store's vote. It is
 // rewritten periodically, and when the epoch, the synchronous set or the control record changes. etcd's own data would
 // not do, because a member that restarts without a leader serves no requests.
-import { z } from "zod";
+import * as z from "zod";
 import type { ClusterView } from "../../state-machine/cluster-view.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";

@@ -1,6 +1,6 @@
 // Serialises a workload's state in the store: its keys, its schemas, and the state machine's swaps. A view that cannot
 // be parsed is rejected as a whole.
-import { z } from "zod";
+import * as z from "zod";
 import type { Versioned, FailoverSwap, ClusterView, StateWrites } from "../../state-machine/cluster-view.ts";
 import { parseWorkflowRecord } from "../workflow/record.ts";
 import type { StoreChange, StoreEntry, StoreView, StoreSwap } from "../../store/contract.ts";

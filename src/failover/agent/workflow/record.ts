@@ -1,5 +1,5 @@
 // Parses a workflow's record from the store.
-import { z } from "zod";
+import * as z from "zod";
 import type { WorkflowRecord } from "../../state-machine/workflows/advance.ts";
 
 const requestSchema = z.object({

@@ -5,7 +5,7 @@
 // often, so that the DNS server keeps answering.
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Reader } from "maxmind";
-import { z } from "zod";
+import * as z from "zod";
 import type { RoutingPlan } from "../../../core/plan/plan.ts";
 import { AREA_KINDS, type AreaKind, type GeographySpec } from "../../../core/plan/routing-policy.ts";
 import { ADDRESS_BITS, formatAddress, type IpFamily } from "../../../platform/protocols/ip-address.ts";

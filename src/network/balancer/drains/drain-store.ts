@@ -1,7 +1,7 @@
 // Holds a balancer's copy of the drain log, and persists it across restarts.
 import { createHash } from "node:crypto";
 import { join } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import { drainLogSchema } from "../../../core/api/drains.ts";
 import { type DrainLog, mergeDrainLogs } from "../../../core/routing/drain-log.ts";
 import { parseJsonOrNull } from "../../../core/text/parse-json.ts";

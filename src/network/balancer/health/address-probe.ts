@@ -7,7 +7,7 @@ import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import type { SecureContext } from "node:tls";
-import { z } from "zod";
+import * as z from "zod";
 import { siteHealthReportSchema } from "../../../core/api/balancer.ts";
 import type { HealthCheck, HttpHealthCheck } from "../../../core/plan/plan.ts";
 import { parseJsonOrNull } from "../../../core/text/parse-json.ts";

@@ -4,7 +4,7 @@
 //    a probe fails ─► the peer's control API responds ─► the probe fails again ─► blocked
 //
 // A peer that is stopped, starting or partitioned therefore does not count as blocked.
-import { z } from "zod";
+import * as z from "zod";
 import { BALANCER_ROUTES, type PeerDnsStatus } from "../../../core/api/balancer.ts";
 import { hasWorkload, type RoutingPlan } from "../../../core/plan/plan.ts";
 import { dnsZoneOf } from "../../../core/routing/application-offer.ts";

@@ -2,7 +2,7 @@
 // it does. The file is written atomically. It stays valid while the plan has the same name and all of the route's
 // sites, and its age is always shown. A site whose addresses have changed is left out, because no probe has passed them.
 import { join } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import { routeSchema } from "../../../core/api/balancer.ts";
 import type { RoutingPlan } from "../../../core/plan/plan.ts";
 import type { Route } from "../../../core/routing/route.ts";

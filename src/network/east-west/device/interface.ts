@@ -1,6 +1,6 @@
 // Creates and repairs a member's network interface, with its address and routes. Without WireGuard in the kernel it is a
 // persistent TUN device, so that the address and the routes outlive wireguard-go.
-import { z } from "zod";
+import * as z from "zod";
 import { definiteError } from "../../../core/outcome.ts";
 import { familyOf } from "../../../core/plan/site-address.ts";
 import { hostPrefix } from "../../../platform/protocols/ip-address.ts";

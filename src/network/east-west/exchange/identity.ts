@@ -6,7 +6,7 @@
 //
 // Every member keeps the greatest identity that it has seen of each peer. That makes announcements safe to lose, repeat,
 // reorder and replay, and an instance that has been passed can never return.
-import { z } from "zod";
+import * as z from "zod";
 
 /** The year 2200. The bound keeps stamps, and those that follow them, exact in a double. */
 const STAMP_MAX = 7_258_118_400_000_000;

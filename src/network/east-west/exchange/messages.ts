@@ -1,6 +1,6 @@
 // The wire format of the key exchange: "OLK1", a JSON object, and an HMAC-SHA256 of both. WireGuard's own messages start
 // with a byte from 1 to 4, so the two protocols can share a UDP port.
-import { z } from "zod";
+import * as z from "zod";
 import { parseJsonOrNull } from "../../../core/text/parse-json.ts";
 import { MEMBER_NAME_MAX } from "../member.ts";
 import { isSignedWithSecret, SIGNATURE_BYTES, signWithSecret, type TunnelSecrets } from "../secret.ts";

@@ -1,5 +1,5 @@
 // Reads what the repositories of a stanza contain: backups from `pgbackrest info`, WAL segments and history files from `repo-ls`.
-import { z } from "zod";
+import * as z from "zod";
 import type { TimelineHistory } from "../../../core/backup.ts";
 import { branchFromHistoryFile, lastTimeline } from "../../../engines/backup/timeline-branch.ts";
 import { type PgbackrestStanza, pgbackrestFailure, runPgbackrest } from "./command.ts";

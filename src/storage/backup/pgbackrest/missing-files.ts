@@ -1,6 +1,6 @@
 // Finds files that a pgBackRest backup needs and the repository lacks, by comparing its manifest with a listing.
 // `pgbackrest info` reads only backup.info, and so shows a backup whose files are all gone.
-import { z } from "zod";
+import * as z from "zod";
 import { OutlastError } from "../../../core/outcome.ts";
 import { parseJsonOrNull } from "../../../core/text/parse-json.ts";
 import { type PgbackrestStanza, runPgbackrest } from "./command.ts";

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { mkdtemp, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import {
   makeDirectory,
   readText,

@@ -1,6 +1,6 @@
 // Lists a repository's snapshots and establishes whether the list is complete. `restic snapshots` skips what it cannot load, prints a
 // warning and exits 0. After a warning, the list is therefore compared with the names of the snapshot files.
-import { z } from "zod";
+import * as z from "zod";
 import { type Failure, OutlastError } from "../../../core/outcome.ts";
 import { hasRecordLabel, DATA_LABEL_PREFIX, labelsToRecord } from "./labels.ts";
 import { READER_GRACE_MS, type ResticCalls } from "./restic-calls.ts";

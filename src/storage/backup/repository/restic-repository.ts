@@ -1,7 +1,7 @@
 // An encrypted, deduplicated backup repository in a directory, on an SFTP server or in an S3 bucket. restic provides
 // the storage (docs/reference/support.md); this file and restic-*.ts wrap its command line.
 import { basename, dirname, resolve } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import type { RepositorySpec } from "../../../core/backup.ts";
 import { definiteError, OutlastError } from "../../../core/outcome.ts";
 import { withParentDeathSignal } from "../../../platform/linux/parent-death-signal.ts";

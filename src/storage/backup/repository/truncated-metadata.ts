@@ -1,7 +1,7 @@
 // Finds index and snapshot files that are shorter in the repository than in restic's cache. This host never reads such a
 // file again, so its backups and restore tests succeed, while a restore on any other host fails.
 import { join } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import type { RepositoryLocation } from "../../../core/backup.ts";
 import type { Failure } from "../../../core/outcome.ts";
 import { ifMissingOrForbidden } from "../../../platform/runtime/files/expected-errors.ts";

@@ -6,7 +6,7 @@
 //   in place   The engine modifies the files. Only its driver knows whether the restore can resume.
 import { rm, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import { OutlastError } from "../../../core/outcome.ts";
 import {
   clearDirectory,

@@ -7,7 +7,7 @@
 import { createHash } from "node:crypto";
 import { type FileHandle, readlink, rm, stat, utimes, writeFile } from "node:fs/promises";
 import { dirname, join, resolve, sep } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import { definiteError, type OutlastError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";

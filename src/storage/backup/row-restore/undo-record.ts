@@ -4,7 +4,7 @@
 //   record.json   the database and the tables
 //   1.jsonl …     one file for each table, in the order in which they were written
 import { join } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import { definiteError, OutlastError } from "../../../core/outcome.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import {

@@ -1,7 +1,7 @@
 // Caches how far the locks of a repository's objects have been read, so that a check needs no request for each old object.
 import { createHash } from "node:crypto";
 import { join } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import { parseJsonOrNull } from "../../../core/text/parse-json.ts";
 import { ifNotWritable, ifMissingOrForbidden } from "../../../platform/runtime/files/expected-errors.ts";
 import { makeDirectory, readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";

@@ -1,5 +1,5 @@
 // Parses the status of a DRBD 9 resource from `drbdsetup status --json` and `drbdsetup show --json`. Pure.
-import { z } from "zod";
+import * as z from "zod";
 import { type Problem, problemLines } from "../../../core/problem.ts";
 
 /** DRBD calls a node that is diskless on purpose a client. Depending on the release it prints a boolean or "yes", "no", "unknown". */

@@ -1,5 +1,5 @@
 // Explains why a drill's clients never succeeded, from the histories that they are still writing.
-import { z } from "zod";
+import * as z from "zod";
 import { parseJsonOrNull } from "../../../core/text/parse-json.ts";
 import { readText } from "../../../platform/runtime/files/files.ts";
 

@@ -1,6 +1,6 @@
 // Defines what one cluster exports to the others (docs/reference/formats.md), and derives it from the cluster's
 // ServiceExports, Services and EndpointSlices. Pure.
-import { z } from "zod";
+import * as z from "zod";
 import { objectKey } from "../../informer.ts";
 import { type ConditionState, falseCondition } from "../../kubernetes-object.ts";
 import { inRanges } from "../address-ranges.ts";

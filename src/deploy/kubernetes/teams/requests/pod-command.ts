@@ -1,6 +1,6 @@
 // Carries out switchovers and backups by running `outlast` in the site's pod, which has the tunnel, the agent's token
 // and the repository's keys. The operator itself needs none of them.
-import { z } from "zod";
+import * as z from "zod";
 import { CERTIFICATES_DIRECTORY, CERTIFICATES_VARIABLE } from "../../../../platform/runtime/directories.ts";
 import { apiErrorCondition } from "../../api-errors.ts";
 import type { KubernetesObject } from "../../kubernetes-object.ts";

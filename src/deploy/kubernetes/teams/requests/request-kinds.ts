@@ -1,6 +1,6 @@
 // Defines the resources through which a team requests an operation on its plan. They are separate kinds, so that RBAC
 // can grant each operation separately. The schemas generate the CRDs, and validate what the operator reads.
-import { z } from "zod";
+import * as z from "zod";
 
 const text = (description: string, max = 1_024) => z.string().min(1).max(max).describe(description);
 const planName = z

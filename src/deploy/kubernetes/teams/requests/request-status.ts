@@ -4,7 +4,7 @@
 //
 // The operator acts only on a request whose stored status is Running, and never changes a finished one. A request is
 // therefore carried out at most once, even if the operator restarts.
-import { z } from "zod";
+import * as z from "zod";
 import type { KubernetesObject } from "../../kubernetes-object.ts";
 
 const PHASES = ["Pending", "Running", "Succeeded", "Failed", "Unknown"] as const;

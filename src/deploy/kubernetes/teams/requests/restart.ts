@@ -1,6 +1,6 @@
 // Replaces the site's pod for a team, which cannot delete pods in the site namespace. If the site is the primary, its
 // agent switches over when it is told to stop.
-import { z } from "zod";
+import * as z from "zod";
 import type { WorkloadStatus } from "../../../../failover/status/workload-status.ts";
 import { resourcePath } from "../../api-client.ts";
 import { apiErrorCondition } from "../../api-errors.ts";

@@ -1,5 +1,5 @@
 // Carries out a restore: creates its Job (restore-job.ts), and reports the Job's progress and outcome.
-import { z } from "zod";
+import * as z from "zod";
 import { resourcePath } from "../../api-client.ts";
 import { apiErrorCondition } from "../../api-errors.ts";
 import { type KubernetesObject, OPERATOR_ANNOTATIONS } from "../../kubernetes-object.ts";

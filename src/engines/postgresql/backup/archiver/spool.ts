@@ -6,7 +6,7 @@
 //   batch/log/   the batch being archived: links to the complete segments, and a padded copy of the last one
 import { copyFile, type FileHandle, link, open, rename, rm, truncate } from "node:fs/promises";
 import { join } from "node:path";
-import { z } from "zod";
+import * as z from "zod";
 import { OutlastError } from "../../../../core/outcome.ts";
 import {
   listDirectory,

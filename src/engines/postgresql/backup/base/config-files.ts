@@ -2,7 +2,7 @@
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type pg from "pg";
-import { z } from "zod";
+import * as z from "zod";
 import { errorMessage } from "../../../../platform/runtime/error-message.ts";
 import { destroyPostgresqlClient } from "../../target/connect.ts";
 import type { RestoreTask, BaseBackupTask } from "../../../backup/contract.ts";

@@ -1,6 +1,6 @@
 // Plans incremental backups (PostgreSQL 17 and later, with summarize_wal on). Each is based directly on a full backup,
 // so a restore needs at most two backups, and losing an incremental backup affects no other. Pure.
-import { z } from "zod";
+import * as z from "zod";
 import type { BackupRecord } from "../../../../core/backup.ts";
 import { VERIFY_FAILED } from "../../../backup/repository-contract.ts";
 

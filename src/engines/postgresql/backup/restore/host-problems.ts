@@ -1,6 +1,6 @@
 // Finds what the restored databases need and this host lacks: locales, libraries, dictionaries, and the collation versions that sorted their indexes.
 import pg from "pg";
-import { z } from "zod";
+import * as z from "zod";
 import { OutlastError } from "../../../../core/outcome.ts";
 import { failing, type Problem, warning } from "../../../../core/problem.ts";
 import {

@@ -1,7 +1,7 @@
 // The HTTP client with which a joined machine calls the first one. Failures are returned as values, and only `join` is
 // retried.
 import { createReadStream } from "node:fs";
-import { z } from "zod";
+import * as z from "zod";
 import { done, externalCode, type Failure, type Outcome } from "../../../../core/outcome.ts";
 import {
   type HttpRequestOptions,

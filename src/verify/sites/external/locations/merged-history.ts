@@ -7,7 +7,7 @@
 //    joined/c.json ──┘   (c's history is missing, so its possible writes are unknown)
 import { existsSync } from "node:fs";
 import { rename, rm } from "node:fs/promises";
-import { z } from "zod";
+import * as z from "zod";
 import type { HistoryHeader, HistoryMark, Operation } from "../../../../core/history.ts";
 import { readHistory } from "../../../../checkers/history/read.ts";
 import { type HistoryWriter, openHistoryWriter } from "../../../../checkers/history/write.ts";

@@ -1,6 +1,6 @@
 // Defines the messages between a joined machine and the first one: JSON over HTTP, validated on both sides. They carry
 // the run's name in the target, but never the target's password.
-import { z } from "zod";
+import * as z from "zod";
 import { ALL_CLIENT_KINDS } from "../measurement.ts";
 
 export const COORDINATOR_PATHS = {

@@ -8,7 +8,7 @@ import { rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { z } from "zod";
+import * as z from "zod";
 import { definiteError, type OutlastError } from "../../../../core/outcome.ts";
 import { truncatePartialLine } from "../../../../platform/runtime/files/line-files.ts";
 import {

@@ -1,5 +1,5 @@
 // Streams through a joined machine's history once, to validate it and to extract its origin and clock comparisons.
-import { z } from "zod";
+import * as z from "zod";
 import type { HistoryMark, Operation } from "../../../../core/history.ts";
 import { readHistory } from "../../../../checkers/history/read.ts";
 import type { ClockComparison } from "./clock-alignment.ts";

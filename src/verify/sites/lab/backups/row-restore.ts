@@ -1,6 +1,6 @@
 // Restores a backup next to the live database and copies the lost rows back, with the commands that an operator would
 // run on the primary's machine (docs/how-to/restore.md).
-import { z } from "zod";
+import * as z from "zod";
 import type { DataFaultInjector } from "../../../../engines/contracts/engine.ts";
 import { hostDiskPath, LAB_PLAN_FILE } from "../../../lab/supervisor/supervisor.ts";
 import { labHostOf } from "../../../lab/topology.ts";
