@@ -66,3 +66,49 @@ test("connection attempts that hang do not block other calls for long", async ()
   greets = true;
   assert.equal((await call(AbortSignal.timeout(2_000))).kind, "done");
 });
+
+/** Queues named calls for one connection, behind a call that holds it until `release`. */
+function busyPool(newestFirstIfOverloaded: boolean) {
+  const started = startConnectionPool({
+    where: "a member",
+    connectionsMax: 1,
+    newestFirstIfOverloaded,
+    dial: async () => null,
+  });
+  const served: string[] = [];
+  const call = (name: string, signal = new AbortController().signal) =>
+    started.use(async () => done(served.push(name)), signal);
+  async function whileBusy(enqueue: () => Promise<unknown>[]): Promise<string[]> {
+    const [isRunning, release] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const holding = started.use(async () => {
+      isRunning.resolve();
+      return done(await release.promise);
+    }, new AbortController().signal);
+    await isRunning.promise;
+    const calls = enqueue();
+    release.resolve();
+    await Promise.all([holding, ...calls]);
+    return served.splice(0);
+  }
+  const withTimeout = () => {
+    const deadline = new AbortController();
+    const calls = [call("late", deadline.signal), call("old"), call("new")];
+    deadline.abort();
+    return calls;
+  };
+  return { started, whileBusy, withTimeout, withoutTimeout: () => [call("old"), call("new")] };
+}
+
+test("after a queued call has timed out, the newest call is served first until the queue is empty", async () => {
+  const { started, whileBusy, withTimeout, withoutTimeout } = busyPool(true);
+  await using _ = started;
+  assert.deepEqual(await whileBusy(withoutTimeout), ["old", "new"]);
+  assert.deepEqual(await whileBusy(withTimeout), ["new", "old"]);
+  assert.deepEqual(await whileBusy(withoutTimeout), ["old", "new"]);
+});
+
+test("by default, calls are always served in order of arrival", async () => {
+  const { started, whileBusy, withTimeout } = busyPool(false);
+  await using _ = started;
+  assert.deepEqual(await whileBusy(withTimeout), ["old", "new"]);
+});

@@ -1,5 +1,5 @@
 // A bounded connection pool for one member, for protocols that carry one call at a time. A call has exclusive use of a
-// connection, is sent once, and ends when its signal aborts. A new connection goes to whichever call is first in the
+// connection, is sent once, and ends when its signal aborts. A new connection goes to whichever call is next in the
 // queue when it is ready.
 //
 // The connection of an aborted call is destroyed or, with `lingerMs`, kept until the response arrives. Otherwise a
@@ -15,12 +15,20 @@ import { done, type Outcome } from "../../core/outcome.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
 import { failureOutcome } from "./failures.ts";
 
-export interface PoolOptions<Connection> {
-  /** For error messages, for example "site paris (10.0.0.1:5432)". */
-  readonly where: string;
+export interface PoolLimits {
   readonly connectionsMax: number;
   /** How long a connection waits for the response to an aborted call; 0 destroys it immediately. */
   readonly lingerMs?: number;
+  /**
+   * Once a queued call is aborted, serves the newest call first until the queue is empty. In order of arrival, every call
+   * would get its connection just before its deadline, and the member would work only for callers that have given up.
+   */
+  readonly newestFirstIfOverloaded?: boolean | undefined;
+}
+
+export interface PoolOptions<Connection> extends PoolLimits {
+  /** For error messages, for example "site paris (10.0.0.1:5432)". */
+  readonly where: string;
   /** Connects the socket and completes the handshake, or throws. `drop` is called when the connection has closed. */
   readonly dial: (socket: Socket, drop: () => void) => Promise<Connection>;
 }
@@ -64,6 +72,7 @@ export function startConnectionPool<Connection>(
   /** The subset of `opening` that started less than DIALLED_WITHIN_MS ago. */
   const recentlyDialled = new Set<Socket>();
   const queue: QueuedCall<Connection>[] = [];
+  let isOverloaded = false;
   let closed = false;
 
   const failed = (code: ErrorCode, what: string, cause?: unknown): Outcome<never> =>
@@ -114,9 +123,9 @@ export function startConnectionPool<Connection>(
   }
 
   const handOver = (pooled: PooledConnection<Connection>) => {
-    const first = queue.shift();
-    if (first === undefined) idle.push(pooled);
-    else first.settle(done(pooled));
+    const next = isOverloaded ? queue.pop() : queue.shift();
+    if (next === undefined) idle.push(pooled);
+    else next.settle(done(pooled));
   };
 
   const canOpen = () =>
@@ -153,9 +162,11 @@ export function startConnectionPool<Connection>(
       };
       const dequeue = () => {
         queue.splice(queue.indexOf(waiting), 1);
+        isOverloaded = options.newestFirstIfOverloaded === true;
         waiting.settle(failed("NO_CONNECTION", "timed out waiting for a connection"));
       };
       signal.addEventListener("abort", dequeue, { once: true });
+      if (queue.length === 0) isOverloaded = false;
       queue.push(waiting);
       openForNext();
     });

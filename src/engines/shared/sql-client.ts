@@ -1,6 +1,7 @@
 // The parts of EngineClient that PostgreSQL and MariaDB share: their connection pools, and the form of their results.
 import { mapOutcome, type Outcome } from "../../core/outcome.ts";
 import type { EngineResponse, ReadMode } from "../contracts/engine.ts";
+import type { PoolLimits } from "./connection-pool.ts";
 
 type Row = Readonly<Record<string, unknown>>;
 
@@ -14,9 +15,10 @@ const LINGER_MS = 10_000;
 export function startClientPools<Pool extends AsyncDisposable>(
   address: string,
   unfencedReadAddress: string,
-  start: (address: string, limits: { readonly connectionsMax: number; readonly lingerMs: number }) => Pool,
+  start: (address: string, limits: PoolLimits) => Pool,
 ) {
-  const poolAt = (at: string, connectionsMax: number) => start(at, { connectionsMax, lingerMs: LINGER_MS });
+  const poolAt = (at: string, connectionsMax: number) =>
+    start(at, { connectionsMax, lingerMs: LINGER_MS, newestFirstIfOverloaded: true });
   const hasSeparateReads = unfencedReadAddress !== address;
   const connections = poolAt(address, hasSeparateReads ? CONNECTIONS_MAX - READS_MAX : CONNECTIONS_MAX);
   const reads = hasSeparateReads ? poolAt(unfencedReadAddress, READS_MAX) : connections;

@@ -3,12 +3,12 @@
 import { createConnection, type Connection, type RowDataPacket } from "mysql2";
 import { done, type Outcome } from "../../../core/outcome.ts";
 import { type TlsIdentity, ownTlsIdentity } from "../../../platform/certificates/tls-identity.ts";
-import { startConnectionPool } from "../../shared/connection-pool.ts";
+import { type PoolLimits, startConnectionPool } from "../../shared/connection-pool.ts";
 import { failureOutcome } from "../../shared/failures.ts";
 import { readMariadbPassword } from "./credentials.ts";
 import { classifyMariadbError, leavesConnectionUsable } from "./errors.ts";
 
-export interface MariadbPoolOptions {
+export interface MariadbPoolOptions extends PoolLimits {
   /** An address and a port, or the path of a socket file. */
   readonly endpoint: { readonly address: string; readonly port: number } | { readonly socketFile: string };
   readonly user: string;
@@ -18,9 +18,6 @@ export interface MariadbPoolOptions {
   readonly presentsCertificate?: boolean;
   /** For error messages, for example "site paris (10.0.0.1:3306)". */
   readonly where: string;
-  readonly connectionsMax: number;
-  /** See ../../shared/connection-pool.ts. */
-  readonly lingerMs?: number;
   /** Session settings in addition to SESSION, for example "sql_log_bin=0". */
   readonly sessionSettings?: string;
 }
@@ -49,6 +46,7 @@ export function startMariadbPool(options: MariadbPoolOptions): MariadbPool {
     where: options.where,
     connectionsMax: options.connectionsMax,
     lingerMs: options.lingerMs ?? 0,
+    newestFirstIfOverloaded: options.newestFirstIfOverloaded,
     dial: async (socket, drop) => {
       const { endpoint } = options;
       const identity = options.presentsCertificate === true ? ownTlsIdentity() : null;

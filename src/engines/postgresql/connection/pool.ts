@@ -6,7 +6,7 @@
 //                                     └ connection error ─► destroyed
 import pg from "pg";
 import { done, type Failure, type Outcome } from "../../../core/outcome.ts";
-import { startConnectionPool } from "../../shared/connection-pool.ts";
+import { type PoolLimits, startConnectionPool } from "../../shared/connection-pool.ts";
 import { failureOutcome } from "../../shared/failures.ts";
 import { isPeerTrafficEncrypted } from "./encryption.ts";
 import { classifyPostgresqlError, cancelledWaitWarning } from "./errors.ts";
@@ -14,7 +14,7 @@ import { AGENT_ROLE } from "../layout.ts";
 import { readAgentPassword } from "./password.ts";
 import { explicitDriverOptions } from "./driver-options.ts";
 
-export interface PostgresqlPoolOptions {
+export interface PostgresqlPoolOptions extends PoolLimits {
   /** An address, or the directory of a Unix socket. */
   readonly host: string;
   readonly port: number;
@@ -22,11 +22,8 @@ export interface PostgresqlPoolOptions {
   readonly database: string;
   /** For error messages, for example "site paris (10.0.0.1:5432)". */
   readonly where: string;
-  readonly connectionsMax: number;
   /** See password.ts. If absent, no password is used. */
   readonly passwordFile?: string | undefined;
-  /** See ../../shared/connection-pool.ts. */
-  readonly lingerMs?: number;
   /** Further session settings, as "name=value". */
   readonly settings?: readonly string[];
 }
@@ -96,6 +93,7 @@ export function startPostgresqlPool(poolOptions: PostgresqlPoolOptions): Postgre
     where: poolOptions.where,
     connectionsMax: poolOptions.connectionsMax,
     lingerMs: poolOptions.lingerMs ?? 0,
+    newestFirstIfOverloaded: poolOptions.newestFirstIfOverloaded,
     dial: async (socket, drop) => {
       const encrypted = poolOptions.passwordFile !== undefined && isPeerTrafficEncrypted();
       const password =
