@@ -12,12 +12,13 @@ import {
   applyWriteEvent,
   INITIAL_READINESS,
   isProbeDue,
+  probeGapMs,
   type ReadinessTiming,
   type WriteEvent,
 } from "./readiness.ts";
 
-/** The polling interval, much shorter than any timing that a plan allows. */
-const TICK_MS = 20;
+/** The longest pause, which bounds how late an expiry is logged. */
+const PAUSE_MAX_MS = 100;
 
 export interface ReadinessWatch extends AsyncDisposable {
   nextId(): number;
@@ -88,7 +89,10 @@ export function startReadinessWatch(options: {
         void pendingProbe.finally(() => pendingProbes.delete(pendingProbe));
       }
       logChange();
-      await clock.sleep(TICK_MS, stopping.signal);
+      const nowMs = clock.nowMs();
+      const gapMs = probeGapMs(state, nowMs, timing);
+      const remainingMs = (lastProbeSentMs ?? nowMs) + gapMs - nowMs;
+      await clock.sleep(Math.min(PAUSE_MAX_MS, remainingMs > 0 ? remainingMs : gapMs), stopping.signal);
     }
     await Promise.all(pendingProbes);
   })();

@@ -34,6 +34,28 @@ test("the initial state is not ready, and a probe is due at once", () => {
   assert.equal(isProbeDue(INITIAL_READINESS, 62, 0, timing), true);
 });
 
+test("a member that has just stopped being a standby is probed quickly, until it commits or for two seconds", () => {
+  const refused = (code: string, atMs: number): WriteEvent => ({
+    kind: "refused",
+    id: 1,
+    atMs,
+    by: "probe",
+    code,
+    what: "",
+  });
+  const isDueAfter15Ms = (atMs: number, ...events: readonly WriteEvent[]) =>
+    isProbeDue(fold(...events), atMs, atMs - 15, timing);
+  const [standby, fenced] = [refused("STANDBY_ALONE", 0), refused("NO_CONNECTION", 62)];
+  assert.equal(isDueAfter15Ms(100, standby), false);
+  assert.equal(isDueAfter15Ms(100, fenced), false);
+  assert.equal(isDueAfter15Ms(100, standby, fenced), true);
+  assert.equal(isDueAfter15Ms(2_001, standby, fenced), false);
+  assert.equal(
+    isDueAfter15Ms(200, standby, fenced, acknowledged(2, 80, 90), refused("NO_CONNECTION", 150)),
+    false,
+  );
+});
+
 test("an acknowledged write proves readiness until it expires, counted from when it was sent", () => {
   const events = [sent(1, 0), acknowledged(1, 0, 20)];
   assert.equal(able(700, ...events), true);

@@ -18,7 +18,7 @@ export interface ReadinessTiming {
   readonly timeoutMs: number;
   /** How long after it was sent an acknowledged write remains valid evidence. */
   readonly expiryMs: number;
-  /** The minimum interval between probes. */
+  /** The minimum interval between probes, except during a promotion. */
   readonly probeGapMs: number;
 }
 
@@ -56,6 +56,8 @@ export interface ReadinessState {
   } | null;
   /** The last definite refusal since the last acknowledgement. */
   readonly lastRefusal: { readonly by: WriteSource; readonly code: string; readonly what: string } | null;
+  /** When the member last refused as a standby, unless a write has been acknowledged since. */
+  readonly wasStandbyAtMs: number | null;
 }
 
 export const INITIAL_READINESS: ReadinessState = {
@@ -64,6 +66,7 @@ export const INITIAL_READINESS: ReadinessState = {
   hasTimedOut: false,
   lastAcknowledged: null,
   lastRefusal: null,
+  wasStandbyAtMs: null,
 };
 
 export type WriteEvent =
@@ -131,13 +134,18 @@ export function applyWriteEvent(
           ? state.lastAcknowledged
           : { sentMs: event.sentMs, answeredMs: event.atMs, term: event.term, by: event.by },
         lastRefusal: null,
+        wasStandbyAtMs: null,
       };
     }
     case "refused": {
       const remaining = withoutPending(state, event.id, event.atMs, timing);
       // The refusal of a client's write never replaces that of a probe.
       if (remaining.lastRefusal?.by === "probe" && event.by === "client") return remaining;
-      return { ...remaining, lastRefusal: { by: event.by, code: event.code, what: event.what } };
+      return {
+        ...remaining,
+        lastRefusal: { by: event.by, code: event.code, what: event.what },
+        wasStandbyAtMs: isStandbyCode(event.code) ? event.atMs : state.wasStandbyAtMs,
+      };
     }
     case "silent":
       // A write that a later acknowledged write has overtaken is no longer open, so its timeout is ignored.
@@ -197,6 +205,22 @@ export function decideReadiness(
   return { able: true, because, term, evidenceAgeMs, ableToRead: true };
 }
 
+const PROMOTION_PROBE_GAP_MS = 15;
+/** A promotion that takes longer is waiting for something slow. */
+const PROMOTION_MAX_MS = 2_000;
+
+/**
+ * The minimum interval between probes. A member that has just stopped being a standby is probed quickly, because its
+ * fence is about to open and clients are waiting.
+ */
+export function probeGapMs(state: ReadinessState, nowMs: number, timing: ReadinessTiming): number {
+  const isBeingPromoted =
+    state.wasStandbyAtMs !== null &&
+    nowMs - state.wasStandbyAtMs <= PROMOTION_MAX_MS &&
+    !isStandbyCode(state.lastRefusal?.code);
+  return isBeingPromoted ? PROMOTION_PROBE_GAP_MS : timing.probeGapMs;
+}
+
 /** Whether a probe is due. The caller limits the number in flight. */
 export function isProbeDue(
   state: ReadinessState,
@@ -204,7 +228,7 @@ export function isProbeDue(
   lastProbeSentMs: number | null,
   timing: ReadinessTiming,
 ): boolean {
-  if (lastProbeSentMs !== null && nowMs - lastProbeSentMs < timing.probeGapMs) return false;
+  if (lastProbeSentMs !== null && nowMs - lastProbeSentMs < probeGapMs(state, nowMs, timing)) return false;
   if (state.lastAcknowledged === null || state.lastRefusal !== null || state.hasTimedOut) return true;
   return nowMs - state.lastAcknowledged.answeredMs >= timing.intervalMs;
 }
