@@ -249,14 +249,24 @@ export async function findExecutable(
   return null;
 }
 
+const SMALL_HEAP = ["--max-semi-space-size=2", "--v8-pool-size=1"];
+const MOSTLY_IDLE = ["--max-semi-space-size=1", "--v8-pool-size=1", "--no-opt", "--no-maglev"];
+
 /**
  * V8 options that reduce memory use, as in bin/outlast. An agent is nearly always idle, so it gets a small young
  * generation, one helper thread and no optimising compilers. The Kubernetes operator needs more, because it scans
- * thousands of objects after a change.
+ * thousands of objects after a change. The balancer and the lab's instruments keep the compilers, because they may have
+ * to handle high request rates.
  */
 const LOW_MEMORY_FLAGS: Readonly<Record<string, readonly string[]>> = {
-  agent: ["--max-semi-space-size=1", "--v8-pool-size=1", "--no-opt", "--no-maglev"],
-  member: ["--max-semi-space-size=1", "--v8-pool-size=1", "--no-opt", "--no-maglev"],
+  agent: MOSTLY_IDLE,
+  member: MOSTLY_IDLE,
+  eastwest: MOSTLY_IDLE,
+  keeper: MOSTLY_IDLE,
+  balancer: SMALL_HEAP,
+  ledger: SMALL_HEAP,
+  load: SMALL_HEAP,
+  relay: SMALL_HEAP,
   operator: ["--max-semi-space-size=4", "--v8-pool-size=1"],
 };
 
