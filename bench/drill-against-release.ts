@@ -1,19 +1,14 @@
 // Compares the write gap of a lab's lose-site drill with that of an earlier release, in alternating runs. Each build runs its own copy of the example.
 //
 //   npm run -s bench -- drill-against-release [--example mariadb-synchronous] [--release fd6f9ec4] [--runs 5]
-import { mkdtemp } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { parseArgs } from "node:util";
-import type { DrillResultList, DrillStatus } from "../src/core/results/drill-result.ts";
-import { removeTree } from "../src/platform/runtime/files/files.ts";
-import { runCommand } from "../src/platform/runtime/process.ts";
-import { commandOfBuild, earlierRelease, THIRD_RELEASE } from "../test/released/earlier-release.ts";
+import type { DrillStatus } from "../src/core/results/drill-result.ts";
+import { earlierRelease, THIRD_RELEASE } from "../test/released/earlier-release.ts";
 import { progress } from "../test/support/provisioning.ts";
+import { runExampleDrill } from "./drills/example-drill.ts";
 import { medianOfAll, noneBar, ratioBar, report, timeBar } from "./report.ts";
 
 const GAP_RATIO_MAX = 1.1;
-const DRILL_MAX_MS = 600_000;
 const PHASES = ["--before", "3", "--hold", "6", "--after", "2"];
 const { values } = parseArgs({
   options: {
@@ -24,18 +19,10 @@ const { values } = parseArgs({
 });
 
 async function drill(build: string | null): Promise<DrillStatus> {
-  const evidence = await mkdtemp(join(tmpdir(), "outlast-evidence-"));
-  const plan = join(build ?? ".", "examples", `${values.example}.yaml`);
-  const args = ["drill", "run", "lose-site", "-f", plan, ...PHASES, "--evidence", evidence, "-o", "json"];
-  const { code, stdout, stderr } = await runCommand(commandOfBuild(build, ...args), {
-    timeoutMs: DRILL_MAX_MS,
-  });
-  if (stdout === "") throw new Error(`the drill exited with ${code}; see ${evidence}: ${stderr}`);
-  await removeTree(evidence);
-  const [result] = (JSON.parse(stdout) as DrillResultList).items;
-  if (result === undefined) throw new Error(`the drill exited with ${code} and has no result: ${stderr}`);
-  const { status } = result;
-  progress(`${build === null ? "now" : values.release}: ${status.writeGapMs?.worst} ms, exit code ${code}`);
+  const { status, exitCode } = await runExampleDrill(build, values.example, PHASES);
+  progress(
+    `${build === null ? "now" : values.release}: ${status.writeGapMs?.worst} ms, exit code ${exitCode}`,
+  );
   return status;
 }
 

@@ -89,11 +89,15 @@ function meter(ticks: () => number): () => number {
 export const meterOtherWork = (): (() => number) =>
   meter(() => otherTicks(readProcesses(), process.pid) + (machineTicks()[7] ?? 0));
 
+const usedTicks = (): number =>
+  machineTicks().reduce((sum, ticks, at) => (at === 3 || at === 4 ? sum : sum + ticks), 0);
+
+/** The CPU time that the whole machine has used since it started. */
+export const machineCpuMs = (): number => usedTicks() * TICK_MS;
+
 /** How many cores are in use while this process sleeps, those of other containers included. */
 export async function busyCores(): Promise<number> {
-  const cores = meter(() =>
-    machineTicks().reduce((sum, ticks, at) => (at === 3 || at === 4 ? sum : sum + ticks), 0),
-  );
+  const cores = meter(usedTicks);
   await systemClock.sleep(SAMPLE_MS);
   return cores();
 }

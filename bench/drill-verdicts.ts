@@ -1,0 +1,55 @@
+// Repeats an example's lose-site drill, and counts the runs without a verdict and those whose clients did not recover.
+// With --busy-loop, another process keeps one core busy.
+//
+//   npm run -s bench -- drill-verdicts [--example postgresql-synchronous] [--runs 20] [--busy-loop]
+import { parseArgs } from "node:util";
+import { startProcess } from "../src/platform/runtime/process.ts";
+import { progress } from "../test/support/provisioning.ts";
+import { type ExampleDrill, runExampleDrill } from "./drills/example-drill.ts";
+import { medianOfAll, noneBar, report, reported, timeBar } from "./report.ts";
+
+const BUSY_INCONCLUSIVE_SHARE_MAX = 0.1;
+const { values } = parseArgs({
+  options: {
+    example: { type: "string", default: "postgresql-synchronous" },
+    runs: { type: "string", default: "20" },
+    "busy-loop": { type: "boolean", default: false },
+  },
+});
+const isBusy = values["busy-loop"];
+
+/** It has its own session, as other work on the machine would, and ends when its input closes. */
+const busyLoop = isBusy
+  ? await startProcess(["sh", "-c", "while :; do :; done & read -r _; kill $!; wait"], {
+      stdio: ["pipe", "ignore", "ignore"],
+      detached: true,
+    })
+  : null;
+const runs: ExampleDrill[] = [];
+try {
+  while (runs.length < Number(values.runs)) {
+    const run = await runExampleDrill(null, values.example);
+    runs.push(run);
+    progress(`exit code ${run.exitCode}, RTO ${run.status.rtoMs} ms ${run.status.reasons.join("; ")}`);
+  }
+} finally {
+  busyLoop?.process.stdin?.end();
+  await busyLoop?.exited;
+}
+
+const exitCodes = runs.map(({ exitCode }) => exitCode);
+const inconclusive = exitCodes.filter((code) => code !== 0 && code !== 1).length;
+const inconclusiveMax = isBusy ? Math.floor(runs.length * BUSY_INCONCLUSIVE_SHARE_MAX) : 0;
+const rtosMs = runs.map(({ status }) => status.rtoMs ?? null);
+await report(`drill-verdicts-${values.example}${isBusy ? "-busy" : ""}`, [
+  {
+    ...reported("runs without a verdict", inconclusive, "", exitCodes),
+    bar: `<= ${inconclusiveMax}`,
+    met: inconclusive <= inconclusiveMax,
+  },
+  noneBar(
+    "runs whose clients did not recover",
+    runs.map(({ status }) => Number(status.clients?.some(({ state }) => state !== "served") ?? true)),
+  ),
+  timeBar("median RTO", rtosMs, medianOfAll(rtosMs), null),
+]);
