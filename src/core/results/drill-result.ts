@@ -145,7 +145,7 @@ export interface DrillSpec {
   readonly scenario: string;
   /** The site that the fault targets, or null if the scenario has none. */
   readonly site: string | null;
-  /** Recipes only: the other site of a fault between two sites. */
+  /** The other site of a fault between two sites. */
   readonly peer?: string;
   /** Recipes only: the process that a fault of one process hits. */
   readonly process?: string;

@@ -5,7 +5,7 @@ import { drillInNewLab } from "../sessions/lab-drill.ts";
 import { provisionLab } from "../sessions/open-lab.ts";
 import type { DrillProgress } from "../sites/contract.ts";
 import { restoreDrillOf } from "../sites/lab/backups/restore-drill.ts";
-import { defaultRunbook } from "../sites/lab/lab-sites.ts";
+import { defaultRunbook } from "../sites/lab/runbook.ts";
 import { operatorFailoverRunbook } from "../sites/lab/operator-runbook.ts";
 import type { ComparisonContext } from "./run-comparison.ts";
 

@@ -1,24 +1,22 @@
 // What the client processes of a drill do: generate load, read it back, probe members and watch accounts. Each records
 // its own history.
 import { readHistory } from "../../checkers/history/read.ts";
-import { openHistoryWriter } from "../../checkers/history/write.ts";
 import { encodeLedgerValue, registerKey } from "../../core/api/ledger-keys.ts";
 import { DRILL_ACCOUNT_COUNT } from "../../core/drill-accounts.ts";
-import type { HistoryHeader } from "../../core/history.ts";
 import type { Plan } from "../../core/plan/plan.ts";
 import type { ReadWriteClient } from "../../engines/contracts/engine.ts";
 import type { CertificatesOption } from "../../platform/certificates/load-identity.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
-import { logStarted, startLog } from "../../platform/runtime/log.ts";
+import { startLog } from "../../platform/runtime/log.ts";
 import { newSeed } from "../../platform/runtime/random.ts";
 import { loadConsistencyLevels, loadMemberClient } from "../../strategies/wiring/engine-drivers.ts";
 import type { ClientProfile } from "./client-profile.ts";
-import { type MemberClient, runPartitionClient } from "./partition-client.ts";
+import type { MemberClient, PartitionClientOptions } from "./partition-client.ts";
 import { assertProfilesSupported, CLIENT_PROFILES, type ClientProfileName } from "./profiles.ts";
 import { appendedValuesIn, readBackByCommand } from "./read-back/command.ts";
 import { readBackLedger } from "./read-back/ledger.ts";
+import { type HistoryDestination, recordHistory, recordLoad, recordPartitionClient } from "./record.ts";
 import { watchReplicationBacklog } from "./replication-backlog.ts";
-import { DURATION_OVER, runLoad } from "./run-load.ts";
 import { runTag } from "./schedule.ts";
 import { openAccounts, watchAccounts } from "./watch-accounts.ts";
 import { writeBenchmark } from "./write-benchmark.ts";
@@ -58,62 +56,41 @@ export interface BenchmarkProcessOptions extends ClientProcessOptions {
 
 const READ_BACK_REQUEST_MS = 5_000;
 
-export function headerOf(originNs: bigint, meta: Readonly<Record<string, unknown>>): HistoryHeader {
-  const sinceOriginMs = Number(clock.nowNs() - originNs) / 1e6;
-  return {
-    history: "outlast/v1",
-    origin: new Date(Date.parse(clock.wall()) - sinceOriginMs).toISOString(),
-    uncertaintyNs: 0,
-    meta: { monotonicOriginNs: originNs.toString(), ...meta },
-  };
-}
+const destinationOf = ({ history, originNs = clock.nowNs() }: ClientProcessOptions): HistoryDestination => ({
+  file: history,
+  originNs,
+});
 
 export async function generateLoad(plan: Plan, options: ClientProcessOptions, stop: AbortSignal) {
-  const { region, rate, deadline, service } = options;
+  const { region, service } = options;
   assertProfilesSupported(plan, options.profiles);
-  const log = startLog("load", region);
-  const originNs = options.originNs ?? clock.nowNs();
-  const seed = options.seed ?? newSeed();
+  const destination = destinationOf(options);
   const { program } = plan.workload;
   const engineClient = await loadMemberClient(plan.workload.engine, plan);
-  const meta = { seed, region, profiles: options.profiles, ratePerSecond: rate, deadlineMs: deadline };
-  await using history = await openHistoryWriter(options.history, headerOf(originNs, meta));
   await using stack = new AsyncDisposableStack();
   const profiles = new Map<string, ClientProfile>();
   const resolver = options.resolver ?? null;
   for (const name of options.profiles)
     profiles.set(name, stack.use(CLIENT_PROFILES[name]({ plan, resolver, service, engineClient, clock })));
-  logStarted(log);
-  const summary = await runLoad(
-    {
-      settings: {
-        seed,
-        region,
-        regions: plan.regions.length,
-        profiles: options.profiles.length,
-        ratePerSecond: rate,
-        rampMs: options.ramp ?? 0,
-        tag: runTag(originNs),
-        ...strategyOf(plan).drillRules.loadSettings,
-        ...(program === undefined
-          ? {}
-          : program.clients === undefined
-            ? { probesOnly: true }
-            : { appendsOnly: true }),
-      },
-      profiles,
-      deadlineMs: deadline,
-      originNs,
-      maxDurationMs: options.maxDuration === undefined ? null : options.maxDuration * 1000,
-      history,
-      clock,
-      log,
-    },
+  const settings = {
+    seed: options.seed ?? newSeed(),
+    region,
+    regions: plan.regions.length,
+    ratePerSecond: options.rate,
+    rampMs: options.ramp ?? 0,
+    ...strategyOf(plan).drillRules.loadSettings,
+    ...(program === undefined
+      ? {}
+      : program.clients === undefined
+        ? { probesOnly: true }
+        : { appendsOnly: true }),
+  };
+  const maxDurationMs = options.maxDuration === undefined ? null : options.maxDuration * 1000;
+  return await recordLoad(
+    destination,
+    { settings, profiles, deadlineMs: options.deadline, maxDurationMs },
     stop,
   );
-  await history.close();
-  log.emit({ event: "stopping", because: stop.aborted ? String(stop.reason) : DURATION_OVER });
-  return summary;
 }
 
 export async function runWriteBenchmark(plan: Plan, options: BenchmarkProcessOptions, stop: AbortSignal) {
@@ -128,15 +105,11 @@ export async function runWriteBenchmark(plan: Plan, options: BenchmarkProcessOpt
 }
 
 async function readProgramBack(plan: Plan, options: ReadBackProcessOptions, stop: AbortSignal) {
-  const originNs = options.originNs ?? clock.nowNs();
-  await using history = await openHistoryWriter(options.history, headerOf(originNs, { readBack: true }));
+  const { file, originNs } = destinationOf(options);
   const ids = await appendedValuesIn(options.keysOf);
-  const readBack = await readBackByCommand(
-    { plan, originNs, ids, history, withinMs: options.within * 1000, clock },
-    stop,
+  return await recordHistory({ file, originNs }, { readBack: true }, (history) =>
+    readBackByCommand({ plan, originNs, ids, history, withinMs: options.within * 1000, clock }, stop),
   );
-  await history.close();
-  return readBack;
 }
 
 export async function readBackAll(plan: Plan, options: ReadBackProcessOptions, stop: AbortSignal) {
@@ -152,23 +125,20 @@ export async function readBackAll(plan: Plan, options: ReadBackProcessOptions, s
         if (op !== "append" && key !== undefined && key !== "journal" && drillRules.hasSingleValue(key))
           registers.add(key);
     }
-  originNs ??= clock.nowNs();
-  await using history = await openHistoryWriter(options.history, headerOf(originNs, { readBack: true }));
-  const readBack = await readBackLedger(
-    {
-      plan,
-      originNs,
-      registers,
-      ...(options.replicas === undefined ? {} : { replicas: options.replicas.split(",") }),
-      history,
-      requestMs: READ_BACK_REQUEST_MS,
-      withinMs: options.within * 1000,
-      clock,
-    },
-    stop,
+  const readBack = {
+    plan,
+    originNs: originNs ?? clock.nowNs(),
+    registers,
+    ...(options.replicas === undefined ? {} : { replicas: options.replicas.split(",") }),
+    requestMs: READ_BACK_REQUEST_MS,
+    withinMs: options.within * 1000,
+    clock,
+  };
+  return await recordHistory(
+    { file: options.history, originNs: readBack.originNs },
+    { readBack: true },
+    (history) => readBackLedger({ ...readBack, history }, stop),
   );
-  await history.close();
-  return readBack;
 }
 
 const ledgerMemberClient = (client: ReadWriteClient): MemberClient => ({
@@ -182,74 +152,47 @@ export async function probeMembers(
   options: MemberProbeOptions,
   stop: AbortSignal,
 ): Promise<void> {
-  const originNs = options.originNs ?? clock.nowNs();
-  await using history = await openHistoryWriter(options.history, headerOf(originNs, { site: options.site }));
-  const levels = await loadConsistencyLevels(plan);
-  await runPartitionClient(
-    {
-      plan,
-      site: options.site,
-      levels: levels.map(({ name, client }) => ({
-        name,
-        client: (member) => ledgerMemberClient(client(member, member.name === options.site)),
-      })),
-      tag: runTag(originNs),
-      everyMs: options.every,
-      deadlineMs: options.deadline,
-      originNs,
-      staleReads: options.unsafeStaleReads === true,
-      history,
-      clock,
-      log: startLog("load", options.site),
-    },
-    stop,
+  const { site, every: everyMs, deadline: deadlineMs, unsafeStaleReads: staleReads = false } = options;
+  const destination = destinationOf(options);
+  const levels = (await loadConsistencyLevels(plan)).map(
+    ({ name, client }): PartitionClientOptions["levels"][number] => ({
+      name,
+      client: (member) => ledgerMemberClient(client(member, member.name === site)),
+    }),
   );
-  await history.close();
+  await recordPartitionClient(destination, { plan, site, levels, everyMs, deadlineMs, staleReads }, stop);
 }
 
-async function accountsOf(plan: Plan, options: ClientProcessOptions) {
-  const originNs = options.originNs ?? clock.nowNs();
-  const history = await openHistoryWriter(
-    options.history,
-    headerOf(originNs, { accounts: DRILL_ACCOUNT_COUNT }),
-  );
-  return {
-    plan,
-    originNs,
-    tag: runTag(originNs),
-    accounts: DRILL_ACCOUNT_COUNT,
-    history,
-    clock,
-    [Symbol.asyncDispose]: () => history[Symbol.asyncDispose](),
-  };
-}
-
-export async function createDrillAccounts(
+function recordAccounts<Result>(
   plan: Plan,
   options: ClientProcessOptions,
-  stop: AbortSignal,
-): Promise<void> {
-  await using context = await accountsOf(plan, options);
-  await openAccounts(context, stop);
-  await context.history.close();
+  record: (context: Parameters<typeof openAccounts>[0]) => Promise<Result>,
+): Promise<Result> {
+  const { file, originNs } = destinationOf(options);
+  const accounts = DRILL_ACCOUNT_COUNT;
+  return recordHistory({ file, originNs }, { accounts }, (history) =>
+    record({ plan, originNs, tag: runTag(originNs), accounts, history, clock }),
+  );
 }
 
-export async function watchDrillAccounts(
+export const createDrillAccounts = (plan: Plan, options: ClientProcessOptions, stop: AbortSignal) =>
+  recordAccounts(plan, options, (context) => openAccounts(context, stop));
+
+export const watchDrillAccounts = (
   plan: Plan,
   options: ClientProcessOptions & { readonly settle: number },
   stop: AbortSignal,
-) {
-  await using context = await accountsOf(plan, options);
-  const settled = new AbortController();
-  const backlogWatch = watchReplicationBacklog(
-    context,
-    startLog("load", `clients/${options.region}`),
-    settled.signal,
-  );
-  const summary = await watchAccounts({ ...context, settleMs: options.settle * 1000 }, stop).finally(() =>
-    settled.abort(),
-  );
-  await backlogWatch;
-  await context.history.close();
-  return summary;
-}
+) =>
+  recordAccounts(plan, options, async (context) => {
+    const settled = new AbortController();
+    const backlogWatch = watchReplicationBacklog(
+      context,
+      startLog("load", `clients/${options.region}`),
+      settled.signal,
+    );
+    const summary = await watchAccounts({ ...context, settleMs: options.settle * 1000 }, stop).finally(() =>
+      settled.abort(),
+    );
+    await backlogWatch;
+    return summary;
+  });

@@ -16,7 +16,9 @@ import type { Lab } from "../lab/start-lab.ts";
 import type { LabTopology } from "../lab/topology.ts";
 import type { DrillProgress } from "../sites/contract.ts";
 import type { RestoreDrill } from "../sites/lab/backups/restore-drill.ts";
-import { type RunbookFactory, labSites } from "../sites/lab/lab-sites.ts";
+import { engineWorkload } from "../sites/engine/engine-workload.ts";
+import { labSites } from "../sites/lab/lab-sites.ts";
+import type { RunbookFactory } from "../sites/lab/runbook.ts";
 import type { LabDrillRequest, LabDrillContext } from "../sites/lab/request.ts";
 import { systemClock } from "../../platform/runtime/clock.ts";
 import { newId } from "../../platform/runtime/random.ts";
@@ -134,7 +136,10 @@ export const drillInLab = (
   context: LabDrillContext,
   runbookOf?: RunbookFactory,
 ): Promise<DrillResult> =>
-  runDrill(labSites(request, context, runbookOf), { ...context, series: request.series });
+  runDrill(labSites(request, context, engineWorkload(request, context, runbookOf)), {
+    ...context,
+    series: request.series,
+  });
 
 /** Prepares the evidence directory and provisions the lab's software. `file` is the plan's file. */
 export async function prepareDrillSession(

@@ -27,7 +27,8 @@ import type { LinkDriverKind } from "../lab/link.ts";
 import { RECIPE_SETUP_FILE, recipeLabConfig, recipeScope, siteOfRegion } from "../lab/recipe/setup.ts";
 import { startLab } from "../lab/start-lab.ts";
 import type { DrillProgress } from "../sites/contract.ts";
-import { type RecipeDrillRequest, recipeSites } from "../sites/recipe/recipe-sites.ts";
+import { labSites } from "../sites/lab/lab-sites.ts";
+import { type RecipeDrillRequest, recipeWorkload } from "../sites/recipe/recipe-workload.ts";
 import type { RecipeContext } from "../sites/recipe/watch.ts";
 import { newLabName } from "./lab-drill.ts";
 import { liveOutput } from "./live-output.ts";
@@ -173,5 +174,6 @@ export function drillRecipe(
     load: { ratePerSecond: 20, deadlineMs: 1_000, profiles: ["new-connection", "pool"], ...options.load },
     phasesMs: { before: 5_000, hold: null, after: 4_000, ...options.phasesMs },
   };
-  return runDrill(recipeSites(request, context), { ...context, series: request.series });
+  const sites = labSites(request, context, recipeWorkload(request, context));
+  return runDrill(sites, { ...context, series: request.series });
 }

@@ -1,4 +1,4 @@
-// `outlast sabotage`: deletes an acknowledged write, as a drill's positive control. src/verify/sites/lab/lab-sites.ts starts it
+// `outlast sabotage`: deletes an acknowledged write, as a drill's positive control. src/verify/sites/engine/clients.ts starts it
 // in a lab.
 import { Command } from "commander";
 import { loadPlan } from "../../../plan/load.ts";

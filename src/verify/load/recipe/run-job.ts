@@ -1,7 +1,6 @@
 // What the client processes of a recipe's drill do. Each opens the measurement target at the recipe's client URL, as an
 // application in its region would.
 import { readHistory } from "../../../checkers/history/read.ts";
-import { openHistoryWriter } from "../../../checkers/history/write.ts";
 import { definiteError } from "../../../core/outcome.ts";
 import type { RecipePlan } from "../../../core/plan/recipe-plan.ts";
 import { BANK_KEY, BANK_RULES, OPENING_BALANCE } from "../../../core/results/shards.ts";
@@ -11,19 +10,18 @@ import { clientUrl } from "../../../engines/recipe/render.ts";
 import { openTargetFor } from "../../../engines/table.ts";
 import { parseApplication } from "../../../plan/application/parse.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
-import { logStarted, startLog } from "../../../platform/runtime/log.ts";
+import { startLog } from "../../../platform/runtime/log.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { recipeScope, siteOfRegion } from "../../lab/recipe/setup.ts";
 import { startMeasurementClients } from "../../sites/external/start-clients.ts";
 import { allAccounts } from "../bank/plan.ts";
 import { readBackBank } from "../bank/read-back.ts";
 import { bankWorkloads } from "../bank/workloads.ts";
-import { headerOf } from "../client-process.ts";
 import type { ClientProfile } from "../client-profile.ts";
-import { type MemberClient, runPartitionClient } from "../partition-client.ts";
+import type { MemberClient } from "../partition-client.ts";
 import { startPooledProfile } from "../profiles/pooled.ts";
 import { readBackTarget } from "../read-back/target.ts";
-import { DURATION_OVER, runLoad } from "../run-load.ts";
+import { recordHistory, recordLoad, recordPartitionClient } from "../record.ts";
 import { runTag } from "../schedule.ts";
 import { writeBenchmark } from "../write-benchmark.ts";
 import { copyWithout } from "./copy-without.ts";
@@ -174,53 +172,19 @@ async function benchmark(
 }
 
 async function generateLoad(job: RecipeJob<"load">, { plan, target, originNs, run, stop }: JobContext) {
-  const { seed, region, profiles, ratePerSecond, deadlineMs, rampMs, maxDurationMs } = job;
-  const log = startLog("load", region);
+  const { seed, region, ratePerSecond, deadlineMs, rampMs, maxDurationMs } = job;
   await waitUntilWritable(target, clock, stop);
-  const meta = {
-    seed,
-    region,
-    profiles,
-    ratePerSecond,
-    deadlineMs,
-    run,
-    ...(job.bank === null ? {} : BANK_RULES),
-  };
-  await using history = await openHistoryWriter(job.history, headerOf(originNs, meta));
-  await using clients = startMeasurementClients(profiles, target, clock);
-  logStarted(log);
-  const settings = {
-    seed,
-    region,
-    regions: plan.regions.length,
-    profiles: profiles.length,
-    ratePerSecond,
-    rampMs,
-    appendsOnly: !target.supportsRegisters,
-    tag: run,
-  };
+  await using clients = startMeasurementClients(job.profiles, target, clock);
+  const appendsOnly = !target.supportsRegisters;
+  const settings = { seed, region, regions: plan.regions.length, ratePerSecond, rampMs, appendsOnly };
+  const meta = { run, ...(job.bank === null ? {} : BANK_RULES) };
   const { bank } = target;
   const workloads =
     job.bank === null || bank === undefined
       ? new Map()
       : bankWorkloads({ bank, plan: job.bank, region, splitTransfers: job.splitTransfers, clock });
-  const summary = await runLoad(
-    {
-      settings,
-      profiles: clients.profiles,
-      workloads,
-      deadlineMs,
-      originNs,
-      maxDurationMs,
-      history,
-      clock,
-      log,
-    },
-    stop,
-  );
-  await history.close();
-  log.emit({ event: "stopping", because: stop.aborted ? String(stop.reason) : DURATION_OVER });
-  return summary;
+  const load = { settings, profiles: clients.profiles, workloads, deadlineMs, maxDurationMs, meta };
+  return await recordLoad({ file: job.history, originNs }, load, stop);
 }
 
 async function readBack(job: RecipeJob<"read-back">, context: JobContext) {
@@ -238,22 +202,17 @@ async function readBack(job: RecipeJob<"read-back">, context: JobContext) {
     target = await context.prepareAnother("c");
     await copyWithout({ from: context.target, to: target, registers, omittedId: job.omittedId }, stop);
   }
-  await using history = await openHistoryWriter(job.history, headerOf(originNs, { readBack: true }));
-  const nowNs = () => Number(clock.nowNs() - originNs);
-  const { missing } = await readBackTarget(
-    { target, replicas: [], registers, writes, history, nowNs, withinMs: READ_BACK_WITHIN_MS, clock },
-    stop,
-  );
-  const { bank } = context.target;
-  const missingOfBank =
-    job.bank === null || bank === undefined
-      ? []
-      : await readBackBank(
-          { bank, shards: job.bank.shards, history, nowNs, withinMs: READ_BACK_WITHIN_MS, clock },
-          stop,
-        );
-  await history.close();
-  return { load: "read-back", missing: [...missing, ...missingOfBank] };
+  return await recordHistory({ file: job.history, originNs }, { readBack: true }, async (history) => {
+    const nowNs = () => Number(clock.nowNs() - originNs);
+    const reading = { history, nowNs, withinMs: READ_BACK_WITHIN_MS, clock };
+    const { missing } = await readBackTarget({ target, replicas: [], registers, writes, ...reading }, stop);
+    const { bank } = context.target;
+    const missingOfBank =
+      job.bank === null || bank === undefined
+        ? []
+        : await readBackBank({ bank, shards: job.bank.shards, ...reading }, stop);
+    return { load: "read-back", missing: [...missing, ...missingOfBank] };
+  });
 }
 
 async function probeMembers(
@@ -278,13 +237,7 @@ async function probeMembers(
     if (memberClient === undefined) throw new RangeError(`no site ${name}`);
     return memberClient;
   };
-  await using history = await openHistoryWriter(job.history, headerOf(originNs, { site }));
-  const log = startLog("load", site);
-  const levels = [{ name: level, client }];
-  await runPartitionClient(
-    { plan, site, levels, tag: run, everyMs, deadlineMs, originNs, staleReads: false, history, clock, log },
-    stop,
-  );
-  await history.close();
+  const options = { plan, site, levels: [{ name: level, client }], everyMs, deadlineMs, staleReads: false };
+  await recordPartitionClient({ file: job.history, originNs }, options, stop);
   return null;
 }

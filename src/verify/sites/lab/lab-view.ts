@@ -12,10 +12,6 @@ export interface LabView extends RedundancyView {
   readonly term: number;
   /** Client region → the sites in its gateway's latest route. */
   readonly routes: ReadonlyMap<string, readonly string[]>;
-  /** Client regions that have had at least one success. */
-  readonly servedRegions: ReadonlySet<string>;
-  /** The "HOST/PROCESS" of each process that has exited and not been restarted. */
-  readonly exitedProcesses: ReadonlySet<string>;
 }
 
 export const EMPTY_LAB_VIEW: LabView = {
@@ -25,8 +21,6 @@ export const EMPTY_LAB_VIEW: LabView = {
   term: 0,
   standbyReport: null,
   routes: new Map(),
-  servedRegions: new Set(),
-  exitedProcesses: new Set(),
 };
 
 const withEntry = <K, V>(map: ReadonlyMap<K, V>, key: K, value: V): ReadonlyMap<K, V> =>
@@ -76,17 +70,6 @@ export function applyLabEvent(view: LabView, event: OutlastEvent): LabView {
         ? view
         : { ...view, routes: withEntry(view.routes, region, group.sites) };
     }
-    case "load-progress":
-      return event.profiles.some((profile) => profile.ok > 0) && !view.servedRegions.has(event.region)
-        ? { ...view, servedRegions: new Set([...view.servedRegions, event.region]) }
-        : view;
-    case "process-exited":
-      return { ...view, exitedProcesses: new Set([...view.exitedProcesses, event.process]) };
-    case "process-started":
-      return {
-        ...view,
-        exitedProcesses: new Set([...view.exitedProcesses].filter((process) => process !== event.process)),
-      };
     case "fault-applied":
       return stoppedBy(event).reduce(
         (updated, site) => withReadiness(updated, site, false, BigInt(event.at)),

@@ -6,7 +6,7 @@ import { isPromotable, dataSites } from "../../../core/plan/plan.ts";
 import { throwIfInterrupted } from "../../../platform/runtime/interrupted.ts";
 import { OPERATOR_DECISION_MS } from "../../../strategies/backup-restore/prediction.ts";
 import { failoverOptions, fromClientRegion, runOperatorCommandOk } from "./backups/operator-command.ts";
-import { defaultRunbook, type RunbookFactory } from "./lab-sites.ts";
+import { defaultRunbook, type RunbookFactory } from "./runbook.ts";
 
 const FAILOVER_WITHIN_MS = 120_000;
 

@@ -25,6 +25,11 @@ export interface LabDrillRequest {
   readonly fillerBytes?: number;
 }
 
+/** The part of a request that is the same for every workload. */
+export interface AnyDrillRequest extends Omit<LabDrillRequest, "load" | "phasesMs" | "fillerBytes"> {
+  readonly phasesMs: Omit<LabDrillRequest["phasesMs"], "hold">;
+}
+
 export interface BenchmarkRequest {
   /** The number of concurrent clients that measure throughput. */
   readonly clients: number;
@@ -64,3 +69,6 @@ export interface LabDrillContext<P extends SiteLayout = Plan> {
 
 /** For code that works in any lab, whatever runs at its sites. */
 export type AnyLabContext = LabDrillContext<SiteLayout>;
+
+/** The region that runs a drill's one-off client processes, such as the read-back. */
+export const firstRegionOf = ({ plan }: Pick<AnyLabContext, "plan">): string => plan.regions[0]?.name ?? "";

@@ -3,8 +3,11 @@
 import type { HistoryMark } from "../../../core/history.ts";
 import type { PredictedClients } from "../../../strategies/estimate.ts";
 import type { DrillPrediction } from "../../../core/results/drill-result.ts";
+import { strategyOf } from "../../../strategies/table.ts";
 import type { DrillCriteria } from "../contract.ts";
+import type { LabWatcher } from "../engine/watch.ts";
 import type { FaultTarget } from "./faults/fault.ts";
+import type { LabDrillContext, LabDrillRequest } from "./request.ts";
 
 export interface DrillRunbook {
   /** Runs before the clients start. */
@@ -31,15 +34,37 @@ export interface DrillRunbook {
   adjustCriteria(criteria: DrillCriteria): DrillCriteria;
 }
 
-export const automaticRecoveryRunbook = (hold: () => Promise<void>, holdMs: number): DrillRunbook => ({
-  prepare: async () => undefined,
-  beforeFault: async () => undefined,
-  predict: () => null,
-  longestMs: holdMs,
-  duringFault: hold,
-  afterHeal: async () => undefined,
-  waitUntilProtected: () => null,
-  requiredReplicas: () => null,
-  marks: () => [],
-  adjustCriteria: (criteria) => criteria,
+export type RunbookFactory = (
+  request: LabDrillRequest,
+  context: LabDrillContext,
+  watch: LabWatcher,
+) => DrillRunbook;
+
+export const defaultRunbook: RunbookFactory = ({ phasesMs }, { plan, clock, signal }, { currentView }) => {
+  const isProgram = plan.workload.program !== undefined;
+  // A program without a driver is read back only once, through the balancer.
+  const requiredReplicas = () =>
+    isProgram ? [] : strategyOf(plan).drillRules.readBackSites(currentView().leader);
+  return {
+    prepare: async () => undefined,
+    beforeFault: async () => undefined,
+    predict: () => null,
+    longestMs: phasesMs.hold,
+    duringFault: () => clock.sleep(phasesMs.hold, signal),
+    afterHeal: async () => undefined,
+    waitUntilProtected: () => null,
+    requiredReplicas,
+    marks: () => [],
+    adjustCriteria: (criteria) => ({
+      ...(isProgram ? programCriteria(criteria) : criteria),
+      requiredReplicas: requiredReplicas(),
+    }),
+  };
+};
+
+/** A program's responses carry no epoch, and its clients only append. */
+const programCriteria = (criteria: DrillCriteria): DrillCriteria => ({
+  ...criteria,
+  responsesToProveTerm: null,
+  objectives: { ...criteria.objectives, consistency: null },
 });

@@ -3,7 +3,7 @@ import { clientRoundTripMs, type Plan, siteOf } from "../../../core/plan/plan.ts
 import type { SteadyState } from "../../../core/results/drill-result.ts";
 import type { LinkFidelity } from "../../lab/link.ts";
 import { type WriteBenchmark, writeBenchmarkLongestMs } from "../../load/write-benchmark.ts";
-import { type DrillProcess, findLoadSummary, loadFailedError } from "./drill-process.ts";
+import type { DrillProcess } from "./drill-process.ts";
 import type { AnyLabContext, BenchmarkRequest, LabDrillRequest } from "./request.ts";
 
 const STARTED_WITHIN_MS = 30_000;
@@ -22,10 +22,11 @@ export async function benchmarkWrites(
   const region =
     (plan.regions.find(({ name }) => name === siteRegion) ?? plan.regions[0])?.name ?? siteRegion;
   const clients = await start(region, benchmark);
-  await clients.succeeded(STARTED_WITHIN_MS + writeBenchmarkLongestMs(benchmark.phaseMs));
-  const summary = findLoadSummary(await clients.output("jsonl"), "benchmark");
-  if (summary === undefined) throw loadFailedError(clients, "it exited without writing its summary");
-  const { latency, schedulingDelayMs, throughput } = JSON.parse(summary) as WriteBenchmark;
+  const withinMs = STARTED_WITHIN_MS + writeBenchmarkLongestMs(benchmark.phaseMs);
+  const { latency, schedulingDelayMs, throughput } = await clients.summary<WriteBenchmark>(
+    "benchmark",
+    withinMs,
+  );
   return { clientRoundTripMs: clientRoundTripMs(plan, region, site), latency, schedulingDelayMs, throughput };
 }
 

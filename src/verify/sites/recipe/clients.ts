@@ -1,24 +1,14 @@
 // Starts the client processes of a recipe's drill on lab hosts (src/verify/load/recipe/), and collects their results.
-import { OutlastError } from "../../../core/outcome.ts";
 import type { DrilledRecipe, DrillLoad, DrillSpec } from "../../../core/results/drill-result.ts";
 import { sha256Digest } from "../../evidence/write-evidence.ts";
 import { applicationDigestOf } from "../../../plan/recipe/last-drill.ts";
-import { LAB_DIRECTORY } from "../../lab/disks/disks.ts";
 import { pollIntervalMs } from "../../lab/recipe/member-reports.ts";
-import { parseErrorReport } from "../../lab/start-lab.ts";
-import { logNameOf } from "../../lab/supervisor/host.ts";
 import { type BankPlan, planBank } from "../../load/bank/plan.ts";
 import type { PreparedRun, RecipeJob, RecipeTask } from "../../load/recipe/jobs.ts";
 import { PREPARE_RUN_MAX_MS } from "../../load/recipe/prepare-run.ts";
 import { runTag } from "../../load/schedule.ts";
-import {
-  type DrillProcess,
-  findLoadSummary,
-  type LoadProcess,
-  loadFailedError,
-  startDrillProcess,
-} from "../lab/drill-process.ts";
-import { hasExited } from "./recipe-view.ts";
+import { type DrillProcess, type LoadProcess, startLoadProcess } from "../lab/drill-process.ts";
+import { firstRegionOf } from "../lab/request.ts";
 import { shardsOf } from "./shards.ts";
 import { type RecipeContext, type RecipeWatcher, waitForLeader, waitForMembers } from "./watch.ts";
 
@@ -27,11 +17,10 @@ const POLLS_AWAITED = 1.5;
 
 /** The time that a client process needs to start and to exit. */
 const PROCESS_SPARE_MS = 30_000;
-
-export const firstRegionOf = ({ plan }: Pick<RecipeContext, "plan">): string => plan.regions[0]?.name ?? "";
+const PREPARED_WITHIN_MS = PREPARE_RUN_MAX_MS + PROCESS_SPARE_MS;
 
 /** The job runs among the clients of `region`, unless it belongs to a site. */
-export async function startRecipeJob(
+export function startRecipeJob(
   task: RecipeTask,
   region: string,
   context: RecipeContext,
@@ -39,43 +28,11 @@ export async function startRecipeJob(
 ): Promise<LoadProcess> {
   const host = "site" in task ? task.site : `clients/${region}`;
   const name = `${task.kind}-${runTag(originNs)}`;
-  const historyFile = `${LAB_DIRECTORY}/${logNameOf(host, name)}.history.jsonl`;
-  const job: RecipeJob = { ...task, region, originNs: originNs.toString(), history: historyFile };
-  const started = await startDrillProcess(
-    { host, name },
-    context.outlast("recipe-load", JSON.stringify(job)),
-    context,
-  );
-  return { ...started, region, historyFile };
-}
-
-/** Returns the error that a job's process printed before it exited, or else LOAD_FAILED. */
-export async function jobError(job: DrillProcess): Promise<OutlastError> {
-  const output = await job.output("log");
-  const reported = parseErrorReport(output);
-  if (reported !== null) {
-    const { code } = await job.exited(PROCESS_SPARE_MS);
-    return new OutlastError(reported, code === 2 ? 2 : 3);
-  }
-  return loadFailedError(
-    job,
-    `it exited early${output.trim() === "" ? "" : `: ${output.trim().slice(-1_000)}`}`,
-  );
-}
-
-/** Waits until the job has exited, and returns its summary of this kind. Throws the job's error. */
-export async function jobSummary<Summary>(
-  job: DrillProcess,
-  kind: string,
-  watch: RecipeWatcher,
-  withinMs: number,
-): Promise<Summary> {
-  const limitMs = withinMs + PROCESS_SPARE_MS;
-  const exited = await watch.until((view) => hasExited(view, job.host, job.name), limitMs);
-  if (!exited) throw loadFailedError(job, `it did not finish within ${limitMs / 1_000} s`);
-  const summary = findLoadSummary(await job.output("jsonl"), kind);
-  if (summary === undefined) throw await jobError(job);
-  return JSON.parse(summary) as Summary;
+  const argvOf = (history: string) => {
+    const job: RecipeJob = { ...task, region, originNs: originNs.toString(), history };
+    return context.outlast("recipe-load", JSON.stringify(job));
+  };
+  return startLoadProcess({ host, name, region }, argvOf, context);
 }
 
 export interface ReadyRun extends PreparedRun {
@@ -103,7 +60,7 @@ export async function prepareRecipeRun(watch: RecipeWatcher, context: RecipeCont
   const region = firstRegionOf(context);
   await waitForMembers(watch, context);
   const preparing = await startRecipeJob({ kind: "prepare" }, region, context, originNs);
-  const prepared = await jobSummary<PreparedRun>(preparing, "prepared", watch, PREPARE_RUN_MAX_MS);
+  const prepared = await preparing.summary<PreparedRun>("prepared", PREPARED_WITHIN_MS);
   const { product, durability, warnings = [] } = prepared.facts;
   onProgress({
     kind: "phase",
@@ -147,6 +104,6 @@ export async function openBank(
     context,
     watch.originNs,
   );
-  const { opened } = await jobSummary<{ opened: boolean }>(job, "bank", watch, PREPARE_RUN_MAX_MS);
+  const { opened } = await job.summary<{ opened: boolean }>("bank", PREPARED_WITHIN_MS);
   return opened ? bank : null;
 }

@@ -80,9 +80,6 @@ export function isMemberReady(view: RecipeView, site: string): boolean {
   return report?.ready === true && isCurrent(view, site, report);
 }
 
-export const hasExited = (view: RecipeView, host: string, process: string): boolean =>
-  view.processes.get(`${host}/${process}`)?.event === "process-exited";
-
 export interface LeaderClaim {
   readonly site: string;
   readonly sinceNs: bigint;

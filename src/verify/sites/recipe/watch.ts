@@ -1,16 +1,14 @@
 // Keeps a drill's view of a recipe's lab current, and waits for its members.
-import type { OutlastEvent } from "../../../core/event.ts";
 import { OutlastError } from "../../../core/outcome.ts";
 import type { RecipePlan } from "../../../core/plan/recipe-plan.ts";
 import { formatSeconds } from "../../../core/text/quantities.ts";
 import { readText } from "../../../platform/runtime/files/files.ts";
-import { throwIfInterrupted } from "../../../platform/runtime/interrupted.ts";
 import { LAB_OUTPUT_DIRECTORY } from "../../lab/disks/disks.ts";
-import { followLabLogs } from "../../lab/follow-logs.ts";
 import { MEMBER_PROCESS } from "../../lab/recipe/setup.ts";
 import { logNameOf } from "../../lab/supervisor/host.ts";
 import { LAB_LOGS_DIRECTORY } from "../../lab/supervisor/supervisor.ts";
 import type { LabDrillContext } from "../lab/request.ts";
+import { type LogWatcher, logWatcherOf } from "../lab/watch.ts";
 import {
   applyRecipeEvent,
   EMPTY_RECIPE_VIEW,
@@ -21,46 +19,13 @@ import {
 
 export type RecipeContext = LabDrillContext<RecipePlan>;
 
-export interface RecipeWatcher extends Disposable {
-  /** Time 0 of the drill's history. */
-  readonly originNs: bigint;
-  readonly currentView: () => RecipeView;
-  /** Resolves to whether the condition held within the time. Throws INTERRUPTED. */
-  until(condition: (view: RecipeView) => boolean, withinMs: number): Promise<boolean>;
-}
+export type RecipeWatcher = LogWatcher<RecipeView>;
+
+export const watchRecipeLab = logWatcherOf(EMPTY_RECIPE_VIEW, applyRecipeEvent);
 
 const OUTPUT_FIRST_LINES = 5;
 const OUTPUT_LAST_LINES = 15;
 const OUTPUT_LINE_CHARACTERS_MAX = 400;
-
-/** `onEvent` receives the events since `originNs`. */
-export function watchRecipeLab(
-  { lab, clock, signal }: Pick<RecipeContext, "lab" | "clock" | "signal">,
-  originNs: bigint,
-  onEvent: (event: OutlastEvent) => void = () => undefined,
-): RecipeWatcher {
-  let view = EMPTY_RECIPE_VIEW;
-  const logs = followLabLogs(
-    lab.pathOf(LAB_LOGS_DIRECTORY),
-    (event) => {
-      const isEarlier = BigInt(event.at) < originNs;
-      // The clients of this lab's earlier drills reported on other data.
-      if (!isEarlier || event.component !== "load") view = applyRecipeEvent(view, event);
-      if (!isEarlier) onEvent(event);
-    },
-    clock,
-  );
-  return {
-    originNs,
-    currentView: () => view,
-    async until(condition, withinMs) {
-      const isMet = await logs.until(() => condition(view), withinMs, signal);
-      throwIfInterrupted(signal);
-      return isMet;
-    },
-    [Symbol.dispose]: () => logs[Symbol.dispose](),
-  };
-}
 
 /** Includes the first lines, because a program that rejects its arguments follows the error with its usage. Pure. */
 function outputExcerpt(text: string): string[] {

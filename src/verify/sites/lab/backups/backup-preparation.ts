@@ -9,7 +9,7 @@ import type { RestoredBackup } from "../../contract.ts";
 import type { DrillRunbook } from "../runbook.ts";
 import { isLabServing } from "../lab-view.ts";
 import type { LabDrillContext, LabDrillRequest } from "../request.ts";
-import { type LabWatcher, waitUntilServing } from "../watch.ts";
+import { type LabWatcher, waitUntilServing } from "../../engine/watch.ts";
 import { type DrillBackup, drillRepository, missingBackupError } from "./drill-repository.ts";
 import { addAccessRules, addFiller, createDrillDatabases } from "./database-setup.ts";
 import { reportedElsewhere } from "../../../../core/reported-elsewhere.ts";

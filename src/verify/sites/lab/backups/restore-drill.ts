@@ -5,7 +5,7 @@ import type { LabProcessSpec } from "../../../lab/supervisor/host.ts";
 import type { LabHost } from "../../../lab/topology.ts";
 import type { LabFault } from "../faults/fault.ts";
 import { drillNeedsBackups } from "./needs-backups.ts";
-import type { RunbookFactory } from "../lab-sites.ts";
+import type { RunbookFactory } from "../runbook.ts";
 import { totalLossRunbook } from "./total-loss-runbook.ts";
 import { restoreDrillPlan } from "./restore-drill-plan.ts";
 import { mistakeRunbook } from "./mistake-runbook.ts";

@@ -2,9 +2,9 @@
 import { PARTITION_REQUEST_KINDS } from "../../../../core/results/partition-table.ts";
 import { writesWithoutOperator } from "../../../../plan/analysis/availability/analyse.ts";
 import { strategyOf } from "../../../../strategies/table.ts";
-import { startLoadProcess } from "../drill-process.ts";
+import { startEngineClient } from "../../engine/clients.ts";
+import { waitUntilServing, watchLab } from "../../engine/watch.ts";
 import type { LabDrillContext } from "../request.ts";
-import { waitUntilServing, watchLab } from "../watch.ts";
 import { applyClientReport, type ClientWriteReports, haveClientsRecovered } from "./client-recovery.ts";
 import type { OpenPartitionedWorkload, PartitionRequest } from "./partition-drill.ts";
 
@@ -29,8 +29,8 @@ export const partitionedLedger =
         return {};
       },
       startClient: ({ name: site, region }) =>
-        startLoadProcess(
-          { host: site, name: `ask-members-${seed}`, region, originNs },
+        startEngineClient(
+          { role: "ask-members", region, host: site },
           [
             "--deadline",
             deadlineMs,
@@ -41,7 +41,7 @@ export const partitionedLedger =
             Math.round(everyMs),
             ...staleReadArguments,
           ],
-          context,
+          { ...context, seed, originNs },
         ),
       requestKinds: () => PARTITION_REQUEST_KINDS,
       pivotSite: () => strategyOf(plan).drillRules.partitionPivotSite(watch.currentView().leader),
@@ -49,12 +49,8 @@ export const partitionedLedger =
       hold: () => clock.sleep(holdMs, signal),
       longestHoldMs: holdMs,
       waitUntilRecovered: (sinceNs) =>
-        watch.logs.until(
-          () => haveClientsRecovered(reports, watch.currentView(), plan, sinceNs),
-          RECOVERY_TIMEOUT_MS,
-          signal,
-        ),
+        watch.until((view) => haveClientsRecovered(reports, view, plan, sinceNs), RECOVERY_TIMEOUT_MS),
       recoversWithinMs: RECOVERY_TIMEOUT_MS,
-      [Symbol.dispose]: () => watch.logs[Symbol.dispose](),
+      [Symbol.dispose]: () => watch[Symbol.dispose](),
     };
   };
