@@ -39,7 +39,7 @@ export async function startFaultyStorage(kind: "s3" | "sftp", signal: AbortSigna
     full: {
       error: /REPOSITORY_FULL|its storage may be full/,
       allowsReads: true,
-      apply: disk.fill,
+      apply: disk.keepFull,
       heal: disk.free,
       onLink: (link) => link.release(),
     },
