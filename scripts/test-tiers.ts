@@ -14,7 +14,7 @@ export const isTier = (name: string): name is Tier => TIERS.some((tier) => tier 
 const within = (directory: string, ...names: readonly string[]): string[] =>
   names.map((name) => directory + name);
 
-/** At least one real test for each strategy, each engine and each kind of site. */
+/** At least one real test for each strategy, each engine, each kind of site and each part of the network. */
 const GATE = {
   "backup and restore": [
     "strategies/backup-restore/slow/cold-site",
@@ -40,6 +40,8 @@ const GATE = {
     "verify/drills/slow/demo",
     ...within("strategies/distributed/slow/", "cassandra-drill", "active-active"),
   ],
+  "two sites and a witness": within("failover/slow/", "two-sites", "witness"),
+  "balancer and tunnel": within("network/", "slow/routing-policies", "east-west/slow/plan-drill"),
   servers: [
     "deploy/systemd/slow/adopt-and-recover",
     "deploy/systemd/slow/servers",
