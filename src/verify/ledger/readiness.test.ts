@@ -49,6 +49,7 @@ test("a member that has just stopped being a standby is probed quickly, until it
   assert.equal(isDueAfter15Ms(100, standby), false);
   assert.equal(isDueAfter15Ms(100, fenced), false);
   assert.equal(isDueAfter15Ms(100, standby, fenced), true);
+  assert.equal(isDueAfter15Ms(100, standby, fenced, sent(2, 85)), false);
   assert.equal(isDueAfter15Ms(2_001, standby, fenced), false);
   assert.equal(
     isDueAfter15Ms(200, standby, fenced, acknowledged(2, 80, 90), refused("NO_CONNECTION", 150)),

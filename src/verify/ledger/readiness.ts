@@ -228,7 +228,9 @@ export function isProbeDue(
   lastProbeSentMs: number | null,
   timing: ReadinessTiming,
 ): boolean {
-  if (lastProbeSentMs !== null && nowMs - lastProbeSentMs < probeGapMs(state, nowMs, timing)) return false;
+  // Probes write the same row, so concurrent ones commit only one per round trip.
+  const gapMs = state.pendingWrites.size === 0 ? probeGapMs(state, nowMs, timing) : timing.probeGapMs;
+  if (lastProbeSentMs !== null && nowMs - lastProbeSentMs < gapMs) return false;
   if (state.lastAcknowledged === null || state.lastRefusal !== null || state.hasTimedOut) return true;
   return nowMs - state.lastAcknowledged.answeredMs >= timing.intervalMs;
 }
