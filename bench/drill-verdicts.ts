@@ -25,22 +25,27 @@ const busyLoop = isBusy
       detached: true,
     })
   : null;
-const runs: ExampleDrill[] = [];
+/** Null for a drill that was aborted without a result. */
+const runs: (ExampleDrill | null)[] = [];
 try {
   while (runs.length < Number(values.runs)) {
-    const run = await runExampleDrill(null, values.example);
+    const run = await runExampleDrill(null, values.example).catch((cause: Error) => {
+      progress(cause.message);
+      return null;
+    });
     runs.push(run);
-    progress(`exit code ${run.exitCode}, RTO ${run.status.rtoMs} ms ${run.status.reasons.join("; ")}`);
+    if (run !== null)
+      progress(`exit code ${run.exitCode}, RTO ${run.status.rtoMs} ms ${run.status.reasons.join("; ")}`);
   }
 } finally {
   busyLoop?.process.stdin?.end();
   await busyLoop?.exited;
 }
 
-const exitCodes = runs.map(({ exitCode }) => exitCode);
+const exitCodes = runs.map((run) => run?.exitCode ?? null);
 const inconclusive = exitCodes.filter((code) => code !== 0 && code !== 1).length;
 const inconclusiveMax = isBusy ? Math.floor(runs.length * BUSY_INCONCLUSIVE_SHARE_MAX) : 0;
-const rtosMs = runs.map(({ status }) => status.rtoMs ?? null);
+const rtosMs = runs.map((run) => run?.status.rtoMs ?? null);
 await report(`drill-verdicts-${values.example}${isBusy ? "-busy" : ""}`, [
   {
     ...reported("runs without a verdict", inconclusive, "", exitCodes),
@@ -49,7 +54,7 @@ await report(`drill-verdicts-${values.example}${isBusy ? "-busy" : ""}`, [
   },
   noneBar(
     "runs whose clients did not recover",
-    runs.map(({ status }) => Number(status.clients?.some(({ state }) => state !== "served") ?? true)),
+    runs.map((run) => Number(run?.status.clients?.some(({ state }) => state !== "served") ?? true)),
   ),
   timeBar("median RTO", rtosMs, medianOfAll(rtosMs), null),
 ]);
