@@ -1,12 +1,11 @@
-// Sets CPU priorities for when the machine is overloaded (docs/adr/0002): first the processes that forward
-// packets, then the system under test, then the load generators, which would normally have their own machines.
+// Sets CPU priorities for when the machine is overloaded (docs/adr/0002): first the relay, which emulates the network,
+// then the system under test, then the load generators, which would normally have their own machines.
 //
 // An unprivileged user can only lower priorities. With sched_autogroup, a process's niceness counts only within its
 // session, so the session's niceness is set instead. The kernel limits unprivileged users to ten such changes per
 // second, and engines and front-ends keep starting new sessions, so a loop adjusts them one at a time. Without
 // autogroups nothing is done. The scheduling delay is measured in either case.
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { basename } from "node:path";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { matchesProcessName } from "./host.ts";
 
@@ -15,15 +14,9 @@ const GENERATOR_NICENESS = 10;
 const NEXT_CHANGE_MS = 110;
 const POLL_MS = 400;
 
-/** Also matches the script that starts a provisioned copy. */
-const isWireGuardGo = (argv: readonly string[]): boolean =>
-  argv.slice(0, 2).some((argument) => basename(argument) === "wireguard-go");
-
 /** 0 leaves the priority unchanged. */
 function nicenessOf(argv: readonly string[]): number {
   if (matchesProcessName(argv, "relay") || matchesProcessName(argv, "keeper")) return 0;
-  // A starved tunnel queues packets for seconds, and every client timeout then adds the packets of a new connection.
-  if (isWireGuardGo(argv)) return 0;
   return ["load", "recipe-load"].some((verb) => matchesProcessName(argv, verb))
     ? GENERATOR_NICENESS
     : MEASURED_NICENESS;
