@@ -41,7 +41,7 @@ const GATE = {
     ...within("strategies/distributed/slow/", "cassandra-drill", "active-active"),
   ],
   "two sites and a witness": within("failover/slow/", "two-sites", "witness"),
-  "balancer and tunnel": within("network/", "slow/routing-policies", "east-west/slow/plan-drill"),
+  "balancer and tunnel": within("network/", "slow/routing-policies", "east-west/slow/tunnel"),
   servers: [
     "deploy/systemd/slow/adopt-and-recover",
     "deploy/systemd/slow/servers",
