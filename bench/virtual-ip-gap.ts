@@ -3,9 +3,8 @@
 //
 //   npm run -s bench -- virtual-ip-gap [--release fd6f9ec4] [--runs 5]
 import { parseArgs } from "node:util";
-import { earlierRelease, THIRD_RELEASE } from "../test/released/earlier-release.ts";
-import { progress } from "../test/support/provisioning.ts";
-import { type ExampleDrill, runExampleDrill } from "./drills/example-drill.ts";
+import { THIRD_RELEASE } from "../test/released/earlier-release.ts";
+import { alternateDrills, type ExampleDrill } from "./drills/example-drill.ts";
 import { medianOfAll, ratioBar, report, timeBar } from "./report.ts";
 
 const GAP_RATIO_MAX = 1.1;
@@ -22,19 +21,13 @@ function gapMs({ status }: ExampleDrill, profile: string): number | null {
   return gaps.length === 0 || gaps.includes(null) ? null : Math.max(...gaps.map(Number));
 }
 
-const release = await earlierRelease(values.release);
-const [before, now]: [ExampleDrill[], ExampleDrill[]] = [[], []];
-for (let run = 0; run < Number(values.runs); run += 1)
-  for (const [build, runs] of [
-    [release, before],
-    [null, now],
-  ] as const) {
-    const drill = await runExampleDrill(build, "postgresql-synchronous", OPTIONS);
-    runs.push(drill);
-    progress(
-      `${build === null ? "now" : values.release}: virtual IP ${gapMs(drill, VIRTUAL_IP)} ms, direct ${gapMs(drill, "direct")} ms`,
-    );
-  }
+const { before, now } = await alternateDrills({
+  release: values.release,
+  runs: Number(values.runs),
+  example: "postgresql-synchronous",
+  options: OPTIONS,
+  describe: (run) => `virtual IP ${gapMs(run, VIRTUAL_IP)} ms, direct ${gapMs(run, "direct")} ms`,
+});
 
 const gapsMs = (runs: readonly ExampleDrill[], profile: string) => runs.map((run) => gapMs(run, profile));
 const gapBar = (name: string, gaps: readonly (number | null)[]) =>

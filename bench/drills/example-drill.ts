@@ -8,7 +8,8 @@ import type { DrillResultList, DrillStatus } from "../../src/core/results/drill-
 import { systemClock as clock } from "../../src/platform/runtime/clock.ts";
 import { removeTree } from "../../src/platform/runtime/files/files.ts";
 import { runCommand } from "../../src/platform/runtime/process.ts";
-import { commandOfBuild } from "../../test/released/earlier-release.ts";
+import { commandOfBuild, earlierRelease } from "../../test/released/earlier-release.ts";
+import { progress } from "../../test/support/provisioning.ts";
 import { machineCpuMs } from "../machine/busy.ts";
 
 export interface ExampleDrill {
@@ -58,4 +59,30 @@ export async function runExampleDrill(
     peakMemoryBytes: peakBytes - start.memoryBytes,
     untilFaultMs: fault === undefined ? null : Date.parse(fault.wall) - Date.parse(start.wall),
   };
+}
+
+export interface AlternatingDrills {
+  /** The commit of the earlier release. */
+  readonly release: string;
+  readonly runs: number;
+  readonly example: string;
+  readonly options?: readonly string[];
+  /** The progress line of a finished run. */
+  readonly describe: (run: ExampleDrill) => string;
+}
+
+/** Runs the release and this clone in turn, so that a change in the machine's speed affects both. */
+export async function alternateDrills({ release, runs, example, options, describe }: AlternatingDrills) {
+  const built = await earlierRelease(release);
+  async function drill(build: string | null): Promise<ExampleDrill> {
+    const run = await runExampleDrill(build, example, options);
+    progress(`${build === null ? "now" : release}: ${describe(run)}`);
+    return run;
+  }
+  const [before, now]: [ExampleDrill[], ExampleDrill[]] = [[], []];
+  for (let run = 0; run < runs; run += 1) {
+    before.push(await drill(built));
+    now.push(await drill(null));
+  }
+  return { before, now };
 }
