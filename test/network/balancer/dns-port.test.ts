@@ -7,7 +7,7 @@ import { mkdtemp, readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { AUTHORITATIVE_ANSWER, encode, RECURSION_AVAILABLE } from "dns-packet";
+import { AUTHORITATIVE_ANSWER, encode, type Packet, RECURSION_AVAILABLE } from "dns-packet";
 import { balancerStatusSchema, type PeerDnsStatus } from "../../../src/core/api/balancer.ts";
 import { planBalancers } from "../../../src/network/balancer/balancer-client.ts";
 import { exampleBalancerPlan } from "../../../src/network/balancer/plan-example.ts";
@@ -153,17 +153,29 @@ test("a workload warns of a blocked port, in its status and in the balancers' me
   assert.deepEqual(portCodes(exported.filter(({ severity }) => severity === "warning")), portCodes(warnings));
 });
 
-test("a resolver that has taken the port over fails the probe, even if it has local data for the zone", async () => {
+test("another server that has taken the port over fails the probe, even if it is authoritative for the zone", async () => {
   await using server = createSocket("udp4");
   server.bind(0, "127.0.0.1");
   await once(server, "listening");
-  const probeWith = (flags: number) => {
+  const probeWith = (flags: number, records: Packet = {}) => {
     server.removeAllListeners("message").on("message", (query, { port, address }) => {
-      server.send(encode({ type: "response", id: query.readUInt16BE(0), flags }), port, address);
+      server.send(encode({ type: "response", id: query.readUInt16BE(0), flags, ...records }), port, address);
     });
-    const target = { address: "127.0.0.1", port: server.address().port, zone: "shop.test" };
+    const target = {
+      address: "127.0.0.1",
+      port: server.address().port,
+      zone: "shop.test",
+      serverName: "own.shop.test",
+    };
     return probeDnsServer(target, "udp", 10_000, AbortSignal.timeout(10_000));
   };
   assert.equal((await probeWith(AUTHORITATIVE_ANSWER)).kind, "reached");
   assert.equal((await probeWith(AUTHORITATIVE_ANSWER | RECURSION_AVAILABLE)).kind, "failed");
+  const soa = (name: string, mname: string) => [
+    { type: "SOA" as const, name, data: { mname, rname: `hostmaster.${name}` } },
+  ];
+  const kindWith = async (records: Packet) => (await probeWith(AUTHORITATIVE_ANSWER, records)).kind;
+  assert.equal(await kindWith({ answers: soa("shop.test", "OWN.shop.test") }), "reached");
+  assert.equal(await kindWith({ answers: soa("shop.test", "ns1.shop.test") }), "failed");
+  assert.equal(await kindWith({ authorities: soa("test", "ns1.test") }), "failed");
 });

@@ -7,7 +7,7 @@
 import * as z from "zod";
 import { BALANCER_ROUTES, type PeerDnsStatus } from "../../../core/api/balancer.ts";
 import { hasWorkload, type RoutingPlan } from "../../../core/plan/plan.ts";
-import { dnsZoneOf } from "../../../core/routing/application-offer.ts";
+import { dnsZoneOf, dnsServerName } from "../../../core/routing/application-offer.ts";
 import { probeDnsServer } from "../../../platform/protocols/dns/probe.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
@@ -43,7 +43,7 @@ export function startPeerDnsMonitor(options: PeerDnsMonitorOptions): PeerDnsMoni
   const results = new Map<string, PeerDnsStatus>();
 
   async function check(peer: BalancerLocation): Promise<PeerDnsStatus> {
-    const target = { address: peer.address, port: dnsPort, zone };
+    const target = { address: peer.address, port: dnsPort, zone, serverName: dnsServerName(peer.name, zone) };
     const probe = async () => {
       const outcomes = await Promise.all(
         TRANSPORTS.map(async (transport) => {

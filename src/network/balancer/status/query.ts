@@ -3,7 +3,7 @@
 import { Resolver } from "node:dns/promises";
 import { BALANCER_ROUTES, balancerStatusSchema } from "../../../core/api/balancer.ts";
 import { PORTS, type RoutingPlan } from "../../../core/plan/plan.ts";
-import { dnsZoneOf } from "../../../core/routing/application-offer.ts";
+import { dnsZoneOf, dnsServerName } from "../../../core/routing/application-offer.ts";
 import { hostPort } from "../../../core/text/host-port.ts";
 import { probeDnsServer } from "../../../platform/protocols/dns/probe.ts";
 import { canonicalAddress, isLoopbackAddress } from "../../../platform/protocols/ip-address.ts";
@@ -25,16 +25,18 @@ export async function queryBalancerOnlyStatus(
   { timeoutMs, signal, controlPort = PORTS.balancer, dnsPort = PORTS.dns }: BalancerQueryOptions,
 ): Promise<BalancerOnlyStatus> {
   const observations = planBalancers(plan, controlPort).map(async (balancer) => {
-    const { kind, address } = balancer;
+    const { kind, name, address } = balancer;
     const request = callBalancer(balancer, BALANCER_ROUTES.status.path, balancerStatusSchema, {
       timeoutMs,
       signal,
     });
     if (kind !== "dns") return { reply: await request, dns: null };
+    const zone = dnsZoneOf(plan.balancer);
+    const target = { address, port: dnsPort, zone, serverName: dnsServerName(name, zone) };
     const [reply, dns, tcp] = await Promise.all([
       request,
       queryName(hostPort(address, dnsPort), plan.balancer.hostname, timeoutMs, signal),
-      probeDnsServer({ address, port: dnsPort, zone: dnsZoneOf(plan.balancer) }, "tcp", timeoutMs, signal),
+      probeDnsServer(target, "tcp", timeoutMs, signal),
     ]);
     // No other machine can query a loopback address.
     const isLocal = localAddresses().includes(canonicalAddress(address)) && !isLoopbackAddress(address);

@@ -4,7 +4,7 @@ import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { addAbortSignal } from "node:stream";
-import { AUTHORITATIVE_ANSWER, encode, RECURSION_AVAILABLE, TRUNCATED_RESPONSE } from "dns-packet";
+import { AUTHORITATIVE_ANSWER, decode, encode, RECURSION_AVAILABLE, TRUNCATED_RESPONSE } from "dns-packet";
 import { errorMessage } from "../../runtime/error-message.ts";
 import { withTimeout } from "../../runtime/with-timeout.ts";
 import { familyOf } from "../ip-address.ts";
@@ -23,6 +23,8 @@ export interface DnsProbeTarget {
   readonly address: string;
   readonly port: number;
   readonly zone: string;
+  /** The name that this server puts first in the zone's SOA record (MNAME). */
+  readonly serverName: string;
 }
 
 /** "unknown": nothing came back in time. */
@@ -43,7 +45,7 @@ export const probeDnsServer = (
       const response = await (transport === "udp"
         ? exchangeOverUdp(target, query, timeoutMs / UDP_ATTEMPTS, bounded)
         : exchangeOverTcp(target, query, bounded));
-      return evaluateResponse(query, response);
+      return evaluateResponse(query, response, target.serverName);
     } catch (cause) {
       return bounded.aborted
         ? { kind: "unknown", because: `no response within ${timeoutMs} ms` }
@@ -51,7 +53,7 @@ export const probeDnsServer = (
     }
   });
 
-function evaluateResponse(query: Buffer, response: Buffer): DnsReachability {
+function evaluateResponse(query: Buffer, response: Buffer, serverName: string): DnsReachability {
   const flags = response.length < HEADER_BYTES ? 0 : response.readUInt16BE(2);
   if ((flags & IS_RESPONSE) === 0 || response.readUInt16BE(0) !== query.readUInt16BE(0))
     return { kind: "failed", because: "the reply is not a response to the query" };
@@ -59,8 +61,16 @@ function evaluateResponse(query: Buffer, response: Buffer): DnsReachability {
   if ((flags & RECURSION_AVAILABLE) !== 0)
     return { kind: "failed", because: "a recursive resolver responds in its place" };
   // A rate limit truncates responses.
-  return (flags & (AUTHORITATIVE_ANSWER | TRUNCATED_RESPONSE)) === 0
-    ? { kind: "failed", because: `the response, ${rcodeName(response)}, is not authoritative` }
+  if ((flags & TRUNCATED_RESPONSE) !== 0) return { kind: "reached" };
+  if ((flags & AUTHORITATIVE_ANSWER) === 0)
+    return { kind: "failed", because: `the response, ${rcodeName(response)}, is not authoritative` };
+  // A server for a parent zone puts its SOA record into the authority section.
+  const { answers = [], authorities = [] } = decode(response);
+  const isOtherServer = [...answers, ...authorities].some(
+    (record) => record.type === "SOA" && record.data.mname.toLowerCase() !== serverName.toLowerCase(),
+  );
+  return isOtherServer
+    ? { kind: "failed", because: "another authoritative server responds in its place" }
     : { kind: "reached" };
 }
 
