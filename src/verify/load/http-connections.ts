@@ -1,5 +1,8 @@
-// Manages HTTP connections, each with at most one request in flight. A request is sent only once: a connection that
-// breaks or passes its deadline is destroyed.
+// Manages HTTP connections, each with at most one request in flight. A request is sent only once.
+//
+// A request ends at its deadline, but its connection waits a little longer for the response, and is then reused. Opening
+// and closing a connection costs more than a request. If every timeout caused that, a machine that was briefly overloaded
+// would have more work than before, and would stay overloaded.
 import type { Agent } from "node:http";
 import { connect, type Socket } from "node:net";
 import { hostPort } from "../../core/text/host-port.ts";
@@ -8,6 +11,8 @@ import type { Clock } from "../../platform/runtime/clock.ts";
 import type { LedgerHttpExchange, LedgerHttpRequest } from "./classify-http.ts";
 
 const HTTP_CONNECTIONS_MAX = 4_096;
+/** How long after the deadline a connection waits for its response. */
+const LINGER_MS = 3_000;
 
 export interface HttpConnections extends AsyncDisposable {
   /** Resolves by the deadline (Clock.nowMs) and never rejects. */
@@ -62,18 +67,8 @@ export function startHttpConnections(port: number, clock: Clock): HttpConnection
     return connection;
   };
 
-  const exchange: HttpConnections["exchange"] = async (address, request, deadlineAtMs) => {
-    const connection = idle.get(address)?.pop() ?? dial(address);
-    if (connection === null) return { kind: "not-sent", code: "TOO_MANY_CONNECTIONS" };
+  async function send(connection: Connection, request: LedgerHttpRequest): Promise<LedgerHttpExchange> {
     connection.busy = true;
-    let hasTimedOut = false;
-    const timer = setTimeout(
-      () => {
-        hasTimedOut = true;
-        discard(connection);
-      },
-      Math.max(0, deadlineAtMs - clock.nowMs()),
-    );
     try {
       const { origin, agent, socket } = connection;
       const { method, path, body } = request;
@@ -84,14 +79,29 @@ export function startHttpConnections(port: number, clock: Clock): HttpConnection
       else if (connections.has(connection)) push(connection);
       return { kind: "answer", ...response };
     } catch (cause) {
-      const { connected } = connection;
       discard(connection);
-      if (hasTimedOut)
-        return connected ? { kind: "no-answer", code: "DEADLINE" } : notSent("CONNECT_TIMEOUT");
-      return connected ? { kind: "no-answer", code: codeOf(cause) } : notSent(codeOf(cause));
-    } finally {
-      clearTimeout(timer);
+      return connection.connected ? { kind: "no-answer", code: codeOf(cause) } : notSent(codeOf(cause));
     }
+  }
+
+  const exchange: HttpConnections["exchange"] = (address, request, deadlineAtMs) => {
+    const connection = idle.get(address)?.pop() ?? dial(address);
+    if (connection === null) return Promise.resolve(notSent("TOO_MANY_CONNECTIONS"));
+    return new Promise((resolve) => {
+      const giveUp = () => {
+        if (connection.connected) {
+          timer = setTimeout(() => discard(connection), LINGER_MS);
+          return resolve({ kind: "no-answer", code: "DEADLINE" });
+        }
+        discard(connection); // Otherwise the request could still be sent.
+        resolve(notSent("CONNECT_TIMEOUT"));
+      };
+      let timer = setTimeout(giveUp, Math.max(0, deadlineAtMs - clock.nowMs()));
+      void send(connection, request).then((result) => {
+        clearTimeout(timer);
+        resolve(result);
+      });
+    });
   };
   const push = (connection: Connection) => {
     const list = idle.get(connection.address);

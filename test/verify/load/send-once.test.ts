@@ -3,6 +3,9 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { ledgerHttpRequest } from "../../../src/verify/load/classify-http.ts";
+import { startHttpConnections } from "../../../src/verify/load/http-connections.ts";
 import { virtualIpAddressing } from "../../../src/verify/load/resolved-address.ts";
 import { startHttpProfile } from "../../../src/verify/load/profiles/http.ts";
 import { systemClock } from "../../../src/platform/runtime/clock.ts";
@@ -10,6 +13,7 @@ import { NET } from "../../support/loopback.ts";
 
 const HOST = `127.${NET}.66.1`;
 const OK = '{"term":1}';
+const TIMED_OUT = { outcome: "unknown", error: "DEADLINE" };
 const answer = (more = "") =>
   `HTTP/1.1 201 Created\r\ncontent-type: application/json\r\ncontent-length: ${OK.length}\r\n${more}\r\n${OK}`;
 
@@ -93,20 +97,45 @@ test("a truncated response: unknown, and sent once", () =>
     },
   ));
 
-test("no response: unknown at the deadline, sent once, and the connection is closed", () =>
-  withServer(
-    () => undefined,
+test("no response: unknown at the deadline, sent once, and the connection is closed later", () => {
+  const closed: Promise<unknown>[] = [];
+  return withServer(
+    (socket) => void closed.push(once(socket, "close")),
     async (port, seen) => {
+      await using profile = startHttpProfile(port, systemClock, () => virtualIpAddressing(HOST));
       const from = systemClock.nowMs();
-      const results = await send(port, 2, 200);
+      for (const id of ["first", "second"])
+        assert.deepEqual(await profile.send({ op: "append", id }, systemClock.nowMs() + 200), TIMED_OUT);
       assert.ok(systemClock.nowMs() - from >= 399);
-      assert.deepEqual(results, [
-        { outcome: "unknown", error: "DEADLINE" },
-        { outcome: "unknown", error: "DEADLINE" },
-      ]);
+      await Promise.all(closed);
+      assert.equal(closed.length, 2);
       assert.deepEqual([...seen.values()], [1, 1]);
     },
-  ));
+  );
+});
+
+test("a late response is not taken for the next request's, and its connection is reused", () => {
+  const sockets: Socket[] = [];
+  return withServer(
+    (socket, count) => {
+      sockets.push(socket);
+      if (count === 2) socket.write(answer("x-outlast-site: second\r\n"));
+    },
+    async (port) => {
+      await using connections = startHttpConnections(port, systemClock);
+      const exchange = (id: string, withinMs: number) =>
+        connections.exchange(HOST, ledgerHttpRequest({ op: "append", id }), systemClock.nowMs() + withinMs);
+      assert.deepEqual(await exchange("first", 500), { kind: "no-answer", code: "DEADLINE" });
+      await new Promise((resolve) => sockets[0]?.write(answer("x-outlast-site: first\r\n"), resolve));
+      // The response is in the client's socket by now, and the next poll for I/O reads it.
+      await setImmediate();
+      await setImmediate();
+      const second = await exchange("second", 2_000);
+      assert.equal(second.kind === "answer" && second.headers["x-outlast-site"], "second");
+      assert.equal(sockets[1], sockets[0]);
+    },
+  );
+});
 
 test("a response that closes the connection counts, and the next request uses a new connection", () =>
   withServer(
