@@ -47,12 +47,13 @@ export function doubtAboutRto(
     .flatMap(({ outages }) => outages)
     .filter(({ lengthMs, toAtMs }) => lengthMs > limitMs || toAtMs === null);
   if (misses.length === 0) return longestMs + marginMs <= limitMs ? null : couldChangeVerdict;
-  const clearMisses = misses.filter(
+  const hasClearMiss = misses.some(
     ({ lengthMs, toAtMs, stallMs = 0 }) => toAtMs === null || lengthMs - stallMs - relay.max > limitMs,
   );
-  if (clearMisses.length === 0) return couldChangeVerdict;
-  const leastStallMs = Math.max(relay.p999, Math.min(...clearMisses.map(({ stallMs = 0 }) => stallMs)));
-  return leastStallMs < deadlineMs * TIMEOUT_SHARE
+  if (!hasClearMiss) return couldChangeVerdict;
+  // The clients share a machine, so the shortage of CPU time that stalled one of them can have made the others fail.
+  const longestStallMs = Math.max(relay.p999, ...misses.map(({ stallMs = 0 }) => stallMs));
+  return longestStallMs < deadlineMs * TIMEOUT_SHARE
     ? null
-    : `the load generator or the relay was late by ${formatDuration(leastStallMs)}, which could have caused the outage that misses the objective; ${advice}`;
+    : `the load generator or the relay was late by ${formatDuration(longestStallMs)}, which could have caused the outage that misses the objective; ${advice}`;
 }

@@ -77,6 +77,21 @@ test("a late relay adds to the margin", () => {
   assert.notEqual(doubtAboutRto(clients, { p999: 5, max: 101 }, OBJECTIVE_MS, DEADLINE_MS), null);
 });
 
+test("a miss is in doubt if any client that missed the objective was stalled, because they share a machine", () => {
+  const client = (stallMs: number) => ({
+    outages: [
+      {
+        ...{ fromAtMs: 0, toAtMs: null, lengthMs: 50_000, stallMs },
+        ...{ failedRequests: 1, requests: 1, untilHealed: false, error: null },
+      },
+    ],
+  });
+  const doubt = (...stallsMs: number[]) =>
+    doubtAboutRto(stallsMs.map(client), { p999: 5, max: 10 }, OBJECTIVE_MS, DEADLINE_MS);
+  assert.equal(doubt(200, 400), null);
+  assert.match(doubt(200, 2_000) ?? "", /late by 2.*could have caused/);
+});
+
 test("whatever the stalls, the range covers the true outage, and a missed objective is never met", async () => {
   const stall = fc.tuple(fc.integer({ min: -1_500, max: 500 }), fc.integer({ min: 1, max: 1_500 }));
   await fc.assert(
