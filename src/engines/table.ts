@@ -109,8 +109,8 @@ interface PrimaryStandbyFacts extends RunFacts {
   readonly clientProbe: () => Promise<CreateClientProbe>;
   /** The maximum number of standbys that a commit can wait for; null if there is no limit. */
   readonly acknowledgementsMax: number | null;
-  /** Whether synchronous replication can be turned off and on again while the primary serves. */
-  readonly canToggleSynchronous: boolean;
+  /** Whether an asynchronous primary can slow its writers by making commits wait for a standby. */
+  readonly canThrottle: boolean;
   /** The port at which clients connect directly to user databases. Absent if user databases are not supported. */
   readonly userDatabasePort?: number;
   /** The port at which standbys then accept read-only clients. */
@@ -161,7 +161,7 @@ const ETCD_SINGLE_MEMBER: PrimaryStandbyFacts = {
   versionsDescription: 'such as "3.6.16"',
   processName: "etcd",
   acknowledgementsMax: 1,
-  canToggleSynchronous: true,
+  canThrottle: true,
   replicationPort: 2380,
   readOnlyPort: 2381,
   medianPromotionMs: 700,
@@ -209,7 +209,7 @@ const PRODUCTS = {
       processName: "postgres",
       hasDistroPackages: true,
       acknowledgementsMax: null,
-      canToggleSynchronous: true,
+      canThrottle: true,
       userDatabasePort: 5432,
       readOnlyPort: 5434,
       replicationPort: 5433,
@@ -285,7 +285,7 @@ const PRODUCTS = {
       processName: "mariadbd",
       hasDistroPackages: true,
       acknowledgementsMax: 1, // semi-synchronous replication waits for any one replica
-      canToggleSynchronous: false, // commits that it releases count as unacknowledged, which raises an alarm
+      canThrottle: false, // a standby has to reconnect whenever it starts or stops acknowledging
       replicationPort: 3307,
       userDatabasePort: 3306,
       readOnlyPort: 3308,
@@ -316,7 +316,7 @@ const PRODUCTS = {
       versionsDescription: "to be omitted, because the plan's command determines it",
       processName: "",
       acknowledgementsMax: 1,
-      canToggleSynchronous: true,
+      canThrottle: true,
       replicationPort: 7411,
       readOnlyPort: 7412,
       medianPromotionMs: 300,

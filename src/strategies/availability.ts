@@ -12,6 +12,8 @@ export interface SiteGroup {
   readonly dataSiteCount: number;
   /** The data sites that may be the primary, including the primary itself. */
   readonly promotableCount: number;
+  /** Present if the strategy `distinguishesRegions`, because counts are then not enough. */
+  readonly named?: { readonly sites: readonly string[]; readonly primary: string };
   /** False if the strategy has no primary. */
   readonly hasPrimary: boolean;
   readonly reachesBackups: boolean;
@@ -58,6 +60,8 @@ export interface StrategyAvailability {
   /** The sites that the analysis must consider as the primary, the preferred one first. Empty if there is no primary. */
   readonly primaryCandidates: readonly string[];
   readonly quorums: readonly QuorumRequirement[];
+  /** Sites are interchangeable only within a region, and the answer also depends on the sites outside each region. */
+  readonly distinguishesRegions?: boolean;
   /**
    * For fixed `hasPrimary` and `reachesBackups`, each property of the answer must be a conjunction of lower bounds on the
    * group's counts. src/plan/analysis/availability/tolerance.ts relies on this to avoid trying every subset of sites.

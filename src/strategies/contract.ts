@@ -146,6 +146,8 @@ export type FaultEffect =
 
 export interface PredictedFault {
   readonly effect: FaultEffect;
+  /** Set if the fault hits all sites in the region of its target. */
+  readonly domain?: "region";
 }
 
 /** Predicts the median recovery time from the plan's timings. `site` is the fault's target. */

@@ -82,6 +82,12 @@ export const VERIFY_DRILLS_ERRORS = {
     meaning: "The scenario targets a Kubernetes cluster, but the lab does not run Kubernetes.",
     remedy: "Add --kubernetes, which needs root.",
   },
+  DRILL_NEEDS_REGION_OBJECTIVE: {
+    exitCodes: [2],
+    meaning:
+      "The scenario takes out a whole region, but the plan has no objective to compare the result with.",
+    remedy: "Add an objective with `survive: region`.",
+  },
   DRILL_NEEDS_SHARDS: {
     exitCodes: [2],
     meaning: "The scenario or option concerns shards, but the plan's product does not have at least two.",

@@ -45,6 +45,9 @@ export function leaseTimingsOf({
   };
 }
 
+/** A standby that makes no progress for this long leaves the synchronous set (docs/explanation/failover.md). */
+export const STANDBY_STALLED_MS = 2_000;
+
 const STALL_GRACE_MS = 200;
 
 /**

@@ -229,6 +229,8 @@ interface ConsistencySettings {
 export interface FailoverSettings {
   /** The number of standbys that must flush a commit before it is acknowledged. 0 means asynchronous replication. */
   readonly acknowledgements: number;
+  /** Only standbys outside the primary's region are synchronous. If absent, any standby may be. */
+  readonly acknowledgeFrom?: "other-regions";
   /** Sites that may become primary, in order of preference. */
   readonly candidates: readonly string[];
   /** Who decides on a failover. */

@@ -15,6 +15,8 @@ export interface MemberLocation {
   readonly replicationPort?: number;
   /** The databases, roles and settings are user-managed, and there is no ledger. */
   readonly hasUserDatabases?: boolean;
+  /** The agent stops commits from waiting if every standby is lost (`whenReplicaLost: continue`). */
+  readonly continuesWithoutStandby?: boolean;
   /** The password with which members and agents log in, if one is required. The file exists before the first login. */
   readonly passwordFile?: string;
   /** Absent if the member's files are not on this machine. */

@@ -231,11 +231,18 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
 }
 
 function initialState(site: string, plan: FailoverPlan, firstNonce: number): FailoverState {
-  const { timings, candidates, acknowledgements, whenReplicaLost } = plan;
+  const { timings, candidates, acknowledgements, whenReplicaLost, regions } = plan;
   // With asynchronous replication, src/failover/agent/lease/loss-monitor.ts starts the failover once the data loss is known to be
   // acceptable.
   const trigger = acknowledgements === 0 ? "human" : plan.trigger;
-  const settings = { timings, candidateSites: candidates, acknowledgements, whenReplicaLost, trigger };
+  const settings = {
+    timings,
+    candidateSites: candidates,
+    acknowledgements,
+    whenReplicaLost,
+    trigger,
+    regions,
+  };
   return initialFailoverState(site, settings, MEMBER_DOWN, firstNonce);
 }
 

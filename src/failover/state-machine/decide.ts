@@ -20,6 +20,7 @@ import {
   type LeaseHolderDecision,
 } from "./lease-holder.ts";
 import { nextSwap, startFailover } from "./next-swap.ts";
+import { isOpeningSet, openingStandbys, predictStandbys } from "./opening-standbys.ts";
 import { SAFETY_RULES, type SafetyRules } from "./safety-rules.ts";
 import type { FailoverAction, FailoverDecision, FailoverEvent, FailoverState } from "./site-state.ts";
 import { type ClusterView, currentSeals } from "./cluster-view.ts";
@@ -69,7 +70,11 @@ const HANDLERS: { readonly [K in FailoverEvent["kind"]]: Handler<K> } = {
   },
   member: (rules, state, { member }, nowMs) => {
     const exitDecision = handleEngineExit(rules, checkQuorumCoverage(rules, { ...state, member }), nowMs);
-    const syncSetDecision = setSynchronousStandbys(exitDecision.state);
+    const syncSetDecision = setSynchronousStandbys(
+      rules,
+      recordFailoverStep(exitDecision.state, nowMs),
+      nowMs,
+    );
     const swapDecision = nextSwap(rules, syncSetDecision.state, nowMs, false);
     return decision(swapDecision.state, [
       ...exitDecision.actions,
@@ -212,7 +217,7 @@ function actOnView(
     view,
     nowMs,
   );
-  const memberDecision = reconcileMember(rules, leaseDecision.state, view);
+  const memberDecision = reconcileMember(rules, recordFailoverStep(leaseDecision.state, nowMs), view, nowMs);
   const swapDecision = nextSwap(rules, memberDecision.state, nowMs, isFreshRead);
   return decision(swapDecision.state, [
     ...leaseDecision.actions,
@@ -292,6 +297,21 @@ function recordImpairedSeal(state: FailoverState, view: ClusterView, nowMs: numb
   return currentSeals(view).some(({ impaired }) => impaired === true)
     ? { ...state, impairedSeal: { epoch: epochRecord.epoch, seenAtMs: nowMs } }
     : state;
+}
+
+/** Starts the clock for the two waits of a plan with enforced regions: for a neighbour's seal, and for standbys to follow. */
+function recordFailoverStep(state: FailoverState, nowMs: number): FailoverState {
+  const { site, view, member, settings, failoverStep } = state;
+  if (settings.regions === undefined || view?.epoch == null) return state;
+  const { epoch, phase, coordinator } = view.epoch.value;
+  const name =
+    phase === "sealing" && coordinator === site
+      ? `epoch ${epoch}, ${currentSeals(view).length} seals`
+      : phase === "named" && member.promotedEpoch === epoch && settings.whenReplicaLost === "continue"
+        ? `epoch ${epoch}, promoted`
+        : undefined;
+  if (name === failoverStep?.name) return state;
+  return { ...state, failoverStep: name === undefined ? undefined : { name, sinceMs: nowMs } };
 }
 
 /**
@@ -376,8 +396,8 @@ function syncLeaseHolding(state: FailoverState, view: ClusterView, nowMs: number
  * Sets the synchronous standbys to those that have followed the new primary, before the epoch opens. The opened set
  * then contains no failed site and survives another failure at once. Other standbys are added later (quorum.ts).
  */
-function setSynchronousStandbys(state: FailoverState): FailoverDecision {
-  const { member, view, site, settings } = state;
+function setSynchronousStandbys(rules: SafetyRules, state: FailoverState, nowMs: number): FailoverDecision {
+  const { member, view, site } = state;
   const epochRecord = view?.epoch?.value;
   if (
     epochRecord?.phase !== "named" ||
@@ -386,19 +406,11 @@ function setSynchronousStandbys(state: FailoverState): FailoverDecision {
   )
     return decision(state);
   const { synchronousStandbys } = member;
-  const standbysPastPromotion = member.standbysPastPromotion.filter((name) =>
-    settings.candidateSites.includes(name),
-  );
-  if (synchronousStandbys === null) return decision(state);
-  const minimumStandbys = settings.whenReplicaLost === "continue" ? 0 : settings.acknowledgements;
-  const areAllPastPromotion = synchronousStandbys.every((name) => standbysPastPromotion.includes(name));
-  if (
-    standbysPastPromotion.length < minimumStandbys ||
-    (areAllPastPromotion && synchronousStandbys.length >= minimumStandbys)
-  )
+  const opening = openingStandbys(rules, state, nowMs);
+  if (synchronousStandbys === null || opening === null || isOpeningSet(synchronousStandbys, opening))
     return decision(state);
   return decision({ ...state, member: { ...member, synchronousStandbys: null } }, [
-    { do: "set-standbys", epoch: epochRecord.epoch, standbys: standbysPastPromotion },
+    { do: "set-standbys", epoch: epochRecord.epoch, standbys: opening.allowed },
   ]);
 }
 
@@ -411,7 +423,12 @@ function isPrefixBySeals(view: ClusterView, site: string, primary: string): bool
 }
 
 /** Returns the action that the epoch record requires of the local member: seal, promote or follow. Idempotent. */
-function reconcileMember(rules: SafetyRules, state: FailoverState, view: ClusterView): FailoverDecision {
+function reconcileMember(
+  rules: SafetyRules,
+  state: FailoverState,
+  view: ClusterView,
+  nowMs: number,
+): FailoverDecision {
   const { member, site, settings } = state;
   const epochRecord = view.epoch?.value;
   if (epochRecord === undefined || member.role === "down") return decision(state);
@@ -423,15 +440,11 @@ function reconcileMember(rules: SafetyRules, state: FailoverState, view: Cluster
     return decision(state, [{ do: "seal", epoch: epochRecord.epoch }]);
   if (epochRecord.primary === null) return decision(state);
   if (epochRecord.primary === site) {
-    if (member.promotedEpoch === epochRecord.epoch) return setSynchronousStandbys(state);
+    if (member.promotedEpoch === epochRecord.epoch) return setSynchronousStandbys(rules, state, nowMs);
     if (epochRecord.phase !== "named" || member.sealedEpoch !== epochRecord.epoch) return decision(state);
-    // Prefer the sites that sealed, which are up and likely to follow. If too few did, use all other sites. The list
-    // must never be empty, or commits would wait for no standby.
-    const otherSites = settings.candidateSites.filter((other) => other !== site);
+    // The sites that sealed are up, and likely to follow.
     const sealedSites = currentSeals(view).map((seal) => seal.site);
-    const sealedStandbys = otherSites.filter((other) => sealedSites.includes(other));
-    const standbys =
-      sealedStandbys.length >= Math.max(1, settings.acknowledgements) ? sealedStandbys : otherSites;
+    const standbys = predictStandbys(rules, settings, site, sealedSites);
     return decision(state, [
       { do: "promote", epoch: epochRecord.epoch, standbys, acknowledgements: settings.acknowledgements },
     ]);

@@ -8,7 +8,9 @@ import type {
   SealRecord,
 } from "../../core/failover/epoch-records.ts";
 import { choosePrimaryAvoidingImpaired } from "./choose-primary.ts";
+import { isOpeningSet, openingStandbys } from "./opening-standbys.ts";
 import { isImpaired, promotableSites } from "./promotable.ts";
+import { sharesRegion } from "./regions.ts";
 import { isReverted, isShortened } from "./reverted.ts";
 import type { SafetyRules } from "./safety-rules.ts";
 import type { FailoverDecision, FailoverState } from "./site-state.ts";
@@ -313,6 +315,33 @@ function awaitsUnimpairedSite({ state, view, epochRecord, nowMs }: SwapContext):
   );
 }
 
+/**
+ * With enforced regions, returns the standbys in the old primary's region. They are preferred, because the primary then
+ * stays near its clients. A planned handover has its own target.
+ */
+function neighboursOfOldPrimary({ state, view, epochRecord, synchronousSet }: SwapContext): string[] {
+  const { candidateSites, regions } = state.settings;
+  if (epochRecord.handedOverAt !== undefined) return [];
+  return promotableSites(candidateSites, view).filter(
+    (site) => site !== synchronousSet.primary && sharesRegion(regions, site, synchronousSet.primary),
+  );
+}
+
+/**
+ * Until when a failover waits for the seal of a neighbour, which is not a voter and may have failed with the primary. The
+ * wait starts again with every other seal.
+ */
+export const neighbourDeadlineMs = ({ failoverStep, settings }: FailoverState): number | null =>
+  failoverStep === undefined ? null : failoverStep.sinceMs + settings.timings.renewalMs;
+
+function awaitsNeighbour(
+  { state, view, epochRecord, nowMs }: SwapContext,
+  neighbours: readonly string[],
+): boolean {
+  const isUnsealed = (site: string) => view.seals[site]?.value.epoch !== epochRecord.epoch;
+  return nowMs < (neighbourDeadlineMs(state) ?? nowMs) && neighbours.some(isUnsealed);
+}
+
 function namePrimary(context: SwapContext): ProposedSwap | null {
   const { rules, state, view, epochRecord, synchronousSet } = context;
   if (epochRecord.coordinator !== state.site) return null;
@@ -325,9 +354,10 @@ function namePrimary(context: SwapContext): ProposedSwap | null {
   const willSeal =
     state.member.role !== "down" || (state.member.isAliveButSlow === true && switchoverTarget === state.site);
   if (epochRecord.after === null && !hasOwnSeal && willSeal) return null;
+  const neighbours = neighboursOfOldPrimary(context);
   // Ties go to the switchover's target, whichever site coordinates, and then to the site that received the lease.
   const preferredSites = [
-    ...(switchoverTarget === null ? [] : [switchoverTarget]),
+    ...(switchoverTarget === null ? neighbours : [switchoverTarget]),
     ...(epochRecord.after === null ? [epochRecord.coordinator] : []),
     ...candidateSites,
   ];
@@ -340,6 +370,8 @@ function namePrimary(context: SwapContext): ProposedSwap | null {
   );
   if (choice.kind === "wait") return null;
   if (isImpaired(choice.primary, view) && awaitsUnimpairedSite(context)) return null;
+  const leavesRegion = !sharesRegion(state.settings.regions, choice.primary, synchronousSet.primary);
+  if (switchoverTarget === null && leavesRegion && awaitsNeighbour(context, neighbours)) return null;
   return {
     purpose: "name-primary",
     write: {
@@ -361,12 +393,16 @@ function falseAlarmsOf({ epochRecord, view, synchronousSet }: SwapContext): numb
 }
 
 function openEpoch(context: SwapContext): ProposedSwap | null {
-  const { rules, state, epochRecord } = context;
+  const { rules, state, epochRecord, nowMs } = context;
   const { member, site, settings } = state;
   const { synchronousStandbys } = member;
   if (epochRecord.primary !== site || member.role !== "primary" || member.promotedEpoch !== epochRecord.epoch)
     return null;
   if (synchronousStandbys === null) return null;
+  if (settings.regions !== undefined) {
+    const opening = openingStandbys(rules, state, nowMs);
+    if (opening === null || !isOpeningSet(synchronousStandbys, opening)) return null;
+  }
   const { givenUp: _givenUp, falseAlarms: _falseAlarms, ...baseRecord } = epochRecord;
   const falseAlarms = falseAlarmsOf(context);
   const plannedAcknowledgements = settings.acknowledgements;

@@ -1,6 +1,7 @@
 // Computes when the state machine next needs a tick, so that the agent need not poll it.
+import { STANDBY_STALLED_MS } from "../../core/failover/lease-timings.ts";
 import { mayOpenFence } from "./decide.ts";
-import { SWAP_TIMEOUT_RENEWALS } from "./next-swap.ts";
+import { SWAP_TIMEOUT_RENEWALS, neighbourDeadlineMs } from "./next-swap.ts";
 import type { SafetyRules } from "./safety-rules.ts";
 import type { FailoverState } from "./site-state.ts";
 
@@ -11,6 +12,9 @@ export function nextTickAtMs(rules: SafetyRules, state: FailoverState, nowMs: nu
   const dueTimesMs: number[] = [];
   if (pendingSwap !== null)
     dueTimesMs.push(pendingSwap.sentAtMs + SWAP_TIMEOUT_RENEWALS * settings.timings.renewalMs);
+  const neighbourDueMs = neighbourDeadlineMs(state);
+  if (neighbourDueMs !== null) dueTimesMs.push(neighbourDueMs);
+  if (state.failoverStep !== undefined) dueTimesMs.push(state.failoverStep.sinceMs + STANDBY_STALLED_MS);
   if (holder.kind === "holding") {
     dueTimesMs.push(holder.nextRenewalAtMs);
     // A successful renewal opens the fence once the previous lease has expired.

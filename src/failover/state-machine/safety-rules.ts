@@ -10,6 +10,7 @@ import type {
 } from "../../core/failover/epoch-records.ts";
 import { quorumCovers } from "./quorum.ts";
 import type { StateKey, SwapPurpose } from "./cluster-view.ts";
+import { eligibleVoters } from "./regions.ts";
 
 export interface LeaseSighting {
   readonly leaseRevision: number;
@@ -80,6 +81,8 @@ export interface SafetyRules {
   ) => boolean;
   /** Whether the store's voters hold every write that the engine acknowledges. Checked before the fence opens. */
   readonly quorumCovers: typeof quorumCovers;
+  /** The standbys that a new primary may open its epoch with. */
+  readonly eligibleVoters: typeof eligibleVoters;
 }
 
 const COMPARED_KEYS: Readonly<Record<Exclude<SwapPurpose, "seal">, readonly StateKey[]>> = {
@@ -133,4 +136,5 @@ export const SAFETY_RULES: SafetyRules = {
     synchronousStandbys.length >= acknowledgements &&
     synchronousStandbys.every((site) => standbysPastPromotion.includes(site)),
   quorumCovers,
+  eligibleVoters,
 };

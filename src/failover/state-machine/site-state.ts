@@ -8,6 +8,7 @@ import type {
 } from "../../core/failover/epoch-records.ts";
 import type { LeaseHolder, LeaseHolderAction, RenewalResponse } from "./lease-holder.ts";
 import type { PromotionLimit } from "./promotable.ts";
+import type { EnforcedRegions } from "./regions.ts";
 import type { LeaseSighting } from "./safety-rules.ts";
 import type { Versioned, FailoverSwap, ClusterView, SwapPurpose } from "./cluster-view.ts";
 
@@ -22,6 +23,7 @@ export interface StateMachineSettings {
    */
   readonly whenReplicaLost: "block" | "continue";
   readonly trigger: "automatic" | "human";
+  readonly regions?: EnforcedRegions;
 }
 
 /** The agent's view of its local member. The member's driver persists `sealedEpoch` and the branch. */
@@ -72,6 +74,8 @@ export interface FailoverState {
   readonly expiryWait: { readonly leaseRevision: number; readonly sinceMs: number } | null;
   /** When this agent first saw an impaired site's seal in that epoch. The wait for a better site starts then. */
   readonly impairedSeal?: { readonly epoch: number; readonly seenAtMs: number };
+  /** With enforced regions, the step of a failover at which this site waits for another, and since when. */
+  readonly failoverStep?: { readonly name: string; readonly sinceMs: number } | undefined;
   readonly holder: LeaseHolder;
   /** The swap in flight. There is at most one, not counting renewals. */
   readonly pendingSwap: {

@@ -3,6 +3,7 @@
 // combination is checked. Each site has one member, so losing a node or zone counts as losing its site.
 import type { FailureDomain } from "../../core/plan/plan.ts";
 import { sealsNeeded } from "../state-machine/quorum.ts";
+import { availableVoterCount, type EnforcedRegions } from "../state-machine/regions.ts";
 import type { Certainty, FaultTolerance } from "./workload-status.ts";
 
 export interface SiteRedundancy {
@@ -28,6 +29,7 @@ export interface PrimaryQuorum {
   readonly isSingleVoter?: boolean;
   /** The number of standbys needed to commit. The default is `acknowledgements`. */
   readonly standbysNeeded?: number;
+  readonly regions?: EnforcedRegions;
 }
 
 type Requirement = (survivors: readonly SiteRedundancy[]) => boolean;
@@ -61,7 +63,7 @@ export const majorityRule: QuorumRule = (siteCount, assumption) => [
 export const primaryRule =
   (quorum: PrimaryQuorum): QuorumRule =>
   (siteCount, assumption) => {
-    const { primary, voters, acknowledgements, standbysNeeded = acknowledgements } = quorum;
+    const { primary, voters, acknowledgements, standbysNeeded = acknowledgements, regions } = quorum;
     const sitesWithData = (survivors: readonly SiteRedundancy[]) =>
       survivors.filter((each) => counts(each.data, assumption));
     const holdsAllWrites: Requirement = (survivors) => {
@@ -72,10 +74,14 @@ export const primaryRule =
       const sealCount = voters.filter((site) => survivingSites.includes(site)).length;
       return sealCount > 0 && sealCount >= sealsNeeded({ voters, acknowledgements });
     };
+    const canCommit: Requirement = (survivors) => {
+      const sites = sitesWithData(survivors).map(({ site }) => site);
+      return sites.length > 0 && availableVoterCount(regions, primary, sites) >= standbysNeeded;
+    };
     return [
       ["acknowledged writes", holdsAllWrites],
       ["store majority", hasVotes(votesNeeded(siteCount, quorum), assumption)],
-      ["standbys to commit with", (survivors) => sitesWithData(survivors).length > standbysNeeded],
+      ["standbys to commit with", canCommit],
     ];
   };
 

@@ -90,6 +90,10 @@ export const WORKLOAD_KEYS: KeyDescriptions = {
     "The number of synchronous standbys that must have a commit on disk before it is acknowledged. Synchronous mode only. MariaDB supports only 1.",
     "`1`",
   ),
+  "spec.strategy.acknowledgeFrom": keyDescription(
+    "Which standbys can be synchronous. `any-site`: all promotable standbys. `other-regions`: only those outside the primary's region, so that the loss of a region loses no acknowledged write. If none of them is left, `whenReplicaLost` decides. Synchronous `transaction-replication` only, with at most 12 sites.",
+    "`any-site`",
+  ),
   "spec.strategy.candidates": keyDescription(
     "The sites that can become the primary, in order of preference. The list must contain every data site that has neither `promote: never` nor `applyDelay`, because an agent may promote any of them.",
     "those sites, in the order of `spec.sites`",
@@ -98,7 +102,7 @@ export const WORKLOAD_KEYS: KeyDescriptions = {
     "Who starts a failover. `automatic` needs a quorum of sites to survive the failure, so two data sites need a witness. With `human`, an operator runs `outlast failover`, and the RTO counts from that decision.",
   ),
   "spec.strategy.whenReplicaLost": keyDescription(
-    "What happens in synchronous mode if fewer standbys remain than a commit requires. `block`: writes wait. `continue`: commits wait only for the remaining standbys, if any, until one returns (not supported for MariaDB with `transaction-replication`). Must be set if the failure in an objective would leave too few standbys.",
+    "What happens in synchronous mode if fewer standbys remain than a commit requires. `block`: writes wait. `continue`: commits wait only for the remaining standbys, if any, until one returns. With `acknowledgeFrom: other-regions`, these are standbys in the primary's own region if no other is left. Must be set if the failure in an objective would leave too few standbys.",
     "`block`",
   ),
   "spec.strategy.whenBehind": keyDescription(

@@ -33,6 +33,7 @@ const COMMENTS: Readonly<Record<string, string>> = {
   "workload.changeRate": "log volume, compared with the links' bandwidth",
   "workload.electionTimeout": "how long the leader may be silent before an election",
   "strategy.acknowledgements": "synchronous standbys required per commit",
+  "strategy.acknowledgeFrom": "a standby in the primary's own region cannot acknowledge a commit",
   "strategy.size": "of the volume at each site",
   "strategy.interval": "between snapshots",
   "strategy.candidates": "promotion order",

@@ -133,6 +133,7 @@ const strategy = z.discriminatedUnion(
       kind: z.literal("transaction-replication"),
       mode: oneOf(["synchronous", "asynchronous"]),
       acknowledgements: integer(1, 8).optional(),
+      acknowledgeFrom: oneOf(["any-site", "other-regions"]).optional(),
       candidates,
       trigger: oneOf(["automatic", "human"]).default("automatic"),
       whenReplicaLost: oneOf(["block", "continue"]).optional(),

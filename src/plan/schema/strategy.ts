@@ -71,8 +71,13 @@ export function toStrategy({ strategy, sites }: PlanDocument["spec"]): Strategy 
       return { kind, acknowledgements: isSynchronous ? 1 : 0, volume, ...replicated };
     }
     case "transaction-replication": {
-      const { kind, acknowledgements = 1 } = strategy;
-      return { kind, acknowledgements: isSynchronous ? acknowledgements : 0, ...replicated };
+      const { kind, acknowledgements = 1, acknowledgeFrom } = strategy;
+      return {
+        kind,
+        acknowledgements: isSynchronous ? acknowledgements : 0,
+        ...(acknowledgeFrom === "other-regions" ? { acknowledgeFrom } : {}),
+        ...replicated,
+      };
     }
     default:
       return strategy satisfies never;
@@ -100,7 +105,7 @@ interface StrategyDocument {
 export function strategyDocument(strategy: Strategy): StrategyDocument {
   if (strategy.kind === "distributed") return { ...strategy };
   const { kind, acknowledgements, candidates, trigger, whenReplicaLost, whenBehind } = strategy;
-  const { lease, storeDisk, toleranceMs, reseed } = strategy;
+  const { acknowledgeFrom, lease, storeDisk, toleranceMs, reseed } = strategy;
   const common = {
     candidates,
     ...(lease === undefined ? {} : { lease: leaseText(lease, toleranceMs) }),
@@ -124,7 +129,13 @@ export function strategyDocument(strategy: Strategy): StrategyDocument {
       return { kind, mode, size: formatSize(bytes), ...interval, ...replicated };
     }
     case "transaction-replication":
-      return { kind, mode, ...(acknowledgements === 0 ? {} : { acknowledgements }), ...replicated };
+      return {
+        kind,
+        mode,
+        ...(acknowledgements === 0 ? {} : { acknowledgements }),
+        ...(acknowledgeFrom === undefined ? {} : { acknowledgeFrom }),
+        ...replicated,
+      };
     default:
       return strategy satisfies never;
   }

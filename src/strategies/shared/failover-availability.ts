@@ -4,10 +4,17 @@
 //   to hold or take the lease    sites >= floor(n / 2) + 1, or the primary's site if n = 2
 //   to find every commit         the primary, or m - k + 1 standbys if k > 0
 //   to commit                    k standbys besides the primary, unless whenReplicaLost is continue; 1 with whenBehind
+//
+// With acknowledgeFrom: other-regions, only the standbys outside the primary's region count as such.
 import { hasSingleVoter, type FailoverStrategy, type Plan } from "../../core/plan/plan.ts";
 import { leaseTimingsOf, leaseWaitMs } from "../../core/failover/lease-timings.ts";
 import { allowedLossMs } from "../../failover/state-machine/data-loss/loss-budget.ts";
 import { sealsNeeded } from "../../failover/state-machine/quorum.ts";
+import {
+  availableVoterCount,
+  eligibleVoters,
+  enforcedRegionsOf,
+} from "../../failover/state-machine/regions.ts";
 import { votesNeeded } from "../../failover/status/fault-tolerance.ts";
 import type {
   AvailabilityLimit,
@@ -38,7 +45,9 @@ export function failoverAvailability(
   } = options;
   const isSingleVoter = hasSingleVoter(plan);
   const majority = votesNeeded(plan.sites.length);
-  const sealsRequired = sealsNeeded({ voters: candidates.slice(1), acknowledgements });
+  const regions = enforcedRegionsOf(plan);
+  const preferredVoters = eligibleVoters(regions, candidates[0] ?? "", candidates);
+  const sealsRequired = sealsNeeded({ voters: preferredVoters, acknowledgements });
   const standbysToCommit =
     whenBehind !== undefined ? 1 : whenReplicaLost === "continue" ? 0 : acknowledgements;
   const isLossAllowed = estimatedLossMs <= allowedLossMs(plan.objectives);
@@ -56,9 +65,24 @@ export function failoverAvailability(
     return isRefused ? [acknowledgements > 0 ? "too-few-seals" : "loss-above-objective", command] : null;
   }
 
+  /** Whether the group has enough of the old primary's voters, and how many the group's own primary would have. */
+  function standbysOf({ named, promotableCount }: SiteGroup): { canSeal: boolean; voterCount: number } {
+    if (named === undefined)
+      return { canSeal: promotableCount >= sealsRequired, voterCount: promotableCount - 1 };
+    const sites = candidates.filter((site) => named.sites.includes(site));
+    const voters = eligibleVoters(regions, named.primary, candidates);
+    return {
+      canSeal:
+        voters.filter((site) => sites.includes(site)).length >=
+        Math.max(1, sealsNeeded({ voters, acknowledgements })),
+      voterCount: availableVoterCount(regions, named.primary, sites),
+    };
+  }
+
   function capabilityOf(group: SiteGroup): GroupCapability {
     const { hasPrimary, promotableCount } = group;
-    const hasAllCommits = hasPrimary || promotableCount >= sealsRequired;
+    const { canSeal, voterCount } = standbysOf(group);
+    const hasAllCommits = hasPrimary || canSeal;
     const hasStore = isSingleVoter || group.siteCount >= majority;
     const dataLoss = hasAllCommits
       ? "none"
@@ -75,7 +99,7 @@ export function failoverAvailability(
     });
     if (promotableCount === 0) return stopped("no-promotable-site");
     if (!hasStore) return stopped("no-majority");
-    if (promotableCount - 1 < standbysToCommit) return stopped("too-few-standbys");
+    if (voterCount < standbysToCommit) return stopped("too-few-standbys");
     const step = hasPrimary ? null : operatorStep(hasAllCommits);
     if (step !== null) return { writes: "operator", reads, dataLoss, limit: step[0], command: step[1] };
     return {
@@ -89,7 +113,8 @@ export function failoverAvailability(
 
   return {
     primaryCandidates: candidates,
-    quorums: [storeQuorum(plan), ...standbyQuorums(plan, sealsRequired)],
+    quorums: [storeQuorum(plan), ...standbyQuorums(plan, preferredVoters.length, sealsRequired)],
+    ...(regions === undefined ? {} : { distinguishesRegions: true }),
     capabilityOf,
   };
 }
@@ -104,11 +129,14 @@ function storeQuorum(plan: Plan): QuorumRequirement {
   return { purpose: "store", needed, of: totalSites, description };
 }
 
-function standbyQuorums({ strategy }: Plan<FailoverStrategy>, sealsRequired: number): QuorumRequirement[] {
-  const { candidates, acknowledgements, whenReplicaLost, whenBehind } = strategy;
-  const standbyCount = candidates.length - 1;
+function standbyQuorums(
+  { strategy }: Plan<FailoverStrategy>,
+  standbyCount: number,
+  sealsRequired: number,
+): QuorumRequirement[] {
+  const { acknowledgements, acknowledgeFrom, whenReplicaLost, whenBehind } = strategy;
   const describeStandbys = (needed: number) =>
-    `${needed} of ${standbyCount} promotable ${standbyCount === 1 ? "standby" : "standbys"}`;
+    `${needed} of ${standbyCount} promotable ${standbyCount === 1 ? "standby" : "standbys"}${acknowledgeFrom === undefined ? "" : " in other regions"}`;
   if (acknowledgements === 0) {
     if (whenBehind === undefined)
       return [

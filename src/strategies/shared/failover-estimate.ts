@@ -1,6 +1,7 @@
 // Estimates the loss of the primary's site for the strategies that replicate to a standby.
 import type { FailoverStrategy, Plan } from "../../core/plan/plan.ts";
 import { allowedLossMs } from "../../failover/state-machine/data-loss/loss-budget.ts";
+import { enforcedRegionsOf, sharesRegion } from "../../failover/state-machine/regions.ts";
 import type { EngineFacts } from "../contract.ts";
 import type {
   CommitLatencyEstimate,
@@ -48,13 +49,18 @@ function replicationRpo(plan: Plan<FailoverStrategy>): RpoEstimate {
 function commitLatency(plan: Plan<FailoverStrategy>): CommitLatencyEstimate {
   const { acknowledgements } = plan.strategy;
   const { site, links } = primaryOf(plan);
-  const slowestLink = links.slice(0, acknowledgements).at(-1);
+  const regions = enforcedRegionsOf(plan);
+  const slowestLink = links
+    .filter(({ between }) => !sharesRegion(regions, ...between))
+    .slice(0, acknowledgements)
+    .at(-1);
   if (slowestLink === undefined) return { addedMs: 0, because: "commits do not wait for another site" };
   const standby = slowestLink.between.find((name) => name !== site);
   const standbyText =
     acknowledgements === 1 ? "the nearest standby" : `the farthest of ${acknowledgements} standbys`;
+  const regionText = regions === undefined ? "" : " outside its region";
   return {
     addedMs: slowestLink.roundTripMs,
-    because: `one round trip from ${site} to ${standby}, ${standbyText}`,
+    because: `one round trip from ${site} to ${standby}, ${standbyText}${regionText}`,
   };
 }

@@ -8,7 +8,7 @@ export const POSITION_AGE_MS = 450;
 
 /** For strategies that replicate continuously. */
 export function replicationNotes({ strategy, objectives }: Plan<FailoverStrategy>): PlanRemark[] {
-  const { acknowledgements, whenReplicaLost, whenBehind } = strategy;
+  const { acknowledgements, acknowledgeFrom, whenReplicaLost, whenBehind } = strategy;
   const isLagBounded =
     objectives.some(({ recoveryPointMs }) => recoveryPointMs > 0) && whenBehind !== undefined;
   const spareStandbys = strategy.candidates.length - 1 - acknowledgements;
@@ -23,7 +23,17 @@ export function replicationNotes({ strategy, objectives }: Plan<FailoverStrategy
           } as const,
         ]
       : []),
-    ...(acknowledgements > 0 && whenReplicaLost === "continue"
+    ...(acknowledgeFrom !== undefined && whenReplicaLost === "continue"
+      ? [
+          {
+            rule: "unprotected-writes",
+            path: ["spec", "strategy", "whenReplicaLost"],
+            message:
+              "if the standbys outside the primary's region fail, writes continue within that region: its failure before one returns may lose those writes, and then a failover needs an operator",
+          } as const,
+        ]
+      : []),
+    ...(acknowledgements > 0 && acknowledgeFrom === undefined && whenReplicaLost === "continue"
       ? [
           {
             rule: "unprotected-writes",

@@ -2,8 +2,9 @@
 //
 //    fault ─► detect ─► check the data loss ─► promote ─┐
 //    fault ─► the old primary's lease expires ──────────┴─► first commit ─► route
-import { dataSites, longestLinkMs, type Plan, type FailoverStrategy } from "../../core/plan/plan.ts";
+import { longestLinkMs, type Plan, siteOf, type FailoverStrategy } from "../../core/plan/plan.ts";
 import { leaseTimingsOf, leaseWaitMs } from "../../core/failover/lease-timings.ts";
+import { availableVoterCount, enforcedRegionsOf } from "../../failover/state-machine/regions.ts";
 import type { EngineFacts, PredictedFault, RecoveryPredictor } from "../contract.ts";
 import type { PredictedTerm, PredictionCase } from "../estimate.ts";
 import { predictForClients } from "./client-prediction.ts";
@@ -48,18 +49,34 @@ export const failoverPredictor =
     const outage =
       withoutFailover(plan, fault, hitsPrimary, site) ??
       (plan.strategy.trigger === "automatic"
-        ? predictFailover(plan, engine, "expected", startup)
+        ? predictFailover(plan, engine, "expected", startup, failedSitesOf(plan, fault, site))
         : unpredictable("promote", "automatic failover is not enabled"));
     return predictForClients(plan, outage, fault.effect, clients, "expected");
   };
 
+const failedSitesOf = (plan: Plan, { domain }: PredictedFault, site: string): string[] =>
+  plan.sites
+    .filter(
+      ({ name, region }) => name === site || (domain === "region" && region === siteOf(plan, site).region),
+    )
+    .map(({ name }) => name);
+
+/** The standbys that could still acknowledge commits. */
+const remainingVoterCount = (plan: Plan<FailoverStrategy>, failedSites: readonly string[]): number =>
+  availableVoterCount(
+    enforcedRegionsOf(plan),
+    null,
+    plan.strategy.candidates.filter((name) => !failedSites.includes(name)),
+  );
+
 /** Losing a standby causes no downtime while enough remain. Returns null if the fault requires a failover. */
 function withoutFailover(
   plan: Plan<FailoverStrategy>,
-  { effect }: PredictedFault,
+  fault: PredictedFault,
   hitsPrimary: boolean,
   site: string,
 ): Outage | null {
+  const { effect } = fault;
   const { acknowledgements: configuredStandbys, whenReplicaLost } = plan.strategy;
   if (effect === "workload-gone" || effect === "data-gone")
     return unpredictable("start", "all sites restart; the plan does not determine how long that takes");
@@ -72,9 +89,7 @@ function withoutFailover(
         )
       : null;
   const requiredStandbys = whenReplicaLost === "continue" ? 0 : configuredStandbys;
-  // The remaining standbys. Losing a witness removes none.
-  const isWitness = !dataSites(plan).some(({ name }) => name === site);
-  const remainingStandbys = dataSites(plan).length - (isWitness ? 1 : 2);
+  const remainingStandbys = remainingVoterCount(plan, failedSitesOf(plan, fault, site));
   if (remainingStandbys < requiredStandbys)
     return unpredictable(
       "wait",
@@ -92,15 +107,20 @@ export function predictFailover(
   engine: EngineFacts,
   predictionCase: PredictionCase,
   startup: StartupTerms = () => [],
+  failedSites: readonly string[] = [primaryOf(plan).site],
 ): Outage {
   if (engine.strategy === "distributed") throw new RangeError(`${plan.workload.engine} has no primary`);
   const { strategy } = plan;
   // One standby becomes the primary, and the others must acknowledge its commits.
-  if (strategy.whenReplicaLost !== "continue" && primaryOf(plan).links.length - 1 < strategy.acknowledgements)
+  if (
+    strategy.whenReplicaLost !== "continue" &&
+    remainingVoterCount(plan, failedSites) < strategy.acknowledgements
+  )
     return unpredictable(
       "wait",
       "after the failover, too few synchronous standbys remain, so writes block until the failed site returns (spec.strategy.whenReplicaLost)",
     );
+  const losesNeighbour = strategy.candidates.filter((name) => failedSites.includes(name)).length > 1;
   const lease = leaseTimingsOf(strategy);
   const isAutomatic = strategy.trigger === "automatic";
   // Silence and the lease count from the last renewal, which on average precedes the fault by half an interval.
@@ -111,6 +131,9 @@ export function predictFailover(
     ...(isAutomatic ? [term("detect", lease.silenceMs - elapsedMs, detectReason)] : []),
     ...(strategy.acknowledgements === 0
       ? [term("check data loss", LOSS_ESTIMATE_MS, "the data loss is compared with the RPO objective")]
+      : []),
+    ...(losesNeighbour && strategy.acknowledgeFrom !== undefined
+      ? [term("wait", lease.renewalMs, "a standby in the old primary's region would be preferred")]
       : []),
     ...startup(predictionCase),
     term(

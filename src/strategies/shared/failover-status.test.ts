@@ -39,3 +39,27 @@ test("a site that is delayed or never promoted does not count as protection", ()
 test("the status is healthy if the plan's objectives are met without that site", () => {
   assert.equal(healthy({ applyDelayMs: 1_000 }, 1_000, "continue"), true);
 });
+
+test("the objective for a region is at risk while a standby in the primary's region can acknowledge", () => {
+  const statusWith = (standbys: string[], strategy: { readonly acknowledgeFrom?: "other-regions" }) => {
+    const base = examplePostgresPlan();
+    const region = base.sites[0]?.region ?? "";
+    const sites = base.sites.map((site) => (site.name === "frankfurt" ? { ...site, region } : site));
+    const objectives = [{ survive: "region" as const, recoveryTimeMs: 5_000, recoveryPointMs: 0 }];
+    const plan = examplePostgresPlan({ sites, objectives }, { whenReplicaLost: "continue", ...strategy });
+    const responses = EXAMPLE_SITES.map((name) => siteResponse(name, withEpochRecord({ standbys })));
+    const { conditions } = aggregateStatus(plan, responses, { wall: "2026-11-22T10:00:00.000Z" });
+    const { status, message } = conditions.find(({ type }) => type === "Protected") ?? assert.fail();
+    return `${status}: ${message}`;
+  };
+  const enforced = { acknowledgeFrom: "other-regions" } as const;
+  assert.match(statusWith(["london"], enforced), /^True/);
+  assert.match(
+    statusWith(["frankfurt"], enforced),
+    /^False: the objective for a region is at risk.*has caught up/,
+  );
+  assert.match(
+    statusWith(["frankfurt", "london"], {}),
+    /^False: .*frankfurt can.*set spec.strategy.acknowledgeFrom/,
+  );
+});

@@ -10,6 +10,7 @@ import {
 } from "../../core/plan/plan.ts";
 import type { AgentStatus } from "../../core/api/agent.ts";
 import { STREAMING_FACT_PREFIX } from "../../core/failover/status-facts.ts";
+import { enforcedRegionsOf } from "../../failover/state-machine/regions.ts";
 import {
   heldForMs,
   listSites,
@@ -89,16 +90,19 @@ function quorumOf(plan: Plan<FailoverStrategy>, currentEpoch: CurrentEpoch | nul
   } = currentEpoch?.record ?? {};
   const { acknowledgements, whenReplicaLost } = plan.strategy;
   const standbysNeeded = whenReplicaLost === "continue" ? 0 : acknowledgements;
-  const isSingleVoter = hasSingleVoter(plan);
+  const planned = {
+    primary,
+    standbysNeeded,
+    isSingleVoter: hasSingleVoter(plan),
+    regions: enforcedRegionsOf(plan),
+  };
   // The primary runs without synchronous standbys. One that streams again counts only once the store records it.
   if (acknowledgements > 0 && currentAcknowledgements === 0)
-    return { primary, voters: [], acknowledgements, standbysNeeded, isSingleVoter };
+    return { ...planned, voters: [], acknowledgements };
   return {
-    primary,
+    ...planned,
     voters,
     acknowledgements: Math.min(acknowledgements, currentAcknowledgements ?? acknowledgements),
-    standbysNeeded,
-    isSingleVoter,
   };
 }
 
@@ -201,6 +205,9 @@ function protection(
     );
   }
   const lackingSites = sitesWith("no");
+  const regionRisk = describeRegionRisk(plan, quorum);
+  if (regionRisk !== null && lackingSites.length === 0)
+    return conditionVerdict("no", "RegionAtRisk", regionRisk);
   return lackingSites.length === 0 &&
     currentEpoch?.record.acknowledgements === 0 &&
     quorum.acknowledgements > 0
@@ -212,9 +219,26 @@ function protection(
     : conditionVerdict(
         "no",
         "StandbyMissing",
-        `${listSites(lackingSites)}: not streaming, catching up, lagging beyond the RPO objective, or not eligible for promotion`,
+        `${listSites(lackingSites)}: not streaming, catching up, lagging beyond the RPO objective, or not eligible for promotion${regionRisk === null ? "" : `; ${regionRisk}`}`,
         oldestAge(streamingAgesMs(lackingSites)),
       );
+}
+
+/** Returns null unless the plan must survive a region, and the voters in the primary's region can complete a commit. */
+function describeRegionRisk(
+  plan: Plan<FailoverStrategy>,
+  { primary, voters, acknowledgements }: PrimaryQuorum,
+): string | null {
+  if (primary === null || voters === null || acknowledgements === 0) return null;
+  if (!plan.objectives.some(({ survive }) => survive === "region")) return null;
+  const regionOf = (name: string) => plan.sites.find((site) => site.name === name)?.region;
+  const neighbours = voters.filter((site) => regionOf(site) === regionOf(primary));
+  if (neighbours.length < acknowledgements) return null;
+  const remedy =
+    plan.strategy.acknowledgeFrom === undefined
+      ? "set spec.strategy.acknowledgeFrom: other-regions"
+      : "that ends when a standby in another region has caught up";
+  return `the objective for a region is at risk, because ${listSites(neighbours)} can acknowledge commits that exist only in ${regionOf(primary)}; ${remedy}`;
 }
 
 function peerReady({

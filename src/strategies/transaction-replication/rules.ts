@@ -4,6 +4,7 @@ import { type RuleViolation, ruleError } from "../../core/plan/violation.ts";
 import type { RuleInputs } from "../contract.ts";
 import { countSites, failoverRules } from "../shared/failover-rules.ts";
 import { standbyRules, witnessRules } from "../shared/site-rules.ts";
+import { regionRules } from "./region-rules.ts";
 
 export function transactionReplicationRules(
   plan: Plan<TransactionReplication>,
@@ -22,7 +23,7 @@ export function transactionReplicationRules(
           ),
         ]
       : []),
-    ...failoverRules(plan, inputs, { settings: commitRules(plan, inputs) }),
+    ...failoverRules(plan, inputs, { settings: [...commitRules(plan, inputs), ...regionRules(plan)] }),
   ];
 }
 
@@ -49,17 +50,12 @@ function commitRules(
         `${engine} can wait for an acknowledgement from at most ${countSites(maxAcknowledgements)}: set it to ${maxAcknowledgements}, or use another engine`,
       ),
     );
-  const { whenReplicaLost, whenBehind } = plan.strategy;
-  for (const [key, value, switchingValue] of [
-    ["whenReplicaLost", whenReplicaLost, "continue"],
-    ["whenBehind", whenBehind, "throttle"],
-  ] as const)
-    if (value === switchingValue && !facts.canToggleSynchronous)
-      violations.push(
-        ruleError(
-          ["spec", "strategy", key],
-          `${switchingValue} switches synchronous commit on and off, which is not supported for ${engine}: use block`,
-        ),
-      );
+  if (plan.strategy.whenBehind === "throttle" && !facts.canThrottle)
+    violations.push(
+      ruleError(
+        ["spec", "strategy", "whenBehind"],
+        `throttle switches synchronous commit on and off, which is not supported for ${engine}: use block`,
+      ),
+    );
   return violations;
 }

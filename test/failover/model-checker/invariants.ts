@@ -37,10 +37,24 @@ export function invariantViolation(world: World): string | null {
       if (wrong !== null) return wrong;
     }
   }
+  const confined = confinedWrite(world);
+  if (confined !== null) return `write ${confined} is acknowledged, but exists in one region only`;
   const late = world.writes.findIndex(({ acknowledged, overtaken }) => acknowledged && overtaken);
   return late < 0
     ? null
     : `a late acknowledgement: write ${late + 1} is acknowledged after a newer epoch has served`;
+}
+
+/** With enforced regions, returns an acknowledged write that the failure of one region would lose. */
+function confinedWrite({ sites, writes }: World): number | null {
+  const regions = sites.find(({ agent }) => agent !== null)?.agent?.settings.regions;
+  if (regions === undefined) return null;
+  const regionsWith = (write: number) =>
+    new Set(
+      sites.flatMap(({ member }, index) => (member.log.includes(write) ? [regions[siteName(index)]] : [])),
+    );
+  const index = writes.findIndex(({ acknowledged }, each) => acknowledged && regionsWith(each + 1).size < 2);
+  return index < 0 ? null : index + 1;
 }
 
 function servedWrongly(world: World, site: WorldSite, index: number, epoch: number): string | null {

@@ -3,6 +3,7 @@
 import type { LeaseTimings } from "../../../src/core/failover/epoch-records.ts";
 import type { trackBypassedCommits } from "../../../src/failover/agent/lease/bypassed-commits.ts";
 import { nextQuorumStep } from "../../../src/failover/state-machine/quorum.ts";
+import type { EnforcedRegions } from "../../../src/failover/state-machine/regions.ts";
 import { SAFETY_RULES, type SafetyRules } from "../../../src/failover/state-machine/safety-rules.ts";
 
 export const TICK_MS = 200;
@@ -99,6 +100,7 @@ export interface Model {
   readonly discardsUnappliedLog: boolean;
   /** How the agent tracks commits that bypass the standbys (bypass-step.ts), or null if no commit does. */
   readonly bypass: typeof trackBypassedCommits | null;
+  readonly regions: EnforcedRegions;
 }
 
 export interface PlantedBug {
@@ -111,6 +113,7 @@ export interface PlantedBug {
   readonly unpromotable?: Model["unpromotable"];
   readonly discardsUnappliedLog?: boolean;
   readonly bypass?: typeof trackBypassedCommits;
+  readonly regions?: EnforcedRegions;
 }
 
 /**
@@ -143,6 +146,7 @@ export const modelOf = (bounds: Bounds, planted: PlantedBug = {}): Model => ({
   unpromotable: planted.unpromotable ?? null,
   discardsUnappliedLog: planted.discardsUnappliedLog ?? false,
   bypass: planted.bypass ?? null,
+  regions: planted.regions,
 });
 
 export const siteName = (index: number): string => String.fromCharCode(97 + index);

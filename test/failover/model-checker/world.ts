@@ -3,6 +3,7 @@
 import { newLease } from "../../../src/core/failover/lease-timings.ts";
 import type { BypassedCommits } from "../../../src/failover/agent/lease/bypassed-commits.ts";
 import type { EngineSynchronousSet, QuorumVoters } from "../../../src/failover/state-machine/quorum.ts";
+import { eligibleVoters } from "../../../src/failover/state-machine/regions.ts";
 import {
   type MemberReport,
   initialFailoverState,
@@ -145,6 +146,7 @@ export function freshAgent(model: Model, index: number, site: WorldSite): Failov
     acknowledgements: 1,
     whenReplicaLost: "block" as const,
     trigger: "automatic" as const,
+    ...(model.regions === undefined ? {} : { regions: model.regions }),
   };
   return initialFailoverState(siteName(index), settings, reportOf(site.member, []), site.nextNonce);
 }
@@ -205,7 +207,7 @@ export function commonLength(a: readonly number[], b: readonly number[]): number
 export function initialWorld(model: Model): World {
   const { bounds, timings } = model;
   const names = namesOf(bounds);
-  const standbys = candidatesOf(model).slice(1);
+  const standbys = eligibleVoters(model.regions, "a", candidatesOf(model));
   const lease = newLease(1, "a", timings);
   const store: ClusterView = {
     storeId: "s",

@@ -22,7 +22,10 @@ export const AMPLE_RPO_MS = 3_600_000;
 
 /** Every set of sites whose acknowledgements complete a commit that starts at `origin`. */
 function acknowledgementSets({ sites, strategy }: Plan, origin: string): string[][] {
-  const others = (strategy.candidates ?? sites.map(({ name }) => name)).filter((name) => name !== origin);
+  const regionOf = (site: string) => sites.find(({ name }) => name === site)?.region;
+  const others = (strategy.candidates ?? sites.map(({ name }) => name)).filter((name) =>
+    strategy.acknowledgeFrom === undefined ? name !== origin : regionOf(name) !== regionOf(origin),
+  );
   const sets = subsetsOf(others).map((set) => [origin, ...set]);
   if (strategy.kind !== "distributed") return sets.filter((set) => set.length > strategy.acknowledgements);
   const needsMajority = strategy.consistency === "strong" || strategy.level === "QUORUM";
@@ -50,7 +53,9 @@ export function oracleFor(plan: Plan): (situation: OracleSituation) => OracleAns
     const voters = names.length === 2 ? [primary ?? ""] : names;
     const hasStore = voters.filter(has).length > voters.filter((name) => !has(name)).length;
     if (primary !== null && has(primary)) return answer(hasStore && commits(primary) ? "continue" : "none");
-    if (!strategy.candidates.some(commits)) return answer("none");
+    // The longest log decides which site is promoted, so each of them must be able to commit.
+    const successors = strategy.candidates.filter(has);
+    if (successors.length === 0 || !successors.every(commits)) return answer("none");
     if (strategy.kind === "backup-restore" && !reachesBackups) return answer("none");
     if (!hasStore) return answer(names.length === 2 ? "operator" : "none");
     const mayLose = objectives.some(

@@ -6,56 +6,64 @@ import { join } from "node:path";
 import type { ConsistencyLevel } from "../../../src/core/plan/consistency-level.ts";
 import type { DrillResult, DrillResultList } from "../../../src/core/results/drill-result.ts";
 import { outlastCommand, runCommand } from "../../../src/platform/runtime/process.ts";
+import { type Edits, editedExample } from "../../plan/analysis/plans.ts";
 
-export async function runLoseSiteDrill(
+interface ExampleDrillOptions {
+  readonly site: string;
+  readonly holdSeconds: number;
+  readonly timeoutMs: number;
+  readonly rate?: number;
+  /** Determines how many replicas a request waits for. */
+  readonly level?: ConsistencyLevel;
+  readonly scenario?: "lose-site" | "lose-region";
+  readonly edits?: Edits;
+}
+
+export async function runExampleDrill(
   example: string,
-  {
-    site,
-    holdSeconds,
-    timeoutMs,
-    rate = 15,
-    level,
-  }: {
-    site: string;
-    holdSeconds: number;
-    timeoutMs: number;
-    rate?: number;
-    /** Determines how many replicas a request waits for. */
-    level?: ConsistencyLevel;
-  },
-): Promise<DrillResult["status"]> {
+  { site, holdSeconds, timeoutMs, rate = 15, level, scenario = "lose-site", edits }: ExampleDrillOptions,
+): Promise<{ readonly code: number | null; readonly status: DrillResult["status"] }> {
   const evidence = mkdtempSync(join(tmpdir(), `outlast-${example}-drill-`));
   try {
     // The run outlasts the restart of the lost site, which slows a small machine down for a few seconds.
     const load =
       `--site ${site} --rate ${rate} --before 1 --hold ${holdSeconds} --after 6 --seed 7 -o json`.split(" ");
     const plan = join(evidence, "plan.yaml");
-    const text = readFileSync(`examples/${example}.yaml`, "utf8");
+    const text =
+      edits === undefined ? readFileSync(`examples/${example}.yaml`, "utf8") : editedExample(example, edits);
     // Relax the RTO objective: this machine may be slow, and speed is measured in bench/.
     const patient = text.replace(/\b(rto|recoveryTime): \w+/g, "$1: 5m");
     writeFileSync(plan, level === undefined ? patient : patient.replace(/level: \w+ }/, `level: ${level} }`));
     const commonArguments = ["-f", plan, "--evidence", join(evidence, "drills")];
-    const argv = outlastCommand("drill", "run", "lose-site", ...commonArguments, ...load);
+    const argv = outlastCommand("drill", "run", scenario, ...commonArguments, ...load);
     const { code, stdout, stderr } = await runCommand(argv, { timeoutMs });
     assert.notEqual(stdout, "", stderr.slice(-2_000));
     const [result] = (JSON.parse(stdout) as DrillResultList).items;
     assert.ok(result !== undefined);
     const { status } = result;
     assert.equal(status.phase, "complete");
-    // Exit code 5 (inconclusive) comes from a busy machine. Exit code 1 would be a missed objective.
-    const details = JSON.stringify({
-      verdicts: status.verdicts.map(({ reason }) => reason),
-      errors: status.errors,
-      clients: status.clients,
-      events: status.events,
-    });
-    assert.ok(code === 0 || code === 5, `exit ${code}: ${status.reasons.join("; ")}\n${details}`);
-    assert.ok((status.acknowledgedWrites ?? 0) > 50, `${status.acknowledgedWrites} acknowledged`);
-    assert.equal(status.lostAcknowledgedWrites, 0);
-    for (const { model, verdict, reason } of status.verdicts)
-      assert.equal(verdict, "valid", `${model}: ${reason}`);
-    return status;
+    return { code, status };
   } finally {
     rmSync(evidence, { recursive: true, force: true });
   }
+}
+
+export async function runLoseSiteDrill(
+  example: string,
+  options: ExampleDrillOptions,
+): Promise<DrillResult["status"]> {
+  const { code, status } = await runExampleDrill(example, options);
+  // Exit code 5 (inconclusive) comes from a busy machine. Exit code 1 would be a missed objective.
+  const details = JSON.stringify({
+    verdicts: status.verdicts.map(({ reason }) => reason),
+    errors: status.errors,
+    clients: status.clients,
+    events: status.events,
+  });
+  assert.ok(code === 0 || code === 5, `exit ${code}: ${status.reasons.join("; ")}\n${details}`);
+  assert.ok((status.acknowledgedWrites ?? 0) > 50, `${status.acknowledgedWrites} acknowledged`);
+  assert.equal(status.lostAcknowledgedWrites, 0);
+  for (const { model, verdict, reason } of status.verdicts)
+    assert.equal(verdict, "valid", `${model}: ${reason}`);
+  return status;
 }

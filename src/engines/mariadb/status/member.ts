@@ -289,7 +289,10 @@ export function hasAppliedAll(status: MariadbStatus): boolean {
 /** Converts MariaDB's status to a MemberObservation. Pure. */
 export function mariadbObservation(
   status: MariadbStatus,
-  member: Pick<MemberSpec, "name" | "members" | "hasUserDatabases" | "unsafeNoFsync">,
+  member: Pick<
+    MemberSpec,
+    "name" | "members" | "hasUserDatabases" | "continuesWithoutStandby" | "unsafeNoFsync"
+  >,
   progress: ReadonlyMap<string, StandbyPositions>,
 ): MemberObservation {
   const inRecovery = isMariadbStandby(status);
@@ -320,6 +323,8 @@ export function mariadbObservation(
     ),
     ...binlogResetProblems(status),
   ];
+  // Users cancel commits, and going on without a standby releases those that wait.
+  const expectsReleasedCommits = member.hasUserDatabases === true || member.continuesWithoutStandby === true;
   const leader = inRecovery
     ? sourceHost === null
       ? null
@@ -333,7 +338,7 @@ export function mariadbObservation(
     quorum: inRecovery
       ? sourceHost !== null
       : acknowledgement !== null && synchronousCount >= acknowledgement.count,
-    alarms: alarmsOf(status, member.hasUserDatabases === true),
+    alarms: alarmsOf(status, expectsReleasedCommits),
     problems: [
       ...(inRecovery
         ? [
@@ -362,7 +367,7 @@ export function mariadbObservation(
       acknowledgement,
       standbys,
       ...(inRecovery && hasDiverged(status) ? { diverged: true } : {}),
-      ...(inRecovery || member.hasUserDatabases !== true
+      ...(inRecovery || !expectsReleasedCommits
         ? {}
         : {
             bypass: {
@@ -389,13 +394,13 @@ function replicationErrorOf({ slave: replica }: MariadbStatus): Pick<MemberObser
 /** The source cannot send its binlog from the requested position, for example because it has purged it. */
 const BINLOG_UNREADABLE = 1236;
 
-/** An alarm takes the site out of service, so with user databases (`hasUserDatabases`), cancelled commits are only counted. */
-function alarmsOf(status: MariadbStatus, hasUserDatabases: boolean): readonly string[] {
+/** An alarm takes the site out of service, so released commits are only counted if they are expected. */
+function alarmsOf(status: MariadbStatus, expectsReleasedCommits: boolean): readonly string[] {
   const { slave: replica } = status;
   const unacknowledged = status.status.Rpl_semi_sync_master_no_tx;
   return [
     ...(semiSyncStandbysOf(status) === null ? ["ACKNOWLEDGEMENT_FOREIGN semi-synchronous settings"] : []),
-    ...(!hasUserDatabases && !isMariadbStandby(status) && status.semiSync && unacknowledged > 0
+    ...(!expectsReleasedCommits && !isMariadbStandby(status) && status.semiSync && unacknowledged > 0
       ? [`COMMITTED_UNACKNOWLEDGED ${unacknowledged}`]
       : []),
     ...(status.durable ? [] : ["NOT_DURABLE sync_binlog, innodb_flush_log_at_trx_commit or sync_relay_log"]),

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { STANDBY_STALLED_MS } from "../../../core/failover/lease-timings.ts";
 import type { ReplicationView } from "../../../engines/contracts/engine.ts";
 import {
   planSynchronousSet,
   type SynchronousSetState,
   sendersUseConfiguredNames,
   trackStandbyProgress,
-  STANDBY_STALLED_MS,
   isBecomingSynchronous,
   desiredVoters,
 } from "./synchronous-set-decision.ts";

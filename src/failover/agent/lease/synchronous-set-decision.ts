@@ -1,10 +1,12 @@
 // Decides the synchronous standby set while the primary serves. Standbys that keep up are added, and a stalled one is
 // removed if enough remain, one step at a time (src/failover/state-machine/quorum.ts). It is pure: the agent performs each step and
 // asks for the next.
+import { STANDBY_STALLED_MS } from "../../../core/failover/lease-timings.ts";
 import type { WhenReplicaLost } from "../../../core/plan/plan.ts";
 import type { SynchronousSet } from "../../../core/failover/epoch-records.ts";
 import type { ReplicationView } from "../../../engines/contracts/engine.ts";
 import { nextQuorumStep, type QuorumPlan, type QuorumVoters } from "../../state-machine/quorum.ts";
+import { eligibleVoters, type EnforcedRegions } from "../../state-machine/regions.ts";
 
 /** A standby's flushed position, and since when it has been unchanged while the primary is ahead. */
 export interface FlushProgress {
@@ -12,9 +14,6 @@ export interface FlushProgress {
   readonly sinceMs: number;
 }
 export type ProgressByStandby = Readonly<Record<string, FlushProgress>>;
-
-/** A standby that makes no progress for this long leaves the synchronous set (docs/explanation/failover.md). */
-export const STANDBY_STALLED_MS = 2_000;
 
 export function trackStandbyProgress(
   previousProgress: ProgressByStandby,
@@ -45,6 +44,7 @@ export interface SynchronousSetState {
   /** The plan's k. */
   readonly acknowledgements: number;
   readonly whenReplicaLost: WhenReplicaLost;
+  readonly regions?: EnforcedRegions;
   /** The sites that may be synchronous standbys, which excludes delayed and unpromotable ones. */
   readonly promotableSites: readonly string[];
   /** Standbys whose replay is far behind the WAL that they have received. A failover would have to wait for such a voter. */
@@ -63,7 +63,8 @@ export interface SynchronousSetState {
 /**
  * Returns the desired synchronous set: the standbys that keep up. If there are fewer than k, the current members stay,
  * because blocking is better than losing data. With `whenReplicaLost: continue` the set shrinks instead, possibly to
- * none. A standby that is slow to replay or impaired is included only if it is needed.
+ * none. A standby that is slow to replay or impaired is included only if it is needed. With enforced regions, a standby
+ * in the primary's region is included only under `continue`, and only if no other is left.
  */
 export function desiredVoters({
   synchronousSet,
@@ -71,6 +72,7 @@ export function desiredVoters({
   progress,
   acknowledgements,
   whenReplicaLost,
+  regions,
   promotableSites,
   slowToReplay,
   impaired = [],
@@ -87,15 +89,19 @@ export function desiredVoters({
     // A partitioned standby shows as "streaming" for several seconds, and would otherwise be added again.
     return isProgressing && standby !== undefined && replication.flushed - standby.flushed <= maxHealthyLag;
   });
-  const unimpaired = healthyStandbys.filter((site) => !impaired.includes(site));
+  const eligible = (sites: readonly string[]) => eligibleVoters(regions, synchronousSet.primary, sites);
+  const healthyEligible = eligible(healthyStandbys);
+  const available =
+    healthyEligible.length === 0 && whenReplicaLost === "continue" ? healthyStandbys : healthyEligible;
+  const unimpaired = available.filter((site) => !impaired.includes(site));
   const quickToReplay = unimpaired.filter((site) => !slowToReplay.includes(site));
-  const voters = [quickToReplay, unimpaired, healthyStandbys].find(
-    ({ length }) => length >= acknowledgements,
-  );
+  const voters = [quickToReplay, unimpaired, available].find(({ length }) => length >= acknowledgements);
   if (voters !== undefined) return { voters, acknowledgements };
-  if (whenReplicaLost === "continue")
-    return { voters: healthyStandbys, acknowledgements: healthyStandbys.length };
-  return { voters: [...new Set([...synchronousSet.standbys, ...healthyStandbys])], acknowledgements };
+  if (whenReplicaLost === "continue") return { voters: available, acknowledgements: available.length };
+  const keptVoters = eligible([...new Set([...synchronousSet.standbys, ...available])]);
+  // The current voters are not eligible if the regions have only just begun to be enforced.
+  const replacesVoters = regions !== undefined && keptVoters.length < acknowledgements;
+  return { voters: replacesVoters ? eligible(standbySites) : keptVoters, acknowledgements };
 }
 
 /**

@@ -140,6 +140,7 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
       progress,
       acknowledgements: plan.acknowledgements,
       whenReplicaLost: plan.whenReplicaLost,
+      regions: plan.regions,
       promotableSites: promotableSites(plan.candidates, storeView),
       slowToReplay: plan.candidates.filter(
         (name) => replayBacklogMs(backlogs.get(name), nowMs) > REPLAY_BACKLOG_MAX_MS,

@@ -21,6 +21,7 @@ import type {
   ReplicationPorts,
 } from "../../../engines/contracts/engine.ts";
 import type { Fence, FenceTimings } from "../../fence/contract.ts";
+import { type EnforcedRegions, enforcedRegionsOf } from "../../state-machine/regions.ts";
 import type { SafetyRules } from "../../state-machine/safety-rules.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
@@ -86,6 +87,7 @@ export interface FailoverPlan {
   /** The sites that the plan lets become primary or synchronous standby, the preferred primary first. */
   readonly candidates: readonly string[];
   readonly acknowledgements: number;
+  readonly regions?: EnforcedRegions;
   readonly trigger: "automatic" | "human";
   readonly policy: FailoverPolicy;
   readonly whenReplicaLost: WhenReplicaLost;
@@ -126,6 +128,7 @@ export function failoverPlanOf({ plan, site, policy }: FailoverAgentOptions): Fa
     isSingleVoter: hasSingleVoter(plan),
     candidates,
     acknowledgements,
+    regions: enforcedRegionsOf(plan),
     trigger,
     policy,
     whenReplicaLost,
@@ -180,6 +183,7 @@ export function dataMemberSpec(
     ...(hasUserDatabases(options.plan)
       ? { hasUserDatabases: true, passwordFile: enginePasswordFile(dataDirectory) }
       : {}),
+    ...(plan.whenReplicaLost === "continue" ? { continuesWithoutStandby: true } : {}),
     ...(options.unsafeNoFsync ? { unsafeNoFsync: true } : {}),
   };
   return plan.policy.completeMember?.(member) ?? member;

@@ -1,4 +1,5 @@
 // Builds the agent's status and readiness report from its observations.
+import { eligibleVoters } from "../../state-machine/regions.ts";
 import { isKnownReverted, isKnownShortened } from "../../state-machine/reverted.ts";
 import { type AgentStatus, ENGINE_METADATA_FORMAT } from "../../../core/api/agent.ts";
 import type { SiteHealthReport } from "../../../core/routing/health.ts";
@@ -142,7 +143,7 @@ export function failoverAgentStatus(observations: AgentObservations): AgentStatu
         lagBytes: Math.max(0, (replication?.flushed ?? 0) - standby.flushed),
       })),
       ...(replication?.delay === undefined ? {} : { applyDelayMs: replication.delay.ms }),
-      spareStandbys: state.settings.candidateSites.length - 1 - state.settings.acknowledgements,
+      spareStandbys: spareStandbyCount(state),
       lags: standbyLags(observations.lags, nowMs),
       workflows: observations.workflows,
       loss: observations.loss === null ? null : lossStatus(observations.loss),
@@ -242,4 +243,15 @@ export function failoverSiteReport(observations: AgentObservations): SiteHealthR
   if (frontend === null) return report(true, `primary of epoch ${openEpoch}`);
   if (frontend.report === null) return report(false, "front-end: does not answer");
   return report(frontend.report.ableToCommit, `front-end: ${frontend.report.because}`);
+}
+
+/** The standbys that the plan has beyond those that each commit needs. */
+function spareStandbyCount({ site, view, settings }: FailoverState): number {
+  const { candidateSites, acknowledgements, regions } = settings;
+  const primary = view?.opened?.value.primary ?? site;
+  const standbyCount =
+    regions === undefined
+      ? candidateSites.length - 1
+      : eligibleVoters(regions, primary, candidateSites).length;
+  return standbyCount - acknowledgements;
 }

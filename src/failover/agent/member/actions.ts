@@ -17,7 +17,9 @@ import type {
 } from "../../../engines/contracts/engine.ts";
 import type { Fence } from "../../fence/contract.ts";
 import { OutlastError } from "../../../core/outcome.ts";
+import { predictStandbys } from "../../state-machine/opening-standbys.ts";
 import { divergentCountToRecord } from "../../state-machine/reverted.ts";
+import { SAFETY_RULES } from "../../state-machine/safety-rules.ts";
 import type { FailoverAction, FailoverState } from "../../state-machine/site-state.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
@@ -135,10 +137,9 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
   /** Predicts the synchronous set if this site is promoted: the other candidates, except the old primary. */
   function predictSynchronousSet(): SyncStandbyConfig {
     const { settings, site, view } = options.state();
-    const otherCandidates = settings.candidateSites.filter((name) => name !== site);
-    const survivors = otherCandidates.filter((name) => name !== view?.opened?.value.primary);
+    const survivors = settings.candidateSites.filter((name) => name !== view?.opened?.value.primary);
     const count = options.acknowledgements;
-    const members = survivors.length >= Math.max(1, count) ? survivors : otherCandidates;
+    const members = predictStandbys(SAFETY_RULES, settings, site, survivors);
     return count === 0 || members.length < count ? { count: 0, members: [] } : { count, members };
   }
 

@@ -3,6 +3,7 @@ import type { AgentStatus } from "../../../core/api/agent.ts";
 import type { Plan } from "../../../core/plan/plan.ts";
 import type { SynchronousStandbys } from "../../state-machine/operations/restart-rules.ts";
 import type { ServerLimits } from "../../state-machine/operations/server-limits.ts";
+import { sharesRegion } from "../../state-machine/regions.ts";
 import type { SwitchoverCandidate } from "../../state-machine/workflows/switchover-target.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
 import type { FailoverPlan } from "../loop/options.ts";
@@ -49,6 +50,8 @@ export async function readClusterState(options: ClusterStateOptions): Promise<Cl
   const synchronousSet = decisions.state().view?.opened?.value;
   const streaming = statusOf(primary)?.recovery?.standbys.filter(({ state }) => state === "streaming");
   const names = [...new Set([...plan.candidates, ...statuses.keys()])];
+  const isSynchronous = (name: string) =>
+    synchronousSet?.acknowledgements === 0 || synchronousSet?.standbys.includes(name) === true;
   const standbys = names
     .filter((name) => name !== primary)
     .map((name): SwitchoverCandidate => {
@@ -61,12 +64,11 @@ export async function readClusterState(options: ClusterStateOptions): Promise<Cl
         problems: recovery === undefined ? null : (recovery.readiness?.problems ?? []),
         isFenced: recovery?.distrust != null,
         lagBytes: streaming?.find((each) => each.site === name)?.lagBytes ?? null,
-        meetsSyncRequirement:
-          synchronousSet?.acknowledgements === 0 || synchronousSet?.standbys.includes(name) === true,
+        meetsSyncRequirement: isSynchronous(name) || sharesRegion(plan.regions, name, primary ?? ""),
       };
     });
   const streamingStandbys = standbys
-    .filter((each) => each.meetsSyncRequirement && each.lagBytes !== null)
+    .filter((each) => isSynchronous(each.name) && each.lagBytes !== null)
     .map(({ name }) => name);
   // With `whenBehind`, an asynchronous primary holds its writers while no standby keeps up.
   const acknowledgements = Math.max(synchronousSet?.acknowledgements ?? 0, plan.whenBehind === null ? 0 : 1);

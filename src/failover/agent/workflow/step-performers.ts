@@ -1,6 +1,7 @@
 // Implements `checkCompletion` and `perform` for each kind of workflow step. `checkCompletion` is derived from the store and the local
 // member, so an agent that resumes a workflow reaches the same answer.
 import { pollUntil } from "../../../platform/runtime/poll.ts";
+import { sharesRegion } from "../../state-machine/regions.ts";
 import type { StepProof, WorkflowRecord, StepOutcome } from "../../state-machine/workflows/advance.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import type { WorkflowStep, WorkflowStepKind } from "../../state-machine/workflows/steps.ts";
@@ -232,10 +233,13 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
         if (epochRecord === null || epochRecord.phase !== "opened") return null;
         if (epochRecord.primary === site) return `${site} is the primary`;
         if (memberReport.followedEpoch !== epochRecord.epoch) return null;
-        // A failback waits until its target is a synchronous standby, which shows that it has caught up.
+        // A failback waits until its target is a synchronous standby, which shows that it has caught up. If the plan
+        // makes it an asynchronous one, only the handover waits for it.
         const synchronousSet = state.view?.opened?.value;
         const hasCaughtUp =
-          synchronousSet?.acknowledgements === 0 || synchronousSet?.standbys.includes(site) === true;
+          synchronousSet?.acknowledgements === 0 ||
+          synchronousSet?.standbys.includes(site) === true ||
+          sharesRegion(state.settings.regions, site, epochRecord.primary ?? "");
         if (workflow.request.kind === "failback" && workflow.at === 0 && !hasCaughtUp) return null;
         return `replicating from ${epochRecord.primary} in epoch ${epochRecord.epoch}${describeRejoin(metadataFile, epochRecord.epoch)}`;
       }),

@@ -13,7 +13,7 @@ export interface SwitchoverCandidate {
   readonly isFenced: boolean;
   /** Null if the site does not stream from the primary. */
   readonly lagBytes: number | null;
-  /** The site is a synchronous standby, or replication is asynchronous. */
+  /** The site is a synchronous standby, or the plan makes it an asynchronous one. */
   readonly meetsSyncRequirement: boolean;
 }
 

@@ -92,11 +92,15 @@ export function capabilityAfter(
 ): GroupCapability {
   const remaining = (kind: keyof SiteCounts) =>
     failed.reduce((count, unit) => count - unit[kind], total[kind]);
+  const hasFailed = (site: string) => failed.some(({ members }) => members.includes(site));
   return strategy.capabilityOf({
+    ...(strategy.distinguishesRegions === true && primary !== null
+      ? { named: { sites: plan.sites.map(({ name }) => name).filter((site) => !hasFailed(site)), primary } }
+      : {}),
     siteCount: remaining("siteCount"),
     dataSiteCount: remaining("dataSiteCount"),
     promotableCount: remaining("promotableCount"),
-    hasPrimary: primary !== null && !failed.some(({ members }) => members.includes(primary)),
+    hasPrimary: primary !== null && !hasFailed(primary),
     reachesBackups: plan.backup !== undefined && !failed.some(({ holdsRepository }) => holdsRepository),
   });
 }

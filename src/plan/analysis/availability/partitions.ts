@@ -6,7 +6,7 @@ import { isPromotable, type Site } from "../../../core/plan/plan.ts";
 import type { GroupCapability, SiteGroup } from "../../../strategies/availability.ts";
 import { countSitesByKind, type SiteCounts, type SiteLayout } from "./layout.ts";
 
-/** Up to this many rows are listed. That is all of them for up to seven sites. */
+/** Up to this many rows are listed. That is all of them for up to seven sites, unless their regions matter. */
 export const PARTITION_ROWS_MAX = 48;
 
 export interface PartitionSide extends GroupCapability {
@@ -36,9 +36,24 @@ interface SiteKind {
   readonly holdsRepository: boolean;
 }
 
-function siteKinds({ plan, repository }: SiteLayout, primary: string | null): SiteKind[] {
+function siteKinds({ plan, strategy, repository }: SiteLayout, primary: string | null): SiteKind[] {
+  // Sites that are alone in their regions can be exchanged with each other.
+  const regionOf = (site: Site) =>
+    strategy.distinguishesRegions === true &&
+    strategy.primaryCandidates.includes(site.name) &&
+    plan.sites.some(
+      (other) =>
+        other !== site && other.region === site.region && strategy.primaryCandidates.includes(other.name),
+    ) &&
+    site.region;
   const kindOf = (site: Site) =>
-    [site.name === primary, site.name === repository?.site, site.witness, isPromotable(site)].join();
+    [
+      site.name === primary,
+      site.name === repository?.site,
+      site.witness,
+      isPromotable(site),
+      regionOf(site),
+    ].join();
   return [...Map.groupBy(plan.sites, kindOf).values()]
     .map((sites) => ({
       names: sites.map(({ name }) => name),
@@ -67,7 +82,9 @@ export function analysePartitions(layout: SiteLayout, primary: string | null): P
   function groupOf(counts: readonly number[]): SiteGroup {
     const sum = (countOf: (kind: SiteKind) => number | boolean) =>
       kinds.reduce((total, kind, index) => total + Number(countOf(kind)) * (counts[index] ?? 0), 0);
+    const sites = kinds.flatMap(({ names }, index) => names.slice(0, counts[index]));
     return {
+      ...(strategy.distinguishesRegions === true && primary !== null ? { named: { sites, primary } } : {}),
       siteCount: sum(({ countsPerSite }) => countsPerSite.siteCount),
       dataSiteCount: sum(({ countsPerSite }) => countsPerSite.dataSiteCount),
       promotableCount: sum(({ countsPerSite }) => countsPerSite.promotableCount),

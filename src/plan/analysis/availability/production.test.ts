@@ -6,10 +6,11 @@ import { AMPLE_RPO_MS, subsetsOf } from "../../../../test/plan/analysis/availabi
 import { SMALL_PLANS } from "../../../../test/plan/analysis/availability-plans.ts";
 import { isAvailabilityClaimed, type PartitionsInput } from "../../../checkers/availability/partitions.ts";
 import type { EpochRecord } from "../../../core/failover/epoch-records.ts";
+import { STANDBY_STALLED_MS } from "../../../core/failover/lease-timings.ts";
 import { dataSites, type Plan } from "../../../core/plan/plan.ts";
 import { engineFacts } from "../../../engines/table.ts";
 import { shouldFailOverAutomatically } from "../../../failover/agent/lease/loss-monitor.ts";
-import { desiredVoters, STANDBY_STALLED_MS } from "../../../failover/agent/lease/synchronous-set-decision.ts";
+import { desiredVoters } from "../../../failover/agent/lease/synchronous-set-decision.ts";
 import { choosePrimary } from "../../../failover/state-machine/choose-primary.ts";
 import { assessFailoverLoss } from "../../../failover/state-machine/data-loss/failover-loss.ts";
 import { allowedLossMs } from "../../../failover/state-machine/data-loss/loss-budget.ts";

@@ -2,6 +2,7 @@
 import { dataSites, type FailureDomain, type Plan } from "../../../core/plan/plan.ts";
 import { formatDurationMs as show } from "../../../core/text/units.ts";
 import { allowedLossMs } from "../../../failover/state-machine/data-loss/loss-budget.ts";
+import { availableVoterCount, enforcedRegionsOf } from "../../../failover/state-machine/regions.ts";
 import type { AvailabilityLimit, GroupCapability } from "../../../strategies/availability.ts";
 import { strategyOf } from "../../../strategies/table.ts";
 import type { Rule, RuleMatch } from "../rule.ts";
@@ -61,19 +62,19 @@ function objectiveMatches(
   });
 }
 
-const MORE_ACKNOWLEDGEMENTS =
-  "raise spec.strategy.acknowledgements to the number of promotable sites in the largest region, or keep only one promotable site in each region";
+const ACKNOWLEDGE_FROM_OTHER_REGIONS =
+  "set spec.strategy.acknowledgeFrom: other-regions, or keep only one promotable site in each region";
 
 function remedyFor(limit: AvailabilityLimit, { strategy, objectives }: Plan): string {
   switch (limit) {
     case "too-few-standbys":
       return strategy.whenBehind === undefined
-        ? "add a data site in another failure domain, or set whenReplicaLost: continue if the engine supports it"
+        ? "add a data site in another failure domain, or set whenReplicaLost: continue"
         : "add a data site in another failure domain, or remove spec.strategy.whenBehind";
     case "no-backups":
       return "move the backup repository out of this failure domain, and set spec.backup.location";
     case "too-few-seals":
-      return MORE_ACKNOWLEDGEMENTS;
+      return ACKNOWLEDGE_FROM_OTHER_REGIONS;
     case "loss-above-objective":
       return objectives.some(({ survive }) => survive === "site")
         ? "raise the rpo of the objective with survive: site, or use mode: synchronous"
@@ -116,7 +117,7 @@ const objectiveLosesData: AvailabilityRule = {
           : {
               path: ["spec", "objectives", index, "rpo"],
               reason: `${condition}, every site that has acknowledged a commit may fail with it, so an RPO of 0s is not guaranteed`,
-              remedy: MORE_ACKNOWLEDGEMENTS,
+              remedy: ACKNOWLEDGE_FROM_OTHER_REGIONS,
             },
     ),
 };
@@ -237,7 +238,7 @@ const acknowledgementsLimitTolerance: AvailabilityRule = {
     };
     const maxAcknowledgements = Math.min(
       engineFacts.acknowledgementsMax ?? ACKNOWLEDGEMENTS_MAX,
-      strategy.candidates.length - 1,
+      availableVoterCount(enforcedRegionsOf(plan), null, strategy.candidates),
     );
     const choices = Array.from({ length: maxAcknowledgements }, (_, index) => toleratedWith(index + 1));
     const [current, best] = [toleratedWith(strategy.acknowledgements), Math.max(...choices)];

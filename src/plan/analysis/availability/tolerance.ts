@@ -4,9 +4,16 @@
 // Trying every subset would take 2^n steps. A property fails as soon as one count falls below its bound
 // (src/strategies/availability.ts), and the fastest way to lower one count is to take the largest units first. The
 // smallest fatal set is therefore a prefix of one of a few orders: with or without the primary's unit, with or without the
-// repository's, and then the other units by descending count.
+// repository's, and then the other units by descending count. If regions matter, there is one more count for each region: the
+// promotable sites outside it.
 import type { GroupCapability } from "../../../strategies/availability.ts";
-import { capabilityAfter, type FailureUnit, possiblePrimaries, type SiteLayout } from "./layout.ts";
+import {
+  capabilityAfter,
+  type FailureUnit,
+  possiblePrimaries,
+  type SiteLayout,
+  failureUnits,
+} from "./layout.ts";
 
 export interface FailuresTolerated {
   /** Writes continue or resume without an operator. This is the n of HA-n. */
@@ -24,6 +31,12 @@ export function failuresTolerated(layout: SiteLayout, units: readonly FailureUni
   const orders = (["siteCount", "dataSiteCount", "promotableCount"] as const).map((kind) =>
     units.toSorted((a, b) => b[kind] - a[kind]),
   );
+  if (layout.strategy.distinguishesRegions === true)
+    for (const region of failureUnits(layout, "region")) {
+      const countOutside = ({ members, promotableCount }: FailureUnit) =>
+        members.some((site) => region.members.includes(site)) ? 0 : promotableCount;
+      orders.push(units.toSorted((a, b) => countOutside(b) - countOutside(a)));
+    }
   const repository = units.filter(({ holdsRepository }) => holdsRepository);
 
   function tolerated(holds: (capability: GroupCapability) => boolean): number {

@@ -31,6 +31,7 @@ const processName = ({ process }: DescribedFault): string =>
 const FAULT_DESCRIPTIONS: Readonly<Record<string, (site: string, fault: DescribedFault) => string>> = {
   "lose-site": (site) => `${site} lost`,
   "lose-site-with-disks": (site) => `${site} lost with its disks`,
+  "lose-region": (site) => `region of ${site} lost`,
   "lose-everything": () => "all sites lost with their disks",
   "isolate-site": (site) => `${site} partitioned from the other sites`,
   "cut-pair": (site, { peer }) =>

@@ -5,6 +5,7 @@ import type { RecoveryPredictor } from "../../../strategies/contract.ts";
 import { strategyOf } from "../../../strategies/table.ts";
 import type { LabChange } from "../../lab/changes.ts";
 import { runTag } from "../../load/schedule.ts";
+import { sitesHit } from "../lab/faults/fault.ts";
 import { memberProcess } from "../lab/faults/processes.ts";
 import { lostSites } from "../lab/inject-fault.ts";
 import { labDrillCriteria, worstCountedClients } from "../lab/lab-criteria.ts";
@@ -78,7 +79,7 @@ export const engineWorkload =
         );
       },
       beforeSteadyPhase: () => runbook.beforeFault(),
-      hitsLeader: ({ site }) => site === currentView().leader,
+      hitsLeader: (target) => sitesHit(fault, target, topology).includes(currentView().leader ?? ""),
       predict(target, hitsLeader) {
         const clients = worstCountedClients(request);
         const predicted = runbook.predict(target, clients);

@@ -41,9 +41,9 @@ export function checkClusterPlanSupport(plan: Plan): Failure | null {
 /** Returns null if a lab of this plan's clusters can inject the fault. */
 export function checkClusterFaultSupport(
   { eastWest }: Pick<Plan, "eastWest">,
-  { kind, needs, movesPod }: Pick<LabFault, "kind" | "needs" | "movesPod">,
+  { kind, needs, movesPod, domain }: Pick<LabFault, "kind" | "needs" | "movesPod" | "domain">,
 ): Failure | null {
-  if (needs === "backups")
+  if (needs === "backups" || domain !== undefined)
     return unsupported(`${kind} is not supported with --kubernetes`, "run the drill without --kubernetes");
   return movesPod === true && eastWest === undefined
     ? unsupported(

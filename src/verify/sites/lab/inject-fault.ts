@@ -8,7 +8,7 @@ import { hostDiskPath } from "../../lab/supervisor/supervisor.ts";
 import type { LabTopology } from "../../lab/topology.ts";
 import { waitForClusterProcess } from "../kubernetes/cluster-process.ts";
 import { startDrillProcess } from "./drill-process.ts";
-import { faultPeerOf, type FaultTarget, type LabFault, labSiteNames } from "./faults/fault.ts";
+import { faultPeerOf, type FaultTarget, type LabFault, labSiteNames, sitesHit } from "./faults/fault.ts";
 import type { AnyLabContext } from "./request.ts";
 
 /** The lab supervisor reverts a change this long after it should have been healed. */
@@ -36,7 +36,7 @@ export interface InjectedFault extends FaultInjection {
 /** The fault is healed when `hold` resolves. */
 export async function injectFault(
   injection: FaultInjection,
-  { lab, topology, signal, onProgress }: AnyLabContext,
+  { lab, topology, clock, signal, onProgress }: AnyLabContext,
   hold: (appliedNs: bigint) => Promise<void>,
 ): Promise<InjectedFault> {
   const { id, fault, target, longestMs } = injection;
@@ -44,12 +44,21 @@ export async function injectFault(
   const commands = changes.filter((change) => change.kind === "run-command");
   const deadlineMs =
     Math.max(longestMs, ...commands.map(({ withinMs }) => withinMs)) + SUPERVISOR_DEADLINE_SPARE_MS;
+  const { prelude } = fault;
+  const preludeId = `${id}-prelude`;
+  if (prelude !== undefined) {
+    const request = { id: preludeId, fault: `before ${fault.kind}`, target: target.site, deadlineMs };
+    await lab.call("apply", { ...request, changes: [...prelude.changes(target, topology)] }, signal);
+    await clock.sleep(prelude.ms, signal);
+    throwIfInterrupted(signal);
+  }
   const applied = await lab.call(
     "apply",
     { id, fault: fault.kind, target: target.site, changes, deadlineMs },
     signal,
   );
   const appliedNs = BigInt(applied.beforeNs);
+  if (prelude !== undefined) await lab.call("heal", { id: preludeId, because: "the fault began" }, signal);
   const peerField = fault.takesPeer === true ? { peer: faultPeerOf(target, topology) } : {};
   onProgress({
     kind: "fault",
@@ -85,7 +94,7 @@ export const faultMarks = (
 /** Returns the sites that must catch up after the heal. After other faults, being able to commit is enough. */
 export function lostSites(fault: LabFault, target: FaultTarget, topology: LabTopology): readonly string[] {
   if (fault.effect === "workload-gone") return labSiteNames(topology);
-  return fault.effect === "site-unreachable" ? [target.site] : [];
+  return fault.effect === "site-unreachable" ? sitesHit(fault, target, topology) : [];
 }
 
 /**

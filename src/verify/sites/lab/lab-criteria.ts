@@ -62,19 +62,19 @@ export const worstCountedClients = ({ load }: Pick<LabDrillRequest, "load">): Pr
   regions: "surviving",
 });
 
-export const objectivesFor = (plan: Plan, fault: Pick<LabFault, "effect">): DrillObjectives => ({
+export const objectivesFor = (plan: Plan, fault: Pick<LabFault, "effect" | "domain">): DrillObjectives => ({
   ...siteObjectives(plan, fault),
   consistency: GUARANTEES[strategyOf(plan).drillRules.guarantee],
 });
 
-/** Returns the plan's RTO and RPO objectives for the loss of a site, as far as they apply to the fault. */
+/** Returns the plan's RTO and RPO objectives for the loss of a site or a region, as far as they apply to the fault. */
 export function siteObjectives(
   plan: Pick<Plan, "objectives">,
-  fault: Pick<LabFault, "effect">,
+  fault: Pick<LabFault, "effect" | "domain">,
 ): Omit<DrillObjectives, "consistency"> {
-  const forSite = plan.objectives.filter(({ survive }) => survive === "site");
+  const applicable = plan.objectives.filter(({ survive }) => survive === (fault.domain ?? "site"));
   const strictest = (key: "recoveryTimeMs" | "recoveryPointMs"): number | null =>
-    forSite.length === 0 ? null : Math.min(...forSite.map((objective) => objective[key]));
+    applicable.length === 0 ? null : Math.min(...applicable.map((objective) => objective[key]));
   const rpoMs = strictest("recoveryPointMs");
   return {
     // The RTO objective covers the loss of one site. Durability must hold even if all sites fail at once.

@@ -26,6 +26,7 @@ const ONLY_BACKUPS = [...DRILL_SCENARIOS.values()].flatMap(({ kind, needs }) =>
 
 test("a plan with cold sites supports nearly every scenario, even with user databases", () => {
   assert.deepEqual(refusals(example("backup-restore")), {
+    "lose-region": "DRILL_NEEDS_REGION_OBJECTIVE",
     "lose-shard": "DRILL_NEEDS_SHARDS",
     "corrupt-page": "DRILL_NEEDS_A_REPLICA",
     "delete-cluster": "NOT_FOR_CLUSTERS",
@@ -53,6 +54,7 @@ test("deleting backups is not drilled for a bucket with Object Lock", () => {
 test("lose-everything requires backups, and moving a pod requires eastWest", () => {
   const expected = {
     ...Object.fromEntries(ONLY_BACKUPS.map((kind) => [kind, "DRILL_NEEDS_BACKUPS"])),
+    "lose-region": "DRILL_NEEDS_REGION_OBJECTIVE",
     "lose-shard": "DRILL_NEEDS_SHARDS",
   };
   assert.ok(ONLY_BACKUPS.includes("lose-everything"));

@@ -11,7 +11,7 @@ import { strategyOf } from "../../../strategies/table.ts";
 /** `file` is the plan's file. Returns null if the scenario fits. */
 export function checkScenarioSupport(
   plan: Plan,
-  fault: Pick<LabFault, "kind" | "needs" | "movesPod">,
+  fault: Pick<LabFault, "kind" | "needs" | "movesPod" | "domain">,
   file: string,
 ): Failure | null {
   const { workload, backup, name } = plan;
@@ -28,6 +28,20 @@ export function checkScenarioSupport(
       `${fault.kind} needs a product with shards, and ${workload.engine} has none`,
       "spec.workload.engine",
       "use a sharded recipe, as in examples/recipes/mongodb-sharded.yaml",
+    );
+  if (fault.domain === "region" && !plan.objectives.some(({ survive }) => survive === "region"))
+    return refused(
+      "DRILL_NEEDS_REGION_OBJECTIVE",
+      `${fault.kind} checks the objective for a region, and the plan ${name} has none`,
+      "spec.objectives",
+      "add an objective with survive: region, as in examples/two-regions.yaml",
+    );
+  if (fault.domain === "region" && strategyOf(plan).drillRules.restoresBackups)
+    return refused(
+      "DRILL_NOT_BUILT",
+      `${fault.kind} is not supported with ${plan.strategy.kind}`,
+      "spec.strategy",
+      "run lose-site-with-disks instead",
     );
   const clusterProblem =
     fault.needs === "clusters"

@@ -1,6 +1,6 @@
 // Defines a fault as data that maps a target to changes in the lab. The lab supervisor applies and reverts them.
 import type { LabChange } from "../../../lab/changes.ts";
-import type { LabTopology } from "../../../lab/topology.ts";
+import { labHostOf, type LabTopology } from "../../../lab/topology.ts";
 import type { FaultEffect } from "../../../../strategies/contract.ts";
 
 export interface FaultTarget {
@@ -18,6 +18,10 @@ export interface LabFault {
   readonly kind: string;
   readonly summary: string;
   readonly changes: (target: FaultTarget, topology: LabTopology) => readonly LabChange[];
+  /** Changes that are in force for `ms` before the fault, as its first symptoms. */
+  readonly prelude?: { readonly ms: number; readonly changes: LabFault["changes"] };
+  /** Set if the fault hits all sites in the region of its target. The plan's objectives for a region then apply. */
+  readonly domain?: "region";
   /** Set if the fault affects the link between two sites, so that a peer may be named. */
   readonly takesPeer?: true;
   /** Set if the fault requires this kind of disk. */
@@ -39,6 +43,18 @@ export const affectsAllSites = ({ effect }: Pick<LabFault, "effect">): boolean =
 
 export const labSiteNames = (topology: LabTopology): string[] =>
   topology.hosts.filter((host) => host.kind === "site").map((host) => host.name);
+
+/** The sites that a fault of one site or region hits. */
+export const sitesHit = (
+  { domain }: Pick<LabFault, "domain">,
+  { site }: FaultTarget,
+  topology: LabTopology,
+): string[] =>
+  domain === undefined
+    ? [site]
+    : labSiteNames(topology).filter(
+        (name) => labHostOf(topology, name).region === labHostOf(topology, site).region,
+      );
 
 export const otherLabSites = (target: FaultTarget, topology: LabTopology): string[] =>
   labSiteNames(topology).filter((site) => site !== target.site);
