@@ -394,6 +394,12 @@ spec:
                       description: "The number of synchronous standbys that must have a commit on disk before it is acknowledged. Synchronous mode only. MariaDB supports only 1. Default: `1`."
                       minimum: 1
                       maximum: 8
+                    acknowledgeFrom:
+                      type: string
+                      description: "Which standbys can be synchronous. `any-site`: all promotable standbys. `other-regions`: only those outside the primary's region, so that the loss of a region loses no acknowledged write. If none of them is left, `whenReplicaLost` decides. Synchronous `transaction-replication` only, with at most 12 sites. Default: `any-site`."
+                      enum:
+                        - any-site
+                        - other-regions
                     candidates:
                       type: array
                       description: "The sites that can become the primary, in order of preference. The list must contain every data site that has neither `promote: never` nor `applyDelay`, because an agent may promote any of them. Default: those sites, in the order of `spec.sites`."
@@ -410,7 +416,7 @@ spec:
                         - human
                     whenReplicaLost:
                       type: string
-                      description: "What happens in synchronous mode if fewer standbys remain than a commit requires. `block`: writes wait. `continue`: commits wait only for the remaining standbys, if any, until one returns (not supported for MariaDB with `transaction-replication`). Must be set if the failure in an objective would leave too few standbys. Default: `block`."
+                      description: "What happens in synchronous mode if fewer standbys remain than a commit requires. `block`: writes wait. `continue`: commits wait only for the remaining standbys, if any, until one returns. With `acknowledgeFrom: other-regions`, these are standbys in the primary's own region if no other is left. Must be set if the failure in an objective would leave too few standbys. Default: `block`."
                       enum:
                         - block
                         - continue
@@ -495,14 +501,14 @@ spec:
                     - rule: self.kind != "distributed" || has(self.consistency)
                       message: kind "distributed" requires consistency
                       reason: FieldValueRequired
-                    - rule: self.kind != "distributed" || !(has(self.mode) || has(self.acknowledgements) || has(self.candidates) || has(self.trigger) || has(self.whenReplicaLost) || has(self.whenBehind) || has(self.tolerance) || has(self.reseed) || has(self.lease) || has(self.storeDisk) || has(self.size) || has(self.interval))
+                    - rule: self.kind != "distributed" || !(has(self.mode) || has(self.acknowledgements) || has(self.acknowledgeFrom) || has(self.candidates) || has(self.trigger) || has(self.whenReplicaLost) || has(self.whenBehind) || has(self.tolerance) || has(self.reseed) || has(self.lease) || has(self.storeDisk) || has(self.size) || has(self.interval))
                       message: kind "distributed" allows only consistency, conflicts, level
                       reason: FieldValueForbidden
                     - rule: self.kind != "transaction-replication" || has(self.mode)
                       message: kind "transaction-replication" requires mode
                       reason: FieldValueRequired
                     - rule: self.kind != "transaction-replication" || !(has(self.consistency) || has(self.conflicts) || has(self.level) || has(self.size) || has(self.interval))
-                      message: kind "transaction-replication" allows only mode, acknowledgements, candidates, trigger, whenReplicaLost, whenBehind, tolerance, reseed, lease, storeDisk
+                      message: kind "transaction-replication" allows only mode, acknowledgements, acknowledgeFrom, candidates, trigger, whenReplicaLost, whenBehind, tolerance, reseed, lease, storeDisk
                       reason: FieldValueForbidden
                     - rule: self.kind != "volume-replication" || has(self.mode)
                       message: kind "volume-replication" requires mode
@@ -510,10 +516,10 @@ spec:
                     - rule: self.kind != "volume-replication" || has(self.size)
                       message: kind "volume-replication" requires size
                       reason: FieldValueRequired
-                    - rule: self.kind != "volume-replication" || !(has(self.consistency) || has(self.conflicts) || has(self.level) || has(self.acknowledgements) || has(self.reseed))
+                    - rule: self.kind != "volume-replication" || !(has(self.consistency) || has(self.conflicts) || has(self.level) || has(self.acknowledgements) || has(self.acknowledgeFrom) || has(self.reseed))
                       message: kind "volume-replication" allows only mode, size, interval, candidates, trigger, whenReplicaLost, whenBehind, tolerance, lease, storeDisk
                       reason: FieldValueForbidden
-                    - rule: self.kind != "backup-restore" || !(has(self.consistency) || has(self.conflicts) || has(self.level) || has(self.mode) || has(self.acknowledgements) || has(self.trigger) || has(self.whenReplicaLost) || has(self.whenBehind) || has(self.tolerance) || has(self.reseed) || has(self.size) || has(self.interval))
+                    - rule: self.kind != "backup-restore" || !(has(self.consistency) || has(self.conflicts) || has(self.level) || has(self.mode) || has(self.acknowledgements) || has(self.acknowledgeFrom) || has(self.trigger) || has(self.whenReplicaLost) || has(self.whenBehind) || has(self.tolerance) || has(self.reseed) || has(self.size) || has(self.interval))
                       message: kind "backup-restore" allows only candidates, lease, storeDisk
                       reason: FieldValueForbidden
                 objectives:

@@ -85,6 +85,13 @@ export const FAILOVER_ERRORS = {
       "The agent's or the database's directory cannot be written to, often because the file system was remounted read-only after a disk error.",
     remedy: "Look for disk errors in the kernel log, then mount the file system read-write.",
   },
+  STALLS_NEAR_TOLERANCE: {
+    exitCodes: [],
+    meaning:
+      "In the last 24 hours, the primary's lease was renewed so late that a needless failover nearly began.",
+    remedy:
+      "Raise spec.strategy.tolerance to the suggested value, or find what delays the network or the consensus store's disk.",
+  },
   DISK_LOW: {
     exitCodes: [],
     meaning:

@@ -25,6 +25,8 @@ export const SHORTEST_LEASE_TIMINGS: LeaseTimings = {
   silenceMs: 360,
 };
 
+export const TOLERANCE_MAX_MS = 60_000;
+
 /** The shortest silence that indicates a site failure rather than one slow write to the store. */
 const threeRenewalsMs = ({ renewalMs, retryMs }: LeaseTimings): number => renewalMs * 3 + retryMs;
 

@@ -57,10 +57,11 @@ export function openingStandbys(
   return { allowed, minimumCount: Math.min(acknowledgements, allowed.length) };
 }
 
-/** The standbys that are not known to have failed: they have sealed or were voters, or the old primary handed over. */
+/** The standbys that are not known to have failed: they coordinate, have sealed or were voters, or the old primary handed over. */
 function expectedStandbys({ site, view, settings }: FailoverState): string[] {
   if (view === null) return [];
   const signsOfLife = [
+    view.epoch?.value.coordinator,
     ...currentSeals(view).map((seal) => seal.site),
     ...(view.opened?.value.standbys ?? []),
   ];

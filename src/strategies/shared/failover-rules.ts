@@ -10,12 +10,16 @@ import {
 } from "../../core/plan/plan.ts";
 import { type RuleViolation, ruleError, ruleWarning } from "../../core/plan/violation.ts";
 import { formatDurationMs as show } from "../../core/text/units.ts";
-import { leaseDurationMs, leaseTimingsOf, leaseTimingProblems } from "../../core/failover/lease-timings.ts";
+import {
+  leaseDurationMs,
+  leaseTimingsOf,
+  leaseTimingProblems,
+  TOLERANCE_MAX_MS,
+} from "../../core/failover/lease-timings.ts";
 import type { RuleInputs, EarliestRecovery } from "../contract.ts";
 import { electionKeyRules, engineRules, userDatabaseRules } from "./engine-rules.ts";
 
 const TOLERANCE_MIN_MS = 500;
-export const TOLERANCE_MAX_MS = 60_000;
 /** The least time in which an operator can be paged, investigate and decide. */
 const OPERATOR_RESPONSE_MS = 60_000;
 const SHORT_SILENCE_MS = 2_000;

@@ -1,5 +1,6 @@
 // Defines a variant: one mode of a strategy, with the engine, sites and settings that it uses in place of another plan's.
 import type { BackupSpec } from "../../core/backup.ts";
+import { TOLERANCE_MAX_MS } from "../../core/failover/lease-timings.ts";
 import {
   type EngineKind,
   type FailoverSettings,
@@ -12,7 +13,6 @@ import {
   type Strategy,
 } from "../../core/plan/plan.ts";
 import { engineFacts } from "../../engines/table.ts";
-import { TOLERANCE_MAX_MS } from "./failover-rules.ts";
 
 /** What a variant replaces in a plan. The first data site is the primary, if there is one. */
 export interface VariantLayout {

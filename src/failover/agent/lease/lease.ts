@@ -14,6 +14,7 @@ import { trackLeaseLapses } from "./lapses.ts";
 import { type LogPublisher, startLogPublisher } from "./log-publisher.ts";
 import { allowedLossMs } from "../../state-machine/data-loss/loss-budget.ts";
 import type { NonceSource } from "./nonces.ts";
+import { NO_STALLS, recordRenewal, stallProblems } from "./stalls.ts";
 import { maintainSynchronousSet } from "./synchronous-set.ts";
 import { type ReadGate, startReadGate } from "./read-gate.ts";
 import { startWriteGate } from "./write-gate.ts";
@@ -74,9 +75,12 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
     signal,
   });
   const lapseCount = trackLeaseLapses({ fenceMs: timings.fenceMs, holdMs: fenceHoldMs(timings) }, log);
+  let stalls = NO_STALLS;
   async function watchLapses(): Promise<void> {
     while (!signal.aborted) {
       lapseCount.check(clock.nowMs());
+      if (plan.trigger === "automatic")
+        problems.report("stalls", stallProblems(stalls, timings, clock.nowMs()));
       await coalescedSleep(clock, LAPSE_CHECK_MS, signal);
     }
   }
@@ -87,7 +91,17 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
     responseTimeoutMs: timings.ticketMs,
     extraWrites: logPublisher.writes,
     withholdsTicket: () => writeGate.evaluate() === "stopped",
-    lapseCount,
+    lapseCount: {
+      ...lapseCount,
+      recordConfirmation(epoch, atMs) {
+        lapseCount.recordConfirmation(epoch, atMs);
+        stalls = recordRenewal(stalls, timings, epoch, atMs);
+      },
+      recordEnd(nowMs) {
+        lapseCount.recordEnd(nowMs);
+        stalls = { ...stalls, lastRenewal: null };
+      },
+    },
     clock,
     log,
     signal,

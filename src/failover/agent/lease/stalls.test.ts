@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { DEFAULT_LEASE_TIMINGS, leaseTimingsOf } from "../../../core/failover/lease-timings.ts";
+import { NO_STALLS, recordRenewal, stallProblems } from "./stalls.ts";
+
+const HOUR_MS = 3_600_000;
+
+/** Renews on time for `calmMs`, and then late by each of `stallsMs`. Returns the warning `laterMs` afterwards. */
+function warningAfter(
+  stallsMs: readonly number[],
+  { calmMs = 60_000, laterMs = 0, timings = DEFAULT_LEASE_TIMINGS } = {},
+) {
+  let nowMs = 0;
+  let record = recordRenewal(NO_STALLS, timings, 1, nowMs);
+  for (const stallMs of [...Array.from({ length: calmMs / timings.renewalMs }, () => 0), ...stallsMs])
+    record = recordRenewal(record, timings, 1, (nowMs += timings.renewalMs + stallMs));
+  return stallProblems(record, timings, nowMs + laterMs)
+    .map(({ cause, remedy }) => `${cause}; ${remedy}`)
+    .join();
+}
+
+test("stalls close to the tolerance give a warning, with a tolerance under which they would not", () => {
+  assert.equal(warningAfter([100, 349]), "");
+  assert.match(
+    warningAfter([360, 100, 620]),
+    /late 2 times .* by up to 620ms.* after 500ms; set spec.strategy.tolerance to 2s/,
+  );
+  assert.equal(warningAfter([360, 100, 620], { timings: leaseTimingsOf({ toleranceMs: 2_000 }) }), "");
+});
+
+test("the warning ends after a day", () => {
+  assert.notEqual(warningAfter([400], { laterMs: 23 * HOUR_MS }), "");
+  assert.equal(warningAfter([400], { laterMs: 24 * HOUR_MS }), "");
+});
+
+test("neither the start of an epoch nor an outage of the store counts", () => {
+  assert.equal(warningAfter([400], { calmMs: 10_000 }), "");
+  assert.equal(warningAfter([30_000]), "");
+});
+
+test("no tolerance above the largest one is suggested", () => {
+  const warning = warningAfter([50_000], { timings: leaseTimingsOf({ toleranceMs: 60_000 }) });
+  assert.match(warning, /; find what delays/);
+});

@@ -1,0 +1,66 @@
+// Records the stalls that nearly caused a failover, and advises a longer tolerance. Pure.
+//
+// A stall is the time by which a renewal of the primary's lease succeeds late, whether the network, the store's disk or
+// the agent was slow. Other sites begin a failover at `silence` = tolerance + renewal.
+import type { LeaseTimings } from "../../../core/failover/epoch-records.ts";
+import { stallGraceMs, TOLERANCE_MAX_MS } from "../../../core/failover/lease-timings.ts";
+import { type SiteProblem, warningProblem } from "../../../core/failover/site-problem.ts";
+import { formatDurationMs as show } from "../../../core/text/units.ts";
+
+export interface StallRecord {
+  readonly lastRenewal: {
+    readonly epoch: number;
+    readonly atMs: number;
+    readonly epochSinceMs: number;
+  } | null;
+  /** The newest stalls that came close to the tolerance. */
+  readonly stalls: readonly { readonly atMs: number; readonly lengthMs: number }[];
+}
+
+export const NO_STALLS: StallRecord = { lastRenewal: null, stalls: [] };
+
+const CLOSE_SHARE = 0.7;
+const REMEMBERED_MS = 24 * 3_600_000;
+const STALLS_MAX = 100;
+/** Sites rejoin and are cloned after a promotion, which says nothing about normal operation. */
+const SETTLING_MS = 60_000;
+
+const toleranceOf = ({ silenceMs, renewalMs }: LeaseTimings): number => silenceMs - renewalMs;
+
+/** Records a successful renewal. */
+export function recordRenewal(
+  { lastRenewal, stalls }: StallRecord,
+  timings: LeaseTimings,
+  epoch: number,
+  atMs: number,
+): StallRecord {
+  if (lastRenewal?.epoch !== epoch) return { lastRenewal: { epoch, atMs, epochSinceMs: atMs }, stalls };
+  const lengthMs = atMs - lastRenewal.atMs - timings.renewalMs;
+  // An epoch outlives a longer stall only if no failover was possible, for example because the store had no quorum.
+  const isClose =
+    lengthMs >= CLOSE_SHARE * toleranceOf(timings) &&
+    lengthMs <= toleranceOf(timings) + stallGraceMs(timings);
+  const isSettled = lastRenewal.atMs - lastRenewal.epochSinceMs >= SETTLING_MS;
+  return {
+    lastRenewal: { ...lastRenewal, atMs },
+    stalls: isClose && isSettled ? [...stalls, { atMs, lengthMs }].slice(-STALLS_MAX) : stalls,
+  };
+}
+
+export function stallProblems({ stalls }: StallRecord, timings: LeaseTimings, nowMs: number): SiteProblem[] {
+  const recent = stalls.filter(({ atMs }) => nowMs - atMs < REMEMBERED_MS);
+  if (recent.length === 0) return [];
+  const longestMs = Math.ceil(Math.max(...recent.map(({ lengthMs }) => lengthMs)));
+  const count =
+    recent.length === 1 ? "once" : `${recent.length}${recent.length === STALLS_MAX ? " or more" : ""} times`;
+  const suggestedMs = Math.ceil((2 * longestMs) / 1_000) * 1_000;
+  return [
+    warningProblem(
+      "STALLS_NEAR_TOLERANCE",
+      `as the primary, this site renewed its lease late ${count} in the last 24 h, by up to ${show(longestMs)}, and a failover can begin after ${show(toleranceOf(timings))}`,
+      suggestedMs > TOLERANCE_MAX_MS
+        ? "find what delays the network or the consensus store's disk"
+        : `set spec.strategy.tolerance to ${show(suggestedMs)} if the RTO objective allows it, or find what delays the network or the consensus store's disk`,
+    ),
+  ];
+}
