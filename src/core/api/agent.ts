@@ -182,6 +182,8 @@ export const agentStatusSchema = z.object({
       standbys: z.array(z.object({ site: z.string(), state: z.string(), lagBytes: z.number() })),
       /** The number of standbys in the plan beyond those that a commit waits for. */
       spareStandbys: z.int().optional(),
+      /** With `acknowledgeFrom: other-regions`: the other promotable sites in this site's region. */
+      neighbours: z.array(z.string()).optional(),
       /** Primary only: every standby that has been seen streaming, including those now disconnected. */
       lags: z
         .array(

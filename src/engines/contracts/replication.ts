@@ -20,6 +20,8 @@ export interface EngineReplication {
   readonly checks?: (spec: CheckedMember) => EngineChecks;
   /** The greatest lag, in the engine's log positions, at which a standby counts as keeping up. */
   readonly maxHealthyLag: number;
+  /** All sessions see a change of the synchronous standbys at once, without a checkpoint. */
+  readonly reloadsAtOnce?: true;
   /** A standby acknowledges commits before it applies them, and a restart discards those that it has not applied. */
   readonly discardsUnappliedLog?: true;
   /** A reseed keeps the old data until the clone is complete, and fails with NO_SPACE_FOR_CLONE if both do not fit. */

@@ -31,6 +31,7 @@ export function mariadbEngine(options: ProvisionOptions & { readonly clock?: Clo
       primaryConnectsToStandbys: true, // to read their positions
       formatPasswordFile: mariadbPasswordFile,
       maxHealthyLag: 2_000, // transactions
+      reloadsAtOnce: true,
       discardsUnappliedLog: true,
       clonesBesideData: true,
       attach: (spec) => attachReplicatedMariadb(spec, clock),

@@ -137,6 +137,7 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     poller,
     nonces,
     maxHealthyLag: requireReplication(engine).maxHealthyLag,
+    reloadsAtOnce: requireReplication(engine).reloadsAtOnce === true,
     onOpened: () => {
       if (frontend === null) void statusProvider.announce(); // a front-end announces itself
     },

@@ -57,17 +57,19 @@ export function openingStandbys(
   return { allowed, minimumCount: Math.min(acknowledgements, allowed.length) };
 }
 
-/** The standbys that are not known to have failed: they coordinate, have sealed or were voters, or the old primary handed over. */
+/** The standbys that are not known to have failed: they coordinate, have sealed, were voters or have handed over. */
 function expectedStandbys({ site, view, settings }: FailoverState): string[] {
-  if (view === null) return [];
-  const signsOfLife = [
-    view.epoch?.value.coordinator,
+  if (view?.epoch == null || view.opened === null) return [];
+  const { coordinator, after } = view.epoch.value;
+  const { primary: oldPrimary, standbys: oldVoters } = view.opened.value;
+  const alive = [
+    coordinator,
     ...currentSeals(view).map((seal) => seal.site),
-    ...(view.opened?.value.standbys ?? []),
+    ...oldVoters,
+    ...(after === null ? [oldPrimary] : []),
   ];
-  const isHandover = view.epoch?.value.after === null;
   return promotableSites(settings.candidateSites, view).filter(
-    (other) => other !== site && (isHandover || signsOfLife.includes(other)),
+    (other) => other !== site && alive.includes(other),
   );
 }
 

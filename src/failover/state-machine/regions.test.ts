@@ -11,6 +11,8 @@ import { SAFETY_RULES } from "./safety-rules.ts";
 import { type FailoverEvent, initialFailoverState, type MemberReport } from "./site-state.ts";
 import { testClusterView, testLease, testReplication } from "./test-records.ts";
 
+const REGIONS = { paris: "west", orly: "west", frankfurt: "central", hanau: "central" };
+
 const layouts = fc.record({
   regionNumbers: fc.array(fc.nat(2), { minLength: 3, maxLength: 6 }),
   healthy: fc.subarray(["s1", "s2", "s3", "s4", "s5"]),
@@ -37,7 +39,7 @@ test("whatever the layout and the standbys' health, the other regions' seals fin
         standbys: healthy.map((name) => ({
           name,
           state: "streaming",
-          synchronous: false,
+          synchronous: true,
           flushed: 9,
           replayed: 9,
         })),
@@ -45,8 +47,16 @@ test("whatever the layout and the standbys' health, the other regions' seals fin
       progress: Object.fromEntries(
         sites.map((site) => [site, { flushed: 9, sinceMs: healthy.includes(site) ? STANDBY_STALLED_MS : 0 }]),
       ),
-      ...{ acknowledgements, whenReplicaLost, regions, impaired, promotableSites: sites, slowToReplay: [] },
-      ...{ maxHealthyLag: 0, reloadPosition: null, isStoreUpdatePending: false, nowMs: STANDBY_STALLED_MS },
+      acknowledgements,
+      whenReplicaLost,
+      regions,
+      impaired,
+      promotableSites: sites,
+      slowToReplay: [],
+      maxHealthyLag: 0,
+      reloadPosition: null,
+      isStoreUpdatePending: false,
+      nowMs: STANDBY_STALLED_MS,
     });
     if (whenReplicaLost === "continue") {
       assert.ok(
@@ -75,7 +85,31 @@ test("whatever the layout and the standbys' health, the other regions' seals fin
   fc.assert(property, { numRuns: 3_000 });
 });
 
-const REGIONS = { paris: "west", orly: "west", frankfurt: "central", hanau: "central" };
+test("the neighbour remains a voter until the returning standby acknowledges commits", () => {
+  const votersIf = (synchronous: boolean) =>
+    desiredVoters({
+      synchronousSet: { epoch: 1, primary: "paris", standbys: ["orly"], acknowledgements: 1 },
+      replication: testReplication(9, {
+        standbys: [
+          { name: "orly", state: "streaming", synchronous: true, flushed: 9, replayed: 9 },
+          { name: "hanau", state: "streaming", synchronous, flushed: 9, replayed: 9 },
+        ],
+      }),
+      progress: {},
+      acknowledgements: 1,
+      whenReplicaLost: "continue",
+      regions: REGIONS,
+      slowToReplay: [],
+      promotableSites: Object.keys(REGIONS),
+      maxHealthyLag: 0,
+      reloadPosition: null,
+      isStoreUpdatePending: false,
+      nowMs: 0,
+    }).voters;
+  assert.deepEqual(votersIf(false), ["orly", "hanau"]);
+  assert.deepEqual(votersIf(true), ["hanau"]);
+});
+
 const { renewalMs } = DEFAULT_LEASE_TIMINGS;
 const SEALED: MemberReport = {
   role: "standby",

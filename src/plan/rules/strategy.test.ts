@@ -221,7 +221,7 @@ test("whenReplicaLost and whenBehind are accepted only in their replication mode
       /needs an RPO to enforce: add an objective with survive: site/,
     ],
     [messages(asynchronous, async("whenBehind: throttle")), /^$/],
-    [messages(mariadb, sync("whenReplicaLost: continue")), /not supported for mariadb: use block/],
+    [messages(mariadb, sync("whenReplicaLost: continue")), /^$/],
     [messages(synchronous, sync("whenReplicaLost: continue")), /^$/],
   ];
   for (const [found, pattern] of cases) assert.match(found, pattern);

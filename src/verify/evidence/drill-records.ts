@@ -16,11 +16,10 @@ import { lostWritesOf, recoveredOnlyAfterHeal, runFigures } from "./run-figures.
 import { isMeasurement } from "./text/headline.ts";
 import { EVIDENCE_FILES, sha256Digest } from "./write-evidence.ts";
 
-/** The scenarios that take out a whole site. */
+/** The scenarios that take out one whole site. */
 export const SITE_FAILURE_SCENARIOS: readonly string[] = [
   "lose-site",
   "lose-site-with-disks",
-  "lose-region",
   "power-loss",
   "isolate-site",
   "delete-cluster",

@@ -34,9 +34,12 @@ interface Connection {
 
 export function startHttpConnections(port: number, clock: Clock): HttpConnections {
   const connections = new Set<Connection>();
+  /** The connections whose request has timed out, oldest first. */
+  const lingering = new Set<Connection>();
   const idle = new Map<string, Connection[]>();
 
   const discard = (connection: Connection) => {
+    lingering.delete(connection);
     if (!connections.delete(connection)) return;
     const rest = idle.get(connection.address)?.filter((other) => other !== connection) ?? [];
     idle.set(connection.address, rest);
@@ -44,7 +47,11 @@ export function startHttpConnections(port: number, clock: Clock): HttpConnection
   };
 
   const dial = (address: string): Connection | null => {
-    if (connections.size >= HTTP_CONNECTIONS_MAX) return null;
+    if (connections.size >= HTTP_CONNECTIONS_MAX) {
+      const [oldest] = lingering;
+      if (oldest === undefined) return null;
+      discard(oldest);
+    }
     const origin = new URL(`http://${hostPort(address, port)}`);
     // The request's deadline also ends the connection attempt.
     const socket = connect({ host: address, port, noDelay: true });
@@ -75,6 +82,7 @@ export function startHttpConnections(port: number, clock: Clock): HttpConnection
       const headers = body === null ? {} : { "content-type": "application/json" };
       const response = await requestText(origin, { agent, method, path, headers, body }, Infinity);
       connection.busy = false;
+      lingering.delete(connection);
       if (connection.dropped || !socket.writable) discard(connection);
       else if (connections.has(connection)) push(connection);
       return { kind: "answer", ...response };
@@ -90,6 +98,7 @@ export function startHttpConnections(port: number, clock: Clock): HttpConnection
     return new Promise((resolve) => {
       const giveUp = () => {
         if (connection.connected) {
+          lingering.add(connection);
           timer = setTimeout(() => discard(connection), LINGER_MS);
           return resolve({ kind: "no-answer", code: "DEADLINE" });
         }

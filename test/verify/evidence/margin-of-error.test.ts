@@ -81,8 +81,14 @@ test("a miss is in doubt if any client that missed the objective was stalled, be
   const client = (stallMs: number) => ({
     outages: [
       {
-        ...{ fromAtMs: 0, toAtMs: null, lengthMs: 50_000, stallMs },
-        ...{ failedRequests: 1, requests: 1, untilHealed: false, error: null },
+        fromAtMs: 0,
+        toAtMs: null,
+        lengthMs: 50_000,
+        stallMs,
+        failedRequests: 1,
+        requests: 1,
+        untilHealed: false,
+        error: null,
       },
     ],
   });

@@ -55,7 +55,7 @@ function databaseSamples({ member, recovery }: AgentStatus): MetricSample[] {
 }
 
 function recoverySamples(site: string, recovery: NonNullable<AgentStatus["recovery"]>): MetricSample[] {
-  const { store, standbys, spareStandbys, lags = [] } = recovery;
+  const { store, standbys, spareStandbys, neighbours = [], lags = [] } = recovery;
   const epochStatus = reportedEpochOf({ recovery });
   const isStreaming = (name: string) =>
     standbys.some((each) => each.site === name && each.state === "streaming");
@@ -63,7 +63,8 @@ function recoverySamples(site: string, recovery: NonNullable<AgentStatus["recove
   const spareCount =
     epochStatus === null
       ? null
-      : epochStatus.standbys.filter(isStreaming).length - epochStatus.acknowledgements;
+      : epochStatus.standbys.filter((name) => isStreaming(name) && !neighbours.includes(name)).length -
+        epochStatus.acknowledgements;
   // If the plan has no spare standby, omit the metric while all are present, because 0 is then normal.
   const hasNoSpareByPlan = spareStandbys === 0 && spareCount === 0;
   const missingStandbys = isPrimary

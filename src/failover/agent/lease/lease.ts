@@ -27,6 +27,7 @@ export interface LeaseServicesOptions extends AgentContext {
   readonly nonces: NonceSource;
   /** A standby that lags by more than this is not added to the synchronous set. */
   readonly maxHealthyLag: number;
+  readonly reloadsAtOnce?: boolean;
   readonly onOpened: () => void;
   readonly onFenceGone: (error: OutlastError) => void;
 }

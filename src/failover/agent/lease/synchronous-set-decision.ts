@@ -91,8 +91,20 @@ export function desiredVoters({
   });
   const eligible = (sites: readonly string[]) => eligibleVoters(regions, synchronousSet.primary, sites);
   const healthyEligible = eligible(healthyStandbys);
+  const acknowledges = (site: string) =>
+    replication.standbys.some(
+      ({ name, state, synchronous }) => name === site && state === "streaming" && synchronous,
+    );
+  // A neighbour stays until its successor acknowledges commits, for which a MariaDB replica first has to reconnect.
+  const keptNeighbours = healthyEligible.some(acknowledges)
+    ? []
+    : healthyStandbys.filter(
+        (site) => healthyEligible.length === 0 || synchronousSet.standbys.includes(site),
+      );
   const available =
-    healthyEligible.length === 0 && whenReplicaLost === "continue" ? healthyStandbys : healthyEligible;
+    whenReplicaLost === "continue"
+      ? healthyStandbys.filter((site) => healthyEligible.includes(site) || keptNeighbours.includes(site))
+      : healthyEligible;
   const unimpaired = available.filter((site) => !impaired.includes(site));
   const quickToReplay = unimpaired.filter((site) => !slowToReplay.includes(site));
   const voters = [quickToReplay, unimpaired, available].find(({ length }) => length >= acknowledgements);

@@ -36,6 +36,7 @@ export interface SynchronousSetOptions {
   readonly author: string;
   /** A standby that lags by more than this is not added to the synchronous set (src/engines/contracts/engine.ts). */
   readonly maxHealthyLag: number;
+  readonly reloadsAtOnce?: boolean;
   /** During a lapse of the lease, standbys make no progress through no fault of their own. */
   readonly isLapsed: () => boolean;
   readonly problems: Pick<ProblemBoard, "report">;
@@ -125,6 +126,7 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
     else if (loadedConfig?.config !== engineConfig) {
       if (
         plan.acknowledgements > 0 &&
+        options.reloadsAtOnce !== true &&
         isBecomingSynchronous(storedSet.value, replication) &&
         backendConfig !== engineConfig
       ) {

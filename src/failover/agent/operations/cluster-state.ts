@@ -52,6 +52,10 @@ export async function readClusterState(options: ClusterStateOptions): Promise<Cl
   const names = [...new Set([...plan.candidates, ...statuses.keys()])];
   const isSynchronous = (name: string) =>
     synchronousSet?.acknowledgements === 0 || synchronousSet?.standbys.includes(name) === true;
+  // A neighbour that is promoted needs the present voters too.
+  const isEligibleNeighbour = (name: string) =>
+    sharesRegion(plan.regions, name, primary ?? "") &&
+    streaming?.some((each) => isSynchronous(each.site)) === true;
   const standbys = names
     .filter((name) => name !== primary)
     .map((name): SwitchoverCandidate => {
@@ -64,7 +68,7 @@ export async function readClusterState(options: ClusterStateOptions): Promise<Cl
         problems: recovery === undefined ? null : (recovery.readiness?.problems ?? []),
         isFenced: recovery?.distrust != null,
         lagBytes: streaming?.find((each) => each.site === name)?.lagBytes ?? null,
-        meetsSyncRequirement: isSynchronous(name) || sharesRegion(plan.regions, name, primary ?? ""),
+        meetsSyncRequirement: isSynchronous(name) || isEligibleNeighbour(name),
       };
     });
   const streamingStandbys = standbys

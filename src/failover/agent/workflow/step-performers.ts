@@ -234,7 +234,7 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
         if (epochRecord.primary === site) return `${site} is the primary`;
         if (memberReport.followedEpoch !== epochRecord.epoch) return null;
         // A failback waits until its target is a synchronous standby, which shows that it has caught up. If the plan
-        // makes it an asynchronous one, only the handover waits for it.
+        // makes it an asynchronous one, the primary waits for it before the handover.
         const synchronousSet = state.view?.opened?.value;
         const hasCaughtUp =
           synchronousSet?.acknowledgements === 0 ||

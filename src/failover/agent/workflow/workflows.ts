@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { Reading } from "../../../core/outcome.ts";
 import type { Objective, Plan } from "../../../core/plan/plan.ts";
 import type { Engine, EngineConfiguration, MemberObservation } from "../../../engines/contracts/engine.ts";
+import { sharesRegion } from "../../state-machine/regions.ts";
 import { newWorkflow } from "../../state-machine/workflows/advance.ts";
 import { lossEvent, describeLoss } from "../../state-machine/data-loss/failover-loss.ts";
 import { failoverHistory } from "../../state-machine/workflows/history.ts";
@@ -181,7 +182,12 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
     const to = decisions.state().view?.runningWorkflow?.value.request.to;
     const target = (await standbys(to ?? undefined)).find(({ name }) => name === to);
     const refusal = target === undefined ? null : (plan.policy.handoverRefusal ?? handoverRefusal)(target);
-    return refusal ?? (await options.switchoverDelayReason());
+    // A neighbour never joins the synchronous set, which is what shows that other standbys have caught up.
+    const lags =
+      to != null &&
+      sharesRegion(plan.regions, site, to) &&
+      (target?.lagBytes ?? 0) > requireReplication(options.engine).maxHealthyLag;
+    return refusal ?? (lags ? `${to} is still catching up` : await options.switchoverDelayReason());
   }
 
   const requests = startWorkflowRequests({
