@@ -117,7 +117,8 @@ describe("a replica set", () => {
     await using fast = await openTarget(url("w=1"));
     await using safe = await openTarget(url("w=majority&wtimeoutMS=200&readConcernLevel=linearizable"));
     expectValue(await append(fast, "before-1"));
-    expectValue(await send(safe, { op: "write", key: "k", value: "a" }));
+    await using patient = await openTarget(url("w=majority&readConcernLevel=linearizable"));
+    expectValue(await send(patient, { op: "write", key: "k", value: "a" }));
     const admin = secondary.client.db("admin");
     await admin.command({ configureFailPoint: "stopReplProducer", mode: "alwaysOn" });
     // The fail point takes effect with the next batch, so writes may still be replicated at first.
@@ -146,12 +147,14 @@ describe("a replica set", () => {
   test("a request that was sent late keeps its connection, and one that still waits for it is never sent", async () => {
     await using target = await openTarget(url("w=1&maxPoolSize=1"));
     const admin = primary.client.db("admin");
-    const created = async () =>
-      Number((await admin.command({ serverStatus: 1 }))["connections"].totalCreated);
     const data = { nss: "shop.outlast_measure_run1_journal" };
     const hang = (mode: string) => admin.command({ configureFailPoint: "hangDuringBatchInsert", mode, data });
+    // The server's count of connections would include those that the other members and the monitors open.
+    const hangingConnections = async (): Promise<number[]> =>
+      (await admin.command({ currentOp: 1, op: "insert", ns: data.nss }))["inprog"].map(
+        ({ connectionId }: { connectionId: number }) => connectionId,
+      );
     expectValue(await append(target, "first-1"));
-    const createdBefore = await created();
     await hang("alwaysOn");
     // The first write holds the only connection, and closes it after 3 s. The second then opens another.
     const outcomes = await Promise.all([
@@ -159,13 +162,23 @@ describe("a replica set", () => {
       append(target, "slow-1", 4_500),
       append(target, "unsent-1", 4_500),
     ]);
+    const slowConnection = Math.max(...(await hangingConnections()));
     await hang("off");
     assert.deepEqual(
       outcomes.map(({ kind }) => kind),
       ["unknown", "unknown", "failed"],
     );
     expectValue(await append(target, "next-1"));
-    assert.equal(await created(), createdBefore + 1);
+    await hang("alwaysOn");
+    const last = append(target, "next-2");
+    const used = await until(
+      "a hanging write",
+      5_000,
+      async () => (await hangingConnections()).at(-1) ?? null,
+    );
+    await hang("off");
+    expectValue(await last);
+    assert.equal(used, slowConnection);
     assert.deepEqual(
       (await allIds(target)).filter((id) => /^(?:slow|unsent)/.test(id)),
       ["slow-1"],
