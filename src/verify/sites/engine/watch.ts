@@ -1,6 +1,6 @@
 // Watches the lab of an engine that Outlast's agents run, and waits until it serves.
 import { OutlastError } from "../../../core/outcome.ts";
-import type { Plan } from "../../../core/plan/plan.ts";
+import { dataSites, type Plan } from "../../../core/plan/plan.ts";
 import { engineFacts } from "../../../engines/table.ts";
 import { throwIfInterrupted } from "../../../platform/runtime/interrupted.ts";
 import {
@@ -19,9 +19,11 @@ export const watchLab = logWatcherOf(EMPTY_LAB_VIEW, applyLabEvent);
 
 const SERVING_WITHIN_MS = 60_000;
 /** Also applies after a site failure, because its engine restarts. */
-export function servesWithinMs({ workload }: Plan): number {
-  const facts = engineFacts(workload.engine);
-  return ("startupTimeoutMs" in facts ? facts.startupTimeoutMs : undefined) ?? SERVING_WITHIN_MS;
+export function servesWithinMs(plan: Plan): number {
+  const facts = engineFacts(plan.workload.engine);
+  // All sites share the machine, so each one beyond the usual three slows down the others' start.
+  const defaultMs = SERVING_WITHIN_MS * Math.max(1, dataSites(plan).length - 2);
+  return ("startupTimeoutMs" in facts ? facts.startupTimeoutMs : undefined) ?? defaultMs;
 }
 
 /** Throws LAB_NOT_SERVING. */

@@ -1,6 +1,6 @@
 // Checks that nothing is left behind by consecutive drills, or by drills whose processes are killed at random times.
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -13,6 +13,7 @@ import {
   signalProcess,
   startProcess,
 } from "../../../../src/platform/runtime/process.ts";
+import { until } from "../../../support/until.ts";
 import { machineState } from "../../lab/leftovers.ts";
 
 /** A leak shows after one drill, and an accumulating leak after the next. */
@@ -20,24 +21,27 @@ const DRILLS = 3;
 const KILLED = 3;
 /** The time limit for a drill whose lab was disturbed. The drill's own timeouts are far shorter. */
 const ENDS_WITHIN_MS = 180_000;
+const PLAN_NAME = `leftovers-${process.pid}`;
 let evidence: string;
 
 before(() => {
   evidence = mkdtempSync(join(tmpdir(), "outlast-lab-soak-"));
+  const example = readFileSync("examples/etcd.yaml", "utf8");
+  writeFileSync(join(evidence, "plan.yaml"), example.replace(/^ {2}name: .*$/m, `  name: ${PLAN_NAME}`));
 });
 after(() => rmSync(evidence, { recursive: true, force: true }));
 
 const drillCommand = (seed: number) =>
   outlastCommand(
-    ..."drill run lose-site -f examples/etcd.yaml --before 1 --hold 2 --after 2 --rate 10 -o json --evidence".split(
-      " ",
-    ),
-    evidence,
+    ..."drill run lose-site --before 1 --hold 2 --after 2 --rate 10 -o json --evidence".split(" "),
+    join(evidence, "drills"),
+    "-f",
+    join(evidence, "plan.yaml"),
     "--seed",
     String(seed),
   );
 
-/** Lists the live processes started by a lab of the example plan. They have its name in their environment. */
+/** Lists the live processes of this test's labs, which have the lab's name in their environment. Other labs are left alone. */
 function living(): string[] {
   return readdirSync("/proc")
     .filter((entry) => /^\d+$/.test(entry))
@@ -45,7 +49,7 @@ function living(): string[] {
       try {
         const name = /OUTLAST_LAB=([^\0]*)\0/.exec(readFileSync(`/proc/${pid}/environ`, "utf8"))?.[1];
         const state = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1]?.charAt(0);
-        return name !== undefined && state !== "Z" ? [`${pid} of ${name}`] : [];
+        return name?.startsWith(`${PLAN_NAME}-`) === true && state !== "Z" ? [`${pid} of ${name}`] : [];
       } catch {
         return []; // the process exited meanwhile
       }
@@ -68,7 +72,9 @@ async function untilNothingLives(): Promise<void> {
 test(`${DRILLS} drills in a row leave no process, interface, mount, rule or file`, async () => {
   const clean = await machineState();
   for (let count = 0; count < DRILLS; count += 1) {
-    const finished = await runCommand(drillCommand(count + 1), { timeoutMs: 180_000 });
+    const running = runCommand(drillCommand(count + 1), { timeoutMs: 180_000 });
+    await until("the lab's processes", 60_000, async () => living().length > 0);
+    const finished = await running;
     assert.ok([0, 1, 5].includes(finished.code ?? 9), `drill ${count + 1}: ${finished.stderr.slice(-2_000)}`);
     const { items } = JSON.parse(finished.stdout) as {
       items: { status: { lostAcknowledgedWrites: number | null } }[];
