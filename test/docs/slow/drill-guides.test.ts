@@ -5,7 +5,7 @@ import { globSync } from "node:fs";
 import { mkdir, mkdtemp, readdir, readFile, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { describe, type TestContext, test } from "node:test";
+import { type TestContext, test } from "node:test";
 import type { DrillResult } from "../../../src/core/results/drill-result.ts";
 import { removeTree } from "../../../src/platform/runtime/files/files.ts";
 import { outlastCommand, runCommand } from "../../../src/platform/runtime/process.ts";
@@ -251,11 +251,7 @@ async function measureGuide(t: TestContext): Promise<void> {
   assert.deepEqual(page.remaining(), []);
 }
 
-// The measurements mostly wait, so they run beside the labs, which run one at a time.
-describe("the manual's commands", { concurrency: 2 }, () => {
-  test("how-to/measure.md", measureGuide);
-  describe("in a lab", { concurrency: 1 }, () => {
-    test("tutorials/first-drill.md", tutorial);
-    test("how-to/drills.md", drillsGuide);
-  });
-});
+// One at a time: while a lab starts on two cores, the clients of a short measurement time out.
+test("how-to/measure.md", measureGuide);
+test("tutorials/first-drill.md", tutorial);
+test("how-to/drills.md", drillsGuide);
