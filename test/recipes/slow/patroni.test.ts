@@ -18,7 +18,9 @@ test("with quorum commit, Patroni loses no write when the primary's site fails",
 test("by default, an isolated primary acknowledges writes that are lost, and Outlast lists exactly those", async (t) => {
   const client = { options: { env: await softwareEnvironment("patroni", t.signal) } };
   const drill = { recipe: "patroni", preset: "default", scenario: "isolate-site", ...LOAD, client } as const;
-  const { status, lost } = await drillRecipe(t, drill);
+  // One region of clients. Each of their requests starts a backend at up to three sites, and three regions saturate two cores.
+  const editPlan = (text: string) => text.replaceAll(/region: [\w-]+/g, "region: europe");
+  const { status, lost } = await drillRecipe(t, { ...drill, editPlan });
   assert.ok(lost.length > 0);
   assert.notEqual(status.objectiveMet, true);
 });
