@@ -12,6 +12,7 @@
 // Until an epoch is opened, its leader (the coordinator, then the named primary) holds the lease, so one timeout
 // detects the failure of either. All agents act on the same record, so any survivor can continue the failover.
 import { stallGraceMs } from "../../core/failover/lease-timings.ts";
+import { recordFailoverWait } from "./region-waits.ts";
 import {
   handleRenewalResponse,
   tickLeaseHolder,
@@ -72,7 +73,7 @@ const HANDLERS: { readonly [K in FailoverEvent["kind"]]: Handler<K> } = {
     const exitDecision = handleEngineExit(rules, checkQuorumCoverage(rules, { ...state, member }), nowMs);
     const syncSetDecision = setSynchronousStandbys(
       rules,
-      recordFailoverStep(exitDecision.state, nowMs),
+      recordFailoverWait(exitDecision.state, nowMs),
       nowMs,
     );
     const swapDecision = nextSwap(rules, syncSetDecision.state, nowMs, false);
@@ -217,7 +218,7 @@ function actOnView(
     view,
     nowMs,
   );
-  const memberDecision = reconcileMember(rules, recordFailoverStep(leaseDecision.state, nowMs), view, nowMs);
+  const memberDecision = reconcileMember(rules, recordFailoverWait(leaseDecision.state, nowMs), view, nowMs);
   const swapDecision = nextSwap(rules, memberDecision.state, nowMs, isFreshRead);
   return decision(swapDecision.state, [
     ...leaseDecision.actions,
@@ -297,21 +298,6 @@ function recordImpairedSeal(state: FailoverState, view: ClusterView, nowMs: numb
   return currentSeals(view).some(({ impaired }) => impaired === true)
     ? { ...state, impairedSeal: { epoch: epochRecord.epoch, seenAtMs: nowMs } }
     : state;
-}
-
-/** Starts the clock for the two waits of a plan with enforced regions: for a neighbour's seal, and for standbys to follow. */
-function recordFailoverStep(state: FailoverState, nowMs: number): FailoverState {
-  const { site, view, member, settings, failoverStep } = state;
-  if (settings.regions === undefined || view?.epoch == null) return state;
-  const { epoch, phase, coordinator } = view.epoch.value;
-  const name =
-    phase === "sealing" && coordinator === site
-      ? `epoch ${epoch}, ${currentSeals(view).length} seals`
-      : phase === "named" && member.promotedEpoch === epoch && settings.whenReplicaLost === "continue"
-        ? `epoch ${epoch}, promoted`
-        : undefined;
-  if (name === failoverStep?.name) return state;
-  return { ...state, failoverStep: name === undefined ? undefined : { name, sinceMs: nowMs } };
 }
 
 /**

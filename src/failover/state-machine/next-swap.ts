@@ -10,7 +10,7 @@ import type {
 import { choosePrimaryAvoidingImpaired } from "./choose-primary.ts";
 import { isOpeningSet, openingStandbys } from "./opening-standbys.ts";
 import { isImpaired, promotableSites } from "./promotable.ts";
-import { sharesRegion } from "./regions.ts";
+import { sharesRegion, neighboursOf } from "./regions.ts";
 import { isReverted, isShortened } from "./reverted.ts";
 import type { SafetyRules } from "./safety-rules.ts";
 import type { FailoverDecision, FailoverState } from "./site-state.ts";
@@ -322,24 +322,16 @@ function awaitsUnimpairedSite({ state, view, epochRecord, nowMs }: SwapContext):
 function neighboursOfOldPrimary({ state, view, epochRecord, synchronousSet }: SwapContext): string[] {
   const { candidateSites, regions } = state.settings;
   if (epochRecord.handedOverAt !== undefined) return [];
-  return promotableSites(candidateSites, view).filter(
-    (site) => site !== synchronousSet.primary && sharesRegion(regions, site, synchronousSet.primary),
-  );
+  return neighboursOf(regions, synchronousSet.primary, promotableSites(candidateSites, view));
 }
 
-/**
- * Until when a failover waits for the seal of a neighbour, which is not a voter and may have failed with the primary. The
- * wait starts again with every other seal.
- */
-export const neighbourDeadlineMs = ({ failoverStep, settings }: FailoverState): number | null =>
-  failoverStep === undefined ? null : failoverStep.sinceMs + settings.timings.renewalMs;
-
+/** A neighbour is not a voter, and may have failed with the primary, so the wait for its seal is short. */
 function awaitsNeighbour(
   { state, view, epochRecord, nowMs }: SwapContext,
   neighbours: readonly string[],
 ): boolean {
   const isUnsealed = (site: string) => view.seals[site]?.value.epoch !== epochRecord.epoch;
-  return nowMs < (neighbourDeadlineMs(state) ?? nowMs) && neighbours.some(isUnsealed);
+  return nowMs < (state.failoverWait?.untilMs ?? nowMs) && neighbours.some(isUnsealed);
 }
 
 function namePrimary(context: SwapContext): ProposedSwap | null {

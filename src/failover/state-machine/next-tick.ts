@@ -1,7 +1,6 @@
 // Computes when the state machine next needs a tick, so that the agent need not poll it.
-import { STANDBY_STALLED_MS } from "../../core/failover/lease-timings.ts";
 import { mayOpenFence } from "./decide.ts";
-import { SWAP_TIMEOUT_RENEWALS, neighbourDeadlineMs } from "./next-swap.ts";
+import { SWAP_TIMEOUT_RENEWALS } from "./next-swap.ts";
 import type { SafetyRules } from "./safety-rules.ts";
 import type { FailoverState } from "./site-state.ts";
 
@@ -12,9 +11,7 @@ export function nextTickAtMs(rules: SafetyRules, state: FailoverState, nowMs: nu
   const dueTimesMs: number[] = [];
   if (pendingSwap !== null)
     dueTimesMs.push(pendingSwap.sentAtMs + SWAP_TIMEOUT_RENEWALS * settings.timings.renewalMs);
-  const neighbourDueMs = neighbourDeadlineMs(state);
-  if (neighbourDueMs !== null) dueTimesMs.push(neighbourDueMs);
-  if (state.failoverStep !== undefined) dueTimesMs.push(state.failoverStep.sinceMs + STANDBY_STALLED_MS);
+  if (state.failoverWait !== undefined) dueTimesMs.push(state.failoverWait.untilMs);
   if (holder.kind === "holding") {
     dueTimesMs.push(holder.nextRenewalAtMs);
     // A successful renewal opens the fence once the previous lease has expired.

@@ -1,5 +1,4 @@
 // Chooses the synchronous standbys with which a new primary opens its epoch. Pure.
-import { STANDBY_STALLED_MS } from "../../core/failover/lease-timings.ts";
 import { currentSeals } from "./cluster-view.ts";
 import { promotableSites } from "./promotable.ts";
 import type { SafetyRules } from "./safety-rules.ts";
@@ -38,7 +37,7 @@ export function openingStandbys(
   state: FailoverState,
   nowMs: number,
 ): OpeningStandbys | null {
-  const { site, member, settings, failoverStep } = state;
+  const { site, member, settings, failoverWait } = state;
   const { candidateSites, acknowledgements, whenReplicaLost, regions } = settings;
   const following = member.standbysPastPromotion.filter((name) => candidateSites.includes(name));
   const eligible = rules.eligibleVoters(regions, site, following);
@@ -51,7 +50,7 @@ export function openingStandbys(
   const expectedEligible = rules.eligibleVoters(regions, site, expected);
   const [present, awaited] =
     eligible.length > 0 || expectedEligible.length > 0 ? [eligible, expectedEligible] : [following, expected];
-  const hasWaited = failoverStep !== undefined && nowMs - failoverStep.sinceMs >= STANDBY_STALLED_MS;
+  const hasWaited = failoverWait !== undefined && nowMs >= failoverWait.untilMs;
   if (present.length < Math.min(acknowledgements, awaited.length) && !hasWaited) return null;
   const allowed = eligible.length > 0 ? eligible : following;
   return { allowed, minimumCount: Math.min(acknowledgements, allowed.length) };

@@ -19,6 +19,10 @@ export const enforcedRegionsOf = (plan: {
 export const sharesRegion = (regions: EnforcedRegions, a: string, b: string): boolean =>
   regions !== undefined && regions[a] === regions[b];
 
+/** Returns the other `sites` in the region of `site`. */
+export const neighboursOf = (regions: EnforcedRegions, site: string, sites: readonly string[]): string[] =>
+  sites.filter((other) => other !== site && sharesRegion(regions, site, other));
+
 /** Returns those of `sites` whose acknowledgements may complete a commit of `primary`. */
 export const eligibleVoters = (
   regions: EnforcedRegions,

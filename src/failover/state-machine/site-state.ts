@@ -74,8 +74,8 @@ export interface FailoverState {
   readonly expiryWait: { readonly leaseRevision: number; readonly sinceMs: number } | null;
   /** When this agent first saw an impaired site's seal in that epoch. The wait for a better site starts then. */
   readonly impairedSeal?: { readonly epoch: number; readonly seenAtMs: number };
-  /** With enforced regions, the step of a failover at which this site waits for another, and since when. */
-  readonly failoverStep?: { readonly name: string; readonly sinceMs: number } | undefined;
+  /** With enforced regions, the step of a failover at which this site waits for another, and until when. */
+  readonly failoverWait?: { readonly name: string; readonly untilMs: number } | undefined;
   readonly holder: LeaseHolder;
   /** The swap in flight. There is at most one, not counting renewals. */
   readonly pendingSwap: {

@@ -64,7 +64,7 @@ export interface SynchronousSetState {
  * Returns the desired synchronous set: the standbys that keep up. If there are fewer than k, the current members stay,
  * because blocking is better than losing data. With `whenReplicaLost: continue` the set shrinks instead, possibly to
  * none. A standby that is slow to replay or impaired is included only if it is needed. With enforced regions, a standby
- * in the primary's region is included only under `continue`, and only if no other is left.
+ * in the primary's region is included only under `continue`, and only while no other one acknowledges commits.
  */
 export function desiredVoters({
   synchronousSet,

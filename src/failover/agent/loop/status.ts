@@ -1,5 +1,5 @@
 // Builds the agent's status and readiness report from its observations.
-import { eligibleVoters, sharesRegion } from "../../state-machine/regions.ts";
+import { eligibleVoters, neighboursOf } from "../../state-machine/regions.ts";
 import { isKnownReverted, isKnownShortened } from "../../state-machine/reverted.ts";
 import { type AgentStatus, ENGINE_METADATA_FORMAT } from "../../../core/api/agent.ts";
 import type { SiteHealthReport } from "../../../core/routing/health.ts";
@@ -144,7 +144,9 @@ export function failoverAgentStatus(observations: AgentObservations): AgentStatu
       })),
       ...(replication?.delay === undefined ? {} : { applyDelayMs: replication.delay.ms }),
       spareStandbys: spareStandbyCount(state),
-      ...(state.settings.regions === undefined ? {} : { neighbours: neighboursOf(state) }),
+      ...(state.settings.regions === undefined
+        ? {}
+        : { neighbours: neighboursOf(state.settings.regions, state.site, state.settings.candidateSites) }),
       lags: standbyLags(observations.lags, nowMs),
       workflows: observations.workflows,
       loss: observations.loss === null ? null : lossStatus(observations.loss),
@@ -256,6 +258,3 @@ function spareStandbyCount({ site, view, settings }: FailoverState): number {
       : eligibleVoters(regions, primary, candidateSites).length;
   return standbyCount - acknowledgements;
 }
-
-const neighboursOf = ({ site, settings }: FailoverState): string[] =>
-  settings.candidateSites.filter((other) => other !== site && sharesRegion(settings.regions, site, other));

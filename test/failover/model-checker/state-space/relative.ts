@@ -40,7 +40,7 @@ function relativeAgent(agent: FailoverState, shiftMs: number, view: ClusterView 
   const { timings } = agent.settings;
   /** Ages beyond `oldMs` are equivalent. */
   const since = (ms: number, oldMs: number) => Math.max(ms + shiftMs, NOW_MS - oldMs);
-  const { leaseSighting, expiryWait, pendingSwap, storeReadAtMs, failoverStep } = agent;
+  const { leaseSighting, expiryWait, pendingSwap, storeReadAtMs, failoverWait } = agent;
   // Opening an epoch may count one more false alarm under the same lease.
   const silenceMs = silenceTimeoutMs(timings, (view?.epoch?.value.falseAlarms ?? 0) + 1);
   const stuckMs = failoverTimeoutMs(timings, view?.epoch?.value.givenUp);
@@ -55,10 +55,7 @@ function relativeAgent(agent: FailoverState, shiftMs: number, view: ClusterView 
       silentSinceMs: since(leaseSighting.silentSinceMs, Math.max(silenceMs, stuckMs)),
     },
     expiryWait: expiryWait && { ...expiryWait, sinceMs: since(expiryWait.sinceMs, waitMs) },
-    // The model blocks without a standby, so the only step with a deadline is the wait for a neighbour.
-    ...(failoverStep && {
-      failoverStep: { ...failoverStep, sinceMs: since(failoverStep.sinceMs, timings.renewalMs) },
-    }),
+    ...(failoverWait && { failoverWait: { ...failoverWait, untilMs: since(failoverWait.untilMs, 0) } }),
     holder: relativeHolder(agent.holder, timings, since),
     pendingSwap: pendingSwap && {
       ...pendingSwap,
