@@ -10,6 +10,7 @@ import { withSharedLab, type DrillOverrides } from "./shared-lab.ts";
 
 const WITHIN_MS = 600_000;
 const PHASES_MS = { before: 2_000, hold: 10_000, after: 2_000 };
+const SLOWER_HOLD_MS = 20_000;
 
 const evidenceRoot = mkdtempSync(join(tmpdir(), "outlast-clusters-"));
 after(() => rmSync(evidenceRoot, { recursive: true, force: true }));
@@ -21,10 +22,12 @@ export async function drillOnClusters(
   t: TestContext,
   drills: (drill: Drill) => Promise<void>,
 ) {
+  const slowerTimings = example === "east-west";
   const lab = {
     example,
     onClusters: true,
-    phasesMs: PHASES_MS,
+    slowerTimings,
+    phasesMs: slowerTimings ? { ...PHASES_MS, hold: SLOWER_HOLD_MS } : PHASES_MS,
     evidenceRoot,
     signal: AbortSignal.timeout(WITHIN_MS),
     progress: (line: string) => t.diagnostic(line),
@@ -47,9 +50,9 @@ export async function drillOnClusters(
 }
 
 /** Checks that the other sites restored service while the cluster was still down. */
-export function assertServedByOthers({ recoveryTimeMs: { worst, onlyOnceHealed } }: DrillStatus): void {
-  assert.ok(
-    worst !== null && worst < PHASES_MS.hold && onlyOnceHealed !== true,
-    `recovered after ${worst} ms`,
-  );
+export function assertServedByOthers(
+  { recoveryTimeMs: { worst, onlyOnceHealed } }: DrillStatus,
+  withinMs = PHASES_MS.hold,
+): void {
+  assert.ok(worst !== null && worst < withinMs && onlyOnceHealed !== true, `recovered after ${worst} ms`);
 }

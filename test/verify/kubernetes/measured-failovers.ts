@@ -24,6 +24,7 @@ import { LAB_PLAN_NAMESPACE } from "../../../src/verify/sites/kubernetes/cluster
 import type { LabFault } from "../../../src/verify/sites/lab/faults/fault.ts";
 import { until, eventually } from "../../support/until.ts";
 import { clusterAccess, KEPT_LOGS } from "./cluster-access.ts";
+import { loadWithSlowerTimings } from "./slower-timings.ts";
 
 const STEP_MS = 240_000;
 const POLL_MS = 3_000;
@@ -119,16 +120,18 @@ function machineSites({ plan, hosts }: LabTopology<Plan>, lab: LabSupervisorClie
 
 export interface MeasuredLabOptions {
   readonly onClusters: boolean;
+  readonly slowerTimings?: boolean;
   readonly signal: AbortSignal;
   readonly progress: (line: string) => void;
 }
 
 /** Applies each fault to the site that is then the primary, and returns the measurements in the same order. */
 export async function measureFailovers(
-  { onClusters, signal, progress }: MeasuredLabOptions,
+  { onClusters, slowerTimings = false, signal, progress }: MeasuredLabOptions,
   faults: readonly LabFault[],
 ): Promise<DrillStatus[]> {
-  const full = await loadPlan("test/verify/kubernetes/east-west-backups.yaml");
+  const file = "test/verify/kubernetes/east-west-backups.yaml";
+  const full = slowerTimings ? (await loadWithSlowerTimings(file)).plan : await loadPlan(file);
   const { backup: _backup, ...withoutBackups } = full;
   const plan: Plan = onClusters ? full : withoutBackups;
   const clusters = onClusters ? { clusters: await provisionClusters(plan, signal, progress) } : {};

@@ -6,10 +6,12 @@ import type { DrillResult } from "../../../src/core/results/drill-result.ts";
 import { loadPlan } from "../../../src/plan/load.ts";
 import { readUserText } from "../../../src/platform/runtime/files/files.ts";
 import type { LabFault } from "../../../src/verify/sites/lab/faults/fault.ts";
+import { loadWithSlowerTimings } from "./slower-timings.ts";
 
 export interface SharedLabOptions {
   readonly example: string;
   readonly onClusters: boolean;
+  readonly slowerTimings?: boolean;
   readonly phasesMs: { readonly before: number; readonly hold: number; readonly after: number };
   readonly evidenceRoot: string;
   readonly signal: AbortSignal;
@@ -31,11 +33,14 @@ export async function withSharedLab(
 ): Promise<void> {
   const { example, onClusters, phasesMs, evidenceRoot, signal, progress } = options;
   const file = `examples/${example}.yaml`;
-  const plan = await loadPlan(file);
+  const { plan, planText } =
+    options.slowerTimings === true
+      ? await loadWithSlowerTimings(file)
+      : { plan: await loadPlan(file), planText: await readUserText(file) };
   const clusters = onClusters ? { clusters: await provisionClusters(plan, signal, progress) } : {};
   const session: DrillSession = {
     plan,
-    planText: await readUserText(file),
+    planText,
     software: await provisionLab(plan, signal),
     evidenceRoot,
     signal,

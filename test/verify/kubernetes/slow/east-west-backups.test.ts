@@ -11,7 +11,12 @@ const WITHIN_MS = 880_000;
 
 test("no write is lost when the primary's cluster is partitioned, lost or deleted, and the backups follow", async (t) => {
   const results = await measureFailovers(
-    { onClusters: true, signal: AbortSignal.timeout(WITHIN_MS), progress: (line) => t.diagnostic(line) },
+    {
+      onClusters: true,
+      slowerTimings: true,
+      signal: AbortSignal.timeout(WITHIN_MS),
+      progress: (line) => t.diagnostic(line),
+    },
     [isolateSite, loseSite, deleteCluster],
   );
   for (const status of results) {

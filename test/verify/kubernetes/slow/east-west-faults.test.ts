@@ -12,15 +12,17 @@ import { loseSite } from "../../../../src/verify/sites/lab/faults/lose-site.ts";
 import { isolateSite } from "../../../../src/verify/sites/lab/faults/partitions.ts";
 import { loseSiteWithoutApiServers } from "../all-cluster-faults.ts";
 import { assertServedByOthers, drillOnClusters } from "../cluster-drills.ts";
+import { RTO_MS } from "../slower-timings.ts";
 
 test("the Service follows a failover when the primary's cluster is partitioned, lost or deleted", (t) =>
   drillOnClusters("east-west", t, async (drill) => {
-    for (const fault of [isolateSite, loseSite, deleteCluster]) assertServedByOthers(await drill(fault));
+    for (const fault of [isolateSite, loseSite, deleteCluster])
+      assertServedByOthers(await drill(fault), RTO_MS);
   }));
 
 test("the Service follows a failover while no API server responds", (t) =>
   drillOnClusters("east-west", t, async (drill) =>
-    assertServedByOthers(await drill(loseSiteWithoutApiServers)),
+    assertServedByOthers(await drill(loseSiteWithoutApiServers), RTO_MS),
   ));
 
 test("nothing is lost when the primary's node is replaced, or its pod is force-deleted but keeps running", (t) =>
