@@ -47,6 +47,7 @@ export interface RecipeDrillOptions {
   readonly controls?: readonly PositiveControl[];
   /** False if the fault causes no write gap, so that the longest one is only the clients' start. */
   readonly compareGaps?: false;
+  readonly toleranceMs?: number;
   readonly editPlan?: (text: string) => string;
 }
 
@@ -85,7 +86,9 @@ export async function drillRecipe(t: TestContext, options: RecipeDrillOptions): 
   const compared = status.clients?.find((client) => client.region === region && client.profile === profile);
   const reportedMs = compared?.writeGapMs ?? null;
   assert.ok(reportedMs !== null, `no write gap is reported for ${region}`);
+  const { toleranceMs = TOLERANCE_MS } = options;
   const gaps = compareWriteGaps({
+    toleranceMs,
     record,
     load: recorded.load,
     idleMs: recorded.idleMs,
@@ -95,7 +98,7 @@ export async function drillRecipe(t: TestContext, options: RecipeDrillOptions): 
   });
   t.diagnostic(`${lost.length} of ${recorded.acknowledged.length} acknowledged writes lost. ${gaps.summary}`);
   if (options.compareGaps !== false)
-    await t.test(`the write gap is within ${TOLERANCE_MS} ms of the independent client's`, (check) => {
+    await t.test(`the write gap is within ${toleranceMs} ms of the independent client's`, (check) => {
       if (gaps.verdict === "inconclusive") return check.skip(gaps.summary);
       assert.ok(status.conclusive, `the drill is inconclusive: ${status.reasons.join("; ")}`);
       assert.equal(gaps.verdict, "agrees", gaps.summary);

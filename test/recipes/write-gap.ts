@@ -12,6 +12,7 @@ export interface WriteGapInput {
   /** The period of Outlast's load. */
   readonly load: { readonly fromMs: number; readonly toMs: number };
   readonly reportedMs: number;
+  readonly toleranceMs?: number;
   /** The longest pause in Outlast's schedule of writes, which is its write gap if there is no outage. */
   readonly idleMs: number;
   /** The longest scheduling delay of Outlast's clients during the fault. */
@@ -44,7 +45,7 @@ export function compareWriteGaps(input: WriteGapInput): WriteGapComparison {
       [gap.fromMs, gap.toMs].some((end) => at - TOLERANCE_MS <= end && end <= at + lateMs + TOLERANCE_MS),
   );
   const agrees = [independentMs, Math.max(independentMs, idleMs)].some(
-    (expectedMs) => Math.abs(reportedMs - expectedMs) <= TOLERANCE_MS,
+    (expectedMs) => Math.abs(reportedMs - expectedMs) <= (input.toleranceMs ?? TOLERANCE_MS),
   );
   const slow = [
     // A drill tolerates delays in proportion to its outage, which can exceed this comparison's tolerance.

@@ -14,11 +14,17 @@ const SHARDED = {
   preset: "tuned",
   editPlan: (text: string) => text.replaceAll(/region: [\w-]+/g, "region: europe"),
   deadlineMs: 2_000,
+  // Each router finds the new primary by itself, and holds requests until then. One client can therefore be served while
+  // another's requests still wait for their deadline: Outlast's own writes to two collections have returned 1 s apart.
+  toleranceMs: 2_200,
   client: {
     name: "mongodb",
     options: { w: "majority", heartbeatFrequencyMS: "500", connectTimeoutMS: "2000" },
   },
 } as const;
+
+/** The writes that define the gap go to the other shard, so there is no outage to compare. */
+const LOST_SHARD = { ...SHARDED, scenario: "lose-shard", process: "shard2", compareGaps: false } as const;
 
 const verdictOf = ({ verdicts }: DrillStatus, name: string) => verdicts.find(({ model }) => model === name);
 
@@ -41,7 +47,7 @@ test("if the commit coordinator's site fails under load, transactions are blocke
 });
 
 test("if one shard loses its majority, only its keys and the transactions fail", async (t) => {
-  const { status, lost } = await drillRecipe(t, { ...SHARDED, scenario: "lose-shard", process: "shard2" });
+  const { status, lost } = await drillRecipe(t, LOST_SHARD);
   assert.deepEqual(lost, []);
   assertMoneyConserved(status);
   assert.ok(status.shards !== undefined);
@@ -58,9 +64,7 @@ test("if one shard loses its majority, only its keys and the transactions fail",
 
 test("positive control: transfers whose halves commit separately are caught", async (t) => {
   const { status } = await drillRecipe(t, {
-    ...SHARDED,
-    scenario: "lose-shard",
-    process: "shard2",
+    ...LOST_SHARD,
     holdSeconds: 4,
     controls: ["split-transfers"],
   });
