@@ -173,8 +173,9 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
   }
 
   async function assess(): Promise<LossAssessment | null> {
-    const timeoutSignal = AbortSignal.any([signal, AbortSignal.timeout(READ_MAX_MS)]);
     const reportedLogs = await collectLogs();
+    // The read has its own time, because a silent standby uses up all of that for the logs.
+    const timeoutSignal = AbortSignal.any([signal, AbortSignal.timeout(READ_MAX_MS)]);
     const keys = [...["lease", "epoch", "opened"].map((name) => STATE_PREFIX + name), LOG_POSITIONS_KEY];
     const readOutcome = await storeClient.readKeys({ keys }, timeoutSignal);
     if (readOutcome.kind !== "done") return null;
