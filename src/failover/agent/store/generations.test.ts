@@ -86,3 +86,15 @@ test("a log with a newer epoch than the copy shows that the lost site served tha
   );
   assert.equal(entries.get("state/lease")?.["epoch"], 4);
 });
+
+test("the engine's password, which is not JSON, is kept as it is", () => {
+  const password = { key: "engine/password", value: "9f3a0c" };
+  const entries = seedEntriesFrom(
+    { copiedEntries: [...copy, password], logEpoch: 0, commitsWithoutStandby: false },
+    rebuild,
+  );
+  assert.deepEqual(
+    entries.find(({ key }) => key === password.key),
+    password,
+  );
+});

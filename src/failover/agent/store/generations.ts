@@ -82,6 +82,7 @@ export function seedEntriesFrom(
   const { lost: lostSite } = rebuild;
   const hasNewerLog = (epochInEntries(copiedEntries) ?? logEpoch) < logEpoch;
   const rewriteValue = (key: string, value: string): string => {
+    if (!key.startsWith(STATE_PREFIX)) return value; // not all values are JSON, such as the engine's password
     const stored: unknown = JSON.parse(value);
     if (key === `${STATE_PREFIX}control`)
       return JSON.stringify({ ...controlSchema.parse(stored), workflow: null });
