@@ -27,6 +27,8 @@ export interface DrillRecord {
   readonly process?: string;
   /** Whether the fault took out that site as a whole. */
   readonly failsSite: boolean;
+  /** Set if it took out all sites in that site's region. */
+  readonly failsRegion?: true;
   /** Whether a standby was promoted during the drill. */
   readonly promoted: boolean;
   /** A lab replaces the plan's addresses with its own. */

@@ -34,10 +34,12 @@ export interface DrillReview {
   readonly lastPassed: ReviewedDrill | null;
   /** Drills of the unchanged plan that missed the objectives, with no later pass of the same fault. Newest first. */
   readonly failed: readonly ReviewedDrill[];
-  /** Whether `lastPassed` is recent, the plan is unchanged, no drill has failed, no evidence is damaged, and no site is untested. */
+  /** Whether `lastPassed` is recent, the plan is unchanged, no drill has failed, no evidence is damaged, and no site or region is untested. */
   readonly applies: boolean;
   /** Present if `lastPassed` would apply, but these sites need a passing drill of their own and have no recent one. */
   readonly untestedSites?: readonly string[];
+  /** Set if `lastPassed` would apply, but the objective for a region of several sites has no recent passing drill. */
+  readonly isRegionUntested?: true;
   /** If `applies`, the longest recovery time of the recent passing drills. */
   readonly measuredRtoMs: number | null;
   /** The plans whose drills were ignored. */
@@ -77,11 +79,19 @@ const supersedes = (pass: ReviewedDrill, failure: ReviewedDrill): boolean =>
     : pass.site === failure.site && pass.process === failure.process) &&
   (failure.inLab || !pass.inLab);
 
+/** The loss of a site shows nothing about a region that has several. A backup is in no region of the plan. */
+const needsRegionDrill = (plan: Plan): boolean =>
+  plan.objectives.some(({ survive }) => survive === "region") &&
+  new Set(plan.sites.map(({ region }) => region)).size < plan.sites.length &&
+  !strategyOf(plan).drillRules.restoresBackups;
+
 export const reviewDrills = (plan: Plan, evidence: DrillEvidence): DrillReview =>
   reviewDrillsWith(
     plan,
     { ...evidence, drills: evidence.drills.filter(({ recipe }) => recipe === undefined) },
     (record) => drilledPlanOf(plan, record),
+    [],
+    needsRegionDrill(plan),
   );
 
 /**
@@ -93,11 +103,13 @@ export function reviewDrillsWith(
   { directory, readAt, drills, ...evidence }: DrillEvidence,
   relate: (record: DrillRecord) => DrilledPlan | string,
   requiredSites: readonly string[] = [],
+  requiresRegion = false,
 ): DrillReview {
   const damaged = evidence.damaged.filter(({ planName = plan.name }) => planName === plan.name);
   const laterPasses: { readonly drill: ReviewedDrill; readonly series: string | undefined }[] = [];
   const passed: ReviewedDrill[] = [];
   const failed: ReviewedDrill[] = [];
+  const regionPasses: ReviewedDrill[] = [];
   // Scheduled drills leave many copies of the same plan.
   const drilledPlans = new Map<string, DrilledPlan | string>();
   for (const record of drills) {
@@ -137,8 +149,9 @@ export function reviewDrillsWith(
     if (record.passed) {
       laterPasses.push({ drill, series });
       // Surviving the failure of a standby, or a slow link, shows nothing about recovery from a disaster.
-      if (record.failsSite && site !== null && (record.promoted || writable.includes(site)))
-        passed.push(drill);
+      const hitWriter = site !== null && (record.promoted || writable.includes(site));
+      if (hitWriter && record.failsSite) passed.push(drill);
+      if (hitWriter && record.failsRegion === true) regionPasses.push(drill);
     } else if (!isSuperseded()) failed.push(drill);
   }
   const unchanged = passed.filter(({ changes }) => changes.length === 0);
@@ -147,7 +160,11 @@ export function reviewDrillsWith(
   const untestedSites = isCurrent
     ? requiredSites.filter((name) => !recent.some(({ site }) => site === name))
     : [];
-  const applies = isCurrent && untestedSites.length === 0;
+  const isRegionUntested =
+    isCurrent &&
+    requiresRegion &&
+    !regionPasses.some(({ changes, ageDays }) => changes.length === 0 && ageDays <= DRILL_AGE_MAX_DAYS);
+  const applies = isCurrent && untestedSites.length === 0 && !isRegionUntested;
   const times = applies ? recent.flatMap(({ rtoMs }) => rtoMs ?? []) : [];
   return {
     directory,
@@ -155,6 +172,7 @@ export function reviewDrillsWith(
     failed,
     applies,
     ...(untestedSites.length === 0 ? {} : { untestedSites }),
+    ...(isRegionUntested ? { isRegionUntested } : {}),
     measuredRtoMs: times.length === 0 ? null : Math.max(...times),
     otherPlans: [...new Set(drills.map(({ planName }) => planName))].filter((name) => name !== plan.name),
     damaged,
@@ -185,7 +203,8 @@ export const DRILL_RULES: readonly Rule<{
   {
     id: "no-drill",
     severity: "note",
-    summary: "No drill has shown that the plan recovers from the failure of a site that accepts writes.",
+    summary:
+      "No drill has shown that the plan recovers from the failure of a site that accepts writes, or of its region if that is an objective.",
     check({ plan, drills }) {
       if (drills?.untestedSites !== undefined)
         return [
@@ -193,6 +212,14 @@ export const DRILL_RULES: readonly Rule<{
             path: PLAN_NAME,
             reason: `${drills.directory} has no passing drill in which ${drills.untestedSites.join(" or ")} failed; the recipe names no leader, so any site may be the one that the product depends on`,
             remedy: `${RUN_A_DRILL} with --site for each of them, or add 'leader' to the recipe`,
+          },
+        ];
+      if (drills?.isRegionUntested === true)
+        return [
+          {
+            path: ["spec", "objectives"],
+            reason: `${drills.directory} has no recent passing drill in which a region that accepts writes failed, and the loss of one site does not show that the plan survives a region`,
+            remedy: "run 'outlast drill run lose-region -f PLAN'",
           },
         ];
       if (drills === null || drills.lastPassed !== null) return [];
@@ -249,7 +276,7 @@ export const DRILL_RULES: readonly Rule<{
     id: "measured-rto-exceeded",
     severity: "warning",
     summary:
-      "A passing drill took longer than the RTO of a node, zone or region, which drills do not enforce.",
+      "A passing drill took longer than the RTO of a node, zone or region, which a drill of one site does not enforce.",
     check({ plan, drills }) {
       const measuredMs = drills?.measuredRtoMs ?? 0;
       return plan.objectives.flatMap(({ survive, recoveryTimeMs }, index) =>

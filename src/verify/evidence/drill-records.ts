@@ -91,6 +91,7 @@ async function recordOf(entry: EvidenceEntry): Promise<DrillRecord | DamagedEvid
     site: spec.site,
     ...(spec.process === undefined ? {} : { process: spec.process }),
     failsSite: SITE_FAILURE_SCENARIOS.includes(spec.scenario),
+    ...(spec.scenario === "lose-region" ? { failsRegion: true } : {}),
     promoted: status.breakdownMs.promote !== null,
     inLab: status.environment?.linkDriver != null,
     passed: passedOf(entry.result),

@@ -48,6 +48,19 @@ test("a drill of the unchanged plan is preferred to a newer one of another versi
   assert.deepEqual([drills?.applies, drills?.lastPassed?.id], [true, "drill-1"]);
 });
 
+test("an objective for a region of several sites needs a drill of the primary's region", async () => {
+  const planText = editedExample("two-regions");
+  const parsed = parsePlan(planText, "plan.yaml");
+  assert.ok("plan" in parsed);
+  const siteDrill = { planName: parsed.plan.name, planText, promoted: true };
+  const regionDrill = { ...siteDrill, scenario: "lose-region", failsSite: false, failsRegion: true } as const;
+  const applies = async (...drills: Partial<DrillRecord>[]) =>
+    (await explain(planText, ...drills)).drills?.applies;
+  assert.equal(await applies(siteDrill), false);
+  assert.equal(await applies(siteDrill, { ...regionDrill, start: daysAgo(200) }), false);
+  assert.equal(await applies(siteDrill, regionDrill), true);
+});
+
 test("a failover from a site that had become the primary counts", async () => {
   assert.ok((await explain(synchronousPlan(), { site: "london", promoted: true })).drills?.applies);
 });

@@ -82,9 +82,11 @@ export function drillLines(drills: DrillReview | null): string[] {
   const reason =
     drills.untestedSites !== undefined
       ? `does not cover ${drills.untestedSites.join(", ")}`
-      : drills.damaged.length > 0
-        ? "not known to apply"
-        : "no longer applies";
+      : drills.isRegionUntested === true
+        ? "does not cover the loss of a region"
+        : drills.damaged.length > 0
+          ? "not known to apply"
+          : "no longer applies";
   return [
     `Last passing drill: ${drills.applies ? "still applies" : reason}`,
     `  ${describeDrill(drills.lastPassed)}, ${age} ago, measured RTO ${formatTime(rtoMs)}${lostWritesClause(drills.lastPassed)} (${id})`,
