@@ -179,7 +179,7 @@ test("a slow failover names its step, and the sites that it waits for", () => {
   );
   assert.equal(
     waitOf("london", { copy: { source: "london", bytes: 1, ofBytes: 2 } }, { role: "primary" }),
-    `step 'protect' is waiting for standbys to catch up with london: ${silent}, frankfurt (it is being cloned from london)`,
+    `step 'protect' is waiting for standbys to catch up with london: ${silent}, frankfurt (it is cloning from london: 0 of 0 MB)`,
   );
 });
 

@@ -433,6 +433,13 @@ spec:
                       allOf:
                         - pattern: ^(?:.*[1-9])
                         - pattern: ^(?:\d)
+                    readOnlyWithoutQuorum:
+                      type: string
+                      description: "Keeps the standbys' read-only port open while there is no quorum or no primary, until their data may be this old. At most `24h`. PostgreSQL only. Default: standbys refuse readers without a primary."
+                      pattern: ^(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?$
+                      allOf:
+                        - pattern: ^(?:.*[1-9])
+                        - pattern: ^(?:\d)
                     reseed:
                       type: string
                       description: "Whether a standby that can no longer catch up is reseeded from the primary automatically (PostgreSQL only) or waits for `outlast reinitialise`. Default: `automatic` for PostgreSQL, otherwise `manual`."
@@ -501,14 +508,14 @@ spec:
                     - rule: self.kind != "distributed" || has(self.consistency)
                       message: kind "distributed" requires consistency
                       reason: FieldValueRequired
-                    - rule: self.kind != "distributed" || !(has(self.mode) || has(self.acknowledgements) || has(self.acknowledgeFrom) || has(self.candidates) || has(self.trigger) || has(self.whenReplicaLost) || has(self.whenBehind) || has(self.tolerance) || has(self.reseed) || has(self.lease) || has(self.storeDisk) || has(self.size) || has(self.interval))
+                    - rule: self.kind != "distributed" || !(has(self.mode) || has(self.acknowledgements) || has(self.acknowledgeFrom) || has(self.candidates) || has(self.trigger) || has(self.whenReplicaLost) || has(self.whenBehind) || has(self.tolerance) || has(self.readOnlyWithoutQuorum) || has(self.reseed) || has(self.lease) || has(self.storeDisk) || has(self.size) || has(self.interval))
                       message: kind "distributed" allows only consistency, conflicts, level
                       reason: FieldValueForbidden
                     - rule: self.kind != "transaction-replication" || has(self.mode)
                       message: kind "transaction-replication" requires mode
                       reason: FieldValueRequired
                     - rule: self.kind != "transaction-replication" || !(has(self.consistency) || has(self.conflicts) || has(self.level) || has(self.size) || has(self.interval))
-                      message: kind "transaction-replication" allows only mode, acknowledgements, acknowledgeFrom, candidates, trigger, whenReplicaLost, whenBehind, tolerance, reseed, lease, storeDisk
+                      message: kind "transaction-replication" allows only mode, acknowledgements, acknowledgeFrom, candidates, trigger, whenReplicaLost, whenBehind, tolerance, readOnlyWithoutQuorum, reseed, lease, storeDisk
                       reason: FieldValueForbidden
                     - rule: self.kind != "volume-replication" || has(self.mode)
                       message: kind "volume-replication" requires mode
@@ -516,10 +523,10 @@ spec:
                     - rule: self.kind != "volume-replication" || has(self.size)
                       message: kind "volume-replication" requires size
                       reason: FieldValueRequired
-                    - rule: self.kind != "volume-replication" || !(has(self.consistency) || has(self.conflicts) || has(self.level) || has(self.acknowledgements) || has(self.acknowledgeFrom) || has(self.reseed))
+                    - rule: self.kind != "volume-replication" || !(has(self.consistency) || has(self.conflicts) || has(self.level) || has(self.acknowledgements) || has(self.acknowledgeFrom) || has(self.readOnlyWithoutQuorum) || has(self.reseed))
                       message: kind "volume-replication" allows only mode, size, interval, candidates, trigger, whenReplicaLost, whenBehind, tolerance, lease, storeDisk
                       reason: FieldValueForbidden
-                    - rule: self.kind != "backup-restore" || !(has(self.consistency) || has(self.conflicts) || has(self.level) || has(self.mode) || has(self.acknowledgements) || has(self.acknowledgeFrom) || has(self.trigger) || has(self.whenReplicaLost) || has(self.whenBehind) || has(self.tolerance) || has(self.reseed) || has(self.size) || has(self.interval))
+                    - rule: self.kind != "backup-restore" || !(has(self.consistency) || has(self.conflicts) || has(self.level) || has(self.mode) || has(self.acknowledgements) || has(self.acknowledgeFrom) || has(self.trigger) || has(self.whenReplicaLost) || has(self.whenBehind) || has(self.tolerance) || has(self.readOnlyWithoutQuorum) || has(self.reseed) || has(self.size) || has(self.interval))
                       message: kind "backup-restore" allows only candidates, lease, storeDisk
                       reason: FieldValueForbidden
                 objectives:

@@ -65,9 +65,16 @@ export function isAvailabilityClaimed(
   { leader }: NetworkPartition,
 ) {
   const { siteCount, members } = input;
+  const isMajority = side.length * 2 > siteCount;
+  const includesPrimary =
+    claim.standby !== undefined &&
+    leader !== null &&
+    (side.includes(leader) ||
+      input.hasWritablePrimary(side, leader) ||
+      (claim.standby === "automatic" && isMajority));
   return (
-    (!claim.majority || side.length * 2 > siteCount) &&
-    side.filter((site) => members.includes(site)).length >= claim.members &&
+    (!claim.majority || isMajority) &&
+    side.filter((site) => members.includes(site)).length - Number(includesPrimary) >= claim.members &&
     (claim.primary !== true || leader === null || input.hasWritablePrimary(side, leader))
   );
 }

@@ -41,7 +41,7 @@ export const AGENT_ROUTES = {
     method: "POST",
     path: "/v1/peers/returned",
     summary:
-      "Report that a peer site has restarted, so that stale connections to it are closed. Accepted only from that site's own address",
+      "Report that a peer site has restarted, so that stale connections to it are closed and its consensus store is compared. Accepted only from that site's own address",
     responses: { 200: z.object({ ended: z.int() }), 403: refusalSchema },
   },
   probes: {
@@ -107,7 +107,7 @@ export const AGENT_ROUTES = {
     method: "POST",
     path: "/v1/store",
     summary:
-      "Bootstrap a new consensus store from this site's replica, after the other of two sites is lost. Authorised like a workflow",
+      "Bootstrap a new consensus store from this site's replica, after the other of two sites or a majority is lost. Authorised like a workflow",
     responses: {
       202: storeRebuildResponseSchema,
       400: refusalSchema,

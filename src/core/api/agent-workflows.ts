@@ -1,4 +1,4 @@
-// The agent's request and response schemas for workflows, rebuilding a two-site store, and the failover history.
+// The agent's request and response schemas for workflows, rebuilding the consensus store, and the failover history.
 import * as z from "zod";
 
 export const workflowResponseSchema = z.object({
@@ -49,9 +49,12 @@ export const siteCheckRequestSchema = z.object({ site: z.string() });
 /** `failure` is null if the check passed. */
 export const siteCheckResponseSchema = z.object({ failure: z.string().nullable() });
 
-/** Two sites only: the operator's declaration that the other site, and with it the store's voter, is down. */
+/** The operator's declaration that sites are down, and with them the store's quorum. */
 export const storeRebuildRequestSchema = z.object({
-  lost: z.string(),
+  /** The other of two sites. With more sites, a list. */
+  lost: z.union([z.string(), z.array(z.string()).min(1)]),
+  /** With more than two sites, the workload's name accepts the data loss. Without it, the loss is only described. */
+  workload: z.string().optional(),
   by: z.string().min(1),
   reason: z.string().min(1),
 });
@@ -64,6 +67,21 @@ export const storeRebuildResponseSchema = z.object({
   what: z.string(),
 });
 export type StoreRebuildResponse = z.infer<typeof storeRebuildResponseSchema>;
+
+/** The record of `outlast failover --lost` in a plan with more than two sites. It identifies the store that it created. */
+export const forcedRecoverySchema = z.object({
+  generation: z.int(),
+  /** The site at which the store was rebuilt. */
+  site: z.string(),
+  lost: z.array(z.string()),
+  by: z.string(),
+  reason: z.string(),
+  /** RFC 3339. */
+  at: z.string(),
+  /** What the operator was shown. */
+  possibleLoss: z.string(),
+});
+export type ForcedRecovery = z.infer<typeof forcedRecoverySchema>;
 
 export const historyEntrySchema = z.object({
   at: z.string().nullable(),

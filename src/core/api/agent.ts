@@ -4,7 +4,7 @@ import type { ErrorCode } from "../errors/catalogue.ts";
 import { servedPortSchema } from "./client-path.ts";
 import { drillReservationSchema } from "./drill.ts";
 import { operationResponseSchema } from "./operations.ts";
-import { workflowResponseSchema } from "./agent-workflows.ts";
+import { workflowResponseSchema, forcedRecoverySchema } from "./agent-workflows.ts";
 
 const DATA_STATES = ["empty", "founding", "present"] as const;
 
@@ -86,6 +86,10 @@ export const agentSiteReportSchema = z.object({
   because: z.string(),
   epoch: z.int().nullable(),
   ableToRead: z.boolean().optional(),
+  /** The site accepts readers although it has no primary. */
+  isStale: z.boolean().optional(),
+  /** The generation of the site's epoch. Absent unless a recovery has been forced. */
+  generation: z.int().optional(),
 });
 
 /**
@@ -179,7 +183,15 @@ export const agentStatusSchema = z.object({
       /** The flushed log position. */
       position: z.number().nullable(),
       /** Primary only: the connected standbys and their flush lag. */
-      standbys: z.array(z.object({ site: z.string(), state: z.string(), lagBytes: z.number() })),
+      standbys: z.array(
+        z.object({
+          site: z.string(),
+          state: z.string(),
+          lagBytes: z.number(),
+          /** Present while the standby is catching up: the expected time, or null if it is not gaining. */
+          catchUpMs: z.number().nullable().optional(),
+        }),
+      ),
       /** The number of standbys in the plan beyond those that a commit waits for. */
       spareStandbys: z.int().optional(),
       /** With `acknowledgeFrom: other-regions`: the other promotable sites in this site's region. */
@@ -227,9 +239,19 @@ export const agentStatusSchema = z.object({
       doing: z.string().nullable(),
       /** Primary only: unreplicated objects that the next primary will lack. */
       leavesBehind: z.array(z.string()).optional(),
-      /** The clone in progress, or null if there is none. */
+      /** Present while this standby serves readers without a primary: the age of its data, and the time until it stops. */
+      readsWithoutPrimary: z.object({ stalenessMs: z.number(), remainingMs: z.number() }).optional(),
+      /** Standby only: the log that it has received and not replayed, and the time that takes. Null is unknown. */
+      replay: z.object({ backlog: z.number().nullable(), remainingMs: z.number().nullable() }).optional(),
+      /** The clone or rewind in progress, or null if there is none. */
       copy: z
-        .object({ source: z.string(), bytes: z.number(), ofBytes: z.number().nullable() })
+        .object({
+          source: z.string(),
+          bytes: z.number(),
+          ofBytes: z.number().nullable(),
+          kind: z.enum(["clone", "rewind"]).optional(),
+          remainingMs: z.number().nullable().optional(),
+        })
         .nullable()
         .optional(),
       complaint: z.string().nullable(),
@@ -249,8 +271,10 @@ export const agentStatusSchema = z.object({
         inContact: z.boolean().nullable().optional(),
         /** The ID of the store that this agent trusts, or null if it has never read one. */
         id: z.string().nullable().optional(),
-        /** Starts at 1, and increases only when an operator rebuilds a two-site store. */
+        /** Starts at 1, and increases only when an operator rebuilds the store. */
         generation: z.int().optional(),
+        /** The forced recovery that created this site's store. Absent if there was none. */
+        forcedRecovery: forcedRecoverySchema.optional(),
         readAgeMs: z.number().nullable(),
         complaint: z.string().nullable(),
       }),

@@ -13,6 +13,8 @@ const siteHealth = z.object({
   because: z.string().max(2_000),
   epoch: z.number().int().nullable(),
   ableToRead: z.boolean().optional(),
+  isStale: z.boolean().optional(),
+  generation: z.int().optional(),
   unsure: z.boolean().optional(),
   roundTripMs: z.number().nonnegative().optional(),
   latencyRank: z.number().int().nonnegative().optional(),
@@ -69,6 +71,8 @@ export const siteHealthReportSchema = z.object({
   evidenceAgeMs: z.number().nonnegative().nullable().optional(),
   errorRatio: z.number().min(0).max(1).optional(),
   ableToRead: z.boolean().optional(),
+  isStale: z.boolean().optional(),
+  generation: z.int().optional(),
 });
 
 export const routeSchema = z.object({

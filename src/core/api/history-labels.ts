@@ -11,6 +11,7 @@ export const historyOutcomeLabel = ({
 }: Pick<AgentHistoryEntry, "outcome" | "failed">): string => (failed === true ? "failed" : outcome);
 
 const KIND_LABELS: Readonly<Record<string, string>> = {
+  "forced-recovery": "forced recovery",
   founding: "bootstrap",
   takeover: "automatic failover",
 };

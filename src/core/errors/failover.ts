@@ -316,9 +316,16 @@ export const FAILOVER_ERRORS = {
   STORE_NOT_FOUNDED: {
     exitCodes: [3, 4],
     meaning:
-      "After 'outlast failover --lost' in a plan with two sites, no new consensus store was bootstrapped. Either the agent refused, for example because the other site still answers (exit code 4), or it could not write to the new store (exit code 3).",
+      "After 'outlast failover --lost', no new consensus store was bootstrapped. Either the agent refused, for example because a lost site still answers or another survivor has more data (exit code 4), or it could not write to the new store (exit code 3).",
     remedy:
       "If the request was refused, follow the message. Otherwise, check store/member.log in the agent's data directory and restart the agent, which retries.",
+  },
+  UNPROTECTED_AFTER_RECOVERY: {
+    exitCodes: [],
+    meaning:
+      "A recovery was forced, and the plan's standbys are not back yet. The primary acknowledges commits without them, even if the plan says 'whenReplicaLost: block' or sets 'whenBehind'.",
+    remedy:
+      "Start the agents of the lost sites, on their old servers or on new ones. They join automatically, and the plan's rules then apply again.",
   },
   WAL_REMOVED: {
     exitCodes: [],

@@ -1,5 +1,6 @@
 // Defines the records that determine which site may serve a workload, shared by store, recovery, agent and fences. An
-// epoch is the number of a primary term, and increases by one with each failover or switchover.
+// epoch is the number of a primary term, and increases by one with each failover or switchover. A forced recovery skips
+// to a new range (epoch-generations.ts).
 
 /** The lease's duration and the failure detection timeouts, in ms. docs/explanation/failover.md explains each. */
 export interface LeaseTimings {
@@ -83,6 +84,8 @@ export interface SynchronousSet {
   readonly acknowledgements: number;
   /** Some commits may have been acknowledged without any voter having them, so only the primary is known to have all. */
   readonly bypassed?: true | undefined;
+  /** Set from a forced recovery until the plan's standbys are back. Meanwhile no commit waits for a missing one. */
+  readonly degraded?: true | undefined;
 }
 
 /**

@@ -249,6 +249,8 @@ export interface FailoverSettings {
    * A standby that can no longer catch up waits for `outlast reinitialise`. If absent, it is reseeded automatically.
    */
   readonly reseed?: "manual";
+  /** How stale a standby's data may become while it serves readers without a primary. If absent, it does not serve them. */
+  readonly readOnlyWithoutQuorumMs?: number;
 }
 
 export interface VolumeSpec {

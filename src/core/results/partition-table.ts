@@ -13,6 +13,8 @@ export interface AvailabilityClaim {
   readonly members: number;
   /** The side needs a primary that can commit: the one from before the partition, or one promoted without an operator. */
   readonly primary?: true;
+  /** The side needs a data site that is not its primary. "automatic" means that a majority promotes one, even if it cannot commit. */
+  readonly standby?: "automatic" | "manual";
   /** Reads only: a response contains every previously acknowledged write. */
   readonly fresh?: true;
   /** The documentation page that makes the claim, with its version. */

@@ -12,6 +12,10 @@ export interface SiteHealthReport {
   readonly evidenceAgeMs?: number | null;
   /** The site can serve possibly stale reads: it commits, or it is a streaming standby. */
   readonly ableToRead?: boolean | undefined;
+  /** The site accepts readers although it has no primary, so its data may be much older than `maximumLag`. */
+  readonly isStale?: boolean | undefined;
+  /** The generation of the site's epoch, because a standby reports no epoch. Absent means 1. */
+  readonly generation?: number | undefined;
   /** 0 … 1: the part of the site's recent client requests that failed. It can stop a gradual return. */
   readonly errorRatio?: number | undefined;
 }
@@ -33,6 +37,10 @@ export interface SiteHealth {
   readonly epoch: number | null;
   /** From the site's latest response. */
   readonly ableToRead?: boolean | undefined;
+  /** The site accepts readers although it has no primary, so its data may be much older than `maximumLag`. */
+  readonly isStale?: boolean | undefined;
+  /** The generation of the site's epoch, because a standby reports no epoch. Absent means 1. */
+  readonly generation?: number | undefined;
   /** The latest probe contradicts this state, but too few probes have done so to change it. */
   readonly unsure?: boolean | undefined;
   /** The median of the last probes. Present if the plan measures latency and enough probes succeeded. */

@@ -20,6 +20,12 @@ export interface EngineMembership {
    * Idempotent.
    */
   replace(lostMember: MemberLocation, signal: AbortSignal): Promise<Outcome>;
+  /** Returns those of `sites` that are members, according to the other members in `member`. Null if none responds. */
+  registeredSites?(
+    member: MemberLocation,
+    sites: MemberLocation["members"],
+    signal: AbortSignal,
+  ): Promise<MemberLocation["members"] | null>;
   /**
    * Returns why this binary must not start at the site, or null if it may: its version must be compatible with the
    * data and the other members. Called before each start. `pendingVersions` lists the versions that sites which are not running
@@ -38,4 +44,6 @@ export interface EngineLeadership {
   moveLeader(leader: MemberLocation, to: string, signal: AbortSignal): Promise<Outcome>;
   /** Takes one step towards making this member the sole voter. Returns true if no step is left. */
   stepTowardsSoleVoter(member: MemberLocation, signal: AbortSignal): Promise<Outcome<boolean>>;
+  /** At a sole voter, takes one step towards making its learner a voter. Returns true if there are several voters. */
+  admitLearner(member: MemberLocation, signal: AbortSignal): Promise<boolean>;
 }

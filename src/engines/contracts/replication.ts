@@ -183,6 +183,8 @@ export type ReplicationAction =
       readonly kind: "rewind";
       readonly source: MemberAddress;
       readonly divergentFile: string;
+      /** An engine that would reseed the member instead refuses with HISTORIES_ALIKE, so that its data can be set aside. */
+      readonly keepsData?: boolean;
       readonly onProgress?: TransferProgress;
     };
 

@@ -12,6 +12,7 @@ import {
 } from "./cluster/admission.ts";
 import { requireCatchUp } from "./cluster/catch-up.ts";
 import { etcdEngineClient } from "./client.ts";
+import { etcdLearnerAdmission } from "./cluster/second-voter.ts";
 import { etcdLaunch } from "./launch.ts";
 import { attachEtcd } from "./member.ts";
 import {
@@ -19,6 +20,7 @@ import {
   readEtcdMembershipState,
   moveEtcdLeader,
   replaceEtcdMember,
+  readRegisteredEtcdSites,
 } from "./cluster/membership.ts";
 import { ETCD_PORTS, type EtcdPorts } from "./ports.ts";
 import { type EtcdProvisionOptions, provisionEtcd } from "./provision/provision.ts";
@@ -31,7 +33,7 @@ export interface EtcdOptions extends EtcdProvisionOptions {
   readonly ports?: EtcdPorts;
   /** The other members. A new member will get their data, so it needs a version that suits theirs. */
   readonly peers?: readonly EtcdPeer[];
-  /** New members join as learners, until one of them is made the sole voter. */
+  /** A new member joins a cluster with one voter as a learner, which `leadership` can then promote. */
   readonly joinAsLearners?: boolean;
   /** A follower that lags behind the log has no quorum. A workload's members are checked by commit probes instead. */
   readonly checksCatchUp?: boolean;
@@ -66,12 +68,14 @@ export function etcdEngine(options: EtcdOptions): Engine {
       peerPort: ports.peer,
       membershipState: (member, signal) => readEtcdMembershipState(member, signal, clock, ports),
       replace: (lostMember, signal) => replaceEtcdMember(lostMember, signal, clock, ports, joinAsLearners),
+      registeredSites: (member, sites, signal) => readRegisteredEtcdSites(member, sites, signal, ports),
       startRefusal: (installed, member, reportedVersions, signal) =>
         checkEtcdAdmission(installed, member, reportedVersions, signal, ports),
     },
     leadership: {
       moveLeader: (leader, to, signal) => moveEtcdLeader(leader, to, signal, ports),
       stepTowardsSoleVoter: (member, signal) => becomeSoleEtcdVoter(member, signal, ports),
+      admitLearner: etcdLearnerAdmission(ports, clock),
     },
     space: {
       poll: (member, signal) => readEtcdSpace(member.members, signal, ports, quotaBytes),

@@ -6,7 +6,7 @@
 // asynchronous replication, a partitioned primary can still serve stale reads.
 import { hostPort } from "../../core/text/host-port.ts";
 import { done } from "../../core/outcome.ts";
-import type { EngineClient, ReadMode, MemberAddress } from "../contracts/engine.ts";
+import type { EngineClient, ReadMode, MemberAddress, MakeEngineClient } from "../contracts/engine.ts";
 import { entryPageOf, sqlResponse, startClientPools } from "../shared/sql-client.ts";
 import { type PostgresqlQuery, startPostgresqlPool } from "./connection/pool.ts";
 import { LEDGER_DATABASE, LEDGER_ROLE } from "./layout.ts";
@@ -35,11 +35,12 @@ ${RESPONSE_COLUMNS}${confirmed(mode)}`;
 
 export function postgresqlEngineClient(
   member: MemberAddress,
-  { unfencedReadAddress = member.address }: { readonly unfencedReadAddress?: string } = {},
+  { unfencedReadAddress = member.address, usesReadOnlyPort = false }: Parameters<MakeEngineClient>[1] = {},
 ): EngineClient {
-  const where = `site ${member.name} (${hostPort(member.address, POSTGRESQL_PORTS.readWrite)})`;
+  const port = usesReadOnlyPort ? POSTGRESQL_PORTS.readOnly : POSTGRESQL_PORTS.readWrite;
+  const where = `site ${member.name} (${hostPort(member.address, port)})`;
   const poolOptions = {
-    port: POSTGRESQL_PORTS.readWrite,
+    port,
     user: LEDGER_ROLE,
     database: LEDGER_DATABASE,
     where,

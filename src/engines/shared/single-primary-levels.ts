@@ -27,7 +27,15 @@ export const singlePrimaryLevels =
           write: byThePrimary,
           // Without a standby's acknowledgement, a partitioned primary cannot know that it has been replaced.
           read: { ...byThePrimary, ...(isSynchronous ? { fresh: true as const } : {}) },
-          "read-here": { majority: false, members: 1, source: pages.standbys },
+          "read-here":
+            strategy.readOnlyWithoutQuorumMs === undefined
+              ? { majority: false, members: 1, source: pages.standbys }
+              : {
+                  majority: false,
+                  members: 1,
+                  standby: isSynchronous && strategy.trigger === "automatic" ? "automatic" : "manual",
+                  source: "Outlast, spec.strategy.readOnlyWithoutQuorum",
+                },
         },
       },
     ];

@@ -17,7 +17,7 @@ import { startLeaseServices } from "./lease/lease.ts";
 import { reserveNonces } from "./lease/nonces.ts";
 import { monitorLinks } from "./link-monitor.ts";
 import { startLocalMember } from "./member/local-member.ts";
-import { monitorReplay } from "./standby/replay-problems.ts";
+import { startReplayMonitor } from "./standby/replay-problems.ts";
 import { MEMBER_DOWN } from "./member/report.ts";
 import { newProblemBoard, type ProblemBoard } from "./readiness/problem-board.ts";
 import { startReadinessChecks } from "./readiness/readiness.ts";
@@ -145,7 +145,17 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
   });
   const perform = actionDispatcher({ ...context, lease, actions });
   const controls = { closeFence: lease.close, restartRequested: restartRequested.resolve };
-  const store = stack.use(startStoreServices({ ...context, ...controls, dataDirectory, bootstrap, poller }));
+  const store = stack.use(
+    startStoreServices({
+      ...context,
+      ...controls,
+      dataDirectory,
+      bootstrap,
+      poller,
+      workload: options.plan.name,
+      ownStatus: () => statusProvider.status(),
+    }),
+  );
   const { objectives } = options.plan;
   const withoutStandbys = requireReplication(engine).withoutStandbys === true;
   const workflows = startWorkflowServices({
@@ -167,11 +177,13 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
   });
   const frontend = frontendOf(options, spec.address);
   const readiness = startReadinessChecks({ ...context, options, poller });
-  const statusProvider = startStatusProvider({
+  const replayMonitor = startReplayMonitor({ ...context, fullPlan: options.plan, poller });
+  const statusProvider: StatusProvider = startStatusProvider({
     ...context,
     options,
     localMember,
     readiness,
+    replayMonitor,
     clientPath,
     lease,
     store,
@@ -183,7 +195,7 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
   const peers = plan.voters.filter(({ name }) => name !== site);
   const loops = [
     localMember.run(),
-    monitorReplay({ ...context, fullPlan: options.plan, poller }),
+    replayMonitor.run(),
     workflows.run(),
     historyRecorder.run(),
     lease.run(),
@@ -201,16 +213,15 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     const disposals = [frontend, member, storeMember].map((part) => part?.[Symbol.asyncDispose]());
     await Promise.all([...loops, ...disposals]);
   });
-  const { rebuildStore } = store.twoSites ?? {};
   stack.use(
     await startAgentServer(spec.address, {
       site,
       status: statusProvider.status,
       report: statusProvider.report,
-      peerRestarted: async () => null,
+      peerRestarted: async (sender, address) => (store.receiveNotice(sender, address) ? 0 : null),
       recordProbes: clientPath.receive,
       drills: options.drills,
-      workflows: { ...workflows.handlers, ...(rebuildStore === undefined ? {} : { rebuildStore }) },
+      workflows: { ...workflows.handlers, rebuildStore: store.rebuildStore },
     }),
   );
   const ownedStack = stack.move();

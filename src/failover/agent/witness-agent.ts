@@ -6,16 +6,19 @@ import { dataSites, type Plan } from "../../core/plan/plan.ts";
 import { makeDirectory } from "../../platform/runtime/files/files.ts";
 import { tryFileLock } from "../../platform/runtime/files/file-lock.ts";
 import { factAgesMs, type FactAges, statusFacts, updateFactAges } from "./api/fact-ages.ts";
+import { startGenerationMonitor } from "./forced-recovery/monitor.ts";
+import { isStoreUp } from "./forced-recovery/refusal.ts";
 import { monitorLinks } from "./link-monitor.ts";
 import { startAgentServer } from "./api/server.ts";
 import { failoverHistory } from "../state-machine/workflows/history.ts";
+import { newProblemBoard } from "./readiness/problem-board.ts";
 import { openWorkflowStore } from "./workflow/store.ts";
 import { dataDirectoryLocked, type FailoverAgentOptions, storeVotersOf } from "./loop/options.ts";
 import { openFailoverHistoryStore } from "./store/history.ts";
-import { startStoreClient } from "./store/client.ts";
-import { startStoreMember } from "./store/local-member.ts";
+import { startStoreAccess } from "./store/access.ts";
+import { storeDirectory } from "./store/local-member.ts";
 import { startStoreWatcher } from "./store/watcher.ts";
-import { DEFAULT_LEASE_TIMINGS } from "../../core/failover/lease-timings.ts";
+import { DEFAULT_LEASE_TIMINGS, leaseTimingsOf } from "../../core/failover/lease-timings.ts";
 import { readAgentToken } from "./workflow/workflows.ts";
 import { workflowResponseOf } from "./workflow/requests.ts";
 import {
@@ -39,11 +42,16 @@ export type WitnessAgentOptions = { readonly plan: Plan } & Pick<
   | "log"
 >;
 
+export interface WitnessAgent extends AsyncDisposable {
+  /** Resolves if the agent must be restarted to switch to another store. */
+  readonly restartRequested: Promise<void>;
+}
+
 const READ_EVERY_MS = 500;
 const POLL_MS = 300;
 
 /** Throws OutlastError (PORT_IN_USE, DATA_FOLDER_LOCKED, ADDRESS_MISSING, UNKNOWN_SITE). */
-export async function startWitnessAgent(options: WitnessAgentOptions): Promise<AsyncDisposable> {
+export async function startWitnessAgent(options: WitnessAgentOptions): Promise<WitnessAgent> {
   const { plan, site, dataDirectory, clock, log } = options;
   const { self, voters } = storeVotersOf(options);
   const peers = voters.filter(({ name }) => name !== site);
@@ -54,20 +62,15 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<A
   const lock = await tryFileLock(join(dataDirectory, "lock"));
   if (lock === null) throw dataDirectoryLocked(dataDirectory);
   stack.defer(() => lock.close());
-  const storeMember = stack.use(
-    await startStoreMember({
+  const { storeMember, storeClient, peerStores } = stack.use(
+    await startStoreAccess({
       ...options,
-      engine: options.storeEngine,
-      installed: options.storeInstalled,
-      members: voters,
-    }),
-  );
-  const storeClient = stack.use(
-    startStoreClient({
-      memberClients: [self, ...peers].map(({ address }) => options.openStore(address)),
+      self,
+      voters,
       authors: [],
       retryMs: DEFAULT_LEASE_TIMINGS.retryMs,
-      clock,
+      soleVoter: null,
+      forgetStore: async () => {},
     }),
   );
   let witnessView = EMPTY_WITNESS_VIEW;
@@ -97,6 +100,7 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<A
     storeMember: storeMember.status(),
     storeReadAtMs: watcher.readAtMs(),
     storeProblem: watcher.lastError(),
+    forcedRecovery: peerStores.ownRecovery,
     nowMs: clock.nowMs(),
   });
   let ages: FactAges = {};
@@ -111,11 +115,32 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<A
       await clock.sleep(POLL_MS, stop.signal);
     }
   })();
+  const restartRequested = Promise.withResolvers<void>();
+  const generationMonitor = startGenerationMonitor({
+    site,
+    peerStores,
+    storeMember,
+    storeDirectory: storeDirectory(dataDirectory),
+    isStoreUsable: () => isStoreUp(watcher.readAtMs(), clock.nowMs()),
+    noticeIntervalMs: leaseTimingsOf(plan.strategy).renewalMs,
+    suspend: () => {}, // a witness has no fence, and takes no actions
+    restartRequested: restartRequested.resolve,
+    problems: newProblemBoard(log),
+    clock,
+    signal: stop.signal,
+  });
+  const generationMonitoring = generationMonitor.run();
   const linkMonitoring = monitorLinks({ plan, site, peers, clock, log }, stop.signal);
   const spaceReclaim = storeMember.reclaimSpace(() => witnessView.view, stop.signal);
   stack.defer(async () => {
     stop.abort();
-    await Promise.all([polling, linkMonitoring, spaceReclaim, storeMember[Symbol.asyncDispose]()]);
+    await Promise.all([
+      polling,
+      generationMonitoring,
+      linkMonitoring,
+      spaceReclaim,
+      storeMember[Symbol.asyncDispose](),
+    ]);
   });
   const workflowStore = openWorkflowStore(storeClient, READ_ONLY_AUTHOR, clock.wall);
   const historyStore = openFailoverHistoryStore(storeClient, READ_ONLY_AUTHOR);
@@ -125,7 +150,7 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<A
       site,
       status: () => ({ ...witnessStatus(observations()), heldForMs: factAgesMs(ages, clock.nowMs()) }),
       report: () => witnessReport(observations()),
-      peerRestarted: async () => null,
+      peerRestarted: async (sender, address) => (generationMonitor.receiveNotice(sender, address) ? 0 : null),
       drills: options.drills,
       workflows: {
         token: await readAgentToken(options.tokenFileOverride, dataDirectory),
@@ -147,7 +172,11 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<A
       },
     }),
   );
-  return stack.move();
+  const ownedStack = stack.move();
+  return {
+    restartRequested: restartRequested.promise,
+    [Symbol.asyncDispose]: () => ownedStack.disposeAsync(),
+  };
 }
 
 /** A placeholder author. A witness only reads the store. */

@@ -34,6 +34,7 @@ const seen = (change: Partial<WitnessObservations> = {}): WitnessObservations =>
   },
   storeReadAtMs: 1_100,
   storeProblem: null,
+  forcedRecovery: null,
   nowMs: 1_300,
   ...change,
 });

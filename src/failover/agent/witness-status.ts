@@ -1,5 +1,6 @@
 // Builds a witness's status from its store member and from the workload's state in the store.
 import type { AgentStatus } from "../../core/api/agent.ts";
+import type { ForcedRecovery } from "../../core/api/agent-workflows.ts";
 import type { SiteHealthReport } from "../../core/routing/health.ts";
 import type { EngineInstallation } from "../../engines/contracts/engine.ts";
 import { DEFAULT_LEASE_TIMINGS, leaseDurationMs } from "../../core/failover/lease-timings.ts";
@@ -22,6 +23,7 @@ export interface WitnessObservations {
   readonly storeMember: Pick<ConsensusMemberStatus, "data" | "because" | "observed" | "asksPerson">;
   readonly storeReadAtMs: number | null;
   readonly storeProblem: string | null;
+  readonly forcedRecovery: ForcedRecovery | null;
   readonly nowMs: number;
 }
 
@@ -67,6 +69,7 @@ export function witnessStatus(observations: WitnessObservations): AgentStatus {
       store: {
         ...storeMemberStatus(storeMember, installed.version),
         inContact: storeMember.observed.kind === "unknown" ? null : storeMember.observed.value.quorum,
+        forcedRecovery: observations.forcedRecovery ?? undefined,
         readAgeMs: ageSinceMs(nowMs, observations.storeReadAtMs),
         complaint: observations.storeProblem,
       },

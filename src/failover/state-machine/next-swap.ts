@@ -13,7 +13,7 @@ import { isImpaired, promotableSites } from "./promotable.ts";
 import { sharesRegion, neighboursOf } from "./regions.ts";
 import { isReverted, isShortened } from "./reverted.ts";
 import type { SafetyRules } from "./safety-rules.ts";
-import type { FailoverDecision, FailoverState } from "./site-state.ts";
+import { type FailoverDecision, type FailoverState, whenReplicaLostNow } from "./site-state.ts";
 import {
   type Versioned,
   type ClusterView,
@@ -321,7 +321,7 @@ function awaitsUnimpairedSite({ state, view, epochRecord, nowMs }: SwapContext):
  */
 function neighboursOfOldPrimary({ state, view, epochRecord, synchronousSet }: SwapContext): string[] {
   const { candidateSites, regions } = state.settings;
-  if (epochRecord.handedOverAt !== undefined) return [];
+  if (epochRecord.handedOverAt !== undefined || synchronousSet.degraded === true) return [];
   return neighboursOf(regions, synchronousSet.primary, promotableSites(candidateSites, view));
 }
 
@@ -346,6 +346,8 @@ function namePrimary(context: SwapContext): ProposedSwap | null {
   const willSeal =
     state.member.role !== "down" || (state.member.isAliveButSlow === true && switchoverTarget === state.site);
   if (epochRecord.after === null && !hasOwnSeal && willSeal) return null;
+  // A forced recovery was checked for its coordinator's log, and another survivor may have less.
+  if (synchronousSet.degraded === true && epochRecord.acceptedLoss !== null && !hasOwnSeal) return null;
   const neighbours = neighboursOfOldPrimary(context);
   // Ties go to the switchover's target, whichever site coordinates, and then to the site that received the lease.
   const preferredSites = [
@@ -399,7 +401,7 @@ function openEpoch(context: SwapContext): ProposedSwap | null {
   const falseAlarms = falseAlarmsOf(context);
   const plannedAcknowledgements = settings.acknowledgements;
   const acknowledgements =
-    settings.whenReplicaLost === "continue"
+    whenReplicaLostNow(state) === "continue"
       ? Math.min(plannedAcknowledgements, synchronousStandbys.length)
       : plannedAcknowledgements;
   if (!rules.isProtected(synchronousStandbys, member.standbysPastPromotion, acknowledgements)) return null;
@@ -407,7 +409,13 @@ function openEpoch(context: SwapContext): ProposedSwap | null {
     purpose: "open",
     write: {
       epoch: { ...baseRecord, phase: "opened", ...(falseAlarms === 0 ? {} : { falseAlarms }) },
-      opened: { epoch: epochRecord.epoch, primary: site, standbys: synchronousStandbys, acknowledgements },
+      opened: {
+        epoch: epochRecord.epoch,
+        primary: site,
+        standbys: synchronousStandbys,
+        acknowledgements,
+        ...(context.synchronousSet.degraded === true ? { degraded: true } : {}),
+      },
     },
   };
 }

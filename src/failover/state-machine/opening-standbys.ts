@@ -2,7 +2,7 @@
 import { currentSeals } from "./cluster-view.ts";
 import { promotableSites } from "./promotable.ts";
 import type { SafetyRules } from "./safety-rules.ts";
-import type { FailoverState, StateMachineSettings } from "./site-state.ts";
+import { type FailoverState, type StateMachineSettings, whenReplicaLostNow } from "./site-state.ts";
 
 export interface OpeningStandbys {
   /** The standbys that may be in the set. Each has flushed the promotion. */
@@ -38,10 +38,10 @@ export function openingStandbys(
   nowMs: number,
 ): OpeningStandbys | null {
   const { site, member, settings, failoverWait } = state;
-  const { candidateSites, acknowledgements, whenReplicaLost, regions } = settings;
+  const { candidateSites, acknowledgements, regions } = settings;
   const following = member.standbysPastPromotion.filter((name) => candidateSites.includes(name));
   const eligible = rules.eligibleVoters(regions, site, following);
-  if (whenReplicaLost === "block")
+  if (whenReplicaLostNow(state) === "block")
     return eligible.length < acknowledgements ? null : { allowed: eligible, minimumCount: acknowledgements };
   if (regions === undefined) return { allowed: following, minimumCount: 0 };
 

@@ -4,7 +4,7 @@
 //   the new primary, for standbys to follow     STANDBY_STALLED_MS; with "block" the wait has no end, and is not timed
 import { STANDBY_STALLED_MS } from "../../core/failover/lease-timings.ts";
 import { currentSeals } from "./cluster-view.ts";
-import type { FailoverState } from "./site-state.ts";
+import { type FailoverState, whenReplicaLostNow } from "./site-state.ts";
 
 function currentWait({
   site,
@@ -19,7 +19,11 @@ function currentWait({
       name: `epoch ${epoch}, ${currentSeals(view).length} seals`,
       lengthMs: settings.timings.renewalMs,
     };
-  if (phase === "named" && member.promotedEpoch === epoch && settings.whenReplicaLost === "continue")
+  if (
+    phase === "named" &&
+    member.promotedEpoch === epoch &&
+    whenReplicaLostNow({ settings, view }) === "continue"
+  )
     return { name: `epoch ${epoch}, promoted`, lengthMs: STANDBY_STALLED_MS };
   return null;
 }

@@ -163,6 +163,13 @@ export interface FailoverDecision {
   readonly actions: readonly FailoverAction[];
 }
 
+/** After a forced recovery, no commit waits for a missing standby until the plan's standbys are back. */
+export const whenReplicaLostNow = ({
+  settings,
+  view,
+}: Pick<FailoverState, "settings" | "view">): StateMachineSettings["whenReplicaLost"] =>
+  view?.opened?.value.degraded === true ? "continue" : settings.whenReplicaLost;
+
 export function initialFailoverState(
   site: string,
   settings: StateMachineSettings,

@@ -14,6 +14,12 @@ import {
 } from "./conditions.ts";
 import { activeActiveAdvice, oldestBacklog } from "./active-active.ts";
 import { nextSteps } from "./advice/next-steps.ts";
+import {
+  describeCatchUp,
+  describeReadsWithoutPrimary,
+  describeReplay,
+  describeTransfer,
+} from "./progress.ts";
 import { canTakeOver, isBlocking, siteProblemsOf } from "./readiness.ts";
 import { siteReportOf, type SiteResponse, agentStatusOf, newestTerm } from "./site-response.ts";
 import { faultToleranceOf } from "./fault-tolerance.ts";
@@ -223,9 +229,9 @@ function siteStatus(
   const status = agentStatusOf(responses, site);
   const report = siteReportOf(responses, site);
   const siteRedundancy = redundancy.find((each) => each.site === site);
-  const lag = agentStatusOf(responses, currentEpoch?.record.primary ?? null)?.recovery?.lags?.find(
-    (each) => each.site === site,
-  );
+  const primaryRecovery = agentStatusOf(responses, currentEpoch?.record.primary ?? null)?.recovery;
+  const lag = primaryRecovery?.lags?.find((each) => each.site === site);
+  const catchUpMs = primaryRecovery?.standbys.find((each) => each.site === site)?.catchUpMs;
   const backlog = oldestBacklog(responses, site);
   const observed = status?.member.observed;
   const memberRole = observed?.kind === "known" ? observed.value.role : "down";
@@ -245,7 +251,8 @@ function siteStatus(
     vote: siteRedundancy?.vote ?? "unknown",
     lagBytes: lag?.lagBytes ?? backlog?.bytes ?? null,
     lagMs: lag?.lagMs ?? backlog?.ageMs ?? null,
-    remark: status === null ? null : (remarkOf(status) ?? assessment.remark(site)),
+    remark:
+      status === null ? null : (remarkOf(status) ?? describeCatchUp(catchUpMs) ?? assessment.remark(site)),
     canTakeOver: canTakeOver(responses, site, siteRedundancy?.data ?? "unknown"),
     problems: allProblemsOf(responses, site),
     version: status === null || status.recovery?.role === "witness" ? null : status.engine.version,
@@ -254,15 +261,12 @@ function siteStatus(
   };
 }
 
-const megabytes = (bytes: number) => Math.round(bytes / 1e6);
-
-function remarkOf({ site, member, recovery, drill }: AgentStatus): string | null {
+function remarkOf(status: AgentStatus): string | null {
+  const { site, member, recovery, drill } = status;
   if (drill !== undefined) return `reserved by ${drill.by} for a drill: ${drill.scenario}`;
-  const clone = recovery?.copy ?? null;
-  if (clone !== null) {
-    const totalText = clone.ofBytes === null ? "" : ` of ${megabytes(clone.ofBytes)}`;
-    return `cloning from ${clone.source}: ${megabytes(clone.bytes)}${totalText} MB`;
-  }
+  if (recovery?.copy != null) return describeTransfer(recovery.copy);
+  if (recovery?.readsWithoutPrimary !== undefined)
+    return describeReadsWithoutPrimary(recovery.readsWithoutPrimary);
   if (member.pid === null && member.data !== "empty") return member.because;
   const reportedProblem = reportedProblemOf(recovery);
   if (reportedProblem !== null) return reportedProblem;
@@ -270,7 +274,9 @@ function remarkOf({ site, member, recovery, drill }: AgentStatus): string | null
   const { unwaiting: asynchronous = [], damaged = [] } =
     member.observed.kind === "known" ? member.observed.value : {};
   const moveFirst = recovery?.role === "primary" ? "'outlast switchover', then " : "";
+  const replay = describeReplay(status);
   const remarks = [
+    ...(replay === null ? [] : [replay]),
     ...(damaged.length === 0
       ? []
       : [

@@ -3,13 +3,16 @@
 import { type AgentStatus, reportedProblemOf } from "../../core/api/agent.ts";
 import type { Plan } from "../../core/plan/plan.ts";
 import type { ReportedEpoch } from "./current-epoch.ts";
+import { describeReplay, describeTransfer } from "./progress.ts";
 import { agentStatusOf, type SiteResponse } from "./site-response.ts";
 
 /** Describes what keeps a site from its part in a failover. `defaultText` applies if the site reports no obstacle. */
 function obstacleOf(status: AgentStatus | null, defaultText: string): string {
   if (status === null) return "its agent does not answer";
   const { member, recovery } = status;
-  if (recovery?.copy != null) return `it is being cloned from ${recovery.copy.source}`;
+  if (recovery?.copy != null) return `it is ${describeTransfer(recovery.copy)}`;
+  const replay = describeReplay(status);
+  if (replay !== null && recovery?.replay?.remainingMs != null) return `it has ${replay}`;
   const reportedProblem = reportedProblemOf(recovery);
   if (reportedProblem !== null) return reportedProblem;
   if (member.observed.kind === "unknown") return member.because;

@@ -1,7 +1,9 @@
 // Formats a workload's status as text: the most important facts first, then the conditions, then each site.
 import type { SiteProblem } from "../../core/failover/site-problem.ts";
 import { meetsFaultTolerance } from "./aggregate.ts";
+import { formatAge } from "./progress.ts";
 import type {
+  CurrentRto,
   StatusCondition,
   LagUnit,
   ReplicationLag,
@@ -13,13 +15,6 @@ import { isHealthy, type Problem } from "../../core/problem.ts";
 import { workloadProblems } from "./problems.ts";
 
 const MARKS = { True: "yes", False: "NO", Unknown: "unknown" } as const;
-
-export function formatAge(ms: number): string {
-  if (ms < 1_000) return `${Math.round(ms)} ms`;
-  if (ms < 60_000) return `${(ms / 1_000).toFixed(1)} s`;
-  if (ms < 3_600_000) return `${Math.floor(ms / 60_000)} min`;
-  return ms < 172_800_000 ? `${Math.floor(ms / 3_600_000)} h` : `${Math.floor(ms / 86_400_000)} days`;
-}
 
 const PHASES = {
   beginning: "bootstrapping",
@@ -50,6 +45,16 @@ function rpoLine({ ms, objectiveMs, basis }: WorkloadStatus["rpo"]): string {
   const objective = objectiveMs === 0 ? "0" : upperBound(objectiveMs);
   const exceeded = ms !== null && ms > objectiveMs ? ", EXCEEDED" : "";
   return `  RPO right now: ${current} (${basis}); RPO objective: ${objective}${exceeded}`;
+}
+
+function rtoLine({ ms, replayMs, replaySite }: CurrentRto): string {
+  if (ms === null)
+    return `  RTO right now: unknown, because the replay backlog of ${replaySite} is unknown or does not shrink`;
+  const replay =
+    replaySite === null
+      ? ""
+      : `, of which ${formatAge(replayMs ?? 0)} for ${replaySite} to replay its backlog`;
+  return `  RTO right now: about ${formatAge(ms)} without writes (predicted)${replay}`;
 }
 
 const describeFaultTolerance = (tolerance: FaultTolerance): string => {
@@ -167,6 +172,7 @@ export function statusLines(
     headline,
     ...problemLines(sites, "blocking"),
     rpoLine(status.rpo),
+    ...(status.rto === undefined ? [] : [rtoLine(status.rto)]),
     ...survives.map((each) => `  ${describeFaultTolerance(each)}`),
     ...conditions.map(conditionLine),
     ...(status.clientPath === null ? [] : [`  client path: ${status.clientPath.message}`]),

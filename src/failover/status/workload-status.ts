@@ -69,6 +69,16 @@ export interface CurrentRpo {
   readonly basis: string;
 }
 
+/** The predicted time without an acknowledged write if the primary's site failed now. */
+export interface CurrentRto {
+  /** Null if a standby that the failover needs does not respond, or its replay does not advance. */
+  readonly ms: number | null;
+  /** The part of `ms` that is spent waiting for replay. */
+  readonly replayMs: number | null;
+  /** The standby whose replay the failover would wait for, or null if there is none. */
+  readonly replaySite: string | null;
+}
+
 export interface CancelledCommitsStatus {
   /** Null if unknown, in which case `because` gives the reason. */
   readonly count: number | null;
@@ -145,6 +155,8 @@ export interface WorkloadStatus {
   readonly clientPath: ClientPathStatus | null;
   readonly survives: readonly FaultTolerance[];
   readonly rpo: CurrentRpo;
+  /** Present while a database with standbys is serving and would fail over automatically. */
+  readonly rto?: CurrentRto;
   /** The lowest lag of any standby, or null if there is none or it is not reported. */
   readonly lag: ReplicationLag | null;
   /** What `lag.bytes` and each site's `lagBytes` count. Absent if they count bytes. */

@@ -138,7 +138,7 @@ export async function startDnsBalancer(options: DnsBalancerOptions): Promise<Dns
     const views = plan.regions.map((region) => regionView(plan, region.name, reports, sites));
     const hasChanged = routeTracker.decide(views, drains.drained());
     const route = routeTracker.current();
-    const nextReaders = chooseReaderSites(plan, reports, drains.drained());
+    const nextReaders = chooseReaderSites(plan, reports, drains.drained(), routeTracker.storeGeneration());
     providers.apply({ route, primaryEpoch: routeTracker.primaryEpoch, readers: nextReaders, reports });
     const nextUncacheable = uncacheableRegions(plan, route, nextReaders, reports);
     const nextApplications = routeOffers(applicationSites(reports), offers.applications(), drains.drained());

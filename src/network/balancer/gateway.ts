@@ -14,6 +14,7 @@ import { clientsRoutedTo } from "./drains/affected-clients.ts";
 import { openDrainReplica } from "./drains/drain-replica.ts";
 import { NO_APPLICATIONS } from "./routing/applications.ts";
 import { startSiteMonitor } from "./health/site-monitor.ts";
+import { withoutOutdatedReaders } from "./routing/reader-sites.ts";
 import { routeStore } from "./routing/route-store.ts";
 import { eligibleSites } from "./routing/policy.ts";
 import { openTargetCheck } from "./health/target-check.ts";
@@ -119,7 +120,8 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   /** A standby can start or stop accepting readers without any change in its site's health. */
   const updateReaderPaths = (): boolean => {
     const previous = readers;
-    readers = decideReaderPaths(plan, region, monitor.current(), previous, drains.drained());
+    const health = withoutOutdatedReaders(plan, monitor.current(), routeTracker.storeGeneration());
+    readers = decideReaderPaths(plan, region, health, previous, drains.drained());
     if (sameReaderPaths(previous, readers)) return false;
     if (readers !== null) log.info(`read-only routing: ${readers.because}`);
     return true;

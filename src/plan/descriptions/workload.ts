@@ -113,6 +113,10 @@ export const WORKLOAD_KEYS: KeyDescriptions = {
     "How long the primary may be unresponsive before a failover begins, from `500ms` to `60s`. Raise it to ride out short network interruptions. Cannot be combined with `lease.silence`. With `trigger: automatic`, the tolerance, one lease renewal and the engine's promotion time must fit into every `rto`.",
     "`500ms`",
   ),
+  "spec.strategy.readOnlyWithoutQuorum": keyDescription(
+    "Keeps the standbys' read-only port open while there is no quorum or no primary, until their data may be this old. At most `24h`. PostgreSQL only.",
+    "standbys refuse readers without a primary",
+  ),
   "spec.strategy.reseed": keyDescription(
     "Whether a standby that can no longer catch up is reseeded from the primary automatically (PostgreSQL only) or waits for `outlast reinitialise`.",
     "`automatic` for PostgreSQL, otherwise `manual`",

@@ -139,6 +139,7 @@ const strategy = z.discriminatedUnion(
       whenReplicaLost: oneOf(["block", "continue"]).optional(),
       whenBehind: oneOf(["throttle", "block"]).optional(),
       tolerance,
+      readOnlyWithoutQuorum: positiveDuration("5m").optional(),
       reseed: oneOf(["automatic", "manual"]).optional(),
       lease,
       storeDisk,

@@ -71,11 +71,14 @@ export function toStrategy({ strategy, sites }: PlanDocument["spec"]): Strategy 
       return { kind, acknowledgements: isSynchronous ? 1 : 0, volume, ...replicated };
     }
     case "transaction-replication": {
-      const { kind, acknowledgements = 1, acknowledgeFrom } = strategy;
+      const { kind, acknowledgements = 1, acknowledgeFrom, readOnlyWithoutQuorum } = strategy;
       return {
         kind,
         acknowledgements: isSynchronous ? acknowledgements : 0,
         ...(acknowledgeFrom === "other-regions" ? { acknowledgeFrom } : {}),
+        ...(readOnlyWithoutQuorum === undefined
+          ? {}
+          : { readOnlyWithoutQuorumMs: ms(readOnlyWithoutQuorum) }),
         ...replicated,
       };
     }
@@ -105,7 +108,7 @@ interface StrategyDocument {
 export function strategyDocument(strategy: Strategy): StrategyDocument {
   if (strategy.kind === "distributed") return { ...strategy };
   const { kind, acknowledgements, candidates, trigger, whenReplicaLost, whenBehind } = strategy;
-  const { acknowledgeFrom, lease, storeDisk, toleranceMs, reseed } = strategy;
+  const { acknowledgeFrom, lease, storeDisk, toleranceMs, reseed, readOnlyWithoutQuorumMs } = strategy;
   const common = {
     candidates,
     ...(lease === undefined ? {} : { lease: leaseText(lease, toleranceMs) }),
@@ -134,6 +137,9 @@ export function strategyDocument(strategy: Strategy): StrategyDocument {
         mode,
         ...(acknowledgements === 0 ? {} : { acknowledgements }),
         ...(acknowledgeFrom === undefined ? {} : { acknowledgeFrom }),
+        ...(readOnlyWithoutQuorumMs === undefined
+          ? {}
+          : { readOnlyWithoutQuorum: formatDurationMs(readOnlyWithoutQuorumMs) }),
         ...replicated,
       };
     default:

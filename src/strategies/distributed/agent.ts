@@ -8,6 +8,7 @@ import { addressedSites } from "../../core/plan/site-address.ts";
 import type { SiteHealthReport } from "../../core/routing/health.ts";
 import type { Plan } from "../../core/plan/plan.ts";
 import type { Engine, EngineInstallation, MemberSpec } from "../../engines/contracts/engine.ts";
+import { announceRestart } from "../../failover/agent/loop/peer-status.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import { makeDirectory } from "../../platform/runtime/files/files.ts";
 import type { Log } from "../../platform/runtime/log.ts";
@@ -23,13 +24,16 @@ import { frontendTargets, superviseFrontend } from "../../failover/agent/fronten
 import { type ClientPath, openClientPath } from "../../failover/client-path/client-path.ts";
 import { monitorLinks } from "../../failover/agent/link-monitor.ts";
 import { startConsensusMember } from "../../failover/agent/member/consensus-member.ts";
-import { announceRestart, closePeerConnections } from "./peer-connections.ts";
+import { closePeerConnections } from "./peer-connections.ts";
 import { waitForBacklog, fetchLacksWrites } from "./backlog-gate.ts";
 import { startAgentServer } from "../../failover/agent/api/server.ts";
 import { memberProcess } from "../../failover/agent/member/process.ts";
 import { reclaimSpace } from "../../failover/agent/member/space-reclaim.ts";
 import { distributedSiteReport } from "./site-report.ts";
 import { AGENT_ROUTES } from "../../core/api/agent-routes.ts";
+
+/** A peer that does not respond within this time is presumably down, and is not worth waiting for. */
+const ANNOUNCE_TIMEOUT_MS = 500;
 
 export interface DistributedAgentOptions {
   readonly plan: Plan;
@@ -86,7 +90,7 @@ export async function startDistributedAgent(options: DistributedAgentOptions): P
     }),
   );
   const wasStopped = (await memberProcess(options).attach()) === null;
-  if (wasStopped) await announceRestart(site, peers, stop.signal);
+  if (wasStopped) await announceRestart(site, peers, stop.signal, ANNOUNCE_TIMEOUT_MS);
   // This also applies to a site without data: peers queue their writes during its clone and send them afterwards.
   const hasToCatchUp = wasStopped && engine.activeActive?.deliversBacklogLater === true;
   const member = startConsensusMember({ plan, engine, installed, spec, dataDirectory, clock, log });

@@ -4,38 +4,9 @@
 // commit for 20–25 s, as measured in the lab (docs/explanation/failover.md#failure-modes). The returning agent
 // therefore notifies its peers before it starts its member, and they close the old connections.
 import { bracketed } from "../../core/text/host-port.ts";
-import { PORTS } from "../../core/plan/plan.ts";
-import { requestJsonBody } from "../../platform/protocols/http/client.ts";
-import { componentUrl } from "../../platform/certificates/tls-identity.ts";
 import type { Log } from "../../platform/runtime/log.ts";
 import { runCommand } from "../../platform/runtime/process.ts";
-import { withTimeout } from "../../platform/runtime/with-timeout.ts";
 import type { PeerAgent } from "../../failover/agent/loop/peer-status.ts";
-import { AGENT_ROUTES } from "../../core/api/agent-routes.ts";
-
-/** A peer that does not respond within this time is presumably down, and is not worth waiting for. */
-const ANNOUNCE_TIMEOUT_MS = 500;
-
-/** Notifies every reachable peer that this site has restarted. */
-export async function announceRestart(
-  site: string,
-  peers: readonly PeerAgent[],
-  signal: AbortSignal,
-): Promise<void> {
-  await Promise.allSettled(
-    peers.map((peer) =>
-      withTimeout(ANNOUNCE_TIMEOUT_MS, signal, (timeoutSignal) =>
-        requestJsonBody(
-          `${componentUrl(peer.address, PORTS.agent)}${AGENT_ROUTES.peerRestarted.path}`,
-          timeoutSignal,
-          {
-            site,
-          },
-        ),
-      ),
-    ),
-  );
-}
 
 /**
  * Closes the connections to and from a peer's engine with `ss --kill`, which needs CAP_NET_ADMIN and INET_DIAG_DESTROY.

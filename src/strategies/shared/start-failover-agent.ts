@@ -2,9 +2,13 @@
 import { type FailoverAgent, startFailoverAgent } from "../../failover/agent/failover-agent.ts";
 import type { FailoverAgentOptions } from "../../failover/agent/loop/options.ts";
 import { storeMemberDirectory } from "../../failover/agent/store/local-member.ts";
-import { startWitnessAgent, type WitnessAgentOptions } from "../../failover/agent/witness-agent.ts";
+import {
+  startWitnessAgent,
+  type WitnessAgentOptions,
+  type WitnessAgent,
+} from "../../failover/agent/witness-agent.ts";
 import { type Outcome, OutlastError } from "../../core/outcome.ts";
-import { hasSingleVoter, PORTS, type Plan, type FailoverStrategy } from "../../core/plan/plan.ts";
+import { PORTS, type Plan, type FailoverStrategy } from "../../core/plan/plan.ts";
 import { addressedSites } from "../../core/plan/site-address.ts";
 import { etcdEngine } from "../../engines/etcd/engine.ts";
 import { buildFenceSpec } from "../../failover/fence/build-spec.ts";
@@ -80,8 +84,7 @@ type WitnessWiringOptions = Omit<WitnessAgentOptions, "storeEngine" | "storeInst
 export const wireWitnessAgent = async (
   options: WitnessWiringOptions,
   signal: AbortSignal,
-): Promise<AsyncDisposable> =>
-  await startWitnessAgent({ ...options, ...(await storeParts(options, signal)) });
+): Promise<WitnessAgent> => await startWitnessAgent({ ...options, ...(await storeParts(options, signal)) });
 
 /** Throws OutlastError (exit 3, or 130 if interrupted) if provisioning failed. */
 export function requireProvisioned<T>(outcome: Outcome<T>): T {
@@ -105,7 +108,7 @@ async function storeParts(
     progress: (line) => log.info(line),
     ports: { client: PORTS.storeClient, peer: PORTS.storePeer },
     peers: addressedSites(plan.sites).filter(({ name }) => name !== site),
-    joinAsLearners: hasSingleVoter(plan),
+    joinAsLearners: true,
   });
   return {
     storeEngine,

@@ -1,6 +1,7 @@
 // Validates plans with transaction replication.
-import type { Plan, TransactionReplication } from "../../core/plan/plan.ts";
+import { type Plan, READERS_LAG_MAX_MS, type TransactionReplication } from "../../core/plan/plan.ts";
 import { type RuleViolation, ruleError } from "../../core/plan/violation.ts";
+import { formatDurationMs as show } from "../../core/text/units.ts";
 import type { RuleInputs } from "../contract.ts";
 import { countSites, failoverRules } from "../shared/failover-rules.ts";
 import { standbyRules, witnessRules } from "../shared/site-rules.ts";
@@ -23,8 +24,27 @@ export function transactionReplicationRules(
           ),
         ]
       : []),
+    ...readOnlyRules(plan),
     ...failoverRules(plan, inputs, { settings: [...commitRules(plan, inputs), ...regionRules(plan)] }),
   ];
+}
+
+const STALENESS_MAX_MS = 24 * 3_600_000;
+
+function readOnlyRules({ strategy, workload, balancer }: Plan<TransactionReplication>): RuleViolation[] {
+  const stalenessMs = strategy.readOnlyWithoutQuorumMs;
+  if (stalenessMs === undefined) return [];
+  const refusal = (message: string) => [ruleError(["spec", "strategy", "readOnlyWithoutQuorum"], message)];
+  if (workload.engine !== "postgresql")
+    return refusal(
+      `a standby of ${workload.engine} accepts writes from administrators, which would be lost: remove this key`,
+    );
+  const lagMs = balancer.readers?.maximumLagMs ?? READERS_LAG_MAX_MS;
+  return stalenessMs < lagMs || stalenessMs > STALENESS_MAX_MS
+    ? refusal(
+        `expected a duration from ${show(lagMs)}, the lag that readers accept anyway, to ${show(STALENESS_MAX_MS)}`,
+      )
+    : [];
 }
 
 /** Checks that the engine can make commits wait as the plan specifies. */

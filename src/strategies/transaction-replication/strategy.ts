@@ -1,11 +1,16 @@
 // Transaction replication: one primary commits, and standbys at the other sites replay its log.
 import { type Plan, type TransactionReplication, hasUserDatabases } from "../../core/plan/plan.ts";
 import { engineFacts } from "../../engines/table.ts";
+import type { StatusAssessment } from "../../failover/status/conditions.ts";
+import type { SiteResponse } from "../../failover/status/site-response.ts";
 import type { StrategyAvailability } from "../availability.ts";
 import type { RecoveryStrategy } from "../contract.ts";
 import type { StrategySummary } from "../estimate.ts";
 import { failoverAvailability } from "../shared/failover-availability.ts";
+import { estimateFailover } from "../shared/failover-estimate.ts";
+import { assessFailover } from "../shared/failover-status.ts";
 import { failoverStrategy } from "../shared/failover-strategy.ts";
+import { predictCurrentRto } from "./current-rto.ts";
 import { transactionReplicationRules } from "./rules.ts";
 
 /** The paper's column for transaction replication. Its estimate is the shared one (../shared/failover-estimate.ts). */
@@ -24,17 +29,37 @@ const TRANSACTION_REPLICATION_SUMMARY: StrategySummary = {
 const transactionAvailability = (plan: Plan<TransactionReplication>): StrategyAvailability =>
   failoverAvailability(plan, {
     // The ledger's front-end always answers from the local member. User databases are behind the fence: a standby
-    // without a primary drops its readers after `readers.maximumLag`, and `whenBehind: block` closes the primary's fence.
+    // without a primary drops its readers unless the plan sets `readOnlyWithoutQuorum`, and `whenBehind: block` closes the
+    // primary's fence.
     servesStaleReads: hasUserDatabases(plan)
-      ? (_group, holdsLease) => holdsLease && plan.strategy.whenBehind !== "block"
+      ? ({ dataSiteCount, hasPrimary }, holdsLease) =>
+          (holdsLease && plan.strategy.whenBehind !== "block") ||
+          (plan.strategy.readOnlyWithoutQuorumMs !== undefined && dataSiteCount > Number(hasPrimary))
       : ({ dataSiteCount }) => dataSiteCount > 0,
   });
+
+function assessWithRto(
+  plan: Plan<TransactionReplication>,
+  responses: readonly SiteResponse[],
+): StatusAssessment {
+  const assessment = assessFailover(plan, responses);
+  const { currentEpoch, phase, peerReady } = assessment;
+  // Without the store's quorum or with failover paused, no replay decides the RTO.
+  const canFailOver = !["StoreMajorityGone", "Paused"].includes(peerReady.reason);
+  if (phase !== "serving" || currentEpoch === null || plan.strategy.trigger !== "automatic" || !canFailOver)
+    return assessment;
+  const plannedMs = estimateFailover(plan, engineFacts(plan.workload.engine)).rto.virtualIp.writeGapMs;
+  if (plannedMs === null) return assessment;
+  const rto = predictCurrentRto(plan, responses, currentEpoch.record, plannedMs);
+  return { ...assessment, amend: (status) => ({ ...status, rto }) };
+}
 
 export const transactionReplication = (plan: Plan<TransactionReplication>): RecoveryStrategy => ({
   ...failoverStrategy(plan, engineFacts(plan.workload.engine)),
   summary: TRANSACTION_REPLICATION_SUMMARY,
   availability: transactionAvailability(plan),
   violations: (inputs) => transactionReplicationRules(plan, inputs),
+  assessStatus: (responses) => assessWithRto(plan, responses),
   async startAgent(options, signal) {
     const { startFailoverSite } = await import("../shared/start-failover-agent.ts");
     return await startFailoverSite(plan, {}, options, signal);

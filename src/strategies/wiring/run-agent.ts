@@ -21,6 +21,7 @@ import {
   loadTlsIdentity,
   reloadTlsIdentity,
 } from "../../platform/certificates/load-identity.ts";
+import type { WitnessAgent } from "../../failover/agent/witness-agent.ts";
 import { checkExistingData } from "./check-existing-data.ts";
 import { wireWitnessAgent, requireProvisioned } from "../shared/start-failover-agent.ts";
 import { createPlanEngine } from "./engine-drivers.ts";
@@ -98,13 +99,9 @@ async function runUntilStopped(
   await manager.ready();
   const interrupted = whenAborted(signal).then(() => null);
   const stopReasons: Promise<OutlastError | "again" | null>[] = [interrupted];
-  if (failoverAgent !== null) {
-    const { failed, restartRequested } = failoverAgent;
-    stopReasons.push(
-      failed,
-      restartRequested.then(() => "again"),
-    );
-  }
+  if (failoverAgent !== null) stopReasons.push(failoverAgent.failed);
+  if ("restartRequested" in agent)
+    stopReasons.push((agent as WitnessAgent).restartRequested.then(() => "again"));
   const stopReason = await Promise.race(stopReasons);
   if (stopReason === null && options.switchoverOnStop === true) await failoverAgent?.switchOverOnStop();
   if (signal.aborted) stopping.abort(signal.reason);

@@ -5,6 +5,7 @@ import { encodeLedgerValue, registerKey } from "../../core/api/ledger-keys.ts";
 import { DRILL_ACCOUNT_COUNT } from "../../core/drill-accounts.ts";
 import type { Plan } from "../../core/plan/plan.ts";
 import type { ReadWriteClient } from "../../engines/contracts/engine.ts";
+import { engineFacts } from "../../engines/table.ts";
 import type { CertificatesOption } from "../../platform/certificates/load-identity.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { startLog } from "../../platform/runtime/log.ts";
@@ -141,10 +142,18 @@ export async function readBackAll(plan: Plan, options: ReadBackProcessOptions, s
   );
 }
 
-const ledgerMemberClient = (client: ReadWriteClient): MemberClient => ({
+const ledgerMemberClient = (client: ReadWriteClient): Required<MemberClient> => ({
   write: (key, value, signal) => client.write(registerKey(key), encodeLedgerValue(value), signal),
   read: (key, mode, signal) => client.read(registerKey(key), mode, signal),
   [Symbol.asyncDispose]: () => client[Symbol.asyncDispose](),
+});
+
+const withReplicaReads = (client: Required<MemberClient>, replica: Required<MemberClient>): MemberClient => ({
+  ...client,
+  read: (key, mode, signal) => (mode === "replica" ? replica : client).read(key, mode, signal),
+  async [Symbol.asyncDispose]() {
+    await Promise.all([client[Symbol.asyncDispose](), replica[Symbol.asyncDispose]()]);
+  },
 });
 
 export async function probeMembers(
@@ -154,13 +163,24 @@ export async function probeMembers(
 ): Promise<void> {
   const { site, every: everyMs, deadline: deadlineMs, unsafeStaleReads: staleReads = false } = options;
   const destination = destinationOf(options);
+  const usesReadOnlyPorts = plan.strategy.readOnlyWithoutQuorumMs !== undefined;
+  const makeClient = await engineFacts(plan.workload.engine).client();
   const levels = (await loadConsistencyLevels(plan)).map(
     ({ name, client }): PartitionClientOptions["levels"][number] => ({
       name,
-      client: (member) => ledgerMemberClient(client(member, member.name === site)),
+      client(member) {
+        const own = ledgerMemberClient(client(member, member.name === site));
+        return usesReadOnlyPorts
+          ? withReplicaReads(own, ledgerMemberClient(makeClient(member, { usesReadOnlyPort: true })))
+          : own;
+      },
     }),
   );
-  await recordPartitionClient(destination, { plan, site, levels, everyMs, deadlineMs, staleReads }, stop);
+  await recordPartitionClient(
+    destination,
+    { plan, site, levels, everyMs, deadlineMs, staleReads, usesReadOnlyPorts },
+    stop,
+  );
 }
 
 function recordAccounts<Result>(

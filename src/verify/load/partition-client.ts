@@ -38,6 +38,8 @@ export interface PartitionClientOptions {
   readonly originNs: bigint;
   /** Positive control: all reads use the member's local state. */
   readonly staleReads: boolean;
+  /** Local reads go to every member's read-only port, as those of an application would, instead of this site's own member. */
+  readonly usesReadOnlyPorts?: boolean;
   readonly history: Pick<HistoryWriter, "append">;
   readonly clock: Clock;
   readonly log: Pick<Log, "emit">;
@@ -77,7 +79,8 @@ export async function runPartitionClient(
   };
   const ownSiteIndex = sites.findIndex(({ name }) => name === site);
   const nowNs = () => Number(clock.nowNs() - originNs);
-  const perTurn = 2 * lanes.length + options.levels.length;
+  const perTurn =
+    2 * lanes.length + (options.usesReadOnlyPorts === true ? lanes.length : options.levels.length);
   const pool = processPool(perTurn * (Math.ceil(deadlineMs / everyMs) + 2));
   const pending = new Set<Promise<void>>();
   const windowCounts = new Map(
@@ -153,7 +156,7 @@ export async function runPartitionClient(
           { op: "read", key: previousKey(turn), scheduled },
           options.staleReads ? "replica" : "linearizable",
         ),
-      ...(lane.member === site
+      ...(lane.member === site || options.usesReadOnlyPorts === true
         ? [
             (turn: number, scheduled: number) =>
               read(lane, { op: "read", key: previousKey(turn), from: site, scheduled }, "replica"),

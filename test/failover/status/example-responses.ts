@@ -16,7 +16,15 @@ export function examplePostgresPlan(
     name: "ledger",
     sites: EXAMPLE_SITES.map((name) => ({ name, region: regions[name], zones: [], address: null })),
     regions: [],
-    links: [],
+    links: EXAMPLE_SITES.flatMap((a, index) =>
+      EXAMPLE_SITES.slice(index + 1).map((b) => ({
+        between: [a, b],
+        roundTripMs: 10,
+        jitterMs: 0,
+        lossRatio: 0,
+        bandwidthBitsPerSecond: null,
+      })),
+    ),
     clientRoundTripMs: 2,
     workload: workload("postgresql"),
     strategy: {

@@ -42,6 +42,22 @@ export async function buildRigNetwork(): Promise<void> {
 export const isolateRigSite = (site: RigSiteName) => ip("link", "set", portOf(site), "nomaster");
 export const reconnectRigSite = (site: RigSiteName) => ip("link", "set", portOf(site), "master", "lan");
 
+/** Cuts or heals the links between two groups of sites, which the client keeps reaching. Frames go to an unknown hardware address. */
+export async function setRigPartition(
+  side: readonly RigSiteName[],
+  otherSide: readonly RigSiteName[],
+  isCut: boolean,
+): Promise<void> {
+  const pairs = side.flatMap((a) => otherSide.flatMap((b) => [[a, b] as const, [b, a] as const]));
+  for (const [from, to] of pairs) {
+    const neighbour = [rigAddressOf(to), "dev", "e0"];
+    const change = isCut
+      ? ["replace", ...neighbour, "lladdr", "02:00:00:00:00:99"]
+      : ["delete", ...neighbour];
+    await ip("-n", from, "neighbour", ...change);
+  }
+}
+
 /** Runs in each site, and starts each line of its input as a background command. */
 const STARTER = `while IFS= read -r line; do sh -c "$line" & done; while :; do sleep 1; done`;
 

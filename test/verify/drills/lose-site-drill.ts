@@ -15,7 +15,7 @@ interface ExampleDrillOptions {
   readonly rate?: number;
   /** Determines how many replicas a request waits for. */
   readonly level?: ConsistencyLevel;
-  readonly scenario?: "lose-site" | "lose-region";
+  readonly scenario?: "lose-site" | "lose-region" | "lose-majority";
   readonly edits?: Edits;
 }
 

@@ -77,8 +77,8 @@ test("a file in place of the directory is reported, and a missing directory is e
 });
 
 test("every fault that makes a site unreachable counts as a site failure", () => {
-  for (const [name, { effect, domain }] of DRILL_SCENARIOS)
-    if (effect === "site-unreachable" && domain === undefined)
+  for (const [name, { effect, domain, sparesOneSite }] of DRILL_SCENARIOS)
+    if (effect === "site-unreachable" && domain === undefined && sparesOneSite !== true)
       assert.ok(SITE_FAILURE_SCENARIOS.includes(name), name);
   for (const name of SITE_FAILURE_SCENARIOS) assert.ok(DRILL_SCENARIOS.has(name), name);
 });

@@ -27,7 +27,8 @@ import { clusterAccess, KEPT_LOGS } from "./cluster-access.ts";
 import { loadWithSlowerTimings } from "./slower-timings.ts";
 
 const STEP_MS = 240_000;
-const POLL_MS = 3_000;
+/** Each attempt starts several programs, which take CPU time from the sites that it waits for. */
+const POLL_MS = 10_000;
 /** How long a fault lasts without backups to wait for. */
 const HOLD_MS = 10_000;
 

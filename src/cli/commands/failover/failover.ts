@@ -1,9 +1,10 @@
 // `outlast failover`: promotes a standby after the primary has failed; docs/how-to/failover.md.
 import type { Command } from "commander";
-import { definiteError } from "../../../core/outcome.ts";
+import { definiteError, usageError } from "../../../core/outcome.ts";
 import { rejectUnknownSites } from "../../../core/plan/known-sites.ts";
+import { hasSingleVoter } from "../../../core/plan/plan.ts";
 import { agentClientError, agentsToContact } from "../../../failover/client/call-agent.ts";
-import { declareSiteLost } from "../../../failover/client/declare-site-lost.ts";
+import { declareSitesLost, requestStoreRebuild } from "../../../failover/client/declare-site-lost.ts";
 import { loadPlan } from "../../../plan/load.ts";
 import { loadTlsIdentity } from "../../../platform/certificates/load-identity.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
@@ -16,18 +17,20 @@ import {
   runWorkflowRequest,
   workflowCommand,
 } from "../../agent-requests.ts";
+import { confirmWorkloadName, requireWorkloadName } from "../../confirm.ts";
 
 interface Options extends AgentCommandOptions {
   readonly to?: string;
   readonly allowDataLoss?: boolean;
-  readonly lost?: string;
+  readonly lost?: readonly string[];
+  readonly workload?: string;
 }
 
 /** Returns true if the surviving site serves without a further failover. */
-async function declareLost(lostSite: string, options: AgentCommandOptions, to?: string): Promise<boolean> {
+async function declareLost(lost: readonly string[], options: Options): Promise<boolean> {
   const signal = interruptSignal();
   const plan = await loadPlan(options.file);
-  const { reason } = options;
+  const { reason, to } = options;
   if (reason === undefined)
     throw agentClientError(
       "REASON_MISSING",
@@ -36,24 +39,49 @@ async function declareLost(lostSite: string, options: AgentCommandOptions, to?: 
       "add --reason with an explanation, which is recorded in the history",
       2,
     );
-  rejectUnknownSites(plan, { "--lost": lostSite, "--to": to, "--via": options.via });
+  for (const lostSite of lost) rejectUnknownSites(plan, { "--lost": lostSite });
+  rejectUnknownSites(plan, { "--to": to, "--via": options.via });
+  if (!hasSingleVoter(plan) && to !== undefined && (options.via ?? to) !== to)
+    throw usageError(
+      "a recovery is forced by the agent of the site that it promotes",
+      "--via",
+      "remove --via",
+    );
   await loadTlsIdentity(plan, options, null, clock);
-  const survivor = agentsToContact(plan, options.via ?? to, undefined).find(([name]) => name !== lostSite);
+  const survivor = agentsToContact(plan, options.via ?? to, undefined).find(([name]) => !lost.includes(name));
   if (survivor === undefined)
     throw agentClientError(
       "UNKNOWN_SITE",
-      `the only site to contact is ${lostSite}, which is declared lost`,
+      `every site to contact is declared lost: ${lost.join(", ")}`,
       "--lost",
-      "give the surviving site with --to",
+      "give a surviving data site with --to; a witness has no data, so if only a witness is left, restore a backup",
       2,
     );
-  const token = await readTokenFile(options.tokenFile);
-  return await declareSiteLost({ token, signal, print: printLine }, survivor, {
-    lost: lostSite,
-    by: operatorName(options.by),
-    reason,
-  });
+  const session = { token: await readTokenFile(options.tokenFile), signal, print: printLine };
+  const requester = { by: operatorName(options.by), reason };
+  if (hasSingleVoter(plan))
+    return await declareSitesLost(session, survivor, { ...requester, lost: lost[0] ?? "" });
+
+  const request = { ...requester, lost: [...lost] };
+  const { what: possibleLoss } = await requestStoreRebuild(session, survivor, request);
+  printLine(possibleLoss);
+  if (options.allowDataLoss !== true)
+    throw agentClientError(
+      "STORE_NOT_FOUNDED",
+      "a forced recovery may lose acknowledged writes; nothing was changed",
+      `site ${survivor[0]}`,
+      `make sure that ${lost.join(", ")} cannot serve clients, then add --allow-data-loss and --workload ${plan.name}`,
+      4,
+    );
+  requireWorkloadName(plan.name, options.workload, "failover");
+  if (options.workload === undefined) await confirmWorkloadName(plan.name, signal);
+  return await declareSitesLost(session, survivor, { ...request, workload: plan.name });
 }
+
+const appendSites = (text: string, earlier: readonly string[] = []): string[] => [
+  ...earlier,
+  ...text.split(",").map((name) => name.trim()),
+];
 
 export function build(): Command {
   return workflowCommand(
@@ -62,8 +90,17 @@ export function build(): Command {
   )
     .option("--to <site>", "site whose agent coordinates the failover; the most advanced standby is promoted")
     .option("--allow-data-loss", "proceed even if data loss may exceed the RPO objective; requires --reason")
-    .option("--lost <site>", "in a two-site plan, confirm that this site is shut down; requires --reason")
-    .action(async ({ allowDataLoss, reason, lost, ...options }: Options) => {
+    .option(
+      "--lost <sites>",
+      "confirm that these sites, separated by commas, are shut down: one of two, or a majority; requires --reason",
+      appendSites,
+    )
+    .option(
+      "--workload <name>",
+      "with --lost and more than two sites: the workload name, to skip the confirmation prompt",
+    )
+    .action(async (allOptions: Options) => {
+      const { allowDataLoss, reason, lost, workload: _workload, ...options } = allOptions;
       if (allowDataLoss === true && reason === undefined)
         throw definiteError(
           "REASON_MISSING",
@@ -74,7 +111,7 @@ export function build(): Command {
         );
       const { to } = options;
       const optionsWithReason = reason === undefined ? options : { ...options, reason };
-      if (lost !== undefined && (await declareLost(lost, optionsWithReason, to))) return;
+      if (lost !== undefined && (await declareLost(lost, allOptions))) return;
       const request = {
         kind: "failover" as const,
         ...(to === undefined ? {} : { to }),

@@ -56,6 +56,23 @@ const toListedMembers = (members: readonly EtcdMember[]): ListedMember[] =>
     clientUrls: clientURLs,
   }));
 
+/** Returns the first list that another member gives, or why none does. */
+async function listThroughOthers(
+  member: MemberLocation,
+  signal: AbortSignal,
+  ports: EtcdPorts,
+): Promise<ListedMember[] | string> {
+  let reason = "no other member can be asked";
+  for (const other of member.members) {
+    if (other.name === member.name) continue;
+    await using etcd = startEtcdClient(other.address, ports.client);
+    const list = await listEtcdMembers(etcd, leaderCall(signal, STATE_TIMEOUT_MS));
+    if (list.kind === "done") return toListedMembers(list.value.members);
+    reason = `${other.name}: ${list.failure.what}`;
+  }
+  return reason;
+}
+
 export async function readEtcdMembershipState(
   member: MemberLocation,
   signal: AbortSignal,
@@ -63,19 +80,23 @@ export async function readEtcdMembershipState(
   ports: EtcdPorts = ETCD_PORTS,
 ): Promise<Reading<MembershipState>> {
   const sinceMs = clock.nowMs();
-  let reason = "the cluster has no other members";
-  for (const other of member.members) {
-    if (other.name === member.name) continue;
-    await using etcd = startEtcdClient(other.address, ports.client);
-    const list = await listEtcdMembers(etcd, leaderCall(signal, STATE_TIMEOUT_MS));
-    if (list.kind === "done") {
-      const members = toListedMembers(list.value.members);
-      const value = membershipStateOf(members, member.name, etcdPeerUrl(member.address, ports));
-      return { kind: "known", value, atMs: clock.nowMs() };
-    }
-    reason = `${other.name}: ${list.failure.what}`;
-  }
-  return { kind: "unknown", reason, sinceMs };
+  const members = await listThroughOthers(member, signal, ports);
+  if (typeof members === "string") return { kind: "unknown", reason: members, sinceMs };
+  const value = membershipStateOf(members, member.name, etcdPeerUrl(member.address, ports));
+  return { kind: "known", value, atMs: clock.nowMs() };
+}
+
+export async function readRegisteredEtcdSites(
+  member: MemberLocation,
+  sites: MemberLocation["members"],
+  signal: AbortSignal,
+  ports: EtcdPorts,
+): Promise<MemberLocation["members"] | null> {
+  const members = await listThroughOthers(member, signal, ports);
+  if (typeof members === "string") return null;
+  return sites.filter(
+    ({ name, address }) => entryOf(members, name, etcdPeerUrl(address, ports)) !== undefined,
+  );
 }
 
 export type ReplaceStep =
@@ -114,7 +135,7 @@ export async function replaceEtcdMember(
   signal: AbortSignal,
   clock: Clock = systemClock,
   ports: EtcdPorts = ETCD_PORTS,
-  isLearner = false,
+  joinsSoleVoterAsLearner = false,
 ): Promise<Outcome> {
   const url = etcdPeerUrl(lostMember.address, ports);
   const deadlineMs = clock.nowMs() + WAIT_MAX_MS;
@@ -134,6 +155,9 @@ export async function replaceEtcdMember(
       const members = toListedMembers(list.value.members);
       const step = nextReplaceStep(members, { name: lostMember.name, peerUrl: url }, respondingId);
       if (step.kind === "nothing") return done(undefined);
+      // A second voter would stop the cluster until it has started (second-voter.ts).
+      const hasSoleVoter = list.value.members.filter((each) => !each.isLearner).length === 1;
+      const isLearner = joinsSoleVoterAsLearner && hasSoleVoter;
       const changed =
         step.kind === "remove"
           ? await etcd.call(Cluster.method.memberRemove, { ID: step.id }, options())

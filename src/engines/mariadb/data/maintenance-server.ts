@@ -10,7 +10,8 @@ import { mariadbArguments, type MariadbSettings } from "../launch.ts";
 import { AGENT_ACCOUNT } from "../layout.ts";
 import { startTemporaryMariadb } from "../temporary-server.ts";
 
-const START_MAX_MS = 120_000;
+/** Includes crash recovery, which can take many minutes with a large redo log. */
+const START_MAX_MS = 3_600_000;
 const STOP_GRACE_MS = 600_000;
 
 export interface MaintenanceServer {

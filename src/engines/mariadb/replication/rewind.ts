@@ -3,7 +3,12 @@
 // back, so a member that has any is reseeded.
 import { done, type Outcome } from "../../../core/outcome.ts";
 import { removeTree, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
-import type { MemberSpec, ActionProof, ReplicationAction } from "../../contracts/engine.ts";
+import type {
+  MemberSpec,
+  ActionProof,
+  ReplicationAction,
+  RecoverableReplicationError,
+} from "../../contracts/engine.ts";
 import {
   rawLogDirectory,
   removeDivergentWrites,
@@ -93,7 +98,7 @@ WHERE TABLE_SCHEMA NOT IN ('mysql', 'information_schema', 'performance_schema', 
 
 export async function rewindMariadb(
   context: ActionContext,
-  { source, divergentFile, onProgress }: Extract<ReplicationAction, { kind: "rewind" }>,
+  { source, divergentFile, onProgress, keepsData }: Extract<ReplicationAction, { kind: "rewind" }>,
 ): Promise<Outcome<ActionProof>> {
   const { installed, member, clock, signal } = context;
   const where = describeMemberData(member);
@@ -195,6 +200,13 @@ export async function rewindMariadb(
   if (position > 0 && !isShared) {
     // The data is consistent again, so after a failed clone the member starts on it and the rewind is repeated.
     await removeTree(rewindMarker);
+    if (keepsData === true)
+      return definiteFailure(
+        "HISTORIES_ALIKE" satisfies RecoverableReplicationError,
+        `${lastGtids} was committed on this member and cannot be rolled back; ${savedSummary}`,
+        where,
+        "reseed this member",
+      );
     const reseeded = await reseedMariadb(context, { source, onProgress });
     if (reseeded.kind !== "done") {
       // The next attempt saves the same writes, unless this one has rolled transactions back.

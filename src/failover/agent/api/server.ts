@@ -76,7 +76,7 @@ export interface WorkflowHandlers {
   ): Promise<WorkflowResponse | { readonly refused: string }>;
   read(id: string): Promise<WorkflowResponse | null>;
   /**
-   * Two sites only: rebuilds the store. The caller invokes `onResponseSent` after sending the response, to start the rebuild.
+   * Rebuilds the store. The caller invokes `onResponseSent` after sending the response, to start the rebuild. Absent on a witness.
    */
   rebuildStore?(
     request: StoreRebuildRequest,
@@ -110,8 +110,8 @@ export interface OperationHandlers {
 const OPERATION_BYTES_MAX = 16 * 1_024;
 const PROBE_REPORT_BYTES_MAX = 8 * 1_024;
 const TOKEN_REQUIRED = "this request requires the agent's token (authorization: Bearer …)";
-const TWO_SITES_ONLY =
-  "--lost applies only to plans with two sites: with more sites, restore the quorum of the consensus store";
+const ONLY_A_WITNESS =
+  "this site is a witness and has no data to recover: choose a data site with --to, or restore a backup";
 
 /** Compares in constant time. */
 function isSameToken(header: string | undefined, token: string): boolean {
@@ -269,9 +269,11 @@ export async function startAgentServer(address: string, handlers: AgentHandlers)
       const parsed = storeRebuildRequestSchema.safeParse(request.body);
       if (!parsed.success) return send(reply, 400, { error: parsed.error.message });
       const by = formatRequester(requestPrincipal(request.raw), parsed.data.by);
-      const started = (await workflows.rebuildStore?.({ ...parsed.data, by })) ?? { refused: TWO_SITES_ONLY };
+      const started = (await workflows.rebuildStore?.({ ...parsed.data, by })) ?? { refused: ONLY_A_WITNESS };
       if ("refused" in started) return send(reply, 409, { error: started.refused });
-      reply.raw.once("close", started.onResponseSent);
+      // The client may have gone while the request was checked, and the rebuild must start all the same.
+      if (reply.raw.closed) started.onResponseSent();
+      else reply.raw.once("close", started.onResponseSent);
       return send(reply, 202, started.response);
     });
     app.get<{ Params: { id: string } }>(AGENT_ROUTES.workflow.path, async (request, reply) => {

@@ -59,16 +59,22 @@ const withinLag: Check = ({ lagBytes }, query) => {
   return lagBytes <= limitBytes ? null : "the replication lag exceeds the limit";
 };
 
+const readsWithoutPrimary = ({ status }: HealthCheckInputs): boolean =>
+  status.recovery?.readsWithoutPrimary !== undefined;
+
 const replica: Check = (health, query) => {
   if (!runsAsStandby(health.status)) return "this site is not a running standby";
   if (health.report.ableToRead !== true) return "this standby does not accept read-only clients";
-  // A standby accepts readers only while it streams.
-  if ((query.get("replication_state") ?? "streaming") !== "streaming")
+  // A standby that accepts readers streams, unless it has no primary.
+  const wantedState = query.get("replication_state");
+  if (wantedState !== null && (wantedState !== "streaming" || readsWithoutPrimary(health)))
     return "this standby has another replication state";
   return withinLag(health, query);
 };
 
-function isSynchronous({ status }: HealthCheckInputs): boolean {
+function isSynchronous(health: HealthCheckInputs): boolean {
+  if (readsWithoutPrimary(health)) return false; // its epoch record is out of date
+  const { status } = health;
   const epochStatus = reportedEpochOf(status);
   return (
     epochStatus !== null && epochStatus.acknowledgements > 0 && epochStatus.standbys.includes(status.site)

@@ -38,6 +38,7 @@ export interface LeaseServices extends Pick<HolderActions, "perform" | "lastConf
   readonly endReads: ReadGate["end"];
   /** Whether this standby admits read-only clients, or null if it has no read-only port. */
   acceptsReaders(): boolean | null;
+  readonly readsWithoutPrimary: ReadGate["readsWithoutPrimary"];
   /** Records an observation of the local member, whose log position the renewals publish. */
   readonly recordObservation: LogPublisher["recordObservation"];
   /** Explains why writers are throttled or blocked, or returns null if they are not. */
@@ -69,6 +70,7 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
     rpoObjectiveMs,
     leaseMs: leaseWaitMs(timings) + PUBLISH_DELAY_MS,
     logPublisher,
+    isDegraded: () => decisions.state().view?.opened?.value.degraded === true,
     member,
     observed: poller.observed,
     clock,
@@ -114,6 +116,7 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
     state: decisions.state,
     observed: poller.observed,
     maximumLagMs: fullPlan.balancer.readers?.maximumLagMs ?? READERS_LAG_MAX_MS,
+    stalenessWithoutPrimaryMs: fullPlan.strategy.readOnlyWithoutQuorumMs,
     clock,
     log,
     signal,
@@ -131,6 +134,7 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
     close: () => holderActions.perform({ do: "close", epoch: 0 }, 0),
     endReads: readGate.end,
     acceptsReaders: () => (hasUserDatabases(fullPlan) ? readGate.acceptsReaders() : null),
+    readsWithoutPrimary: readGate.readsWithoutPrimary,
     recordObservation(reading, requestedAtMs, state) {
       logPublisher.recordObservation(reading, requestedAtMs, state);
       const resetFrom = logPublisher.resetFrom();
@@ -148,8 +152,10 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
       Promise.all([
         writeGate.run(),
         watchLapses(),
-        // The ledger's readers use its front-end instead.
-        hasUserDatabases(fullPlan) ? readGate.run() : null,
+        // The ledger's readers use its front-end instead, except in a partition table that tests this port.
+        hasUserDatabases(fullPlan) || fullPlan.strategy.readOnlyWithoutQuorumMs !== undefined
+          ? readGate.run()
+          : null,
         maintainSynchronousSet({ ...options, author: authors.quorum, isLapsed: lapseCount.isLapsed }),
         fenceMonitor.run(),
         nonces.keepAhead(decisions.state, problems, clock, signal),

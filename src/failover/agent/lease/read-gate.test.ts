@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { done, type Reading } from "../../../core/outcome.ts";
+import { DEFAULT_LEASE_TIMINGS } from "../../../core/failover/lease-timings.ts";
 import type { MemberObservation } from "../../../engines/contracts/engine.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import { systemClock } from "../../../platform/runtime/clock.ts";
@@ -10,7 +11,7 @@ import { MEMBER_DOWN } from "../member/report.ts";
 import {
   readableEpoch,
   startReadGate,
-  isWithinStalenessBound,
+  currentUntilMs,
   type ReportedLogEnds,
   addLogEnd,
 } from "./read-gate.ts";
@@ -19,7 +20,8 @@ const state = (phase: string, primary: string, followedEpoch: number | null) =>
   ({
     site: "london",
     distrustReason: null,
-    view: { epoch: { value: { epoch: 3, phase, primary } } },
+    settings: { timings: DEFAULT_LEASE_TIMINGS },
+    view: { epoch: { value: { epoch: 3, phase, primary } }, opened: { value: { epoch: 3 } } },
     member: { role: "standby", followedEpoch },
   }) as unknown as FailoverState;
 const streams = (source: string | null) =>
@@ -43,10 +45,18 @@ test("readers are admitted only if the standby follows the serving primary", () 
  * Polls once per step, with that step's engine and store state. Returns the fence calls and whether readers are
  * admitted.
  */
-async function polls(
-  ...steps: readonly Partial<{ seen: Reading<MemberObservation>; state: FailoverState }>[]
-) {
-  let now = { seen: at(0, 100), state: state("opened", "paris", 3), ms: 0 };
+const polls = (...steps: readonly Step[]) => pollsWith(undefined, steps);
+
+/** The lease is renewed all the time, unless `renewedAtMs` says when it last was. */
+type Step = Partial<{ seen: Reading<MemberObservation>; state: FailoverState; renewedAtMs: number }>;
+
+async function pollsWith(stalenessWithoutPrimaryMs: number | undefined, steps: readonly Step[]) {
+  let now: Required<Step> & { ms: number } = {
+    seen: at(0, 100),
+    state: state("opened", "paris", 3),
+    ms: 0,
+    renewedAtMs: Number.POSITIVE_INFINITY,
+  };
   const stop = new AbortController();
   const calls: string[] = [];
   const left = [...steps];
@@ -55,9 +65,13 @@ async function polls(
       allowReads: async (epoch) => (calls.push(`allow ${epoch}`), done(undefined)),
       endReads: async () => (calls.push("end"), done(undefined)),
     },
-    state: () => now.state,
+    state: () => ({
+      ...now.state,
+      leaseSighting: { leaseRevision: 1, firstSeenAtMs: Math.min(now.ms, now.renewedAtMs), silentSinceMs: 0 },
+    }),
     observed: () => now.seen,
     maximumLagMs: 10_000,
+    stalenessWithoutPrimaryMs,
     clock: {
       ...systemClock,
       nowMs: () => now.ms,
@@ -120,7 +134,51 @@ test("a standby that exceeds its lag limit admits no readers until it has caught
   assert.ok(closedAfter > 7_000 && closedAfter <= 8_500, `${closedAfter} ms`);
 });
 
+/** How long readers stay admitted if the lease is last renewed at time 0, and each later poll sees `step`. */
+async function openForMs(stalenessMs: number | undefined, step: (atMs: number) => Step): Promise<number> {
+  const steps = Array.from({ length: 200 }, (_, index) => ({ renewedAtMs: 0, ...step((index + 1) * 500) }));
+  const states = (await pollsWith(stalenessMs, steps)).filter((each) => each === "open" || each === "closed");
+  assert.ok(states.lastIndexOf("open") < states.indexOf("closed"), "it closes once, and for good");
+  return states.indexOf("closed") * 500;
+}
+
+function observedWith(atMs: number, change: object): Step {
+  const seen = at(atMs, 100);
+  assert.ok(seen.kind === "known" && seen.value.replication !== undefined);
+  return {
+    seen: { ...seen, value: { ...seen.value, replication: { ...seen.value.replication, ...change } } },
+  };
+}
+
+test("streaming from a primary whose lease has ended does not keep a standby current", async () => {
+  assert.equal(await openForMs(undefined, (atMs) => ({ seen: at(atMs, 100) })), 8_500);
+  assert.equal(await openForMs(60_000, (atMs) => ({ seen: at(atMs, 100) })), 58_500);
+});
+
+test("without a primary, readers stay for the stated staleness, less one admission", async () => {
+  const disconnected = (atMs: number) => observedWith(atMs, { source: null });
+  assert.equal(await openForMs(undefined, disconnected), 500);
+  assert.equal(await openForMs(60_000, disconnected), 58_500);
+  assert.equal(
+    await openForMs(60_000, (atMs) => ({ ...disconnected(atMs), state: state("named", "paris", null) })),
+    58_500,
+  );
+});
+
+test("the stated staleness does not apply beside a primary, to a promoted site, or to data that went back", async () => {
+  const renewing = (atMs: number) => ({ ...observedWith(atMs, { source: null }), renewedAtMs: atMs });
+  assert.equal(await openForMs(60_000, renewing), 8_500);
+  assert.equal(await openForMs(60_000, () => ({ state: state("named", "london", null) })), 500);
+  assert.equal(
+    await openForMs(60_000, (atMs) => observedWith(atMs, { source: null, inRecovery: atMs > 500 })),
+    500,
+  );
+  assert.equal(await openForMs(60_000, (atMs) => observedWith(atMs, { source: null, replayed: 99 })), 500);
+});
+
 const BOUND_MS = 8_000;
+const isWithinStalenessBound = (ends: ReportedLogEnds, replayed: number, nowMs: number, boundMs: number) =>
+  nowMs - (currentUntilMs(ends, replayed, nowMs) ?? Number.NEGATIVE_INFINITY) < boundMs;
 
 test("a standby that replays under load never reaches the end of the log, but stays within the bound", () => {
   let ends: ReportedLogEnds = [];

@@ -1,5 +1,7 @@
 // Admits read-only clients to a standby while it follows the primary with an acceptable lag. They are cut off before a
-// promotion, or they would become writers that no lease controls.
+// promotion, or they would become writers that no lease controls. With `readOnlyWithoutQuorum` they may stay while
+// there is no primary (docs/adr/0073). Each admission is a short timeout in the kernel, so it ends even if this process is frozen.
+import { leaseDurationMs } from "../../../core/failover/lease-timings.ts";
 import type { Reading } from "../../../core/outcome.ts";
 import type { MemberObservation, ReplicationView } from "../../../engines/contracts/engine.ts";
 import type { Fence } from "../../fence/contract.ts";
@@ -18,6 +20,8 @@ export interface ReadGateOptions {
   readonly observed: () => Reading<MemberObservation>;
   /** The maximum staleness of reads, which holds even if this process stalls. */
   readonly maximumLagMs: number;
+  /** The same while there is no primary. If absent, readers are then cut off. */
+  readonly stalenessWithoutPrimaryMs?: number | undefined;
   readonly clock: Clock;
   readonly log: Log;
   readonly signal: AbortSignal;
@@ -27,6 +31,8 @@ export interface ReadGate {
   run(): Promise<void>;
   /** Whether readers are admitted now. */
   acceptsReaders(): boolean;
+  /** Null unless readers are admitted although there is no primary. */
+  readsWithoutPrimary(): { readonly stalenessMs: number; readonly remainingMs: number } | null;
   /** Cuts off readers immediately, and admits none again in this epoch. */
   end: Fence["endReads"];
 }
@@ -76,34 +82,87 @@ export function addLogEnd(
   return [...logEnds, end].filter((each) => atMs - each.atMs < boundMs);
 }
 
-/** Whether the standby has replayed every write older than `boundMs`. */
-export const isWithinStalenessBound = (
+/** When the standby was last known to be current, and what it had replayed by then. */
+export interface LastContact {
+  readonly epoch: number;
+  readonly atMs: number;
+  readonly position: number;
+}
+
+/**
+ * Returns the newest time before which the standby has replayed every write, or null if there is none. `renewedAtMs` is when it
+ * last saw the primary renew its lease: a deposed primary still streams to the standbys on its side of a partition.
+ */
+export function currentUntilMs(
   logEnds: ReportedLogEnds,
   replayed: number,
-  nowMs: number,
-  boundMs: number,
-): boolean => logEnds.some(({ atMs, position }) => position <= replayed && nowMs - atMs < boundMs);
+  renewedAtMs: number,
+): number | null {
+  const times = logEnds.filter(({ position }) => position <= replayed).map(({ atMs }) => atMs);
+  return times.length === 0 ? null : Math.min(Math.max(...times), renewedAtMs);
+}
+
+/** Whether a standby that no longer follows a serving primary may keep its readers, staleness aside. */
+export function mayReadWithoutPrimary(
+  { site, view, distrustReason }: Pick<FailoverState, "site" | "view" | "distrustReason">,
+  replication: Pick<ReplicationView, "inRecovery" | "replayed">,
+  lastContact: LastContact,
+): boolean {
+  const epochRecord = view?.epoch?.value;
+  if (distrustReason !== null || epochRecord === undefined || epochRecord.primary === site) return false;
+  // Once another epoch has opened, this standby is about to follow it, and may be rewound.
+  const isSuperseded = view?.opened?.value.epoch !== lastContact.epoch;
+  return !isSuperseded && replication.inRecovery && replication.replayed >= lastContact.position;
+}
 
 export function startReadGate(options: ReadGateOptions): ReadGate {
-  const { fence, state, observed, clock, log, signal } = options;
+  const { fence, state, observed, stalenessWithoutPrimaryMs, clock, log, signal } = options;
   const boundMs = options.maximumLagMs - ADMISSION_TTL_MS;
   let blockedEpoch = 0;
   /** When readers were last admitted for ADMISSION_TTL_MS, or null if they are not admitted. */
   let admittedAtMs: number | null = null;
   let logEnds: ReportedLogEnds = [];
   let logEndsEpoch: number | null = null;
+  /** Not persisted, so a former primary has none, and neither has a restarted agent. */
+  let lastContact: LastContact | null = null;
+
+  function hasPrimary(): boolean {
+    const { view, leaseSighting, settings } = state();
+    const silentForMs = clock.nowMs() - (leaseSighting?.firstSeenAtMs ?? Number.NEGATIVE_INFINITY);
+    return view?.epoch?.value.phase === "opened" && silentForMs < leaseDurationMs(settings.timings);
+  }
+
+  function trackContact(epoch: number | null, replication: ReplicationView, atMs: number): void {
+    if (epoch !== logEndsEpoch) logEnds = []; // another primary's log may be shorter
+    logEndsEpoch = epoch;
+    if (!replication.inRecovery) lastContact = null;
+    if (epoch === null) return;
+    logEnds = addLogEnd(logEnds, replication, atMs, boundMs);
+    const renewedAtMs = state().leaseSighting?.firstSeenAtMs ?? Number.NEGATIVE_INFINITY;
+    const untilMs = currentUntilMs(logEnds, replication.replayed, renewedAtMs);
+    if (untilMs !== null) lastContact = { epoch, atMs: untilMs, position: replication.replayed };
+  }
+
+  /** Returns the epoch whose readers may be admitted now, or null if there is none. */
+  function admissibleEpoch(followedEpoch: number | null, replication: ReplicationView): number | null {
+    if (lastContact === null) return null;
+    const stalenessMs = clock.nowMs() - lastContact.atMs;
+    if (followedEpoch === lastContact.epoch && stalenessMs < boundMs) return followedEpoch;
+    if (stalenessWithoutPrimaryMs === undefined || !mayReadWithoutPrimary(state(), replication, lastContact))
+      return null;
+    const limitMs = hasPrimary() ? boundMs : stalenessWithoutPrimaryMs - ADMISSION_TTL_MS;
+    return stalenessMs < limitMs ? lastContact.epoch : null;
+  }
 
   async function poll(): Promise<void> {
     const reading = observed();
     // Do not evict readers because the engine was briefly busy. Without a refresh, their admission expires by itself.
     if (reading.kind === "unknown") return;
-    const epoch = readableEpoch(state(), reading, logEndsEpoch);
+    const followedEpoch = readableEpoch(state(), reading, logEndsEpoch);
     const { replication } = reading.value;
-    if (epoch !== logEndsEpoch) logEnds = []; // another primary's log may be shorter
-    logEndsEpoch = epoch;
-    if (replication !== undefined) logEnds = addLogEnd(logEnds, replication, reading.atMs, boundMs);
-    const isFreshEnough = isWithinStalenessBound(logEnds, replication?.replayed ?? 0, clock.nowMs(), boundMs);
-    if (epoch !== null && epoch > blockedEpoch && isFreshEnough) {
+    if (replication !== undefined) trackContact(followedEpoch, replication, reading.atMs);
+    const epoch = replication === undefined ? null : admissibleEpoch(followedEpoch, replication);
+    if (epoch !== null && epoch > blockedEpoch) {
       const atMs = clock.nowMs();
       const admission = await fence.allowReads(epoch, ADMISSION_TTL_MS, signal);
       if (admission.kind !== "done") log.warning(`cannot admit read-only clients: ${admission.failure.what}`);
@@ -114,6 +173,7 @@ export function startReadGate(options: ReadGateOptions): ReadGate {
     admittedAtMs = null;
   }
 
+  const acceptsReaders = () => admittedAtMs !== null && clock.nowMs() - admittedAtMs < ADMISSION_TTL_MS;
   return {
     run: async () => {
       while (!signal.aborted) {
@@ -121,7 +181,18 @@ export function startReadGate(options: ReadGateOptions): ReadGate {
         await coalescedSleep(clock, POLL_MS, signal);
       }
     },
-    acceptsReaders: () => admittedAtMs !== null && clock.nowMs() - admittedAtMs < ADMISSION_TTL_MS,
+    acceptsReaders,
+    readsWithoutPrimary() {
+      if (
+        stalenessWithoutPrimaryMs === undefined ||
+        lastContact === null ||
+        !acceptsReaders() ||
+        hasPrimary()
+      )
+        return null;
+      const stalenessMs = Math.round(clock.nowMs() - lastContact.atMs);
+      return { stalenessMs, remainingMs: Math.max(0, stalenessWithoutPrimaryMs - stalenessMs) };
+    },
     end: async (timeoutSignal) => {
       blockedEpoch = state().view?.epoch?.value.epoch ?? blockedEpoch;
       admittedAtMs = null;

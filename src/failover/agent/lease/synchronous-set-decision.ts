@@ -116,6 +116,23 @@ export function desiredVoters({
   return { voters: replacesVoters ? eligible(standbySites) : keptVoters, acknowledgements };
 }
 
+/** Whether the plan's standbys are back after a forced recovery, so that its rules for a missing standby apply again. */
+export function hasPlannedStandbys(state: SynchronousSetState): boolean {
+  const { synchronousSet, replication, acknowledgements, regions, promotableSites, maxHealthyLag } = state;
+  const { primary, standbys: voters } = synchronousSet;
+  if (acknowledgements > 0)
+    return (
+      synchronousSet.acknowledgements >= acknowledgements &&
+      eligibleVoters(regions, primary, voters).length === voters.length
+    );
+  return replication.standbys.some(
+    ({ name, state: senderState, flushed }) =>
+      promotableSites.includes(name) &&
+      senderState === "streaming" &&
+      replication.flushed - flushed <= maxHealthyLag,
+  );
+}
+
 /**
  * Whether commits are changing from asynchronous to synchronous. The WAL senders do not show when that takes effect:
  * PostgreSQL's checkpointer informs the backends, and it may be busy for a long time.

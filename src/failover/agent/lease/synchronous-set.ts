@@ -1,6 +1,8 @@
 // Performs the steps of synchronous-set-decision.ts on the primary, observing the engine again after each.
 import type { SynchronousSet } from "../../../core/failover/epoch-records.ts";
+import { warningProblem } from "../../../core/failover/site-problem.ts";
 import type { ClusterView } from "../../state-machine/cluster-view.ts";
+import { whenReplicaLostNow } from "../../state-machine/site-state.ts";
 import type { ProblemBoard } from "../readiness/problem-board.ts";
 import { type BypassedCommits, bypassProblems, trackBypassedCommits } from "./bypassed-commits.ts";
 import { isImpaired, promotableSites } from "../../state-machine/promotable.ts";
@@ -23,6 +25,8 @@ import {
   type ProgressByStandby,
   trackStandbyProgress,
   isBecomingSynchronous,
+  hasPlannedStandbys,
+  type SynchronousSetState,
 } from "./synchronous-set-decision.ts";
 import { type StoreClient, SWAP_OUTCOMES } from "../store/client.ts";
 import { STATE_PREFIX, serialiseStateWrites } from "../store/state-records.ts";
@@ -51,6 +55,12 @@ export interface SynchronousSetOptions {
 const STABLE_PERIOD_MS = 10 * 60_000;
 const ACTION_TIMEOUT_MS = 3_000;
 const CHECKPOINT_MAX_MS = 60_000;
+
+const DEGRADED = warningProblem(
+  "UNPROTECTED_AFTER_RECOVERY",
+  "since the forced recovery, commits are acknowledged without the standbys that the plan requires",
+  "start the agents of the lost sites, on their old servers or on new ones, and take a backup",
+);
 
 export async function maintainSynchronousSet(options: SynchronousSetOptions): Promise<void> {
   const { plan, member, poller, storeClient, decisions, author, clock, log, signal } = options;
@@ -82,6 +92,10 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
       epochRecord.primary === site &&
       memberReport.promotedEpoch === epochRecord.epoch;
     options.problems.report("bypassed commits", isServing ? bypassProblems(storedSet?.value) : []);
+    options.problems.report(
+      "forced recovery",
+      isServing && storedSet?.value.degraded === true ? [DEGRADED] : [],
+    );
     if (!isServing || storedSet == null || storedSet.value.epoch !== epochRecord.epoch) {
       progress = {};
       backlogs.clear();
@@ -136,12 +150,12 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
       }
       loadedConfig = { config: engineConfig, position: replication.flushed };
     }
-    const step = planSynchronousSet({
+    const setState: SynchronousSetState = {
       synchronousSet: storedSet.value,
       replication,
       progress,
       acknowledgements: plan.acknowledgements,
-      whenReplicaLost: plan.whenReplicaLost,
+      whenReplicaLost: whenReplicaLostNow(decisions.state()),
       regions: plan.regions,
       promotableSites: promotableSites(plan.candidates, storeView),
       slowToReplay: plan.candidates.filter(
@@ -152,8 +166,16 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
       reloadPosition: loadedConfig?.position ?? null,
       isStoreUpdatePending: (storeView?.revision ?? 0) < settledRevision,
       nowMs,
-    });
+    };
+    const step = planSynchronousSet(setState);
     if (step.do === "refuse") return log.warning(step.reason);
+    const mayEndDegradation = step.do === "nothing" && !setState.isStoreUpdatePending;
+    if (storedSet.value.degraded === true && mayEndDegradation && hasPlannedStandbys(setState))
+      return await storeSynchronousSet(
+        { ...storedSet.value, degraded: undefined },
+        storeView,
+        "recording that the standbys are back after the forced recovery",
+      );
     if (step.do === "set-standbys") {
       const { standbys: members, acknowledgements: count } = step.engine;
       loadedConfig = null;

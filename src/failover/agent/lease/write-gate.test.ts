@@ -25,6 +25,7 @@ function setUpGate(whenBehind: WhenBehind) {
   const writers = startWriteGate({
     site: "a",
     plan: { candidates, whenBehind },
+    isDegraded: () => false,
     rpoObjectiveMs: 4_000,
     leaseMs: 1_000,
     logPublisher: { lagMs: () => world.behindMs },

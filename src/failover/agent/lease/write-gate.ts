@@ -17,6 +17,8 @@ export interface WriteGateOptions {
   /** How long a renewal sent now can keep the fence open. */
   readonly leaseMs: number;
   readonly logPublisher: Pick<LogPublisher, "lagMs">;
+  /** After a forced recovery there is no standby to wait for. */
+  readonly isDegraded: () => boolean;
   readonly member: Pick<DataMember, "perform">;
   readonly observed: () => Reading<MemberObservation>;
   readonly clock: Clock;
@@ -55,7 +57,7 @@ export function startWriteGate(options: WriteGateOptions): WriteGate {
     const bestStandbyLagMs = logPublisher.lagMs(clock.nowMs());
     // A site that is not serving has no writers.
     const next =
-      bestStandbyLagMs === null
+      bestStandbyLagMs === null || options.isDegraded()
         ? "free"
         : decideWriteThrottle(plan.whenBehind, {
             bestStandbyLagMs,

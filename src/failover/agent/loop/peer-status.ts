@@ -1,4 +1,5 @@
-// Queries another site's agent for its status, or for the data state of its engine or store member.
+// Queries another site's agent for its status, or for the data state of its engine or store member, and notifies it of a
+// restart.
 import { type AgentStatus, agentStatusSchema } from "../../../core/api/agent.ts";
 import { PORTS } from "../../../core/plan/plan.ts";
 import { requestJsonBody } from "../../../platform/protocols/http/client.ts";
@@ -54,4 +55,26 @@ export async function fetchPeerData(
   return data === undefined
     ? { kind: "unknown", reason: `the agent of ${peer.name} runs no member of the consensus store`, sinceMs }
     : { kind: "known", value: data, atMs: clock.nowMs(), ...(version === undefined ? {} : { version }) };
+}
+
+/** Notifies every reachable peer that this site has restarted. */
+export async function announceRestart(
+  site: string,
+  peers: readonly PeerAgent[],
+  signal: AbortSignal,
+  timeoutMs = TIMEOUT_MS,
+): Promise<void> {
+  await Promise.allSettled(
+    peers.map((peer) =>
+      withTimeout(timeoutMs, signal, (timeoutSignal) =>
+        requestJsonBody(
+          `${componentUrl(peer.address, PORTS.agent)}${AGENT_ROUTES.peerRestarted.path}`,
+          timeoutSignal,
+          {
+            site,
+          },
+        ),
+      ),
+    ),
+  );
 }

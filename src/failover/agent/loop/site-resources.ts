@@ -11,9 +11,10 @@ import { tryFileLock } from "../../../platform/runtime/files/file-lock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { engineOwnedDirectory, foreignOwner } from "../../../platform/runtime/files/file-owner.ts";
 import { type DataMember, startDataMember } from "../member/data-member.ts";
-import { type AgentMetadataFile, openAgentMetadata } from "../member/metadata.ts";
+import { type AgentMetadataFile, openAgentMetadata, type AgentMetadata } from "../member/metadata.ts";
 import type { ProblemBoard } from "../readiness/problem-board.ts";
 import { startStoreAccess, type StoreAccess } from "../store/access.ts";
+import type { StoreReplacement } from "../store/replacement.ts";
 import type { DecisionLoop } from "./decision-loop.ts";
 import {
   sitePortsOf,
@@ -23,13 +24,24 @@ import {
   dataMemberSpec,
 } from "./options.ts";
 
+/** This site's swap authors, each with its own cell. */
+const authorsOf = (site: string) => ({
+  renewals: `${site}/renewals`,
+  swaps: `${site}/swaps`,
+  quorum: `${site}/quorum`,
+  workflows: `${site}/flows`,
+  history: `${site}/past`,
+  password: `${site}/password`,
+});
+
 export interface SiteResources {
   readonly metadataFile: AgentMetadataFile;
   readonly spec: MemberSpec;
   readonly fence: Fence;
   readonly storeMember: StoreAccess["storeMember"];
   readonly storeClient: StoreAccess["storeClient"];
-  readonly authors: StoreAccess["authors"];
+  readonly peerStores: StoreAccess["peerStores"];
+  readonly authors: ReturnType<typeof authorsOf>;
   readonly member: DataMember;
 }
 
@@ -71,9 +83,29 @@ export async function acquireSiteResources(
       engineUser: (await foreignOwner(engineOwnedDirectory(spec.memberDirectory)))?.uid ?? null,
     }),
   );
-  const { storeMember, storeClient, authors } = stack.use(
-    await startStoreAccess(options, plan, metadataFile),
+  const authors = authorsOf(site);
+  const { storeMember, storeClient, peerStores } = stack.use(
+    await startStoreAccess({
+      ...options,
+      self: plan.self,
+      voters: plan.voters,
+      plan: options.plan,
+      authors: Object.values(authors),
+      retryMs: plan.timings.retryMs,
+      soleVoter: plan.isSingleVoter ? (plan.candidates[0] ?? site) : null,
+      forgetStore: (replacement) => metadataFile.update(() => metadataInNewStore(replacement)),
+    }),
   );
-  const member = stack.use(await startDataMember({ ...options, spec }));
-  return { metadataFile, spec, fence, storeMember, storeClient, authors, member };
+  // The survivor of a forced recovery goes on without standbys, whatever the plan says.
+  const memberSpec = peerStores.ownRecovery === null ? spec : { ...spec, continuesWithoutStandby: true };
+  const member = stack.use(await startDataMember({ ...options, spec: memberSpec }));
+  return { metadataFile, spec: memberSpec, fence, storeMember, storeClient, peerStores, authors, member };
+}
+
+function metadataInNewStore({ kind, recovery }: StoreReplacement): Partial<AgentMetadata> {
+  if (recovery === undefined) return { store: null, otherSiteLost: kind === "found" };
+  // The operator has chosen this site, and could not have unfenced it without a store.
+  return kind === "found"
+    ? { store: null, fencedBecause: null }
+    : { store: null, mayHaveDivergentData: true };
 }

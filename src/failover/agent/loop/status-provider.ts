@@ -11,6 +11,8 @@ import type { FrontendSupervisor } from "../frontend.ts";
 import type { LeaseServices } from "../lease/lease.ts";
 import type { LocalMember } from "../member/local-member.ts";
 import { EMPTY_LAG_HISTORY, recordLag } from "../standby/lag.ts";
+import { type ProgressRate, trackCatchUps } from "../standby/progress-rate.ts";
+import type { ReplayMonitor } from "../standby/replay-problems.ts";
 import type { ReadinessChecks } from "../readiness/readiness.ts";
 import type { StoreServices } from "../store/services.ts";
 import type { WorkflowServices } from "../workflow/workflows.ts";
@@ -23,6 +25,7 @@ export interface StatusProviderOptions extends AgentContext {
   readonly localMember: LocalMember;
   readonly readiness: ReadinessChecks;
   readonly clientPath: ClientPath;
+  readonly replayMonitor: ReplayMonitor;
   readonly lease: LeaseServices;
   readonly store: StoreServices;
   readonly workflows: WorkflowServices;
@@ -51,6 +54,7 @@ export function startStatusProvider(context: StatusProviderOptions): StatusProvi
   const { member, metadataFile, fence, storeMember, decisions, clock, log, signal } = context;
   let { hasData } = context;
   let lags = EMPTY_LAG_HISTORY;
+  let catchUps: ReadonlyMap<string, ProgressRate> = new Map();
   let ages: FactAges = {};
 
   const observations = (): AgentObservations => ({
@@ -72,7 +76,10 @@ export function startStatusProvider(context: StatusProviderOptions): StatusProvi
     fenceLeavesOpen: fence.unfencedTraffic,
     fenceMs: plan.timings.fenceMs,
     acceptsReaders: lease.acceptsReaders(),
+    readsWithoutPrimary: lease.readsWithoutPrimary(),
+    replay: context.replayMonitor.estimate(),
     lags,
+    catchUps,
     workflows: workflows.tracker.current(),
     loss: workflows.loss(),
     problems: context.problems.all(),
@@ -81,7 +88,8 @@ export function startStatusProvider(context: StatusProviderOptions): StatusProvi
     leaseLapses: lease.lapseCount(),
     outageReason: context.readiness.outage() ?? clientPath.refusal("read-write"),
     isReadPortBlocked: clientPath.refusal("read-only") !== null,
-    operatorAction: store.twoSites?.operatorAction() ?? null,
+    operatorAction: store.operatorAction(),
+    forcedRecovery: context.peerStores.ownRecovery,
     frontend: frontend === null ? null : { pid: frontend.pid(), report: frontend.report() },
     nowMs: clock.nowMs(),
   });
@@ -99,11 +107,9 @@ export function startStatusProvider(context: StatusProviderOptions): StatusProvi
         FENCED_SERVICES.flatMap((service) => clientPath.localProblem(service) ?? []),
       );
       const observed = localMember.poller.observed();
-      lags = recordLag(
-        lags,
-        observed.kind === "known" ? observed.value.replication : undefined,
-        clock.nowMs(),
-      );
+      const replication = observed.kind === "known" ? observed.value.replication : undefined;
+      lags = recordLag(lags, replication, clock.nowMs());
+      catchUps = trackCatchUps(catchUps, replication, clock.nowMs());
       ages = updateFactAges(ages, statusFacts(failoverAgentStatus(observations()), report()), clock.nowMs());
       hasData = member.pid() !== null || (await member.hasData());
       await coalescedSleep(clock, POLL_MS, signal);

@@ -1,4 +1,9 @@
 // Builds the agent's status and readiness report from its observations.
+import { generationOfEpoch } from "../../../core/failover/epoch-generations.ts";
+import type { ReadGate } from "../lease/read-gate.ts";
+import { type ProgressRate, remainingMsAt } from "../standby/progress-rate.ts";
+import type { ReplayEstimate } from "../standby/replay-backlog.ts";
+import type { ForcedRecovery } from "../../../core/api/agent-workflows.ts";
 import { eligibleVoters, neighboursOf } from "../../state-machine/regions.ts";
 import { isKnownReverted, isKnownShortened } from "../../state-machine/reverted.ts";
 import { type AgentStatus, ENGINE_METADATA_FORMAT } from "../../../core/api/agent.ts";
@@ -52,6 +57,10 @@ export interface AgentObservations {
   readonly isReadPortBlocked: boolean;
   /** The operator decision that this site is waiting for, or null if there is none. */
   readonly operatorAction: string | null;
+  readonly readsWithoutPrimary: ReturnType<ReadGate["readsWithoutPrimary"]>;
+  readonly catchUps: ReadonlyMap<string, ProgressRate>;
+  readonly replay: ReplayEstimate | null;
+  readonly forcedRecovery: ForcedRecovery | null;
   readonly frontend: { readonly pid: number | null; readonly report: SiteHealthReport | null } | null;
   readonly nowMs: number;
 }
@@ -137,11 +146,16 @@ export function failoverAgentStatus(observations: AgentObservations): AgentStatu
       ...(isKnownReverted(state) ? { logReverted: true } : {}),
       ...(isKnownShortened(state) ? { logShortened: true } : {}),
       position: kind === "known" ? (replication?.flushed ?? null) : null,
-      standbys: (replication?.standbys ?? []).map((standby) => ({
-        site: standby.name,
-        state: standby.state,
-        lagBytes: Math.max(0, (replication?.flushed ?? 0) - standby.flushed),
-      })),
+      standbys: (replication?.standbys ?? []).map(({ name, state: senderState, flushed }) => {
+        const lagBytes = Math.max(0, (replication?.flushed ?? 0) - flushed);
+        const rate = observations.catchUps.get(name);
+        return {
+          site: name,
+          state: senderState,
+          lagBytes,
+          ...(rate === undefined ? {} : { catchUpMs: remainingMsAt(rate, lagBytes) }),
+        };
+      }),
       ...(replication?.delay === undefined ? {} : { applyDelayMs: replication.delay.ms }),
       spareStandbys: spareStandbyCount(state),
       ...(state.settings.regions === undefined
@@ -152,6 +166,8 @@ export function failoverAgentStatus(observations: AgentObservations): AgentStatu
       loss: observations.loss === null ? null : lossStatus(observations.loss),
       system: replication?.system ?? null,
       doing: observations.runningAction,
+      readsWithoutPrimary: observations.readsWithoutPrimary ?? undefined,
+      replay: observations.replay ?? undefined,
       copy: observations.cloneProgress,
       leavesBehind: observed.kind === "known" ? [...(observed.value.leavesBehind ?? [])] : [],
       complaint: observations.problem,
@@ -161,6 +177,7 @@ export function failoverAgentStatus(observations: AgentObservations): AgentStatu
         inContact: inContact(observations),
         id: metadata.store?.id ?? null,
         generation: metadata.store?.generation ?? 1,
+        forcedRecovery: observations.forcedRecovery ?? undefined,
         readAgeMs: ageSinceMs(nowMs, observations.storeReadAtMs),
         complaint: observations.storeProblem,
       },
@@ -208,6 +225,7 @@ const lossStatus = (assessment: LossAssessment) => ({
 export function failoverSiteReport(observations: AgentObservations): SiteHealthReport {
   const { site, state, observed, frontend } = observations;
   const latestEpoch = state.view?.epoch?.value.epoch ?? null;
+  const generation = generationOfEpoch(latestEpoch ?? 0);
   const isStreaming =
     observed.kind === "known" && observed.value.role === "follower" && observed.value.quorum;
   const report = (ableToCommit: boolean, because: string): SiteHealthReport => ({
@@ -217,6 +235,8 @@ export function failoverSiteReport(observations: AgentObservations): SiteHealthR
     // If balancers check the agent directly, only a serving site reports an epoch, so they can tell the new primary
     // from the old.
     epoch: frontend !== null || ableToCommit ? latestEpoch : null,
+    ...(observations.readsWithoutPrimary === null ? {} : { isStale: true }),
+    ...(generation === 1 ? {} : { generation }),
     ...(frontend === null
       ? {
           ableToRead:

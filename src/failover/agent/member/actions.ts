@@ -122,7 +122,8 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
     requests,
     rejoin,
     isSuperseded,
-    setAside: options.policy.hasColdSites === true ? coldSite.setAside : null,
+    setAside: coldSite.setAside,
+    alwaysSetsAside: options.policy.hasColdSites === true,
     onFollows(rejoinResult) {
       isSealing = false;
       options.onFollows({

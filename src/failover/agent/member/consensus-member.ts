@@ -6,7 +6,7 @@
 //                                                         └─start ──► running ──exit──► check again
 import { join } from "node:path";
 import type { Reading } from "../../../core/outcome.ts";
-import type { MemberSpec, MemberObservation } from "../../../engines/contracts/engine.ts";
+import type { MemberSpec, MemberObservation, MembershipState } from "../../../engines/contracts/engine.ts";
 import { orDiskFailure } from "../../../platform/runtime/files/disk-failure.ts";
 import { listDirectory, removeTree, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import {
@@ -25,6 +25,11 @@ export interface ConsensusMemberOptions extends MemberProcessOptions {
    * The site that bootstraps a new cluster alone, which the others then join. If absent, all sites bootstrap together.
    */
   readonly bootstrapSite?: string;
+  /**
+   * Returns the sites through which this member may join, if others may belong to another cluster. The cluster may then also
+   * have fewer members than `spec`.
+   */
+  readonly confirmedPeers?: (signal: AbortSignal) => Promise<readonly string[]>;
   /** Queries another site's data state. The default asks its agent about the workload's member. */
   readonly peerData?: (
     peer: Pick<MemberSpec, "name" | "address">,
@@ -100,13 +105,33 @@ export function startConsensusMember(options: ConsensusMemberOptions): Consensus
   /** The versions reported by other sites' agents, which are needed for sites whose member is not running. */
   let peerVersions: readonly { readonly site: string; readonly version: string }[] = [];
 
+  /** `spec` without the sites that the last check could not confirm as members of this cluster. */
+  let contactSpec = spec;
+
+  async function queryMembership(): Promise<Reading<MembershipState>> {
+    const confirmed = await options.confirmedPeers?.(stop.signal);
+    if (confirmed !== undefined)
+      contactSpec = {
+        ...spec,
+        members: spec.members.filter(({ name }) => name === spec.name || confirmed.includes(name)),
+      };
+    const reading = (engine.membership ?? engine.activeActive)?.membershipState(contactSpec, stop.signal);
+    return (await reading) ?? unknownMembership("this engine has no cluster membership");
+  }
+
+  /** A member that joins must name exactly the cluster's members. Returns null if they cannot be listed. */
+  async function initialMembers(clusterState: "new" | "existing"): Promise<MemberSpec["members"] | null> {
+    if (clusterState === "new" && options.bootstrapSite !== undefined)
+      return spec.members.filter(({ name }) => name === spec.name);
+    const isJoining = clusterState === "existing" && status.data === "empty";
+    if (!isJoining || options.confirmedPeers === undefined) return spec.members;
+    return (await engine.membership?.registeredSites?.(contactSpec, spec.members, stop.signal)) ?? null;
+  }
+
   async function decide(): Promise<MemberStartDecision> {
     peerVersions = [];
     const ownDataState = await readDataState();
     updateStatus({ data: ownDataState });
-    const queryMembership = () =>
-      (engine.membership ?? engine.activeActive)?.membershipState(spec, stop.signal) ??
-      unknownMembership("this engine has no cluster membership");
     // A member with data starts at once. Its membership is checked only after a failed start.
     if (ownDataState !== "empty") {
       const membership = failedStarts === 0 ? unknownMembership("not checked") : await queryMembership();
@@ -159,7 +184,7 @@ export function startConsensusMember(options: ConsensusMemberOptions): Consensus
 
   async function replace(because: string): Promise<void> {
     updateStatus({ state: "replacing", because });
-    const outcome = await engine.membership?.replace(spec, stop.signal);
+    const outcome = await engine.membership?.replace(contactSpec, stop.signal);
     if (outcome?.kind !== "done")
       return await wait(outcome?.failure.what ?? "this engine cannot replace a member");
     await removeTree(spec.memberDirectory); // any remaining data belongs to the removed member
@@ -168,9 +193,9 @@ export function startConsensusMember(options: ConsensusMemberOptions): Consensus
   }
 
   async function runOnce(clusterState: "new" | "existing", because: string): Promise<void> {
+    const members = await initialMembers(clusterState);
+    if (members === null) return await wait("the other members do not answer");
     if (clusterState === "new") await writeFileAtomic(bootstrapMarkerFile, "");
-    const bootstrapsAlone = clusterState === "new" && options.bootstrapSite !== undefined;
-    const members = bootstrapsAlone ? spec.members.filter(({ name }) => name === spec.name) : spec.members;
     const launch = engine.launch(installed, { ...spec, members, clusterState }, plan);
     running = await launcher.start(launch);
     // The member may write data from now on, so stop reporting "empty" to peers.

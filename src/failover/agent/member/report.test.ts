@@ -20,6 +20,7 @@ const metadataFile: AgentMetadata = {
   promoted: null,
   store: null,
   otherSiteLost: false,
+  mayHaveDivergentData: false,
   fencedBecause: null,
   attached: null,
   emptiedFor: null,
@@ -136,6 +137,8 @@ test("two promotions with the same timeline ID are distinguished by epoch, and c
   });
   assert.equal(attach(other, primary, 2).kind, "seed");
   assert.equal(attach({ ...other, timeline: 4 }, primary, 2).kind, "rewind");
+  const promotedAgain = [...other.epochs, { epoch: 10, timeline: 4, begins: 490, serves: 0 }];
+  assert.equal(attach({ ...other, timeline: 4, epochs: promotedAgain }, primary, 2).kind, "seed");
 });
 
 test("an empty site clones only from a promoted primary, and another cluster's data is left alone", () => {

@@ -157,10 +157,18 @@ export function chooseAttachMethod(
   if (!isSourcePromoted) return notYet;
   const timelines = [...source.ancestors.map(({ timeline }) => timeline), source.timeline];
   // Two promotions from one ancestor chose the same timeline number, so PostgreSQL would confuse the two logs.
-  if (index < 0 && timelines.includes(local.timeline))
+  // That may also have been an earlier promotion in this log.
+  const foreignTimelines = local.epochs
+    .filter((each) => !sourceEpochs.includes(each.epoch))
+    .map((each) => each.timeline);
+  const clash =
+    index < 0
+      ? [local.timeline, ...foreignTimelines.slice(0, -1)].find((each) => timelines.includes(each))
+      : undefined;
+  if (clash !== undefined)
     return {
       kind: "seed",
-      reason: `this site's timeline ${local.timeline} has a different history from the primary's timeline with that number`,
+      reason: `this site's timeline ${clash} has a different history from the primary's timeline with that number`,
     };
   return { kind: "rewind" };
 }

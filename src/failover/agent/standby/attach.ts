@@ -30,6 +30,7 @@ import {
 } from "../member/requests.ts";
 import type { DataMember } from "../member/data-member.ts";
 import { type AgentMetadataFile, isNewlyAdopted } from "../member/metadata.ts";
+import { type ProgressRate, remainingMsAt, trackRate } from "./progress-rate.ts";
 import type { Rejoin, StrandedStandby } from "./rejoin.ts";
 import { type AttachMethod, chooseAttachMethod } from "../member/report.ts";
 
@@ -44,8 +45,10 @@ export interface StandbyAttacherOptions {
   readonly isSuperseded: () => boolean;
   /** Divergent writes are saved here before a rewind. */
   readonly divergentDirectory: string;
-  /** Preserves the data that a reseed would replace. Null if that data is discarded instead. */
-  readonly setAside: (() => Promise<unknown>) | null;
+  /** Preserves the data that a reseed would replace. */
+  readonly setAside: () => Promise<unknown>;
+  /** Otherwise only data that may have diverged in a forced recovery is set aside. */
+  readonly alwaysSetsAside: boolean;
   readonly clock: Clock;
   readonly signal: AbortSignal;
   /** Called when the member follows again. `divergent` is the number of divergent transactions, or null if unknown. */
@@ -57,6 +60,9 @@ export interface CloneProgress {
   readonly bytes: number;
   /** The total size, or null if it is not known yet. */
   readonly ofBytes: number | null;
+  readonly kind: "clone" | "rewind";
+  /** Null if it is not known yet. */
+  readonly remainingMs: number | null;
 }
 
 export interface StandbyAttacher {
@@ -129,7 +135,11 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
       const attached = { epoch, source: primary, how: method, what, tookMs, copiedBytes };
       rejoin.markResolved();
       options.onFollows({ epoch, divergent, what });
-      await metadataFile.update(() => ({ following: { epoch, source: primary }, attached }));
+      await metadataFile.update(() => ({
+        following: { epoch, source: primary },
+        attached,
+        mayHaveDivergentData: false,
+      }));
       return what;
     };
     return { source, follows: recordAttachment };
@@ -244,11 +254,16 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
 
   /** Tracks a transfer's progress. The engine's tools report every second, even before the transfer starts. */
   const trackTransfer = async <T>(
+    kind: CloneProgress["kind"],
     source: string,
     work: (onProgress: TransferProgress) => Promise<T>,
   ): Promise<T> => {
+    let rate: ProgressRate | undefined;
     const onProgress = (bytes: number, totalBytes: number | null) => {
-      transfer = { source, bytes, ofBytes: totalBytes, atMs: clock.nowMs() };
+      const atMs = clock.nowMs();
+      rate = trackRate(rate, { position: bytes, isBusy: (rate?.position ?? 0) > 0 }, atMs);
+      const remainingMs = totalBytes === null || bytes === 0 ? null : remainingMsAt(rate, totalBytes - bytes);
+      transfer = { kind, source, bytes, ofBytes: totalBytes, remainingMs, atMs };
     };
     onProgress(0, null);
     try {
@@ -259,7 +274,8 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
   };
   const reseed = async (source: Source, epoch: number, cancel = signal) => {
     await member.stop(DEMOTE_GRACE_MS);
-    if (await member.hasData()) await options.setAside?.();
+    const keepsData = options.alwaysSetsAside || metadataFile.current().mayHaveDivergentData;
+    if (keepsData && (await member.hasData())) await options.setAside();
     return await clone({ source }, epoch, cancel);
   };
   const clone = async (request: CloneRequest, epoch: number, cancel: AbortSignal) => {
@@ -270,7 +286,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
       // If the agent dies during the clone, an adopted standby's old data must still be recognised.
       following: isNewlyAdopted(metadata) ? metadata.following : { epoch, source: source.name },
     }));
-    const cloneResult = await trackTransfer(source.name, (onProgress) =>
+    const cloneResult = await trackTransfer("clone", source.name, (onProgress) =>
       requests.perform({ kind: "reseed", ...request, onProgress }, CLONE_TIMEOUT_MS, cancel),
     ).catch((cause: unknown) => {
       if (cause instanceof OutlastError && !cancel.aborted)
@@ -302,10 +318,16 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     await makeDirectory(options.divergentDirectory);
     const name = `${clock.wall().replaceAll(":", "-")}-before-epoch-${epoch}.txt`;
     const divergentFile = join(options.divergentDirectory, name);
-    const rewindResult = await trackTransfer(source.name, (onProgress) =>
+    const rewindResult = await trackTransfer("rewind", source.name, (onProgress) =>
       requests.performUnless(
         ["HISTORIES_ALIKE", "WAL_REMOVED"],
-        { kind: "rewind", source, divergentFile, onProgress },
+        {
+          kind: "rewind",
+          source,
+          divergentFile,
+          onProgress,
+          keepsData: metadataFile.current().mayHaveDivergentData,
+        },
         CLONE_TIMEOUT_MS,
       ),
     );
@@ -352,8 +374,8 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     failedClones: () => failedClones,
     cloneProgress() {
       if (transfer === null || clock.nowMs() - transfer.atMs > TRANSFER_STALL_MS) return null;
-      const { source, bytes, ofBytes: totalBytes } = transfer;
-      return { source, bytes, ofBytes: totalBytes };
+      const { atMs: _atMs, ...progress } = transfer;
+      return progress;
     },
   };
 }

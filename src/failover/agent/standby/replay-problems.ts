@@ -12,7 +12,15 @@ import { formatDurationMs as show } from "../../../core/text/units.ts";
 import { promotableSites } from "../../state-machine/promotable.ts";
 import type { AgentContext } from "../loop/site-resources.ts";
 import type { MemberPoller } from "../member/poller.ts";
-import { trackReplay, REPLAY_BACKLOG_MAX_MS, type ReplayBacklog, replayBacklogMs } from "./replay-backlog.ts";
+import { type ProgressRate, trackRate } from "./progress-rate.ts";
+import {
+  trackReplay,
+  REPLAY_BACKLOG_MAX_MS,
+  type ReplayBacklog,
+  replayBacklogMs,
+  estimateReplay,
+  type ReplayEstimate,
+} from "./replay-backlog.ts";
 import { reinitialiseCommand } from "./rejoin-decision.ts";
 import { isReplayPaused } from "../member/report.ts";
 
@@ -119,25 +127,46 @@ export interface ReplayMonitorOptions
   readonly poller: Pick<MemberPoller, "observed" | "nextObservation">;
 }
 
-export async function monitorReplay(options: ReplayMonitorOptions): Promise<void> {
+export interface ReplayMonitor {
+  /** Null unless the member is a standby that responds. */
+  estimate(): ReplayEstimate | null;
+  run(): Promise<void>;
+}
+
+export function startReplayMonitor(options: ReplayMonitorOptions): ReplayMonitor {
   const { site, plan, fullPlan, poller, decisions, problems, clock, signal } = options;
   const plannedDelayMs = siteOf(fullPlan, site).applyDelayMs ?? 0;
   const recoveryTimeMs = Math.min(...fullPlan.objectives.map((objective) => objective.recoveryTimeMs));
   // The primary, its successor, and the standbys that the successor's commits wait for.
   const sitesNeeded = 2 + (plan.whenReplicaLost === "block" ? plan.acknowledgements : 0);
   let backlog: ReplayBacklog | undefined;
+  let rate: ProgressRate | undefined;
+  let estimate: ReplayEstimate | null = null;
+  let previouslyFlushed = 0;
 
   function problemsOf(observed: Reading<MemberObservation>): SiteProblem[] {
     const replication = observed.kind === "known" ? observed.value.replication : undefined;
     const nowMs = clock.nowMs();
     backlog = replication?.inRecovery === true ? trackReplay(backlog, replication, nowMs) : undefined;
+    estimate = null;
     if (replication?.inRecovery !== true) return [];
+    const { flushed, replayed } = replication;
+    const isHeldBack = isReplayPaused(observed) || replication.delay !== undefined;
+    const isBusy = !isHeldBack && replayed < previouslyFlushed && replayed >= (rate?.position ?? 0);
+    rate = trackRate(rate, { position: replayed, isBusy }, nowMs);
+    previouslyFlushed = flushed;
+    const roundMs = replayBacklogMs(backlog, nowMs);
+    estimate = estimateReplay(Math.max(0, flushed - replayed), roundMs, rate);
+    // A standby that has not connected since its start replays what it has on disk, and does not know how much that is.
+    const isReplayingLocalLog = replication.replaying && replication.source === null && flushed <= replayed;
+    if (isReplayingLocalLog) estimate = { backlog: null, remainingMs: null };
+    if (isHeldBack) estimate = { ...estimate, remainingMs: null };
     const { view } = decisions.state();
     return replayProblems({
       delayMs: replication.delay?.ms ?? 0,
       plannedDelayMs,
       isPaused: isReplayPaused(observed),
-      backlogMs: replayBacklogMs(backlog, nowMs),
+      backlogMs: Math.max(roundMs, estimate.remainingMs ?? 0),
       backlogBytes: replication.flushed - replication.replayed,
       isStreaming: replication.source !== null,
       isCandidate: plan.candidates.includes(site),
@@ -147,15 +176,19 @@ export async function monitorReplay(options: ReplayMonitorOptions): Promise<void
     });
   }
 
-  while (!signal.aborted) {
-    const observed = poller.observed();
-    const { replicationError: error, problems: diagnosed = [] } =
-      observed.kind === "known" ? observed.value : {};
-    problems.report("replay", [
-      ...problemsOf(observed),
-      ...replicationErrorProblems(site, error),
-      ...diagnosed,
-    ]);
-    await poller.nextObservation();
+  async function run(): Promise<void> {
+    while (!signal.aborted) {
+      const observed = poller.observed();
+      const { replicationError: error, problems: diagnosed = [] } =
+        observed.kind === "known" ? observed.value : {};
+      problems.report("replay", [
+        ...problemsOf(observed),
+        ...replicationErrorProblems(site, error),
+        ...diagnosed,
+      ]);
+      await poller.nextObservation();
+    }
   }
+
+  return { estimate: () => estimate, run };
 }

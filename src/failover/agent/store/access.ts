@@ -1,65 +1,73 @@
-// Starts the local store member and the clients for all members. If an operator has declared the other of two sites
-// lost, the store is rebuilt first (replacement.ts).
-import type { AgentMetadataFile } from "../member/metadata.ts";
+// Starts the local store member and the clients for all members. If an operator has declared sites lost, the store is
+// replaced first (replacement.ts).
+import type { Plan } from "../../../core/plan/plan.ts";
+import { type PeerStores, trackPeerStores } from "../forced-recovery/peer-stores.ts";
+import { forcedRecoveryKey, generationOf, readForcedRecovery } from "../forced-recovery/record.ts";
 import type { FailoverAgentOptions, FailoverPlan } from "../loop/options.ts";
 import { startStoreClient, type StoreClient } from "./client.ts";
 import { startStoreMember, type StoreMember, storeDirectory } from "./local-member.ts";
-import { seedStore, abandonStore } from "./replacement.ts";
+import { seedStore, abandonStore, type StoreReplacement } from "./replacement.ts";
+
+export interface StoreAccessOptions
+  extends Pick<FailoverPlan, "self" | "voters">,
+    Pick<
+      FailoverAgentOptions,
+      "site" | "dataDirectory" | "storeEngine" | "storeInstalled" | "openStore" | "clock" | "log"
+    > {
+  readonly plan: Plan;
+  readonly authors: readonly string[];
+  readonly retryMs: number;
+  /** With two sites, the one that bootstraps the first store and has its only vote. Otherwise null. */
+  readonly soleVoter: string | null;
+  readonly forgetStore: (replacement: StoreReplacement) => Promise<void>;
+}
 
 export interface StoreAccess extends AsyncDisposable {
   readonly storeMember: StoreMember;
   readonly storeClient: StoreClient;
-  /** This site's swap authors, each with its own cell. */
-  readonly authors: ReturnType<typeof authorsOf>;
+  readonly peerStores: PeerStores;
 }
 
-const authorsOf = (site: string) => ({
-  renewals: `${site}/renewals`,
-  swaps: `${site}/swaps`,
-  quorum: `${site}/quorum`,
-  workflows: `${site}/flows`,
-  history: `${site}/past`,
-  password: `${site}/password`,
-});
-
 /** Throws OutlastError (PORT_IN_USE, STORE_NOT_FOUNDED). */
-export async function startStoreAccess(
-  options: FailoverAgentOptions,
-  plan: FailoverPlan,
-  metadataFile: AgentMetadataFile,
-): Promise<StoreAccess> {
-  const { site, dataDirectory, clock } = options;
-  const { self, voters, isSingleVoter, candidates, timings } = plan;
+export async function startStoreAccess(options: StoreAccessOptions): Promise<StoreAccess> {
+  const { site, self, voters, soleVoter, authors, retryMs, clock } = options;
+  const directory = storeDirectory(options.dataDirectory);
+  const peers = voters.filter(({ name }) => name !== site);
   await using stack = new AsyncDisposableStack();
-  const seedEntries = isSingleVoter
-    ? await abandonStore(storeDirectory(dataDirectory), metadataFile, clock)
-    : null;
-  const [firstCandidate = site] = candidates;
+  const seedEntries = await abandonStore(directory, options.forgetStore, clock);
+  const recovery = await readForcedRecovery(directory);
+  const peerStores = trackPeerStores(recovery, peers);
+  const bootstrapSite = seedEntries === null ? soleVoter : site;
   const storeMember = stack.use(
     await startStoreMember({
       ...options,
       engine: options.storeEngine,
       installed: options.storeInstalled,
       members: seedEntries === null ? voters : [self],
-      ...(isSingleVoter ? { bootstrapSite: seedEntries === null ? firstCandidate : site } : {}),
+      ...(bootstrapSite === null ? {} : { bootstrapSite }),
+      ...(bootstrapSite === null ? { confirmedPeers: peerStores.confirmedPeers } : {}),
     }),
   );
-  const authors = authorsOf(site);
+  // An etcd member serves any client, whichever store that belongs to. This site therefore asks no member that may belong
+  // to an older store, and its swaps fail in a newer one.
+  const generationGuards = {
+    mayUse: (memberIndex: number) =>
+      memberIndex === 0 || peerStores.mayUse(peers[memberIndex - 1]?.name ?? ""),
+    forbiddenKey: forcedRecoveryKey(generationOf(recovery) + 1),
+  };
   const storeClient = stack.use(
     startStoreClient({
-      memberClients: [self, ...voters.filter(({ name }) => name !== site)].map(({ address }) =>
-        options.openStore(address),
-      ),
-      authors: Object.values(authors),
-      retryMs: timings.retryMs,
-      isSingleVoter,
+      memberClients: [self, ...peers].map(({ address }) => options.openStore(address)),
+      authors,
+      retryMs,
+      ...(soleVoter === null ? generationGuards : { isSingleVoter: true }),
       clock,
     }),
   );
   if (seedEntries !== null) {
     await using store = options.openStore(self.address);
-    await seedStore(storeDirectory(dataDirectory), store, seedEntries, clock);
+    await seedStore(directory, store, seedEntries, clock);
   }
   const ownedStack = stack.move();
-  return { storeMember, storeClient, authors, [Symbol.asyncDispose]: () => ownedStack.disposeAsync() };
+  return { storeMember, storeClient, peerStores, [Symbol.asyncDispose]: () => ownedStack.disposeAsync() };
 }

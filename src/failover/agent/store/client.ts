@@ -16,6 +16,10 @@ import { STATE_PREFIX, type StateSwap } from "./state-records.ts";
 
 export interface StoreClientOptions {
   readonly memberClients: readonly ConsensusStore[];
+  /** Whether the member with this index may be used now. The default is all of them, and the first always must be. */
+  readonly mayUse?: (memberIndex: number) => boolean;
+  /** Every swap fails in a store that has this key. */
+  readonly forbiddenKey?: string;
   /** This agent's swap authors, each with its own cell. */
   readonly authors: readonly string[];
   /** The next member is tried after this long without a response. */
@@ -62,11 +66,14 @@ export interface StoreClient extends AsyncDisposable {
 }
 
 export function startStoreClient(options: StoreClientOptions): StoreClient {
-  const { memberClients, authors, retryMs, isSingleVoter = false, clock } = options;
+  const { authors, retryMs, isSingleVoter = false, forbiddenKey, clock } = options;
+  const usableClients = () => options.memberClients.filter((_, index) => options.mayUse?.(index) !== false);
+  const guard = forbiddenKey === undefined ? [] : [{ key: forbiddenKey, revision: 0 }];
   const cellRevisions = new Map<string, number>();
   const recordCell = (author: string, cell: Pick<AuthorCell, "revision"> | null) =>
     void cellRevisions.set(author, Math.max(cellRevisions.get(author) ?? 0, cell?.revision ?? 0));
   const storeAt = (index: number): ConsensusStore => {
+    const memberClients = usableClients();
     const store = memberClients[index % memberClients.length];
     if (store === undefined) throw new RangeError("no store");
     return store;
@@ -82,6 +89,7 @@ export function startStoreClient(options: StoreClientOptions): StoreClient {
   ): Promise<Outcome<T>> {
     const stopController = new AbortController();
     const combinedSignal = AbortSignal.any([signal, stopController.signal]);
+    const memberClients = usableClients();
     const failures = memberClients.map(() => Promise.withResolvers<void>());
     let lastOutcome: Outcome<T> = { kind: "unknown", failure: TIMED_OUT };
     const requests = memberClients.map(async (store, index) => {
@@ -125,7 +133,10 @@ export function startStoreClient(options: StoreClientOptions): StoreClient {
     signal: AbortSignal,
   ) {
     const cellRevision = cellRevisions.get(author) ?? 0;
-    const outcome = await store.swap({ author, token, cellRevision, compare, write }, signal);
+    const outcome = await store.swap(
+      { author, token, cellRevision, compare: [...compare, ...guard], write },
+      signal,
+    );
     if (outcome.kind !== "done") return { outcome, cellRevision };
     const result = outcome.value;
     if (result.kind === "swapped") {
@@ -163,7 +174,7 @@ export function startStoreClient(options: StoreClientOptions): StoreClient {
       return outcome.kind === "failed" ? { kind: "refused", currentEntries: null } : { kind: "unknown" };
     },
     async swap(author, token, swap, signal) {
-      for (const store of memberClients) {
+      for (const store of usableClients()) {
         const timeoutSignal = AbortSignal.any([signal, AbortSignal.timeout(SWAP_MAX_MS)]);
         const { outcome, cellRevision, swapped } = await send(store, author, token, swap, timeoutSignal);
         if (swapped !== undefined) return swapped;
@@ -192,7 +203,7 @@ export function startStoreClient(options: StoreClientOptions): StoreClient {
     },
     watch,
     async [Symbol.asyncDispose]() {
-      await Promise.all(memberClients.map((store) => store[Symbol.asyncDispose]()));
+      await Promise.all(options.memberClients.map((store) => store[Symbol.asyncDispose]()));
     },
   };
 }

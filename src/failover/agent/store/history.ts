@@ -1,9 +1,11 @@
 // Stores history entries for opened epochs and rejoined members, each written once under its own key. At most HISTORY_ENTRIES_MAX
 // of each kind are kept, and the oldest are deleted first.
 import * as z from "zod";
+import { type ForcedRecovery, forcedRecoverySchema } from "../../../core/api/agent-workflows.ts";
 import type { EpochOpenedRecord, RejoinRecord } from "../../state-machine/workflows/history.ts";
 import { newId } from "../../../platform/runtime/random.ts";
 import type { StoreEntry } from "../../store/contract.ts";
+import { FORCED_RECOVERIES_PREFIX } from "../forced-recovery/record.ts";
 import type { StoreClient } from "./client.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
@@ -38,6 +40,7 @@ export interface FailoverHistoryStore {
   read(signal: AbortSignal): Promise<{
     readonly openedEpochs: readonly EpochOpenedRecord[];
     readonly rejoins: readonly RejoinRecord[];
+    readonly forcedRecoveries: readonly ForcedRecovery[];
   } | null>;
   /** Returns whether the entry is stored, by this call or an earlier one. Concurrent callers need different authors. */
   recordOpened(record: EpochOpenedRecord, signal: AbortSignal): Promise<boolean>;
@@ -101,14 +104,16 @@ export function openFailoverHistoryStore(
 
   return {
     async read(signal) {
-      const [epochEntries, rejoinEntries] = await Promise.all([
+      const [epochEntries, rejoinEntries, recoveryEntries] = await Promise.all([
         entries(OPENED_PREFIX, signal),
         entries(REJOINED_PREFIX, signal),
+        entries(FORCED_RECOVERIES_PREFIX, signal),
       ]);
-      if (epochEntries === null || rejoinEntries === null) return null;
+      if (epochEntries === null || rejoinEntries === null || recoveryEntries === null) return null;
       return {
         openedEpochs: parseEntries(openedSchema, epochEntries),
         rejoins: parseEntries(rejoinedSchema, rejoinEntries),
+        forcedRecoveries: parseEntries(forcedRecoverySchema, recoveryEntries),
       };
     },
     recordOpened: (record, signal) => writeOnce(OPENED_PREFIX, sortableEpoch(record.epoch), record, signal),

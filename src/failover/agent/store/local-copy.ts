@@ -1,10 +1,11 @@
-// Keeps a local copy of the store's keys, in case the other of two sites fails together with the store's vote. It is
+// Keeps a local copy of the store's keys, in case the store loses its quorum for good. It is
 // rewritten periodically, and when the epoch, the synchronous set or the control record changes. etcd's own data would
 // not do, because a member that restarts without a leader serves no requests.
+import { join } from "node:path";
 import * as z from "zod";
 import type { ClusterView } from "../../state-machine/cluster-view.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
-import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
+import { readText, writeFileAtomic, OWNER_ONLY } from "../../../platform/runtime/files/files.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { tryWriting } from "../readiness/write-failures.ts";
@@ -18,6 +19,8 @@ const copySchema = z.array(z.object({ key: z.string(), value: z.string() }));
 const POLL_MS = 900;
 const REWRITE_EVERY_MS = 30_000;
 const READ_MAX_MS = 1_000;
+
+export const storeCopyFile = (storeDirectory: string): string => join(storeDirectory, "copy.json");
 
 export interface StoreCopyOptions {
   readonly file: string;
@@ -60,7 +63,11 @@ export async function maintainStoreCopy(options: StoreCopyOptions): Promise<void
       );
       if (readOutcome.kind === "done") {
         const entries = readOutcome.value.entries.map(({ key, value }) => ({ key, value }));
-        const isWritten = await tryWriting(problems, file, writeFileAtomic(file, JSON.stringify(entries)));
+        const isWritten = await tryWriting(
+          problems,
+          file,
+          writeFileAtomic(file, JSON.stringify(entries), OWNER_ONLY),
+        );
         copiedVersion = isWritten ? version : "";
         copiedAtMs = clock.nowMs();
       }

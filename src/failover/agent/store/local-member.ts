@@ -10,7 +10,11 @@ import { makeDirectory } from "../../../platform/runtime/files/files.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { newId } from "../../../platform/runtime/random.ts";
 import type { ClusterView } from "../../state-machine/cluster-view.ts";
-import { type ConsensusMember, startConsensusMember } from "../member/consensus-member.ts";
+import {
+  type ConsensusMember,
+  startConsensusMember,
+  type ConsensusMemberOptions,
+} from "../member/consensus-member.ts";
 import { reclaimSpace } from "../member/space-reclaim.ts";
 import { fetchPeerData } from "../loop/peer-status.ts";
 
@@ -21,8 +25,9 @@ export interface StoreMemberOptions {
   readonly installed: EngineInstallation;
   readonly site: string;
   readonly members: MemberSpec["members"];
-  /** The site that bootstraps the store if only one site votes. Otherwise all sites bootstrap it together. */
+  /** The site that bootstraps the store alone. If absent, all sites bootstrap it together. */
   readonly bootstrapSite?: string;
+  readonly confirmedPeers?: ConsensusMemberOptions["confirmedPeers"];
   readonly dataDirectory: string;
   readonly clock: Clock;
   readonly log: Log;
@@ -33,6 +38,8 @@ export interface StoreMember extends ConsensusMember {
   moveLeader(to: string, signal: AbortSignal): Promise<Outcome>;
   /** Takes one step towards being the only voting member. Returns whether that has been reached. */
   voteAlone(signal: AbortSignal): Promise<Outcome<boolean>>;
+  /** Takes one step towards a second voting member. Returns whether there is one. */
+  admitLearner(signal: AbortSignal): Promise<boolean>;
   /** Reclaims space in the store until the signal aborts. It does not defragment during a failover or workflow. */
   reclaimSpace(view: () => ClusterView | null, signal: AbortSignal): Promise<void>;
 }
@@ -72,6 +79,7 @@ export async function startStoreMember(options: StoreMemberOptions): Promise<Sto
     spec,
     dataDirectory,
     ...(options.bootstrapSite === undefined ? {} : { bootstrapSite: options.bootstrapSite }),
+    ...(options.confirmedPeers === undefined ? {} : { confirmedPeers: options.confirmedPeers }),
     clock,
     log: {
       ...log,
@@ -85,6 +93,7 @@ export async function startStoreMember(options: StoreMemberOptions): Promise<Sto
     ...member,
     moveLeader: (to, signal) => leadership.moveLeader(spec, to, signal),
     voteAlone: (signal) => leadership.stepTowardsSoleVoter(spec, signal),
+    admitLearner: (signal) => leadership.admitLearner(spec, signal),
     reclaimSpace: (view, signal) =>
       reclaimSpace({
         location: spec,

@@ -4,6 +4,7 @@
 import { rename } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
+import { forcedRecoverySchema } from "../../../core/api/agent-workflows.ts";
 import { OutlastError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import {
@@ -11,19 +12,22 @@ import {
   readText,
   removeTree,
   writeFileAtomic,
+  OWNER_ONLY,
 } from "../../../platform/runtime/files/files.ts";
 import { newId } from "../../../platform/runtime/random.ts";
 import { type ConsensusStore, SWAP_KEYS_MAX } from "../../store/contract.ts";
+import { writeForcedRecovery } from "../forced-recovery/record.ts";
 import { memberProcess } from "../member/process.ts";
-import type { AgentMetadataFile } from "../member/metadata.ts";
 import type { SeedEntry } from "./generations.ts";
 import { STATE_PREFIX } from "./state-records.ts";
 
+/** `recovery` is absent with two sites. */
+const newStore = { generation: z.int(), recovery: forcedRecoverySchema.optional() };
 const replacementSchema = z.discriminatedUnion("kind", [
-  z.object({ kind: z.literal("join"), generation: z.int() }),
+  z.object({ kind: z.literal("join"), ...newStore }),
   z.object({
     kind: z.literal("found"),
-    generation: z.int(),
+    ...newStore,
     entries: z.array(z.object({ key: z.string(), value: z.string() })),
   }),
 ]);
@@ -35,15 +39,15 @@ const SEED_TIMEOUT_MS = 30_000;
 const RETRY_MS = 100;
 
 export const writeStoreReplacement = (directory: string, replacement: StoreReplacement): Promise<void> =>
-  writeFileAtomic(join(directory, FILE), JSON.stringify(replacement));
+  writeFileAtomic(join(directory, FILE), JSON.stringify(replacement), OWNER_ONLY);
 
 /**
  * Stops the old store member and moves its data aside. Returns the new store's initial keys, or null if none is to be
- * bootstrapped.
+ * bootstrapped. `forgetStore` must durably drop whatever else the site has recorded about the old one.
  */
 export async function abandonStore(
   directory: string,
-  metadataFile: AgentMetadataFile,
+  forgetStore: (replacement: StoreReplacement) => Promise<void>,
   clock: Clock,
 ): Promise<readonly SeedEntry[] | null> {
   const text = await readText(join(directory, FILE));
@@ -57,7 +61,8 @@ export async function abandonStore(
   if (names.includes(asideName)) await removeTree(join(directory, "member"));
   else if (names.includes("member")) await rename(join(directory, "member"), join(directory, asideName));
   await removeTree(join(directory, "founding"));
-  await metadataFile.update(() => ({ store: null, otherSiteLost: replacement.kind === "found" }));
+  await forgetStore(replacement);
+  if (replacement.recovery !== undefined) await writeForcedRecovery(directory, replacement.recovery);
   if (replacement.kind === "found") return replacement.entries;
   await removeTree(join(directory, FILE));
   return null;

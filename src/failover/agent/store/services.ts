@@ -1,11 +1,16 @@
 // Feeds trusted views of the store to the state machine, and maintains the store's leader placement, voting membership
 // and disk space.
+import type { AgentStatus } from "../../../core/api/agent.ts";
 import { leaseTimeoutAtMs } from "../../state-machine/next-swap.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
+import { type GenerationMonitor, startGenerationMonitor } from "../forced-recovery/monitor.ts";
+import { isStoreUp } from "../forced-recovery/refusal.ts";
+import { forcedRecoveryHandler } from "../forced-recovery/request.ts";
 import type { AgentContext } from "../loop/site-resources.ts";
 import type { MemberBootstrap } from "../member/bootstrap.ts";
 import type { MemberPoller } from "../member/poller.ts";
 import { keepStoreLeaderAway } from "./leader-placement.ts";
+import { maintainStoreCopy, storeCopyFile } from "./local-copy.ts";
 import { storeDirectory } from "./local-member.ts";
 import { startTwoSiteStore, type TwoSiteStore } from "./two-sites.ts";
 import { startStoreWatcher, type StoreWatcher } from "./watcher.ts";
@@ -19,13 +24,16 @@ export interface StoreServicesOptions extends AgentContext {
   readonly bootstrap: Pick<MemberBootstrap, "highestRevision" | "checkStore">;
   readonly poller: Pick<MemberPoller, "observed">;
   readonly closeFence: () => void;
+  readonly workload: string;
+  readonly ownStatus: () => AgentStatus;
   /** Restarts the agent, to switch to another store. */
   readonly restartRequested: () => void;
 }
 
 export interface StoreServices extends StoreWatcher {
-  /** Null if there are more than two sites, where no operator has to declare a site lost. */
-  readonly twoSites: Pick<TwoSiteStore, "operatorAction" | "rebuildStore"> | null;
+  readonly operatorAction: TwoSiteStore["operatorAction"];
+  readonly rebuildStore: TwoSiteStore["rebuildStore"];
+  readonly receiveNotice: GenerationMonitor["receiveNotice"];
   run(): Promise<unknown>;
 }
 
@@ -44,13 +52,25 @@ const servingSite = ({ view }: FailoverState): string | null => {
 export function startStoreServices(options: StoreServicesOptions): StoreServices {
   const { site, plan, storeClient, storeMember, decisions, bootstrap, poller, clock, log, signal } = options;
   const { renewalMs } = plan.timings;
-  const twoSites = plan.isSingleVoter
-    ? startTwoSiteStore({
-        ...options,
-        storeDirectory: storeDirectory(options.dataDirectory),
-        storeReadAtMs: () => watcher.readAtMs(),
-      })
-    : null;
+  const rebuildOptions = {
+    ...options,
+    storeDirectory: storeDirectory(options.dataDirectory),
+    storeReadAtMs: () => watcher.readAtMs(),
+    suspend(reason: string): void {
+      if (decisions.state().distrustReason === reason) return;
+      decisions.distrust(reason);
+      options.closeFence();
+    },
+  };
+  const twoSites = plan.isSingleVoter ? startTwoSiteStore(rebuildOptions) : null;
+  const generationMonitor = plan.isSingleVoter
+    ? null
+    : startGenerationMonitor({
+        ...rebuildOptions,
+        noticeIntervalMs: renewalMs,
+        isStoreUsable: () =>
+          decisions.state().distrustReason === null && isStoreUp(watcher.readAtMs(), clock.nowMs()),
+      });
   const probeStall = stallProbe(options);
   const watcher = startStoreWatcher({
     storeClient,
@@ -89,12 +109,22 @@ export function startStoreServices(options: StoreServicesOptions): StoreServices
       log,
       signal,
     });
+  // What an untrusted store holds must not replace the last good copy.
+  const trustedView = () => (decisions.state().distrustReason === null ? decisions.state().view : null);
   return {
     ...watcher,
-    twoSites,
+    operatorAction: () => twoSites?.operatorAction() ?? null,
+    rebuildStore: twoSites?.rebuildStore ?? forcedRecoveryHandler(rebuildOptions),
+    receiveNotice: (sender, address) => generationMonitor?.receiveNotice(sender, address) ?? false,
     run: () =>
       Promise.all([
         twoSites === null ? moveLeaderAway() : twoSites.run(),
+        generationMonitor?.run(),
+        maintainStoreCopy({
+          ...options,
+          file: storeCopyFile(rebuildOptions.storeDirectory),
+          view: trustedView,
+        }),
         storeMember.reclaimSpace(() => decisions.state().view, signal),
       ]),
   };

@@ -49,6 +49,7 @@ const openedSchema = z.object({
   standbys: z.array(z.string()),
   acknowledgements: nonNegativeInt,
   bypassed: z.literal(true).optional(),
+  degraded: z.literal(true).optional(),
 });
 const controlSchema = z.object({ paused: z.boolean(), workflow: z.string().nullable() });
 const sealSchema = z.object({

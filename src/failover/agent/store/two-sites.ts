@@ -2,12 +2,12 @@
 // losing the other site stops nothing. If the voter fails, an operator declares it lost, and the store is rebuilt from
 // the surviving copy. A site whose store may have been replaced trusts it only after the other site has responded or
 // has been declared down.
-import { join } from "node:path";
 import type { Reading } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
+import { STORE_DOWN_MS } from "../forced-recovery/refusal.ts";
 import { tryWriting } from "../readiness/write-failures.ts";
 import type { ProblemBoard } from "../readiness/problem-board.ts";
 import type { WorkflowHandlers } from "../api/server.ts";
@@ -15,7 +15,7 @@ import type { DecisionLoop } from "../loop/decision-loop.ts";
 import type { AgentMetadataFile } from "../member/metadata.ts";
 import type { FailoverPlan } from "../loop/options.ts";
 import { fetchPeerStatus } from "../loop/peer-status.ts";
-import { maintainStoreCopy, readStoreCopy } from "./local-copy.ts";
+import { readStoreCopy, storeCopyFile } from "./local-copy.ts";
 import {
   epochInEntries,
   seedEntriesFrom,
@@ -32,12 +32,13 @@ export interface TwoSiteStoreOptions {
   readonly site: string;
   readonly plan: FailoverPlan;
   readonly metadataFile: AgentMetadataFile;
-  readonly storeClient: Pick<StoreClient, "read" | "readKeys">;
+  readonly storeClient: Pick<StoreClient, "read">;
   readonly storeMember: Pick<StoreMember, "status" | "voteAlone">;
   readonly storeDirectory: string;
   readonly storeReadAtMs: () => number | null;
   readonly decisions: DecisionLoop;
-  readonly closeFence: () => void;
+  /** Closes the fence and stops all cluster actions. */
+  readonly suspend: (reason: string) => void;
   /** Restarts the agent, whose state belongs to the old store. */
   readonly restartRequested: () => void;
   readonly problems: ProblemBoard;
@@ -58,8 +59,6 @@ const POLL_MS = 900;
 const SILENT_POLL_MS = 200;
 const SILENT_MAX_MS = 300;
 const STEP_MS = 100;
-/** After this long without a successful read, the store's voter is considered down. */
-const STORE_DOWN_MS = 3_000;
 const READ_MAX_MS = 1_000;
 
 function otherSite(site: string, { voters }: FailoverPlan) {
@@ -71,9 +70,9 @@ function otherSite(site: string, { voters }: FailoverPlan) {
 export function startTwoSiteStore(options: TwoSiteStoreOptions): TwoSiteStore {
   const { site, plan, metadataFile, storeClient, storeMember, storeReadAtMs, decisions, clock, log, signal } =
     options;
-  const { problems } = options;
+  const { problems, suspend } = options;
   const other = otherSite(site, plan);
-  const copyFile = join(options.storeDirectory, "copy.json");
+  const copyFile = storeCopyFile(options.storeDirectory);
   let generationState: StoreGenerationDecision = "unconfirmed";
   let isOtherSilent = true;
 
@@ -113,12 +112,6 @@ export function startTwoSiteStore(options: TwoSiteStoreOptions): TwoSiteStore {
       );
   }
 
-  function suspend(reason: string): void {
-    if (decisions.state().distrustReason === reason) return;
-    decisions.distrust(reason);
-    options.closeFence();
-  }
-
   async function joinOther(generation: number): Promise<void> {
     suspend(`an operator declared ${site} lost and failed over to ${other.name}: this site is rejoining`);
     await writeStoreReplacement(options.storeDirectory, { kind: "join", generation });
@@ -149,7 +142,8 @@ export function startTwoSiteStore(options: TwoSiteStoreOptions): TwoSiteStore {
   }
 
   async function rebuildStore({ lost: lostSite, by, reason }: StoreRebuildRequest) {
-    if (lostSite !== other.name) return { refused: `the other site is ${other.name}, not ${lostSite}` };
+    if (lostSite !== other.name)
+      return { refused: `the other site is ${other.name}, not ${String(lostSite)}` };
     const otherReading = await otherStore();
     if (otherReading.isServing)
       return {
@@ -222,12 +216,7 @@ export function startTwoSiteStore(options: TwoSiteStoreOptions): TwoSiteStore {
           else await coalescedSleep(clock, POLL_MS, signal);
         }
       };
-      const view = () => decisions.state().view;
-      await Promise.all([
-        pollOtherSite(),
-        keepSoleVote(),
-        maintainStoreCopy({ file: copyFile, storeClient, view, problems, clock, signal }),
-      ]);
+      await Promise.all([pollOtherSite(), keepSoleVote()]);
     },
   };
 }

@@ -207,8 +207,10 @@ export async function startKernelFence(options: KernelFenceOptions): Promise<Fen
         return done(undefined);
       });
     },
-    endReads: async (signal) =>
-      state.readerGeneration === null ? done(undefined) : change({ readerGeneration: null }, signal),
+    endReads: async (signal) => {
+      await queue(async () => undefined); // an admission may be on its way
+      return state.readerGeneration === null ? done(undefined) : change({ readerGeneration: null }, signal);
+    },
     hasRefused: async (address) => (state.epoch === null ? await hasRefused(address) : null),
     check: async () => {
       if (wasTableDeleted) return await audit();

@@ -1,5 +1,6 @@
 // Builds a workload's history for `outlast history`: who moved the primary, when, why and where, with the estimated and
 // actual data loss. It joins the agents' records of workflows, opened epochs and rejoined members.
+import type { ForcedRecovery } from "../../../core/api/agent-workflows.ts";
 import type { EpochRecord } from "../../../core/failover/epoch-records.ts";
 import type { WorkflowRecord } from "./advance.ts";
 import { describeLoss } from "../data-loss/failover-loss.ts";
@@ -31,7 +32,7 @@ export interface RejoinRecord {
 export interface FailoverHistoryEntry {
   readonly at: string | null;
   /** "takeover" is an automatic failover, and "founding" is the bootstrap. */
-  readonly kind: WorkflowKind | "takeover" | "founding";
+  readonly kind: WorkflowKind | "takeover" | "founding" | "forced-recovery";
   readonly by: string;
   /** The name in the requester's certificate. If null, `by` is unverified input. */
   readonly person: string | null;
@@ -57,6 +58,7 @@ export interface FailoverHistoryRecords {
   readonly workflows: readonly WorkflowRecord[];
   readonly openedEpochs: readonly EpochOpenedRecord[];
   readonly rejoins: readonly RejoinRecord[];
+  readonly forcedRecoveries?: readonly ForcedRecovery[];
 }
 
 const NOTHING_LOST = { ms: 0, bytes: 0, words: "the new primary has every acknowledged write" };
@@ -70,6 +72,7 @@ export function failoverHistory({
   workflows: unsortedWorkflows,
   openedEpochs,
   rejoins,
+  forcedRecoveries = [],
 }: FailoverHistoryRecords): FailoverHistoryEntry[] {
   const workflows = unsortedWorkflows.toSorted((a, b) => (a.askedAt ?? "").localeCompare(b.askedAt ?? ""));
   const epochs = openedEpochs.toSorted((a, b) => a.epoch - b.epoch);
@@ -94,9 +97,30 @@ export function failoverHistory({
     (workflow): FailoverHistoryEntry =>
       workflowEntry(workflow, epochByWorkflow.get(workflow.id) ?? null, rejoins),
   );
-  return [...automaticEntries, ...workflowEntries].toSorted(
+  return [...automaticEntries, ...workflowEntries, ...forcedRecoveries.map(forcedRecoveryEntry)].toSorted(
     (a, b) => (a.at ?? "").localeCompare(b.at ?? "") || (a.epoch ?? 0) - (b.epoch ?? 0),
   );
+}
+
+/** The promotion that follows has an entry of its own. */
+function forcedRecoveryEntry(recovery: ForcedRecovery): FailoverHistoryEntry {
+  const { generation, site, lost, by, reason, at, possibleLoss } = recovery;
+  const what = `declared ${lost.join(", ")} lost, and rebuilt the consensus store as generation ${generation}`;
+  return {
+    at,
+    kind: "forced-recovery",
+    by,
+    person: null,
+    why: reason,
+    from: null,
+    to: site,
+    epoch: null,
+    outcome: "done",
+    because: null,
+    predictedLoss: { ms: null, bytes: null, words: possibleLoss },
+    reallyLost: null,
+    steps: [{ step: "rebuild-store", what, by: site }],
+  };
 }
 
 function epochEntry(openedEpoch: EpochOpenedRecord, rejoins: readonly RejoinRecord[]): FailoverHistoryEntry {

@@ -52,7 +52,28 @@ function certificateAdvice(responses: readonly SiteResponse[], wall: string): st
   ];
 }
 
+/** An outage this long is not an election. */
+const QUORUM_LOST_MS = 10_000;
+
+function lostMajorityAdvice(responses: readonly SiteResponse[]): string[] {
+  const silent = responses.filter(({ status }) => status.kind !== "known").map(({ site }) => site);
+  const survivors = responses.flatMap(({ status }) =>
+    status.kind === "known" ? (status.value.recovery ?? []) : [],
+  );
+  const isQuorumLost =
+    responses.length > 2 &&
+    2 * silent.length >= responses.length &&
+    survivors.some(({ role }) => role !== "witness") &&
+    survivors.every(({ store }) => (store.readAgeMs ?? QUORUM_LOST_MS) >= QUORUM_LOST_MS);
+  return isQuorumLost
+    ? [
+        `bring ${silent.join(" or ")} back to restore the quorum; if they are lost for good, 'outlast failover --lost ${silent.join(",")} --reason TEXT' shows what a forced recovery would lose`,
+      ]
+    : [];
+}
+
 export const nextSteps = (responses: readonly SiteResponse[], wall: string): string[] => [
+  ...lostMajorityAdvice(responses),
   ...quotaAdvice(responses),
   ...certificateAdvice(responses, wall),
 ];

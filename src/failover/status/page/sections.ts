@@ -3,7 +3,8 @@ import { historyKindLabel, historyOutcomeLabel } from "../../../core/api/history
 import { formatCount, formatDuration } from "../../../core/text/quantities.ts";
 import { type Html, html } from "../../../core/text/html.ts";
 import { isBlocking } from "../readiness.ts";
-import { formatAge, formatLagAmount } from "../status-lines.ts";
+import { formatAge } from "../progress.ts";
+import { formatLagAmount } from "../status-lines.ts";
 import type { SiteStatus, WorkloadStatus } from "../workload-status.ts";
 import { type StatusPageSnapshot, LAG_WINDOW_MS, type LagSample, STALE_AFTER_MS } from "./snapshot.ts";
 import type { AgentHistoryEntry } from "../../../core/api/agent-workflows.ts";

@@ -32,6 +32,8 @@ export interface SiteProbeResult {
   readonly epoch: number | null;
   /** Whether the site reported that it accepts readers. Absent if the response did not say. */
   readonly ableToRead?: boolean;
+  readonly isStale?: boolean;
+  readonly generation?: number;
   /** The duration of the probe, or the time to connect if the check measures that separately. */
   readonly roundTripMs?: number;
   /** 0 … 1: the part of its recent requests that the site reports as failed. */
@@ -110,6 +112,8 @@ export function currentSiteHealth(state: SiteHealthState): SiteHealth[] {
     because: healthReason(site, state),
     epoch: site.epoch,
     // Not damped, because moving readers to another site does them no harm.
+    ...(site.lastResult?.isStale === true ? { isStale: true } : {}),
+    ...(site.lastResult?.generation === undefined ? {} : { generation: site.lastResult.generation }),
     ...(site.lastResult?.ableToRead === undefined
       ? {}
       : { ableToRead: site.reachable && site.lastResult.ableToRead }),

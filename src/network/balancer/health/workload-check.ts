@@ -65,6 +65,8 @@ function parseProbeResponse(status: number, text: string): ProbeResponse {
     epoch: report.epoch ?? null,
     evidenceAgeMs: report.evidenceAgeMs ?? null,
     ...(report.ableToRead === undefined ? {} : { ableToRead: report.ableToRead }),
+    ...(report.isStale === true ? { isStale: true } : {}),
+    ...(report.generation === undefined ? {} : { generation: report.generation }),
     ...(report.errorRatio === undefined ? {} : { errorRatio: report.errorRatio }),
   };
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { exampleBalancerPlan } from "../plan-example.ts";
-import { chooseReaderSites, sameReaderSites } from "./reader-sites.ts";
+import { chooseReaderSites, sameReaderSites, withoutOutdatedReaders } from "./reader-sites.ts";
 
 const plan = exampleBalancerPlan();
 /**
@@ -64,4 +64,27 @@ test("if the plan keeps readers off the primary, they are explicitly refused", (
   assert.equal(at("Arr").get("eu-central"), "frankfurt");
   assert.equal(at("Auu").get("eu-central"), null);
   assert.equal(chooseReaderSites({ ...plan, balancer }, new Map()).size, 0);
+});
+
+test("readers go to a site without a primary only as the last resort, and never to one that a forced recovery left behind", () => {
+  const userPlan = { workload: { databases: "yours" }, balancer: {} } as Parameters<
+    typeof withoutOutdatedReaders
+  >[0];
+  const readable = (storeGeneration: number, ...changes: object[]) =>
+    withoutOutdatedReaders(
+      userPlan,
+      changes.map((change) => ({
+        site: "",
+        because: "",
+        epoch: null,
+        reachable: true,
+        ableToCommit: false,
+        ableToRead: true,
+        ...change,
+      })),
+      storeGeneration,
+    ).map(({ ableToRead }) => ableToRead);
+  assert.deepEqual(readable(1, { isStale: true }, {}), [false, true]);
+  assert.deepEqual(readable(1, { isStale: true }, { reachable: false }), [true, true]);
+  assert.deepEqual(readable(2, {}, { generation: 2, isStale: true }), [false, true]);
 });

@@ -13,15 +13,17 @@ export function chooseReaderSites(
   plan: RoutingPlan,
   reports: ReadonlyMap<string, ReceivedHealthReport>,
   drained: ReadonlySet<string> = NO_DRAINED_SITES,
+  storeGeneration = 1,
 ): ReaderSites {
   const fresh = [...reports.values()].filter(({ ageMs }) => ageMs <= healthReportMaxAgeMs(plan));
   const siteByRegion = new Map<string, string | null>();
   for (const { name: region } of plan.regions) {
     const regionReports = fresh.filter(({ row }) => row.region === region);
     // Another region's order by latency says nothing about this one.
-    const siteHealth =
+    const reportedHealth =
       regionReports[0]?.row.sites ??
       fresh.flatMap(({ row }) => row.sites.map((each) => ({ ...each, latencyRank: 0 })));
+    const siteHealth = withoutOutdatedReaders(plan, reportedHealth, storeGeneration);
     const refusesReaders = plan.balancer.readers?.otherwise === "nobody" && siteHealth.length > 0;
     const choose = (candidates: readonly SiteHealth[]): string | null => {
       const readable = candidates.filter(({ reachable, ableToRead }) => reachable && ableToRead === true);
@@ -33,6 +35,33 @@ export function chooseReaderSites(
     if (site !== null || refusesReaders) siteByRegion.set(region, site);
   }
   return siteByRegion;
+}
+
+/**
+ * Marks the sites that accept readers but must get none: those that have not joined a forced recovery, and those without a
+ * primary, as long as another site has current data. The ledger's front-end reports neither.
+ */
+export function withoutOutdatedReaders(
+  plan: RoutingPlan,
+  siteHealth: readonly SiteHealth[],
+  storeGeneration: number,
+): readonly SiteHealth[] {
+  if (plan.workload?.databases !== "yours") return siteHealth;
+  const isAbandoned = ({ generation = 1 }: SiteHealth) => generation < storeGeneration;
+  const primaryTakesReaders = plan.balancer.readers?.otherwise !== "nobody";
+  const hasCurrentSite = siteHealth.some(
+    (health) =>
+      health.reachable &&
+      health.ableToRead === true &&
+      health.isStale !== true &&
+      !isAbandoned(health) &&
+      (primaryTakesReaders || !health.ableToCommit),
+  );
+  return siteHealth.map((health) =>
+    health.ableToRead === true && (isAbandoned(health) || (health.isStale === true && hasCurrentSite))
+      ? { ...health, ableToRead: false }
+      : health,
+  );
 }
 
 /**

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { exampleBalancerPlan } from "../plan-example.ts";
+import type { RouteStore } from "./route-store.ts";
 import { startRouteTracker } from "./route-tracker.ts";
 import type { RegionView } from "./region-view.ts";
 
@@ -65,4 +66,25 @@ test("a new epoch at the same site changes the route's epoch, but not its serial
   tracker.decide([serves("paris", 1)]);
   assert.equal(tracker.decide([serves("paris", 3)]), false);
   assert.deepEqual([tracker.current()?.epoch, tracker.current()?.serial], [3, 1]);
+});
+
+test("after a forced recovery no region is routed to the old generation, however long the survivor is down", async () => {
+  let nowMs = 0;
+  const clock = { nowMs: () => nowMs, wall: () => "" } as unknown as Clock;
+  const log = { emit: () => undefined, info: () => undefined, warning: () => undefined } as unknown as Log;
+  const first = await startRouteTracker({ plan: exclusive, store: null, log, clock });
+  const elsewhere = (view: RegionView) => ({ ...view, region: "eu-central" });
+  const sitesOf = (tracker: typeof first) =>
+    tracker.current()?.groups.flatMap(({ weights }) => Object.keys(weights));
+  first.decide([serves("paris", 1), elsewhere(serves("paris", 1))]);
+  assert.ok(first.decide([serves("paris", 2), elsewhere(serves("frankfurt", 1_010_001))]));
+  assert.deepEqual(sitesOf(first), ["frankfurt", "frankfurt"]);
+
+  const saved = { route: first.current(), generation: 0 };
+  const store = { read: async () => ({ saved, because: "" }) } as unknown as RouteStore;
+  for (const tracker of [first, await startRouteTracker({ plan: exclusive, store, log, clock })]) {
+    nowMs += 3_600_000;
+    tracker.decide([serves("paris", 9), elsewhere(serves("paris", 9))]);
+    assert.deepEqual(sitesOf(tracker), ["frankfurt", "frankfurt"]);
+  }
 });

@@ -1,6 +1,7 @@
 // Holds a running balancer's route: recomputes it from views, logs changes, and persists it across restarts. Only this
 // file keeps the previous route.
-import type { RoutingPlan } from "../../../core/plan/plan.ts";
+import { firstEpochOfGeneration, generationOfEpoch } from "../../../core/failover/epoch-generations.ts";
+import { hasWorkload, type RoutingPlan } from "../../../core/plan/plan.ts";
 import type { Route } from "../../../core/routing/route.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
@@ -12,7 +13,7 @@ import { hasSinglePrimary, type RegionView, withoutStaleEpochs } from "./region-
 
 /**
  * A workload that is bootstrapped again restarts at epoch 1, so an epoch that no site reports is forgotten after this
- * time.
+ * time. Its generation is never forgotten, because the sites of an older one may return and serve at any time.
  */
 const EPOCH_RETENTION_MS = 60_000;
 
@@ -20,7 +21,7 @@ export interface RouteTracker {
   current(): Route | null;
   /** Describes the source of the current route, for display. */
   source(): string;
-  /** Recomputes the route, and returns whether a weight changed. Drained sites get no new clients but stay usable. */
+  /** Recomputes the route, and returns whether a weight or the store's generation changed. Drained sites get no new clients but stay usable. */
   decide(views: readonly RegionView[], drained?: ReadonlySet<string>): boolean;
   /**
    * Returns the sites that could serve a region at the last decision, excluding stale epochs, or null if none is known.
@@ -31,6 +32,8 @@ export interface RouteTracker {
    * has no single primary.
    */
   primaryEpoch(region: string): number | null;
+  /** The newest generation of the consensus store whose primary this balancer has seen. */
+  storeGeneration(): number;
   /** Saves the current route for the next start. Failures are logged, never thrown, and the route stays in effect. */
   save(generation: number): Promise<void>;
 }
@@ -49,10 +52,14 @@ export async function startRouteTracker(options: {
     log.warning(`using the last known good route, serial ${route.serial}, ${stored.because}`);
   let lastViews: readonly RegionView[] = [];
   let newestEpoch: { readonly epoch: number; readonly atMs: number } | null = null;
+  /** Only Outlast's own agents number their epochs by generation. */
+  const hasGenerations = hasWorkload(plan) && hasSinglePrimary(plan);
+  let storeGeneration = hasGenerations ? generationOfEpoch(route?.epoch ?? 0) : 1;
   return {
     generation: stored.saved?.generation ?? 0,
     current: () => route,
     source: () => source,
+    storeGeneration: () => storeGeneration,
     usableSites: (region) => {
       const candidates = lastViews.find((view) => view.region === region)?.candidates ?? null;
       return candidates === null || candidates.length === 0 ? null : candidates;
@@ -65,7 +72,23 @@ export async function startRouteTracker(options: {
       if (newestEpoch !== null && nowMs - newestEpoch.atMs > EPOCH_RETENTION_MS) newestEpoch = null;
       if (hasSinglePrimary(plan) && observedEpoch >= (newestEpoch?.epoch ?? 0))
         newestEpoch = { epoch: observedEpoch, atMs: nowMs };
-      const views = observedViews.map((view) => withoutStaleEpochs(view, newestEpoch?.epoch ?? null));
+      const isNewGeneration = hasGenerations && generationOfEpoch(observedEpoch) > storeGeneration;
+      if (isNewGeneration) storeGeneration = generationOfEpoch(observedEpoch);
+      const oldestValidEpoch =
+        storeGeneration > 1
+          ? Math.max(firstEpochOfGeneration(storeGeneration), newestEpoch?.epoch ?? 0)
+          : (newestEpoch?.epoch ?? null);
+      const newestView = isNewGeneration
+        ? observedViews.find(({ epoch }) => epoch === observedEpoch)
+        : undefined;
+      const views = observedViews
+        .map((view) => withoutStaleEpochs(view, oldestValidEpoch))
+        // A region without a candidate would hold its route, which leads to the old generation.
+        .map((view) =>
+          newestView === undefined || (view.candidates ?? []).length > 0
+            ? view
+            : { ...newestView, region: view.region },
+        );
       lastViews = views;
       const { route: next, changedRegions } = decideRoute(
         plan,
@@ -84,7 +107,7 @@ export async function startRouteTracker(options: {
             ? `route held: ${next.groups.map((group) => `${group.region}: ${group.because}`).join(" | ")}`
             : "route no longer held",
         );
-      if (changedRegions.length === 0) return false;
+      if (changedRegions.length === 0) return isNewGeneration;
       log.emit({
         event: "route-changed",
         serial: next.serial,

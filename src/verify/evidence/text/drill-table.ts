@@ -108,7 +108,7 @@ function replicaLine({ name, caughtUp, missing }: ReplicaReadBack): string {
 }
 
 /**
- * For a restore drill. The operator delay is shown separately, because the simulated operator is faster than a real
+ * For a drill with an operator. The operator delay is shown separately, because the simulated operator is faster than a real
  * one.
  */
 function restoredLine({ status }: DrillResult): string {
@@ -119,9 +119,9 @@ function restoredLine({ status }: DrillResult): string {
     predictedRpoMs === undefined ? "" : ` (predicted: ${formatDuration(predictedRpoMs)} at most)`;
   const availabilityNote =
     backAfterMs === undefined ? "" : `, data available ${formatDuration(backAfterMs)} after the fault`;
-  return `Requested   ${formatDuration(askedAfterMs)} after the fault by a simulated operator; substitute your team's response time
-Restored    to ${formatDuration(restoredStateAgeMs)} before the fault${predictionNote}${availabilityNote}
-`;
+  const requested = `Requested   ${formatDuration(askedAfterMs)} after the fault by a simulated operator; substitute your team's response time\n`;
+  if (restoredStateAgeMs === null && backAfterMs === undefined) return requested;
+  return `${requested}Restored    to ${formatDuration(restoredStateAgeMs)} before the fault${predictionNote}${availabilityNote}\n`;
 }
 
 /** The divergence of an eventually consistent workload. */

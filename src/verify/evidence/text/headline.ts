@@ -32,6 +32,7 @@ const FAULT_DESCRIPTIONS: Readonly<Record<string, (site: string, fault: Describe
   "lose-site": (site) => `${site} lost`,
   "lose-site-with-disks": (site) => `${site} lost with its disks`,
   "lose-region": (site) => `region of ${site} lost`,
+  "lose-majority": () => "all sites but one lost",
   "lose-everything": () => "all sites lost with their disks",
   "isolate-site": (site) => `${site} partitioned from the other sites`,
   "cut-pair": (site, { peer }) =>

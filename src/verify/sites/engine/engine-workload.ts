@@ -10,6 +10,7 @@ import { memberProcess } from "../lab/faults/processes.ts";
 import { lostSites } from "../lab/inject-fault.ts";
 import { labDrillCriteria, worstCountedClients } from "../lab/lab-criteria.ts";
 import { describeNotServing, isLabRedundantSince } from "../lab/lab-view.ts";
+import { operatorFailoverRunbook } from "../lab/operator-runbook.ts";
 import type { LabDrillContext, LabDrillRequest } from "../lab/request.ts";
 import { defaultRunbook, type RunbookFactory } from "../lab/runbook.ts";
 import { waitWithNotice } from "../lab/watch.ts";
@@ -27,7 +28,9 @@ export const engineWorkload =
   (
     request: LabDrillRequest,
     context: LabDrillContext,
-    runbookOf: RunbookFactory = defaultRunbook,
+    runbookOf: RunbookFactory = request.fault.sparesOneSite === true
+      ? operatorFailoverRunbook
+      : defaultRunbook,
   ): OpenLabWorkload =>
   (originNs, onEvent) => {
     const { plan, topology, signal } = context;
@@ -43,7 +46,7 @@ export const engineWorkload =
     return {
       watch,
       longestHoldMs: runbook.longestMs,
-      recoversWithinMs: servesWithinMs(plan),
+      recoversWithinMs: servesWithinMs(context),
       unservedAdvice: {
         where: "load generators",
         next: "start the lab with 'outlast lab up' and test its virtual IP from 'outlast lab exec clients/REGION'",
@@ -104,7 +107,7 @@ export const engineWorkload =
             watch.logs,
             context,
             () => isLabRedundantSince(currentView(), plan, lost, healedNs),
-            servesWithinMs(plan),
+            servesWithinMs(context),
             () => describeNotServing(currentView(), plan, `not caught up: ${lost.join(", ") || "a replica"}`),
           ));
       },

@@ -1,6 +1,6 @@
 // Watches the lab of an engine that Outlast's agents run, and waits until it serves.
 import { OutlastError } from "../../../core/outcome.ts";
-import { dataSites, type Plan } from "../../../core/plan/plan.ts";
+import { dataSites } from "../../../core/plan/plan.ts";
 import { engineFacts } from "../../../engines/table.ts";
 import { throwIfInterrupted } from "../../../platform/runtime/interrupted.ts";
 import {
@@ -18,21 +18,29 @@ export type LabWatcher = LogWatcher<LabView>;
 export const watchLab = logWatcherOf(EMPTY_LAB_VIEW, applyLabEvent);
 
 const SERVING_WITHIN_MS = 60_000;
+/** On managed clusters, the pods, gateways and tunnel start within the same wait. */
+const MANAGED_CLUSTERS_FACTOR = 3;
 /** Also applies after a site failure, because its engine restarts. */
-export function servesWithinMs(plan: Plan): number {
+export function servesWithinMs({
+  plan,
+  clientService,
+}: Pick<LabDrillContext, "plan" | "clientService">): number {
   const facts = engineFacts(plan.workload.engine);
   // All sites share the machine, so each one beyond the usual three slows down the others' start.
-  const defaultMs = SERVING_WITHIN_MS * Math.max(1, dataSites(plan).length - 2);
+  const siteFactor = Math.max(1, dataSites(plan).length - 2);
+  const defaultMs =
+    SERVING_WITHIN_MS * siteFactor * (clientService === undefined ? 1 : MANAGED_CLUSTERS_FACTOR);
   return ("startupTimeoutMs" in facts ? facts.startupTimeoutMs : undefined) ?? defaultMs;
 }
 
 /** Throws LAB_NOT_SERVING. */
 export async function waitUntilServing(
   { logs, currentView }: LabWatcher,
-  { plan, signal, onProgress }: LabDrillContext,
-  isReady = (): boolean => isLabServing(currentView(), plan),
-  withinMs = servesWithinMs(plan),
+  context: LabDrillContext,
+  isReady = (): boolean => isLabServing(currentView(), context.plan),
+  withinMs = servesWithinMs(context),
 ): Promise<void> {
+  const { plan, signal, onProgress } = context;
   const isServing = await waitWithNotice(logs, { signal, onProgress }, isReady, withinMs, () =>
     describeNotServing(currentView(), plan, "the sites are not ready"),
   );

@@ -62,16 +62,22 @@ export const worstCountedClients = ({ load }: Pick<LabDrillRequest, "load">): Pr
   regions: "surviving",
 });
 
-export const objectivesFor = (plan: Plan, fault: Pick<LabFault, "effect" | "domain">): DrillObjectives => ({
+export const objectivesFor = (
+  plan: Plan,
+  fault: Pick<LabFault, "effect" | "domain" | "sparesOneSite">,
+): DrillObjectives => ({
   ...siteObjectives(plan, fault),
-  consistency: GUARANTEES[strategyOf(plan).drillRules.guarantee],
+  // A forced recovery may lose writes, which strong consistency forbids.
+  consistency:
+    GUARANTEES[fault.sparesOneSite === true ? "single-primary" : strategyOf(plan).drillRules.guarantee],
 });
 
 /** Returns the plan's RTO and RPO objectives for the loss of a site or a region, as far as they apply to the fault. */
 export function siteObjectives(
   plan: Pick<Plan, "objectives">,
-  fault: Pick<LabFault, "effect" | "domain">,
+  fault: Pick<LabFault, "effect" | "domain" | "sparesOneSite">,
 ): Omit<DrillObjectives, "consistency"> {
+  if (fault.sparesOneSite === true) return { recoveryTimeMs: null, loss: null };
   const applicable = plan.objectives.filter(({ survive }) => survive === (fault.domain ?? "site"));
   const strictest = (key: "recoveryTimeMs" | "recoveryPointMs"): number | null =>
     applicable.length === 0 ? null : Math.min(...applicable.map((objective) => objective[key]));

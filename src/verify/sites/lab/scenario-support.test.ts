@@ -27,6 +27,7 @@ const ONLY_BACKUPS = [...DRILL_SCENARIOS.values()].flatMap(({ kind, needs }) =>
 test("a plan with cold sites supports nearly every scenario, even with user databases", () => {
   assert.deepEqual(refusals(example("backup-restore")), {
     "lose-region": "DRILL_NEEDS_REGION_OBJECTIVE",
+    "lose-majority": "DRILL_NOT_BUILT",
     "lose-shard": "DRILL_NEEDS_SHARDS",
     "corrupt-page": "DRILL_NEEDS_A_REPLICA",
     "delete-cluster": "NOT_FOR_CLUSTERS",
@@ -65,7 +66,7 @@ test("lose-everything requires backups, and moving a pod requires eastWest", () 
     "force-delete-pod": "NOT_FOR_CLUSTERS",
   };
   assert.deepEqual(refusals(example("postgresql-synchronous")), onHostNetwork);
-  assert.deepEqual(refusals(example("etcd")), onHostNetwork);
+  assert.deepEqual(refusals(example("etcd")), { ...onHostNetwork, "lose-majority": "DRILL_NOT_BUILT" });
 });
 
 test("replicated user databases support only the backup scenarios", () => {

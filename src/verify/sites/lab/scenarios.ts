@@ -4,7 +4,7 @@ import type { LabFault } from "./faults/fault.ts";
 import { deleteCluster, forceDeletePod, freezeApiServer, replaceNode } from "./faults/clusters.ts";
 import { partitionOneWay, partitionPair, isolateSite } from "./faults/partitions.ts";
 import { diskFull, lossyLink, slowClientLink, slowLink } from "./faults/degrade.ts";
-import { loseEverything, loseRegion, loseSite, loseSiteWithDisks } from "./faults/lose-site.ts";
+import { loseEverything, loseMajority, loseRegion, loseSite, loseSiteWithDisks } from "./faults/lose-site.ts";
 import { corruptPage, deleteBackups, deleteEverything, overwriteEverything } from "./faults/mistakes.ts";
 import { powerLoss, powerLossAll } from "./faults/power-loss.ts";
 import { freezeAgent, freezeMember, killAgent, killMember } from "./faults/processes.ts";
@@ -14,6 +14,7 @@ const ALL: readonly LabFault[] = [
   loseSite,
   loseSiteWithDisks,
   loseRegion,
+  loseMajority,
   loseEverything,
   powerLoss,
   powerLossAll,

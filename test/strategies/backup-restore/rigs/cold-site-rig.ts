@@ -1,6 +1,6 @@
 // Runs inside the namespaces of test/support/rig/run-rig.ts: an application writes to the only data site, which is backed up to
 // a directory outside all sites. The site and its disks are destroyed, and an operator fails over to the cold site.
-// Prints one JSON line.
+// With the argument "majority", the witness is lost too, and the recovery is forced. Prints one JSON line.
 import { appendFile, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Plan } from "../../../../src/core/plan/plan.ts";
@@ -27,7 +27,9 @@ import { logProgress, runRigDrill } from "../../../support/rig/rig-drill.ts";
 import type { RigSiteName } from "../../../support/rig/sites.ts";
 import { until } from "../../../support/until.ts";
 
-const [, directory = ""] = process.argv.slice(2);
+const [, directory = "", variant = ""] = process.argv.slice(2);
+const isMajorityLost = variant === "majority";
+const FORCED = ["--lost", "paris,frankfurt", "--reason", "flood", "--allow-data-loss", "--workload", "shop"];
 const planFile = join(directory, "plan.yaml");
 const passwordFile = join(directory, "vault.password");
 
@@ -75,13 +77,20 @@ async function drill(agents: RigAgents): Promise<unknown> {
 
   const [lostAtMs, lostAtWall] = [clock.nowMs(), clock.wall()];
   await agents.lose("paris");
+  if (isMajorityLost) await agents.lose("frankfurt");
   await runner.stop();
   const written = [...acknowledged];
   await rm(join(directory, "paris"), { recursive: true });
   await clock.sleep(2_000); // the operator's reaction time
   const during = await readStatus();
   const archived = await restorableRange(["-f", planFile]);
-  const result = await agents.runCli("london", "failover", "--to", "london");
+  const result = await agents.runCli(
+    "london",
+    "failover",
+    "--to",
+    "london",
+    ...(isMajorityLost ? FORCED : []),
+  );
   logProgress(`${result.code} ${result.stdout} ${result.stderr}`);
   const servedMs = (await serves("london", 60_000)) - lostAtMs;
   const lost = await lostWritesAt(directory, "london", written, lostAtMs);
@@ -90,6 +99,7 @@ async function drill(agents: RigAgents): Promise<unknown> {
 
   // The failed site returns with empty disks. The operator reseeds it, and then switches back to it.
   await agents.comeBack("paris");
+  if (isMajorityLost) await agents.comeBack("frankfurt");
   const emptyAgain = await until("paris is in contact with the store", 60_000, async () => {
     const status = await agents.status("paris");
     return status?.recovery?.store.inContact === true ? status.member.data : null;

@@ -87,3 +87,15 @@ describe("a cold site", () => {
     assert.ok(written > 20, String(written));
   });
 });
+
+test("a cold site that is the only survivor is recovered by force, from the backup", async () => {
+  const [report] = await runRig<RigReport>(
+    "test/strategies/backup-restore/rigs/cold-site-rig.ts",
+    ["majority"],
+    400_000,
+  );
+  assert.equal(report?.code, 0, report?.said);
+  assert.ok(report.acknowledged > 100 && report.lostMs <= 10_000, String(report.lostMs));
+  assert.match(report.after, /^shop: serving, primary london, epoch 10100\d\d/);
+  assert.deepEqual([report.back.codes, report.back.missing], [[0, 0], 0]);
+});

@@ -1,7 +1,11 @@
 // Runs `outlast drill partition-table` on real members. It must confirm documented behaviour and detect deviations from
 // it.
 import assert from "node:assert/strict";
+import { mkdtempDisposable, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
+import { editedExample } from "../../../plan/analysis/plans.ts";
 import { runPartitionTable, describeCell } from "../run-partition-table.ts";
 
 const table = (plan: string, ...options: string[]) => runPartitionTable(plan, 170_000, ...options);
@@ -46,4 +50,18 @@ test("active/active PostgreSQL: each side keeps serving, and neither sees the ot
     found.cuts[0]?.cells.every(({ question: requestKind, stale }) => requestKind === "write" || stale > 0),
   );
   assert.ok(found.latency.every(({ site, by, p50Ms }) => by === site && p50Ms !== null));
+});
+
+test("with readOnlyWithoutQuorum, an isolated standby serves its read-only port, and an isolated primary does not", async () => {
+  await using directory = await mkdtempDisposable(join(tmpdir(), "outlast-read-only-"));
+  const plan = join(directory.path, "plan.yaml");
+  await writeFile(plan, editedExample("postgresql-synchronous", { "strategy.readOnlyWithoutQuorum": "5m" }));
+  const { found } = await table(plan);
+  assert.deepEqual(found.differences, []);
+  const isolated = found.cuts.flatMap(({ cells, leader }) =>
+    cells
+      .filter(({ side, question }) => side.length === 1 && question === "read-here")
+      .map(({ side, served }) => `${side[0] === leader ? "primary" : "standby"}: ${served}`),
+  );
+  assert.deepEqual([...new Set(isolated)].sort(), ["primary: no", "standby: yes"]);
 });

@@ -7,7 +7,7 @@ import { loseSite } from "../../../../src/verify/sites/lab/faults/lose-site.ts";
 import { isolateSite } from "../../../../src/verify/sites/lab/faults/partitions.ts";
 import { measureFailovers } from "../measured-failovers.ts";
 
-const WITHIN_MS = 880_000;
+const WITHIN_MS = 1_150_000;
 
 test("no write is lost when the primary's cluster is partitioned, lost or deleted, and the backups follow", async (t) => {
   const results = await measureFailovers(

@@ -58,6 +58,22 @@ export const failoverOptions = (plan: Plan, fault: string, lostSite: string, to:
   ...(hasSingleVoter(plan) ? ["--lost", lostSite, "--allow-data-loss"] : []),
 ];
 
+/** The options of `outlast failover` after the loss of all sites but `to`. */
+export function forcedRecoveryOptions(plan: Plan, fault: string, to: string): string[] {
+  const lost = plan.sites.flatMap(({ name }) => (name === to ? [] : [name])).join(",");
+  return [
+    "--to",
+    to,
+    "--lost",
+    lost,
+    "--reason",
+    `drill ${fault}`,
+    "--allow-data-loss",
+    "--workload",
+    plan.name,
+  ];
+}
+
 /** `name` is the process name, which must be unique in the lab. Throws after `withinMs`. */
 export async function runOperatorCommand(
   host: string,

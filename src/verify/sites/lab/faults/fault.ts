@@ -1,4 +1,5 @@
 // Defines a fault as data that maps a target to changes in the lab. The lab supervisor applies and reverts them.
+import { dataSites, isPromotable, type SiteLayout } from "../../../../core/plan/plan.ts";
 import type { LabChange } from "../../../lab/changes.ts";
 import { labHostOf, type LabTopology } from "../../../lab/topology.ts";
 import type { FaultEffect } from "../../../../strategies/contract.ts";
@@ -22,6 +23,8 @@ export interface LabFault {
   readonly prelude?: { readonly ms: number; readonly changes: LabFault["changes"] };
   /** Set if the fault hits all sites in the region of its target. The plan's objectives for a region then apply. */
   readonly domain?: "region";
+  /** Set if the fault hits all sites but one. No objective of a plan covers that, and an operator must force a recovery. */
+  readonly sparesOneSite?: true;
   /** Set if the fault affects the link between two sites, so that a peer may be named. */
   readonly takesPeer?: true;
   /** Set if the fault requires this kind of disk. */
@@ -44,17 +47,24 @@ export const affectsAllSites = ({ effect }: Pick<LabFault, "effect">): boolean =
 export const labSiteNames = (topology: LabTopology): string[] =>
   topology.hosts.filter((host) => host.kind === "site").map((host) => host.name);
 
-/** The sites that a fault of one site or region hits. */
-export const sitesHit = (
-  { domain }: Pick<LabFault, "domain">,
+/** The site that takes over from `lostSite` if an operator chooses it. */
+export function survivingSite(plan: SiteLayout, lostSite: string): string {
+  const survivor = dataSites(plan).find((site) => site.name !== lostSite && isPromotable(site));
+  if (survivor === undefined) throw new RangeError(`there is no site to promote besides ${lostSite}`);
+  return survivor.name;
+}
+
+/** The sites that a fault of one or several whole sites hits. */
+export function sitesHit(
+  { domain, sparesOneSite }: Pick<LabFault, "domain" | "sparesOneSite">,
   { site }: FaultTarget,
   topology: LabTopology,
-): string[] =>
-  domain === undefined
-    ? [site]
-    : labSiteNames(topology).filter(
-        (name) => labHostOf(topology, name).region === labHostOf(topology, site).region,
-      );
+): string[] {
+  const sites = labSiteNames(topology);
+  if (sparesOneSite === true) return sites.filter((name) => name !== survivingSite(topology.plan, site));
+  if (domain === undefined) return [site];
+  return sites.filter((name) => labHostOf(topology, name).region === labHostOf(topology, site).region);
+}
 
 export const otherLabSites = (target: FaultTarget, topology: LabTopology): string[] =>
   labSiteNames(topology).filter((site) => site !== target.site);

@@ -51,6 +51,20 @@ export const loseRegion: LabFault = {
   lastsUntilHeal: true,
 };
 
+const ALL_BUT_ONE = { sparesOneSite: true } as const;
+
+export const loseMajority: LabFault = {
+  kind: "lose-majority",
+  summary:
+    "all sites but one standby fail, and an operator forces a recovery there; they return together, with their data",
+  ...ALL_BUT_ONE,
+  changes: (target, topology) =>
+    sitesHit(ALL_BUT_ONE, target, topology).map((host) => ({ kind: "lose-host", host, wipeDisks: false })),
+  needs: "agents",
+  effect: "site-unreachable",
+  lastsUntilHeal: true,
+};
+
 /** Only the backup repository survives, and the sites return as new machines. */
 export const loseEverything: LabFault = {
   kind: "lose-everything",

@@ -1,0 +1,57 @@
+// Measures how fast a clone, a replay or a catch-up advances, to estimate when it will end. Pure.
+import type { ReplicationView } from "../../../engines/contracts/engine.ts";
+
+export interface ProgressRate {
+  /** The start of the current window. */
+  readonly position: number;
+  readonly atMs: number;
+  /** Units per ms, or null if no window has been measured. */
+  readonly perMs: number | null;
+  /** The last window had work, and made no progress. That is an obstacle, so it does not lower the rate. */
+  readonly isStalled?: true;
+}
+
+const WINDOW_MS = 1_000;
+/** The weight of the newest window. Checkpoints and caches make single windows differ widely. */
+const SMOOTHING = 0.3;
+
+/** `isBusy` means that there was work all the time since the previous sample. Idle time says nothing about the rate. */
+export function trackRate(
+  previous: ProgressRate | undefined,
+  { position, isBusy }: { readonly position: number; readonly isBusy: boolean },
+  nowMs: number,
+): ProgressRate {
+  const { perMs = null } = previous ?? {};
+  if (previous === undefined || !isBusy) return { position, atMs: nowMs, perMs };
+  if (nowMs - previous.atMs < WINDOW_MS) return previous;
+  if (position <= previous.position) return { position, atMs: nowMs, perMs, isStalled: true };
+  const windowPerMs = (position - previous.position) / (nowMs - previous.atMs);
+  return {
+    position,
+    atMs: nowMs,
+    perMs: perMs === null ? windowPerMs : perMs + SMOOTHING * (windowPerMs - perMs),
+  };
+}
+
+/** Returns null if the rate is unknown, or if the work does not advance. */
+export const remainingMsAt = (rate: ProgressRate | undefined, remaining: number): number | null =>
+  remaining <= 0
+    ? 0
+    : rate?.perMs == null || rate.isStalled === true
+      ? null
+      : Math.round(remaining / rate.perMs);
+
+/** For each standby that is catching up, how fast it gains on the primary, which goes on writing. */
+export const trackCatchUps = (
+  previous: ReadonlyMap<string, ProgressRate>,
+  replication: Pick<ReplicationView, "flushed" | "standbys"> | undefined,
+  nowMs: number,
+): ReadonlyMap<string, ProgressRate> =>
+  new Map(
+    replication?.standbys
+      .filter(({ state, flushed }) => state === "catchup" && flushed > 0)
+      .map(({ name, flushed }) => [
+        name,
+        trackRate(previous.get(name), { position: flushed - replication.flushed, isBusy: true }, nowMs),
+      ]),
+  );

@@ -1,0 +1,52 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import type { Plan, TransactionReplication } from "../../../src/core/plan/plan.ts";
+import type { ReportedEpoch } from "../../../src/failover/status/current-epoch.ts";
+import type { SiteResponse } from "../../../src/failover/status/site-response.ts";
+import { parsePlan } from "../../../src/plan/parse.ts";
+import { predictCurrentRto } from "../../../src/strategies/transaction-replication/current-rto.ts";
+
+const parsed = parsePlan(readFileSync("examples/postgresql-synchronous.yaml", "utf8"), "plan.yaml");
+assert.ok("plan" in parsed);
+const example = parsed.plan as Plan<TransactionReplication>;
+
+function predict(
+  replayMs: Record<string, number | null>,
+  standbys: string[],
+  change: Partial<TransactionReplication> = {},
+) {
+  const responses = Object.entries(replayMs).map(([site, remainingMs]) => ({
+    site,
+    status: { kind: "known", value: { recovery: { replay: { backlog: 1, remainingMs } } } },
+  })) as unknown as SiteResponse[];
+  const epoch = { primary: "paris", standbys, acknowledgements: 1 } as ReportedEpoch;
+  return predictCurrentRto(
+    { ...example, strategy: { ...example.strategy, ...change } },
+    responses,
+    epoch,
+    1_000,
+  );
+}
+const BOTH = ["frankfurt", "london"];
+
+test("replay that ends while the failure is being detected adds nothing", () => {
+  assert.deepEqual(predict({ frankfurt: 0, london: 600 }, BOTH), {
+    ms: 1_000,
+    replayMs: 0,
+    replaySite: null,
+  });
+});
+
+test("a failover waits for every voter that must seal, and for the standby that must acknowledge afterwards", () => {
+  const slowLondon = { frankfurt: 0, london: 30_700 };
+  const waits = { ms: 31_000, replayMs: 30_000, replaySite: "london" };
+  assert.deepEqual(predict(slowLondon, BOTH, { whenReplicaLost: "continue" }), waits);
+  assert.deepEqual(predict(slowLondon, ["frankfurt"]), waits);
+  assert.equal(predict(slowLondon, ["frankfurt"], { whenReplicaLost: "continue" }).ms, 1_000);
+});
+
+test("the RTO is unknown if a standby that is needed does not respond or does not advance", () => {
+  assert.deepEqual(predict({ frankfurt: 0 }, BOTH), { ms: null, replayMs: null, replaySite: "london" });
+  assert.equal(predict({ frankfurt: null, london: 0 }, BOTH).ms, null);
+});
