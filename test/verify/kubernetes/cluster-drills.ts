@@ -1,6 +1,6 @@
 // Runs drills under live clients on sites that are Kubernetes clusters, and checks what every such drill must show.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
+import { globSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, type TestContext } from "node:test";
@@ -55,4 +55,14 @@ export function assertServedByOthers(
   withinMs = PHASES_MS.hold,
 ): void {
   assert.ok(worst !== null && worst < withinMs && onlyOnceHealed !== true, `recovered after ${worst} ms`);
+}
+
+/** When the program that injected this fault logged the message (RFC 3339). The fault must have been drilled once. */
+export function faultLogTime({ kind }: LabFault, message: RegExp): string {
+  const [file = ""] = globSync(join(evidenceRoot, "*", "logs", `*-fault-*-${kind}-*.jsonl`));
+  const line = readFileSync(file, "utf8")
+    .split("\n")
+    .find((each) => message.test(each));
+  assert.ok(line !== undefined, `${file} lacks ${message}`);
+  return (JSON.parse(line) as { readonly wall: string }).wall;
 }
