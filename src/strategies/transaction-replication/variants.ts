@@ -33,17 +33,15 @@ function layOut(base: Plan, isSynchronous: boolean): VariantLayout | string {
   // A commit must reach a site that does not fail together with the primary.
   const mustSurviveRegion = base.objectives.some(({ survive }) => survive === "region");
   const regions = Map.groupBy(dataSites({ sites }), ({ region }) => region);
-  const enforcesRegions =
-    mustSurviveRegion &&
-    regions.size > 1 &&
-    regions.size < settings.candidates.length &&
-    sites.length <= ENFORCED_SITES_MAX;
+  const mustLeaveRegion = mustSurviveRegion && regions.size > 1 && regions.size < settings.candidates.length;
+  const enforcesRegions = mustLeaveRegion && sites.length <= ENFORCED_SITES_MAX;
+  const largestRegion = Math.max(...[...regions.values()].map(({ length }) => length));
   const hasTooFewLeft = (enforcesRegions ? regions.size : settings.candidates.length) < 3;
   return {
     sites,
     strategy: {
       kind: KIND,
-      acknowledgements: 1,
+      acknowledgements: mustLeaveRegion && !enforcesRegions ? largestRegion : 1,
       ...(enforcesRegions ? ({ acknowledgeFrom: "other-regions" } as const) : {}),
       ...settings,
       ...(hasTooFewLeft ? ({ whenReplicaLost: "continue" } as const) : {}),
