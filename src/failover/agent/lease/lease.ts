@@ -14,7 +14,7 @@ import { trackLeaseLapses } from "./lapses.ts";
 import { type LogPublisher, startLogPublisher } from "./log-publisher.ts";
 import { allowedLossMs } from "../../state-machine/data-loss/loss-budget.ts";
 import type { NonceSource } from "./nonces.ts";
-import { NO_STALLS, recordRenewal, stallProblems } from "./stalls.ts";
+import { NO_STALLS, recordRenewal, stallProblems, recordLeaseEnd } from "./stalls.ts";
 import { maintainSynchronousSet } from "./synchronous-set.ts";
 import { type ReadGate, startReadGate } from "./read-gate.ts";
 import { startWriteGate } from "./write-gate.ts";
@@ -102,7 +102,7 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
       },
       recordEnd(nowMs) {
         lapseCount.recordEnd(nowMs);
-        stalls = { ...stalls, lastRenewal: null };
+        stalls = recordLeaseEnd(stalls, timings, nowMs);
       },
     },
     clock,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DEFAULT_LEASE_TIMINGS, leaseTimingsOf } from "../../../core/failover/lease-timings.ts";
-import { NO_STALLS, recordRenewal, stallProblems } from "./stalls.ts";
+import { NO_STALLS, recordRenewal, stallProblems, recordLeaseEnd } from "./stalls.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -41,4 +41,11 @@ test("neither the start of an epoch nor an outage of the store counts", () => {
 test("no tolerance above the largest one is suggested", () => {
   const warning = warningAfter([50_000], { timings: leaseTimingsOf({ toleranceMs: 60_000 }) });
   assert.match(warning, /; find what delays/);
+});
+
+test("a stall that cost the lease is recorded, but neither a handover nor a long partition", () => {
+  const serving = { lastRenewal: { epoch: 1, atMs: 100_000, epochSinceMs: 0 }, stalls: [] };
+  const recordedMs = (afterMs: number) =>
+    recordLeaseEnd(serving, DEFAULT_LEASE_TIMINGS, 100_000 + afterMs).stalls.map(({ lengthMs }) => lengthMs);
+  assert.deepEqual([150, 1_700, 60_000].map(recordedMs), [[], [1_500], []]);
 });

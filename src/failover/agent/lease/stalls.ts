@@ -1,4 +1,4 @@
-// Records the stalls that nearly caused a failover, and advises a longer tolerance. Pure.
+// Records the stalls that caused a failover or nearly did, and advises a longer tolerance. Pure.
 //
 // A stall is the time by which a renewal of the primary's lease succeeds late, whether the network, the store's disk or
 // the agent was slow. Other sites begin a failover at `silence` = tolerance + renewal.
@@ -44,6 +44,26 @@ export function recordRenewal(
   return {
     lastRenewal: { ...lastRenewal, atMs },
     stalls: isClose && isSettled ? [...stalls, { atMs, lengthMs }].slice(-STALLS_MAX) : stalls,
+  };
+}
+
+/** A primary that learns this soon that it has been replaced was stalled. A later one was cut off. */
+const NEEDLESS_FAILOVER_MS = 5_000;
+
+/** Records that this site no longer holds the lease. */
+export function recordLeaseEnd(
+  { lastRenewal, stalls }: StallRecord,
+  timings: LeaseTimings,
+  atMs: number,
+): StallRecord {
+  if (lastRenewal === null) return { lastRenewal, stalls };
+  const lengthMs = atMs - lastRenewal.atMs - timings.renewalMs;
+  const excessMs = lengthMs - toleranceOf(timings);
+  const causedFailover = excessMs >= 0 && excessMs <= NEEDLESS_FAILOVER_MS;
+  const isSettled = lastRenewal.atMs - lastRenewal.epochSinceMs >= SETTLING_MS;
+  return {
+    lastRenewal: null,
+    stalls: causedFailover && isSettled ? [...stalls, { atMs, lengthMs }].slice(-STALLS_MAX) : stalls,
   };
 }
 
