@@ -39,3 +39,27 @@ export const growingInterval =
   (minMs: number, maxMs: number) =>
   (waitedMs: number): number =>
     Math.min(Math.max(minMs, waitedMs / 10), maxMs);
+
+/** Runs `work` with a signal that aborts once `isObsolete` holds, which is checked every `intervalMs`. */
+export async function runUntilObsolete<T>(
+  isObsolete: () => boolean,
+  {
+    clock,
+    intervalMs,
+    signal,
+  }: { readonly clock: Pick<Clock, "sleep">; readonly intervalMs: number; readonly signal: AbortSignal },
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const stopController = new AbortController();
+  const cancelSignal = AbortSignal.any([signal, stopController.signal]);
+  const watching = (async () => {
+    while (!cancelSignal.aborted && !isObsolete()) await clock.sleep(intervalMs, cancelSignal);
+    stopController.abort();
+  })();
+  try {
+    return await work(cancelSignal);
+  } finally {
+    stopController.abort();
+    await watching;
+  }
+}

@@ -31,6 +31,7 @@ export interface MemberRequests {
     refusals: readonly Code[],
     action: ReplicationAction,
     timeoutMs?: number,
+    cancel?: AbortSignal,
   ): Promise<ActionProof | MemberRefusal<Code>>;
   /** Waits until the member has replayed its whole log, unless it is a delayed standby, and returns its state. */
   awaitReplay(timeoutMs?: number): Promise<ReplicationView>;
@@ -62,8 +63,8 @@ export function memberRequests({ site, member, clock, signal }: MemberRequestsOp
     notYet,
     perform: async (action, timeoutMs = REQUEST_TIMEOUT_MS, cancel = signal) =>
       orThrow(await member.perform(action, AbortSignal.any([timeoutSignal(timeoutMs), cancel]))),
-    async performUnless(refusals, action, timeoutMs = REQUEST_TIMEOUT_MS) {
-      const outcome = await member.perform(action, timeoutSignal(timeoutMs));
+    async performUnless(refusals, action, timeoutMs = REQUEST_TIMEOUT_MS, cancel = signal) {
+      const outcome = await member.perform(action, AbortSignal.any([timeoutSignal(timeoutMs), cancel]));
       if (outcome.kind !== "failed") return orThrow(outcome);
       const { code, what } = outcome.failure;
       const refused = refusals.find((refusal) => refusal === code);

@@ -19,7 +19,8 @@ import type {
 } from "../../../engines/contracts/engine.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { makeDirectory } from "../../../platform/runtime/files/files.ts";
-import { waitUntil } from "../../../platform/runtime/poll.ts";
+import { waitUntil, runUntilObsolete } from "../../../platform/runtime/poll.ts";
+import type { FailoverState } from "../../state-machine/site-state.ts";
 import {
   type MemberRequests,
   CLONE_TIMEOUT_MS,
@@ -41,6 +42,7 @@ export interface StandbyAttacherOptions {
   readonly spec: MemberSpec;
   readonly requests: MemberRequests;
   readonly rejoin: Rejoin;
+  readonly state: () => FailoverState;
   /** Another action is waiting for this one to end. */
   readonly isSuperseded: () => boolean;
   /** Divergent writes are saved here before a rewind. */
@@ -274,8 +276,11 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
   };
   const reseed = async (source: Source, epoch: number, cancel = signal) => {
     await member.stop(DEMOTE_GRACE_MS);
-    const keepsData = options.alwaysSetsAside || metadataFile.current().mayHaveDivergentData;
-    if (keepsData && (await member.hasData())) await options.setAside();
+    // What an interrupted rewind has left is unusable as a database, but may still hold the only copy of a write.
+    const keepsData = metadataFile.current().mayHaveDivergentData
+      ? (await member.hasData()) || (await engine.dataSeries?.(spec.memberDirectory)) != null
+      : options.alwaysSetsAside && (await member.hasData());
+    if (keepsData) await options.setAside();
     return await clone({ source }, epoch, cancel);
   };
   const clone = async (request: CloneRequest, epoch: number, cancel: AbortSignal) => {
@@ -318,18 +323,21 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     await makeDirectory(options.divergentDirectory);
     const name = `${clock.wall().replaceAll(":", "-")}-before-epoch-${epoch}.txt`;
     const divergentFile = join(options.divergentDirectory, name);
-    const rewindResult = await trackTransfer("rewind", source.name, (onProgress) =>
-      requests.performUnless(
-        ["HISTORIES_ALIKE", "WAL_REMOVED"],
-        {
-          kind: "rewind",
-          source,
-          divergentFile,
-          onProgress,
-          keepsData: metadataFile.current().mayHaveDivergentData,
-        },
-        CLONE_TIMEOUT_MS,
-      ),
+    const { mayHaveDivergentData: keepsData } = metadataFile.current();
+    // A source that hangs causes a failover, which must not wait for this rewind.
+    const hasNewerEpoch = () => (options.state().view?.epoch?.value.epoch ?? epoch) > epoch;
+    const rewindResult = await runUntilObsolete(
+      hasNewerEpoch,
+      { clock, intervalMs: REPEAT_PAUSE_MS, signal },
+      (cancel) =>
+        trackTransfer("rewind", source.name, (onProgress) =>
+          requests.performUnless(
+            ["HISTORIES_ALIKE", "WAL_REMOVED"],
+            { kind: "rewind", source, divergentFile, onProgress, keepsData },
+            CLONE_TIMEOUT_MS,
+            cancel,
+          ),
+        ),
     );
     if (!("refused" in rewindResult)) return rewindResult;
     const kind = rewindResult.refused === "WAL_REMOVED" ? "not-rewindable" : "unusable";

@@ -8,7 +8,7 @@
 // Nothing is recorded until the old data is gone, so after a crash the site starts on it and the workflow repeats the step.
 import { type Failure, OutlastError } from "../../../core/outcome.ts";
 import type { EngineProcess } from "../../../engines/contracts/engine.ts";
-import { waitUntil } from "../../../platform/runtime/poll.ts";
+import { waitUntil, runUntilObsolete } from "../../../platform/runtime/poll.ts";
 import {
   type DiscardDataOptions,
   discardRefusal,
@@ -65,19 +65,11 @@ export function startReinitialiser(options: ReinitialiserOptions): Reinitialiser
   async function cloneBeside(): Promise<void> {
     const { primary, epoch } = currentEpochRecord() ?? {};
     if (primary == null || epoch === undefined) return requests.notYet("a failover is in progress");
-    const stopController = new AbortController();
-    const cancelSignal = AbortSignal.any([signal, stopController.signal]);
-    const watching = (async () => {
-      while (!cancelSignal.aborted && currentEpochRecord()?.epoch === epoch)
-        await clock.sleep(POLL_MS, cancelSignal);
-      stopController.abort();
-    })();
-    try {
-      await options.replace(primary, epoch, cancelSignal);
-    } finally {
-      stopController.abort();
-      await watching;
-    }
+    await runUntilObsolete(
+      () => currentEpochRecord()?.epoch !== epoch,
+      { clock, intervalMs: POLL_MS, signal },
+      (cancelSignal) => options.replace(primary, epoch, cancelSignal),
+    );
   }
 
   async function replaceWithdrawn(workflowId: string, isUnique: boolean): Promise<string> {

@@ -7,6 +7,7 @@
 import { once } from "node:events";
 import { OutlastError } from "../../../core/outcome.ts";
 import type { MemberSpec } from "../../../engines/contracts/engine.ts";
+import { runUntilObsolete } from "../../../platform/runtime/poll.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { ProblemBoard } from "../readiness/problem-board.ts";
@@ -118,34 +119,28 @@ export function startRejoin(options: RejoinOptions): Rejoin {
     source: Source,
     work: (signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    const stopController = new AbortController();
-    const cancelSignal = AbortSignal.any([signal, stopController.signal]);
-    const watching = (async () => {
-      while (
-        !cancelSignal.aborted &&
-        !options.isSuperseded() &&
-        state().view?.epoch?.value.epoch === current.epoch
-      )
-        await clock.sleep(WATCH_MS, cancelSignal);
-      stopController.abort();
-    })();
-    isBusy = true;
-    try {
-      return await work(cancelSignal);
-    } catch (cause) {
-      if (cancelSignal.aborted) return requests.notYet(`the ${method} was interrupted`);
-      const failure = failureOf(cause);
-      const count = (current.failedAttempts[method]?.count ?? 0) + 1;
-      current.failedAttempts = {
-        ...current.failedAttempts,
-        [method]: { count, failure, atMs: clock.nowMs() },
-      };
-      return requests.notYet(decide(current, source).problem.cause);
-    } finally {
-      isBusy = false;
-      stopController.abort();
-      await watching;
-    }
+    const isObsolete = () => options.isSuperseded() || state().view?.epoch?.value.epoch !== current.epoch;
+    return await runUntilObsolete(
+      isObsolete,
+      { clock, intervalMs: WATCH_MS, signal },
+      async (cancelSignal) => {
+        isBusy = true;
+        try {
+          return await work(cancelSignal);
+        } catch (cause) {
+          if (cancelSignal.aborted) return requests.notYet(`the ${method} was interrupted`);
+          const failure = failureOf(cause);
+          const count = (current.failedAttempts[method]?.count ?? 0) + 1;
+          current.failedAttempts = {
+            ...current.failedAttempts,
+            [method]: { count, failure, atMs: clock.nowMs() },
+          };
+          return requests.notYet(decide(current, source).problem.cause);
+        } finally {
+          isBusy = false;
+        }
+      },
+    );
   }
 
   async function catchUp(

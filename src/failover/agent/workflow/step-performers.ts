@@ -1,6 +1,6 @@
 // Implements `checkCompletion` and `perform` for each kind of workflow step. `checkCompletion` is derived from the store and the local
 // member, so an agent that resumes a workflow reaches the same answer.
-import { pollUntil, waitUntil } from "../../../platform/runtime/poll.ts";
+import { pollUntil, runUntilObsolete } from "../../../platform/runtime/poll.ts";
 import { sharesRegion } from "../../state-machine/regions.ts";
 import type { StepProof, WorkflowRecord, StepOutcome } from "../../state-machine/workflows/advance.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
@@ -166,17 +166,15 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
         const refusal = await awaitSwitchoverReady();
         if (refusal !== null) return { refused: refusal };
         // Clients are served meanwhile, so a long checkpoint does no harm. A failover must not wait for it, however.
-        const ended = new AbortController();
-        const bounded = AbortSignal.any([signal, ended.signal, AbortSignal.timeout(CHECKPOINT_MAX_MS)]);
-        const hasLostLease = () => decisions.state().holder.kind !== "holding";
-        const watching = waitUntil(hasLostLease, {
-          clock,
-          intervalMs: HANDOVER_POLL_MS,
-          timeoutMs: CHECKPOINT_MAX_MS,
-          signal: bounded,
-        }).then(() => ended.abort());
-        const outcome = await member.perform({ kind: "checkpoint" }, bounded).finally(() => ended.abort());
-        await watching;
+        const outcome = await runUntilObsolete(
+          () => decisions.state().holder.kind !== "holding",
+          {
+            clock,
+            intervalMs: HANDOVER_POLL_MS,
+            signal: AbortSignal.any([signal, AbortSignal.timeout(CHECKPOINT_MAX_MS)]),
+          },
+          (cancelSignal) => member.perform({ kind: "checkpoint" }, cancelSignal),
+        );
         return outcome.kind === "done" ? proof(outcome.value.what) : { refused: outcome.failure.what };
       },
     },
