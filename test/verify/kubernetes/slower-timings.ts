@@ -13,6 +13,7 @@ export async function loadWithSlowerTimings(file: string) {
   document.setIn(["spec", "strategy", "lease"], { ticket: "2s", fence: "3s", renewal: "1s" });
   document.setIn(["spec", "balancer", "health"], { interval: "1s", timeout: "900ms" });
   document.setIn(["spec", "objectives", 0, "rto"], `${RTO_MS}ms`);
+  if (document.hasIn(["spec", "backup"])) document.setIn(["spec", "backup", "rpo"], "2m");
   const planText = String(document);
   const parsed = parsePlan(planText, file);
   assert.ok("plan" in parsed, JSON.stringify(parsed));
