@@ -91,7 +91,9 @@ function clusterSites(plan: Plan, lab: LabSupervisorClient, topology: LabTopolog
           listed,
         );
       });
-      await retryStep("the backups are healthy again", () => backup(survivor, "status", "--search-timeout", "2m"));
+      await retryStep("the backups are healthy again", () =>
+        backup(survivor, "status", "--search-timeout", "2m"),
+      );
     },
   };
 }

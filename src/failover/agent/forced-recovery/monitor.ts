@@ -87,7 +87,7 @@ export function startGenerationMonitor(options: GenerationMonitorOptions): Gener
   }
 
   async function admitSecondVoter(): Promise<void> {
-    while (!signal.aborted && !(await storeMember.admitLearner(signal)))
+    while (peers.length > 0 && !signal.aborted && !(await storeMember.admitLearner(signal)))
       await coalescedSleep(clock, POLL_MS, signal);
   }
 
