@@ -166,6 +166,10 @@ export interface DrillRules {
   faultRefusal(faultKind: string): Pick<Failure, "code" | "what" | "next"> | null;
   /** Why no partition table can be measured, or null if the strategy allows it. */
   readonly partitionTableObstacle: string | null;
+  /** Why the loss of a region cannot be drilled, or null if it can. */
+  readonly regionLossObstacle: string | null;
+  /** Why a forced recovery cannot be drilled, or null if it can. */
+  readonly majorityLossObstacle: string | null;
   /** The site whose side of a partition matters, or null if all sites are alike. */
   partitionPivotSite(leader: string | null): string | null;
 

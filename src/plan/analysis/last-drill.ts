@@ -83,7 +83,7 @@ const supersedes = (pass: ReviewedDrill, failure: ReviewedDrill): boolean =>
 const needsRegionDrill = (plan: Plan): boolean =>
   plan.objectives.some(({ survive }) => survive === "region") &&
   new Set(plan.sites.map(({ region }) => region)).size < plan.sites.length &&
-  !strategyOf(plan).drillRules.restoresBackups;
+  strategyOf(plan).drillRules.regionLossObstacle === null;
 
 export const reviewDrills = (plan: Plan, evidence: DrillEvidence): DrillReview =>
   reviewDrillsWith(

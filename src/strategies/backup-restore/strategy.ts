@@ -8,6 +8,8 @@ import { backupRestoreRules, witnessCandidates } from "./rules.ts";
 import { assessColdSites } from "./status.ts";
 import { backupRestoreAvailability } from "./availability.ts";
 
+const RESTORES_ONE_SITE = "the lab restores a backup only after the loss of one site";
+
 export function backupRestore(plan: Plan<BackupRestore>): RecoveryStrategy {
   const facts = engineFacts(plan.workload.engine);
   const common = failoverStrategy(plan, ("withColdSite" in facts ? facts.withColdSite : undefined) ?? facts);
@@ -32,6 +34,8 @@ export function backupRestore(plan: Plan<BackupRestore>): RecoveryStrategy {
               next: "run lose-site-with-disks instead: both faults are recovered by restoring the latest backup at another site",
             }
           : null,
+      regionLossObstacle: RESTORES_ONE_SITE,
+      majorityLossObstacle: RESTORES_ONE_SITE,
       // User databases are refused with their own message.
       partitionTableObstacle: hasUserDatabases(plan)
         ? null

@@ -42,6 +42,8 @@ export function commonDrillRules(plan: Plan): Omit<DrillRules, OwnDrillRules> {
     restoresBackups: false,
     faultRefusal: () => null,
     partitionTableObstacle: null,
+    regionLossObstacle: null,
+    majorityLossObstacle: "the workload has no primary whose recovery could be forced",
     partitionPivotSite: (leader) => leader,
     loadSettings: {},
     hasSingleValue: () => true,

@@ -1,5 +1,5 @@
 // The behaviour that the strategies with a primary have in common. Each of them overrides what differs.
-import { PORTS, type Plan, type FailoverStrategy } from "../../core/plan/plan.ts";
+import { PORTS, type Plan, type FailoverStrategy, hasSingleVoter } from "../../core/plan/plan.ts";
 import type { EngineFacts, RecoveryStrategy, RedundancyView } from "../contract.ts";
 import { commonDrillRules, enginePorts, PLAIN_HOST } from "./defaults.ts";
 import { assessFailover } from "./failover-status.ts";
@@ -33,6 +33,7 @@ export function failoverStrategy(
       // Asynchronous replication can lose acknowledged writes in a failover, so it guarantees only one primary at a time.
       guarantee: isSynchronous ? "strong" : "single-primary",
       criteria: { responsesToProveTerm: 1 }, // A primary's epoch is exact.
+      majorityLossObstacle: hasSingleVoter(plan) ? "two sites have no majority to lose" : null,
       writableSites: (leader) => [leader ?? ""],
       redundancyGaps: (view) => {
         const gaps = primaryGaps(view);

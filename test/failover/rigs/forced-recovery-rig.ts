@@ -30,7 +30,7 @@ interface Cast {
   readonly lost: readonly [RigSiteName, RigSiteName];
 }
 
-/** The arguments of the runbook's commands, with this run's names: the preview, then the recovery. */
+/** The arguments of the runbook's commands after the plan, with this run's names: the preview, then the recovery. */
 function runbookCommands({ survivor, lost, workload }: Cast): string[][] {
   const names: Readonly<Record<string, string>> = {
     london: survivor,
@@ -39,7 +39,7 @@ function runbookCommands({ survivor, lost, workload }: Cast): string[][] {
   };
   const lines = readFileSync("docs/how-to/forced-recovery.md", "utf8").match(/^outlast failover .*/gm) ?? [];
   return lines.map((line) =>
-    (line.match(/"[^"]*"|\S+/g) ?? []).slice(2).map((word) => names[word] ?? word.replaceAll('"', "")),
+    (line.match(/"[^"]*"|\S+/g) ?? []).slice(4).map((word) => names[word] ?? word.replaceAll('"', "")),
   );
 }
 

@@ -44,13 +44,16 @@ const example = fc.constantFrom(
     .toSorted(),
 );
 
-test("a valid plan passes, its figures are numbers, and its own drill applies to it", async () => {
+test("a valid plan passes, its figures are numbers, and its own drills apply to it", async () => {
   let valid = 0;
   await fc.assert(
     fc.asyncProperty(example, fc.array(edit, { maxLength: 4 }), async (name, edits) => {
       const text = editedExample(name, Object.fromEntries(edits));
       const planName = String(parseDocument(text).getIn(["metadata", "name"]));
-      const evidence = evidenceOf({ planName, planText: text });
+      const evidence = evidenceOf(
+        { planName, planText: text },
+        { planName, planText: text, scenario: "lose-region", failsSite: false, failsRegion: true },
+      );
       const { explanation, findings } = await analyseText(text, { evidence });
       if (explanation === null) return;
       valid += 1;

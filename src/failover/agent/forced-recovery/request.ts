@@ -114,14 +114,14 @@ export function forcedRecoveryHandler(
     const lastContact = lastContactIn(copiedEntries);
     const own = siteFactsOf(options.ownStatus());
     if (own === "unreadable") throw new RangeError("a failover agent reported no recovery status");
-    const hasColdSites = plan.policy.hasColdSites === true;
+    const hasStandbys = plan.policy.hasColdSites !== true;
     const inputs: ForcedRecoveryInputs = {
       own,
       others: new Map(others),
       lost: [...new Set(lost)],
       hasRival: lost.some((name) => options.peerStores.lastSeen(name)?.relation === "conflicting"),
       promotionObstacle: promotionObstacle(decisions.state()),
-      restoresBackup: hasColdSites && lastContact.synchronousSet?.primary !== site,
+      restoresBackup: !hasStandbys && lastContact.synchronousSet?.primary !== site,
     };
     const withoutChange = (generation: number, what: string) => ({
       response: { site, generation, what },
@@ -146,7 +146,7 @@ export function forcedRecoveryHandler(
       lastSynchronousSet: lastContact.synchronousSet,
       firstEpoch: firstEpochOfGeneration(generation, plan.voters.indexOf(plan.self)),
       logEpoch: inputs.restoresBackup ? null : (logEndOf(own)?.epoch ?? null),
-      hasStandbys: !hasColdSites,
+      hasStandbys,
       timings: plan.timings,
     });
     begun = recovery;

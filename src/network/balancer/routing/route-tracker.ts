@@ -52,8 +52,9 @@ export async function startRouteTracker(options: {
     log.warning(`using the last known good route, serial ${route.serial}, ${stored.because}`);
   let lastViews: readonly RegionView[] = [];
   let newestEpoch: { readonly epoch: number; readonly atMs: number } | null = null;
+  const hasEpochs = hasSinglePrimary(plan);
   /** Only Outlast's own agents number their epochs by generation. */
-  const hasGenerations = hasWorkload(plan) && hasSinglePrimary(plan);
+  const hasGenerations = hasEpochs && hasWorkload(plan);
   let storeGeneration = hasGenerations ? generationOfEpoch(route?.epoch ?? 0) : 1;
   return {
     generation: stored.saved?.generation ?? 0,
@@ -70,7 +71,7 @@ export async function startRouteTracker(options: {
       const nowMs = clock.nowMs();
       const observedEpoch = Math.max(-1, ...observedViews.map(({ epoch }) => epoch ?? -1));
       if (newestEpoch !== null && nowMs - newestEpoch.atMs > EPOCH_RETENTION_MS) newestEpoch = null;
-      if (hasSinglePrimary(plan) && observedEpoch >= (newestEpoch?.epoch ?? 0))
+      if (hasEpochs && observedEpoch >= (newestEpoch?.epoch ?? 0))
         newestEpoch = { epoch: observedEpoch, atMs: nowMs };
       const isNewGeneration = hasGenerations && generationOfEpoch(observedEpoch) > storeGeneration;
       if (isNewGeneration) storeGeneration = generationOfEpoch(observedEpoch);

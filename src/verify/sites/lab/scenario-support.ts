@@ -1,7 +1,7 @@
 // Determines whether a scenario can be drilled with a plan in a lab. Pure.
 import type { ErrorCode } from "../../../core/errors/catalogue.ts";
 import type { Failure } from "../../../core/outcome.ts";
-import { hasUserDatabases, type Plan, hasSingleVoter } from "../../../core/plan/plan.ts";
+import { hasUserDatabases, type Plan } from "../../../core/plan/plan.ts";
 import { checkClusterFaultSupport, checkClusterPlanSupport } from "../kubernetes/plan-support.ts";
 import { drillNeedsBackups } from "./backups/needs-backups.ts";
 import type { LabFault } from "./faults/fault.ts";
@@ -36,20 +36,17 @@ export function checkScenarioSupport(
       "spec.objectives",
       "add an objective with survive: region, as in examples/two-regions.yaml",
     );
-  if (fault.sparesOneSite === true && (plan.strategy.kind === "distributed" || hasSingleVoter(plan)))
+  const { regionLossObstacle, majorityLossObstacle } = strategyOf(plan).drillRules;
+  const obstacle =
+    fault.domain === "region"
+      ? regionLossObstacle
+      : fault.sparesOneSite === true
+        ? majorityLossObstacle
+        : null;
+  if (obstacle !== null)
     return refused(
       "DRILL_NOT_BUILT",
-      `${fault.kind} rehearses a forced recovery, which needs a strategy with a primary and at least three sites`,
-      "spec.strategy",
-      "run lose-site instead",
-    );
-  if (
-    (fault.domain === "region" || fault.sparesOneSite === true) &&
-    strategyOf(plan).drillRules.restoresBackups
-  )
-    return refused(
-      "DRILL_NOT_BUILT",
-      `${fault.kind} is not supported with ${plan.strategy.kind}`,
+      `${fault.kind} is not supported: ${obstacle}`,
       "spec.strategy",
       "run lose-site-with-disks instead",
     );
