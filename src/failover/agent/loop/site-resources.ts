@@ -93,6 +93,7 @@ export async function acquireSiteResources(
       authors: Object.values(authors),
       retryMs: plan.timings.retryMs,
       soleVoter: plan.isSingleVoter ? (plan.candidates[0] ?? site) : null,
+      isOtherSiteLost: () => metadataFile.current().otherSiteLost,
       forgetStore: (replacement) => metadataFile.update(() => metadataInNewStore(replacement)),
     }),
   );

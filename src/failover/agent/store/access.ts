@@ -19,6 +19,8 @@ export interface StoreAccessOptions
   readonly retryMs: number;
   /** With two sites, the one that bootstraps the first store and has its only vote. Otherwise null. */
   readonly soleVoter: string | null;
+  /** With two sites, the other one was declared lost and has not joined this site's store yet. */
+  readonly isOtherSiteLost?: () => boolean;
   readonly forgetStore: (replacement: StoreReplacement) => Promise<void>;
 }
 
@@ -55,12 +57,16 @@ export async function startStoreAccess(options: StoreAccessOptions): Promise<Sto
       memberIndex === 0 || peerStores.mayUse(peers[memberIndex - 1]?.name ?? ""),
     forbiddenKey: forcedRecoveryKey(generationOf(recovery) + 1),
   };
+  const twoSiteGuards = {
+    isSingleVoter: true,
+    mayUse: (memberIndex: number) => memberIndex === 0 || options.isOtherSiteLost?.() !== true,
+  };
   const storeClient = stack.use(
     startStoreClient({
       memberClients: [self, ...peers].map(({ address }) => options.openStore(address)),
       authors,
       retryMs,
-      ...(soleVoter === null ? generationGuards : { isSingleVoter: true }),
+      ...(soleVoter === null ? generationGuards : twoSiteGuards),
       clock,
     }),
   );
