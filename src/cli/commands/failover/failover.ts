@@ -22,7 +22,8 @@ import { confirmWorkloadName, requireWorkloadName } from "../../confirm.ts";
 interface Options extends AgentCommandOptions {
   readonly to?: string;
   readonly allowDataLoss?: boolean;
-  readonly lost?: readonly string[];
+  /** Site names, separated by commas. */
+  readonly lost?: string;
   readonly workload?: string;
 }
 
@@ -78,11 +79,6 @@ async function declareLost(lost: readonly string[], options: Options): Promise<b
   return await declareSitesLost(session, survivor, { ...request, workload: plan.name });
 }
 
-const appendSites = (text: string, earlier: readonly string[] = []): string[] => [
-  ...earlier,
-  ...text.split(",").map((name) => name.trim()),
-];
-
 export function build(): Command {
   return workflowCommand(
     "failover",
@@ -93,7 +89,6 @@ export function build(): Command {
     .option(
       "--lost <sites>",
       "confirm that these sites, separated by commas, are shut down: one of two, or a majority; requires --reason",
-      appendSites,
     )
     .option(
       "--workload <name>",
@@ -111,7 +106,14 @@ export function build(): Command {
         );
       const { to } = options;
       const optionsWithReason = reason === undefined ? options : { ...options, reason };
-      if (lost !== undefined && (await declareLost(lost, allOptions))) return;
+      if (
+        lost !== undefined &&
+        (await declareLost(
+          lost.split(",").map((name) => name.trim()),
+          allOptions,
+        ))
+      )
+        return;
       const request = {
         kind: "failover" as const,
         ...(to === undefined ? {} : { to }),
