@@ -80,6 +80,19 @@ export interface OperationStore {
 const parseEntry = <T>(schema: z.ZodType<T>, entry: StoreEntry | undefined): T | null =>
   entry === undefined ? null : (schema.safeParse(JSON.parse(entry.value)).data ?? null);
 
+/** For a store that is rebuilt from a copy: moves a running or scheduled operation to the history, and keeps any other entry. Pure. */
+export function cancelIfPending(
+  entry: Pick<StoreEntry, "key" | "value">,
+  endedBecause: string,
+): Pick<StoreEntry, "key" | "value"> {
+  if (entry.key !== `${PREFIX}running` && entry.key !== `${PREFIX}scheduled`) return entry;
+  const operation = z.looseObject({ id: z.string() }).parse(JSON.parse(entry.value));
+  return {
+    key: ENDED + operation.id,
+    value: JSON.stringify({ ...operation, ended: "cancelled", endedBecause }),
+  };
+}
+
 export function startOperationStore(
   storeClient: Pick<StoreClient, "readKeys" | "swap">,
   author: string,

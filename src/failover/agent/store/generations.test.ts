@@ -51,6 +51,9 @@ const copy = [
   entry("told/log", { epoch: 3 }),
   entry("state/flow", { id: "3-a", ended: null, endedBecause: null }),
   entry("flows/2-b", { id: "2-b", ended: "done", endedBecause: null }),
+  entry("operations/running", { id: "restart", ended: null }),
+  entry("operations/scheduled", { id: "tonight", ended: null }),
+  entry("operations/settings", { work_mem: { value: "8MB", change: "a" } }),
   entry("state/control", { paused: true, workflow: "3-a" }),
   entry("state/epoch", { epoch: 3, phase: "opened", primary: "paris" }),
   entry("state/lease", { epoch: 3, holder: "paris", releasedTo: null }),
@@ -70,6 +73,18 @@ test("a rebuilt store has the copy's keys, without swap cells, log positions and
   assert.deepEqual([entries.has("state/flow"), entries.get("flows/3-a")?.["ended"]], [false, "cancelled"]);
   assert.equal(entries.get("flows/2-b")?.["ended"], "done");
   assert.deepEqual(entries.get(GENERATION_KEY), rebuild);
+});
+
+test("a rebuilt store cancels the running and the scheduled operation, and keeps the shared settings", () => {
+  const operations = [...seeded()].filter(([key]) => key.startsWith("operations/"));
+  assert.deepEqual(
+    operations.map(([key, { ended }]) => [key, ended]),
+    [
+      ["operations/ended/restart", "cancelled"],
+      ["operations/ended/tonight", "cancelled"],
+      ["operations/settings", undefined],
+    ],
+  );
 });
 
 test("the standby's log is complete if the lost primary could not commit alone; otherwise the loss is unknown", () => {

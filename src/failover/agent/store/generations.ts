@@ -4,6 +4,7 @@
 import * as z from "zod";
 import type { Reading } from "../../../core/outcome.ts";
 import { LOG_POSITIONS_KEY } from "../lease/log-publisher.ts";
+import { cancelIfPending } from "../operations/store.ts";
 import { ENDED_WORKFLOWS_PREFIX, RUNNING_WORKFLOW_KEY, STATE_PREFIX } from "./state-records.ts";
 
 /** The store that a site uses. `id` is null if the site has never read one. */
@@ -111,12 +112,12 @@ export function seedEntriesFrom(
     }
     return value;
   };
+  const endedBecause = `${lostSite} was declared lost, together with the consensus store: ${rebuild.reason}`;
   const rewriteEntry = ({ key, value }: SeedEntry): SeedEntry => {
     if (key !== RUNNING_WORKFLOW_KEY && !key.startsWith(ENDED_WORKFLOWS_PREFIX))
-      return { key, value: rewriteValue(key, value) };
+      return cancelIfPending({ key, value: rewriteValue(key, value) }, endedBecause);
     const workflow = workflowSchema.parse(JSON.parse(value));
     if (workflow.ended !== null) return { key, value };
-    const endedBecause = `${lostSite} was declared lost, together with the consensus store: ${rebuild.reason}`;
     return {
       key: ENDED_WORKFLOWS_PREFIX + workflow.id,
       value: JSON.stringify({ ...workflow, ended: "cancelled", endedBecause }),
