@@ -22,6 +22,8 @@ export function describeTransfer({
   ofBytes,
   remainingMs,
 }: NonNullable<Recovery["copy"]>): string {
+  if (kind === "rewind" && ofBytes === null)
+    return `preparing to rewind from ${source}: crash recovery, then saving divergent writes`;
   const total = ofBytes === null ? "" : ` of ${megabytes(ofBytes)}`;
   return `${kind === "rewind" ? "rewinding" : "cloning"} from ${source}: ${megabytes(bytes)}${total} MB${timeLeft(remainingMs)}`;
 }

@@ -10,6 +10,7 @@ import {
 import type { WalHolder } from "../../contracts/engine.ts";
 import { AGENT_ROLE, OUTLAST_DATABASE } from "../layout.ts";
 import { postgresqlLiteral } from "../literal.ts";
+import { CATCH_UP_SLOT } from "../replication/catch-up-slot.ts";
 import { DIVERGENCE_SLOT } from "../replication/divergence-slots.ts";
 import { DRAINING_SETTING } from "../schema.ts";
 import { slotFlagSql } from "../replication/standby-slots.ts";
@@ -102,14 +103,20 @@ export const serverFacts = z.object({
 });
 export type ServerFacts = z.infer<typeof serverFacts>;
 
+function slotRemedy(name: string): string {
+  if (name.startsWith(DIVERGENCE_SLOT))
+    return "bring the missing standby back (Outlast drops this slot by itself at 1 GB)";
+  if (name.startsWith(CATCH_UP_SLOT))
+    return "wait for the standby to catch up (Outlast drops this slot by itself if it retains more than the disk has free)";
+  return `start the slot's consumer, or run SELECT pg_drop_replication_slot(${postgresqlLiteral(name)})`;
+}
+
 /** Lists what retains WAL, largest first. */
 export function walHoldersOf({ slots, unarchivedBytes, walKeepBytes }: ServerFacts): WalHolder[] {
   const holders = slots.map(({ name, active, bytes }) => ({
     name: `${active ? "" : "inactive "}replication slot ${name}`,
     bytes: bytes ?? 0,
-    remedy: name.startsWith(DIVERGENCE_SLOT)
-      ? "bring the missing standby back (Outlast drops this slot by itself at 1 GB)"
-      : `start the slot's consumer, or run SELECT pg_drop_replication_slot(${postgresqlLiteral(name)})`,
+    remedy: slotRemedy(name),
   }));
   if (unarchivedBytes !== null)
     holders.push({

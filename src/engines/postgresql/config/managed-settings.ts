@@ -51,6 +51,9 @@ export const cloneConninfo = (source: string, peerAccess: PeerAccess): string =>
     "keepalives_count=5",
   ].join(" ");
 
+/** No site can have this name, so a clone never counts as a synchronous standby. PostgreSQL keeps 63 bytes of it. */
+export const cloneApplicationName = (site: string): string => `clone_${site}`.slice(0, 63);
+
 /**
  * Formats synchronous_standby_names, which is empty if count is 0. Names are quoted, because site names may contain
  * "-".

@@ -31,7 +31,11 @@ import { createWalDirectory } from "../wal/wal-directory.ts";
 import { prepareStagingDirectory, resolveDataDirectory, resolveWalDirectory } from "./data-location.ts";
 import { writeManagedSettings } from "../config/managed-files.ts";
 import { BOOTSTRAP_STATEMENTS, LEDGER_DDL, CREATE_OUTLAST_DATABASE, singleUserInput } from "../schema.ts";
-import { cloneConninfo, withoutReplicationSettings } from "../config/managed-settings.ts";
+import {
+  cloneConninfo,
+  withoutReplicationSettings,
+  cloneApplicationName,
+} from "../config/managed-settings.ts";
 import { findSiteLocalFiles, writeSiteLocalFiles } from "../config/site-local-files.ts";
 import { removeDataDirectory, tablespaceMappings, userTablespaceLocations } from "./tablespaces.ts";
 import { createUserConfigFiles, readSourceUserConfig } from "../config/copy-user-files.ts";
@@ -257,7 +261,7 @@ export async function reseedPostgresql(
   const argv = [
     postgresqlBinary(installed, "pg_basebackup"),
     `--pgdata=${staging}`,
-    `--dbname=${cloneConninfo(source.address, member)}`,
+    `--dbname=${cloneConninfo(source.address, member)} application_name=${cloneApplicationName(member.name)}`,
     "--no-password",
     ...mappings.value,
     ...(walDirectory === null ? [] : [`--waldir=${walDirectory}`]),

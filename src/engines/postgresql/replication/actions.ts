@@ -24,6 +24,7 @@ import { watchCancelledCommits } from "../status/cancelled-commits.ts";
 import { bytesToLsn } from "../data/control-data.ts";
 import { bootstrapPostgresql, reseedPostgresql, restorePostgresqlMember } from "../data/initialise.ts";
 import { startAgentRolePool } from "../connection/agent-pool.ts";
+import { createCatchUpSlot } from "./catch-up-slot.ts";
 import { postgresqlDrain } from "./drain.ts";
 import { discardWalPastBackup } from "../wal/discard-wal.ts";
 import { DROP_SLOTS_SQL } from "./divergence.ts";
@@ -62,6 +63,7 @@ export function attachReplicatedPostgresql(
   const formerUpstream = createFormerUpstream(installed, member, running, clock);
   const formerSlot = startFormerSlotCleanup(installed, member, running, clock);
   const unlessStalled = guardCloneStalls(member, clock);
+  const catchUpSlot = createCatchUpSlot(member, clock);
   const perform = async (action: ReplicationAction, signal: AbortSignal): Promise<Outcome<ActionProof>> => {
     switch (action.kind) {
       case "found":
@@ -69,8 +71,10 @@ export function attachReplicatedPostgresql(
       case "restore":
         return await restorePostgresqlMember(installed, member, action.restoreInto, signal);
       case "reseed": {
-        const cloned = await unlessStalled(action.onProgress, signal, (onProgress, bounded) =>
-          reseedPostgresql(installed, member, { ...action, onProgress }, bounded),
+        const cloned = await catchUpSlot.retainFor(action.source, signal, () =>
+          unlessStalled(action.onProgress, signal, (onProgress, bounded) =>
+            reseedPostgresql(installed, member, { ...action, onProgress }, bounded),
+          ),
         );
         if (cloned.kind === "done" && member.applyDelayMs !== undefined) await discardWalPastBackup(member);
         if (cloned.kind === "done") await formerUpstream.leave();
@@ -78,7 +82,9 @@ export function attachReplicatedPostgresql(
       }
       case "rewind":
         await formerUpstream.leave();
-        return await rewindPostgresql(installed, member, action, clock, signal);
+        return await catchUpSlot.retainFor(action.source, signal, () =>
+          rewindPostgresql(installed, member, action, clock, signal),
+        );
       case "follow":
         if (action.withoutLogin === true && action.source !== null)
           return await formerUpstream.followWithoutLogin(action.source, signal);
@@ -148,6 +154,7 @@ export function attachReplicatedPostgresql(
       : { limitRestartReason: standbyLimits.limitRestartReason, raiseLimits: standbyLimits.request }),
     [Symbol.asyncDispose]: async () => {
       await formerSlot[Symbol.asyncDispose]();
+      await catchUpSlot[Symbol.asyncDispose]();
       await cancelled[Symbol.asyncDispose]();
       await running[Symbol.asyncDispose]();
     },

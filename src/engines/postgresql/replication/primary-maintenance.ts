@@ -17,6 +17,7 @@ import type { QuickStatus } from "../status/quick-status.ts";
 import { LEDGER_DATABASE, LEDGER_ROLE, OUTLAST_DATABASE, postgresqlLayout } from "../layout.ts";
 import { saveConfigCopy } from "../config/config-copy.ts";
 import { postgresqlLiteral } from "../literal.ts";
+import { dropLargeCatchUpSlots, walFreeBytes } from "./catch-up-slot.ts";
 import type { RunningPostgresql } from "./running-member.ts";
 import { LEDGER_DDL, CREATE_LEDGER_ROLE, CREATE_OUTLAST_DATABASE, TERM_FUNCTION } from "../schema.ts";
 import { createStandbySlotsSql } from "./standby-slots.ts";
@@ -174,6 +175,11 @@ export function startPrimaryMaintenance(
       if (seen.kind !== "done") return seen;
       const { inRecovery, epochsLocation, timeline, flushed } = seen.value;
       if (inRecovery) return notPrimaryFailure(member);
+      const dropped =
+        member.hasUserDatabases === true
+          ? await dropLargeCatchUpSlots(running, await walFreeBytes(member), signal)
+          : done(null);
+      if (dropped.kind !== "done") return dropped;
       const role = await repairAgentRole(running, member, signal);
       if (role.kind !== "done") return role;
       const migrated =
@@ -183,7 +189,9 @@ export function startPrimaryMaintenance(
       if (migrated.kind !== "done") return migrated;
       const recreated = await recreateObjects(signal);
       if (recreated.kind !== "done") return recreated;
-      const what = [role.value, migrated.value, recreated.value].filter((each) => each !== null).join("; ");
+      const what = [dropped.value, role.value, migrated.value, recreated.value]
+        .filter((each) => each !== null)
+        .join("; ");
       return done({ what: what || NO_OBJECTS_MISSING, timeline, position: flushed, changed: what !== "" });
     },
   };

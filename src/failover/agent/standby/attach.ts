@@ -381,7 +381,10 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     observeSource,
     failedClones: () => failedClones,
     cloneProgress() {
-      if (transfer === null || clock.nowMs() - transfer.atMs > TRANSFER_STALL_MS) return null;
+      if (transfer === null) return null;
+      // Crash recovery and the search for divergent writes report nothing, and have limits of their own.
+      const isPreparingRewind = transfer.kind === "rewind" && transfer.ofBytes === null;
+      if (!isPreparingRewind && clock.nowMs() - transfer.atMs > TRANSFER_STALL_MS) return null;
       const { atMs: _atMs, ...progress } = transfer;
       return progress;
     },
