@@ -1,4 +1,4 @@
-// Runs the lose-site drill of an example with this clone or an earlier release, and measures what it costs. The costs
+// Runs a drill of an example with this clone or an earlier release, and measures what it costs. The costs
 // are those of the whole machine, which must be otherwise idle.
 import { readFileSync } from "node:fs";
 import { mkdtemp } from "node:fs/promises";
@@ -35,10 +35,10 @@ export async function runExampleDrill(
   build: string | null,
   example: string,
   options: readonly string[] = [],
+  { scenario = "lose-site", plan = join(build ?? ".", "examples", `${example}.yaml`) } = {},
 ): Promise<ExampleDrill> {
   const evidence = await mkdtemp(join(tmpdir(), "outlast-evidence-"));
-  const plan = join(build ?? ".", "examples", `${example}.yaml`);
-  const args = ["drill", "run", "lose-site", "-f", plan, ...options, "--evidence", evidence, "-o", "json"];
+  const args = ["drill", "run", scenario, "-f", plan, ...options, "--evidence", evidence, "-o", "json"];
   const start = { wall: clock.wall(), cpuMs: machineCpuMs(), memoryBytes: usedMemoryBytes() };
   let peakBytes = start.memoryBytes;
   const sampling = setInterval(() => (peakBytes = Math.max(peakBytes, usedMemoryBytes())), MEMORY_SAMPLE_MS);

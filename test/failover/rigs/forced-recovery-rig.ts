@@ -210,8 +210,12 @@ async function killAtEachStep(cast: Cast) {
     await until("the agent is started again", 10_000, () => ![pid, ""].includes(agentPid()), 5);
   }
   await command;
+  const forced = await until(
+    "the last agent answers",
+    60_000,
+    async () => (await agents.status(survivor))?.recovery?.store.forcedRecovery?.generation ?? null,
+  );
   await nextWriteAt(survivor);
-  const forced = (await agents.status(survivor))?.recovery?.store.forcedRecovery?.generation;
   await Promise.all(lost.map((site) => agents.comeBack(site)));
   await untilRejoined(cast);
   return { isForcedOnce: forced === generation, ...(await auditWrites(cast, sinceMs)) };

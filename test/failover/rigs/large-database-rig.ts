@@ -115,14 +115,19 @@ async function failOver(agents: RigAgents, primary: RigSiteName, scale: number):
   };
 }
 
-async function buildBacklog(primary: RigSiteName, scale: number): Promise<void> {
-  const atStandbys = (text: string) =>
-    Promise.all(
-      RIG_SITES.filter((site) => site !== primary).map((site) =>
-        administer(directory, site, "postgres", text),
-      ),
-    );
-  await atStandbys("SELECT pg_wal_replay_pause()");
+/** The standbys go on receiving while their startup processes are stopped. An agent would disconnect a standby that is paused. */
+async function buildBacklog(agents: RigAgents, primary: RigSiteName, scale: number): Promise<void> {
+  const startupProcesses = await Promise.all(
+    RIG_SITES.filter((site) => site !== primary).map(async (site) => ({
+      site,
+      pid: await scalar(site, "SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'"),
+    })),
+  );
+  const signalAll = (signal: string) => {
+    for (const { site, pid } of startupProcesses)
+      agents.rigSites.get(site)?.runInBackground(`kill -${signal} ${pid}`);
+  };
+  signalAll("STOP");
   const target = (await walPosition(primary)) + Number(backlogMb) * 1e6;
   for (let step = 0; (await walPosition(primary)) < target; step += 1) {
     const from = (step % scale) * 100_000;
@@ -133,7 +138,7 @@ async function buildBacklog(primary: RigSiteName, scale: number): Promise<void> 
       `UPDATE pgbench_accounts SET abalance = abalance + 1 WHERE aid BETWEEN ${from} AND ${from + 100_000}`,
     );
   }
-  await atStandbys("SELECT pg_wal_replay_resume()");
+  signalAll("CONT");
   await clock.sleep(2_000); // the agents need a window of replay to measure
 }
 
@@ -157,7 +162,7 @@ async function drill(agents: RigAgents, report: (line: LargeFailover) => void): 
     }
   }
   const primary = await untilSettled(agents);
-  await buildBacklog(primary, scale);
+  await buildBacklog(agents, primary, scale);
   return await failOver(agents, primary, scale);
 }
 

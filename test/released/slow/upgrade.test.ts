@@ -5,7 +5,7 @@ import { before, describe, test } from "node:test";
 import type { ServingSite } from "../../support/rig/agents.ts";
 import type { SiteWriteAudit } from "../../support/rig/clients.ts";
 import { runRig } from "../../support/rig/run-rig.ts";
-import { earlierRelease, FIRST_RELEASE, SECOND_RELEASE } from "../earlier-release.ts";
+import { earlierRelease, FIRST_RELEASE, RECORDED_RELEASES } from "../earlier-release.ts";
 
 interface Line extends Partial<SiteWriteAudit> {
   readonly step?: string;
@@ -25,7 +25,7 @@ const STEPS = [
   "upgrade:paris",
 ];
 
-for (const commit of [FIRST_RELEASE, SECOND_RELEASE])
+for (const commit of RECORDED_RELEASES)
   describe(`release ${commit} is upgraded`, () => {
     // Only the first release stores its epoch history in a different location.
     const moves = commit === FIRST_RELEASE;
