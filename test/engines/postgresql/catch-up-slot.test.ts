@@ -67,12 +67,17 @@ test("the primary keeps its WAL until a clone has caught up", async () => {
   await expectToCatchUp();
 });
 
-test("the primary keeps its WAL until a rewound server has caught up", async () => {
+test("a rewind succeeds although the last common checkpoint is older than wal_keep_size at both sites", async () => {
+  const nextSegment = () => sql("SELECT pg_logical_emit_message(false, 'test', ''), pg_switch_wal()");
+  await sql("CHECKPOINT");
+  for (let segment = 0; segment < 4; segment += 1) await nextSegment();
+  await sql("SELECT pg_logical_emit_message(true, 'test', 'replicated')"); // its commit waits for the standby
+  expectDone(await primary.perform({ kind: "acknowledge", acknowledgement: ALONE }));
   await promoteAndWait(standby, ALONE);
-  await sql("SELECT pg_logical_emit_message(false, 'test', 'divergent')");
-  await primary.perform({ kind: "acknowledge", acknowledgement: ALONE });
+  await sql("SELECT pg_logical_emit_message(true, 'test', 'divergent')");
   await primary.kill();
   [primary, standby] = [standby, primary];
+  await sql("CHECKPOINT");
   const divergentFile = join(standby.spec.memberDirectory, "divergent.txt");
   expectDone(await standby.perform({ kind: "rewind", source: primary.spec, divergentFile }));
   await expectToCatchUp();

@@ -84,6 +84,19 @@ function trackChannelBinding({ connection }: pg.Client): () => boolean {
   return () => isChannelBound && isServerVerified;
 }
 
+/** Must be called before connecting. */
+function trackMajorVersion({ connection }: pg.Client): () => number {
+  let majorVersion = 0;
+  connection.on(
+    "parameterStatus",
+    (status: { readonly parameterName: string; readonly parameterValue: string }) => {
+      if (status.parameterName === "server_version")
+        majorVersion = Number.parseInt(status.parameterValue, 10);
+    },
+  );
+  return () => majorVersion;
+}
+
 export function startPostgresqlPool(poolOptions: PostgresqlPoolOptions): PostgresqlPool {
   const settings = (poolOptions.settings ?? []).map(
     (setting) => `-c ${setting.replaceAll(/[\\\s]/g, "\\$&")}`,
@@ -117,6 +130,7 @@ export function startPostgresqlPool(poolOptions: PostgresqlPoolOptions): Postgre
         if (connection.notices.length < 16) connection.notices.push(notice.message ?? "");
       });
       const isVerified = encrypted ? trackChannelBinding(client) : () => true;
+      const majorVersion = trackMajorVersion(client);
       await client.connect();
       if (!isVerified()) {
         drop();
@@ -125,6 +139,9 @@ export function startPostgresqlPool(poolOptions: PostgresqlPoolOptions): Postgre
         );
       }
       socket.setNoDelay(true);
+      // A user's limit would end a long CHECKPOINT. Earlier versions refuse this setting as a startup option.
+      if (poolOptions.user === AGENT_ROLE && majorVersion() >= 17)
+        await client.query("SET transaction_timeout = 0");
       return connection;
     },
   });

@@ -222,6 +222,9 @@ export async function restorePostgresqlMember(
   return await stoppedProof(`restored from ${restored.value}${settings}`, installed, member, signal);
 }
 
+/** A clone saturates its disk, and does not answer the WAL sender while a write blocks. Standbys get only 5 s. */
+const PATIENT_SENDER = "options='-c wal_sender_timeout=5min'";
+
 export async function reseedPostgresql(
   installed: EngineInstallation,
   member: MemberSpec,
@@ -261,7 +264,7 @@ export async function reseedPostgresql(
   const argv = [
     postgresqlBinary(installed, "pg_basebackup"),
     `--pgdata=${staging}`,
-    `--dbname=${cloneConninfo(source.address, member)} application_name=${cloneApplicationName(member.name)}`,
+    `--dbname=${cloneConninfo(source.address, member)} application_name=${cloneApplicationName(member.name)} ${PATIENT_SENDER}`,
     "--no-password",
     ...mappings.value,
     ...(walDirectory === null ? [] : [`--waldir=${walDirectory}`]),

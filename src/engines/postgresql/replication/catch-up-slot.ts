@@ -32,10 +32,10 @@ WHERE (SELECT count(*) FROM pg_replication_slots) + ${SPARE_SLOTS} < current_set
 
 /**
  * Returns no row if the slot is gone or invalidated. A WAL sender's state is "streaming" once it has sent everything.
- * Until the transfer has ended, a sender with the standby's name can only be left over from its old data.
+ * The slot is advanced even if it stays in place, or idle_replication_slot_timeout would invalidate it. Until the transfer has ended, a sender with the standby's name can only be left over from its old data.
  */
 const advanceSql = (site: string, isTransferring: boolean): string => `SELECT
-  CASE WHEN needed.lsn > slot.restart_lsn THEN pg_replication_slot_advance(slot_name, needed.lsn) END,
+  pg_replication_slot_advance(slot_name, greatest(needed.lsn, slot.restart_lsn)),
   standby.state = 'streaming' AS "isCaughtUp"
 FROM pg_replication_slots AS slot
 LEFT JOIN pg_stat_replication AS standby
@@ -43,6 +43,11 @@ LEFT JOIN pg_stat_replication AS standby
 LATERAL (SELECT coalesce(standby.flush_lsn, (SELECT min(flush_lsn) FROM pg_stat_replication
   WHERE usename = current_user AND application_name = ${postgresqlLiteral(cloneApplicationName(site))})) AS lsn) AS needed
 WHERE slot.active_pid = pg_backend_pid() AND slot.wal_status <> 'lost'`;
+
+function obstacleOf(reserved: Outcome<readonly unknown[]>): string | null {
+  if (reserved.kind !== "done") return reserved.failure.what;
+  return reserved.value.length === 0 ? "too few replication slots are free" : null;
+}
 
 export interface CatchUpSlot extends AsyncDisposable {
   /** Runs `transfer`. If it succeeds, the source keeps its WAL until this standby has caught up. */
@@ -69,21 +74,29 @@ export function createCatchUpSlot(member: MemberSpec, clock: Clock): CatchUpSlot
           session.query({ name: null, text }, timeoutSignal),
         );
       let isTransferring = true;
+      /** Why there is no slot, or null if there is one. */
+      let obstacle = obstacleOf(
+        await withTimeout(QUERY_TIMEOUT_MS, signal, (timeoutSignal) =>
+          session.query({ name: null, text: reserveSql(member.name) }, timeoutSignal),
+        ),
+      );
+      /** A slot that is lost during the transfer is reserved again, because only the WAL from its end on is needed. */
       async function holdUntilCaughtUp(): Promise<void> {
         await using _closesSession = session;
-        for (let isHeld = hasSlot; isHeld; ) {
+        for (;;) {
           await clock.sleep(POLL_MS, released.signal);
-          if (released.signal.aborted) return;
+          if (released.signal.aborted || (obstacle !== null && !isTransferring)) return;
+          if (obstacle !== null) {
+            obstacle = obstacleOf(await query(reserveSql(member.name)));
+            continue;
+          }
           const reply = await query(advanceSql(member.name, isTransferring));
           const [slot] = reply.kind === "done" ? reply.value : [];
-          isHeld = slot !== undefined && slot["isCaughtUp"] !== true;
+          if (slot?.["isCaughtUp"] === true) return;
+          if (slot === undefined) obstacle = "its replication slot was lost";
         }
       }
 
-      const reserved = await withTimeout(QUERY_TIMEOUT_MS, signal, (timeoutSignal) =>
-        session.query({ name: null, text: reserveSql(member.name) }, timeoutSignal),
-      );
-      const hasSlot = reserved.kind === "done" && reserved.value.length > 0;
       const holding = holdUntilCaughtUp();
       release = async () => {
         released.abort();
@@ -96,9 +109,8 @@ export function createCatchUpSlot(member: MemberSpec, clock: Clock): CatchUpSlot
         isTransferring = false;
         if (outcome?.kind !== "done") await release();
       }
-      if (hasSlot || outcome.kind !== "done") return outcome;
-      const reason = reserved.kind === "done" ? "too few replication slots are free" : reserved.failure.what;
-      const what = `${outcome.value.what}. ${source.name} retains only wal_keep_size of WAL for this standby: ${reason}`;
+      if (obstacle === null || outcome.kind !== "done") return outcome;
+      const what = `${outcome.value.what}. ${source.name} retains only wal_keep_size of WAL for this standby: ${obstacle}`;
       return done({ ...outcome.value, what });
     },
     [Symbol.asyncDispose]: () => release(),

@@ -152,6 +152,8 @@ export async function readWalDivergence(
       port: String(POSTGRESQL_PORTS.readWrite),
       synchronous_standby_names: "",
       default_transaction_read_only: "on",
+      // pg_rewind reads back to the last checkpoint before the fork, so this server's checkpoints must remove no WAL.
+      wal_keep_size: "1TB",
       // The rewind would discard whatever a subscription or a job scheduler consumed. The archiver still runs,
       // because no other server archives this one's last segments.
       max_logical_replication_workers: "0",

@@ -28,6 +28,7 @@ import {
   forwardToolProgress,
   runPostgresTool,
 } from "../data/initialise.ts";
+import { type CommonSegments, keepCommonSegments } from "../wal/common-segments.ts";
 import { formatWalDivergence, divergentTransactions, decodingGap, readWalDivergence } from "./divergence.ts";
 import {
   writeSiteLocalFiles,
@@ -84,15 +85,18 @@ async function readSourceStatus(
 }
 
 /** pg_rewind succeeds even if the WAL from the last common checkpoint is gone, but the server would never become consistent. */
-async function checkRewoundWal(
+async function completeRewoundWal(
   member: MemberSpec,
   source: MemberAddress,
   wal: RetainedWal,
+  commonSegments: CommonSegments,
 ): Promise<Outcome> {
   const { data } = postgresqlLayout(member.memberDirectory);
   const start = /^START WAL LOCATION: (\S+)/m.exec((await readText(join(data, "backup_label"))) ?? "")?.[1];
+  if (start === undefined) return done(undefined);
+  await commonSegments.restore(lsnToBytes(start));
   const from = oldestWalLsn(await listDirectory(join(data, "pg_wal")), wal.flushedLsn, wal.segmentBytes);
-  return start !== undefined && lsnToBytes(start) < from
+  return lsnToBytes(start) < from
     ? walRemovedFailure(member, source.name, lsnToBytes(start), from)
     : done(undefined);
 }
@@ -134,8 +138,10 @@ export async function rewindPostgresql(
   // recovery.
   const clean = await readControlData(installed, member, signal);
   if (clean.kind !== "done") return clean;
-  const { timeline } = clean.value;
-  const historyText = (await readText(join(data, "pg_wal", timelineHistoryFile(timeline)))) ?? "";
+  const { timeline, checkpoint } = clean.value;
+  const { segmentBytes } = sourceStatus.value.wal;
+  const walDirectory = join(data, "pg_wal");
+  const historyText = (await readText(join(walDirectory, timelineHistoryFile(timeline)))) ?? "";
   const ancestors = parseTimelineHistory(historyText);
   const fork = timelineForkPoint({ timeline, ancestors }, sourceStatus.value);
   if (fork === null)
@@ -152,6 +158,11 @@ export async function rewindPostgresql(
   const remarks = decoded.value.flatMap((each) => decodingGap(each, forkLsn) ?? []);
   if (!isForkKnown)
     remarks.push(`${source.name} is on the same timeline, and may have some of these transactions.`);
+  const oldestLsn = oldestWalLsn(await listDirectory(walDirectory), checkpoint, segmentBytes);
+  if (isForkKnown && forkLsn < oldestLsn)
+    remarks.push(
+      `The saved WAL begins at ${bytesToLsn(oldestLsn)}, because this site had removed the earlier segments.`,
+    );
   const remark = remarks.length === 0 ? null : remarks.join(" ");
   const saved = await saveDivergentWrites(
     member,
@@ -165,10 +176,10 @@ export async function rewindPostgresql(
       remark,
     }),
     await findDivergentSegments(
-      join(data, "pg_wal"),
+      walDirectory,
       { timeline: fork.timeline, until: forkLsn },
-      clean.value.checkpoint,
-      sourceStatus.value.wal.segmentBytes,
+      checkpoint,
+      segmentBytes,
     ),
   );
   if (saved.kind !== "done") return saved;
@@ -184,6 +195,7 @@ export async function rewindPostgresql(
   if (forkLsn < sourceStatus.value.wal.oldestLsn)
     return walRemovedFailure(member, source.name, forkLsn, sourceStatus.value.wal.oldestLsn);
 
+  await using commonSegments = await keepCommonSegments(walDirectory, forkLsn, segmentBytes);
   await writeFileAtomic(rewindMarker, "");
   const localFiles = member.hasUserDatabases === true ? await readSiteLocalFiles(data) : [];
   const argv = [
@@ -199,7 +211,7 @@ export async function rewindPostgresql(
   if (rewound.kind !== "done") return rewound;
   await removeDivergenceSlots(data);
   await writeSiteLocalFiles(localFiles, data);
-  const complete = await checkRewoundWal(member, source, sourceStatus.value.wal);
+  const complete = await completeRewoundWal(member, source, sourceStatus.value.wal, commonSegments);
   if (complete.kind !== "done") return complete;
   await dropReplicationSettings(data);
   await writeManagedSettings(member, {
