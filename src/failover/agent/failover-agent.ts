@@ -165,6 +165,7 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     fullPlan: options.plan,
     dataDirectory,
     observed: poller.observed,
+    replayEstimate: () => replayMonitor.estimate(),
     configuration: engine.configuration?.(options.installed, spec) ?? null,
     author: authors.workflows,
     historyRecorder,

@@ -49,7 +49,7 @@ function rpoLine({ ms, objectiveMs, basis }: WorkloadStatus["rpo"]): string {
 
 function rtoLine({ ms, replayMs, replaySite }: CurrentRto): string {
   if (ms === null)
-    return `  RTO right now: unknown, because the replay backlog of ${replaySite} is unknown or does not shrink`;
+    return `  RTO right now: unknown, because ${replaySite} does not replicate, or its backlog is unknown or does not shrink`;
   const replay =
     replaySite === null
       ? ""

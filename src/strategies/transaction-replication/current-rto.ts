@@ -14,6 +14,8 @@ interface SiteReplay {
   readonly ms: number;
 }
 
+const byTime = (a: SiteReplay, b: SiteReplay): number => (a.ms === b.ms ? 0 : a.ms - b.ms);
+
 const nthFastest = (replays: readonly SiteReplay[], count: number): SiteReplay[] =>
   count < 1 ? [] : [replays[count - 1] ?? { site: "a missing standby", ms: Number.POSITIVE_INFINITY }];
 
@@ -31,14 +33,24 @@ export function predictCurrentRto(
       site,
       ms: agentStatusOf(responses, site)?.recovery?.replay?.remainingMs ?? Number.POSITIVE_INFINITY,
     }))
-    .toSorted((a, b) => (a.ms === b.ms ? 0 : a.ms - b.ms));
+    .toSorted(byTime);
   const among = (sites: readonly string[]) => replays.filter(({ site }) => sites.includes(site));
-  const successor = replays[0]?.site ?? "";
+  // A standby acknowledges the successor's commits only once it has received all earlier ones.
+  const senders = agentStatusOf(responses, primary ?? "")?.recovery?.standbys;
+  const withCatchUp = ({ site, ms }: SiteReplay): SiteReplay => {
+    const sender = senders?.find((each) => each.site === site);
+    if (senders === undefined || sender?.state === "streaming") return { site, ms };
+    return { site, ms: Math.max(ms, sender?.catchUpMs ?? Number.POSITIVE_INFINITY) };
+  };
+  const successor = replays.map(withCatchUp).toSorted(byTime)[0]?.site ?? "";
   const nextVoters = eligibleVoters(enforcedRegionsOf(plan), successor, candidates);
   const awaited = [
     ...nthFastest(replays, 1),
     ...nthFastest(among(voters), acknowledgements === 0 ? 0 : sealsNeeded({ voters, acknowledgements })),
-    ...nthFastest(among(nextVoters), whenReplicaLost === "continue" ? 0 : plan.strategy.acknowledgements),
+    ...nthFastest(
+      among(nextVoters).map(withCatchUp).toSorted(byTime),
+      whenReplicaLost === "continue" ? 0 : plan.strategy.acknowledgements,
+    ),
   ];
   const slowest = awaited.reduce((worst, replay) => (replay.ms > worst.ms ? replay : worst));
   if (!Number.isFinite(slowest.ms)) return { ms: null, replayMs: null, replaySite: slowest.site };

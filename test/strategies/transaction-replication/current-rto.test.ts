@@ -15,11 +15,17 @@ function predict(
   replayMs: Record<string, number | null>,
   standbys: string[],
   change: Partial<TransactionReplication> = {},
+  senders?: readonly object[],
 ) {
   const responses = Object.entries(replayMs).map(([site, remainingMs]) => ({
     site,
     status: { kind: "known", value: { recovery: { replay: { backlog: 1, remainingMs } } } },
   })) as unknown as SiteResponse[];
+  if (senders !== undefined)
+    responses.push({
+      site: "paris",
+      status: { kind: "known", value: { recovery: { standbys: senders } } },
+    } as unknown as SiteResponse);
   const epoch = { primary: "paris", standbys, acknowledgements: 1 } as ReportedEpoch;
   return predictCurrentRto(
     { ...example, strategy: { ...example.strategy, ...change } },
@@ -49,4 +55,15 @@ test("a failover waits for every voter that must seal, and for the standby that 
 test("the RTO is unknown if a standby that is needed does not respond or does not advance", () => {
   assert.deepEqual(predict({ frankfurt: 0 }, BOTH), { ms: null, replayMs: null, replaySite: "london" });
   assert.equal(predict({ frankfurt: null, london: 0 }, BOTH).ms, null);
+});
+
+test("a standby that has replayed all that it has still delays a failover until it has received the rest", () => {
+  const withLondon = (...london: object[]) =>
+    predict({ london: 0, frankfurt: 0 }, ["frankfurt"], {}, [
+      { site: "frankfurt", state: "streaming" },
+      ...london,
+    ]);
+  assert.equal(withLondon({ site: "london", state: "streaming" }).ms, 1_000);
+  assert.equal(withLondon({ site: "london", state: "catchup", catchUpMs: 30_700 }).ms, 31_000);
+  assert.deepEqual(withLondon(), { ms: null, replayMs: null, replaySite: "london" });
 });

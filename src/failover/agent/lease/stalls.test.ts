@@ -44,7 +44,7 @@ test("no tolerance above the largest one is suggested", () => {
 });
 
 test("a stall that cost the lease is recorded, but neither a handover nor a long partition", () => {
-  const serving = { lastRenewal: { epoch: 1, atMs: 100_000, epochSinceMs: 0 }, stalls: [] };
+  const serving = { lastRenewal: { epoch: 1, atMs: 100_000, epochSinceMs: 90_000 }, stalls: [] };
   const recordedMs = (afterMs: number) =>
     recordLeaseEnd(serving, DEFAULT_LEASE_TIMINGS, 100_000 + afterMs).stalls.map(({ lengthMs }) => lengthMs);
   assert.deepEqual([150, 1_700, 60_000].map(recordedMs), [[], [1_500], []]);

@@ -50,7 +50,7 @@ export function recordRenewal(
 /** A primary that learns this soon that it has been replaced was stalled. A later one was cut off. */
 const NEEDLESS_FAILOVER_MS = 5_000;
 
-/** Records that this site no longer holds the lease. */
+/** Records that this site no longer holds the lease. This counts early in an epoch too, or repeated failovers would go unreported. */
 export function recordLeaseEnd(
   { lastRenewal, stalls }: StallRecord,
   timings: LeaseTimings,
@@ -60,10 +60,9 @@ export function recordLeaseEnd(
   const lengthMs = atMs - lastRenewal.atMs - timings.renewalMs;
   const excessMs = lengthMs - toleranceOf(timings);
   const causedFailover = excessMs >= 0 && excessMs <= NEEDLESS_FAILOVER_MS;
-  const isSettled = lastRenewal.atMs - lastRenewal.epochSinceMs >= SETTLING_MS;
   return {
     lastRenewal: null,
-    stalls: causedFailover && isSettled ? [...stalls, { atMs, lengthMs }].slice(-STALLS_MAX) : stalls,
+    stalls: causedFailover ? [...stalls, { atMs, lengthMs }].slice(-STALLS_MAX) : stalls,
   };
 }
 

@@ -382,9 +382,10 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     failedClones: () => failedClones,
     cloneProgress() {
       if (transfer === null) return null;
-      // Crash recovery and the search for divergent writes report nothing, and have limits of their own.
-      const isPreparingRewind = transfer.kind === "rewind" && transfer.ofBytes === null;
-      if (!isPreparingRewind && clock.nowMs() - transfer.atMs > TRANSFER_STALL_MS) return null;
+      // A rewind's crash recovery reports nothing, and neither does the final sync to disk.
+      const { kind, bytes, ofBytes } = transfer;
+      const isSilentPhase = ofBytes === null ? kind === "rewind" : bytes >= ofBytes;
+      if (!isSilentPhase && clock.nowMs() - transfer.atMs > TRANSFER_STALL_MS) return null;
       const { atMs: _atMs, ...progress } = transfer;
       return progress;
     },

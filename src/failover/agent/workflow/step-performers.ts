@@ -43,6 +43,8 @@ export interface StepContext {
   readonly unfence: Unfence;
   /** Describes each site's epoch and log position, as its agent reports them. */
   readonly describeEpochs: () => Promise<string>;
+  /** Whether some site has a backlog to replay before it can seal, and is making progress. */
+  readonly isAnySiteReplaying: () => Promise<boolean>;
   readonly clock: Clock;
   readonly log: Log;
   readonly signal: AbortSignal;
@@ -211,6 +213,7 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
       checkCompletion: sealStep.checkCompletion,
       perform: async (step, workflow) => {
         const outcome = await sealStep.perform(step, workflow);
+        if (outcome === "unknown" && (await context.isAnySiteReplaying())) return outcome;
         // The failover still continues if the seals arrive. End this workflow so that another can estimate the loss
         // from the remaining sites.
         return outcome === "unknown" && workflow.request.kind === "failover" && !signal.aborted

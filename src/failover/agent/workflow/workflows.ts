@@ -26,6 +26,7 @@ import type { WorkflowHandlers } from "../api/server.ts";
 import { readClusterState } from "../operations/cluster-state.ts";
 import { startOperationRunner } from "../operations/operations.ts";
 import type { ProblemBoard } from "../readiness/problem-board.ts";
+import type { ReplayEstimate } from "../standby/replay-backlog.ts";
 import { createSiteCheck, type SiteChecksOptions } from "./site-checks.ts";
 import { switchoverObstacles, type WantedStandbys } from "./switchover-obstacles.ts";
 import { createUnfence } from "./unfence.ts";
@@ -57,6 +58,8 @@ export interface WorkflowServicesOptions extends Pick<SiteChecksOptions, "spec" 
   /** Null if Outlast does not manage this engine's configuration. */
   readonly configuration: EngineConfiguration | null;
   readonly observed: () => Reading<MemberObservation>;
+  /** Null unless this site is a standby. */
+  readonly replayEstimate: () => ReplayEstimate | null;
   readonly problems: ProblemBoard;
   readonly objectives: readonly Objective[];
   readonly member: DataMember;
@@ -145,6 +148,13 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
         : describeSite(peer.name, status.recovery?.logEpoch ?? undefined, status.recovery?.position),
     );
     return [describeSite(site, lastBranch?.branch, lastBranch?.upTo), ...peerLines].join("; ");
+  }
+
+  async function isAnySiteReplaying(): Promise<boolean> {
+    const estimates = (await statuses()).map(({ status }) =>
+      typeof status === "string" ? null : status.recovery?.replay,
+    );
+    return [options.replayEstimate(), ...estimates].some((estimate) => (estimate?.remainingMs ?? 0) > 0);
   }
 
   async function setFenced(reason: string): Promise<void> {
@@ -238,6 +248,7 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
         setFenced,
         unfence,
         describeEpochs,
+        isAnySiteReplaying,
         switchoverDelayReason,
         catchUpRefusal,
         replicationObstacle,
