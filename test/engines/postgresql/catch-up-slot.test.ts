@@ -31,6 +31,11 @@ const slots = () => sql("SELECT slot_name FROM pg_replication_slots WHERE tempor
 const untilNoSlot = () =>
   cluster.until("the slot is gone", 20_000, async () => (await slots()).length === 0 || null);
 
+async function keepNoWal(): Promise<void> {
+  await sql("ALTER SYSTEM SET wal_keep_size = 0");
+  await sql("SELECT pg_reload_conf()");
+}
+
 async function writeSegments(): Promise<void> {
   for (let segment = 0; segment < 4; segment += 1) {
     await sql("SELECT pg_logical_emit_message(false, 'test', ''), pg_switch_wal()");
@@ -57,8 +62,7 @@ before(async () => {
   [primary, standby] = cluster.members as [TestMember, TestMember];
   await untilNoSlot();
   await standby.stop();
-  await sql("ALTER SYSTEM SET wal_keep_size = 0");
-  await sql("SELECT pg_reload_conf()");
+  await keepNoWal();
 });
 after(() => cluster[Symbol.asyncDispose]());
 
@@ -69,7 +73,19 @@ test("the primary keeps its WAL until a clone has caught up", async () => {
 
 test("a rewind succeeds although the last common checkpoint is older than wal_keep_size at both sites", async () => {
   const nextSegment = () => sql("SELECT pg_logical_emit_message(false, 'test', ''), pg_switch_wal()");
-  await sql("CHECKPOINT");
+  // The last common checkpoint is spread over several segments.
+  await sql("CREATE TABLE dirty AS SELECT generate_series(1, 100000)");
+  const checkpoint = sql("SELECT pg_backup_start('spread', false)");
+  await cluster.until(
+    "the checkpoint runs",
+    20_000,
+    async () =>
+      (await sql("SELECT FROM pg_stat_activity WHERE wait_event = 'CheckpointWriteDelay'"))[0] ?? null,
+  );
+  for (let segment = 0; segment < 2; segment += 1) await nextSegment();
+  await sql("ALTER SYSTEM SET checkpoint_completion_target = 0");
+  await sql("SELECT pg_reload_conf()");
+  await checkpoint;
   for (let segment = 0; segment < 4; segment += 1) await nextSegment();
   await sql("SELECT pg_logical_emit_message(true, 'test', 'replicated')"); // its commit waits for the standby
   expectDone(await primary.perform({ kind: "acknowledge", acknowledgement: ALONE }));
@@ -77,6 +93,7 @@ test("a rewind succeeds although the last common checkpoint is older than wal_ke
   await sql("SELECT pg_logical_emit_message(true, 'test', 'divergent')");
   await primary.kill();
   [primary, standby] = [standby, primary];
+  await keepNoWal();
   await sql("CHECKPOINT");
   const divergentFile = join(standby.spec.memberDirectory, "divergent.txt");
   expectDone(await standby.perform({ kind: "rewind", source: primary.spec, divergentFile }));
