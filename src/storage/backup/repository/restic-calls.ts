@@ -13,6 +13,7 @@ import { type CommandResult, runCommand, type RunCommandOptions } from "../../..
 import type { Environment } from "../s3/bucket.ts";
 import { repositoryFailure } from "./restic-failures.ts";
 import { type IdlePeriod, type PeerCheck, type WatchedRun, withResticWatchdog } from "./restic-watchdog.ts";
+import { refuseRootInServiceRepository } from "./service-owner.ts";
 import { sftpSshArguments } from "./sftp-address.ts";
 
 export interface ResticOptions {
@@ -57,6 +58,7 @@ const LOCKED_RETRY_MS = 1_000;
 /** restic 0.14 retries each file that was deleted under it for most of a minute. */
 const RETRIES_DELETED_FILE = /returned error, retrying after .*(?:no such file|does not exist)/;
 const RESTARTS = 5;
+const WRITING_COMMANDS = ["backup", "forget", "prune", "rebuild-index"];
 
 export function resticCalls(
   { storage: location, passwordFile }: RepositorySpec,
@@ -134,6 +136,7 @@ export function resticCalls(
     options: ResticCallOptions,
   ): Promise<CommandResult> {
     await requirePasswordFile(passwordFile, where);
+    if (WRITING_COMMANDS.includes(args[0] ?? "")) await refuseRootInServiceRepository(location, signal);
     const argv =
       options.diesWithParent === true ? withParentDeathSignal(command(...args), "KILL") : command(...args);
     const result = await watched(options, signal, (watchSignal, onSpawn) =>

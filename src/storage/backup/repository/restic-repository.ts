@@ -25,6 +25,7 @@ import { repositoryFailure } from "./restic-failures.ts";
 import { listForDeletion, listResticSnapshots } from "./restic-listing.ts";
 import { hasParallelRestore, restoresSparseFiles } from "./restic-binary.ts";
 import type { PeerCheck, WatchedRun } from "./restic-watchdog.ts";
+import { refuseRootInServiceRepository } from "./service-owner.ts";
 import { snapshotsToForget } from "./snapshot-references.ts";
 import { findTruncatedMetadata } from "./truncated-metadata.ts";
 import type { BackupRepository, SnapshotFile } from "../../../engines/backup/repository-contract.ts";
@@ -145,6 +146,7 @@ export function openResticRepository(
     },
     async storeStream(from, snapshotFile, options) {
       await requirePasswordFile(passwordFile, where);
+      await refuseRootInServiceRepository(location, options.signal);
       const into = { argv: stdinCommand(snapshotFile), env };
       const result = await unlocking(options.signal, () =>
         transfer(options.signal, hasTakenAllInput, (signal, onSpawn) =>
@@ -155,6 +157,7 @@ export function openResticRepository(
     },
     async storeCompressedTar(from, { member, partBytes, ...snapshotFile }, options) {
       await requirePasswordFile(passwordFile, where);
+      await refuseRootInServiceRepository(location, options.signal);
       const into = { argv: stdinCommand(snapshotFile), env: { ...env, RESTIC_COMPRESSION: "off" } };
       const result = await unlocking(options.signal, async () => {
         await using thread = startThread("./packing-thread", import.meta.url);
