@@ -95,3 +95,9 @@ export async function saveDivergentWrites(
   await orDiskFailure(removeDivergentWrites(reportFile));
   return refuse(written.failure.what, written.failure.next);
 }
+
+/** A report with a remark may be incomplete, so its count is not that of the divergent writes. Pure. */
+export const describeDivergentCount = (listedCount: number, remark: string | null): string =>
+  remark === null
+    ? `${listedCount} transactions`
+    : `An unknown number of transactions (${listedCount} listed)`;

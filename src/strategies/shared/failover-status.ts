@@ -219,7 +219,7 @@ function protection(
     : conditionVerdict(
         "no",
         "StandbyMissing",
-        `${listSites(lackingSites)}: not streaming, catching up, lagging beyond the RPO objective, or not eligible for promotion${regionRisk === null ? "" : `; ${regionRisk}`}`,
+        `${lackingSites.length === 0 ? "too few standbys count" : listSites(lackingSites)}: not streaming, catching up, lagging beyond the RPO objective, or not eligible for promotion${regionRisk === null ? "" : `; ${regionRisk}`}`,
         oldestAge(streamingAgesMs(lackingSites)),
       );
 }

@@ -2,6 +2,7 @@
 import { type Plan, type TransactionReplication, hasUserDatabases } from "../../core/plan/plan.ts";
 import { engineFacts } from "../../engines/table.ts";
 import type { StatusAssessment } from "../../failover/status/conditions.ts";
+import { votesNeeded } from "../../failover/status/fault-tolerance.ts";
 import type { SiteResponse } from "../../failover/status/site-response.ts";
 import type { StrategyAvailability } from "../availability.ts";
 import type { RecoveryStrategy } from "../contract.ts";
@@ -43,10 +44,13 @@ function assessWithRto(
   responses: readonly SiteResponse[],
 ): StatusAssessment {
   const assessment = assessFailover(plan, responses);
-  const { currentEpoch, phase, peerReady } = assessment;
-  // Without the store's quorum or with failover paused, no replay decides the RTO.
-  const canFailOver = !["StoreMajorityGone", "Paused"].includes(peerReady.reason);
-  if (phase !== "serving" || currentEpoch === null || plan.strategy.trigger !== "automatic" || !canFailOver)
+  const { currentEpoch, phase, peerReady, redundancy } = assessment;
+  if (phase !== "serving" || currentEpoch === null || plan.strategy.trigger !== "automatic")
+    return assessment;
+  // No replay decides the RTO of a failover that would not happen. A site that does not answer may have no vote.
+  const votes = redundancy.filter(({ site, vote }) => site !== currentEpoch.record.primary && vote === "yes");
+  const hasQuorum = votes.length >= votesNeeded(redundancy.length);
+  if (!hasQuorum || ["StoreMajorityGone", "NoStandbyReady", "Paused"].includes(peerReady.reason))
     return assessment;
   const plannedMs = estimateFailover(plan, engineFacts(plan.workload.engine)).rto.virtualIp.writeGapMs;
   if (plannedMs === null) return assessment;

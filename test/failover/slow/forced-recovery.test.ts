@@ -71,7 +71,7 @@ for (const { example, engine } of WORKLOADS) {
         lostBySurvivor: 0,
         unsaved: 0,
       });
-      assert.deepEqual(singly.history.slice(-2), ["forced-recovery", "takeover"]);
+      assert.deepEqual(singly.history.slice(-2), ["forced-recovery", "failover"]);
     });
 
     await t.test(

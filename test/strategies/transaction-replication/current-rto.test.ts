@@ -4,8 +4,11 @@ import { test } from "node:test";
 import type { Plan, TransactionReplication } from "../../../src/core/plan/plan.ts";
 import type { ReportedEpoch } from "../../../src/failover/status/current-epoch.ts";
 import type { SiteResponse } from "../../../src/failover/status/site-response.ts";
+import type { WorkloadStatus } from "../../../src/failover/status/workload-status.ts";
 import { parsePlan } from "../../../src/plan/parse.ts";
 import { predictCurrentRto } from "../../../src/strategies/transaction-replication/current-rto.ts";
+import { transactionReplication } from "../../../src/strategies/transaction-replication/strategy.ts";
+import { silentResponse, siteResponse } from "../../failover/status/example-responses.ts";
 
 const parsed = parsePlan(readFileSync("examples/postgresql-synchronous.yaml", "utf8"), "plan.yaml");
 assert.ok("plan" in parsed);
@@ -66,4 +69,15 @@ test("a standby that has replayed all that it has still delays a failover until 
   assert.equal(withLondon({ site: "london", state: "streaming" }).ms, 1_000);
   assert.equal(withLondon({ site: "london", state: "catchup", catchUpMs: 30_700 }).ms, 31_000);
   assert.deepEqual(withLondon(), { ms: null, replayMs: null, replaySite: "london" });
+});
+
+test("no RTO is predicted unless the store is known to keep its quorum without the primary", () => {
+  const plan = { ...example, strategy: { ...example.strategy, whenReplicaLost: "continue" as const } };
+  const idle = { replay: { backlog: 0, remainingMs: 0 } };
+  const rtoWith = (london: SiteResponse) =>
+    transactionReplication(plan)
+      .assessStatus([siteResponse("paris"), siteResponse("frankfurt", idle), london])
+      .amend({} as WorkloadStatus).rto;
+  assert.equal(rtoWith(siteResponse("london", idle))?.replayMs, 0);
+  assert.equal(rtoWith(silentResponse("london")), undefined);
 });

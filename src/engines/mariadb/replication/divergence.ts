@@ -7,7 +7,7 @@ import { formatMegabytes } from "../../../core/text/units.ts";
 import { removeTree } from "../../../platform/runtime/files/files.ts";
 import { readByteBatches } from "../../../platform/runtime/files/line-files.ts";
 import type { EngineInstallation, MemberSpec } from "../../contracts/engine.ts";
-import { REPORT_BYTES_MAX } from "../../shared/divergent-writes.ts";
+import { REPORT_BYTES_MAX, describeDivergentCount } from "../../shared/divergent-writes.ts";
 import { runEngineTool } from "../../shared/stopped-member.ts";
 import {
   type BinlogReader,
@@ -80,7 +80,7 @@ export function formatBinlogDivergence(report: {
   const reportable = reportableTransactions(divergence.transactions);
   return [
     `# Divergent writes on ${member} (timeline ${timeline}, after ${forkPosition}) that were not replicated to ${primary}.`,
-    `# ${reportable.length} transactions. Clients may have been told that they were committed: 'outlast history' shows whether the failover could lose acknowledged writes.`,
+    `# ${describeDivergentCount(reportable.length, divergence.remark)}. Clients may have been told that they were committed: 'outlast history' shows whether the failover could lose acknowledged writes.`,
     ...(divergence.remark === null ? [] : [`# ${divergence.remark}`]),
     ...reportable.flatMap(({ gtid, time, rows, statements }) => [
       "",

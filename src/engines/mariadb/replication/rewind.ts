@@ -168,7 +168,7 @@ export async function rewindMariadb(
   if (saved.kind !== "done") return saved;
   const rawLogNote =
     extracts.length === 0 ? "" : `, and their binlog events to ${rawLogDirectory(divergentFile)}`;
-  const savedSummary = `${reportable.length} divergent transactions saved to ${divergentFile}${rawLogNote}${divergence.value.remark === null ? "" : `. ${divergence.value.remark}`}`;
+  const savedSummary = `${divergence.value.remark === null ? "" : "of an unknown total, "}${reportable.length} divergent transactions saved to ${divergentFile}${rawLogNote}${divergence.value.remark === null ? "" : `. ${divergence.value.remark}`}`;
   const divergentTransactionCount = divergence.value.remark === null ? reportable.length : null;
 
   await writeFileAtomic(rewindMarker, "");

@@ -7,7 +7,7 @@ import { done, type Outcome } from "../../../core/outcome.ts";
 import { formatMegabytes } from "../../../core/text/units.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
-import { REPORT_BYTES_MAX } from "../../shared/divergent-writes.ts";
+import { REPORT_BYTES_MAX, describeDivergentCount } from "../../shared/divergent-writes.ts";
 import { definiteFailure } from "../../shared/failures.ts";
 import { fileSize, removeTree, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { engineOwnedDirectory } from "../../../platform/runtime/files/file-owner.ts";
@@ -101,7 +101,7 @@ export function formatWalDivergence(report: {
   const { member, timeline, fork, primary, transactions, remark } = report;
   return [
     `# Divergent writes on ${member} (timeline ${timeline}, after ${bytesToLsn(fork)}) that were not replicated to ${primary}.`,
-    `# ${transactions.length} transactions. Clients may have been told that they were committed: 'outlast history' shows whether the failover could lose acknowledged writes.`,
+    `# ${describeDivergentCount(transactions.length, remark)}. Clients may have been told that they were committed: 'outlast history' shows whether the failover could lose acknowledged writes.`,
     ...(remark === null ? [] : [`# ${remark}`]),
     ...transactions.flatMap((lines) => ["", ...lines]),
     "",
@@ -116,7 +116,7 @@ export function decodingGap(
   const inDatabase = database === LEDGER_DATABASE ? "" : ` in database ${database}`;
   if (error !== undefined) return `The divergent writes${inDatabase} cannot be listed: ${error}.`;
   if (slot === null)
-    return `The divergent writes${inDatabase} cannot be listed: the replication slot ${DIVERGENCE_SLOT} does not exist (it was never created, or it fell too far behind).`;
+    return `The divergent writes${inDatabase} cannot be listed: the replication slot ${DIVERGENCE_SLOT} does not exist (this site was a standby, or the slot fell too far behind).`;
   if (lsnToBytes(slot) > fork)
     return `The divergent writes${inDatabase} between ${bytesToLsn(fork)} and ${slot} cannot be listed: the replication slot had already advanced to ${slot}.`;
   if (isTruncated === true)

@@ -222,7 +222,7 @@ export async function rewindPostgresql(
   const { stderr } = rewound.value;
   const wasRewound = !stderr.includes("no rewind required");
   return done({
-    what: `${wasRewound ? "rewound" : "no rewind needed"} to ${bytesToLsn(forkLsn)} on timeline ${fork.timeline}; ${divergent.length} divergent transactions saved to ${divergentFile}, and the WAL to ${rawLogDirectory(divergentFile)}${remark === null ? "" : `. ${remark}`}`,
+    what: `${wasRewound ? "rewound" : "no rewind needed"} to ${bytesToLsn(forkLsn)} on timeline ${fork.timeline}; ${remark === null ? "" : "of an unknown total, "}${divergent.length} divergent transactions saved to ${divergentFile}, and the WAL to ${rawLogDirectory(divergentFile)}${remark === null ? "" : `. ${remark}`}`,
     timeline: sourceStatus.value.timeline,
     position: forkLsn,
     divergentTransactionCount: remark === null ? divergent.length : null,

@@ -47,8 +47,8 @@ export interface StandbyAttacherOptions {
   readonly isSuperseded: () => boolean;
   /** Divergent writes are saved here before a rewind. */
   readonly divergentDirectory: string;
-  /** Preserves the data that a reseed would replace. */
-  readonly setAside: () => Promise<unknown>;
+  /** Preserves the data that a reseed would replace, and says where. */
+  readonly setAside: () => Promise<string>;
   /** Otherwise only data that may have diverged in a forced recovery is set aside. */
   readonly alwaysSetsAside: boolean;
   readonly clock: Clock;
@@ -99,6 +99,8 @@ type Attach = (
 export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAttacher {
   const { engine, member, metadataFile, spec, requests, rejoin, clock, signal } = options;
   let transfer: (CloneProgress & { readonly atMs: number }) | null = null;
+  /** Outlives a clone that fails, so that the history names the old data. */
+  let setAsideNote: string | null = null;
   let failedClones: ReturnType<StandbyAttacher["failedClones"]> = null;
 
   async function observeSource(source: Source): Promise<ReplicationView> {
@@ -280,8 +282,11 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     const keepsData = metadataFile.current().mayHaveDivergentData
       ? (await member.hasData()) || (await engine.dataSeries?.(spec.memberDirectory)) != null
       : options.alwaysSetsAside && (await member.hasData());
-    if (keepsData) await options.setAside();
-    return await clone({ source }, epoch, cancel);
+    if (keepsData) setAsideNote = await options.setAside();
+    const cloned = await clone({ source }, epoch, cancel);
+    const what = setAsideNote === null ? cloned.what : `${cloned.what}; ${setAsideNote}`;
+    setAsideNote = null;
+    return { ...cloned, what };
   };
   const clone = async (request: CloneRequest, epoch: number, cancel: AbortSignal) => {
     const { source } = request;

@@ -18,6 +18,8 @@ const copySchema = z.array(z.object({ key: z.string(), value: z.string() }));
 
 const POLL_MS = 900;
 const REWRITE_EVERY_MS = 30_000;
+/** The history entry of a new epoch is written just after it opens. */
+const REWRITE_AFTER_CHANGE_MS = 2_000;
 const READ_MAX_MS = 1_000;
 
 export const storeCopyFile = (storeDirectory: string): string => join(storeDirectory, "copy.json");
@@ -53,11 +55,11 @@ export async function readStoreCopy(
 export async function maintainStoreCopy(options: StoreCopyOptions): Promise<void> {
   const { file, storeClient, view, problems, clock, signal } = options;
   let copiedVersion = "";
-  let copiedAtMs = Number.NEGATIVE_INFINITY;
+  let dueAtMs = Number.NEGATIVE_INFINITY;
   while (!signal.aborted) {
     const { storeId, epoch, opened, control } = view() ?? {};
     const version = [storeId, epoch?.revision, opened?.revision, control?.revision].join(" ");
-    if (epoch != null && (version !== copiedVersion || clock.nowMs() - copiedAtMs > REWRITE_EVERY_MS)) {
+    if (epoch != null && (version !== copiedVersion || clock.nowMs() > dueAtMs)) {
       const readOutcome = await withTimeout(READ_MAX_MS, signal, (timeoutSignal) =>
         storeClient.readKeys({ prefixes: [""] }, timeoutSignal),
       );
@@ -68,8 +70,8 @@ export async function maintainStoreCopy(options: StoreCopyOptions): Promise<void
           file,
           writeFileAtomic(file, JSON.stringify(entries), OWNER_ONLY),
         );
+        dueAtMs = clock.nowMs() + (version === copiedVersion ? REWRITE_EVERY_MS : REWRITE_AFTER_CHANGE_MS);
         copiedVersion = isWritten ? version : "";
-        copiedAtMs = clock.nowMs();
       }
     }
     await coalescedSleep(clock, POLL_MS, signal);

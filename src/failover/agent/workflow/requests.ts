@@ -225,7 +225,7 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
       return (
         alongside ?? {
           refused:
-            "another workflow is in progress, or the consensus store did not answer; see 'outlast status'",
+            "another workflow is in progress, or the consensus store did not answer; see 'outlast status'. If most sites are lost for good, use 'outlast failover --lost'",
         }
       );
     },

@@ -149,3 +149,35 @@ test("a workflow that does not move the primary has no loss and no epoch", () =>
     ["pause", null, null, null],
   );
 });
+
+test("a forced recovery shows how each lost site rejoined, and its promotion is no automatic failover", () => {
+  const accepted = { by: "ada", reason: "flood" };
+  const [recovery, promotion, later] = failoverHistory({
+    workflows: [],
+    openedEpochs: [
+      opened(1_020_001, "london", "paris", { at: at(2), acceptedLoss: accepted }),
+      opened(1_020_002, "paris", "london", { at: at(3) }),
+    ],
+    rejoins: [
+      returned("frankfurt", 2, 0),
+      returned("frankfurt", 1_020_002, 0),
+      { ...returned("frankfurt", 1_020_001, null), what: "set aside" },
+    ],
+    forcedRecoveries: [
+      {
+        ...accepted,
+
+        generation: 2,
+        site: "london",
+        lost: ["paris", "frankfurt"],
+        at: at(1),
+        possibleLoss: "412 s",
+      },
+    ],
+  });
+  assert.deepEqual(recovery?.steps.slice(1), [{ step: "rejoin", what: "set aside", by: "frankfurt" }]);
+  assert.deepEqual(
+    [promotion?.kind, promotion?.predictedLoss?.words, later?.kind],
+    ["failover", "412 s", "takeover"],
+  );
+});

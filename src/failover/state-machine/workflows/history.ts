@@ -1,6 +1,7 @@
 // Builds a workload's history for `outlast history`: who moved the primary, when, why and where, with the estimated and
 // actual data loss. It joins the agents' records of workflows, opened epochs and rejoined members.
 import type { ForcedRecovery } from "../../../core/api/agent-workflows.ts";
+import { generationOfEpoch } from "../../../core/failover/epoch-generations.ts";
 import type { EpochRecord } from "../../../core/failover/epoch-records.ts";
 import type { WorkflowRecord } from "./advance.ts";
 import { describeLoss } from "../data-loss/failover-loss.ts";
@@ -92,19 +93,44 @@ export function failoverHistory({
   const workflowEpochs = new Set([...epochByWorkflow.values()].map(({ epoch }) => epoch));
   const automaticEntries = epochs
     .filter(({ epoch }) => !workflowEpochs.has(epoch))
-    .map((openedEpoch): FailoverHistoryEntry => epochEntry(openedEpoch, rejoins));
+    .map((openedEpoch): FailoverHistoryEntry => {
+      const entry = epochEntry(openedEpoch, rejoins);
+      const generation = generationOfEpoch(openedEpoch.epoch);
+      const isFirst = epochs.find(({ epoch }) => generationOfEpoch(epoch) === generation) === openedEpoch;
+      const recovery = forcedRecoveries.find((each) => isFirst && each.generation === generation);
+      return recovery === undefined
+        ? entry
+        : { ...entry, kind: "failover", predictedLoss: possibleLossOf(recovery) };
+    });
   const workflowEntries = workflows.map(
     (workflow): FailoverHistoryEntry =>
       workflowEntry(workflow, epochByWorkflow.get(workflow.id) ?? null, rejoins),
   );
-  return [...automaticEntries, ...workflowEntries, ...forcedRecoveries.map(forcedRecoveryEntry)].toSorted(
+  const recoveryEntries = forcedRecoveries.map((recovery) => forcedRecoveryEntry(recovery, rejoins));
+  return [...automaticEntries, ...workflowEntries, ...recoveryEntries].toSorted(
     (a, b) => (a.at ?? "").localeCompare(b.at ?? "") || (a.epoch ?? 0) - (b.epoch ?? 0),
   );
 }
 
-/** The promotion that follows has an entry of its own. */
-function forcedRecoveryEntry(recovery: ForcedRecovery): FailoverHistoryEntry {
-  const { generation, site, lost, by, reason, at, possibleLoss } = recovery;
+const possibleLossOf = ({ possibleLoss }: ForcedRecovery): FailoverHistoryEntry["predictedLoss"] => ({
+  ms: null,
+  bytes: null,
+  words: possibleLoss,
+});
+
+/** The promotion that follows has an entry of its own. Any lost site may return with writes, so each one's rejoin is a step. */
+function forcedRecoveryEntry(
+  recovery: ForcedRecovery,
+  rejoins: readonly RejoinRecord[],
+): FailoverHistoryEntry {
+  const { generation, site, lost, by, reason, at } = recovery;
+  const rejoinSteps = lost.flatMap((lostSite) =>
+    rejoins
+      .filter((each) => each.site === lostSite && generationOfEpoch(each.epoch) >= generation)
+      .toSorted((a, b) => a.epoch - b.epoch)
+      .slice(0, 1)
+      .map((rejoin) => ({ step: "rejoin", what: rejoin.what, by: lostSite })),
+  );
   const what = `declared ${lost.join(", ")} lost, and rebuilt the consensus store as generation ${generation}`;
   return {
     at,
@@ -117,9 +143,9 @@ function forcedRecoveryEntry(recovery: ForcedRecovery): FailoverHistoryEntry {
     epoch: null,
     outcome: "done",
     because: null,
-    predictedLoss: { ms: null, bytes: null, words: possibleLoss },
+    predictedLoss: possibleLossOf(recovery),
     reallyLost: null,
-    steps: [{ step: "rebuild-store", what, by: site }],
+    steps: [{ step: "rebuild-store", what, by: site }, ...rejoinSteps],
   };
 }
 
