@@ -1,6 +1,6 @@
 // Failover of a small and a large database under pgbench, and the RTO that `outlast status` predicts with a replay backlog.
 //
-//   npm run -s bench -- large-database [--scales 33,330] [--runs 5] [--backlog 2400]
+//   npm run -s bench -- large-database [--scales 33,330] [--runs 5] [--backlog 2800]
 //
 // A scale factor of 33 is 0.5 GB. The defaults need about 30 GB in the temporary directory, which must be on a real disk.
 import { parseArgs } from "node:util";
@@ -14,7 +14,7 @@ const { values } = parseArgs({
   options: {
     scales: { type: "string", default: "33,330" },
     runs: { type: "string", default: "5" },
-    backlog: { type: "string", default: "2400" },
+    backlog: { type: "string", default: "2800" },
   },
 });
 

@@ -139,12 +139,12 @@ async function buildBacklog(agents: RigAgents, primary: RigSiteName, scale: numb
     );
   }
   signalAll("CONT");
-  await clock.sleep(2_000); // the agents need a window of replay to measure
+  await clock.sleep(6_000); // the agents average the rate of replay over several seconds
 }
 
 async function drill(agents: RigAgents, report: (line: LargeFailover) => void): Promise<LargeFailover> {
   await createUserDatabases(directory, (await agents.untilHealthy(WAIT_MS)).primary);
-  await startApplication((write) => void writes.push(write));
+  await startApplication((write) => void writes.push(write), "writeAtEachSite");
   let scale = 0;
   for (scale of scales.split(",").map(Number)) {
     logProgress(`loading scale ${scale}`);

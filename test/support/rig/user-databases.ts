@@ -79,9 +79,12 @@ export async function createUserDatabases(directory: string, at: RigSiteName): P
 /**
  * Starts an application that writes continuously to both databases, at whichever site accepts writes (test/engines/postgresql/rigs/user-databases-rig.ts).
  */
-export const startApplication = (onWritten: (one: ApplicationWrite) => void) => {
+export const startApplication = (
+  onWritten: (one: ApplicationWrite) => void,
+  role: "write" | "writeAtEachSite" = "write",
+) => {
   const rig = fileURLToPath(new URL("../../engines/postgresql/rigs/user-databases-rig.ts", import.meta.url));
-  return startClientProcess<ApplicationWrite>([process.execPath, rig, "write"], onWritten);
+  return startClientProcess<ApplicationWrite>([process.execPath, rig, role], onWritten);
 };
 
 export function longestGapMs(ones: readonly Pick<ApplicationWrite, "atMs">[]): number {

@@ -18,6 +18,17 @@ test("idle time does not lower the rate", () => {
   assert.equal(remainingMsAt(rate, 5_000), 10_000);
 });
 
+test("the end of a stall does not lower the rate", () => {
+  const rate = rateAfter([
+    [0, 0, true],
+    [1_000, 0, true],
+    [1_900, 0, true],
+    [2_000, 50, true],
+    [2_900, 500, true],
+  ]);
+  assert.equal(remainingMsAt(rate, 5_000), 10_000);
+});
+
 test("the remaining time is unknown before the first window, and without progress", () => {
   assert.equal(
     remainingMsAt(

@@ -23,6 +23,9 @@ export function trackRate(
 ): ProgressRate {
   const { perMs = null } = previous ?? {};
   if (previous === undefined || !isBusy) return { position, atMs: nowMs, perMs };
+  // The next window begins when the stall ends, or it would measure part of the stall.
+  if (previous.isStalled === true && position <= previous.position)
+    return { ...previous, position, atMs: nowMs };
   if (nowMs - previous.atMs < WINDOW_MS) return previous;
   if (position <= previous.position) return { position, atMs: nowMs, perMs, isStalled: true };
   const windowPerMs = (position - previous.position) / (nowMs - previous.atMs);

@@ -193,27 +193,36 @@ const sameAs = async (before: Record<string, unknown>): Promise<boolean> => {
 };
 
 /** An unmodified application: one connection per database, to whichever site accepts writes. */
-async function write(): Promise<void> {
+async function write(
+  sites: readonly RigSiteName[] = RIG_SITES,
+  databases: readonly string[] = USER_DATABASES,
+): Promise<void> {
   await Promise.all(
-    USER_DATABASES.map(async (database) => {
+    databases.map(async (database) => {
       for (let turn = 0, number = 0; ; turn += 1) {
-        const site = RIG_SITES[turn % RIG_SITES.length] as RigSiteName;
+        const site = sites[turn % sites.length] as RigSiteName;
         const client = new pg.Client({ ...at(site), user: "app", password: USER_PASSWORD, database });
         client.on("error", () => undefined);
         try {
           await client.connect();
           for (;;) {
-            const id = `${database}-${(number += 1)}`;
+            const id = `${database}-${sites[0]}-${(number += 1)}`;
             await client.query("INSERT INTO notes VALUES ($1)", [id]);
             process.stdout.write(`${JSON.stringify({ id, database, site, atMs: clock.nowMs() })}\n`);
             await clock.sleep(20);
           }
         } catch {
           await Promise.race([client.end().catch(() => undefined), clock.sleep(50)]);
+          if (sites.length === 1) await clock.sleep(20);
         }
       }
     }),
   );
+}
+
+/** A client that tries the sites in turn waits 300 ms at the failed one, which is too coarse for a benchmark. */
+async function writeAtEachSite(): Promise<void> {
+  await Promise.all(RIG_SITES.map((site) => write([site], ["shop"])));
 }
 
 const at = (site: RigSiteName) => ({
@@ -290,6 +299,7 @@ async function read(site: RigSiteName): Promise<void> {
 const ROLES: Readonly<Record<string, () => Promise<void>>> = {
   main: () => runRigDrill(directory, USER_DATABASE_AGENTS, drill),
   write,
+  writeAtEachSite,
   think,
   read: () => read(directory as RigSiteName),
   connect: () => connect(directory, process.argv[4] ?? ""),
