@@ -49,7 +49,8 @@ export async function runExampleDrill(
   const cpuMs = machineCpuMs() - start.cpuMs;
   const [result] = stdout === "" ? [] : (JSON.parse(stdout) as DrillResultList).items;
   if (result === undefined) throw new Error(`the drill exited with ${code}; see ${evidence}: ${stderr}`);
-  await removeTree(evidence);
+  if (code === 0) await removeTree(evidence);
+  else progress(`the drill exited with ${code}; its evidence is kept in ${evidence}`);
   const { status } = result;
   const fault = status.events.find(({ event }) => event === "fault-applied");
   return {
