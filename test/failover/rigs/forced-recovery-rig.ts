@@ -120,7 +120,14 @@ async function returnSingly(cast: Cast) {
   const { code } = await failover(cast);
   await nextWriteAt(survivor);
   const repeated = (await failover(cast)).code;
-  const { code: statusCode, status } = await jsonOf("status");
+  const { code: statusCode, status } = await until(
+    "status knows whether clients are served",
+    30_000,
+    async () => {
+      const report = await jsonOf("status");
+      return report.status.conditions[0].status === "Unknown" ? null : report;
+    },
+  );
   const history = await jsonOf("history");
   for (const site of lost) {
     await agents.comeBack(site);
@@ -132,6 +139,12 @@ async function returnSingly(cast: Cast) {
   }
   const { primary } = await untilRejoined(cast);
   const audit = await auditWrites(cast, sinceMs);
+  // A standby is a voter in the store before it has caught up, and a failover then rightly waits for an operator.
+  await until(
+    "status reports that a site may fail",
+    120_000,
+    async () => (await jsonOf("status")).code === 0,
+  );
   // The rebuilt store must survive the loss of the site that created it.
   await agents.lose(survivor);
   const successor = await until("another site acknowledges", 90_000, async () => {
