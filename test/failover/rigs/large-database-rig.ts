@@ -1,6 +1,8 @@
 // Runs inside the namespaces of test/support/rig/run-rig.ts: fails the primary of a pgbench database of several sizes under
-// load, and then once more while the standbys have a backlog to replay.
-// Arguments: pgbench's scale factors, the failovers for each, and the backlog in MB. Prints one JSON line for each failover.
+// load, and then while the standbys have a backlog to replay.
+// Arguments: pgbench's scale factors, the failovers for each, the backlog in MB, and the failovers with a backlog.
+// Prints one JSON line for each failover.
+import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import { orThrow } from "../../../src/core/outcome.ts";
 import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
@@ -20,6 +22,7 @@ import {
   type ApplicationWrite,
   createUserDatabases,
   longestGapMs,
+  rigMemberDirectory,
   startApplication,
   USER_DATABASE_AGENTS,
   USER_PASSWORD,
@@ -39,7 +42,7 @@ export interface LargeFailover {
   readonly remarks: readonly string[];
 }
 
-const [, directory = "", scales = "", runs = "", backlogMb = ""] = process.argv.slice(2);
+const [, directory = "", scales = "", runs = "", backlogMb = "", backlogRuns = ""] = process.argv.slice(2);
 const WAIT_MS = 1_200_000;
 const LOAD_MS = 8_000;
 const writes: ApplicationWrite[] = [];
@@ -49,15 +52,29 @@ const engine = await createEngine("postgresql", {
   progress: logProgress,
 });
 const { programs } = orThrow(await engine.provision(null, AbortSignal.timeout(WAIT_MS)));
+const PGBENCH = join(dirname(programs["postgres"] ?? ""), "pgbench");
 const AT_CLIENT = ["ip", "netns", "exec", "client", "env", `PGPASSWORD=${USER_PASSWORD}`];
 const pgbench = (site: RigSiteName, ...args: string[]) =>
-  AT_CLIENT.concat(join(dirname(programs["postgres"] ?? ""), "pgbench"), args, [
-    "-h",
-    rigAddressOf(site),
-    "-U",
-    "app",
-    "shop",
-  ]);
+  AT_CLIENT.concat(PGBENCH, args, ["-h", rigAddressOf(site), "-U", "app", "shop"]);
+
+/** The three databases and stores share one disk here, so a bulk write can stall them all for longer than the tolerance. */
+async function withFailoverPaused(agents: RigAgents, bulkWrite: () => Promise<unknown>): Promise<void> {
+  const run = async (verb: string) => {
+    const { code, stderr } = await agents.runCli(null, verb);
+    assert.equal(code, 0, stderr);
+  };
+  await run("pause");
+  await bulkWrite();
+  await runCommandOk(["sync"], { timeoutMs: WAIT_MS });
+  await run("resume");
+}
+
+/** It uses the local socket, because the fence resets the connections of clients during such a stall. */
+const loadTables = (site: RigSiteName, scale: number) =>
+  runCommandOk([PGBENCH, "-i", "-I", "dtGvp", "-q", "-s", String(scale), "-U", "postgres", "shop"], {
+    timeoutMs: WAIT_MS,
+    env: { PGHOST: join(rigMemberDirectory(directory, site), "socket"), PGOPTIONS: "-c role=app" },
+  });
 
 const scalar = async (site: RigSiteName, text: string): Promise<number> =>
   Number(Object.values((await administer(directory, site, "shop", text)).rows[0] ?? {})[0]);
@@ -129,15 +146,17 @@ async function buildBacklog(agents: RigAgents, primary: RigSiteName, scale: numb
   };
   signalAll("STOP");
   const target = (await walPosition(primary)) + Number(backlogMb) * 1e6;
-  for (let step = 0; (await walPosition(primary)) < target; step += 1) {
-    const from = (step % scale) * 100_000;
-    await administer(
-      directory,
-      primary,
-      "shop",
-      `UPDATE pgbench_accounts SET abalance = abalance + 1 WHERE aid BETWEEN ${from} AND ${from + 100_000}`,
-    );
-  }
+  await withFailoverPaused(agents, async () => {
+    for (let step = 0; (await walPosition(primary)) < target; step += 1) {
+      const from = (step % scale) * 100_000;
+      await administer(
+        directory,
+        primary,
+        "shop",
+        `UPDATE pgbench_accounts SET abalance = abalance + 1 WHERE aid BETWEEN ${from} AND ${from + 100_000}`,
+      );
+    }
+  });
   signalAll("CONT");
   await clock.sleep(6_000); // the agents average the rate of replay over several seconds
 }
@@ -148,8 +167,9 @@ async function drill(agents: RigAgents, report: (line: LargeFailover) => void): 
   let scale = 0;
   for (scale of scales.split(",").map(Number)) {
     logProgress(`loading scale ${scale}`);
-    await runCommandOk(pgbench(await untilSettled(agents), "-i", "-I", "dtGvp", "-q", "-s", String(scale)), {
-      timeoutMs: WAIT_MS,
+    await withFailoverPaused(agents, async () => {
+      await loadTables(await untilSettled(agents), scale);
+      await untilSettled(agents);
     });
     for (let run = 0; run < Number(runs); run += 1) {
       const primary = await untilSettled(agents);
@@ -161,9 +181,13 @@ async function drill(agents: RigAgents, report: (line: LargeFailover) => void): 
       load.process.kill("SIGKILL");
     }
   }
-  const primary = await untilSettled(agents);
-  await buildBacklog(agents, primary, scale);
-  return await failOver(agents, primary, scale);
+  for (let run = 1; ; run += 1) {
+    const primary = await untilSettled(agents);
+    await buildBacklog(agents, primary, scale);
+    const failover = await failOver(agents, primary, scale);
+    if (run >= Number(backlogRuns)) return failover;
+    report(failover);
+  }
 }
 
 await runRigDrill(directory, USER_DATABASE_AGENTS, drill);
