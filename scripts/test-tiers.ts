@@ -117,6 +117,7 @@ const SIDE_BY_SIDE = [
     "engines/mariadb/",
     "failover/alerts/",
     "storage/backup/",
+    "verify/rehearsal/",
     "engines/postgresql/",
     "verify/measure/coordinator-server",
     "verify/measure/two-locations",

@@ -17,7 +17,7 @@ Maintainer: ${PACKAGE.maintainer}
 Installed-Size: ${installedKb}
 Depends: libc6 (>= 2.28), libstdc++6, libgcc-s1, passwd, iproute2, nftables, conntrack
 Recommends: systemd
-Suggests: postgresql, mariadb-server, restic, wireguard-tools
+Suggests: postgresql, mariadb-server, restic, bubblewrap, wireguard-tools
 Section: database
 Priority: optional
 Description: ${PACKAGE.description.replace(/^./, (first) => first.toLowerCase())}

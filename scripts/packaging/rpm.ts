@@ -31,7 +31,7 @@ Packager: ${escapeMacros(PACKAGE.maintainer)}
 AutoReqProv: no
 Requires: glibc >= 2.28, libstdc++, libgcc, shadow-utils, util-linux, iproute, nftables, conntrack-tools, tar, gzip, perl-interpreter, perl-Socket
 Recommends: systemd
-Suggests: postgresql-server, mariadb-server, restic, wireguard-tools
+Suggests: postgresql-server, mariadb-server, restic, bubblewrap, wireguard-tools
 Provides: bundled(etcd) = ${PACKAGE.etcdVersion}
 
 %description

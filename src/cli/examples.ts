@@ -7,6 +7,11 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   "measure mark": ["outlast measure mark fault"],
   "measure finish": ["outlast measure finish MEASUREMENT_ID"],
   "measure clean": ["outlast measure clean postgres://app@db.example.com/shop"],
+  rehearse: [
+    "outlast rehearse shop.dump",
+    "outlast rehearse /mnt/backups/shop --password-file backup.password",
+    "outlast rehearse -f rehearsal.yaml --keep 30m",
+  ],
   compare: [
     "outlast compare -f examples/postgresql-synchronous.yaml --quick",
     "outlast compare -f examples/postgresql-synchronous.yaml --runs 3 --round-trip 5ms,20ms,80ms",

@@ -25,6 +25,12 @@ export const VERBS: Readonly<Record<string, Verb>> = {
     group: "Try and measure",
     load: () => import("./commands/verify/measure.ts"),
   },
+  rehearse: {
+    summary: "Restore a backup in isolation, and test your application on it",
+    group: "Try and measure",
+    linux: true,
+    load: () => import("./commands/verify/rehearse.ts"),
+  },
   drill: {
     summary: "Inject a failure under client load, and measure RTO and RPO",
     group: "Try and measure",
@@ -292,6 +298,12 @@ export const VERBS: Readonly<Record<string, Verb>> = {
     hidden: true,
     linux: true,
     load: () => import("./commands/internal/recipe-load.ts"),
+  },
+  "rehearsal-environment": {
+    summary: "Run the databases, services and checks of a rehearsal",
+    hidden: true,
+    linux: true,
+    load: () => import("./commands/internal/rehearsal-environment.ts"),
   },
   sabotage: {
     summary: "Delete an acknowledged write, as a drill's positive control",

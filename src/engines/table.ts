@@ -10,6 +10,7 @@
 import type { EngineKind, Plan } from "../core/plan/plan.ts";
 import type { ProgramSpec } from "../core/plan/program.ts";
 import type { AnyBackupDriver } from "./backup/contract.ts";
+import type { RehearsalDriver } from "./backup/rehearsal-contract.ts";
 import type { RowRestoreDriver } from "./backup/row-restore-contract.ts";
 import type { CreateClientProbe } from "./contracts/client-probe.ts";
 import type {
@@ -141,6 +142,8 @@ interface BackupFacts {
   readonly baseBackupsOnly?: true;
   /** If absent, `outlast restore-rows` is refused. */
   readonly rowRestoreDriver?: () => Promise<RowRestoreDriver>;
+  /** If absent, `outlast rehearse` cannot start a server on the backup. */
+  readonly rehearsalDriver?: () => Promise<RehearsalDriver>;
   /** If absent, `outlast restore --over` is refused. */
   readonly dataDirectory?: DataDirectoryLayout;
 }
@@ -232,6 +235,8 @@ const PRODUCTS = {
       driver: async () => (await import("./postgresql/backup/driver.ts")).postgresqlBackupDriver,
       rowRestoreDriver: async () =>
         (await import("./postgresql/backup/rows/driver.ts")).postgresqlRowRestoreDriver,
+      rehearsalDriver: async () =>
+        (await import("./postgresql/backup/rehearsal/driver.ts")).postgresqlRehearsalDriver,
       dataDirectory: {
         product: "PostgreSQL",
         markerFile: "global/pg_control",
@@ -301,6 +306,8 @@ const PRODUCTS = {
     backup: {
       driver: async () => (await import("./mariadb/backup/driver.ts")).mariadbBackupDriver,
       rowRestoreDriver: async () => (await import("./mariadb/backup/rows/driver.ts")).mariadbRowRestoreDriver,
+      rehearsalDriver: async () =>
+        (await import("./mariadb/backup/rehearsal/driver.ts")).mariadbRehearsalDriver,
       dataDirectory: {
         product: "MariaDB",
         markerFile: "ibdata1",

@@ -2,7 +2,7 @@
 // neither a plan nor a site.
 import { Option } from "commander";
 import { type BackupSpec, backupGroupOf, parseRepositoryLocation } from "../../core/backup.ts";
-import { definiteError, usageError } from "../../core/outcome.ts";
+import { definiteError, type OutlastError, usageError } from "../../core/outcome.ts";
 import { loadPlan } from "../../plan/load.ts";
 import type { BackupSelection } from "../../storage/backup/selection.ts";
 import { PLAN_VARIABLE } from "./shared.ts";
@@ -78,11 +78,14 @@ function selectLocation({ repository, credentialsFile }: RepositoryOptions, back
   if (repository === undefined && backup !== null) return backup.storage;
   const location = parseRepositoryLocation(repository ?? "", credentialsFile ?? null);
   if (location !== null) return location;
-  throw definiteError(
+  throw invalidLocationError(repository ?? "", "--repository");
+}
+
+export const invalidLocationError = (text: string, where: string): OutlastError =>
+  definiteError(
     "REPOSITORY_NOT_UNDERSTOOD",
     2,
-    `invalid repository location "${repository}"`,
-    "--repository",
+    `invalid repository location "${text}"`,
+    where,
     "use /DIRECTORY, sftp:USER@HOST:/DIRECTORY, s3:https://HOST/BUCKET/PREFIX or pgbackrest:STANZA",
   );
-}

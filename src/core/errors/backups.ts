@@ -99,8 +99,8 @@ export const BACKUP_ERRORS = {
   BACKUP_NOT_LOADED: {
     exitCodes: [3],
     meaning:
-      "MariaDB rejected a statement of the dump, or `mariadb-backup --prepare` failed on a physical backup.",
-    remedy: "Read MariaDB's message for the cause, and restore another backup from `outlast backup list`.",
+      "The server rejected a statement of a dump, or `mariadb-backup --prepare` failed on a physical backup.",
+    remedy: "Read the server's message for the cause. Install what is missing, or restore another backup.",
   },
   BACKUP_NOT_PROVEN: {
     exitCodes: [1],

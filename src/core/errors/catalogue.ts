@@ -22,6 +22,7 @@ import { REQUIREMENT_ERRORS } from "./requirements.ts";
 import { VERIFY_DRILLS_ERRORS } from "./verify-drills.ts";
 import { VERIFY_LEDGER_ERRORS } from "./verify-ledger.ts";
 import { VERIFY_MEASURE_ERRORS } from "./verify-measure.ts";
+import { VERIFY_REHEARSALS_ERRORS } from "./verify-rehearsals.ts";
 import { EXTERNAL_ERRORS } from "./external.ts";
 import type { ErrorEntries, ErrorEntry } from "./entry.ts";
 import { DNS_PROVIDER_ERRORS } from "./dns-providers.ts";
@@ -51,6 +52,7 @@ export const ERROR_AREAS = [
   VERIFY_DRILLS_ERRORS,
   VERIFY_LEDGER_ERRORS,
   VERIFY_MEASURE_ERRORS,
+  VERIFY_REHEARSALS_ERRORS,
 ] as const satisfies readonly ErrorEntries[];
 
 type KeysOf<Area> = Area extends unknown ? keyof Area : never;

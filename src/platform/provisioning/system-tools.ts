@@ -36,6 +36,7 @@ const SYSTEM_TOOLS = {
   unbound: { package: "unbound", probe: ["-V"] },
   nsenter: { package: "util-linux", probe: ["--version"] },
   unshare: { package: "util-linux", probe: ["--version"] },
+  bwrap: { package: "bubblewrap", probe: ["--version"] },
   prometheus: { package: "prometheus", probe: ["--version"] },
   promtool: { package: "prometheus", probe: ["--version"] },
   "prometheus-alertmanager": { package: "prometheus-alertmanager", probe: ["--version"] },
@@ -79,6 +80,7 @@ export type SystemToolName = keyof typeof SYSTEM_TOOLS;
 
 /** Tools for monitoring, benchmarks, tests and optional features, which a lab does not need. */
 const NON_LAB_TOOLS: readonly SystemToolName[] = [
+  "bwrap",
   "prometheus",
   "promtool",
   "prometheus-alertmanager",

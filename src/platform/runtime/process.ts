@@ -305,9 +305,10 @@ function isNewest(file: string, directory: string, other: string): boolean {
 }
 
 /** Returns a signal that aborts on SIGINT or SIGTERM. Every command passes it to its waits. */
-export function interruptSignal(): AbortSignal {
+export function interruptSignal(otherSignals: readonly NodeJS.Signals[] = []): AbortSignal {
   const controller = new AbortController();
-  for (const name of ["SIGINT", "SIGTERM"] as const) process.once(name, () => controller.abort(name));
+  for (const name of ["SIGINT", "SIGTERM", ...otherSignals] as const)
+    process.once(name, () => controller.abort(name));
   return controller.signal;
 }
 

@@ -42,7 +42,7 @@ export interface IsolatedMariadb extends AsyncDisposable {
 const STOP_TIMEOUT_MS = 600_000;
 /** A temporary account, because the passwords of the restored accounts are unknown. */
 const ACCOUNT = "outlast_restore";
-const CREATE_ACCOUNT = [
+export const CREATE_RESTORE_ACCOUNT = [
   `CREATE OR REPLACE USER ${ACCOUNT}@localhost;`,
   `GRANT ALL PRIVILEGES ON *.* TO ${ACCOUNT}@localhost WITH GRANT OPTION;`,
   "",
@@ -80,7 +80,7 @@ export async function startIsolatedMariadb(spec: IsolatedMariadbSpec): Promise<I
   const { directory: dataDirectory, programs, settings, signal } = spec;
   await using starting = new AsyncDisposableStack();
   const serverDirectory = starting.use(
-    await createServerDirectory(dataDirectory, { "entry.sql": CREATE_ACCOUNT }),
+    await createServerDirectory(dataDirectory, { "entry.sql": CREATE_RESTORE_ACCOUNT }),
   ).path;
   const serverSettings = {
     ...(Object.keys(settings).length === 0
@@ -100,7 +100,7 @@ export async function startIsolatedMariadb(spec: IsolatedMariadbSpec): Promise<I
     ),
   );
   const startError = async () => restoredServerStartError("MariaDB", await server.log(), dataDirectory);
-  const login = { socketPath: server.socket, user: ACCOUNT, charset: "utf8mb4" };
+  const login = restoreLogin(server.socket);
   const connect = () => createConnection(login);
   const connection = await server.waitFor(() => connect().catch(nullUnlessServerError), signal);
   if (connection === null) {
@@ -123,24 +123,7 @@ export async function startIsolatedMariadb(spec: IsolatedMariadbSpec): Promise<I
     query,
     log: () => server.log(),
     connect: (database) => createCoreConnection({ ...login, database }),
-    async queryScalar({ database, text }) {
-      const queryConnection = await connect();
-      try {
-        await queryConnection.changeUser({ database });
-        const [rows] = await queryConnection.query<RowDataPacket[][]>({
-          sql: text,
-          rowsAsArray: true,
-          typeCast: (field) => field.string("utf8"),
-        });
-        return (rows[0]?.[0] as unknown as string | null | undefined) ?? null;
-      } catch (cause) {
-        throw errorNumberOf(cause) > 0
-          ? queryFailedError(cause, { database, text })
-          : serverFailedError(cause, dataDirectory);
-      } finally {
-        queryConnection.destroy();
-      }
-    },
+    queryScalar: (each) => queryMariadbScalar(server.socket, each, dataDirectory),
     async stop() {
       await query(`DROP USER IF EXISTS ${ACCOUNT}@localhost`);
       connection.destroy();
@@ -150,8 +133,34 @@ export async function startIsolatedMariadb(spec: IsolatedMariadbSpec): Promise<I
   };
 }
 
+export const restoreLogin = (socketPath: string) => ({ socketPath, user: ACCOUNT, charset: "utf8mb4" });
+
+/** Returns the first value of the first row, in the server's text format. Throws QUERY_REFUSED, whose cause is the server's error. */
+export async function queryMariadbScalar(
+  socket: string,
+  { database, text }: ValidationQuery,
+  dataDirectory: string,
+): Promise<string | null> {
+  const connection = await createConnection(restoreLogin(socket));
+  try {
+    await connection.changeUser({ database });
+    const [rows] = await connection.query<RowDataPacket[][]>({
+      sql: text,
+      rowsAsArray: true,
+      typeCast: (field) => field.string("utf8"),
+    });
+    return (rows[0]?.[0] as unknown as string | null | undefined) ?? null;
+  } catch (cause) {
+    throw errorNumberOf(cause) > 0
+      ? queryFailedError(cause, { database, text })
+      : serverFailedError(cause, dataDirectory);
+  } finally {
+    connection.destroy();
+  }
+}
+
 /** A socket error means that the server does not accept connections yet. */
-function nullUnlessServerError(cause: unknown): null {
+export function nullUnlessServerError(cause: unknown): null {
   if (errorNumberOf(cause) > 0) throw cause;
   return null;
 }

@@ -45,17 +45,35 @@ export interface RecoveryTargetTask extends BackupContext {
   readonly scratch: () => Promise<string>;
 }
 
+function chooseOrRefuse(
+  records: readonly BackupRecord[],
+  target: RequestedTarget,
+  location: string,
+): RestoreChoice {
+  const choice = chooseBackup(records, target);
+  if ("refused" in choice) throw restoreRefusalError(choice, location);
+  return choice;
+}
+
+export function chooseLatest(
+  { records, repository, progress }: Pick<RecoveryTargetTask, "records" | "repository" | "progress">,
+  selector: BackupSelector,
+): RestoreChoice {
+  const latest = chooseOrRefuse(records, { ...selector, kind: "latest" }, repository.location);
+  const ambiguity = latestPointAmbiguity(records, latest, selector);
+  if (ambiguity !== null) throw restoreRefusalError(ambiguity, repository.location);
+  for (const { what } of unreachableLogProblems(records)) progress(`warning: ${what}`);
+  return latest;
+}
+
 export async function chooseRecoveryTarget(
   options: RecoveryTargetOptions,
   task: RecoveryTargetTask,
 ): Promise<RestoreChoice> {
   const { targetTime: at, lsn, xid, restorePoint, cluster, timeline, backup } = options;
   const selector = { cluster, timeline, backup };
-  const pick = (records: readonly BackupRecord[], target: RequestedTarget): RestoreChoice => {
-    const choice = chooseBackup(records, target);
-    if ("refused" in choice) throw restoreRefusalError(choice, task.repository.location);
-    return choice;
-  };
+  const pick = (records: readonly BackupRecord[], target: RequestedTarget) =>
+    chooseOrRefuse(records, target, task.repository.location);
   if (at !== undefined) return pick(task.records, { ...selector, kind: "moment", at });
   if (lsn !== undefined) return pick(task.records, { ...selector, kind: "lsn", lsn });
   const marker: RecoveryMarker | null =
@@ -75,10 +93,7 @@ export async function chooseRecoveryTarget(
   const replaysWal = options.standby === true || (timeline ?? options.targetQuery) !== undefined;
   if (backup !== undefined && !replaysWal)
     return pick(task.records, { cluster, kind: "named", name: backup });
-  const latest = pick(task.records, { ...selector, kind: "latest" });
-  const ambiguity = latestPointAmbiguity(task.records, latest, selector);
-  if (ambiguity !== null) throw restoreRefusalError(ambiguity, task.repository.location);
-  for (const { what } of unreachableLogProblems(task.records)) task.progress(`warning: ${what}`);
+  const latest = chooseLatest(task, selector);
   if (options.targetQuery === undefined) return latest;
   const lastGood = await findLastGoodPoint({
     ...task,

@@ -41,7 +41,7 @@ type RestoreOutcome =
     };
 
 /** If part of the catalogue is unreadable, `records()` fails with what can still be restored. */
-const withCompleteCatalogue = (repository: BackupRepository): BackupRepository => ({
+export const withCompleteCatalogue = (repository: BackupRepository): BackupRepository => ({
   ...repository,
   async records(workload, signal) {
     const problems: Failure[] = [];

@@ -60,7 +60,7 @@ const parseDumpGtid = (head: string): string | null =>
 const TABLES = `SELECT TABLE_SCHEMA AS owner, TABLE_NAME AS name FROM information_schema.TABLES
   WHERE ENGINE = 'InnoDB' AND TABLE_TYPE <> 'SEQUENCE' AND TABLE_SCHEMA NOT IN ('${MARIADB_SYSTEM_DATABASES.join("', '")}')`;
 
-async function makeSystemTables({
+export async function makeSystemTables({
   programs,
   directory,
   settings,
@@ -90,6 +90,15 @@ async function withoutTablesOf(server: IsolatedMariadb, progress: (line: string)
   return (dump: AsyncIterable<Buffer>) => skipLoadedTables(dump, loadedTables);
 }
 
+/** Without the last two options the client changes routine bodies: it strips comments and carriage returns. */
+export const dumpClientCommand = ({ programs }: IsolatedMariadbSpec, server: IsolatedMariadb): string[] => [
+  programs["mariadb"] ?? "mariadb",
+  ...server.connectionArguments,
+  "--max-allowed-packet=1G",
+  "--comments",
+  "--binary-mode",
+];
+
 /** Returns the binlog position of the dump, as text; null if the server had no binlog. */
 async function loadDump(
   spec: IsolatedMariadbSpec,
@@ -100,15 +109,7 @@ async function loadDump(
   await using server = await startIsolatedMariadb(spec);
   // Otherwise the dump's DROP PROCEDURE revokes the grants on each routine, and its CREATE adds others.
   await server.query("SET GLOBAL automatic_sp_privileges = OFF");
-  // Without the last two options the client changes routine bodies: it strips comments and carriage returns.
-  const client = [
-    spec.programs["mariadb"] ?? "mariadb",
-    ...server.connectionArguments,
-    "--max-allowed-packet=1G",
-    "--comments",
-    "--binary-mode",
-  ];
-  const argv = asUnprivilegedUser(client, directory);
+  const argv = asUnprivilegedUser(dumpClientCommand(spec, server), directory);
   let [head, tail] = ["", ""];
   async function* recordHeadAndTail(dump: AsyncIterable<Buffer>) {
     for await (const chunk of dump) {

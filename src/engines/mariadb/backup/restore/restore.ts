@@ -56,6 +56,14 @@ export async function restoreMariadb(task: RestoreTask): Promise<RestoreResult> 
   return {
     ...contents,
     ...delivered,
+    ...(task.isRehearsal === true
+      ? {
+          problems: (delivered.problems ?? []).map((problem) => ({
+            ...problem,
+            severity: "failing" as const,
+          })),
+        }
+      : {}),
     lastWriteAt,
     copiedMs,
     replayedMs: clock.nowMs() - startedMs - copiedMs,

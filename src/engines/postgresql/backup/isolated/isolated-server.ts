@@ -11,14 +11,13 @@ import { type PostgresqlSettings, formatSettings } from "../../config/setting-li
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
 import { readBytes, readText, fileSize, writeFileAtomic } from "../../../../platform/runtime/files/files.ts";
 import type { RestoreTask } from "../../../backup/contract.ts";
-import { queryFailedError } from "../../../backup/validation-query.ts";
 import { restoredServerStartError } from "../../../backup/tool-errors.ts";
 import { startTemporaryPostgresql } from "../../temporary-server.ts";
 import { INERT_SETTINGS } from "../delivery/inert-settings.ts";
 import {
   isolatedConnectionOptions,
   logInToIsolated,
-  openIsolatedSession,
+  queryIsolated,
   type IsolatedSession,
   ISOLATED_SOCKET_PORT,
 } from "./login.ts";
@@ -60,7 +59,6 @@ const LIMIT_TOO_LOW = /insufficient parameter settings|maximum number of prepare
 const CONNECTIONS_MIN = 50;
 /** Each subscription, and each table that one is copying, has a replication origin. Too few slots for them cause a PANIC. */
 const ORIGINS = "1024";
-const AS_TEXT = { getTypeParser: () => (value: string) => value };
 
 export async function withServerDirectory<T>(
   dataDirectory: string,
@@ -161,19 +159,10 @@ function isolatedServerOf(
     client,
     connection,
     readLog: () => server.log(),
-    async query(query) {
-      try {
-        await using session = await openIsolatedSession(client, connection, query.database, signal);
-        const { rows } = await session.client.query<(string | null)[]>({
-          text: query.text,
-          rowMode: "array",
-          types: AS_TEXT,
-        });
-        return rows[0]?.[0] ?? null;
-      } catch (cause) {
-        throw signal.aborted ? interruptedError(dataDirectory) : queryFailedError(cause, query);
-      }
-    },
+    query: (query) =>
+      queryIsolated({ client, connection }, query, signal).catch((cause: unknown) => {
+        throw signal.aborted ? interruptedError(dataDirectory) : cause;
+      }),
     async stop() {
       await client.end();
       const clean = await server.stop(STOP_MS);

@@ -1,6 +1,8 @@
 // Logs in to an isolated server, whatever the restored cluster has done to its default databases, its superuser and their settings.
 import pg from "pg";
+import type { ValidationQuery } from "../../../../core/backup.ts";
 import { OutlastError } from "../../../../core/outcome.ts";
+import { queryFailedError } from "../../../backup/validation-query.ts";
 import { destroyPostgresqlClient } from "../../target/connect.ts";
 import { readDatabaseNames, readLoginRoleNames } from "./shared-catalogs.ts";
 import { explicitDriverOptions } from "../../connection/driver-options.ts";
@@ -86,6 +88,27 @@ export async function openIsolatedSession(
       if (!signal.aborted) await session.end();
     },
   };
+}
+
+const AS_TEXT = { getTypeParser: () => (value: string) => value };
+
+/** Returns the first value of the first row, as text. Throws QUERY_REFUSED, whose cause is the server's error. */
+export async function queryIsolated(
+  { client, connection }: IsolatedSession,
+  query: ValidationQuery,
+  signal: AbortSignal,
+): Promise<string | null> {
+  try {
+    await using session = await openIsolatedSession(client, connection, query.database, signal);
+    const { rows } = await session.client.query<(string | null)[]>({
+      text: query.text,
+      rowMode: "array",
+      types: AS_TEXT,
+    });
+    return rows[0]?.[0] ?? null;
+  } catch (cause) {
+    throw queryFailedError(cause, query);
+  }
 }
 
 async function* candidates(first: readonly string[], others: () => Promise<readonly string[]>) {

@@ -145,7 +145,9 @@ async function recover(task: RestoreTask, delivers: boolean): Promise<RestoreRes
   // A copy is for reading what it can offer, as before a restore of rows.
   const problems = [...(delivered.problems ?? []), ...(recovered.problems ?? [])].map(
     (problem): Problem =>
-      (task.delivery?.role ?? "copy") === "copy" ? { ...problem, severity: "warning" } : problem,
+      (task.delivery?.role ?? "copy") === "copy" && task.isRehearsal !== true
+        ? { ...problem, severity: "warning" }
+        : problem,
   );
   return { ...recovered, ...delivered, problems, copiedMs, replayedMs: clock.nowMs() - startMs - copiedMs };
 }

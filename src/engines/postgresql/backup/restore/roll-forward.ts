@@ -197,19 +197,20 @@ async function linkTablespaces(dataDirectory: string): Promise<void> {
 }
 
 /** Lists the tables that PostgreSQL can read without extensions, because no extension library is loaded here. */
-const TABLES = `select json_agg(format('only %I.%I', nspname, relname))
+export const READABLE_TABLES = `select json_agg(format('only %I.%I', nspname, relname))
   from pg_class join pg_namespace space on space.oid = relnamespace join pg_am am on am.oid = relam
   where relkind = 'r' and relpersistence = 'p' and amname = 'heap' and nspname not in ('pg_catalog', 'information_schema')
   and not exists (select from pg_index join pg_class i on i.oid = indexrelid where indrelid = pg_class.oid and i.relam >= 16384)`;
+
+/** A connection limit of -2 marks a database whose DROP was interrupted. */
+export const USABLE_DATABASES =
+  "select datname as name, pg_database_size(oid)::text as bytes from pg_database where datallowconn and datconnlimit <> -2 order by 1";
 
 async function inspectContents(
   server: IsolatedPostgresql,
   { queries, isRestoreTest, choice, signal }: RollTask,
 ) {
-  // A connection limit of -2 marks a database whose DROP was interrupted.
-  const { rows } = await server.client.query<{ name: string; bytes: string }>(
-    "select datname as name, pg_database_size(oid)::text as bytes from pg_database where datallowconn and datconnlimit <> -2 order by 1",
-  );
+  const { rows } = await server.client.query<{ name: string; bytes: string }>(USABLE_DATABASES);
   const answers: (string | null)[] = [];
   for (const query of queries) answers.push(await server.query(query));
   const contents = { databases: rows.map(({ name, bytes }) => ({ name, bytes: Number(bytes) })), answers };
@@ -221,6 +222,6 @@ async function inspectContents(
       problems: await restoredDatabaseProblems(server, names, Number.parseInt(choice.backup.version, 10)),
     };
   const tablesOf = async (database: string) =>
-    JSON.parse((await server.query({ database, text: TABLES })) ?? "[]") as string[];
+    JSON.parse((await server.query({ database, text: READABLE_TABLES })) ?? "[]") as string[];
   return { ...contents, counted: await countRows(names, tablesOf, server.query, signal) };
 }

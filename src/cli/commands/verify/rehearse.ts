@@ -1,0 +1,149 @@
+// `outlast rehearse`: restores backups into an isolated environment, starts the application and checks it; docs/how-to/rehearse.md.
+import { join, resolve } from "node:path";
+import { Command, InvalidArgumentError, Option } from "commander";
+import { parseRepositoryLocation } from "../../../core/backup.ts";
+import { usageError } from "../../../core/outcome.ts";
+import { shellQuote } from "../../../core/text/shell-quote.ts";
+import { formatDurationMs, parseDurationMs } from "../../../core/text/units.ts";
+import { systemClock as clock } from "../../../platform/runtime/clock.ts";
+import { driverEnvironment } from "../../../platform/runtime/directories.ts";
+import { makeDirectory, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
+import { printJson, printLine, printProgress } from "../../../platform/runtime/print.ts";
+import { interruptSignal } from "../../../platform/runtime/process.ts";
+import { prepareEvidenceRoot } from "../../../verify/evidence/prepare-root.ts";
+import { loadRehearsal } from "../../../verify/rehearsal/load.ts";
+import { rehearse } from "../../../verify/rehearsal/rehearse.ts";
+import { rehearsalPage } from "../../../verify/rehearsal/report/page.ts";
+import { rehearsalText } from "../../../verify/rehearsal/report/text.ts";
+import type { RehearsalSpec } from "../../../verify/rehearsal/spec.ts";
+import { invalidLocationError, repositoryOptions } from "../../options/repository.ts";
+import { givenOptions, outputOption } from "../../options/shared.ts";
+
+interface Options {
+  readonly file?: string;
+  readonly passwordFile?: string;
+  readonly credentialsFile?: string;
+  readonly workload?: string;
+  readonly directory: string;
+  readonly reports: string;
+  readonly keep?: number;
+  readonly output: "text" | "json";
+}
+
+const EXIT_CODES = { passed: 0, failed: 1, inconclusive: 5 } as const;
+const KEEP_MAX_MS = 7 * 86_400_000;
+const BACKUP_OPTIONS = ["passwordFile", "credentialsFile", "workload"];
+
+function keepDuration(text: string): number {
+  const ms = parseDurationMs(text.trim());
+  if (ms !== null && ms > 0 && ms <= KEEP_MAX_MS) return ms;
+  throw new InvalidArgumentError('expected a positive duration of at most 7d, such as "30m"');
+}
+
+function rehearsalOfBackup(
+  backup: string,
+  { passwordFile, credentialsFile, workload }: Options,
+): RehearsalSpec {
+  const location = parseRepositoryLocation(
+    backup,
+    credentialsFile === undefined ? null : resolve(credentialsFile),
+  );
+  if (location === null) throw invalidLocationError(backup, "outlast rehearse");
+  const repository = {
+    storage: location.kind === "folder" ? { ...location, path: resolve(location.path) } : location,
+    passwordFile: passwordFile === undefined ? "" : resolve(passwordFile),
+  };
+  const name = /^[a-z][a-z0-9-]{0,31}$/.test(workload ?? "") ? (workload ?? "") : "backup";
+  return {
+    name,
+    sources: [
+      {
+        name,
+        kind: null,
+        repository,
+        workload: workload ?? null,
+        path: null,
+        hosts: [],
+        port: null,
+        dump: {},
+      },
+    ],
+    isTogether: false,
+    paths: [],
+    user: null,
+    services: [],
+    checks: [],
+    objectives: { rtoMs: null, rpoMs: null },
+  };
+}
+
+async function selectRehearsal(
+  backup: string | undefined,
+  options: Options,
+  command: Command,
+): Promise<RehearsalSpec> {
+  if (backup !== undefined && options.file === undefined) return rehearsalOfBackup(backup, options);
+  if (backup !== undefined || options.file === undefined)
+    throw usageError(
+      "a rehearsal needs either a backup or a file",
+      "outlast rehearse",
+      "give a repository or a dump, or a rehearsal file with -f",
+    );
+  if (givenOptions(command).some((name) => BACKUP_OPTIONS.includes(name)))
+    throw usageError(
+      "these options apply only to a backup on the command line",
+      "--password-file, --credentials-file, --workload",
+      "set passwordFile, credentialsFile and workload in the rehearsal file",
+    );
+  return await loadRehearsal(options.file);
+}
+
+async function run(backup: string | undefined, options: Options, command: Command): Promise<void> {
+  const signal = interruptSignal(["SIGHUP"]);
+  const spec = await selectRehearsal(backup, options, command);
+  await prepareEvidenceRoot(options.reports, "--reports");
+  const context = {
+    ...driverEnvironment(),
+    signal,
+    clock,
+    progress: printProgress,
+    directory: resolve(options.directory),
+  };
+  await using rehearsal = await rehearse(spec, context);
+  const { result, enterCommand } = rehearsal;
+  const directory = await makeDirectory(join(options.reports, result.metadata.id));
+  await writeFileAtomic(join(directory, "result.json"), `${JSON.stringify(result, null, 2)}\n`);
+  await writeFileAtomic(join(directory, "report.html"), rehearsalPage(result));
+  if (options.output === "json") printJson(result);
+  else printLine(`\n${rehearsalText(result)}\n\nReport: ${join(directory, "report.html")}`);
+  process.exitCode = EXIT_CODES[result.status.outcome];
+  if (options.keep === undefined || enterCommand === null) return;
+  printProgress(
+    `the environment keeps running for ${formatDurationMs(options.keep)}, or until Ctrl-C; enter it from another terminal with:\n${/^[\w/.-]+$/.test(enterCommand) ? enterCommand : shellQuote(enterCommand)}`,
+  );
+  await clock.sleep(options.keep, signal);
+}
+
+export function build(): Command {
+  const command = new Command("rehearse")
+    .description(
+      "Restore backups into an isolated environment, start your application, run your checks and write a report",
+    )
+    .argument(
+      "[backup]",
+      "a dump file, or a repository: /DIRECTORY, sftp:USER@HOST:/DIRECTORY, s3:https://HOST/BUCKET/PREFIX or pgbackrest:STANZA",
+    )
+    .option("-f, --file <rehearsal>", "rehearsal file, with backups, services, checks and objectives");
+  for (const option of repositoryOptions())
+    if (BACKUP_OPTIONS.includes(option.attributeName())) command.addOption(option);
+  return command
+    .option("--directory <directory>", "where the copy of the data is made", "/var/tmp")
+    .option("--reports <directory>", "where the reports are stored", "rehearsals")
+    .addOption(
+      new Option("--keep [duration]", "leave the environment running for this long after the report")
+        .preset("1h")
+        .argParser(keepDuration),
+    )
+    .addOption(outputOption())
+    .action(run);
+}

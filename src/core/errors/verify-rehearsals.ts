@@ -1,0 +1,53 @@
+// Error catalogue entries for `outlast rehearse`.
+import type { ErrorEntries } from "./entry.ts";
+
+export const VERIFY_REHEARSALS_ERRORS = {
+  REHEARSAL_CHECK_FAILED: {
+    exitCodes: [1],
+    meaning: "A check of a rehearsal failed on the restored data or on the application that ran against it.",
+    remedy: "Read the check's output in the terminal. Repeat the rehearsal with --keep to look at the copy.",
+  },
+  DATA_AGE_UNKNOWN: {
+    exitCodes: [1, 5],
+    meaning:
+      "A rehearsal has an RPO objective, but a dump does not record the time of its data; or `dump.timeQuery` did not return a time.",
+    remedy:
+      "Set `dump.timeQuery` to a query that returns the time of the newest write, in seconds since 1970.",
+  },
+  DUMP_UNREADABLE: {
+    exitCodes: [1],
+    meaning: "The file is empty, truncated or damaged, or is not a dump of PostgreSQL or MariaDB.",
+    remedy: "Check the exit code and the disk space of the job that writes the dump, and take a new one.",
+  },
+  ENVIRONMENT_FAILED: {
+    exitCodes: [1],
+    meaning: "Outlast's process in the isolated environment of a rehearsal failed or was killed.",
+    remedy: "Check free memory and disk space, and that no command of the rehearsal kills other processes.",
+  },
+  ISOLATION_FAILED: {
+    exitCodes: [4],
+    meaning:
+      "The isolated environment of a rehearsal could not be created, so nothing was restored or started. The kernel may not allow overlays in a user namespace, or an allowed path cannot be read or mounted.",
+    remedy:
+      "Use Linux 5.11 or later. Run the rehearsal as a user that can read the allowed paths without root's privileges.",
+  },
+  OBJECTIVE_MISSED: {
+    exitCodes: [1],
+    meaning:
+      "A rehearsal took longer than its RTO objective, or restored data that is older than its RPO objective.",
+    remedy:
+      "For the RTO, shorten the longest phase in the report. For the RPO, check that backups and log archiving are running.",
+  },
+  REHEARSAL_INVALID: {
+    exitCodes: [2],
+    meaning: "The rehearsal file cannot be read, or has errors. Each is listed with its line and column.",
+    remedy: "Correct the file; docs/reference/rehearsal.md describes every key.",
+  },
+  SERVICE_NOT_READY: {
+    exitCodes: [1],
+    meaning:
+      "A service or database of a rehearsal exited, or a service did not become ready within its timeout.",
+    remedy:
+      "Read its log in the terminal, and the unresolved names in the report. Repeat the rehearsal with --keep to enter the environment.",
+  },
+} as const satisfies ErrorEntries;

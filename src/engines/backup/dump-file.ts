@@ -1,0 +1,107 @@
+// Reads a database dump as people keep it: a file, possibly compressed, or the directory of `pg_dump --format=directory`.
+import { open, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { definiteError, type OutlastError } from "../../core/outcome.ts";
+import { ifMissing } from "../../platform/runtime/files/expected-errors.ts";
+import { fileSize } from "../../platform/runtime/files/files.ts";
+import { runCommand } from "../../platform/runtime/process.ts";
+import { startTemporaryServer } from "../shared/temporary-server.ts";
+import { whenAborted } from "../../platform/runtime/aborted.ts";
+
+export interface DumpFile {
+  readonly path: string;
+  /** The program that decompresses it; null if it is not compressed. */
+  readonly decompressor: string | null;
+}
+
+/** By the first bytes of a file, in hexadecimal. */
+const DECOMPRESSORS: Readonly<Record<string, string>> = {
+  "1f8b": "gzip",
+  "28b52ffd": "zstd",
+  "425a68": "bzip2",
+  fd377a585a00: "xz",
+  "04224d18": "lz4",
+};
+const TABLE_OF_CONTENTS = "toc.dat";
+const HEAD_BYTES = 8_192;
+const SCAN_WITHIN_MS = 24 * 3_600_000;
+const SCAN_OUTPUT_MAX_BYTES = 256 * 1024 * 1024;
+/** Other errors can quote a row, which must not appear in a report. */
+const ERROR_WITHOUT_DATA =
+  /extension "|locale|does not exist|doesn't exist|unsupported version|invalid command \\restrict|could not (?:open|read|access|load|find block|uncompress)|end of file|No space left|Unknown (?:collation|storage engine|data type)|No database selected/;
+
+/** Returns null if `path` is neither a file nor a dump's directory. */
+export async function findDumpFile(path: string): Promise<DumpFile | null> {
+  const stats = await stat(path).catch(ifMissing(null));
+  if (stats?.isDirectory() && (await fileSize(join(path, TABLE_OF_CONTENTS))) !== null)
+    return { path, decompressor: null };
+  if (!stats?.isFile()) return null;
+  await using file = await open(path, "r");
+  const magic = (await file.read(Buffer.alloc(8), 0, 8, 0)).buffer.toString("hex");
+  return {
+    path,
+    decompressor: Object.entries(DECOMPRESSORS).find(([start]) => magic.startsWith(start))?.[1] ?? null,
+  };
+}
+
+/** Pure. A command that pipes the decompressed file into `consumer`, and exits with the consumer's code. */
+export const pipedInto = ({ path, decompressor }: DumpFile, consumer: readonly string[]): string[] => [
+  "sh",
+  "-c",
+  decompressor === null ? 'shift; exec "$@" <"$0"' : 'program=$1; shift; "$program" -dc <"$0" | "$@"',
+  path,
+  decompressor ?? "",
+  ...consumer,
+];
+
+export const unreadableDumpError = (path: string, reason: string): OutlastError =>
+  definiteError("DUMP_UNREADABLE", 1, reason, path, "check the job that writes the dump, and take a new one");
+
+export async function readDumpHead(file: DumpFile, signal: AbortSignal): Promise<Buffer> {
+  const path = (await stat(file.path)).isDirectory() ? join(file.path, TABLE_OF_CONTENTS) : file.path;
+  const head = ["sh", "-c", `head -c ${HEAD_BYTES} | base64`];
+  const { stdout, stderr } = await runCommand(pipedInto({ ...file, path }, head), { signal });
+  if (stdout === "") throw unreadableDumpError(file.path, stderr.trim() || "the dump is empty");
+  return Buffer.from(stdout, "base64");
+}
+
+/** Returns the lines of the command's output that match an extended regular expression. Throws DUMP_UNREADABLE if anything reports an error. */
+export async function scanDump(
+  path: string,
+  producer: readonly string[],
+  pattern: string,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const argv = ["sh", "-c", '"$@" | grep -aE -e "$0"', pattern, ...producer];
+  const { stdout, stderr } = await runCommand(argv, {
+    signal,
+    timeoutMs: SCAN_WITHIN_MS,
+    outputMaxBytes: SCAN_OUTPUT_MAX_BYTES,
+  });
+  if (stderr.trim() !== "") throw unreadableDumpError(path, stderr.trim().split("\n")[0] ?? "");
+  return stdout.split(/\r?\n/).filter((line) => line !== "");
+}
+
+/** A client loads a truncated script without an error if it ends between two statements or inside the data of a table. */
+export const truncatedDumpError = (path: string): OutlastError =>
+  unreadableDumpError(path, "the dump is truncated: it lacks the closing lines that a finished dump has");
+
+/** Runs the client that loads a dump, with its output in `logDirectory`. Throws BACKUP_NOT_LOADED. */
+export async function runDumpLoader(
+  argv: readonly string[],
+  { file, logDirectory }: { readonly file: DumpFile; readonly logDirectory: string },
+  signal: AbortSignal,
+): Promise<void> {
+  await using loader = await startTemporaryServer(argv, { directory: logDirectory });
+  await whenAborted(AbortSignal.any([loader.exited, signal]));
+  signal.throwIfAborted();
+  if (await loader.stop(0)) return;
+  const errorLine = (await loader.log()).split("\n").find((line) => /\berror\b/i.test(line)) ?? "";
+  throw definiteError(
+    "BACKUP_NOT_LOADED",
+    3,
+    `the dump failed to load${ERROR_WITHOUT_DATA.test(errorLine) ? `: ${errorLine.trim()}` : ""}`,
+    file.path,
+    "install any missing extension or locale on this host; otherwise correct the cause in production, and take a new dump",
+  );
+}

@@ -1,0 +1,120 @@
+// Builds the commands that create a sandbox and enter it. Pure.
+//
+//   env -i ─► unshare (user, network, mount): loopback and overlays ─► bwrap (user, mount, PID, IPC, UTS): the root ─► sh as PID 1 ─► command
+import { join } from "node:path";
+import { shellQuote } from "../../../core/text/shell-quote.ts";
+import { underInitProcess } from "../init-process.ts";
+import type { SandboxMount } from "./host-paths.ts";
+
+export const SANDBOX_TOOLS = ["unshare", "nsenter", "ip", "bwrap"] as const;
+export type SandboxTools = Readonly<Record<(typeof SANDBOX_TOOLS)[number], string>>;
+
+export interface SandboxIdentity {
+  readonly hostname: string;
+  /** Must not be 0, because database servers refuse to run as root. */
+  readonly uid: number;
+  /** The whole environment. Other users of the host can see it in the list of processes. */
+  readonly env: Readonly<Record<string, string>>;
+}
+
+export interface SandboxLayout extends SandboxIdentity {
+  /** An empty directory, on which the overlays are assembled. */
+  readonly scratchDirectory: string;
+  readonly mounts: readonly SandboxMount[];
+  /** Added to the loopback interface. */
+  readonly addresses: readonly string[];
+}
+
+/** bwrap writes the host's process ID of PID 1 to this descriptor. */
+export const INFO_FD = 3;
+const SETUP_PATH = "/usr/sbin:/usr/bin:/sbin:/bin";
+
+/** The lower layer is bound to a numbered directory first, because a path in an overlay's options cannot contain every character. */
+const MOUNT_OVERLAY = `overlay() {
+  mkdir "$1" "$1/lower" "$1/upper" "$1/work" "$1/merged"
+  mount --bind "$2" "$1/lower"
+  mount -t overlay -o "userxattr,lowerdir=$1/lower,upperdir=$1/upper,workdir=$1/work" overlay "$1/merged" ||
+    { echo "$2 cannot be the lower layer of an overlay" >&2; exit 1; }
+}`;
+
+const commandLine = (argv: readonly string[]): string => argv.map(shellQuote).join(" ");
+const assignments = (env: SandboxIdentity["env"]): string[] =>
+  Object.entries(env).map(([name, value]) => `${name}=${value}`);
+
+function mountOptions(mount: SandboxMount, overlayDirectory: string): string[] {
+  switch (mount.kind) {
+    case "overlay":
+      return ["--bind", join(overlayDirectory, "merged"), mount.path];
+    case "file":
+      return ["--ro-bind", mount.path, mount.path];
+    case "directory":
+      return ["--dir", mount.path];
+    case "link":
+      return ["--symlink", mount.target, mount.path];
+    case "hidden-file":
+      return ["--ro-bind", "/dev/null", mount.path];
+    case "hidden-directory":
+      return ["--tmpfs", mount.path];
+    case "shared":
+      return ["--bind", mount.source, mount.path];
+    default:
+      return mount satisfies never;
+  }
+}
+
+/** The script that `sandboxCommand` runs. It is a file, because it can be longer than one argument may be. */
+export function setupScript(layout: SandboxLayout, tools: SandboxTools, argv: readonly string[]): string {
+  const { scratchDirectory, mounts, addresses, hostname, uid, env } = layout;
+  const bwrap = [
+    ...[
+      tools.bwrap,
+      "--unshare-user",
+      "--unshare-pid",
+      "--unshare-ipc",
+      "--unshare-uts",
+      "--unshare-cgroup-try",
+    ],
+    ...["--uid", String(uid), "--gid", String(uid), "--cap-drop", "ALL", "--hostname", hostname],
+    ...["--as-pid-1", "--die-with-parent", "--new-session", "--info-fd", String(INFO_FD)],
+    ...["--proc", "/proc", "--dev", "/dev", "--dir", "/tmp", "--dir", "/var/tmp", "--dir", "/run"],
+    ...["--symlink", "../run", "/var/run", "--chdir", "/"],
+    ...mounts.flatMap((mount, index) => mountOptions(mount, join(scratchDirectory, String(index)))),
+    ...["--", "/usr/bin/env", "-i", ...assignments(env), ...underInitProcess(argv)],
+  ];
+  return [
+    "set -e",
+    MOUNT_OVERLAY,
+    commandLine([tools.ip, "link", "set", "lo", "up"]),
+    ...addresses.map((address) => commandLine([tools.ip, "address", "replace", address, "dev", "lo"])),
+    "echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start",
+    commandLine(["mount", "-t", "tmpfs", "tmpfs", scratchDirectory]),
+    commandLine(["cd", scratchDirectory]),
+    ...mounts.flatMap(({ kind, path }, index) =>
+      kind === "overlay" ? [commandLine(["overlay", String(index), path])] : [],
+    ),
+    `exec ${commandLine(bwrap)}\n`,
+  ].join("\n");
+}
+
+export const sandboxCommand = (tools: SandboxTools, scriptFile: string): string[] => [
+  ...["env", "-i", `PATH=${SETUP_PATH}`],
+  ...[tools.unshare, "--user", "--map-root-user", "--net", "--mount", "--", "sh", scriptFile],
+];
+
+/** A script that runs its arguments, or a shell, in the sandbox. Only the outer user namespace has the right to join the others. */
+export function enterScript(
+  tools: SandboxTools,
+  { env }: SandboxIdentity,
+  pids: { readonly outer: number; readonly init: number },
+): string {
+  const nsenter = (pid: number, ...namespaces: string[]) => [
+    ...[tools.nsenter, `--target=${pid}`, "--user", "--preserve-credentials"],
+    ...namespaces,
+  ];
+  const argv = [
+    ...["env", "-i", ...assignments(env)],
+    ...nsenter(pids.outer, "--net"),
+    ...nsenter(pids.init, "--mount", "--pid", "--ipc", "--uts", "--root", "--wd"),
+  ];
+  return `#!/bin/sh\n[ $# -gt 0 ] || set -- sh\nexec ${commandLine(argv)} env TERM="$TERM" "$@"\n`;
+}

@@ -1,0 +1,94 @@
+// Runs a command in a sandbox: it has no route out, sees only the allowed paths of the host, and inherits no environment variable.
+// All of its processes end when it is disposed of, or when this process dies.
+import { join } from "node:path";
+import type { Readable, Writable } from "node:stream";
+import { text } from "node:stream/consumers";
+import { definiteError, orThrow, type OutlastError } from "../../../core/outcome.ts";
+import type { ProvisioningContext } from "../../provisioning/sources.ts";
+import { provideSystemTools } from "../../provisioning/system-tools.ts";
+import { makeDirectory, writeFileAtomic } from "../../runtime/files/files.ts";
+import { signalProcess, startProcess } from "../../runtime/process.ts";
+import { requireUserNamespaces } from "../user-namespaces.ts";
+import {
+  enterScript,
+  INFO_FD,
+  SANDBOX_TOOLS,
+  sandboxCommand,
+  type SandboxIdentity,
+  type SandboxTools,
+  setupScript,
+} from "./command.ts";
+import { planSandboxMounts, type SandboxPaths, systemPaths } from "./host-paths.ts";
+
+export interface SandboxSpec extends SandboxIdentity, SandboxPaths {
+  /** A private directory of the host, for the sandbox's scripts and mount points. */
+  readonly directory: string;
+  /** Added to the loopback interface. */
+  readonly addresses: readonly string[];
+}
+
+export interface Sandbox extends AsyncDisposable {
+  readonly stdin: Writable;
+  readonly stdout: Readable;
+  /** The path of a script that runs its arguments, or a shell, in the sandbox. */
+  readonly enterCommand: string;
+  /** Kills the sandbox, and returns the end of its error output once no process is left. */
+  stop(): Promise<string>;
+}
+
+const STDERR_MAX = 2_000;
+
+/** Throws NAMESPACES_FORBIDDEN or TOOLS_MISSING. */
+export async function provideSandboxTools(
+  cacheDirectory: string,
+  { signal, progress }: ProvisioningContext,
+): Promise<SandboxTools> {
+  await requireUserNamespaces(cacheDirectory, signal, progress);
+  return orThrow(await provideSystemTools(SANDBOX_TOOLS, cacheDirectory, signal, progress))
+    .paths as SandboxTools;
+}
+
+export const isolationError = (stderr: string): OutlastError =>
+  definiteError(
+    "ISOLATION_FAILED",
+    4,
+    `the isolated environment could not be created: ${stderr.trim().replaceAll(/\s+/g, " ")}`,
+    "unshare, mount and bwrap",
+    "use Linux 5.11 or later, and allow only paths that this user can read; nothing was restored or started",
+  );
+
+/** Throws ISOLATION_FAILED if the namespaces cannot be created. If a later mount fails, the command's output ends at once. */
+export async function startSandbox(
+  spec: SandboxSpec,
+  tools: SandboxTools,
+  argv: readonly string[],
+): Promise<Sandbox> {
+  const mounts = await planSandboxMounts({ ...spec, allowed: [...(await systemPaths()), ...spec.allowed] });
+  const scratchDirectory = await makeDirectory(join(spec.directory, "overlays"));
+  const scriptFile = join(spec.directory, "setup");
+  await writeFileAtomic(scriptFile, setupScript({ ...spec, mounts, scratchDirectory }, tools, argv));
+  // It is detached, so that Ctrl-C reaches only this process, which then waits for the sandbox to end.
+  const outer = await startProcess(sandboxCommand(tools, scriptFile), {
+    stdio: ["pipe", "pipe", "pipe", "pipe"],
+    detached: true,
+  });
+  const [stdin, stdout, stderrStream] = outer.process.stdio as unknown as [Writable, Readable, Readable];
+  let stderr = "";
+  stderrStream.on("data", (chunk: Buffer) => (stderr = (stderr + chunk.toString()).slice(-STDERR_MAX)));
+  stdin.on("error", () => undefined); // the caller sees the end of the output
+  const initPid = Number(
+    /"child-pid": (\d+)/.exec(await text(outer.process.stdio[INFO_FD] as Readable))?.[1] ?? 0,
+  );
+
+  // The kernel lets PID 1 finish exiting only after all other processes, and bwrap exits after PID 1.
+  async function stop(): Promise<string> {
+    if (initPid > 0 && outer.process.exitCode === null && outer.process.signalCode === null)
+      signalProcess(initPid, "SIGKILL");
+    await outer.ended();
+    return stderr;
+  }
+  if (initPid === 0) throw isolationError(await stop());
+  const enterCommand = join(spec.directory, "enter");
+  await writeFileAtomic(enterCommand, enterScript(tools, spec, { outer: outer.pid, init: initPid }), 0o700);
+  return { stdin, stdout, enterCommand, stop, [Symbol.asyncDispose]: async () => void (await stop()) };
+}

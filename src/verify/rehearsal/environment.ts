@@ -1,0 +1,148 @@
+// Creates the isolated environment of a rehearsal, and sends requests to the process in it.
+//
+//   WORKSPACE/data/NAME   a restored database or directory; the environment sees it at the same path, or at the application's
+//   WORKSPACE/logs/NAME   its log
+import { realpath } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { definiteError, OutlastError } from "../../core/outcome.ts";
+import type { SandboxTools } from "../../platform/linux/sandbox/command.ts";
+import { isReservedPath } from "../../platform/linux/sandbox/host-paths.ts";
+import { isolationError, startSandbox } from "../../platform/linux/sandbox/sandbox.ts";
+import { lineRpcClient } from "../../platform/protocols/rpc/line-rpc.ts";
+import { makeDirectory } from "../../platform/runtime/files/files.ts";
+import { IS_BUNDLED, packageFile } from "../../platform/runtime/package-file.ts";
+import { outlastCommand, runCommand } from "../../platform/runtime/process.ts";
+import type { AddressPlan } from "./addresses.ts";
+import {
+  type EnvironmentResponse,
+  LOG_DIRECTORY,
+  type MethodInput,
+  type MethodName,
+  type MethodOutput,
+} from "./inside/protocol.ts";
+import type { ResolvedSource, SourceContext } from "./sources.ts";
+import type { RehearsalSpec } from "./spec.ts";
+
+export interface Environment extends AsyncDisposable {
+  /** Throws the failure that the environment reports, or ENVIRONMENT_FAILED if it has ended. */
+  request<Name extends MethodName>(method: Name, input: MethodInput<Name>): Promise<MethodOutput<Name>>;
+  /** The path of a script that runs its arguments, or a shell, in the environment. */
+  readonly enterCommand: string;
+}
+
+export interface EnvironmentPlan {
+  readonly spec: RehearsalSpec;
+  readonly sources: readonly ResolvedSource[];
+  readonly addressPlan: AddressPlan;
+  readonly workspace: string;
+  readonly tools: SandboxTools;
+}
+
+const HOSTNAME = "rehearsal";
+/** Takes the place of root, which database servers refuse. */
+const ORDINARY_USER = { uid: 1_000, name: "rehearsal" };
+const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+/** The variables with which restic, pgBackRest and the AWS tools find credentials in files. */
+const CREDENTIAL_VARIABLES = [
+  "AWS_SHARED_CREDENTIALS_FILE",
+  "AWS_CONFIG_FILE",
+  "AWS_WEB_IDENTITY_TOKEN_FILE",
+  "PGBACKREST_CONFIG",
+];
+
+export const dataDirectoryOf = (workspace: string, name: string): string => join(workspace, "data", name);
+
+const credentialPaths = ({ sources }: RehearsalSpec, { home, env }: SourceContext): string[] =>
+  [
+    ...sources.flatMap(({ repository: { passwordFile, storage } }) => [
+      passwordFile,
+      storage.kind === "s3" ? storage.credentialsFile : null,
+    ]),
+    ...CREDENTIAL_VARIABLES.map((name) => env[name]),
+    ...[join(home, ".aws"), join(home, ".ssh"), "/etc/pgbackrest", "/etc/pgbackrest.conf"],
+  ].filter((path): path is string => path?.startsWith("/") === true);
+
+/** Outlast itself, and the installation of each database server. */
+async function programPaths(sources: readonly ResolvedSource[]): Promise<string[]> {
+  const paths = [
+    process.execPath,
+    ...["package.json", "dist", ...(IS_BUNDLED ? [] : ["src", "node_modules", "package-lock.json"])].map(
+      packageFile,
+    ),
+  ];
+  for (const { server } of sources) {
+    const [binary] = Object.values(server?.installation.programs ?? {});
+    if (binary !== undefined) paths.push(dirname(dirname(await realpath(binary))));
+  }
+  return paths.filter((path) => !isReservedPath(path));
+}
+
+async function userOf({ user }: RehearsalSpec, { home, signal }: SourceContext) {
+  const uid = process.getuid?.() || ORDINARY_USER.uid;
+  const own = process.getuid?.() === 0 ? null : await runCommand(["id", "-un"], { signal });
+  if (user === null && own?.code === 0) return { uid, name: own.stdout.trim(), home };
+  const name = user ?? ORDINARY_USER.name;
+  return { uid, name, home: `/home/${name}` };
+}
+
+/** Throws ISOLATION_FAILED (exit 4). The environment ends when `context.signal` aborts. */
+export async function openEnvironment(plan: EnvironmentPlan, context: SourceContext): Promise<Environment> {
+  const { spec, sources, addressPlan, workspace } = plan;
+  const { signal } = context;
+  const shared = [
+    { source: join(workspace, "data"), path: join(workspace, "data") },
+    { source: join(workspace, "logs"), path: LOG_DIRECTORY },
+    ...sources.flatMap(({ spec: { name, path } }) =>
+      path === null ? [] : [{ source: dataDirectoryOf(workspace, name), path }],
+    ),
+  ];
+  for (const { spec: source } of sources) await makeDirectory(dataDirectoryOf(workspace, source.name), 0o700);
+  await makeDirectory(join(workspace, "logs"));
+  const paths = [
+    ...spec.paths,
+    ...sources.flatMap(({ backup }) => (backup.kind === "dump" ? [backup.file.path] : [])),
+  ];
+  const user = await userOf(spec, context);
+  await using cleanup = new AsyncDisposableStack();
+  const sandbox = cleanup.use(
+    await startSandbox(
+      {
+        directory: workspace,
+        hostname: HOSTNAME,
+        uid: user.uid,
+        env: { PATH, HOME: user.home, USER: user.name, LOGNAME: user.name, LANG: "C.UTF-8" },
+        addresses: addressPlan.addresses,
+        allowed: [...(await programPaths(sources)), ...paths],
+        hidden: credentialPaths(spec, context),
+        shared,
+      },
+      plan.tools,
+      outlastCommand("rehearsal-environment"),
+    ),
+  );
+  const stop = () => void sandbox.stop();
+  signal.addEventListener("abort", stop);
+  cleanup.defer(() => signal.removeEventListener("abort", stop));
+  signal.throwIfAborted();
+
+  const call = lineRpcClient(sandbox.stdin, sandbox.stdout, "the environment has ended");
+  const request: Environment["request"] = async (method, input) => {
+    const response = await call<EnvironmentResponse<never>>({ method, input }).catch(async (cause: Error) => {
+      const stderr = (await sandbox.stop()).trim() || cause.message;
+      throw method === "open"
+        ? isolationError(stderr)
+        : definiteError(
+            "ENVIRONMENT_FAILED",
+            1,
+            stderr,
+            "the isolated environment",
+            "check free memory, and that no command kills other processes",
+          );
+    });
+    if ("value" in response) return response.value;
+    throw new OutlastError(response.failure, method === "open" ? 4 : 1);
+  };
+  const names = { ...addressPlan.names, [HOSTNAME]: "127.0.0.1" };
+  await request("open", { user, names, addresses: addressPlan.addresses, paths });
+  return Object.assign(cleanup.move(), { request, enterCommand: sandbox.enterCommand });
+}

@@ -1,0 +1,48 @@
+// The requests that a rehearsal sends to the process in its isolated environment. Each request and response is one line of JSON.
+import type { Failure } from "../../../core/outcome.ts";
+import type { CopyServerSpec, DumpLoadTask } from "../../../engines/backup/rehearsal-contract.ts";
+import type { Probe, ServiceSpec } from "../spec.ts";
+
+/** In the environment, each process has a directory here with the file `log`. */
+export const LOG_DIRECTORY = "/var/log/outlast";
+/** The certificate of the authority that signs the certificates of the copies. */
+export const CA_FILE = "/run/outlast/ca.crt";
+
+export interface ProbeResult {
+  /** Null if the probe passed. It contains no user data. */
+  readonly reason: string | null;
+  /** A query's result, the start of an HTTP response, the end of a command's output, or an error message. It may contain user data. */
+  readonly output: string;
+}
+
+interface Named {
+  readonly name: string;
+  readonly engine: string;
+}
+
+export interface EnvironmentMethods {
+  /** Must come first. It fails if one of `paths` cannot be read. */
+  open(input: {
+    readonly user: { readonly name: string; readonly home: string };
+    readonly names: Readonly<Record<string, string>>;
+    readonly addresses: readonly string[];
+    readonly paths: readonly string[];
+  }): null;
+  loadDump(input: Named & Omit<DumpLoadTask, "logDirectory">): null;
+  startDatabase(input: Named & Omit<CopyServerSpec, "logDirectory" | "runtimeDirectory" | "tls">): null;
+  startService(input: ServiceSpec): null;
+  probe(input: { readonly probe: Probe; readonly timeoutMs: number }): ProbeResult;
+  /** The databases and services that have exited although they should run. */
+  exited(input: null): readonly string[];
+  /** The last lines of a database's or service's log. */
+  logTail(input: { readonly name: string }): string;
+  unresolvedNames(input: null): readonly string[];
+}
+
+export type MethodName = keyof EnvironmentMethods;
+export type MethodInput<Name extends MethodName> = Parameters<EnvironmentMethods[Name]>[0];
+export type MethodOutput<Name extends MethodName> = ReturnType<EnvironmentMethods[Name]>;
+
+export type EnvironmentResponse<T = unknown> =
+  | { readonly value: T }
+  | { readonly failure: Omit<Failure, "cause"> };

@@ -1,0 +1,56 @@
+// Formats the result of a rehearsal for a terminal. Pure.
+import { problemLines } from "../../../core/problem.ts";
+import { formatShortDuration } from "../../../core/text/quantities.ts";
+import { textTable } from "../../../core/text/text-table.ts";
+import { PHASES, type RehearsalResult } from "../result.ts";
+import {
+  checkDetail,
+  checkLabel,
+  describeObjective,
+  formatDataAge,
+  headline,
+  SOURCE_COLUMNS,
+  sourceCells,
+  UNRESOLVED_MEANING,
+} from "./wording.ts";
+
+const table = (titles: readonly string[], rows: readonly (readonly string[])[]): string =>
+  rows.length === 0
+    ? ""
+    : textTable(
+        titles.map((title) => ({ title: title.toUpperCase() })),
+        rows,
+      ).trimEnd();
+
+export function rehearsalText(result: RehearsalResult): string {
+  const { outcome, rtoMs, rpoMs, objectives, phasesMs, sources, checks, unresolvedNames, problems } =
+    result.status;
+  const objective = (name: string) => describeObjective(objectives.find((each) => each.name === name));
+  const phases = PHASES.filter((phase) => phasesMs[phase] > 0).map(
+    (phase) => `${phase} ${formatShortDuration(phasesMs[phase])}`,
+  );
+  const paragraphs = [
+    `Rehearsal ${result.metadata.name}: ${outcome}. ${headline(result)}`,
+    [
+      `Recovery time (RTO)    ${formatShortDuration(rtoMs)} (${objective("rto")})`,
+      ...(phases.length === 0 ? [] : [`  ${phases.join(", ")}`]),
+      `Age of the data (RPO)  ${formatDataAge(rpoMs)} (${objective("rpo")})`,
+    ].join("\n"),
+    table(SOURCE_COLUMNS, sources.map(sourceCells)),
+    table(
+      ["Check", "Result", ""],
+      checks.map((check) => [check.name, checkLabel(check), checkDetail(check).replaceAll(/\s+/g, " ")]),
+    ),
+    unresolvedNames.length === 0
+      ? ""
+      : `Unresolved names: ${unresolvedNames.join(", ")}\n${UNRESOLVED_MEANING}`,
+    problems
+      .filter(({ code }) => code !== "REHEARSAL_CHECK_FAILED")
+      .flatMap((problem) => problemLines({ ...problem, location: problem.place }))
+      .join("\n"),
+  ];
+  return paragraphs
+    .filter(Boolean)
+    .join("\n\n")
+    .replaceAll(/(?!\n)\p{Cc}/gu, "");
+}

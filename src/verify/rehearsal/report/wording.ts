@@ -1,0 +1,63 @@
+// The sentences and labels that the terminal and the HTML report of a rehearsal share. Pure.
+import { formatShortDuration } from "../../../core/text/quantities.ts";
+import { formatDurationMs } from "../../../core/text/units.ts";
+import { formatAge } from "../../../failover/status/progress.ts";
+import type { CheckResult, ObjectiveResult, Phase, RehearsalResult, SourceResult } from "../result.ts";
+
+export const PHASE_MEANINGS: Readonly<Record<Phase, string>> = {
+  prepare: "Reading the backup catalogues and creating the environment",
+  fetch: "Downloading and unpacking the backups, which overlap",
+  restore: "Loading dumps",
+  replay: "Replaying WAL or binlog, and checking the restored server",
+  start: "Starting the databases and the application",
+  checks: "Running the checks",
+};
+
+export const UNRESOLVED_MEANING =
+  "Nothing in the rehearsal provides these names. Each may be a dependency that the recovery plan lacks.";
+export const HOST_PATHS_MEANING =
+  "These paths came from this host, not from a backup. The rehearsal does not show that they can be recovered.";
+
+export function headline({ status: { outcome, rtoMs, services } }: RehearsalResult): string {
+  const subject =
+    services.length === 0
+      ? "The backup was restored and passed its checks"
+      : "The application recovered and passed its checks";
+  if (rtoMs === null) return "The recovery did not succeed.";
+  const reservation = {
+    passed: "",
+    failed: ", but an objective was missed",
+    inconclusive: ", but an objective could not be judged",
+  }[outcome];
+  return `${subject} in ${formatShortDuration(rtoMs)}${reservation}.`;
+}
+
+export const formatDataAge = (ms: number | null): string => (ms === null ? "unknown" : formatAge(ms));
+
+export const describeObjective = (objective: ObjectiveResult | undefined): string =>
+  objective === undefined
+    ? "no objective"
+    : `objective ${formatDurationMs(objective.limitMs)}: ${objective.met === null ? "not judged" : objective.met ? "met" : "missed"}`;
+
+export const checkLabel = ({ passed }: CheckResult): string =>
+  passed === null ? "not run" : passed ? "passed" : "FAILED";
+
+export const checkDetail = ({ reason, output }: CheckResult): string =>
+  [reason, output].filter(Boolean).join(": ");
+
+export const SOURCE_COLUMNS = ["Name", "Engine", "Backup", "Data up to"];
+
+export const sourceCells = ({
+  name,
+  engine,
+  version,
+  backup,
+  location,
+  dataTime,
+  isRestored,
+}: SourceResult): string[] => [
+  name,
+  [engine ?? "unknown", version].filter(Boolean).join(" "),
+  backup === null ? location : `${backup} in ${location}`,
+  isRestored ? (dataTime ?? "unknown") : "not restored",
+];

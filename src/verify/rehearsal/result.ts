@@ -1,0 +1,172 @@
+// The result of a rehearsal, as it is stored and printed (docs/reference/rehearsal.md#the-result), and the rules that conclude it. Pure.
+import {
+  failing,
+  isHealthy,
+  type Problem,
+  type ProblemJson,
+  problemJson,
+  unverified,
+} from "../../core/problem.ts";
+import { API_VERSION } from "../../core/results/drill-result.ts";
+import { formatDurationMs } from "../../core/text/units.ts";
+import { formatAge } from "../../failover/status/progress.ts";
+import type { Probe, RehearsalSpec } from "./spec.ts";
+
+/** In the order in which they run. Their times add up to the RTO. */
+export const PHASES = ["prepare", "fetch", "restore", "replay", "start", "checks"] as const;
+export type Phase = (typeof PHASES)[number];
+
+export interface SourceResult {
+  readonly name: string;
+  readonly location: string;
+  /** Null until the backup has been found. */
+  readonly engine: string | null;
+  /** The version of the server that ran the copy. */
+  readonly version: string | null;
+  /** Null for a dump. */
+  readonly backup: string | null;
+  /** Everything up to this time is in the backup. Null if it is unknown. */
+  readonly dataTime: string | null;
+  readonly isRestored: boolean;
+}
+
+export interface CheckResult {
+  readonly name: string;
+  readonly kind: Probe["kind"];
+  /** Null if it did not run. */
+  readonly passed: boolean | null;
+  readonly reason: string | null;
+  /** Only if the check asks for it. */
+  readonly output: string | null;
+}
+
+export interface ObjectiveResult {
+  readonly name: "rto" | "rpo";
+  readonly limitMs: number;
+  readonly measuredMs: number | null;
+  readonly met: boolean | null;
+}
+
+/** What a rehearsal has observed, however far it got. */
+export interface Observations {
+  readonly phasesMs: Readonly<Record<Phase, number>>;
+  readonly sources: readonly SourceResult[];
+  /** `readyAfterMs` counts from the service's own start, and is null if it did not become ready. */
+  readonly services: readonly { readonly name: string; readonly readyAfterMs: number | null }[];
+  readonly checks: readonly CheckResult[];
+  readonly unresolvedNames: readonly string[];
+  readonly problems: readonly Problem[];
+}
+
+export interface RehearsalResult {
+  readonly apiVersion: typeof API_VERSION;
+  readonly kind: "RehearsalResult";
+  readonly metadata: {
+    readonly id: string;
+    readonly name: string;
+    readonly start: string;
+    readonly outlastVersion: string;
+  };
+  readonly status: Omit<Observations, "problems"> & {
+    readonly outcome: "passed" | "failed" | "inconclusive";
+    /** Null unless everything started and every check passed. */
+    readonly rtoMs: number | null;
+    /** The age of the oldest restored data at the start. Null if that of any source is unknown. */
+    readonly rpoMs: number | null;
+    readonly objectives: readonly ObjectiveResult[];
+    /** These came from the host, so the rehearsal does not show that they can be recovered. */
+    readonly hostPaths: readonly string[];
+    readonly problems: readonly ProblemJson[];
+  };
+}
+
+function objectiveProblems(
+  { name, limitMs, measuredMs, met }: ObjectiveResult,
+  hasRecovered: boolean,
+): Problem[] {
+  const objective = `the ${name.toUpperCase()} objective of ${formatDurationMs(limitMs)}`;
+  if (met === false) {
+    const [what, remedy] =
+      name === "rto"
+        ? ["the recovery took", "shorten the longest phase, or change the objective"]
+        : ["the age of the restored data is", "check that backups and WAL or binlog archiving are running"];
+    return [
+      failing("OBJECTIVE_MISSED", `${what} ${formatAge(measuredMs ?? 0)}, which misses ${objective}`, remedy),
+    ];
+  }
+  return met === null && hasRecovered
+    ? [
+        unverified(
+          "DATA_AGE_UNKNOWN",
+          `${objective} cannot be judged, because a dump does not record the time of its data`,
+          "set dump.timeQuery",
+        ),
+      ]
+    : [];
+}
+
+export function concludeRehearsal(
+  spec: RehearsalSpec,
+  metadata: RehearsalResult["metadata"],
+  observed: Observations,
+): RehearsalResult {
+  const { sources, services, checks, phasesMs } = observed;
+  const failedChecks = checks
+    .filter(({ passed }) => passed === false)
+    .map(({ name, reason }) => ({
+      ...failing(
+        "REHEARSAL_CHECK_FAILED",
+        reason ?? "",
+        "if the check is correct, find out what the backup or the recovery plan lacks",
+      ),
+      location: name,
+    }));
+  const hasRecovered =
+    isHealthy(observed.problems) === true &&
+    sources.every(({ isRestored }) => isRestored) &&
+    services.every(({ readyAfterMs }) => readyAfterMs !== null) &&
+    checks.length > 0 &&
+    checks.every(({ passed }) => passed === true);
+  const rtoMs = hasRecovered ? PHASES.reduce((sum, phase) => sum + phasesMs[phase], 0) : null;
+  const agesMs = sources.map(({ dataTime, isRestored }) =>
+    dataTime === null || !isRestored ? null : Math.max(0, Date.parse(metadata.start) - Date.parse(dataTime)),
+  );
+  const oldestKnownMs = Math.max(0, ...agesMs.map(Number));
+  const rpoMs = agesMs.includes(null) ? null : oldestKnownMs;
+
+  const { rtoMs: rtoLimitMs, rpoMs: rpoLimitMs } = spec.objectives;
+  const judge = (
+    name: ObjectiveResult["name"],
+    limitMs: number | null,
+    measuredMs: number | null,
+  ): ObjectiveResult[] =>
+    limitMs === null
+      ? []
+      : [{ name, limitMs, measuredMs, met: measuredMs === null ? null : measuredMs <= limitMs }];
+  const objectives = [
+    ...judge("rto", rtoLimitMs, rtoMs),
+    // One source that is too old misses the objective, whatever the age of the others is.
+    ...judge("rpo", rpoLimitMs, oldestKnownMs > (rpoLimitMs ?? 0) ? oldestKnownMs : rpoMs),
+  ];
+  const problems = [
+    ...observed.problems,
+    ...failedChecks,
+    ...objectives.flatMap((each) => objectiveProblems(each, hasRecovered)),
+  ];
+  const health = isHealthy(problems);
+  const outcome = health === false ? "failed" : health === true && hasRecovered ? "passed" : "inconclusive";
+  return {
+    apiVersion: API_VERSION,
+    kind: "RehearsalResult",
+    metadata,
+    status: {
+      outcome,
+      rtoMs,
+      rpoMs,
+      objectives,
+      ...observed,
+      hostPaths: spec.paths,
+      problems: problems.map(problemJson),
+    },
+  };
+}

@@ -1,0 +1,79 @@
+// A validated rehearsal, with absolute paths and without defaults left to apply.
+import type { RepositorySpec, ValidationQuery } from "../../core/backup.ts";
+
+export interface RehearsalSpec {
+  readonly name: string;
+  readonly sources: readonly SourceSpec[];
+  /** Restore all repositories' backups to one point in time, instead of each to its latest. */
+  readonly isTogether: boolean;
+  /** The paths of this host that the environment may read, besides the system's. */
+  readonly paths: readonly string[];
+  /** The name of the system user in the environment; null for that of the invoking user. */
+  readonly user: string | null;
+  /** In dependency order. */
+  readonly services: readonly ServiceSpec[];
+  readonly checks: readonly CheckSpec[];
+  readonly objectives: { readonly rtoMs: number | null; readonly rpoMs: number | null };
+}
+
+/** A backup to restore. */
+export interface SourceSpec {
+  readonly name: string;
+  /** Null if the backup decides. */
+  readonly kind: "database" | "directory" | null;
+  /** A "folder" location may also be a dump. `passwordFile` is empty if none was given. */
+  readonly repository: RepositorySpec;
+  /** Null: the repository must have only one. */
+  readonly workload: string | null;
+  /** Where the application expects a directory. */
+  readonly path: string | null;
+  /** The names and addresses at which the application expects a database. */
+  readonly hosts: readonly string[];
+  readonly port: number | null;
+  readonly dump: DumpOptions;
+}
+
+export interface DumpOptions {
+  readonly version?: string | undefined;
+  readonly database?: string | undefined;
+  readonly user?: string | undefined;
+  /** Returns the time of the newest write, in seconds since 1970. */
+  readonly timeQuery?: ValidationQuery | undefined;
+}
+
+export interface CommandSpec {
+  readonly argv: readonly string[];
+  readonly directory: string;
+  readonly env: Readonly<Record<string, string>>;
+}
+
+export type Probe =
+  | { readonly kind: "sql"; readonly server: string; readonly query: ValidationQuery }
+  | {
+      readonly kind: "http";
+      readonly url: string;
+      readonly statusRange: readonly [number, number];
+      readonly contains: string | null;
+    }
+  | { readonly kind: "tcp"; readonly port: number }
+  | { readonly kind: "command"; readonly command: CommandSpec }
+  /** Reads every table of a database server. */
+  | { readonly kind: "tables"; readonly server: string }
+  /** Counts the files of a restored directory. */
+  | { readonly kind: "files"; readonly directory: string };
+
+export interface ServiceSpec {
+  readonly name: string;
+  readonly command: CommandSpec;
+  readonly hosts: readonly string[];
+  readonly ready: Probe | { readonly kind: "exit" } | { readonly kind: "running"; readonly ms: number };
+  readonly timeoutMs: number;
+}
+
+export interface CheckSpec {
+  readonly name: string;
+  readonly probe: Probe;
+  /** The output goes into the report. */
+  readonly showsOutput: boolean;
+  readonly timeoutMs: number;
+}
