@@ -7,8 +7,17 @@ export type RepositoryLocation =
   | { readonly kind: "sftp"; readonly address: string }
   /** "https://host/bucket/folder". */
   | { readonly kind: "s3"; readonly address: string; readonly credentialsFile: string | null }
-  /** A pgBackRest stanza, located through pgBackRest's own configuration. Outlast only reads it. */
-  | { readonly kind: "pgbackrest"; readonly address: string };
+  | ExternalLocation;
+
+/** A repository that another tool writes, and Outlast only reads. */
+export type ExternalLocation =
+  /** A stanza, located through pgBackRest's own configuration. */
+  | { readonly kind: "pgbackrest"; readonly address: string }
+  /** Barman Cloud on S3: "https://host/bucket/prefix/server". */
+  | { readonly kind: "barman"; readonly address: string; readonly credentialsFile: string | null };
+
+export const isExternalLocation = (location: RepositoryLocation): location is ExternalLocation =>
+  location.kind === "pgbackrest" || location.kind === "barman";
 
 export interface RepositorySpec {
   readonly storage: RepositoryLocation;
@@ -180,6 +189,8 @@ export function parseRepositoryLocation(
   const trimmed = text.trim();
   const stanza = /^pgbackrest:(\w[\w.-]*)$/.exec(trimmed)?.[1];
   if (stanza !== undefined) return { kind: "pgbackrest", address: stanza };
+  const server = /^barman:(https?:\/\/[^\s/@]+(?:\/[^\s/?#]+){2,})\/?$/.exec(trimmed)?.[1];
+  if (server !== undefined) return { kind: "barman", address: server, credentialsFile };
   if (trimmed.startsWith("sftp:")) {
     const address = trimmed.slice("sftp:".length);
     return /^(?:\/\/)?[^\s:/@]+(?:@[^\s:/@]+)?[:/].+$/.test(address) ? { kind: "sftp", address } : null;

@@ -22,7 +22,7 @@ export const repositoryOptions = (): Option[] => [
   new Option("-f, --file <plan>", "plan file with a 'backup' section").env(PLAN_VARIABLE),
   new Option(
     "--repository <location>",
-    "repository location, overriding the plan: /DIRECTORY, sftp:USER@HOST:/DIRECTORY, s3:https://HOST/BUCKET/PREFIX or pgbackrest:STANZA",
+    "repository location, overriding the plan: /DIRECTORY, sftp:USER@HOST:/DIRECTORY, s3:https://HOST/BUCKET/PREFIX, pgbackrest:STANZA or barman:https://HOST/BUCKET/PREFIX/SERVER",
   ).env("OUTLAST_REPOSITORY"),
   new Option("--password-file <file>", "file with the repository password").env(
     "OUTLAST_REPOSITORY_PASSWORD_FILE",
@@ -44,7 +44,7 @@ export const deletedOption = (): Option =>
 export async function selectBackups(options: RepositoryOptions): Promise<BackupSelection> {
   const hasRepository =
     options.repository !== undefined &&
-    (options.passwordFile !== undefined || /^\s*pgbackrest:/.test(options.repository));
+    (options.passwordFile !== undefined || /^\s*(?:pgbackrest|barman):/.test(options.repository));
   if (options.file === undefined && !hasRepository)
     throw usageError(
       "no repository was specified",
@@ -87,5 +87,5 @@ export const invalidLocationError = (text: string, where: string): OutlastError 
     2,
     `invalid repository location "${text}"`,
     where,
-    "use /DIRECTORY, sftp:USER@HOST:/DIRECTORY, s3:https://HOST/BUCKET/PREFIX or pgbackrest:STANZA",
+    "use /DIRECTORY, sftp:USER@HOST:/DIRECTORY, s3:https://HOST/BUCKET/PREFIX, pgbackrest:STANZA or barman:https://HOST/BUCKET/PREFIX/SERVER",
   );

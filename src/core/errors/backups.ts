@@ -231,6 +231,12 @@ export const BACKUP_ERRORS = {
       "--with-deleted needs a versioned S3 bucket and credentials for it. It does not work with other repositories.",
     remedy: "Give the credentials with --credentials-file, or omit --with-deleted.",
   },
+  BARMAN_FAILED: {
+    exitCodes: [1],
+    meaning:
+      "One of Barman Cloud's commands failed, its output could not be parsed, or a file that a restore needs is no longer in the repository.",
+    remedy: "Check that `barman-cloud-backup-list` succeeds for the same user, credentials and location.",
+  },
   PGBACKREST_FAILED: {
     exitCodes: [3],
     meaning:
@@ -303,7 +309,8 @@ export const BACKUP_ERRORS = {
   REPOSITORY_NOT_UNDERSTOOD: {
     exitCodes: [2],
     meaning: "The value of --repository or OUTLAST_REPOSITORY is not a valid repository location.",
-    remedy: "Use /DIRECTORY, sftp:USER@HOST:/DIRECTORY, s3:https://HOST/BUCKET/PREFIX or pgbackrest:STANZA.",
+    remedy:
+      "Use /DIRECTORY, sftp:USER@HOST:/DIRECTORY, s3:https://HOST/BUCKET/PREFIX, pgbackrest:STANZA or barman:https://HOST/BUCKET/PREFIX/SERVER.",
   },
   REPOSITORY_PASSWORD_WRONG: {
     exitCodes: [3],
@@ -313,8 +320,8 @@ export const BACKUP_ERRORS = {
   },
   REPOSITORY_READ_ONLY: {
     exitCodes: [2],
-    meaning: "The command would write to a pgBackRest repository, which Outlast only reads.",
-    remedy: "Take and expire backups with pgBackRest. Use Outlast for restores, restore tests and status.",
+    meaning: "The command would write to a pgBackRest or Barman repository, which Outlast only reads.",
+    remedy: "Take and expire backups with that tool. Use Outlast for restores, restore tests and status.",
   },
   REPOSITORY_UNREACHABLE: {
     exitCodes: [3],

@@ -1,4 +1,5 @@
 // Installs a site or gateway on this machine: plans the changes, describes them, and applies them.
+import { isExternalLocation } from "../../core/backup.ts";
 import { dirname, resolve } from "node:path";
 import { stat } from "node:fs/promises";
 import { usageError, type OutlastError } from "../../core/outcome.ts";
@@ -133,7 +134,7 @@ export async function installOnThisMachine(
       hasStore,
       fence: hasStore && hasData ? fencedSite(workloadPlan, installTargetAddress(plan, target)) : null,
       hasRestic:
-        hasData && workloadPlan.backup !== undefined && workloadPlan.backup.storage.kind !== "pgbackrest",
+        hasData && workloadPlan.backup !== undefined && !isExternalLocation(workloadPlan.backup.storage),
     };
     const services = { dataDirectory, cacheDirectory: INSTALL_PATHS.cache, path: await agentPath(program) };
     await checkSiteSoftware(software, { ...services, progress: print }, signal);

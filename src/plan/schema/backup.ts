@@ -1,7 +1,7 @@
 // Defines the schema of `spec.backup`.
 import * as z from "zod";
 import { backedUpSchemes, minimumRpoMs, defaultRpoMs } from "../../storage/backup/drivers.ts";
-import { parseRepositoryLocation, type BackupSchedule } from "../../core/backup.ts";
+import { parseRepositoryLocation, type BackupSchedule, isExternalLocation } from "../../core/backup.ts";
 import { cronProblem } from "../../platform/runtime/cron.ts";
 import {
   formatDurationMs,
@@ -141,11 +141,13 @@ export const effectiveTiming = (related: RelatedSourceDocument, main: BackupDocu
 };
 
 export const backupSchema = backupFields.superRefine((backup, context) => {
-  if (parseRepositoryLocation(backup.repository, null)?.kind === "pgbackrest")
+  const location = parseRepositoryLocation(backup.repository, null);
+  if (location !== null && isExternalLocation(location))
     context.addIssue({
       code: "custom",
       path: ["repository"],
-      message: "Outlast cannot write backups to a pgBackRest stanza; to read one, pass it with --repository",
+      message:
+        "Outlast cannot write backups to a pgBackRest stanza or a Barman repository; to read one, pass it with --repository",
     });
   checkTiming(backup, [], context);
   for (const [at, each] of backup.with.entries())

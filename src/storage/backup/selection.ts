@@ -1,15 +1,17 @@
 // Combines a plan's backup section with the user's overrides: which database to back up, where to, and how often.
-import type {
-  BackupGroupMember,
-  BackupSpec,
-  RepositorySpec,
-  RestoreTestSpec,
-  ValidationQuery,
+import {
+  type BackupGroupMember,
+  type BackupSpec,
+  type RepositorySpec,
+  type RestoreTestSpec,
+  type ValidationQuery,
+  formatRepositoryLocation,
+  isExternalLocation,
 } from "../../core/backup.ts";
 import { usageError } from "../../core/outcome.ts";
 import { readConnectionString } from "../../engines/shared/read-connection-string.ts";
 import { backupDriverForScheme, defaultRpoMs } from "./drivers.ts";
-import { readOnlyStanzaError } from "./pgbackrest/repository.ts";
+import { readOnlyRepositoryError } from "./external/contract.ts";
 import type { BackupScheduleRules } from "./scheduler/due-work.ts";
 
 export interface BackupSelection {
@@ -49,8 +51,8 @@ export function validBackupName(name: string, option: string): string {
 
 /** Returns the database to back up, from the given URL or else the plan, with its name in the repository. */
 export async function backupSourceOf(address: string | undefined, selection: BackupSelection) {
-  if (selection.repository.storage.kind === "pgbackrest")
-    throw readOnlyStanzaError(selection.repository.storage.address);
+  const { storage } = selection.repository;
+  if (isExternalLocation(storage)) throw readOnlyRepositoryError(formatRepositoryLocation(storage));
   const text = address ?? selection.backup?.source;
   if (text === undefined)
     throw usageError(

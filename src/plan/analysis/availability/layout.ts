@@ -2,6 +2,7 @@
 //
 // Each site runs one member, on the machine that has the site's address. `zones` and `nodes` do not place anything, so
 // the failure of a node or zone either takes the whole site out of service or has no effect.
+import { isExternalLocation } from "../../../core/backup.ts";
 import {
   dataSites,
   isPromotable,
@@ -63,7 +64,7 @@ function repositoryPlacement(
       ? placementAt(siteNamed(location.site), "location")
       : { site: null, region: location.region, basis: "location" };
   if (repository.kind === "folder") return placementAt(siteNamed(primary) ?? sites[0], "local-directory");
-  if (repository.kind === "pgbackrest") return null;
+  if (isExternalLocation(repository)) return null;
   const host = /^(?:https?:\/\/)?(?:[^@/]*@)?([^:/]+)/.exec(repository.address)?.[1]?.toLowerCase();
   return placementAt(
     sites.find(({ address }) => address?.toLowerCase() === host),

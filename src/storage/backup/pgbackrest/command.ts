@@ -8,7 +8,7 @@ import { provideSystemTools } from "../../../platform/provisioning/system-tools.
 export interface PgbackrestStanza {
   readonly program: string;
   readonly stanza: string;
-  /** Caches the decompression tools and the results of scanning WAL segments. */
+  /** Caches the decompression tools. */
   readonly cacheDirectory: string;
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly progress: (line: string) => void;
@@ -35,14 +35,6 @@ export const pgbackrestFailure = (
   what: string,
   next: string,
 ): OutlastError => definiteError(code, 1, what, `pgbackrest:${stanza}`, next);
-
-export const missingFromStanzaError = (stanza: string, what: string): OutlastError =>
-  pgbackrestFailure(
-    stanza,
-    "PGBACKREST_FAILED",
-    `${what} is no longer in the repository`,
-    "run 'outlast backup list' to see what can still be restored",
-  );
 
 /** Returns the standard output, unless it goes to the file `into`. Throws PGBACKREST_FAILED. */
 export async function runPgbackrest(

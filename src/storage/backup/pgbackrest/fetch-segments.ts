@@ -3,12 +3,12 @@ import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { chown, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { orThrow, OutlastError } from "../../../core/outcome.ts";
+import { orThrow } from "../../../core/outcome.ts";
 import { provideSystemTools, type SystemToolName } from "../../../platform/provisioning/system-tools.ts";
 import { foreignOwner } from "../../../platform/runtime/files/file-owner.ts";
 import { runCommand } from "../../../platform/runtime/process.ts";
 import { type PgbackrestStanza, runPgbackrest } from "./command.ts";
-import type { ArchivedSegment } from "./inventory.ts";
+import { type ArchivedSegment, DamagedSegment } from "../external/contract.ts";
 
 const DECOMPRESSORS: Readonly<Record<string, SystemToolName>> = {
   gz: "gzip",
@@ -19,24 +19,6 @@ const DECOMPRESSORS: Readonly<Record<string, SystemToolName>> = {
 const DECOMPRESS = `umask 077 && exec "$1" -d -c <"$2" >"$3"`;
 const DECOMPRESS_MS = 600_000;
 const CONCURRENCY = 4;
-
-export class DamagedSegment extends OutlastError {
-  readonly segmentName: string;
-
-  constructor(stanza: string, { name, repo }: ArchivedSegment, reason: string) {
-    super(
-      {
-        code: "PGBACKREST_WAL_DAMAGED",
-        definite: true,
-        what: `WAL segment ${name} in repo${repo} is damaged: ${reason}`,
-        where: `pgbackrest:${stanza}`,
-        next: "restore an earlier point, or select another repository with PGBACKREST_REPO; then run 'outlast backup verify'",
-      },
-      1,
-    );
-    this.segmentName = name;
-  }
-}
 
 /** Each file gets its PostgreSQL name only after its checksum was verified. Throws DamagedSegment. */
 export async function fetchPgbackrestSegments(
@@ -62,7 +44,14 @@ async function fetchOne(
 ): Promise<void> {
   const { name, repo, path, checksum, compression } = segment;
   const { stanza, cacheDirectory, progress } = pgbackrest;
-  const damaged = (reason: string) => new DamagedSegment(stanza, segment, reason);
+  const damaged = (reason: string) =>
+    new DamagedSegment(name, {
+      code: "PGBACKREST_WAL_DAMAGED",
+      definite: true,
+      what: `WAL segment ${name} in repo${repo} is damaged: ${reason}`,
+      where: `pgbackrest:${stanza}`,
+      next: "restore an earlier point, or select another repository with PGBACKREST_REPO; then run 'outlast backup verify'",
+    });
   const stored = join(directory, `${name}.stored`);
   const plain = compression === "" ? stored : join(directory, `${name}.plain`);
   try {

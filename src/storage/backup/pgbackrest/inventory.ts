@@ -1,40 +1,13 @@
 // Reads what the repositories of a stanza contain: backups from `pgbackrest info`, WAL segments and history files from `repo-ls`.
 import * as z from "zod";
-import type { TimelineHistory } from "../../../core/backup.ts";
-import { branchFromHistoryFile, lastTimeline } from "../../../engines/backup/timeline-branch.ts";
+import { addHistoryFile, initialBranches } from "../external/branches.ts";
+import type { ArchivedSegment, ExternalCluster, ExternalInventory } from "../external/contract.ts";
 import { type PgbackrestStanza, pgbackrestFailure, runPgbackrest } from "./command.ts";
-
-export interface ArchivedSegment {
-  /** PostgreSQL's 24-digit segment name. */
-  readonly name: string;
-  readonly repo: number;
-  readonly path: string;
-  /** SHA-1 of the uncompressed segment. */
-  readonly checksum: string;
-  /** Such as `gz`; empty if it is not compressed. */
-  readonly compression: string;
-  readonly archivedMs: number;
-}
 
 export type StanzaBackup = z.output<typeof backupSchema> & { readonly repo: number };
 
 /** Each `stanza-upgrade` adds a cluster to a stanza. The contents of several repositories are merged per cluster. */
-export interface StanzaCluster {
-  readonly systemId: string;
-  readonly version: string;
-  readonly backups: StanzaBackup[];
-  readonly segments: Map<string, ArchivedSegment>;
-  /** By timeline, as far as the history files describe them. */
-  readonly branches: Map<number, TimelineHistory>;
-}
-
-export interface StanzaInventory {
-  readonly repos: readonly number[];
-  readonly clusters: readonly StanzaCluster[];
-  /** One message for each repository that cannot be read. */
-  readonly unreadable: readonly string[];
-  readonly problems: readonly string[];
-}
+type StanzaCluster = ExternalCluster<StanzaBackup>;
 
 const databaseKey = z.object({ id: z.number(), "repo-key": z.number() });
 const status = z.object({ code: z.number(), message: z.string() });
@@ -126,7 +99,7 @@ export async function listStanzaPath(
 export async function readStanzaInventory(
   pgbackrest: PgbackrestStanza,
   signal: AbortSignal,
-): Promise<StanzaInventory> {
+): Promise<ExternalInventory<StanzaBackup>> {
   const { stanza } = pgbackrest;
   const { backup: backups, db: databases, repos, unreadable } = await readInfo(pgbackrest, signal);
   const problems: string[] = [];
@@ -139,7 +112,7 @@ export async function readStanzaInventory(
       version,
       backups: [],
       segments: new Map(),
-      branches: new Map([[1, [{ timeline: 1, from: 0, tag: "" }]]]),
+      branches: initialBranches(),
     };
     clusters.set(systemId, cluster);
     const backupDirectories = await list(repo, `backup/${stanza}`);
@@ -162,9 +135,7 @@ export async function readStanzaInventory(
         addSegment(cluster, { name, repo, path, checksum, compression, archivedMs: time * 1_000 }, stanza);
       else if (timeline > 1) {
         const history = await runPgbackrest(pgbackrest, ["repo-get", `--repo=${repo}`, path], { signal });
-        const branch = branchFromHistoryFile(timeline, history);
-        if (branch === null || branch.length < 2) problems.push(`${path} in repo${repo} is malformed`);
-        else addBranch(cluster, branch);
+        if (!addHistoryFile(cluster, timeline, history)) problems.push(`${path} in repo${repo} is malformed`);
       }
     }
   }
@@ -181,13 +152,4 @@ function addSegment({ segments }: StanzaCluster, segment: ArchivedSegment, stanz
       `WAL segment ${segment.name} was archived twice with different contents: ${first.path} in repo${first.repo} and ${segment.path} in repo${segment.repo}`,
       "find out which two servers archived to this stanza; PGBACKREST_REPO selects a single repository",
     );
-}
-
-/** A history file also describes the ancestors, whose own files pgBackRest may have expired. */
-function addBranch({ branches }: StanzaCluster, branch: TimelineHistory): void {
-  for (let length = 2; length <= branch.length; length += 1) {
-    const part = branch.slice(0, length);
-    const { timeline } = lastTimeline(part);
-    if (!branches.has(timeline)) branches.set(timeline, part);
-  }
 }

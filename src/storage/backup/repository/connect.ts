@@ -1,17 +1,30 @@
-// Provisions restic or pgBackRest, and opens a backup repository with it.
-import type { RepositorySpec } from "../../../core/backup.ts";
+// Finds restic, pgBackRest or Barman, and opens a backup repository with it.
+import { type ExternalLocation, isExternalLocation, type RepositorySpec } from "../../../core/backup.ts";
 import { definiteError, OutlastError } from "../../../core/outcome.ts";
 import { driverEnvironment, resticReleases, stateDirectory } from "../../../platform/runtime/directories.ts";
 import { defaultCacheDirectory } from "../../../platform/runtime/files/cache-directory.ts";
 import { printProgress } from "../../../platform/runtime/print.ts";
 import { providePgbackrest } from "../pgbackrest/command.ts";
-import { openPgbackrestRepository } from "../pgbackrest/repository.ts";
+import { pgbackrestArchive } from "../pgbackrest/archive.ts";
+import { openBarmanArchive } from "../barman/archive.ts";
+import { openExternalRepository } from "../external/repository.ts";
 import { openBucket } from "../s3/bucket.ts";
 import { serveUndeletedBucket } from "../s3/undeleted-view.ts";
 import { withLocalRecords } from "./local-records.ts";
 import { provideRestic } from "./restic-binary.ts";
 import { openResticRepository } from "./restic-repository.ts";
 import type { BackupRepository } from "../../../engines/backup/repository-contract.ts";
+
+async function connectExternalRepository(
+  location: ExternalLocation,
+  signal: AbortSignal,
+): Promise<BackupRepository> {
+  const context = { ...driverEnvironment(), signal, progress: printProgress };
+  if (location.kind === "barman")
+    return openExternalRepository(await openBarmanArchive(location, context, stateDirectory()));
+  const stanza = { ...context, program: await providePgbackrest(context), stanza: location.address };
+  return openExternalRepository(pgbackrestArchive(stanza, stateDirectory()));
+}
 
 /**
  * `deleted` opens a read-only view that includes deleted objects. `mayBuild` allows building restic, which takes
@@ -24,23 +37,14 @@ export async function connectRepository(
   { mayBuild = false, stallMs }: { readonly mayBuild?: boolean; readonly stallMs?: number } = {},
 ): Promise<BackupRepository> {
   const { env } = driverEnvironment();
-  if (spec.storage.kind === "pgbackrest") {
-    if (deleted !== undefined)
-      throw definiteError(
-        "NO_VERSIONS",
-        2,
-        "deleted files of a pgBackRest repository cannot be read",
-        "--with-deleted",
-        "omit --with-deleted",
-      );
-    const program = await providePgbackrest({
-      cacheDirectory: defaultCacheDirectory(),
-      signal,
-      progress: printProgress,
-    });
-    return openPgbackrestRepository(
-      { ...driverEnvironment(), program, stanza: spec.storage.address, progress: printProgress },
-      stateDirectory(),
+  if (isExternalLocation(spec.storage)) {
+    if (deleted === undefined) return await connectExternalRepository(spec.storage, signal);
+    throw definiteError(
+      "NO_VERSIONS",
+      2,
+      "deleted files of a pgBackRest or Barman repository cannot be read",
+      "--with-deleted",
+      "omit --with-deleted",
     );
   }
   const restic = await provideRestic({

@@ -1,4 +1,4 @@
-// `outlast backup run` on a pgBackRest stanza: pgBackRest takes the backups, and Outlast only runs restore tests; docs/how-to/backup.md.
+// `outlast backup run` on a repository of pgBackRest or Barman: that tool takes the backups, and Outlast only runs restore tests; docs/how-to/backup.md.
 import { join, resolve } from "node:path";
 import { usageError } from "../../../core/outcome.ts";
 import { printProgress } from "../../../platform/runtime/print.ts";
@@ -27,7 +27,7 @@ export async function runStanzaRestoreTests(
   const location = formatRepositoryLocation(spec.storage);
   if ((address ?? options.every ?? options.keepLast ?? options.keepDays) !== undefined)
     throw usageError(
-      "pgBackRest takes and expires the backups of its stanza; Outlast only tests them",
+      "pgBackRest and Barman take and expire their own backups; Outlast only tests them",
       location,
       "omit the database URL, --every, --keep-last and --keep-days",
     );

@@ -1,4 +1,5 @@
 // Runs a backup scheduler for each selected database until the signal aborts.
+import { isExternalLocation } from "../../../core/backup.ts";
 import { join } from "node:path";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { defaultCacheDirectory, driverEnvironment } from "../../../platform/runtime/directories.ts";
@@ -23,7 +24,7 @@ export async function runBackupSchedulers(
   manager: ServiceManager,
   signal: AbortSignal,
 ): Promise<void> {
-  if (selection.repository.storage.kind === "pgbackrest")
+  if (isExternalLocation(selection.repository.storage))
     return await runStanzaRestoreTests(address, options, selection, manager, signal);
   const isGroupRun = address === undefined && options.workload === undefined && selection.group.length > 1;
   const members = isGroupRun

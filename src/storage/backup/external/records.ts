@@ -1,19 +1,19 @@
-// Describes one cluster of a stanza as catalogue records: one per backup, and one per run of consecutive WAL segments on a timeline.
+// Describes one cluster of an external repository as catalogue records: one per backup, and one per run of consecutive WAL segments on a timeline.
 import type { BackupRecord, TimelineHistory } from "../../../core/backup.ts";
 import { lastTimeline, parseLsnText } from "../../../engines/backup/timeline-branch.ts";
 import { microsToTimestamp, timestampToMicros } from "../../../engines/backup/timestamp.ts";
 import { walSegmentName } from "../../../engines/postgresql/backup/wal/segments.ts";
 import { segmentNameOnBranch } from "../../../engines/postgresql/backup/wal/records.ts";
-import type { ArchivedSegment, StanzaBackup, StanzaCluster } from "./inventory.ts";
+import type { ArchivedSegment, ExternalBackup, ExternalCluster } from "./contract.ts";
 import { type SegmentScan, type SegmentTimes, segmentStartLsn, segmentTimeline } from "./segment-times.ts";
 
-export interface StanzaClusterReader {
+export interface ClusterReader<Backup extends ExternalBackup = ExternalBackup> {
   readonly workload: string;
-  readonly cluster: StanzaCluster;
+  readonly cluster: ExternalCluster<Backup>;
   readonly segmentBytes: number;
   readonly segmentTimes: (scan: SegmentScan) => Promise<SegmentTimes>;
   /** Whether the backup contains its own WAL (`archive-copy`). */
-  readonly hasWal: (backup: StanzaBackup) => Promise<boolean>;
+  hasWal(backup: Backup): Promise<boolean>;
   readonly reportProblem: (text: string) => void;
   /** Reports a condition that is not a fault of the repository. */
   readonly warn: (text: string) => void;
@@ -24,7 +24,7 @@ const BACKUP_SEGMENTS_SCANNED = 3;
 const NO_LIMIT = Number.POSITIVE_INFINITY;
 
 /** Without a history file a timeline has no known ancestors. PostgreSQL assumes the same. */
-const branchOf = ({ branches }: StanzaCluster, timeline: number): TimelineHistory =>
+const branchOf = ({ branches }: ExternalCluster, timeline: number): TimelineHistory =>
   branches.get(timeline) ?? [{ timeline, from: 0, tag: "" }];
 
 /** The names of the segments on `branch` that overlap [from, to). */
@@ -40,7 +40,7 @@ export function segmentsBetween(
   return names;
 }
 
-const commonFields = ({ workload, cluster }: StanzaClusterReader, timeline: number) => ({
+const commonFields = ({ workload, cluster }: ClusterReader, timeline: number) => ({
   workload,
   engine: "postgresql",
   version: cluster.version,
@@ -52,11 +52,11 @@ const commonFields = ({ workload, cluster }: StanzaClusterReader, timeline: numb
   of: null,
 });
 
-/** Identifies a backup in the stanza. Two repositories can use the same label. */
-export const stanzaBackupId = ({ label, repo }: StanzaBackup): string =>
+/** Identifies a backup in the repository. Two repositories of a pgBackRest stanza can use the same label. */
+export const externalBackupId = ({ label, repo }: ExternalBackup): string =>
   repo === 1 ? label : `${label}-repo${repo}`;
 
-export async function stanzaClusterRecords(reader: StanzaClusterReader): Promise<BackupRecord[]> {
+export async function externalClusterRecords(reader: ClusterReader): Promise<BackupRecord[]> {
   const { cluster, segmentBytes, reportProblem } = reader;
   const records: BackupRecord[] = [];
   for (const backup of cluster.backups) {
@@ -76,7 +76,7 @@ export async function stanzaClusterRecords(reader: StanzaClusterReader): Promise
   return records;
 }
 
-async function backupRecord(reader: StanzaClusterReader, backup: StanzaBackup): Promise<BackupRecord | null> {
+async function backupRecord(reader: ClusterReader, backup: ExternalBackup): Promise<BackupRecord | null> {
   const { cluster, segmentBytes, reportProblem } = reader;
   const { label, timestamp, archive, lsn } = backup;
   const [from, to] = [parseLsnText(lsn?.start ?? ""), parseLsnText(lsn?.stop ?? "")];
@@ -107,7 +107,7 @@ async function backupRecord(reader: StanzaClusterReader, backup: StanzaBackup): 
   return {
     ...common,
     kind: "whole",
-    id: stanzaBackupId(backup),
+    id: externalBackupId(backup),
     snapshot: label,
     from,
     to,
@@ -138,7 +138,7 @@ function runsOf(segments: readonly ArchivedSegment[], segmentBytes: number): Run
 
 /** `run` has consecutive segments. */
 async function lastEventUs(
-  { segmentTimes }: StanzaClusterReader,
+  { segmentTimes }: ClusterReader,
   run: readonly ArchivedSegment[],
   untilLsn: number,
 ): Promise<number | null> {
@@ -152,7 +152,7 @@ async function lastEventUs(
 }
 
 /** The promotion if the run begins with it, else its first commit. A promotion's time may be rounded up beyond the first commit. */
-async function beginningUs({ segmentTimes }: StanzaClusterReader, run: Run): Promise<number | null> {
+async function beginningUs({ segmentTimes }: ClusterReader, run: Run): Promise<number | null> {
   let promotedUs: number | null = null;
   for (const [index, segment] of run.entries()) {
     const { promotionUs, firstUs } = await segmentTimes({
@@ -171,7 +171,7 @@ async function beginningUs({ segmentTimes }: StanzaClusterReader, run: Run): Pro
  * archiver may be hours behind.
  */
 async function logRecord(
-  reader: StanzaClusterReader,
+  reader: ClusterReader,
   run: Run,
   backups: readonly BackupRecord[],
 ): Promise<BackupRecord> {
@@ -216,7 +216,7 @@ async function logRecord(
  * After a failover the old timeline's last segment was never completed. Its commits are in the first segment of the new timeline, before
  * the fork. `file` names that segment.
  */
-async function ancestorTails(reader: StanzaClusterReader, segment: ArchivedSegment): Promise<BackupRecord[]> {
+async function ancestorTails(reader: ClusterReader, segment: ArchivedSegment): Promise<BackupRecord[]> {
   const { cluster, segmentBytes, segmentTimes } = reader;
   const from = segmentStartLsn(segment.name, segmentBytes);
   const branch = branchOf(cluster, segmentTimeline(segment.name));

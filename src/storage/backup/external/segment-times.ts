@@ -1,4 +1,4 @@
-// Reads the commit times in an archived WAL segment. pgBackRest does not record them, so the segment is fetched once and the result cached.
+// Reads the commit times in an archived WAL segment. The repository does not record them, so the segment is fetched once and the result cached.
 import { createHash } from "node:crypto";
 import { mkdtemp, stat } from "node:fs/promises";
 import { join } from "node:path";
@@ -10,9 +10,7 @@ import {
   writeFileAtomic,
 } from "../../../platform/runtime/files/files.ts";
 import { scanWal } from "../../../engines/postgresql/backup/wal/records.ts";
-import type { PgbackrestStanza } from "./command.ts";
-import { fetchPgbackrestSegments } from "./fetch-segments.ts";
-import type { ArchivedSegment, StanzaCluster } from "./inventory.ts";
+import type { ArchivedSegment, ExternalCluster, WalSource } from "./contract.ts";
 import { parseJsonOrNull } from "../../../core/text/parse-json.ts";
 
 /** initdb's default. It is assumed only if the archive is empty. */
@@ -44,18 +42,18 @@ export const segmentStartLsn = (name: string, segmentBytes: number): number =>
   Number.parseInt(name.slice(8, 16), 16) * 2 ** 32 + Number.parseInt(name.slice(16), 16) * segmentBytes;
 
 export async function readSegmentTimes(
-  pgbackrest: PgbackrestStanza,
+  source: WalSource,
   { segment, next, untilLsn }: SegmentScan,
   signal: AbortSignal,
 ): Promise<SegmentTimes> {
-  const cache = await makeDirectory(join(pgbackrest.cacheDirectory, "pgbackrest"), 0o700);
+  const cache = await makeDirectory(source.scanCacheDirectory, 0o700);
   const key = createHash("sha1").update(`${segment.name} ${segment.checksum} ${next?.checksum} ${untilLsn}`);
   const file = join(cache, `${key.digest("hex")}.json`);
   const cached = cachedTimes(await readText(file));
   if (cached !== null) return cached;
   const directory = await mkdtemp(join(cache, "segments-"));
   try {
-    await fetchPgbackrestSegments(pgbackrest, next === null ? [segment] : [segment, next], directory, signal);
+    await source.fetchSegments(next === null ? [segment] : [segment, next], directory, signal);
     const times = await scan(directory, segment.name, untilLsn, signal);
     await writeFileAtomic(file, JSON.stringify(times));
     return times;
@@ -64,16 +62,16 @@ export async function readSegmentTimes(
   }
 }
 
-/** pgBackRest does not record the segment size, so it is taken from the newest segment, which is read anyway. */
-export async function stanzaSegmentBytes(
-  pgbackrest: PgbackrestStanza,
-  { segments }: StanzaCluster,
+/** The segment size is not always recorded, so it is taken from the newest segment, which is read anyway. */
+export async function clusterSegmentBytes(
+  source: WalSource,
+  { segments }: ExternalCluster,
   signal: AbortSignal,
 ): Promise<number> {
   const segment = segments.get([...segments.keys()].reduce((a, b) => (a > b ? a : b), ""));
   if (segment === undefined) return DEFAULT_SEGMENT_BYTES;
   const scan = { segment, next: null, untilLsn: Number.POSITIVE_INFINITY };
-  return (await readSegmentTimes(pgbackrest, scan, signal)).segmentBytes;
+  return (await readSegmentTimes(source, scan, signal)).segmentBytes;
 }
 
 /** A damaged cache file counts as absent. */

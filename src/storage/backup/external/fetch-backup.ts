@@ -1,29 +1,19 @@
-// Restores the files of one backup with `pgbackrest restore`, so that nothing is written outside the target directory.
+// Restores the files of one external backup so that nothing is written outside the target directory.
 import { readlink, rename, rm } from "node:fs/promises";
 import { join, resolve } from "node:path";
+import { definiteError } from "../../../core/outcome.ts";
 import { listDirectory, makeDirectory, removeTree, fileSize } from "../../../platform/runtime/files/files.ts";
 import { runCommandOk } from "../../../platform/runtime/process.ts";
-import { type PgbackrestStanza, pgbackrestFailure, runPgbackrest } from "./command.ts";
-import type { StanzaBackup } from "./inventory.ts";
+import type { ExternalArchive, ExternalBackup } from "./contract.ts";
 
-/** pgBackRest wants an empty data directory, and tablespaces outside it. */
+/** The tools want an empty data directory, and tablespaces outside it. An interrupted restore of an earlier release used this name. */
 const STAGE = "outlast-pgbackrest";
-/** Settings in the user's configuration that would restore only a part, or restore to the paths of production. */
-const OVERRIDDEN = [
-  "--no-delta",
-  "--no-link-all",
-  "--reset-link-map",
-  "--reset-tablespace-map",
-  "--reset-db-include",
-  "--reset-db-exclude",
-  "--reset-pg1-host",
-];
 const CHOWN_MS = 3_600_000;
 
 /** Leaves a data directory with its backup_label and without recovery settings. Each tablespace is a directory in pg_tblspc. */
-export async function fetchPgbackrestBackup(
-  pgbackrest: PgbackrestStanza,
-  { label, repo }: StanzaBackup,
+export async function fetchExternalBackup<Backup extends ExternalBackup>(
+  archive: ExternalArchive<Backup>,
+  backup: Backup,
   directory: string,
   signal: AbortSignal,
 ): Promise<void> {
@@ -31,27 +21,13 @@ export async function fetchPgbackrestBackup(
   const data = join(stage, "data");
   await removeTree(stage);
   await makeDirectory(data, 0o700);
-  await runPgbackrest(
-    pgbackrest,
-    [
-      "restore",
-      `--repo=${repo}`,
-      `--set=${label}`,
-      "--type=none",
-      `--pg1-path=${data}`,
-      `--tablespace-map-all=${join(stage, "tablespaces")}`,
-      // A restore takes the stanza's lock and empties its spool, which would disturb archiving on a production host.
-      `--lock-path=${join(stage, "lock")}`,
-      `--spool-path=${join(stage, "spool")}`,
-      ...OVERRIDDEN,
-    ],
-    { signal },
-  );
+  await archive.restore(backup, { stage, data, tablespaces: join(stage, "tablespaces") }, signal);
   if ((await fileSize(join(data, "backup_label"))) === null)
-    throw pgbackrestFailure(
-      pgbackrest.stanza,
-      "PGBACKREST_FAILED",
-      `backup ${label} was restored without a backup_label, so its recovery would not be consistent`,
+    throw definiteError(
+      archive.errorCode,
+      1,
+      `backup ${backup.label} was restored without a backup_label, so its recovery would not be consistent`,
+      archive.location,
       "restore another backup with --backup",
     );
   for (const oid of await listDirectory(join(data, "pg_tblspc"))) {
@@ -62,7 +38,7 @@ export async function fetchPgbackrestBackup(
   }
   // The map has the paths of production. pgBackRest creates the signal file also for --type=none.
   for (const name of ["tablespace_map", "recovery.signal"]) await rm(join(data, name), { force: true });
-  // As root, pgBackRest gives the files to the user who owned them in production.
+  // As root, the tools give the files to the user who owned them in production.
   if (process.getuid?.() === 0)
     await runCommandOk(["chown", "-R", "-h", `--reference=${directory}`, data], {
       signal,

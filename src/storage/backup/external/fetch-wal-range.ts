@@ -4,26 +4,29 @@ import type { BackupRecord } from "../../../core/backup.ts";
 import { fileSize } from "../../../platform/runtime/files/files.ts";
 import type { WalFetchRange } from "../../../engines/backup/repository-contract.ts";
 import { timestampToMicros } from "../../../engines/backup/timestamp.ts";
-import { missingFromStanzaError, type PgbackrestStanza } from "./command.ts";
-import { fetchPgbackrestSegments } from "./fetch-segments.ts";
-import type { ArchivedSegment, StanzaCluster } from "./inventory.ts";
+import {
+  type ArchivedSegment,
+  type ExternalCluster,
+  noLongerThereError,
+  type WalSource,
+} from "./contract.ts";
 import { segmentsBetween } from "./records.ts";
-import { stanzaSegmentBytes, readSegmentTimes } from "./segment-times.ts";
+import { clusterSegmentBytes, readSegmentTimes } from "./segment-times.ts";
 
-export interface PgbackrestWalRequest {
-  readonly cluster: StanzaCluster;
+export interface WalRequest {
+  readonly cluster: ExternalCluster;
   readonly record: BackupRecord;
   readonly range: WalFetchRange;
   readonly directory: string;
 }
 
 /** Segments that are in the directory already are not fetched again. */
-export async function fetchPgbackrestWal(
-  pgbackrest: PgbackrestStanza,
-  { cluster, record, range, directory }: PgbackrestWalRequest,
+export async function fetchExternalWal(
+  source: WalSource,
+  { cluster, record, range, directory }: WalRequest,
   signal: AbortSignal,
 ): Promise<void> {
-  const segmentBytes = await stanzaSegmentBytes(pgbackrest, cluster, signal);
+  const segmentBytes = await clusterSegmentBytes(source, cluster, signal);
   const { lsn, to: time = null } = range.target ?? {};
   const from = Math.max(range.from, record.from);
   // The record at the target may end in the next segment.
@@ -32,19 +35,19 @@ export async function fetchPgbackrestWal(
   for (const name of segmentsBetween(record.branch ?? [], from, to, segmentBytes)) {
     if ((await fileSize(join(directory, name))) === segmentBytes) continue;
     const segment = cluster.segments.get(record.file ?? name);
-    if (segment === undefined) throw missingFromStanzaError(pgbackrest.stanza, `WAL segment ${name}`);
+    if (segment === undefined) throw noLongerThereError(source, `WAL segment ${name}`);
     absent.push({ ...segment, name });
   }
   const isByTime = lsn === undefined && time !== null;
   const needed = isByTime
-    ? await segmentsUpToTarget(pgbackrest, absent, timestampToMicros(time), signal)
+    ? await segmentsUpToTarget(source, absent, timestampToMicros(time), signal)
     : absent;
-  await fetchPgbackrestSegments(pgbackrest, needed, directory, signal);
+  await source.fetchSegments(needed, directory, signal);
 }
 
 /** The segments up to one that holds a commit after the target. The time of archiving only decides where the search begins. */
 async function segmentsUpToTarget(
-  pgbackrest: PgbackrestStanza,
+  source: WalSource,
   segments: readonly ArchivedSegment[],
   targetUs: number,
   signal: AbortSignal,
@@ -52,7 +55,7 @@ async function segmentsUpToTarget(
   for (const [index, segment] of segments.slice(0, -1).entries()) {
     if (segment.archivedMs + 1_000 < targetUs / 1_000) continue;
     const { lastCommitUs } = await readSegmentTimes(
-      pgbackrest,
+      source,
       { segment, next: null, untilLsn: Number.POSITIVE_INFINITY },
       signal,
     );

@@ -1,0 +1,117 @@
+// Reads a Barman Cloud repository on S3, which CloudNativePG also writes; docs/how-to/backup.md.
+import { createHash } from "node:crypto";
+import { chown, mkdtemp, readFile, rename } from "node:fs/promises";
+import { basename, join } from "node:path";
+import { usageError } from "../../../core/outcome.ts";
+import { parseJsonOrNull } from "../../../core/text/parse-json.ts";
+import type { BackupContext } from "../../../engines/backup/contract.ts";
+import { timelineHistoryFile } from "../../../engines/postgresql/wal/timeline-history.ts";
+import { foreignOwner } from "../../../platform/runtime/files/file-owner.ts";
+import { makeDirectory, removeTree } from "../../../platform/runtime/files/files.ts";
+import { addHistoryFile } from "../external/branches.ts";
+import type { ExternalArchive } from "../external/contract.ts";
+import { openBucket } from "../s3/bucket.ts";
+import { barmanFailure, type BarmanLocation, findBarmanServer } from "./command.ts";
+import { backupListSchema, type BarmanBackup, describeBarmanServer } from "./inventory.ts";
+
+const CONCURRENCY = 4;
+
+export async function openBarmanArchive(
+  location: BarmanLocation,
+  { cacheDirectory, env, progress, signal: openingSignal }: Omit<BackupContext, "repository">,
+  stateDirectory: string,
+): Promise<ExternalArchive<BarmanBackup>> {
+  const server = await findBarmanServer(location);
+  const bucket = await openBucket({ ...location, kind: "s3" }, env);
+  const scanCacheDirectory = join(cacheDirectory, "barman");
+  const walRestoreHelp = await server.run("wal-restore", ["--help"], [], openingSignal);
+
+  /** `stage` is a private directory. `name` is that of a segment or history file. Returns the path of the file. */
+  async function download(name: string, stage: string, signal: AbortSignal): Promise<string> {
+    const options = [
+      ...(walRestoreHelp.includes("--no-partial") ? ["--no-partial"] : []),
+      // Barman would take files away from the default spool, in which a standby on this host may have prefetched them.
+      ...(walRestoreHelp.includes("--spool-dir") ? [`--spool-dir=${join(stage, "spool")}`] : []),
+    ];
+    await server.run("wal-restore", options, [name, join(stage, name)], signal);
+    return join(stage, name);
+  }
+
+  async function withStage<T>(parent: string, body: (stage: string) => Promise<T>): Promise<T> {
+    const stage = await mkdtemp(join(await makeDirectory(parent, 0o700), "download-"));
+    try {
+      return await body(stage);
+    } finally {
+      await removeTree(stage);
+    }
+  }
+
+  return {
+    name: server.name,
+    location: server.location,
+    errorCode: "BARMAN_FAILED",
+    scanCacheDirectory,
+    testRecordDirectory: join(
+      stateDirectory,
+      "barman",
+      createHash("sha256").update(location.address).digest("hex"),
+    ),
+    progress,
+    async readInventory(signal) {
+      // The backups are listed first, so that the listing of objects has all that they need.
+      const list = backupListSchema.safeParse(
+        parseJsonOrNull(await server.run("backup-list", ["--format=json"], [], signal)),
+      ).data;
+      if (list === undefined)
+        throw barmanFailure(server.location, "the output of barman-cloud-backup-list cannot be parsed");
+      const objects = (await bucket.objects("", signal)).map((object) => ({
+        ...object,
+        key: object.key.slice(bucket.prefix.length),
+      }));
+      const { cluster, historyTimelines, problems: found } = describeBarmanServer(list, objects);
+      const problems = [...found];
+      for (const timeline of historyTimelines) {
+        const name = timelineHistoryFile(timeline);
+        const text = await withStage(
+          scanCacheDirectory,
+          async (stage) => await readFile(await download(name, stage, signal), "utf8"),
+        );
+        if (cluster !== null && !addHistoryFile(cluster, timeline, text))
+          problems.push(`${name} is malformed`);
+      }
+      return { repos: [1], clusters: cluster === null ? [] : [cluster], unreadable: [], problems };
+    },
+    hasWal: async () => false,
+    fetchSegments: (segments, directory, signal) =>
+      withStage(directory, async (stage) => {
+        const owner = await foreignOwner(directory);
+        for (let index = 0; index < segments.length; index += CONCURRENCY) {
+          // A segment may be wanted under the name of an earlier timeline.
+          const fetches = segments.slice(index, index + CONCURRENCY).map(async ({ name, path }) => {
+            const file = await download(basename(path).slice(0, name.length), stage, signal);
+            if (owner !== null) await chown(file, owner.uid, owner.gid);
+            await rename(file, join(directory, name));
+          });
+          for (const result of await Promise.allSettled(fetches))
+            if (result.status === "rejected") throw result.reason;
+        }
+      }),
+    async restore({ label, tablespaces }, paths, signal) {
+      // Barman restores a tablespace without a mapping to its path in production.
+      const mappings = tablespaces.map(
+        ({ name, oid }) => `--tablespace=${name}:${join(paths.tablespaces, String(oid))}`,
+      );
+      await server.run("restore", mappings, [label, paths.data], signal);
+    },
+    // The inventory reports missing parts and segments.
+    findMissingFiles: async () => null,
+    verify: () =>
+      Promise.reject(
+        usageError(
+          "Barman Cloud records no checksums, so its backups can be verified only by restoring them",
+          server.location,
+          "run 'outlast rehearse' with this repository",
+        ),
+      ),
+  };
+}

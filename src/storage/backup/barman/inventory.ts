@@ -1,0 +1,150 @@
+// Describes a Barman Cloud server from the output of barman-cloud-backup-list and a listing of its objects. Barman has no command
+// that lists WAL. Pure.
+//
+//   SERVER/base/ID/backup.info, data.tar.gz, data_0001.tar.gz, OID.tar.gz      SERVER/wals/PREFIX/SEGMENT.gz      SERVER/wals/TIMELINE.history
+import * as z from "zod";
+import { initialBranches } from "../external/branches.ts";
+import type { ArchivedSegment, ExternalBackup, ExternalCluster } from "../external/contract.ts";
+import type { CurrentObject } from "../s3/contract.ts";
+
+export interface BarmanBackup extends ExternalBackup {
+  readonly tablespaces: readonly { readonly name: string; readonly oid: number }[];
+}
+
+const finishedBackup = z.object({
+  backup_id: z.string(),
+  systemid: z.coerce.string(),
+  version: z.number(),
+  begin_xlog: z.string(),
+  end_xlog: z.string(),
+  end_wal: z.string(),
+  /** Without a time zone. Later versions of Barman add the fields below. */
+  begin_time: z.string(),
+  end_time: z.string(),
+  begin_time_iso: z.string().optional(),
+  end_time_iso: z.string().optional(),
+  cluster_size: z.number().nullish(),
+  tablespaces: z.array(z.tuple([z.string(), z.number(), z.string()])).nullish(),
+  snapshots_info: z.unknown().optional(),
+});
+type FinishedBackup = z.output<typeof finishedBackup>;
+
+export const backupListSchema = z.object({
+  backups_list: z.array(z.looseObject({ backup_id: z.string(), status: z.string() })),
+});
+
+const SEGMENT = /^wals\/[0-9A-F]{16}\/([0-9A-F]{24})(?:\.(gz|bz2|xz|snappy|zst|lz4))?$/;
+const HISTORY = /^wals\/([0-9A-F]{8})\.history(?:\.\w+)?$/;
+const TAR_PART = /^(data|\d+)(?:_(\d{4,}))?\.tar(?:\.\w+)?$/;
+/** A time without a zone is taken at its earliest, so that the data never seems newer than it is. */
+const EARLIEST_ZONE = "GMT+1400";
+
+const secondsOf = (iso: string | undefined, local: string): number =>
+  Math.floor(Date.parse(iso ?? `${local} ${EARLIEST_ZONE}`) / 1_000);
+
+/** Barman records no list of parts, and restores a backup without an error if one in the middle is missing. */
+function missingPart({ tablespaces }: FinishedBackup, files: readonly string[]): string | null {
+  for (const tar of ["data", ...(tablespaces ?? []).map(([, oid]) => String(oid))]) {
+    const parts = files
+      .map((file) => TAR_PART.exec(file))
+      .flatMap((match) => (match?.[1] === tar ? [Number(match[2] ?? 0)] : []));
+    for (let part = 0; part <= Math.max(0, ...parts); part += 1)
+      if (!parts.includes(part))
+        return part === 0 ? `${tar}.tar` : `${tar}_${String(part).padStart(4, "0")}.tar`;
+  }
+  return null;
+}
+
+function obstacleOf(backup: FinishedBackup, files: readonly string[]): string | null {
+  if (backup.snapshots_info != null) return "it consists of disk snapshots";
+  // Barman would split such a name at the colon, and restore the tablespace to its path in production.
+  if (backup.tablespaces?.some(([name]) => name.includes(":")))
+    return "the name of a tablespace contains a colon";
+  const part = missingPart(backup, files);
+  return part === null ? null : `${part} is missing`;
+}
+
+export interface BarmanContents {
+  /** Null if there is no finished backup. The WAL archive has no system identifier, and is taken to belong to the newest backup. */
+  readonly cluster: ExternalCluster<BarmanBackup> | null;
+  readonly historyTimelines: readonly number[];
+  readonly problems: readonly string[];
+}
+
+/** The keys of `objects` are relative to the server. */
+export function describeBarmanServer(
+  list: z.output<typeof backupListSchema>,
+  objects: readonly CurrentObject[],
+): BarmanContents {
+  const problems: string[] = [];
+  const filesByBackup = Map.groupBy(
+    objects.filter(({ key }) => key.startsWith("base/")),
+    ({ key }) => key.split("/")[1] ?? "",
+  );
+  for (const [id, files] of filesByBackup)
+    if (
+      files.some(({ key }) => key.endsWith("/backup.info")) &&
+      !list.backups_list.some(({ backup_id }) => backup_id === id)
+    )
+      problems.push(`backup ${id} cannot be restored: Barman cannot read its backup.info`);
+  const finished = list.backups_list
+    .filter(({ status }) => status === "DONE")
+    .flatMap((entry) => {
+      const backup = finishedBackup.safeParse(entry).data;
+      if (backup === undefined)
+        problems.push(`backup ${entry.backup_id} cannot be restored: its backup.info is incomplete`);
+      return backup ?? [];
+    });
+  const newest = finished.at(-1);
+  if (newest === undefined) return { cluster: null, historyTimelines: [], problems };
+
+  const backups: BarmanBackup[] = [];
+  for (const backup of finished.filter(({ systemid }) => systemid === newest.systemid)) {
+    const { backup_id: label } = backup;
+    const files = filesByBackup.get(label) ?? [];
+    const obstacle = obstacleOf(
+      backup,
+      files.map(({ key }) => key.split("/").at(-1) ?? ""),
+    );
+    if (obstacle !== null) problems.push(`backup ${label} cannot be restored: ${obstacle}`);
+    else
+      backups.push({
+        label,
+        repo: 1,
+        archive: { stop: backup.end_wal },
+        lsn: { start: backup.begin_xlog, stop: backup.end_xlog },
+        timestamp: {
+          start: secondsOf(backup.begin_time_iso, backup.begin_time),
+          stop: secondsOf(backup.end_time_iso, backup.end_time),
+        },
+        // Without the cluster's size, only the compressed size is known.
+        info: { size: backup.cluster_size ?? files.reduce((sum, { bytes }) => sum + bytes, 0) },
+        tablespaces: (backup.tablespaces ?? []).map(([name, oid]) => ({ name, oid })),
+      });
+  }
+  const segments = new Map<string, ArchivedSegment>();
+  const historyTimelines: number[] = [];
+  for (const { key, bytes, lastModified } of objects) {
+    const [, name, compression = ""] = SEGMENT.exec(key) ?? [];
+    const timeline = Number.parseInt(HISTORY.exec(key)?.[1] ?? "", 16);
+    if (timeline > 1) historyTimelines.push(timeline);
+    if (name === undefined) continue;
+    const checksum = `${newest.systemid} ${bytes} ${lastModified}`;
+    if (bytes === 0) problems.push(`WAL segment ${name} is empty`);
+    else
+      segments.set(name, {
+        name,
+        repo: 1,
+        path: key,
+        checksum,
+        compression,
+        archivedMs: Date.parse(lastModified),
+      });
+  }
+  const version = String(Math.floor(newest.version / 10_000));
+  return {
+    cluster: { systemId: newest.systemid, version, backups, segments, branches: initialBranches() },
+    historyTimelines,
+    problems,
+  };
+}
