@@ -7,6 +7,12 @@ export const VERIFY_REHEARSALS_ERRORS = {
     meaning: "A check of a rehearsal failed on the restored data or on the application that ran against it.",
     remedy: "Read the check's output in the terminal. Repeat the rehearsal with --keep to look at the copy.",
   },
+  APPLICATION_UNCHECKED: {
+    exitCodes: [],
+    meaning:
+      "A rehearsal has services, but only SQL checks or none. A service that is ready may still be unable to use its data.",
+    remedy: "Add an HTTP or command check that makes the application read restored data.",
+  },
   DATA_AGE_UNKNOWN: {
     exitCodes: [1, 5],
     meaning:

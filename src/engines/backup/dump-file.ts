@@ -2,11 +2,12 @@
 import { open, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { definiteError, type OutlastError } from "../../core/outcome.ts";
+import { whenAborted } from "../../platform/runtime/aborted.ts";
+import { errorMessage } from "../../platform/runtime/error-message.ts";
 import { ifMissing } from "../../platform/runtime/files/expected-errors.ts";
 import { fileSize } from "../../platform/runtime/files/files.ts";
 import { runCommand } from "../../platform/runtime/process.ts";
 import { startTemporaryServer } from "../shared/temporary-server.ts";
-import { whenAborted } from "../../platform/runtime/aborted.ts";
 
 export interface DumpFile {
   readonly path: string;
@@ -23,15 +24,36 @@ const DECOMPRESSORS: Readonly<Record<string, string>> = {
   "04224d18": "lz4",
 };
 const TABLE_OF_CONTENTS = "toc.dat";
-const HEAD_BYTES = 8_192;
-const SCAN_WITHIN_MS = 24 * 3_600_000;
+/** pg_dumpall states its version only after all roles. */
+const HEAD_BYTES = 2 * 1024 * 1024;
+export const SCAN_WITHIN_MS = 24 * 3_600_000;
 const SCAN_OUTPUT_MAX_BYTES = 256 * 1024 * 1024;
-/** Other errors can quote a row, which must not appear in a report. */
-const ERROR_WITHOUT_DATA =
-  /extension "|locale|does not exist|doesn't exist|unsupported version|invalid command \\restrict|could not (?:open|read|access|load|find block|uncompress)|end of file|No space left|Unknown (?:collation|storage engine|data type)|No database selected/;
+/** The error of psql, pg_restore or mariadb. The last also echoes the statement that failed, with its rows. */
+const ERROR_MESSAGE =
+  /^(?:(?:psql:\S* |pg_restore: error: .*?)?ERROR: +|(?:psql:\S* |pg_restore: )error: |ERROR(?: \d+ \(\w+\))? at line \d+: )(.*)/m;
+/** Other messages can quote a row, which must not appear in a report. */
+const MESSAGE_WITHOUT_DATA =
+  /^(?:extension |invalid (?:locale|LC_|command \\(?:un)?restrict)|unsupported version|could not (?:open|read|access|load|find block|uncompress|extend)|(?:collation|database|function|role|schema|tablespace|type) .* (?:does not exist|already exists)$|Unknown (?:collation|storage engine|data type)|No database selected)/;
 
-/** Returns null if `path` is neither a file nor a dump's directory. */
-export async function findDumpFile(path: string): Promise<DumpFile | null> {
+/** Pure. Returns null unless the log's first error certainly contains no user data. */
+export function reportableLoadError(log: string): string | null {
+  const message = ERROR_MESSAGE.exec(log)?.[1] ?? "";
+  return MESSAGE_WITHOUT_DATA.test(message) ? message : null;
+}
+
+/** Returns null if `path` is neither a file nor a dump's directory. Throws DUMP_UNREADABLE. */
+export const findDumpFile = (path: string): Promise<DumpFile | null> =>
+  inspectPath(path).catch((cause: unknown) => {
+    throw definiteError(
+      "DUMP_UNREADABLE",
+      1,
+      errorMessage(cause),
+      path,
+      "run the rehearsal as a user that can read the backup",
+    );
+  });
+
+async function inspectPath(path: string): Promise<DumpFile | null> {
   const stats = await stat(path).catch(ifMissing(null));
   if (stats?.isDirectory() && (await fileSize(join(path, TABLE_OF_CONTENTS))) !== null)
     return { path, decompressor: null };
@@ -96,11 +118,11 @@ export async function runDumpLoader(
   await whenAborted(AbortSignal.any([loader.exited, signal]));
   signal.throwIfAborted();
   if (await loader.stop(0)) return;
-  const errorLine = (await loader.log()).split("\n").find((line) => /\berror\b/i.test(line)) ?? "";
+  const message = reportableLoadError(await loader.log());
   throw definiteError(
     "BACKUP_NOT_LOADED",
     3,
-    `the dump failed to load${ERROR_WITHOUT_DATA.test(errorLine) ? `: ${errorLine.trim()}` : ""}`,
+    `the dump failed to load${message === null ? "; the error is printed only to standard error, because it may quote a row" : `: ${message}`}`,
     file.path,
     "install any missing extension or locale on this host; otherwise correct the cause in production, and take a new dump",
   );

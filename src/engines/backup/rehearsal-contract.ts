@@ -52,7 +52,7 @@ export interface CopyServerSpec extends CopyLocation {
   /** The server also creates its socket where clients look by default. */
   readonly hasDefaultSocket: boolean;
   readonly tls: { readonly certificateFile: string; readonly keyFile: string };
-  /** A dump has no passwords, so its server accepts any. */
+  /** Most dumps have no accounts. */
   readonly isFromDump: boolean;
 }
 

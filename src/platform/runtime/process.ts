@@ -305,10 +305,16 @@ function isNewest(file: string, directory: string, other: string): boolean {
 }
 
 /** Returns a signal that aborts on SIGINT or SIGTERM. Every command passes it to its waits. */
-export function interruptSignal(otherSignals: readonly NodeJS.Signals[] = []): AbortSignal {
+export function interruptSignal(): AbortSignal {
   const controller = new AbortController();
-  for (const name of ["SIGINT", "SIGTERM", ...otherSignals] as const)
-    process.once(name, () => controller.abort(name));
+  for (const name of ["SIGINT", "SIGTERM"] as const) process.once(name, () => controller.abort(name));
+  return controller.signal;
+}
+
+/** For a command that must finish its clean-up: a closed terminal aborts it too, and a second signal does not end the process. */
+export function persistentInterruptSignal(): AbortSignal {
+  const controller = new AbortController();
+  for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(name, () => controller.abort(name));
   return controller.signal;
 }
 

@@ -22,7 +22,8 @@ test("every host and port leads to the database that lists it, and to no other",
       try {
         plan = planAddresses(claims, [{ name: "web", hosts: serviceHosts }]);
       } catch (cause) {
-        return void assert.ok(cause instanceof OutlastError && claims.length > 1);
+        assert.ok(cause instanceof OutlastError && claims.length > 1);
+        return;
       }
       accepted += 1;
       for (const claim of claims)

@@ -6,7 +6,7 @@ import { realpath } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { definiteError, OutlastError } from "../../core/outcome.ts";
 import type { SandboxTools } from "../../platform/linux/sandbox/command.ts";
-import { isReservedPath } from "../../platform/linux/sandbox/host-paths.ts";
+import { isBelow, isReservedPath } from "../../platform/linux/sandbox/host-paths.ts";
 import { isolationError, startSandbox } from "../../platform/linux/sandbox/sandbox.ts";
 import { lineRpcClient } from "../../platform/protocols/rpc/line-rpc.ts";
 import { makeDirectory } from "../../platform/runtime/files/files.ts";
@@ -56,10 +56,13 @@ const credentialPaths = ({ sources }: RehearsalSpec, { home, env }: SourceContex
   [
     ...sources.flatMap(({ repository: { passwordFile, storage } }) => [
       passwordFile,
-      storage.kind === "s3" ? storage.credentialsFile : null,
+      "credentialsFile" in storage ? storage.credentialsFile : null,
     ]),
     ...CREDENTIAL_VARIABLES.map((name) => env[name]),
-    ...[join(home, ".aws"), join(home, ".ssh"), "/etc/pgbackrest", "/etc/pgbackrest.conf"],
+    join(home, ".aws"),
+    join(home, ".ssh"),
+    "/etc/pgbackrest",
+    "/etc/pgbackrest.conf",
   ].filter((path): path is string => path?.startsWith("/") === true);
 
 /** Outlast itself, and the installation of each database server. */
@@ -98,6 +101,8 @@ export async function openEnvironment(plan: EnvironmentPlan, context: SourceCont
   ];
   for (const { spec: source } of sources) await makeDirectory(dataDirectoryOf(workspace, source.name), 0o700);
   await makeDirectory(join(workspace, "logs"));
+  for (const [index, path] of spec.emptyDirectories.entries())
+    shared.push({ source: await makeDirectory(join(workspace, "empty", String(index))), path });
   const paths = [
     ...spec.paths,
     ...sources.flatMap(({ backup }) => (backup.kind === "dump" ? [backup.file.path] : [])),
@@ -143,6 +148,7 @@ export async function openEnvironment(plan: EnvironmentPlan, context: SourceCont
     throw new OutlastError(response.failure, method === "open" ? 4 : 1);
   };
   const names = { ...addressPlan.names, [HOSTNAME]: "127.0.0.1" };
-  await request("open", { user, names, addresses: addressPlan.addresses, paths });
+  const visiblePaths = paths.filter((path) => !shared.some((each) => isBelow(each.path, path)));
+  await request("open", { user, names, addresses: addressPlan.addresses, paths: visiblePaths });
   return Object.assign(cleanup.move(), { request, enterCommand: sandbox.enterCommand });
 }

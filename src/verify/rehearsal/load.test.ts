@@ -17,7 +17,7 @@ async function load(...lines: string[]) {
 const DATABASE = "databases: [{ name: shop, from: shop.dump }]";
 
 test("paths are relative to the file, numbers keep their spelling, and a service's variables win", async () => {
-  await writeFile(join(directory, "app.env"), "A=file\nB=file\n");
+  await writeFile(join(directory, "app.env"), "A=fi#le # comment\nB=file\n");
   const { sources, services } = await load(
     "databases: [{ name: shop, from: shop.dump, dump: { version: 10.10 } }]",
     "environmentFile: app.env",
@@ -28,7 +28,7 @@ test("paths are relative to the file, numbers keep their spelling, and a service
   assert.deepEqual(services[0]?.command, {
     argv: ["run", "0400"],
     directory: "/",
-    env: { A: "file", B: "3.10" },
+    env: { A: "fi#le", B: "3.10" },
   });
 });
 
@@ -49,6 +49,7 @@ for (const [line, error] of [
   ["checks: [{ name: a, sql: select 1 }]", /expected a query such as/],
   ["paths: [/etc]", /its own version of this directory/],
   ["paths: [/proc/self/..]", /its own version of this directory/],
+  ["emptyDirectories: [/srv/a, /srv/a/b]", /cannot be inside another one, \/srv\/a/],
   ["paths: [absent]", /ENOENT/],
   ["environmentFile: absent", /environmentFile: ENOENT/],
   ["objective: {}", /unknown key.*objectives/],

@@ -5,7 +5,7 @@ import { parseEnv } from "node:util";
 import { parseRepositoryLocation, parseValidationQuery, type ValidationQuery } from "../../core/backup.ts";
 import { definiteError, type OutlastError } from "../../core/outcome.ts";
 import { parseDurationMs } from "../../core/text/units.ts";
-import { isReservedPath } from "../../platform/linux/sandbox/host-paths.ts";
+import { isBelow, isReservedPath } from "../../platform/linux/sandbox/host-paths.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
 import { readUserText } from "../../platform/runtime/files/files.ts";
 import { realPathOf } from "../../platform/runtime/files/real-path.ts";
@@ -39,6 +39,10 @@ const invalidRehearsalError = (file: string, what: string): OutlastError =>
     file,
     "correct the file; docs/reference/rehearsal.md describes every key",
   );
+
+/** As in systemd and Docker, a "#" inside an unquoted value is part of it. Node.js would begin a comment there. */
+const parseEnvironmentFile = (text: string): Variables =>
+  parseEnv(text.replaceAll(/^([ \t]*(?:export +)?\w+=)([^\s'"`]+#[^\s`]*)(?=\s|$)/gm, "$1`$2`")) as Variables;
 
 const durationMs = (text: string): number => parseDurationMs(text) ?? 0;
 const queryOf = (text: string): ValidationQuery => parseValidationQuery(text) ?? { database: "", text };
@@ -131,6 +135,7 @@ const toRehearsal = ({ metadata, spec }: RehearsalDocument, context: FileContext
   sources: [...spec.databases, ...spec.directories].map((entry) => sourceOf(entry, spec, context)),
   isTogether: spec.together,
   paths: spec.paths.map(context.absolute),
+  emptyDirectories: spec.emptyDirectories.map(context.absolute),
   user: spec.user ?? null,
   services: (servicesInOrder(spec) ?? []).map((service) => serviceOf(service, spec, context)),
   checks: spec.checks.map((check) => checkOf(check, spec, context)),
@@ -156,8 +161,24 @@ async function pathViolations(spec: Spec, absolute: FileContext["absolute"]): Pr
     );
     if (problem !== null) violations.push([["paths", index], problem]);
   }
-  for (const [index, { path }] of spec.directories.entries())
-    if (isReservedPath(absolute(path))) violations.push([["directories", index, "path"], reserved]);
+  const created = [
+    ...spec.directories.map(({ path }, index) => ({
+      at: ["directories", index, "path"],
+      path: absolute(path),
+    })),
+    ...spec.emptyDirectories.map((path, index) => ({
+      at: ["emptyDirectories", index],
+      path: absolute(path),
+    })),
+  ];
+  for (const each of created) {
+    const outer = created.find(
+      (other) => other !== each && (other.path === each.path || isBelow(other.path, each.path)),
+    );
+    if (isReservedPath(each.path)) violations.push([each.at, reserved]);
+    else if (outer !== undefined)
+      violations.push([each.at, `a restored or empty directory cannot be inside another one, ${outer.path}`]);
+  }
   return violations;
 }
 
@@ -185,7 +206,7 @@ export async function loadRehearsal(file: string): Promise<RehearsalSpec> {
     } of owners)
       if (environmentFile !== undefined)
         await readUserText(absolute(environmentFile)).then(
-          (variables) => environmentFiles.set(environmentFile, parseEnv(variables) as Variables),
+          (variables) => environmentFiles.set(environmentFile, parseEnvironmentFile(variables)),
           (cause: unknown) => document.add("error", ["spec", ...at, "environmentFile"], errorMessage(cause)),
         );
   }

@@ -16,7 +16,7 @@ import { secretMasker } from "./secrets.ts";
 import { resolveSources, type SourceContext } from "./sources.ts";
 import type { RehearsalSpec } from "./spec.ts";
 import { type Journal, newJournal, recordAftermath, runSteps, updateSource } from "./steps.ts";
-import { createWorkspace, removeLeftoverWorkspaces, requireDiskSpace } from "./workspace.ts";
+import { createWorkspace, removeLeftoverWorkspaces, requireDiskSpace, watchDiskSpace } from "./workspace.ts";
 
 export interface RehearsalContext extends SourceContext {
   readonly clock: Clock;
@@ -52,10 +52,14 @@ const recordingFailureIn =
     return null;
   };
 
-async function run(spec: RehearsalSpec, outerContext: RehearsalContext): Promise<FinishedRehearsal> {
+async function run(
+  spec: RehearsalSpec,
+  outerContext: RehearsalContext,
+  stop: AbortController,
+): Promise<FinishedRehearsal> {
   const mask = secretMasker(spec);
   const progress = (line: string) => outerContext.progress(mask(line));
-  const context = { ...outerContext, progress };
+  const context = { ...outerContext, progress, signal: AbortSignal.any([outerContext.signal, stop.signal]) };
   const { clock, signal, cacheDirectory } = context;
   await removeLeftoverWorkspaces(cacheDirectory, progress);
   const tools = await provideSandboxTools(cacheDirectory, context);
@@ -75,6 +79,7 @@ async function run(spec: RehearsalSpec, outerContext: RehearsalContext): Promise
     };
     const masked = {
       ...observed,
+      unresolvedNames: observed.unresolvedNames.map(mask),
       sources: observed.sources.map((source) => ({ ...source, location: mask(source.location) })),
       checks: observed.checks.map((check) => ({ ...check, reason: check.reason && mask(check.reason) })),
       problems: observed.problems.map((each) => ({
@@ -104,6 +109,7 @@ async function run(spec: RehearsalSpec, outerContext: RehearsalContext): Promise
     workspace,
     sources.reduce((sum, { bytes }) => sum + bytes, 0),
   );
+  cleanup.use(watchDiskSpace(workspace, clock, (error) => stop.abort(error)));
   const databases = sources.flatMap(({ spec: { name, hosts }, engine, server }) =>
     server === null ? [] : [{ name, hosts, engine, port: server.port }],
   );
@@ -124,8 +130,14 @@ async function run(spec: RehearsalSpec, outerContext: RehearsalContext): Promise
 }
 
 /** Throws if the rehearsal cannot begin or is interrupted. A failure of the recovery itself is in the result. */
-export const rehearse = (spec: RehearsalSpec, context: RehearsalContext): Promise<FinishedRehearsal> =>
-  run(spec, context).catch((cause: unknown) => {
+export async function rehearse(spec: RehearsalSpec, context: RehearsalContext): Promise<FinishedRehearsal> {
+  const stop = new AbortController();
+  try {
+    return await run(spec, context, stop);
+  } catch (cause) {
     // A failed clean-up is wrapped in a SuppressedError, and must not be reported as a clean interruption.
-    throw context.signal.aborted && !(cause instanceof SuppressedError) ? interruptedError() : cause;
-  });
+    if (cause instanceof SuppressedError) throw cause;
+    stop.signal.throwIfAborted();
+    throw context.signal.aborted ? interruptedError() : cause;
+  }
+}

@@ -6,6 +6,7 @@ import {
   type ProblemJson,
   problemJson,
   unverified,
+  warning,
 } from "../../core/problem.ts";
 import { API_VERSION } from "../../core/results/drill-result.ts";
 import { formatDurationMs } from "../../core/text/units.ts";
@@ -105,6 +106,17 @@ function objectiveProblems(
     : [];
 }
 
+const uncheckedApplication = ({ services, checks }: RehearsalSpec): Problem[] =>
+  services.length === 0 || checks.some(({ probe }) => probe.kind !== "sql")
+    ? []
+    : [
+        warning(
+          "APPLICATION_UNCHECKED",
+          "the application started, but no check shows that it works",
+          "add a check with http or command",
+        ),
+      ];
+
 export function concludeRehearsal(
   spec: RehearsalSpec,
   metadata: RehearsalResult["metadata"],
@@ -150,6 +162,7 @@ export function concludeRehearsal(
   ];
   const problems = [
     ...observed.problems,
+    ...uncheckedApplication(spec),
     ...failedChecks,
     ...objectives.flatMap((each) => objectiveProblems(each, hasRecovered)),
   ];

@@ -104,6 +104,7 @@ export const rehearsalSchema = z.strictObject({
     directories: list(z.strictObject({ ...source, path }), SOURCES_MAX),
     together: z.boolean(expected("true or false")).default(false),
     paths: list(path),
+    emptyDirectories: list(path),
     user: text('a user name such as "git"', /^(?!root$)[a-z_][\w.-]{0,31}$/i).optional(),
     ...environment,
     services: list(service),

@@ -1,6 +1,6 @@
 // Finds the backup of each source of a rehearsal, and the server binaries that it needs. Nothing is restored yet, and no repository is written to.
 import { stat } from "node:fs/promises";
-import { type BackupRecord, formatRepositoryLocation } from "../../core/backup.ts";
+import { type BackupRecord, formatRepositoryLocation, isExternalLocation } from "../../core/backup.ts";
 import { definiteError, usageError } from "../../core/outcome.ts";
 import type { BackupContext } from "../../engines/backup/contract.ts";
 import {
@@ -126,7 +126,7 @@ async function resolveRepository(spec: SourceSpec, context: SourceContext): Prom
         "check the path, and the job that takes the backups",
       );
     });
-  if (storage.kind !== "pgbackrest" && passwordFile === "")
+  if (!isExternalLocation(storage) && passwordFile === "")
     throw usageError(
       `${spec.name}: this repository needs its password`,
       location,
@@ -139,14 +139,17 @@ async function resolveRepository(spec: SourceSpec, context: SourceContext): Prom
       "remove the key",
     );
   const repository = withCompleteCatalogue(await connectRepository(spec.repository, context.signal));
-  // A pgBackRest stanza has one workload, and gives it whatever name is asked for.
+  // An external repository has one workload, and gives it whatever name is asked for.
   const catalogue = await readBackupCatalogue(
     { ...context, repository },
-    storage.kind === "pgbackrest" ? spec.workload : null,
+    isExternalLocation(storage) ? spec.workload : null,
   );
   const records = recordsOfWorkload(spec, catalogue, location);
   // A restore would fall back on an older backup, and so hide that the newest one is unusable.
-  const defects = [...(repository.defects?.() ?? []), ...unreachableLogProblems(records).map(({ what }) => what)];
+  const defects = [
+    ...(repository.defects?.() ?? []),
+    ...unreachableLogProblems(records).map(({ what }) => what),
+  ];
   if (defects.length > 0)
     throw definiteError(
       "REPOSITORY_DAMAGED",

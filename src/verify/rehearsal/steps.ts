@@ -36,6 +36,10 @@ export interface StepContext extends EnvironmentPlan, SourceContext {
 const BUILT_IN_CHECK_MS = 24 * 3_600_000;
 const TIME_QUERY_MS = 3_600_000;
 const CHOWN_WITHIN_MS = 3_600_000;
+/** Many servers listen before their workers have loaded the application. */
+const CRASH_WATCH_MS = 3_000;
+/** The errors of a restore that include the server's message about a statement. */
+const QUOTES_ROWS: readonly string[] = ["BACKUP_NOT_LOADED", "LOG_NOT_REPLAYED"];
 const OUTPUT_MAX = 1_000;
 /** How far a database's clock may be ahead of this host's. */
 const CLOCK_SKEW_MS = 60_000;
@@ -99,7 +103,12 @@ async function step(
     )
       throw cause;
     context.showOutput(`the log of ${name}`, await context.environment.request("logTail", { name }));
-    throw new OutlastError({ ...cause.failure, where: name }, 1);
+    if (phase !== "fetch" || !QUOTES_ROWS.includes(cause.failure.code))
+      throw new OutlastError({ ...cause.failure, where: name }, 1);
+    context.showOutput(`the error of ${name}`, cause.failure.what);
+    const what =
+      "the server rejected a statement of the backup; the error is printed only to standard error, because it may quote a row";
+    throw new OutlastError({ ...cause.failure, what, where: name }, 1);
   }
   return context.journal.endPhase(phase);
 }
@@ -234,7 +243,9 @@ export async function runSteps(context: StepContext): Promise<void> {
     journal.services[index] = { name: service.name, readyAfterMs };
   }
   for (const [index, check] of spec.checks.entries()) journal.checks[index] = await runCheck(check, context);
-  journal.endPhase("checks");
+  const checksMs = journal.endPhase("checks");
+  if (spec.services.some(({ ready }) => ready.kind === "tcp"))
+    await context.clock.sleep(Math.max(0, CRASH_WATCH_MS - checksMs), context.signal);
 }
 
 /** A process that was ready once may have died since, whether or not a check noticed. */

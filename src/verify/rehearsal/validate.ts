@@ -18,7 +18,7 @@ function* sourceViolations(spec: Spec): Generator<RuleViolation> {
       if (parseRepositoryLocation(from, null) === null)
         yield [
           [section, index, "from"],
-          "expected a dump file, /DIRECTORY, sftp:USER@HOST:/DIRECTORY, s3:https://HOST/BUCKET/PREFIX or pgbackrest:STANZA",
+          "expected a dump file, /DIRECTORY, sftp:USER@HOST:/DIRECTORY, s3:https://HOST/BUCKET/PREFIX, pgbackrest:STANZA or barman:https://HOST/BUCKET/PREFIX/SERVER",
         ];
 }
 

@@ -3,9 +3,11 @@
 // A file in the cache names the directory, and is locked while the rehearsal runs. The kernel releases the lock of a killed
 // process, so the next rehearsal can tell which directories are left over, wherever they are.
 import { rm, statfs, writeFile } from "node:fs/promises";
-import { basename, join } from "node:path";
-import { definiteError } from "../../core/outcome.ts";
+import { basename, dirname, join } from "node:path";
+import { definiteError, type OutlastError } from "../../core/outcome.ts";
 import { formatBackupSize } from "../../storage/backup/output/listing.ts";
+import type { Clock } from "../../platform/runtime/clock.ts";
+import { waitUntil } from "../../platform/runtime/poll.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
 import { tryFileLock } from "../../platform/runtime/files/file-lock.ts";
 import {
@@ -26,7 +28,8 @@ export interface Workspace extends AsyncDisposable {
 const PREFIX = "outlast-rehearsal-";
 const UNPROTECT_WITHIN_MS = 3_600_000;
 /** For the log that a server writes while it starts. */
-const SPARE_BYTES = 200e6;
+const SPARE_BYTES = 400e6;
+const WATCH_INTERVAL_MS = 200;
 
 const registryOf = (cacheDirectory: string) => join(cacheDirectory, "rehearsals");
 
@@ -71,7 +74,7 @@ export async function createWorkspace(parent: string, cacheDirectory: string): P
     await rm(file, { force: true });
   });
   try {
-    await makeDirectory(join(directory, ".."));
+    await makeDirectory(dirname(directory));
     await makeDirectory(directory, 0o700);
   } catch (cause) {
     throw definiteError(
@@ -85,15 +88,54 @@ export async function createWorkspace(parent: string, cacheDirectory: string): P
   return Object.assign(cleanup.move(), { directory });
 }
 
-/** Throws DISK_FULL. */
-export async function requireDiskSpace(directory: string, bytes: number): Promise<void> {
-  const { bavail, bsize } = await statfs(directory);
-  if (bavail * bsize >= bytes + SPARE_BYTES) return;
-  throw definiteError(
+const freeBytes = (directory: string): Promise<number> =>
+  statfs(directory).then(({ bavail, bsize }) => bavail * bsize);
+
+const diskFullError = (directory: string, what: string): OutlastError =>
+  definiteError(
     "DISK_FULL",
     3,
-    `the restore needs at least ${formatBackupSize(bytes + SPARE_BYTES)} of disk space, and ${formatBackupSize(bavail * bsize)} is free`,
-    join(directory, ".."),
-    "free disk space, or choose another file system with --directory; nothing was restored",
+    what,
+    dirname(directory),
+    "free disk space, or choose another file system with --directory",
   );
+
+/** Throws DISK_FULL. */
+export async function requireDiskSpace(directory: string, bytes: number): Promise<void> {
+  const [needed, free] = [bytes + SPARE_BYTES, await freeBytes(directory)];
+  if (free < needed)
+    throw diskFullError(
+      directory,
+      `the restore needs at least ${formatBackupSize(needed)} of disk space, and ${formatBackupSize(free)} is free`,
+    );
+}
+
+/**
+ * Calls `onFull` before the disk is full, until the result is disposed of. The size of a loaded dump is not known in advance, and
+ * production may use the same disk.
+ */
+export function watchDiskSpace(
+  directory: string,
+  clock: Clock,
+  onFull: (error: OutlastError) => void,
+): AsyncDisposable {
+  const stop = new AbortController();
+  const options = { clock, intervalMs: WATCH_INTERVAL_MS, signal: stop.signal };
+  const watching = waitUntil(async () => (await freeBytes(directory)) < SPARE_BYTES / 2, options).then(
+    (isFull) => {
+      if (isFull)
+        onFull(
+          diskFullError(
+            directory,
+            `the rehearsal was stopped, because less than ${formatBackupSize(SPARE_BYTES / 2)} of disk space was left`,
+          ),
+        );
+    },
+  );
+  return {
+    async [Symbol.asyncDispose]() {
+      stop.abort();
+      await watching;
+    },
+  };
 }

@@ -214,6 +214,33 @@ test("a service that dies after it was ready fails the rehearsal, although every
   );
 });
 
+test("a service that listens before it crashes fails the rehearsal", async () => {
+  const command = node(
+    `require("net").createServer(() => setTimeout(() => process.exit(1), 500)).listen(80)`,
+  );
+  const { code, all, status } = await rig.rehearse({
+    ...base,
+    services: [{ name: "web", command, ready: { port: 80 } }],
+  });
+  assert.equal(code, 1, all);
+  assert.deepEqual(
+    status.problems.map((problem) => problem.code),
+    ["SERVICE_NOT_READY", "APPLICATION_UNCHECKED"],
+  );
+});
+
+test("a live file does not show through a restored or empty directory", async () => {
+  const [path, logs] = [join(application, "media"), join(application, "logs")];
+  for (const directory of [path, logs]) await mkdir(join(directory, "live"), { recursive: true });
+  const { code, all } = await rig.rehearse({
+    directories: [{ name: "media", from: rig.repository, path }],
+    emptyDirectories: [logs],
+    paths: [join(path, "live"), logs],
+    checks: [{ name: "hidden", directory: application, command: "! test -e media/live && mkdir logs/live" }],
+  });
+  assert.equal(code, 0, all);
+});
+
 test("a wrong password, a missing repository and a missing workload each give a failed report", async () => {
   await writeFile(join(rig.root, "wrong"), "wrong\n", { mode: 0o600 });
   for (const [args, cause] of [

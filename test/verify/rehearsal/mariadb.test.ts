@@ -17,14 +17,15 @@ let live: MysqlServer;
 let programs: Readonly<Record<string, string>>;
 
 const client = (password: string, statement: string) => [
-  ...[
-    programs["mariadb"] ?? "",
-    "--no-defaults",
-    "--host=db.example.com",
-    "--user=clerk",
-    `--password=${password}`,
-  ],
-  ...["--skip-ssl-verify-server-cert", "shop", "-e", statement],
+  programs["mariadb"] ?? "",
+  "--no-defaults",
+  "--host=db.example.com",
+  "--user=clerk",
+  `--password=${password}`,
+  "--skip-ssl-verify-server-cert",
+  "shop",
+  "-e",
+  statement,
 ];
 const dump = (options: string, filter: string) =>
   runCommandOk([

@@ -132,10 +132,17 @@ for (const [title, script, hasSettings] of [
   ["a custom archive", "pg_dump -Fc shop >dump", true],
   ["a compressed tar archive", "pg_dump -Ft shop | gzip >dump", true],
   ["a directory", "pg_dump -Fd shop -f dump", true],
+  ["a script that first drops everything", "pg_dump --clean shop >dump", false],
+  ["a script of the schema public", "pg_dump -n public -e dblink -e pg_stat_statements shop >dump", false],
+  [
+    "an archive of the schema public",
+    "pg_dump -Fc -n public -e dblink -e pg_stat_statements shop >dump",
+    true,
+  ],
   ["a compressed script", "pg_dump shop | gzip >dump", false],
   [
     "a script of pg_dumpall",
-    "psql -c 'CREATE ROLE postgres SUPERUSER LOGIN' postgres; pg_dumpall >dump",
+    "psql -c 'CREATE ROLE postgres SUPERUSER LOGIN' postgres; pg_dumpall --clean >dump",
     true,
   ],
 ] as const)
@@ -165,6 +172,16 @@ for (const [title, script, hasSettings] of [
     assert.equal(Math.floor((status.rpoMs ?? 0) / 3_600_000), 3);
   });
 
+test("the application's role has access to a dump without owners", async () => {
+  await shell("rm -rf dump; pg_dump --no-owner shop >dump");
+  const user = 'Read, "only"';
+  const { code, all } = await rig.rehearse({
+    databases: [{ name: "shop", from: "dump", dump: { user } }],
+    checks: [{ name: "write", command: psql(`user='${user}' dbname=shop`, "DELETE FROM orders") }],
+  });
+  assert.equal(code, 0, all);
+});
+
 test("an RPO objective is not met by a dump of unknown age", async () => {
   await shell("rm -rf dump; pg_dump -Fc shop >dump");
   const { code, all, status } = await rig.rehearse({
@@ -183,9 +200,15 @@ for (const [title, script, cause] of [
   [
     "is a truncated archive",
     "pg_dump -Fc shop >whole; head -c -2000 whole >dump",
-    /failed to load: .*could not read/,
+    /failed to load: could not (?:read|find block)/,
   ],
   ["is truncated after compression", "pg_dump shop | gzip | head -c -20 >dump", /unexpected end of file/],
+  ["has a wrong checksum", "pg_dump -Ft shop | gzip | head -c -8 >dump; printf 12345678 >>dump", /crc error/],
+  [
+    "has a row that does not load",
+    "pg_dump shop | sed 's/^private-7\\t.*/a\\tdoes not exist/' >dump",
+    /only to standard error/,
+  ],
   ["has only the schema", "pg_dump -s shop >dump", /has no rows/],
   ["is empty", ": >dump", /empty/],
   [

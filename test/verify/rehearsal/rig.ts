@@ -81,6 +81,7 @@ export async function createRehearsalRig() {
     repository,
     passwordFile,
     leftovers,
+    writeRehearsal,
     run,
     rehearse: async (spec: object, env: Record<string, string> = {}) =>
       await run(["-f", await writeRehearsal(spec)], env),

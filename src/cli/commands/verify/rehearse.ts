@@ -9,7 +9,7 @@ import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { driverEnvironment } from "../../../platform/runtime/directories.ts";
 import { makeDirectory, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { printJson, printLine, printProgress } from "../../../platform/runtime/print.ts";
-import { interruptSignal } from "../../../platform/runtime/process.ts";
+import { persistentInterruptSignal } from "../../../platform/runtime/process.ts";
 import { prepareEvidenceRoot } from "../../../verify/evidence/prepare-root.ts";
 import { loadRehearsal } from "../../../verify/rehearsal/load.ts";
 import { rehearse } from "../../../verify/rehearsal/rehearse.ts";
@@ -70,6 +70,7 @@ function rehearsalOfBackup(
     ],
     isTogether: false,
     paths: [],
+    emptyDirectories: [],
     user: null,
     services: [],
     checks: [],
@@ -99,7 +100,7 @@ async function selectRehearsal(
 }
 
 async function run(backup: string | undefined, options: Options, command: Command): Promise<void> {
-  const signal = interruptSignal(["SIGHUP"]);
+  const signal = persistentInterruptSignal();
   const spec = await selectRehearsal(backup, options, command);
   await prepareEvidenceRoot(options.reports, "--reports");
   const context = {
@@ -131,7 +132,7 @@ export function build(): Command {
     )
     .argument(
       "[backup]",
-      "a dump file, or a repository: /DIRECTORY, sftp:USER@HOST:/DIRECTORY, s3:https://HOST/BUCKET/PREFIX or pgbackrest:STANZA",
+      "a dump file, or a repository: /DIRECTORY, sftp:USER@HOST:/DIRECTORY, s3:https://HOST/BUCKET/PREFIX, pgbackrest:STANZA or barman:https://HOST/BUCKET/PREFIX/SERVER",
     )
     .option("-f, --file <rehearsal>", "rehearsal file, with backups, services, checks and objectives");
   for (const option of repositoryOptions())

@@ -27,6 +27,8 @@ export interface SandboxLayout extends SandboxIdentity {
 
 /** bwrap writes the host's process ID of PID 1 to this descriptor. */
 export const INFO_FD = 3;
+/** With 127.0.0.1 alone, glibc takes IPv4 for unconfigured, and a lookup with AI_ADDRCONFIG fails. */
+const SECOND_ADDRESS = "127.0.0.2";
 const SETUP_PATH = "/usr/sbin:/usr/bin:/sbin:/bin";
 
 /** The lower layer is bound to a numbered directory first, because a path in an overlay's options cannot contain every character. */
@@ -66,7 +68,7 @@ function mountOptions(mount: SandboxMount, overlayDirectory: string): string[] {
 export function setupScript(layout: SandboxLayout, tools: SandboxTools, argv: readonly string[]): string {
   const { scratchDirectory, mounts, addresses, hostname, uid, env } = layout;
   const bwrap = [
-    ...[
+    [
       tools.bwrap,
       "--unshare-user",
       "--unshare-pid",
@@ -74,18 +76,20 @@ export function setupScript(layout: SandboxLayout, tools: SandboxTools, argv: re
       "--unshare-uts",
       "--unshare-cgroup-try",
     ],
-    ...["--uid", String(uid), "--gid", String(uid), "--cap-drop", "ALL", "--hostname", hostname],
-    ...["--as-pid-1", "--die-with-parent", "--new-session", "--info-fd", String(INFO_FD)],
-    ...["--proc", "/proc", "--dev", "/dev", "--dir", "/tmp", "--dir", "/var/tmp", "--dir", "/run"],
-    ...["--symlink", "../run", "/var/run", "--chdir", "/"],
-    ...mounts.flatMap((mount, index) => mountOptions(mount, join(scratchDirectory, String(index)))),
-    ...["--", "/usr/bin/env", "-i", ...assignments(env), ...underInitProcess(argv)],
-  ];
+    ["--uid", String(uid), "--gid", String(uid), "--cap-drop", "ALL", "--hostname", hostname],
+    ["--as-pid-1", "--die-with-parent", "--new-session", "--info-fd", String(INFO_FD)],
+    ["--proc", "/proc", "--dev", "/dev", "--dir", "/tmp", "--dir", "/var/tmp", "--dir", "/run"],
+    ["--symlink", "../run", "/var/run", "--chdir", "/"],
+    ...mounts.map((mount, index) => mountOptions(mount, join(scratchDirectory, String(index)))),
+    ["--", "/usr/bin/env", "-i", ...assignments(env), ...underInitProcess(argv)],
+  ].flat();
   return [
     "set -e",
     MOUNT_OVERLAY,
     commandLine([tools.ip, "link", "set", "lo", "up"]),
-    ...addresses.map((address) => commandLine([tools.ip, "address", "replace", address, "dev", "lo"])),
+    ...[SECOND_ADDRESS, ...addresses].map((address) =>
+      commandLine([tools.ip, "address", "replace", address, "dev", "lo"]),
+    ),
     "echo 0 >/proc/sys/net/ipv4/ip_unprivileged_port_start",
     commandLine(["mount", "-t", "tmpfs", "tmpfs", scratchDirectory]),
     commandLine(["cd", scratchDirectory]),
@@ -97,8 +101,17 @@ export function setupScript(layout: SandboxLayout, tools: SandboxTools, argv: re
 }
 
 export const sandboxCommand = (tools: SandboxTools, scriptFile: string): string[] => [
-  ...["env", "-i", `PATH=${SETUP_PATH}`],
-  ...[tools.unshare, "--user", "--map-root-user", "--net", "--mount", "--", "sh", scriptFile],
+  "env",
+  "-i",
+  `PATH=${SETUP_PATH}`,
+  tools.unshare,
+  "--user",
+  "--map-root-user",
+  "--net",
+  "--mount",
+  "--",
+  "sh",
+  scriptFile,
 ];
 
 /** A script that runs its arguments, or a shell, in the sandbox. Only the outer user namespace has the right to join the others. */
@@ -108,11 +121,16 @@ export function enterScript(
   pids: { readonly outer: number; readonly init: number },
 ): string {
   const nsenter = (pid: number, ...namespaces: string[]) => [
-    ...[tools.nsenter, `--target=${pid}`, "--user", "--preserve-credentials"],
+    tools.nsenter,
+    `--target=${pid}`,
+    "--user",
+    "--preserve-credentials",
     ...namespaces,
   ];
   const argv = [
-    ...["env", "-i", ...assignments(env)],
+    "env",
+    "-i",
+    ...assignments(env),
     ...nsenter(pids.outer, "--net"),
     ...nsenter(pids.init, "--mount", "--pid", "--ipc", "--uts", "--root", "--wd"),
   ];

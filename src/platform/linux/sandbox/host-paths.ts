@@ -72,13 +72,16 @@ export async function planSandboxMounts({ allowed, hidden, shared }: SandboxPath
   const isInTree = (path: string) => trees.some((tree) => isBelow(tree, path));
   const mountPoints = parseMountPoints(await readFile("/proc/self/mountinfo", "utf8"));
 
-  const mounts: SandboxMount[] = [];
+  let mounts: SandboxMount[] = [];
   for (const tree of trees.filter((path) => !isInTree(path)))
     mounts.push(...(await mountsOfTree(tree, mountPoints)));
   for (const path of hidden.map(real).filter((each) => isInTree(each) || trees.includes(each))) {
     const stats = await lstat(path).catch(ifMissing(null));
     if (stats !== null) mounts.push({ kind: stats.isDirectory() ? "hidden-directory" : "hidden-file", path });
   }
+  // The host's files must not appear inside a shared directory, or take its place.
+  const sharedPaths = shared.map(({ path }) => real(path));
+  mounts = mounts.filter(({ path }) => !sharedPaths.some((each) => each === path || isBelow(each, path)));
   for (const { source, path } of shared) mounts.push({ kind: "shared", path: real(path), source });
   const links = [...new Set([...allowed, ...shared.map(({ path }) => path)])].filter(
     (path) => real(path) !== path,

@@ -54,7 +54,7 @@ export const isolationError = (stderr: string): OutlastError =>
     4,
     `the isolated environment could not be created: ${stderr.trim().replaceAll(/\s+/g, " ")}`,
     "unshare, mount and bwrap",
-    "use Linux 5.11 or later, and allow only paths that this user can read; nothing was restored or started",
+    "use Linux 5.11 or later, and allow only paths that this user can read without root's privileges; nothing was restored or started",
   );
 
 /** Throws ISOLATION_FAILED if the namespaces cannot be created. If a later mount fails, the command's output ends at once. */

@@ -10,7 +10,7 @@ const OPENING = "SET @OLD_UNIQUE_CHECKS=";
 const CLOSING = "SET UNIQUE_CHECKS=@OLD_UNIQUE_CHECKS";
 const SCRIPT_LINES = `^(/\\*!40014 (${OPENING}|${CLOSING})|USE \`)`;
 
-/** Pure. A dump of a MySQL server is not recognised, because loading it into MariaDB would prove nothing about MySQL. */
+/** Pure. A dump that names a MySQL server is not recognised, because loading it into MariaDB would prove nothing about MySQL. */
 export function recogniseMariadbDump(head: Buffer): DumpHeader | null {
   const text = head.toString();
   const serverVersion = /^-- Server version\s+(?:5\.5\.5-)?(\S+)/m.exec(text)?.[1];

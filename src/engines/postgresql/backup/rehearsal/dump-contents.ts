@@ -39,7 +39,7 @@ export function recognisePostgresqlDump(head: Buffer): DumpHeader | null {
 
 /** For grep: the lines of a script that `describeScript` needs. */
 export const SCRIPT_LINES =
-  "^(ALTER .* OWNER TO |ALTER DEFAULT PRIVILEGES |GRANT |REVOKE |SET SESSION AUTHORIZATION |CREATE (POLICY|USER MAPPING|ROLE|DATABASE) |.connect |-- PostgreSQL database (cluster )?dump)";
+  "^(ALTER .* OWNER TO |ALTER DEFAULT PRIVILEGES |GRANT |REVOKE |SET SESSION AUTHORIZATION |CREATE (POLICY|USER MAPPING|ROLE) |CREATE SCHEMA public;|.connect |-- PostgreSQL database (cluster )?dump)";
 
 const NAME = String.raw`(?:"(?:[^"]|"")+"|[\p{L}_][\p{L}\d_$]*)`;
 const ROLE_REFERENCES = [
@@ -67,6 +67,9 @@ export interface ScriptContents {
   readonly isComplete: boolean;
   /** The script connects to its own databases. */
   readonly createsDatabases: boolean;
+  /** A dump of selected schemas does, although every new database has that schema. */
+  readonly createsPublicSchema: boolean;
+  readonly hasOwners: boolean;
   readonly createdRoles: readonly string[];
   /** Roles that the script mentions and does not create. A dump of one database creates none. */
   readonly missingRoles: readonly { readonly name: string; readonly isSuperuser: boolean }[];
@@ -83,6 +86,8 @@ export function describeScript(lines: readonly string[]): ScriptContents {
   return {
     isComplete: markers.at(-1) === `${markers[0]} complete`,
     createsDatabases: lines.some((line) => line.startsWith("\\connect ")),
+    createsPublicSchema: lines.includes("CREATE SCHEMA public;"),
+    hasOwners: lines.some((line) => /^(?:ALTER .* OWNER TO|SET SESSION AUTHORIZATION) /.test(line)),
     createdRoles,
     missingRoles: [...mentioned]
       .filter((name) => !/^(?:pg_|public$|default$)/.test(name) && !createdRoles.includes(name))

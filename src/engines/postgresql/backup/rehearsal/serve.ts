@@ -18,6 +18,9 @@ import { READABLE_TABLES, USABLE_DATABASES } from "../restore/roll-forward.ts";
 /** A restore turns these off in a copy. Applications may depend on them, and here they cannot reach production. */
 const REENABLED = /_preload_libraries$|^max_logical_replication_workers$/;
 const DEFAULT_SOCKET_DIRECTORIES = ["/run/postgresql", "/tmp"];
+/** An extension such as PostGIS brings rows of its own, which must not make an empty database look full. */
+const USER_TABLES = `${READABLE_TABLES}
+  and not exists (select from pg_depend where classid = 'pg_class'::regclass and objid = pg_class.oid and deptype = 'e')`;
 const ROLES_WITHOUT_PASSWORD = String.raw`SELECT rolname FROM pg_authid WHERE rolcanlogin AND rolpassword IS NULL AND rolname !~ '[\r\n]|^/'`;
 
 /**
@@ -57,6 +60,7 @@ export async function servePostgresqlCopy(spec: CopyServerSpec, signal: AbortSig
       ["ca_file", "crl_file", "crl_dir", "dh_params_file"].map((name) => [`ssl_${name}`, ""]),
     ),
     ssl_ciphers: "HIGH:!aNULL", // production's list may allow only RSA certificates
+    jit: "off", // a downloaded server lacks LLVM
     logging_collector: "off",
     log_destination: "stderr",
     lc_messages: "C",
@@ -85,7 +89,7 @@ export async function servePostgresqlCopy(spec: CopyServerSpec, signal: AbortSig
         if (database !== "outlast")
           tables.set(
             database,
-            JSON.parse((await query({ database, text: READABLE_TABLES }, querySignal)) ?? "[]"),
+            JSON.parse((await query({ database, text: USER_TABLES }, querySignal)) ?? "[]"),
           );
       return tables;
     },

@@ -1,0 +1,23 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { reportableLoadError } from "./dump-file.ts";
+
+test("a loader's error is reported only if it cannot quote a row", () => {
+  const echoed =
+    "--------------\nINSERT INTO t VALUES (7,'ERROR: extension secret','file does not exist')\n--------------\n";
+  for (const [log, expected] of [
+    ['ERROR:  extension "postgis" is not available', 'extension "postgis" is not available'],
+    [
+      'pg_restore: error: could not execute query: ERROR:  role "a" does not exist',
+      'role "a" does not exist',
+    ],
+    [
+      "pg_restore: error: could not read from input file: end of file",
+      "could not read from input file: end of file",
+    ],
+    [`${echoed}ERROR 1273 (HY000) at line 25: Unknown collation: 'x'`, "Unknown collation: 'x'"],
+    [`${echoed}ERROR 1062 (23000) at line 9: Duplicate entry 'does not exist' for key 'a'`, null],
+    ['ERROR:  invalid input syntax for type integer: "role a does not exist"', null],
+  ] as const)
+    assert.equal(reportableLoadError(log), expected, log);
+});

@@ -1,0 +1,152 @@
+// Rehearses a repository that Barman Cloud has written to MinIO, with credentials that can only read it.
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { mkdir, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { test } from "node:test";
+import { orThrow } from "../../../../src/core/outcome.ts";
+import { provisionPostgresql } from "../../../../src/engines/postgresql/provision/provision.ts";
+import { asUnprivilegedUser } from "../../../../src/platform/linux/unprivileged-user.ts";
+import { defaultCacheDirectory } from "../../../../src/platform/runtime/directories.ts";
+import { outlastCommand, runCommand, runCommandOk } from "../../../../src/platform/runtime/process.ts";
+import { MINIO_KEYS, startMinio } from "../../../storage/backup/minio-server.ts";
+import { NET } from "../../../support/loopback.ts";
+import { progress } from "../../../support/provisioning.ts";
+import { pythonPackages } from "../../../support/python-packages.ts";
+import { until } from "../../../support/until.ts";
+import { createRehearsalRig } from "../rig.ts";
+
+/** Barman requires psycopg2, which would have to be compiled. The first call of pip provides `bin`. */
+const BARMAN = [
+  ["--no-deps", "barman==3.19.1"],
+  ["boto3", "psycopg2-binary", "python-dateutil"],
+];
+const READER = { AWS_ACCESS_KEY_ID: "reader", AWS_SECRET_ACCESS_KEY: "reader-secret" };
+const READ_ONLY = {
+  Version: "2012-10-17",
+  Statement: [{ Effect: "Allow", Action: ["s3:ListBucket", "s3:GetObject"], Resource: ["arn:aws:s3:::*"] }],
+};
+
+test("a Barman Cloud repository", async (t) => {
+  const { signal } = t;
+  await using rig = await createRehearsalRig();
+  const { root } = rig;
+  const endpoint = `http://127.${NET}.0.1:9000`;
+  await using minio = await startMinio(new URL(endpoint).host, root, signal);
+  await writeFile(join(root, "read-only.json"), JSON.stringify(READ_ONLY));
+  await minio.mc("admin", "policy", "create", "m", "reading", join(root, "read-only.json"));
+  await minio.mc("admin", "user", "add", "m", ...Object.values(READER));
+  await minio.mc("admin", "policy", "attach", "m", "reading", "--user", READER.AWS_ACCESS_KEY_ID);
+  const python = await pythonPackages("barman", BARMAN, signal);
+  const { programs } = orThrow(
+    await provisionPostgresql(null, signal, { cacheDirectory: defaultCacheDirectory(), progress }),
+  );
+  const tools = {
+    PATH: [join(python, "bin"), join(programs["postgres"] ?? "", ".."), process.env["PATH"]].join(":"),
+    PYTHONPATH: python,
+    AWS_DEFAULT_REGION: "eu-west-1",
+    AWS_EC2_METADATA_DISABLED: "true",
+  };
+  const env = { ...tools, ...READER, OUTLAST_STATE: join(root, "state") };
+  const options = {
+    signal,
+    timeoutMs: 120_000,
+    env: {
+      ...tools,
+      ...MINIO_KEYS,
+      PGDATA: join(root, "data"),
+      PGHOST: root,
+      PGUSER: "admin",
+      PGDATABASE: "postgres",
+    },
+  };
+  const run = (...argv: string[]) => runCommandOk(asUnprivilegedUser(argv), options);
+  const sql = async (text: string) => (await run("psql", "-XAtc", text)).stdout.trim();
+  const destination = [`--endpoint-url=${endpoint}`, "s3://backups/prod", "shop"];
+  async function archive(): Promise<void> {
+    const name = await sql("select pg_walfile_name(pg_switch_wal())");
+    await until(
+      `${name} is archived`,
+      120_000,
+      () => !existsSync(join(root, "data/pg_wal/archive_status", `${name}.ready`)),
+    );
+  }
+
+  await run("initdb", "-U", "admin", "-A", "trust", "--no-sync");
+  await writeFile(
+    join(root, "data/postgresql.auto.conf"),
+    `listen_addresses=''\nunix_socket_directories='${root}'\nfsync=off\narchive_mode=on\narchive_command='barman-cloud-wal-archive --gzip ${destination.join(" ")} %p'\n`,
+  );
+  await run("pg_ctl", "-l", join(root, "server.log"), "start");
+  await using _server = {
+    [Symbol.asyncDispose]: async () => void (await run("pg_ctl", "-m", "immediate", "stop")),
+  };
+  await mkdir(join(root, "tablespace"));
+  await sql(`create tablespace fast location '${root}/tablespace'`);
+  await sql("create table orders tablespace fast as select 1 as id");
+  await run(
+    "barman-cloud-backup",
+    "--gzip",
+    "--immediate-checkpoint",
+    "--max-archive-size=1MB",
+    ...destination,
+  );
+  await sql("insert into orders values (2)");
+  await archive();
+  // A failover: the archive continues on timeline 2.
+  await run("pg_ctl", "stop");
+  await writeFile(join(root, "data/standby.signal"), "");
+  await run("pg_ctl", "-l", join(root, "server.log"), "start");
+  await run("pg_ctl", "promote");
+  await sql("insert into orders values (3)");
+  await archive();
+
+  const location = `barman:${endpoint}/backups/prod/shop`;
+  const spec = {
+    databases: [{ name: "shop", from: location }],
+    checks: [{ name: "rows", sql: "postgres: select sum(id) = 6 from orders" }],
+    objectives: { rpo: "10m" },
+  };
+  const objects = async (path: string) =>
+    (await minio.mc("find", `m/backups/prod/shop/${path}`)).stdout.trim().split("\n");
+  async function without(object: string, cause: RegExp): Promise<void> {
+    await minio.mc("cp", object, join(root, "object"));
+    await minio.mc("rm", object);
+    const { code, all, status } = await rig.rehearse(spec, env);
+    await minio.mc("cp", join(root, "object"), object);
+    await rm(join(root, "object"));
+    assert.equal(code, 1, all);
+    assert.match(status.problems[0]?.cause ?? "", cause);
+  }
+
+  await t.test("is replayed across a failover, with its tablespace inside the copy", async () => {
+    const before = await rig.digest(join(root, "tablespace"));
+    const { code, all } = await rig.rehearse(spec, env);
+    assert.equal(code, 0, all);
+    assert.equal(await rig.digest(join(root, "tablespace")), before);
+  });
+
+  await t.test("has a status, and cannot be verified or written to", async () => {
+    const backup = (...args: string[]) =>
+      runCommand(outlastCommand("backup", ...args, "--repository", location), { env, timeoutMs: 120_000 });
+    const status = await backup("status", "--rpo", "1h");
+    assert.equal(status.code, 0, status.stdout + status.stderr);
+    assert.match((await backup("verify")).stderr, /no checksums/);
+    assert.match((await backup("now", "postgres://localhost/postgres")).stderr, /REPOSITORY_READ_ONLY/);
+  });
+
+  await t.test("fails without the WAL that makes its backup consistent", async () => {
+    const label = (await objects("wals")).find((object) => object.includes(".backup")) ?? "";
+    await without(
+      label.replace(/\.\w{8}\.backup/, ""),
+      /WAL segment \w{24}, which makes it consistent, is missing/,
+    );
+  });
+
+  await t.test("fails without a part of its backup", async () => {
+    const parts = (await objects("base")).filter((object) => /data_\d+\.tar/.test(object)).toSorted();
+    assert.ok(parts.length >= 2, parts.join());
+    await without(parts[0] ?? "", /data_0001\.tar is missing/);
+    await without(parts.at(-1) ?? "", /backup_label|pg_control|barman-cloud-restore failed/);
+  });
+});
