@@ -214,3 +214,7 @@ export function parseValidationQuery(text: string): ValidationQuery | null {
   const query = { database: text.slice(0, colonIndex).trim(), text: text.slice(colonIndex + 1).trim() };
   return colonIndex > 0 && query.database !== "" && query.text !== "" ? query : null;
 }
+
+/** The accepted forms of a repository location, for help and error messages. */
+export const REPOSITORY_LOCATION_FORMS =
+  "/DIRECTORY, sftp:USER@HOST:/DIRECTORY, s3:https://HOST/BUCKET/PREFIX, pgbackrest:STANZA or barman:https://HOST/BUCKET/PREFIX/SERVER";

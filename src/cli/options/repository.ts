@@ -1,7 +1,12 @@
 // Selects the backups to work on, from a plan or from a repository named on the command line. A restore therefore needs
 // neither a plan nor a site.
 import { Option } from "commander";
-import { type BackupSpec, backupGroupOf, parseRepositoryLocation } from "../../core/backup.ts";
+import {
+  REPOSITORY_LOCATION_FORMS,
+  type BackupSpec,
+  backupGroupOf,
+  parseRepositoryLocation,
+} from "../../core/backup.ts";
 import { definiteError, type OutlastError, usageError } from "../../core/outcome.ts";
 import { loadPlan } from "../../plan/load.ts";
 import type { BackupSelection } from "../../storage/backup/selection.ts";
@@ -22,7 +27,7 @@ export const repositoryOptions = (): Option[] => [
   new Option("-f, --file <plan>", "plan file with a 'backup' section").env(PLAN_VARIABLE),
   new Option(
     "--repository <location>",
-    "repository location, overriding the plan: /DIRECTORY, sftp:USER@HOST:/DIRECTORY, s3:https://HOST/BUCKET/PREFIX, pgbackrest:STANZA or barman:https://HOST/BUCKET/PREFIX/SERVER",
+    `repository location, overriding the plan: ${REPOSITORY_LOCATION_FORMS}`,
   ).env("OUTLAST_REPOSITORY"),
   new Option("--password-file <file>", "file with the repository password").env(
     "OUTLAST_REPOSITORY_PASSWORD_FILE",
@@ -87,5 +92,5 @@ export const invalidLocationError = (text: string, where: string): OutlastError 
     2,
     `invalid repository location "${text}"`,
     where,
-    "use /DIRECTORY, sftp:USER@HOST:/DIRECTORY, s3:https://HOST/BUCKET/PREFIX, pgbackrest:STANZA or barman:https://HOST/BUCKET/PREFIX/SERVER",
+    `use ${REPOSITORY_LOCATION_FORMS}`,
   );

@@ -18,6 +18,7 @@ import { walkDirectoryTree } from "../../engines/files/backup/walk.ts";
 import { BACKUP_ENGINES, backupFacts } from "../../engines/table.ts";
 import { chooseCommonRecoveryPoint } from "../../storage/backup/catalogue/common-recovery-point.ts";
 import { unreachableLogProblems } from "../../storage/backup/catalogue/problems.ts";
+import { restoreBytes } from "../../storage/backup/restore/estimate.ts";
 import { restoreRefusalError } from "../../storage/backup/output/restore-messages.ts";
 import { connectRepository } from "../../storage/backup/repository/connect.ts";
 import { chooseLatest } from "../../storage/backup/restore/recovery-target.ts";
@@ -51,9 +52,6 @@ export interface ResolvedSource {
 
 const DIRECTORY_ENGINE = "files";
 const DEFECTS_MAX = 5;
-
-const restoreBytes = ({ backup, logs }: RestoreChoice): number =>
-  backup.bytes + (backup.brought ?? 0) + logs.reduce((sum, log) => sum + log.bytes, 0);
 
 async function dumpBytes({ path }: DumpFile): Promise<number> {
   const stats = await stat(path);

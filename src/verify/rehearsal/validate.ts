@@ -1,5 +1,5 @@
 // Checks the rules of a rehearsal file that concern more than one value. Pure.
-import { inDependencyOrder, parseRepositoryLocation } from "../../core/backup.ts";
+import { REPOSITORY_LOCATION_FORMS, inDependencyOrder, parseRepositoryLocation } from "../../core/backup.ts";
 import { didYouMean } from "../../core/text/suggest.ts";
 import type { YamlPath } from "../../platform/yaml/finding.ts";
 import type { RehearsalDocument } from "./schema.ts";
@@ -16,10 +16,7 @@ function* sourceViolations(spec: Spec): Generator<RuleViolation> {
   for (const section of ["databases", "directories"] as const)
     for (const [index, { from }] of spec[section].entries())
       if (parseRepositoryLocation(from, null) === null)
-        yield [
-          [section, index, "from"],
-          "expected a dump file, /DIRECTORY, sftp:USER@HOST:/DIRECTORY, s3:https://HOST/BUCKET/PREFIX, pgbackrest:STANZA or barman:https://HOST/BUCKET/PREFIX/SERVER",
-        ];
+        yield [[section, index, "from"], `expected a dump file, ${REPOSITORY_LOCATION_FORMS}`];
 }
 
 function* duplicateNames(spec: Spec): Generator<RuleViolation> {

@@ -4,7 +4,7 @@
 // process, so the next rehearsal can tell which directories are left over, wherever they are.
 import { rm, statfs, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { definiteError, type OutlastError } from "../../core/outcome.ts";
+import { definiteError, type OutlastError, usageError } from "../../core/outcome.ts";
 import { formatBackupSize } from "../../storage/backup/output/listing.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import { waitUntil } from "../../platform/runtime/poll.ts";
@@ -77,9 +77,7 @@ export async function createWorkspace(parent: string, cacheDirectory: string): P
     await makeDirectory(dirname(directory));
     await makeDirectory(directory, 0o700);
   } catch (cause) {
-    throw definiteError(
-      "USAGE",
-      2,
+    throw usageError(
       `cannot create a directory for the copy: ${errorMessage(cause)}`,
       parent,
       "choose another one with --directory",

@@ -1,7 +1,7 @@
 // `outlast rehearse`: restores backups into an isolated environment, starts the application and checks it; docs/how-to/rehearse.md.
 import { join, resolve } from "node:path";
 import { Command, InvalidArgumentError, Option } from "commander";
-import { parseRepositoryLocation } from "../../../core/backup.ts";
+import { REPOSITORY_LOCATION_FORMS, parseRepositoryLocation } from "../../../core/backup.ts";
 import { usageError } from "../../../core/outcome.ts";
 import { shellQuote } from "../../../core/text/shell-quote.ts";
 import { formatDurationMs, parseDurationMs } from "../../../core/text/units.ts";
@@ -130,10 +130,7 @@ export function build(): Command {
     .description(
       "Restore backups into an isolated environment, start your application, run your checks and write a report",
     )
-    .argument(
-      "[backup]",
-      "a dump file, or a repository: /DIRECTORY, sftp:USER@HOST:/DIRECTORY, s3:https://HOST/BUCKET/PREFIX, pgbackrest:STANZA or barman:https://HOST/BUCKET/PREFIX/SERVER",
-    )
+    .argument("[backup]", `a dump file, or a repository: ${REPOSITORY_LOCATION_FORMS}`)
     .option("-f, --file <rehearsal>", "rehearsal file, with backups, services, checks and objectives");
   for (const option of repositoryOptions())
     if (BACKUP_OPTIONS.includes(option.attributeName())) command.addOption(option);

@@ -43,7 +43,7 @@ export const isReservedPath = (path: string): boolean =>
 export const isBelow = (directory: string, path: string): boolean => path.startsWith(`${directory}/`);
 
 /** Takes the text of /proc/self/mountinfo, which writes white space and backslashes in octal. Pure. */
-export const parseMountPoints = (mountinfo: string): string[] =>
+const parseMountPoints = (mountinfo: string): string[] =>
   [...mountinfo.matchAll(/^(?:\S+ ){4}(\S+)/gm)].map(([, path = ""]) =>
     path.replaceAll(/\\([0-7]{3})/g, (_escape, octal: string) =>
       String.fromCodePoint(Number.parseInt(octal, 8)),

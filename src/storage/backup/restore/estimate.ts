@@ -13,11 +13,13 @@ const FIXED_MS = 5_000;
 /** How much longer restoring a backup is assumed to take than creating it. */
 const SLOWDOWN_FACTOR = 1.2;
 
-export function estimateRestore(
-  records: readonly BackupRecord[],
-  { backup, logs }: RestoreChoice,
-): RestoreEstimate {
-  const bytes = backup.bytes + (backup.brought ?? 0) + logs.reduce((sum, log) => sum + log.bytes, 0);
+/** The size of what a restore reads: the backup and the logs that it replays. */
+export const restoreBytes = ({ backup, logs }: RestoreChoice): number =>
+  backup.bytes + (backup.brought ?? 0) + logs.reduce((sum, log) => sum + log.bytes, 0);
+
+export function estimateRestore(records: readonly BackupRecord[], choice: RestoreChoice): RestoreEstimate {
+  const { backup } = choice;
+  const bytes = restoreBytes(choice);
   const restoreTests = records
     .filter(({ of, workload }) => of !== null && workload === backup.workload)
     .toSorted((a, b) => Date.parse(b.at) - Date.parse(a.at));
