@@ -31,6 +31,6 @@ export const queryFailedError = (cause: unknown, { database, text }: ValidationQ
     1,
   );
 
-/** A query result counts as true unless it is null, empty, false or 0. */
+/** A query result counts as true unless it is null, empty, false or 0. A numeric zero has as many decimals as its type. */
 export const isTruthyAnswer = (result: string | null): boolean =>
-  result !== null && !["", "0", "f", "false"].includes(result);
+  result !== null && !["", "0", "f", "false"].includes(result) && !/^-?0\.0+$/.test(result);

@@ -90,10 +90,8 @@ async function attempt(probe: Probe, targets: ProbeTargets, signal: AbortSignal)
   switch (probe.kind) {
     case "sql": {
       const answer = await serverNamed(probe.server, targets).query(probe.query, signal);
-      // A numeric zero has as many decimals as its type.
-      const isTrue = isTruthyAnswer(answer) && !/^-?0\.0+$/.test(answer ?? "");
       return verdict(
-        isTrue,
+        isTruthyAnswer(answer),
         `the query returned ${answer === null ? "NULL or no rows" : `"${answer}"`}`,
         answer ?? "",
       );

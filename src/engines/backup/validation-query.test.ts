@@ -1,0 +1,16 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { isTruthyAnswer } from "./validation-query.ts";
+
+test("a zero is false with any number of decimals", () => {
+  for (const zero of ["0", "0.0", "0.00", "-0.000"]) assert.equal(isTruthyAnswer(zero), false, zero);
+});
+
+test("null, an empty result and false are false", () => {
+  for (const result of [null, "", "f", "false"]) assert.equal(isTruthyAnswer(result), false, String(result));
+});
+
+test("other numbers and true are true", () => {
+  for (const result of ["1", "0.01", "10.00", "-0.5", "t"])
+    assert.equal(isTruthyAnswer(result), true, result);
+});
