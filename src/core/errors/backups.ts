@@ -234,7 +234,7 @@ export const BACKUP_ERRORS = {
   BARMAN_FAILED: {
     exitCodes: [1],
     meaning:
-      "One of Barman Cloud's commands failed, its output could not be parsed, or a file that a restore needs is no longer in the repository.",
+      "One of Barman Cloud's commands failed, its output could not be parsed, or a file that a restore needs is unusable or no longer in the repository.",
     remedy: "Check that `barman-cloud-backup-list` succeeds for the same user, credentials and location.",
   },
   PGBACKREST_FAILED: {

@@ -26,6 +26,13 @@ export const STATUS_ERRORS = {
     meaning: "The latest restorable point lies in the future, so the age of the backups is unknown.",
     remedy: "Synchronise the clocks of this host, the backup host and the database with NTP.",
   },
+  BACKUP_COMPLETENESS_UNKNOWN: {
+    exitCodes: [],
+    meaning:
+      "Barman Cloud splits a large backup into parts and records no list of them, so only a restore shows that the last one is there. The newest backup has not been restored on this host, or its parts have changed since.",
+    remedy:
+      "After each backup, run `outlast rehearse` or a restore test, with the same `OUTLAST_STATE` as `outlast backup status`.",
+  },
   BACKUP_NAME_SHARED: {
     exitCodes: [],
     meaning:

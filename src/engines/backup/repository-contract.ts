@@ -13,6 +13,8 @@ export interface BackupRepository {
   readonly postgresql?: ExternalPostgresqlFiles;
   /** Damage that the last `records()` found and that its records do not show, such as a backup that had to be left out. */
   readonly defects?: () => readonly string[];
+  /** What the last `records()` could not establish about the backups that it returned. */
+  readonly unknowns?: () => readonly Problem[];
   /** Present if the repository is an S3 bucket. */
   readonly objectLock?: RepositoryObjectLock;
   /** Initialises a new repository. Throws REPOSITORY_EXISTS if there is one already. */
@@ -149,6 +151,11 @@ export interface ExternalPostgresqlFiles {
   fetchBackup(backup: BackupRecord, directory: string, signal: AbortSignal): Promise<void>;
   /** Fetches the uncompressed segments of the log's timeline that overlap the range. */
   fetchWal(log: BackupRecord, range: WalFetchRange, directory: string, signal: AbortSignal): Promise<void>;
+  /**
+   * Present if the tool records no list of a backup's files. A restore must then check that every relation has its files, and calls
+   * this if so.
+   */
+  readonly confirmComplete?: ((backup: BackupRecord, signal: AbortSignal) => Promise<void>) | undefined;
 }
 
 /** In a record's `failed`: `backup verify` found damage. It is not the result of a restore test. */

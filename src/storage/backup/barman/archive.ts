@@ -9,10 +9,12 @@ import { timelineHistoryFile } from "../../../engines/postgresql/wal/timeline-hi
 import { foreignOwner } from "../../../platform/runtime/files/file-owner.ts";
 import { makeDirectory, removeTree } from "../../../platform/runtime/files/files.ts";
 import { addHistoryFile } from "../external/branches.ts";
-import type { ExternalArchive } from "../external/contract.ts";
+import { DamagedSegment, type ExternalArchive } from "../external/contract.ts";
 import { openBucket } from "../s3/bucket.ts";
 import { barmanFailure, type BarmanLocation, findBarmanServer } from "./command.ts";
 import { backupListSchema, type BarmanBackup, describeBarmanServer } from "./inventory.ts";
+import { readRestoredParts, saveRestoredParts } from "./restored-parts.ts";
+import { segmentDamage } from "./segment-damage.ts";
 
 const CONCURRENCY = 4;
 
@@ -25,6 +27,13 @@ export async function openBarmanArchive(
   const bucket = await openBucket({ ...location, kind: "s3" }, env);
   const scanCacheDirectory = join(cacheDirectory, "barman");
   const walRestoreHelp = await server.run("wal-restore", ["--help"], [], openingSignal);
+  const testRecordDirectory = join(
+    stateDirectory,
+    "barman",
+    createHash("sha256").update(location.address).digest("hex"),
+  );
+  /** Of the cluster in the latest inventory, from which every segment to fetch comes. */
+  let systemId = "";
 
   /** `stage` is a private directory. `name` is that of a segment or history file. Returns the path of the file. */
   async function download(name: string, stage: string, signal: AbortSignal): Promise<string> {
@@ -35,6 +44,19 @@ export async function openBarmanArchive(
     ];
     await server.run("wal-restore", options, [name, join(stage, name)], signal);
     return join(stage, name);
+  }
+
+  async function downloadSegment(name: string, stage: string, signal: AbortSignal): Promise<string> {
+    const file = await download(name, stage, signal);
+    const damage = await segmentDamage(file, name, systemId);
+    if (damage === null) return file;
+    throw new DamagedSegment(name, {
+      code: "BARMAN_FAILED",
+      definite: true,
+      what: `WAL segment ${name} is unusable: ${damage}`,
+      where: server.location,
+      next: "restore an earlier point; check that only one cluster archives under this name, and take a new backup",
+    });
   }
 
   async function withStage<T>(parent: string, body: (stage: string) => Promise<T>): Promise<T> {
@@ -51,11 +73,7 @@ export async function openBarmanArchive(
     location: server.location,
     errorCode: "BARMAN_FAILED",
     scanCacheDirectory,
-    testRecordDirectory: join(
-      stateDirectory,
-      "barman",
-      createHash("sha256").update(location.address).digest("hex"),
-    ),
+    testRecordDirectory,
     progress,
     async readInventory(signal) {
       // The backups are listed first, so that the listing of objects has all that they need.
@@ -68,8 +86,13 @@ export async function openBarmanArchive(
         ...object,
         key: object.key.slice(bucket.prefix.length),
       }));
-      const { cluster, historyTimelines, problems: found } = describeBarmanServer(list, objects);
-      const problems = [...found];
+      const { cluster, historyTimelines, ...found } = describeBarmanServer(
+        list,
+        objects,
+        await readRestoredParts(testRecordDirectory),
+      );
+      systemId = cluster?.systemId ?? "";
+      const problems = [...found.problems];
       for (const timeline of historyTimelines) {
         const name = timelineHistoryFile(timeline);
         const text = await withStage(
@@ -79,7 +102,7 @@ export async function openBarmanArchive(
         if (cluster !== null && !addHistoryFile(cluster, timeline, text))
           problems.push(`${name} is malformed`);
       }
-      return { repos: [1], clusters: cluster === null ? [] : [cluster], unreadable: [], problems };
+      return { ...found, repos: [1], clusters: cluster === null ? [] : [cluster], unreadable: [], problems };
     },
     hasWal: async () => false,
     fetchSegments: (segments, directory, signal) =>
@@ -88,7 +111,7 @@ export async function openBarmanArchive(
         for (let index = 0; index < segments.length; index += CONCURRENCY) {
           // A segment may be wanted under the name of an earlier timeline.
           const fetches = segments.slice(index, index + CONCURRENCY).map(async ({ name, path }) => {
-            const file = await download(basename(path).slice(0, name.length), stage, signal);
+            const file = await downloadSegment(basename(path).slice(0, name.length), stage, signal);
             if (owner !== null) await chown(file, owner.uid, owner.gid);
             await rename(file, join(directory, name));
           });
@@ -103,6 +126,7 @@ export async function openBarmanArchive(
       );
       await server.run("restore", mappings, [label, paths.data], signal);
     },
+    confirmComplete: (backup) => saveRestoredParts(testRecordDirectory, backup),
     // The inventory reports missing parts and segments.
     findMissingFiles: async () => null,
     verify: () =>

@@ -7,13 +7,17 @@ import { initialBranches } from "../external/branches.ts";
 import type { ArchivedSegment, ExternalBackup, ExternalCluster } from "../external/contract.ts";
 import type { CurrentObject } from "../s3/contract.ts";
 
+/** The size of each tar file of a backup, by its name. */
+export type PartSizes = Readonly<Record<string, number>>;
+
 export interface BarmanBackup extends ExternalBackup {
+  readonly parts: PartSizes;
   readonly tablespaces: readonly { readonly name: string; readonly oid: number }[];
 }
 
 const finishedBackup = z.object({
   backup_id: z.string(),
-  systemid: z.coerce.string(),
+  systemid: z.string(),
   version: z.number(),
   begin_xlog: z.string(),
   end_xlog: z.string(),
@@ -26,6 +30,8 @@ const finishedBackup = z.object({
   cluster_size: z.number().nullish(),
   tablespaces: z.array(z.tuple([z.string(), z.number(), z.string()])).nullish(),
   snapshots_info: z.unknown().optional(),
+  parent_backup_id: z.string().nullish(),
+  encryption: z.string().nullish(),
 });
 type FinishedBackup = z.output<typeof finishedBackup>;
 
@@ -33,16 +39,17 @@ export const backupListSchema = z.object({
   backups_list: z.array(z.looseObject({ backup_id: z.string(), status: z.string() })),
 });
 
-const SEGMENT = /^wals\/[0-9A-F]{16}\/([0-9A-F]{24})(?:\.(gz|bz2|xz|snappy|zst|lz4))?$/;
+const SEGMENT = /^wals\/([0-9A-F]{16})\/(\1[0-9A-F]{8})(?:\.(gz|bz2|xz|snappy|zst|lz4))?$/;
 const HISTORY = /^wals\/([0-9A-F]{8})\.history(?:\.\w+)?$/;
-const TAR_PART = /^(data|\d+)(?:_(\d{4,}))?\.tar(?:\.\w+)?$/;
+/** With the extensions that Barman extracts. */
+const TAR_PART = /^(data|\d+)(?:_(\d{4,}))?\.tar(?:\.(?:gz|bz2|snappy|lz4|zst))?$/;
 /** A time without a zone is taken at its earliest, so that the data never seems newer than it is. */
 const EARLIEST_ZONE = "GMT+1400";
 
 const secondsOf = (iso: string | undefined, local: string): number =>
   Math.floor(Date.parse(iso ?? `${local} ${EARLIEST_ZONE}`) / 1_000);
 
-/** Barman records no list of parts, and restores a backup without an error if one in the middle is missing. */
+/** Barman records no list of parts, and restores a backup without an error if any but the first is missing. */
 function missingPart({ tablespaces }: FinishedBackup, files: readonly string[]): string | null {
   for (const tar of ["data", ...(tablespaces ?? []).map(([, oid]) => String(oid))]) {
     const parts = files
@@ -55,13 +62,18 @@ function missingPart({ tablespaces }: FinishedBackup, files: readonly string[]):
   return null;
 }
 
-function obstacleOf(backup: FinishedBackup, files: readonly string[]): string | null {
+function obstacleOf(backup: FinishedBackup, parts: PartSizes, restoredParts: PartSizes): string | null {
   if (backup.snapshots_info != null) return "it consists of disk snapshots";
+  if (backup.parent_backup_id != null) return "it is incremental, and Barman Cloud does not combine backups";
+  if (backup.encryption != null) return `it is encrypted with ${backup.encryption}`;
   // Barman would split such a name at the colon, and restore the tablespace to its path in production.
   if (backup.tablespaces?.some(([name]) => name.includes(":")))
     return "the name of a tablespace contains a colon";
-  const part = missingPart(backup, files);
-  return part === null ? null : `${part} is missing`;
+  const files = Object.keys(parts);
+  const missing = missingPart(backup, files) ?? Object.keys(restoredParts).find((file) => !(file in parts));
+  if (missing !== undefined) return `${missing} is missing`;
+  const empty = files.find((file) => parts[file] === 0);
+  return empty === undefined ? null : `${empty} is empty`;
 }
 
 export interface BarmanContents {
@@ -69,12 +81,16 @@ export interface BarmanContents {
   readonly cluster: ExternalCluster<BarmanBackup> | null;
   readonly historyTimelines: readonly number[];
   readonly problems: readonly string[];
+  readonly warnings: readonly string[];
+  /** The newest backup, unless it has been restored from its present parts. A listing cannot show that a last part is missing. */
+  readonly unconfirmedBackups: readonly string[];
 }
 
-/** The keys of `objects` are relative to the server. */
+/** The keys of `objects` are relative to the server. `restored` has the parts from which each backup was last restored. */
 export function describeBarmanServer(
   list: z.output<typeof backupListSchema>,
   objects: readonly CurrentObject[],
+  restored: ReadonlyMap<string, PartSizes> = new Map(),
 ): BarmanContents {
   const problems: string[] = [];
   const filesByBackup = Map.groupBy(
@@ -95,21 +111,28 @@ export function describeBarmanServer(
         problems.push(`backup ${entry.backup_id} cannot be restored: its backup.info is incomplete`);
       return backup ?? [];
     });
+  const lastEnded = list.backups_list.findLast(({ status }) => status === "DONE" || status === "FAILED");
+  const warnings =
+    lastEnded?.status === "FAILED" ? [`the latest backup, ${lastEnded.backup_id}, failed`] : [];
   const newest = finished.at(-1);
-  if (newest === undefined) return { cluster: null, historyTimelines: [], problems };
+  if (newest === undefined)
+    return { cluster: null, historyTimelines: [], problems, warnings, unconfirmedBackups: [] };
 
   const backups: BarmanBackup[] = [];
   for (const backup of finished.filter(({ systemid }) => systemid === newest.systemid)) {
     const { backup_id: label } = backup;
     const files = filesByBackup.get(label) ?? [];
-    const obstacle = obstacleOf(
-      backup,
-      files.map(({ key }) => key.split("/").at(-1) ?? ""),
+    const parts = Object.fromEntries(
+      files
+        .map(({ key, bytes }) => [key.slice(`base/${label}/`.length), bytes] as const)
+        .filter(([file]) => TAR_PART.test(file)),
     );
+    const obstacle = obstacleOf(backup, parts, restored.get(label) ?? {});
     if (obstacle !== null) problems.push(`backup ${label} cannot be restored: ${obstacle}`);
     else
       backups.push({
         label,
+        parts,
         repo: 1,
         archive: { stop: backup.end_wal },
         lsn: { start: backup.begin_xlog, stop: backup.end_xlog },
@@ -122,13 +145,21 @@ export function describeBarmanServer(
         tablespaces: (backup.tablespaces ?? []).map(([name, oid]) => ({ name, oid })),
       });
   }
+  // A cluster that was created again under the same name leaves its predecessor's higher segments in the archive.
+  const [oldest] = backups;
+  const hasPredecessor = finished.some(({ systemid }) => systemid !== newest.systemid);
+  const isPredecessors = (name: string, archivedMs: number): boolean =>
+    hasPredecessor &&
+    oldest !== undefined &&
+    name > (oldest.archive.stop ?? "") &&
+    archivedMs < oldest.timestamp.start * 1_000;
   const segments = new Map<string, ArchivedSegment>();
   const historyTimelines: number[] = [];
   for (const { key, bytes, lastModified } of objects) {
-    const [, name, compression = ""] = SEGMENT.exec(key) ?? [];
+    const [, , name, compression = ""] = SEGMENT.exec(key) ?? [];
     const timeline = Number.parseInt(HISTORY.exec(key)?.[1] ?? "", 16);
     if (timeline > 1) historyTimelines.push(timeline);
-    if (name === undefined) continue;
+    if (name === undefined || isPredecessors(name, Date.parse(lastModified))) continue;
     const checksum = `${newest.systemid} ${bytes} ${lastModified}`;
     if (bytes === 0) problems.push(`WAL segment ${name} is empty`);
     else
@@ -146,5 +177,12 @@ export function describeBarmanServer(
     cluster: { systemId: newest.systemid, version, backups, segments, branches: initialBranches() },
     historyTimelines,
     problems,
+    warnings,
+    unconfirmedBackups: backups
+      .slice(-1)
+      .filter(({ label, parts }) =>
+        Object.entries(parts).some(([file, bytes]) => restored.get(label)?.[file] !== bytes),
+      )
+      .map(({ label }) => label),
   };
 }

@@ -46,6 +46,10 @@ export interface ExternalInventory<Backup extends ExternalBackup = ExternalBacku
   /** One message for each repository that cannot be read. */
   readonly unreadable: readonly string[];
   readonly problems: readonly string[];
+  /** Conditions that do not affect what can be restored. */
+  readonly warnings?: readonly string[];
+  /** The labels of backups that a restore would use, and that may lack files although no problem shows it. */
+  readonly unconfirmedBackups?: readonly string[];
 }
 
 export interface WalSource {
@@ -72,6 +76,8 @@ export interface ExternalArchive<Backup extends ExternalBackup>
   hasWal(backup: Backup, signal: AbortSignal): Promise<boolean>;
   /** Restores a data directory into `data`, with each tablespace in a subdirectory of `tablespaces`. Both are in `stage`. */
   restore(backup: Backup, paths: StagePaths, signal: AbortSignal): Promise<void>;
+  /** Present if the tool records no list of a backup's files. Notes that a restore has found the backup complete. */
+  readonly confirmComplete?: (backup: Backup) => Promise<void>;
   /** Reads the data, and throws if it is damaged or `inventory` has a problem. */
   verify(
     inventory: Omit<ExternalInventory, "clusters">,

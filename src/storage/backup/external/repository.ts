@@ -2,6 +2,8 @@
 import { join } from "node:path";
 import type { BackupRecord } from "../../../core/backup.ts";
 import { definiteError } from "../../../core/outcome.ts";
+import { unverified } from "../../../core/problem.ts";
+import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import type {
   BackupRepository,
   ExternalPostgresqlFiles,
@@ -26,7 +28,7 @@ const DAMAGED_SEGMENTS_MAX = 20;
 export function openExternalRepository<Backup extends ExternalBackup>(
   archive: ExternalArchive<Backup>,
 ): BackupRepository {
-  const { name, location, testRecordDirectory, progress } = archive;
+  const { name, location, testRecordDirectory, progress, confirmComplete } = archive;
   const refuse = () => Promise.reject(readOnlyRepositoryError(location));
   const warned = new Set<string>();
   const warn = (text: string) => {
@@ -72,6 +74,7 @@ export function openExternalRepository<Backup extends ExternalBackup>(
   async function readOnce(workload: string, signal: AbortSignal) {
     const inventory = await archive.readInventory(signal);
     latestInventory = inventory;
+    for (const text of inventory.warnings ?? []) warn(text);
     const problems = [...inventory.problems];
     const problem = (text: string) => void problems.push(text);
     const records: BackupRecord[] = [];
@@ -94,6 +97,14 @@ export function openExternalRepository<Backup extends ExternalBackup>(
     const found = latestInventory.clusters.find(({ systemId }) => systemId === cluster);
     if (found === undefined) throw noLongerThereError(archive, id);
     return found;
+  }
+
+  async function backupOf(record: BackupRecord, signal: AbortSignal): Promise<Backup> {
+    const backup = (await clusterOf(record, signal)).backups.find(
+      (each) => externalBackupId(each) === record.id,
+    );
+    if (backup === undefined) throw noLongerThereError(archive, `backup ${record.id}`);
+    return backup;
   }
 
   const fetchWal: ExternalPostgresqlFiles["fetchWal"] = async (record, range, directory, signal) =>
@@ -123,16 +134,27 @@ export function openExternalRepository<Backup extends ExternalBackup>(
       return records;
     },
     defects: () => defects,
+    unknowns: () =>
+      (latestInventory?.unconfirmedBackups ?? []).map((label) =>
+        unverified(
+          "BACKUP_COMPLETENESS_UNKNOWN",
+          `backup ${label} may lack its last part: the repository has no list of its parts, and it has not been restored on this host`,
+          "run 'outlast rehearse' with this repository, or schedule restore tests with 'outlast backup run --restore-test-every 1d'",
+        ),
+      ),
     postgresql: {
       async fetchBackup(record, directory, signal) {
-        const backup = (await clusterOf(record, signal)).backups.find(
-          (each) => externalBackupId(each) === record.id,
-        );
-        if (backup === undefined) throw noLongerThereError(archive, `backup ${record.id}`);
-        await fetchExternalBackup(archive, backup, directory, signal);
+        await fetchExternalBackup(archive, await backupOf(record, signal), directory, signal);
         await fetchWal(record, record, join(directory, "pg_wal"), signal);
       },
       fetchWal,
+      confirmComplete:
+        confirmComplete &&
+        (async (record, signal) =>
+          // The restore has succeeded even if the state directory is not writable.
+          await confirmComplete(await backupOf(record, signal)).catch((cause: unknown) =>
+            warn(`the restore of backup ${record.id} could not be recorded: ${errorMessage(cause)}`),
+          )),
     },
     storeRecord: (record) =>
       record.kind === "proof" ? saveLocalRecord(testRecordDirectory, record) : refuse(),

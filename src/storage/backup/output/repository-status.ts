@@ -45,7 +45,10 @@ export async function readCatalogueStatus(
   const defects = (repository.defects?.() ?? []).map((cause) =>
     failing("REPOSITORY_DAMAGED", cause, "find the cause, then take a new full backup"),
   );
-  return withProblems(assess(records, Date.parse(clock.wall())), defects);
+  return withProblems(assess(records, Date.parse(clock.wall())), [
+    ...defects,
+    ...(repository.unknowns?.() ?? []),
+  ]);
 }
 
 /** The result of the checks that list the repository's files, which takes much longer than reading its catalogue. */

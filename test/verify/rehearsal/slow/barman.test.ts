@@ -1,9 +1,10 @@
 // Rehearses a repository that Barman Cloud has written to MinIO, with credentials that can only read it.
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
-import { mkdir, rm, writeFile } from "node:fs/promises";
+import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
+import { gunzipSync, gzipSync } from "node:zlib";
 import { orThrow } from "../../../../src/core/outcome.ts";
 import { provisionPostgresql } from "../../../../src/engines/postgresql/provision/provision.ts";
 import { asUnprivilegedUser } from "../../../../src/platform/linux/unprivileged-user.ts";
@@ -84,6 +85,9 @@ test("a Barman Cloud repository", async (t) => {
   await mkdir(join(root, "tablespace"));
   await sql(`create tablespace fast location '${root}/tablespace'`);
   await sql("create table orders tablespace fast as select 1 as id");
+  // Each of these tables fills a part of the tablespace's tar.
+  for (const name of ["a", "b", "c"])
+    await sql(`create table ${name} tablespace fast as select md5(n::text) from generate_series(1, 80000) n`);
   await run(
     "barman-cloud-backup",
     "--gzip",
@@ -109,15 +113,39 @@ test("a Barman Cloud repository", async (t) => {
   };
   const objects = async (path: string) =>
     (await minio.mc("find", `m/backups/prod/shop/${path}`)).stdout.trim().split("\n");
-  async function without(object: string, cause: RegExp): Promise<void> {
-    await minio.mc("cp", object, join(root, "object"));
-    await minio.mc("rm", object);
-    const { code, all, status } = await rig.rehearse(spec, env);
-    await minio.mc("cp", join(root, "object"), object);
-    await rm(join(root, "object"));
+  /** The state of a host that has never restored the backup. */
+  const otherHost = { ...env, OUTLAST_STATE: join(root, "other-state") };
+  const backup = (args: readonly string[], variables = env) =>
+    runCommand(outlastCommand("backup", ...args, "--repository", location), {
+      env: variables,
+      timeoutMs: 120_000,
+    });
+  async function assertStatus(variables: typeof env, expected: number, pattern: RegExp): Promise<void> {
+    const { code, stdout, stderr } = await backup(["status", "--rpo", "1h"], variables);
+    assert.equal(code, expected, stdout + stderr);
+    assert.match(stdout, pattern);
+  }
+  async function assertRehearsalFails(variables: typeof env, cause: RegExp): Promise<void> {
+    const { code, all, status } = await rig.rehearse(spec, variables);
     assert.equal(code, 1, all);
     assert.match(status.problems[0]?.cause ?? "", cause);
   }
+  /** Removes the objects until the result is disposed of. */
+  async function without(...removed: readonly string[]): Promise<AsyncDisposable> {
+    const putBack = new AsyncDisposableStack();
+    for (const [index, object] of removed.entries()) {
+      const file = join(root, `object-${index}`);
+      await minio.mc("cp", object, file);
+      await minio.mc("rm", object);
+      putBack.defer(async () => {
+        await minio.mc("cp", file, object);
+        await rm(file);
+      });
+    }
+    return putBack;
+  }
+  const laterParts = async (pattern: RegExp) =>
+    (await objects("base")).filter((object) => pattern.test(object)).toSorted();
 
   await t.test("is replayed across a failover, with its tablespace inside the copy", async () => {
     const before = await rig.digest(join(root, "tablespace"));
@@ -127,26 +155,41 @@ test("a Barman Cloud repository", async (t) => {
   });
 
   await t.test("has a status, and cannot be verified or written to", async () => {
-    const backup = (...args: string[]) =>
-      runCommand(outlastCommand("backup", ...args, "--repository", location), { env, timeoutMs: 120_000 });
-    const status = await backup("status", "--rpo", "1h");
-    assert.equal(status.code, 0, status.stdout + status.stderr);
-    assert.match((await backup("verify")).stderr, /no checksums/);
-    assert.match((await backup("now", "postgres://localhost/postgres")).stderr, /REPOSITORY_READ_ONLY/);
+    await assertStatus(env, 0, /latest restorable point/);
+    assert.match((await backup(["verify"])).stderr, /no checksums/);
+    assert.match((await backup(["now", "postgres://localhost/postgres"])).stderr, /REPOSITORY_READ_ONLY/);
   });
 
   await t.test("fails without the WAL that makes its backup consistent", async () => {
     const label = (await objects("wals")).find((object) => object.includes(".backup")) ?? "";
-    await without(
-      label.replace(/\.\w{8}\.backup/, ""),
-      /WAL segment \w{24}, which makes it consistent, is missing/,
-    );
+    await using _removed = await without(label.replace(/\.\w{8}\.backup/, ""));
+    await assertRehearsalFails(env, /WAL segment \w{24}, which makes it consistent, is missing/);
   });
 
-  await t.test("fails without a part of its backup", async () => {
-    const parts = (await objects("base")).filter((object) => /data_\d+\.tar/.test(object)).toSorted();
-    assert.ok(parts.length >= 2, parts.join());
-    await without(parts[0] ?? "", /data_0001\.tar is missing/);
-    await without(parts.at(-1) ?? "", /backup_label|pg_control|barman-cloud-restore failed/);
+  await t.test("is never healthy without the last part of its backup", async () => {
+    await using _removed = await without((await laterParts(/data_\d+\.tar/)).at(-1) ?? "");
+    await assertStatus(env, 1, /data_\d+\.tar\.gz is missing/);
+    await assertRehearsalFails(otherHost, /backup_label|barman-cloud-restore failed/);
+    await assertStatus(otherHost, 5, /BACKUP_COMPLETENESS_UNKNOWN/);
+  });
+
+  await t.test("fails without the last parts of a tablespace that no check reads", async () => {
+    await using _removed = await without(...(await laterParts(/\/\d+_\d+\.tar/)));
+    await assertRehearsalFails(otherHost, /lacks files of .*\b[abc]\b/);
+    await assertStatus(otherHost, 5, /BACKUP_COMPLETENESS_UNKNOWN/);
+  });
+
+  await t.test("does not take another cluster's WAL for its own", async () => {
+    const newest =
+      (await objects("wals"))
+        .filter((object) => /\/\w{24}\.gz$/.test(object))
+        .toSorted()
+        .at(-1) ?? "";
+    await using _removed = await without(newest);
+    const segment = gunzipSync(await readFile(join(root, "object-0")));
+    segment.writeBigUInt64LE(42n, 24);
+    await writeFile(join(root, "foreign"), gzipSync(segment));
+    await minio.mc("cp", join(root, "foreign"), newest);
+    await assertStatus(env, 1, /belongs to the cluster 42/);
   });
 });

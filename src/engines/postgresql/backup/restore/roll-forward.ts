@@ -31,6 +31,7 @@ import {
   withServerDirectory,
 } from "../isolated/isolated-server.ts";
 import { restoredDatabaseProblems } from "./host-problems.ts";
+import { checkRelationFiles } from "./missing-relations.ts";
 import type { ResolvedWalTarget } from "./recovery-target.ts";
 import { repairSequences } from "./unlogged-sequences.ts";
 import { timelineHistoryFile } from "../../wal/timeline-history.ts";
@@ -208,9 +209,18 @@ export const USABLE_DATABASES =
 
 async function inspectContents(
   server: IsolatedPostgresql,
-  { queries, isRestoreTest, choice, signal }: RollTask,
+  { queries, isRestoreTest, choice, repository, signal }: RollTask,
 ) {
   const { rows } = await server.client.query<{ name: string; bytes: string }>(USABLE_DATABASES);
+  const confirmComplete = repository.postgresql?.confirmComplete;
+  if (confirmComplete !== undefined) {
+    const files = await checkRelationFiles(
+      server,
+      rows.map(({ name }) => name),
+      choice.backup.id,
+    );
+    if (files === "complete") await confirmComplete(choice.backup, signal);
+  }
   const answers: (string | null)[] = [];
   for (const query of queries) answers.push(await server.query(query));
   const contents = { databases: rows.map(({ name, bytes }) => ({ name, bytes: Number(bytes) })), answers };
