@@ -102,7 +102,10 @@ export interface RestoreTask extends BackupContext {
   readonly queries: readonly ValidationQuery[];
   /** Marks a restore test, which is not urgent and also counts all rows. */
   readonly isRestoreTest?: true;
-  /** An application will run on the copy, so what this host lacks for it is a failure, not a warning. */
+  /**
+   * An application will run on the copy, so what this host lacks for it is a failure, not a warning. Nobody starts the copy by hand, so
+   * advice on that is left out of the progress.
+   */
   readonly isRehearsal?: true;
   /** How the restored database will be used. The default is `copy`. */
   readonly delivery?: RestoreDelivery;

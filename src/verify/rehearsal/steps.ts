@@ -135,11 +135,9 @@ async function restoreSource(
   const driver = await backupDriverForEngine(engine);
   let replayedMs = 0;
   await step(name, "fetch", context, async () => {
-    // The drivers' advice is for a restore that the user goes on to start by hand.
-    const progress = (line: string) => void (/\d+ [MG]B/.test(line) && context.progress(`${name}: ${line}`));
     const restored = await driver.restore({
       ...context,
-      progress,
+      progress: (line) => context.progress(`${name}: ${line}`),
       repository,
       choice,
       directory,

@@ -248,7 +248,8 @@ test("a pgBackRest repository is replayed to its end and left unchanged, and fai
   assert.match(damaged.status.problems.map(({ cause }) => cause).join(), new RegExp(backup.archive.start));
 });
 
-test("a library that this host lacks fails the rehearsal of a physical backup", async () => {
+test("a library that this host lacks fails the rehearsal of a physical backup, whose warnings are shown", async () => {
+  await rm(join(live.data, "pg_hba.conf"));
   await writeFile(join(live.data, "postgresql.auto.conf"), "shared_preload_libraries = 'absent'\n");
   await rig.backUp(
     `postgres://admin:${encodeURIComponent(POSTGRESQL_PASSWORD)}@${live.host}/postgres?sslmode=disable`,
@@ -257,4 +258,6 @@ test("a library that this host lacks fails the rehearsal of a physical backup", 
   const { code, all, status } = await rig.run([rig.repository, "--password-file", rig.passwordFile]);
   assert.equal(code, 1, all);
   assert.match(status.problems[0]?.cause ?? "", /could not access file "absent"/);
+  assert.match(all, /pg_hba\.conf is not completely in the backup/);
+  assert.doesNotMatch(all, /connect with/);
 });

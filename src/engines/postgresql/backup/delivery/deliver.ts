@@ -147,6 +147,8 @@ export async function deliverPostgresqlRestore(
     ...(debian === null
       ? config.notices
       : [`the server uses this host's configuration: ${debian.configFile}`]),
+  ];
+  const startAdvice = [
     hasNewOwner && `the files now belong to the system user ${account.name}`,
     sockets !== null && `the socket is in /tmp, because ${account.name} cannot write to ${sockets} here`,
     ...(role === "replacement"
@@ -168,7 +170,8 @@ export async function deliverPostgresqlRestore(
       "the copy has the original's port: clients of the original may reach it",
     role === "copy" && `once it is started, connect with: ${psqlCommand(final, access.role, target)}`,
   ];
-  for (const notice of notices) if (notice !== false) progress(notice);
+  for (const notice of [...notices, ...(task.isRehearsal === true ? [] : startAdvice)])
+    if (notice !== false) progress(notice);
   const obstacles = [
     problems.length > 0 &&
       `the server will not start until its configuration is corrected: ${problems.join("; ")}`,
