@@ -106,8 +106,10 @@ function objectiveProblems(
     : [];
 }
 
-const uncheckedApplication = ({ services, checks }: RehearsalSpec): Problem[] =>
-  services.length === 0 || checks.some(({ probe }) => probe.kind !== "sql")
+const uncheckedApplication = ({ checks }: RehearsalSpec, { services }: Observations): Problem[] =>
+  services.length === 0 ||
+  services.some(({ readyAfterMs }) => readyAfterMs === null) ||
+  checks.some(({ probe }) => probe.kind !== "sql")
     ? []
     : [
         warning(
@@ -162,7 +164,7 @@ export function concludeRehearsal(
   ];
   const problems = [
     ...observed.problems,
-    ...uncheckedApplication(spec),
+    ...uncheckedApplication(spec, observed),
     ...failedChecks,
     ...objectives.flatMap((each) => objectiveProblems(each, hasRecovered)),
   ];
