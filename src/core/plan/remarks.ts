@@ -51,6 +51,10 @@ export const REMARK_RULES = {
     "A routing option has no effect with the plan's policy or strategy.",
     "remove the option",
   ),
+  "promotable-site-not-routed": warning(
+    "The routing policy omits a site that can become the primary.",
+    "list every site that can become the primary in primarySecondary, or use policy: latency",
+  ),
   "capacity-below-demand": warning(
     "After the loss of one site, the demand exceeds the capacity of the others.",
     "add capacity at the other sites, or accept that they are overloaded during an outage",

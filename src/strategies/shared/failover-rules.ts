@@ -32,6 +32,7 @@ export const failoverRules = (
 ): RuleViolation[] => [
   ...toleranceRules(plan, inputs),
   ...sharedLoadRules(plan),
+  ...unroutedSiteRules(plan),
   ...engineRules(plan, inputs, "transaction-replication", () => [
     ...userDatabaseRules(plan, inputs.engineFacts),
     ...electionKeyRules(
@@ -55,6 +56,21 @@ const sharedLoadRules = ({ balancer }: Plan): RuleViolation[] =>
         `${key} has no effect: with this strategy, the primary serves all clients`,
       ),
     );
+
+/** A failover ignores the routing policy. This is only a warning, because released versions accept such plans. */
+function unroutedSiteRules(plan: Plan): RuleViolation[] {
+  const { policy } = plan.balancer;
+  if (policy.kind !== "primary-secondary") return [];
+  const omitted = promotableNames(plan).filter((name) => !policy.order.includes(name));
+  if (omitted.length === 0) return [];
+  return [
+    ruleWarning(
+      "promotable-site-not-routed",
+      ["spec", "balancer", "policy", "primarySecondary"],
+      `${omitted.join(" or ")} can become the primary, but the balancer never sends clients to a site that is not listed: after such a failover, its clients cannot write`,
+    ),
+  ];
+}
 
 function toleranceRules(
   plan: Plan<FailoverStrategy>,

@@ -137,6 +137,12 @@ export const RULE_CASES: Readonly<Record<string, RuleCase>> = {
   "routing-option-unused": differing(SYNCHRONOUS, "balancer.policy", { weighted: { paris: 1 } }, "latency", {
     "balancer.measuredLatency": {},
   }),
+  "promotable-site-not-routed": differing(
+    SYNCHRONOUS,
+    "balancer.policy.primarySecondary",
+    ["paris", "frankfurt"],
+    ["london", "paris", "frankfurt"],
+  ),
   "capacity-below-demand": differing("etcd", "balancer.capacity.sites.london", 9, 10, {
     "balancer.capacity": {
       sites: { paris: 30, frankfurt: 20 },
