@@ -5,6 +5,7 @@ import { REMARK_RULES } from "../../core/plan/remarks.ts";
 import { siteTargets } from "../../core/plan/site-address.ts";
 import { dnsServerName, dnsZoneOf } from "../../core/routing/application-offer.ts";
 import { formatDurationMs as show } from "../../core/text/units.ts";
+import { eligibleSites } from "../../network/balancer/routing/policy.ts";
 import { compareFindings, invalidPlanFinding, unusableHosts } from "../analysis/analyse.ts";
 import { UNNAMED_ZONE_RULE } from "../analysis/dns-zone-rule.ts";
 import { NO_CERTIFICATES } from "../analysis/plan-rules.ts";
@@ -96,6 +97,14 @@ export function balancerExplanationLines(plan: RoutingPlan, explanation: Balance
   const { timing, dnsTtlSeconds } = plan.balancer;
   const section = (title: string, lines: readonly string[]): string[] =>
     lines.map((line, index) => (index === 0 ? title : "").padEnd(12) + line);
+  const sites = eligibleSites(plan);
+  const failover =
+    sites.length === 1
+      ? [`none: clients can only be sent to ${sites[0]}`]
+      : [
+          `estimated ${show(estimatedFailoverMs)}${providers.length > 0 ? ", and the provider's delay" : ""}: fall × interval + timeout = ${show(detectionMs)}, plus a TTL of ${show(dnsTtlSeconds * 1_000)}`,
+          "Outlast only moves clients. It neither replicates nor fences the application, so two sites may serve at once",
+        ];
   return [
     "",
     ...section("Name", [hostname]),
@@ -110,9 +119,6 @@ export function balancerExplanationLines(plan: RoutingPlan, explanation: Balance
           ...dnsServers.map(({ name, address }) => `${name} at ${address}`),
         ])),
     ...section("Check", [`${describeCheck(explanation)}, every ${show(timing.intervalMs)}`]),
-    ...section("Failover", [
-      `estimated ${show(estimatedFailoverMs)}${providers.length > 0 ? ", and the provider's delay" : ""}: fall × interval + timeout = ${show(detectionMs)}, plus a TTL of ${show(dnsTtlSeconds * 1_000)}`,
-      "Outlast only moves clients. It neither replicates nor fences the application, so two sites may serve at once",
-    ]),
+    ...section("Failover", failover),
   ];
 }

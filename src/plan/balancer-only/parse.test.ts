@@ -6,7 +6,7 @@ import { OutlastError } from "../../core/outcome.ts";
 import { hasWorkload } from "../../core/plan/plan.ts";
 import { checkPlan, loadRoutingPlan } from "../load.ts";
 import { parsePlan } from "../parse.ts";
-import { analyseBalancerOnlyPlan } from "./analyse.ts";
+import { analyseBalancerOnlyPlan, balancerExplanationLines } from "./analyse.ts";
 import { isBalancerOnly } from "./detect.ts";
 import { parseBalancerOnlyPlan } from "./parse.ts";
 
@@ -39,6 +39,17 @@ test("the example has no warning, and its failover time follows from the default
     port: 443,
   });
   assert.equal(explanation?.estimatedFailoverMs, 3 * 3_000 + 2_000 + 5_000);
+});
+
+test("a policy with one site is not described as failing over", () => {
+  const report = (primarySecondary: readonly string[]): string => {
+    const source = parsed({ "balancer.policy": { primarySecondary } });
+    const { plan, explanation } = analyseBalancerOnlyPlan(source, EXAMPLE);
+    assert.ok(plan !== null && explanation !== null);
+    return balancerExplanationLines(plan, explanation).join("\n");
+  };
+  assert.match(report(["paris"]), /^Failover +none: clients can only be sent to paris$/m);
+  assert.match(report(["paris", "virginia"]), /^Failover +estimated 16s/m);
 });
 
 test("routing commands load both kinds of plan, and the others refuse a balancer alone", async () => {
