@@ -1,6 +1,7 @@
 // Opens a socket, with or without TLS. The attempt is bounded by an abort signal.
 import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls, type SecureContextOptions } from "node:tls";
+import { errorMessage } from "../../runtime/error-message.ts";
 
 export interface DialTlsOptions extends Pick<SecureContextOptions, "ca" | "cert" | "key"> {
   /** Whether the server's certificate must be trusted and match the host. */
@@ -37,6 +38,8 @@ export function dialSocket(
     };
     const fail = (cause: Error) => {
       settle();
+      // If all of a host's addresses fail, Node.js reports them in an error with an empty message.
+      if (cause instanceof AggregateError) cause.message ||= cause.errors.map(errorMessage).join("; ");
       socket.on("error", () => undefined); // the failure is reported by the rejection
       socket.destroy();
       reject(cause);
