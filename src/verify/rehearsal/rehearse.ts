@@ -9,6 +9,7 @@ import { newBackupId } from "../../engines/backup/backup-id.ts";
 import { provideSandboxTools } from "../../platform/linux/sandbox/sandbox.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import { outlastVersion } from "../../platform/runtime/version.ts";
+import { removeAllLeftoverScans } from "../../storage/backup/external/scan-directory.ts";
 import { planAddresses } from "./addresses.ts";
 import { openEnvironment } from "./environment.ts";
 import { concludeRehearsal, type RehearsalResult } from "./result.ts";
@@ -62,6 +63,7 @@ async function run(
   const context = { ...outerContext, progress, signal: AbortSignal.any([outerContext.signal, stop.signal]) };
   const { clock, signal, cacheDirectory } = context;
   await removeLeftoverWorkspaces(cacheDirectory, progress);
+  await removeAllLeftoverScans(cacheDirectory);
   const tools = await provideSandboxTools(cacheDirectory, context);
   await using cleanup = new AsyncDisposableStack();
   const workspace = cleanup.use(await createWorkspace(context.directory, cacheDirectory)).directory;

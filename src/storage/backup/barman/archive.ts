@@ -10,6 +10,7 @@ import { foreignOwner } from "../../../platform/runtime/files/file-owner.ts";
 import { makeDirectory, removeTree } from "../../../platform/runtime/files/files.ts";
 import { addHistoryFile } from "../external/branches.ts";
 import { DamagedSegment, type ExternalArchive } from "../external/contract.ts";
+import { scanCacheOf, withScanDirectory } from "../external/scan-directory.ts";
 import { openBucket } from "../s3/bucket.ts";
 import { barmanFailure, type BarmanLocation, findBarmanServer } from "./command.ts";
 import { backupListSchema, type BarmanBackup, describeBarmanServer } from "./inventory.ts";
@@ -25,7 +26,7 @@ export async function openBarmanArchive(
 ): Promise<ExternalArchive<BarmanBackup>> {
   const server = await findBarmanServer(location);
   const bucket = await openBucket({ ...location, kind: "s3" }, env);
-  const scanCacheDirectory = join(cacheDirectory, "barman");
+  const scanCacheDirectory = scanCacheOf(cacheDirectory, "barman");
   const walRestoreHelp = await server.run("wal-restore", ["--help"], [], openingSignal);
   const testRecordDirectory = join(
     stateDirectory,
@@ -95,7 +96,7 @@ export async function openBarmanArchive(
       const problems = [...found.problems];
       for (const timeline of historyTimelines) {
         const name = timelineHistoryFile(timeline);
-        const text = await withStage(
+        const text = await withScanDirectory(
           scanCacheDirectory,
           async (stage) => await readFile(await download(name, stage, signal), "utf8"),
         );

@@ -20,6 +20,7 @@ import {
 import { fetchExternalBackup } from "./fetch-backup.ts";
 import { fetchExternalWal } from "./fetch-wal-range.ts";
 import { externalBackupId, externalClusterRecords } from "./records.ts";
+import { removeLeftoverScans } from "./scan-directory.ts";
 import { clusterSegmentBytes, readSegmentTimes } from "./segment-times.ts";
 import { deleteLocalRecords, readLocalRecords, saveLocalRecord } from "../repository/local-records.ts";
 
@@ -65,6 +66,7 @@ export function openExternalRepository<Backup extends ExternalBackup>(
 
   /** Parallel archiving and a running `expire` leave holes for a moment, so a problem counts only if a second read finds it too. */
   async function read(workload: string, signal: AbortSignal) {
+    await removeLeftoverScans(archive.scanCacheDirectory);
     const first = await readOnce(workload, signal);
     if (first.problems.length === 0) return first;
     const second = await readOnce(workload, signal);

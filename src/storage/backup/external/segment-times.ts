@@ -1,16 +1,12 @@
 // Reads the commit times in an archived WAL segment. The repository does not record them, so the segment is fetched once and the result cached.
 import { createHash } from "node:crypto";
-import { mkdtemp, stat } from "node:fs/promises";
+import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
-import {
-  makeDirectory,
-  readText,
-  removeTree,
-  writeFileAtomic,
-} from "../../../platform/runtime/files/files.ts";
+import { makeDirectory, readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
 import { scanWal } from "../../../engines/postgresql/backup/wal/records.ts";
 import type { ArchivedSegment, ExternalCluster, WalSource } from "./contract.ts";
+import { withScanDirectory } from "./scan-directory.ts";
 import { parseJsonOrNull } from "../../../core/text/parse-json.ts";
 
 /** initdb's default. It is assumed only if the archive is empty. */
@@ -51,15 +47,12 @@ export async function readSegmentTimes(
   const file = join(cache, `${key.digest("hex")}.json`);
   const cached = cachedTimes(await readText(file));
   if (cached !== null) return cached;
-  const directory = await mkdtemp(join(cache, "segments-"));
-  try {
+  return await withScanDirectory(cache, async (directory) => {
     await source.fetchSegments(next === null ? [segment] : [segment, next], directory, signal);
     const times = await scan(directory, segment.name, untilLsn, signal);
     await writeFileAtomic(file, JSON.stringify(times));
     return times;
-  } finally {
-    await removeTree(directory);
-  }
+  });
 }
 
 /** The segment size is not always recorded, so it is taken from the newest segment, which is read anyway. */

@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { ExternalArchive } from "../external/contract.ts";
+import { scanCacheOf } from "../external/scan-directory.ts";
 import { type PgbackrestStanza, pgbackrestFailure, runPgbackrest } from "./command.ts";
 import { fetchPgbackrestSegments } from "./fetch-segments.ts";
 import { readStanzaInventory, type StanzaBackup } from "./inventory.ts";
@@ -27,7 +28,7 @@ export function pgbackrestArchive(
     name: stanza,
     location: `pgbackrest:${stanza}`,
     errorCode: "PGBACKREST_FAILED",
-    scanCacheDirectory: join(pgbackrest.cacheDirectory, "pgbackrest"),
+    scanCacheDirectory: scanCacheOf(pgbackrest.cacheDirectory, "pgbackrest"),
     testRecordDirectory: join(stateDirectory, "pgbackrest", stanza),
     progress,
     readInventory: (signal) => readStanzaInventory(pgbackrest, signal),
