@@ -22,7 +22,8 @@ export const VERIFY_REHEARSALS_ERRORS = {
   },
   DUMP_UNREADABLE: {
     exitCodes: [1],
-    meaning: "The file is empty, truncated or damaged, or is not a dump of PostgreSQL or MariaDB.",
+    meaning:
+      "The file is empty, truncated, damaged or converted to UTF-16, or is not a dump of PostgreSQL or MariaDB.",
     remedy: "Check the exit code and the disk space of the job that writes the dump, and take a new one.",
   },
   ENVIRONMENT_FAILED: {

@@ -84,7 +84,26 @@ export async function readDumpHead(file: DumpFile, signal: AbortSignal): Promise
   const head = ["sh", "-c", `head -c ${HEAD_BYTES} | base64`];
   const { stdout, stderr } = await runCommand(pipedInto({ ...file, path }, head), { signal });
   if (stdout === "") throw unreadableDumpError(file.path, stderr.trim() || "the dump is empty");
-  return Buffer.from(stdout, "base64");
+  const bytes = Buffer.from(stdout, "base64");
+  refuseConvertedScript(file.path, bytes.toString("latin1"));
+  return bytes;
+}
+
+/** The database's client could not load such a script in a real recovery, so it is not converted here. */
+function refuseConvertedScript(path: string, head: string): void {
+  if (head.startsWith("\xff\xfe") || head.startsWith("\xfe\xff"))
+    throw definiteError(
+      "DUMP_UNREADABLE",
+      1,
+      "the file is encoded in UTF-16, as after a redirection with > in Windows PowerShell, and the database's client cannot load it",
+      path,
+      "take a new dump with 'pg_dump --file' or 'mariadb-dump --result-file'",
+    );
+  if (/^(?:--|\/\*)[^\n]*$/.test(head) && head.includes("\r"))
+    throw unreadableDumpError(
+      path,
+      "the script's lines end with carriage returns alone, and the database's client cannot load it",
+    );
 }
 
 /** Returns the lines of the command's output that match an extended regular expression. Throws DUMP_UNREADABLE if anything reports an error. */

@@ -211,6 +211,8 @@ for (const [title, script, cause] of [
   ],
   ["has only the schema", "pg_dump -s shop >dump", /has no rows/],
   ["is empty", ": >dump", /empty/],
+  ["was saved by Windows PowerShell", "pg_dump shop | iconv -f UTF-8 -t UTF-16 >dump", /UTF-16/],
+  ["has CR as its line end", "pg_dump shop | tr '\\n' '\\r' >dump", /carriage returns/],
   [
     "needs a missing extension",
     "pg_dump shop | sed 's/EXISTS dblink/EXISTS absent/' >dump",
