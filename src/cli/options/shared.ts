@@ -40,17 +40,24 @@ export const deadlineOption = (): Option =>
     .argParser(numberBetween(10, 60_000))
     .default(DEFAULT_CLIENT_TIMEOUT_MS);
 
-const SEARCH_TIMEOUT_MAX_MS = 86_400_000;
+const DAY_MS = 86_400_000;
+
+/** Parses a positive duration into whole milliseconds. */
+export const durationUpToDays =
+  (daysMax: number, example: string) =>
+  (text: string): number => {
+    const ms = parseDurationMs(text.trim());
+    if (ms !== null && ms > 0 && ms <= daysMax * DAY_MS) return Math.ceil(ms);
+    throw new InvalidArgumentError(
+      `expected a positive duration of at most ${daysMax}d, such as "${example}"`,
+    );
+  };
 
 export const searchTimeoutOption = (): Option =>
   new Option(
     "--search-timeout <duration>",
     "time limit of the search for missing or unlocked backup files (default: 20s)",
-  ).argParser((text) => {
-    const ms = parseDurationMs(text.trim());
-    if (ms !== null && ms > 0 && ms <= SEARCH_TIMEOUT_MAX_MS) return Math.ceil(ms);
-    throw new InvalidArgumentError('expected a positive duration of at most 1d, such as "10m"');
-  });
+  ).argParser(durationUpToDays(1, "10m"));
 
 /** An option for positive controls or for Outlast's own processes, which the help omits. */
 export const hiddenOption = (flags: string, description?: string): Option =>

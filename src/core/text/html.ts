@@ -45,3 +45,14 @@ export const safeJson = (value: unknown): string =>
 /** The start of a self-contained page, up to its body. `policy` is a content security policy. */
 export const pageHead = (title: string, style: string, policy: string | null): Html => html`<!doctype html>
 <html lang="en"><head><meta charset="utf-8">${policy === null ? null : html`<meta http-equiv="Content-Security-Policy" content="${policy}">`}<meta name="viewport" content="width=device-width,initial-scale=1"><meta name="color-scheme" content="light dark"><link rel="icon" href="data:,"><title>${title}</title><style>${trustedHtml(style)}</style></head>`;
+
+/** The content security policy of a self-contained report. `scriptHash` is the SHA-256 of its only script, in base64. */
+export const reportPolicy = (scriptHash?: string): string =>
+  [
+    "default-src 'none'",
+    "style-src 'unsafe-inline'",
+    ...(scriptHash === undefined ? [] : [`script-src 'sha256-${scriptHash}'`]),
+    "img-src data:",
+    "base-uri 'none'",
+    "form-action 'none'",
+  ].join("; ");

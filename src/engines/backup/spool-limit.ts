@@ -1,14 +1,13 @@
 // Keeps a spool from filling its file system during a repository outage. The database may share that file system, and
 // archiving the spool needs some space too.
-import { statfs } from "node:fs/promises";
 import { OutlastError } from "../../core/outcome.ts";
+import { diskSpace } from "../../platform/runtime/files/disk-space.ts";
 
 /** Throws BACKUP_SPOOL_FAILED if the spool takes more than `share` of the space that would be free without it. */
 export async function requireSpoolSpace(directory: string, spoolBytes: number, share: number): Promise<void> {
-  const { bavail, bsize, blocks } = await statfs(directory);
-  const freeBytes = bavail * bsize;
+  const { freeBytes, totalBytes } = await diskSpace(directory);
   // Some network and FUSE file systems report no size.
-  if (blocks === 0 || spoolBytes <= share * (spoolBytes + freeBytes)) return;
+  if (totalBytes === 0 || spoolBytes <= share * (spoolBytes + freeBytes)) return;
   throw new OutlastError({
     code: "BACKUP_SPOOL_FAILED",
     definite: true,

@@ -1,6 +1,6 @@
 // Checks that a clone fits on a file system beside the data that it will replace.
-import { statfs } from "node:fs/promises";
 import { done, type Outcome } from "../../core/outcome.ts";
+import { diskSpace } from "../../platform/runtime/files/disk-space.ts";
 import type { MemberSpec } from "../contracts/engine.ts";
 import { definiteFailure } from "./failures.ts";
 import { describeMemberData } from "./stopped-member.ts";
@@ -16,8 +16,8 @@ export async function requireCloneSpace(
   path: string,
   bytes: number,
 ): Promise<Outcome> {
-  const { bavail, bsize } = await statfs(path);
-  const [neededMb, freeMb] = [Math.ceil(withMargin(bytes) / MB), Math.floor((bavail * bsize) / MB)];
+  const { freeBytes } = await diskSpace(path);
+  const [neededMb, freeMb] = [Math.ceil(withMargin(bytes) / MB), Math.floor(freeBytes / MB)];
   if (freeMb >= neededMb) return done(undefined);
   return definiteFailure(
     "NO_SPACE_FOR_CLONE",

@@ -3,7 +3,7 @@
 //
 //   NAME.txt    the report, written last
 //   NAME.raw/   parts of binlog files, or WAL segments; absent if there are none
-import { open, statfs } from "node:fs/promises";
+import { open } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { done, type Outcome } from "../../core/outcome.ts";
 import { orDiskFailure } from "../../platform/runtime/files/disk-failure.ts";
@@ -14,6 +14,7 @@ import {
   syncDirectory,
   writeFileAtomic,
 } from "../../platform/runtime/files/files.ts";
+import { diskSpace } from "../../platform/runtime/files/disk-space.ts";
 import type { MemberSpec } from "../contracts/engine.ts";
 import { definiteFailure } from "./failures.ts";
 import { describeMemberData } from "./stopped-member.ts";
@@ -87,8 +88,8 @@ export async function saveDivergentWrites(
     .flatMap(({ ranges }) => ranges)
     .reduce((sum, { start, end }) => sum + end - start, Buffer.byteLength(report));
   // Checked first, so that the repeated attempts do not fill the disk.
-  const { bavail, bsize } = await statfs(directory);
-  if (bytes > bavail * bsize)
+  const { freeBytes } = await diskSpace(directory);
+  if (bytes > freeBytes)
     return refuse("not enough disk space", `make ${Math.ceil(bytes / MB)} MB available on that file system`);
   const written = await orDiskFailure(writeDurably(reportFile, report, extracts));
   if (written.kind === "done") return done(undefined);

@@ -1,10 +1,10 @@
 // Checks that evidence can be stored before a drill starts, because a drill without evidence proves nothing.
-import { statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { definiteError, OutlastError } from "../../core/outcome.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
 import { makeDirectory, removeTree, writeFileAtomic } from "../../platform/runtime/files/files.ts";
 import { newId } from "../../platform/runtime/random.ts";
+import { diskSpace } from "../../platform/runtime/files/disk-space.ts";
 
 /** A one-minute drill leaves 2-10 MB, and its history briefly exists both compressed and uncompressed. */
 const FREE_MIN_BYTES = 32 * 1024 * 1024;
@@ -29,8 +29,7 @@ export async function prepareEvidenceRoot(
       cause,
     });
   }
-  const { bavail, bsize } = await statfs(root);
-  const freeBytes = bavail * bsize;
+  const { freeBytes } = await diskSpace(root);
   if (freeBytes >= FREE_MIN_BYTES) return;
   throw definiteError(
     "EVIDENCE_DISK_FULL",

@@ -2,7 +2,7 @@
 //
 // A file in the cache names the directory, and is locked while the rehearsal runs. The kernel releases the lock of a killed
 // process, so the next rehearsal can tell which directories are left over, wherever they are.
-import { rm, statfs, writeFile } from "node:fs/promises";
+import { rm, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { definiteError, type OutlastError, usageError } from "../../core/outcome.ts";
 import { formatBackupSize } from "../../storage/backup/output/listing.ts";
@@ -20,6 +20,7 @@ import {
 import { realPathOf } from "../../platform/runtime/files/real-path.ts";
 import { runCommand } from "../../platform/runtime/process.ts";
 import { newToken } from "../../platform/runtime/random.ts";
+import { diskSpace } from "../../platform/runtime/files/disk-space.ts";
 
 export interface Workspace extends AsyncDisposable {
   readonly directory: string;
@@ -86,9 +87,6 @@ export async function createWorkspace(parent: string, cacheDirectory: string): P
   return Object.assign(cleanup.move(), { directory });
 }
 
-const freeBytes = (directory: string): Promise<number> =>
-  statfs(directory).then(({ bavail, bsize }) => bavail * bsize);
-
 const diskFullError = (directory: string, what: string): OutlastError =>
   definiteError(
     "DISK_FULL",
@@ -100,7 +98,7 @@ const diskFullError = (directory: string, what: string): OutlastError =>
 
 /** Throws DISK_FULL. */
 export async function requireDiskSpace(directory: string, bytes: number): Promise<void> {
-  const [needed, free] = [bytes + SPARE_BYTES, await freeBytes(directory)];
+  const [needed, free] = [bytes + SPARE_BYTES, (await diskSpace(directory)).freeBytes];
   if (free < needed)
     throw diskFullError(
       directory,
@@ -119,17 +117,18 @@ export function watchDiskSpace(
 ): AsyncDisposable {
   const stop = new AbortController();
   const options = { clock, intervalMs: WATCH_INTERVAL_MS, signal: stop.signal };
-  const watching = waitUntil(async () => (await freeBytes(directory)) < SPARE_BYTES / 2, options).then(
-    (isFull) => {
-      if (isFull)
-        onFull(
-          diskFullError(
-            directory,
-            `the rehearsal was stopped, because less than ${formatBackupSize(SPARE_BYTES / 2)} of disk space was left`,
-          ),
-        );
-    },
-  );
+  const watching = waitUntil(
+    async () => (await diskSpace(directory)).freeBytes < SPARE_BYTES / 2,
+    options,
+  ).then((isFull) => {
+    if (isFull)
+      onFull(
+        diskFullError(
+          directory,
+          `the rehearsal was stopped, because less than ${formatBackupSize(SPARE_BYTES / 2)} of disk space was left`,
+        ),
+      );
+  });
   return {
     async [Symbol.asyncDispose]() {
       stop.abort();

@@ -1,10 +1,10 @@
 // `outlast rehearse`: restores backups into an isolated environment, starts the application and checks it; docs/how-to/rehearse.md.
 import { join, resolve } from "node:path";
-import { Command, InvalidArgumentError, Option } from "commander";
+import { Command, Option } from "commander";
 import { REPOSITORY_LOCATION_FORMS, parseRepositoryLocation } from "../../../core/backup.ts";
 import { usageError } from "../../../core/outcome.ts";
 import { shellQuote } from "../../../core/text/shell-quote.ts";
-import { formatDurationMs, parseDurationMs } from "../../../core/text/units.ts";
+import { formatDurationMs } from "../../../core/text/units.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { driverEnvironment } from "../../../platform/runtime/directories.ts";
 import { makeDirectory, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
@@ -17,7 +17,7 @@ import { rehearsalPage } from "../../../verify/rehearsal/report/page.ts";
 import { rehearsalText } from "../../../verify/rehearsal/report/text.ts";
 import type { RehearsalSpec } from "../../../verify/rehearsal/spec.ts";
 import { invalidLocationError, repositoryOptions } from "../../options/repository.ts";
-import { givenOptions, outputOption } from "../../options/shared.ts";
+import { durationUpToDays, givenOptions, outputOption } from "../../options/shared.ts";
 
 interface Options {
   readonly file?: string;
@@ -31,14 +31,8 @@ interface Options {
 }
 
 const EXIT_CODES = { passed: 0, failed: 1, inconclusive: 5 } as const;
-const KEEP_MAX_MS = 7 * 86_400_000;
+const KEEP_MAX_DAYS = 7;
 const BACKUP_OPTIONS = ["passwordFile", "credentialsFile", "workload"];
-
-function keepDuration(text: string): number {
-  const ms = parseDurationMs(text.trim());
-  if (ms !== null && ms > 0 && ms <= KEEP_MAX_MS) return ms;
-  throw new InvalidArgumentError('expected a positive duration of at most 7d, such as "30m"');
-}
 
 function rehearsalOfBackup(
   backup: string,
@@ -140,7 +134,7 @@ export function build(): Command {
     .addOption(
       new Option("--keep [duration]", "leave the environment running for this long after the report")
         .preset("1h")
-        .argParser(keepDuration),
+        .argParser(durationUpToDays(KEEP_MAX_DAYS, "30m")),
     )
     .addOption(outputOption())
     .action(run);

@@ -10,10 +10,10 @@ import {
   readlink,
   realpath,
   rm,
-  statfs,
   unlink,
 } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
+import { diskSpace } from "../../../platform/runtime/files/disk-space.ts";
 import { EXT_TYPES, findMount, type Mount } from "./mounts.ts";
 
 export type SyncCall = "fsync" | "fdatasync" | "none";
@@ -66,13 +66,13 @@ export const FILE_OPERATIONS = {
     const listedMount = findMount(await readFile("/proc/self/mountinfo", "utf8"), id);
     if (listedMount === null) throw new Error("its file system is not in /proc/self/mountinfo");
     const mount = await withSuperblockOptions(listedMount, (await handle.stat({ bigint: true })).dev);
-    const { bavail, bsize } = await statfs(directory);
+    const { freeBytes } = await diskSpace(directory);
     const fstab = await readFile("/etc/fstab", "utf8").catch((cause: unknown) => {
       if (codeOf(cause) === "ENOENT" || codeOf(cause) === "EACCES") return "";
       throw cause;
     });
     const notWritable = await access(directory, constants.W_OK).then(() => null, codeOf);
-    return { path: await realpath(directory), mount, fstab, freeBytes: bavail * bsize, notWritable };
+    return { path: await realpath(directory), mount, fstab, freeBytes, notWritable };
   },
 
   async createDirectory(path: string): Promise<void> {

@@ -1,5 +1,5 @@
 // Inspects an existing server, running or stopped, without changing anything.
-import { readdir, readFile, realpath, stat, statfs } from "node:fs/promises";
+import { readdir, readFile, realpath, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { asUnprivilegedUser } from "../../../platform/linux/unprivileged-user.ts";
 import { isInitialUserNamespace } from "../../../platform/linux/real-root.ts";
@@ -21,6 +21,7 @@ import {
   supervisorOf,
 } from "./running-server.ts";
 import { ifMissing } from "../../../platform/runtime/files/expected-errors.ts";
+import { diskSpace } from "../../../platform/runtime/files/disk-space.ts";
 
 /** What the data directory shows, regardless of who runs the server. */
 export interface InspectedData {
@@ -92,11 +93,6 @@ async function physicalSlots(dataPath: string): Promise<string[]> {
   return slots.flat();
 }
 
-async function freeBytes(path: string): Promise<number> {
-  const { bavail, bsize } = await statfs(path);
-  return bavail * bsize;
-}
-
 /** Returns null if the directory does not exist. */
 export async function inspectDataDirectory(givenPath: string): Promise<InspectedData | null> {
   const dataPath = await realpath(givenPath).catch(ifMissing(null));
@@ -126,8 +122,8 @@ export async function inspectDataDirectory(givenPath: string): Promise<Inspected
     debian,
     walDirectory: isData ? await configuredWalDirectory(dataPath) : null,
     freeBytes: Math.min(
-      await freeBytes(dataPath),
-      isData ? await freeBytes(join(dataPath, "pg_wal")) : Infinity,
+      (await diskSpace(dataPath)).freeBytes,
+      isData ? (await diskSpace(join(dataPath, "pg_wal"))).freeBytes : Infinity,
     ),
     slots: await physicalSlots(dataPath),
     autoConf: withoutOverrides((await readText(join(dataPath, AUTO_CONF))) ?? "", overrides),

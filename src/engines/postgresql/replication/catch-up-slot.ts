@@ -5,11 +5,11 @@
 //
 // The slot is temporary and belongs to a session of the standby's agent, so it never outlives that agent or its connection.
 // The primary's agent ends the session before the slot can fill the disk.
-import { statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { done, type Outcome } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
+import { diskSpace } from "../../../platform/runtime/files/disk-space.ts";
 import type { ActionProof, MemberAddress, MemberSpec } from "../../contracts/engine.ts";
 import { cloneApplicationName } from "../config/managed-settings.ts";
 import { postgresqlPeerOptions, startDatabasePool } from "../connection/agent-pool.ts";
@@ -134,6 +134,6 @@ export async function dropLargeCatchUpSlots(
 }
 
 export async function walFreeBytes({ memberDirectory }: MemberSpec): Promise<number> {
-  const { bavail, bsize } = await statfs(join(postgresqlLayout(memberDirectory).data, "pg_wal"));
-  return bavail * bsize;
+  const { freeBytes } = await diskSpace(join(postgresqlLayout(memberDirectory).data, "pg_wal"));
+  return freeBytes;
 }

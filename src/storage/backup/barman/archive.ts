@@ -1,23 +1,21 @@
 // Reads a Barman Cloud repository on S3, which CloudNativePG also writes; docs/how-to/backup.md.
 import { createHash } from "node:crypto";
-import { chown, mkdtemp, readFile, rename } from "node:fs/promises";
+import { mkdtemp, readFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { usageError } from "../../../core/outcome.ts";
 import { parseJsonOrNull } from "../../../core/text/parse-json.ts";
 import type { BackupContext } from "../../../engines/backup/contract.ts";
 import { timelineHistoryFile } from "../../../engines/postgresql/wal/timeline-history.ts";
-import { foreignOwner } from "../../../platform/runtime/files/file-owner.ts";
 import { makeDirectory, removeTree } from "../../../platform/runtime/files/files.ts";
 import { addHistoryFile } from "../external/branches.ts";
 import { DamagedSegment, type ExternalArchive } from "../external/contract.ts";
+import { fetchEachSegment, placeSegment } from "../external/fetch-segments.ts";
 import { scanCacheOf, withScanDirectory } from "../external/scan-directory.ts";
 import { openBucket } from "../s3/bucket.ts";
 import { barmanFailure, type BarmanLocation, findBarmanServer } from "./command.ts";
 import { backupListSchema, type BarmanBackup, describeBarmanServer } from "./inventory.ts";
 import { readRestoredParts, saveRestoredParts } from "./restored-parts.ts";
 import { segmentDamage } from "./segment-damage.ts";
-
-const CONCURRENCY = 4;
 
 export async function openBarmanArchive(
   location: BarmanLocation,
@@ -107,19 +105,13 @@ export async function openBarmanArchive(
     },
     hasWal: async () => false,
     fetchSegments: (segments, directory, signal) =>
-      withStage(directory, async (stage) => {
-        const owner = await foreignOwner(directory);
-        for (let index = 0; index < segments.length; index += CONCURRENCY) {
+      withStage(directory, (stage) =>
+        fetchEachSegment(segments, async ({ name, path }) => {
           // A segment may be wanted under the name of an earlier timeline.
-          const fetches = segments.slice(index, index + CONCURRENCY).map(async ({ name, path }) => {
-            const file = await downloadSegment(basename(path).slice(0, name.length), stage, signal);
-            if (owner !== null) await chown(file, owner.uid, owner.gid);
-            await rename(file, join(directory, name));
-          });
-          for (const result of await Promise.allSettled(fetches))
-            if (result.status === "rejected") throw result.reason;
-        }
-      }),
+          const file = await downloadSegment(basename(path).slice(0, name.length), stage, signal);
+          await placeSegment(file, directory, name);
+        }),
+      ),
     async restore({ label, tablespaces }, paths, signal) {
       // Barman restores a tablespace without a mapping to its path in production.
       const mappings = tablespaces.map(

@@ -1,14 +1,14 @@
 // Copies WAL segments out of a repository. It uses `repo-get`, because `archive-get` needs a data directory and may use the spool.
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { chown, rename, rm } from "node:fs/promises";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { orThrow } from "../../../core/outcome.ts";
 import { provideSystemTools, type SystemToolName } from "../../../platform/provisioning/system-tools.ts";
-import { foreignOwner } from "../../../platform/runtime/files/file-owner.ts";
 import { runCommand } from "../../../platform/runtime/process.ts";
 import { type PgbackrestStanza, runPgbackrest } from "./command.ts";
 import { type ArchivedSegment, DamagedSegment } from "../external/contract.ts";
+import { fetchEachSegment, placeSegment } from "../external/fetch-segments.ts";
 
 const DECOMPRESSORS: Readonly<Record<string, SystemToolName>> = {
   gz: "gzip",
@@ -18,7 +18,6 @@ const DECOMPRESSORS: Readonly<Record<string, SystemToolName>> = {
 };
 const DECOMPRESS = `umask 077 && exec "$1" -d -c <"$2" >"$3"`;
 const DECOMPRESS_MS = 600_000;
-const CONCURRENCY = 4;
 
 /** Each file gets its PostgreSQL name only after its checksum was verified. Throws DamagedSegment. */
 export async function fetchPgbackrestSegments(
@@ -27,13 +26,7 @@ export async function fetchPgbackrestSegments(
   directory: string,
   signal: AbortSignal,
 ): Promise<void> {
-  for (let index = 0; index < segments.length; index += CONCURRENCY) {
-    const batch = segments.slice(index, index + CONCURRENCY);
-    const results = await Promise.allSettled(
-      batch.map((each) => fetchOne(pgbackrest, each, directory, signal)),
-    );
-    for (const result of results) if (result.status === "rejected") throw result.reason;
-  }
+  await fetchEachSegment(segments, (segment) => fetchOne(pgbackrest, segment, directory, signal));
 }
 
 async function fetchOne(
@@ -67,9 +60,7 @@ async function fetchOne(
     const hash = createHash("sha1");
     for await (const chunk of createReadStream(plain, { signal })) hash.update(chunk as Buffer);
     if (hash.digest("hex") !== checksum) throw damaged("its checksum does not match");
-    const owner = await foreignOwner(directory);
-    if (owner !== null) await chown(plain, owner.uid, owner.gid);
-    await rename(plain, join(directory, name));
+    await placeSegment(plain, directory, name);
   } finally {
     for (const file of [stored, plain]) await rm(file, { force: true });
   }

@@ -1,11 +1,12 @@
 // Manages the snapshots on a replica's disk, and the writable subvolume `live` on the primary. Each snapshot contains
 // its own metadata, so the two are replicated atomically.
-import { rename, statfs, writeFile } from "node:fs/promises";
+import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { definiteError } from "../../../core/outcome.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import { listDirectory, fileSize, removeTree } from "../../../platform/runtime/files/files.ts";
 import { runCommandOk } from "../../../platform/runtime/process.ts";
+import { diskSpace } from "../../../platform/runtime/files/disk-space.ts";
 import type { ReplicaHistory } from "../synchronous/metadata.ts";
 import { type BtrfsDisk, LIVE_SUBVOLUME } from "./disk.ts";
 import { type VolumeSnapshot, nextSnapshotName } from "./ancestry.ts";
@@ -175,8 +176,8 @@ function reservedSpaceOn({ topMount, btrfs }: Pick<BtrfsDisk, "topMount" | "btrf
   const reserveFile = join(topMount, "room");
   return {
     async isDiskNearlyFull() {
-      const { bavail, blocks } = await statfs(topMount);
-      return bavail < blocks * LOW_SPACE_RATIO;
+      const { freeBytes, totalBytes } = await diskSpace(topMount);
+      return freeBytes < totalBytes * LOW_SPACE_RATIO;
     },
     async create() {
       if ((await fileSize(reserveFile)) === RESERVE_BYTES) return true;

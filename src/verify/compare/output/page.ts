@@ -1,6 +1,6 @@
 // Renders a comparison as one self-contained HTML page, without scripts or network requests. Pure.
 import { BASE_STYLE } from "../../../core/text/html-style.ts";
-import { type Html, html, pageHead } from "../../../core/text/html.ts";
+import { type Html, html, pageHead, reportPolicy } from "../../../core/text/html.ts";
 import { EVIDENCE_FILES } from "../../evidence/write-evidence.ts";
 import type { ComparedVariant, Comparison } from "../comparison.ts";
 import { COMPARISON_FILES } from "../directory.ts";
@@ -16,9 +16,6 @@ import {
   type TableCell,
   verdictLabel,
 } from "./table.ts";
-
-const POLICY =
-  "default-src 'none'; style-src 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'";
 
 const STYLE = `${BASE_STYLE}
 .v0{--v:var(--p0)}.v1{--v:var(--p1)}.v2{--v:var(--p2)}.v3{--v:var(--p3)}.v4{--v:var(--p4)}.v5{--v:var(--p5)}.v6{--v:var(--muted)}
@@ -111,7 +108,7 @@ export function comparisonPage(comparison: Comparison): string {
       : objectiveMet
         ? ["met", "Objectives met"]
         : ["missed", "Objectives missed"];
-  return html`${pageHead(`Strategies for ${metadata.planName} – Outlast comparison`, STYLE, POLICY)}
+  return html`${pageHead(`Strategies for ${metadata.planName} – Outlast comparison`, STYLE, reportPolicy())}
 <body>
 <header class="top"><div class="kicker"><b>Outlast comparison</b><span>${drills.finished} of ${drills.planned} drills finished</span></div>
 <div class="verdict"><h1>Strategies for ${metadata.planName}</h1><span class="badge ${tone}">${badge}</span></div>

@@ -10,7 +10,7 @@ import { clientsSection } from "./clients-section.ts";
 import { environmentSection } from "./environment-section.ts";
 import { divergenceSection } from "./divergence-section.ts";
 import { definitionsSection } from "./definitions-section.ts";
-import { type Html, html, safeJson, trustedHtml, pageHead } from "../../../core/text/html.ts";
+import { type Html, html, safeJson, trustedHtml, pageHead, reportPolicy } from "../../../core/text/html.ts";
 import { outagesSection } from "./outages-section.ts";
 import { recoverySection } from "./recovery-section.ts";
 import { runsSection } from "./runs-section.ts";
@@ -63,13 +63,12 @@ export function reportPage(input: ReportInput): string {
     zeroLabel: describeTimeOrigin(result.status),
     marks,
   };
-  const policy = `default-src 'none'; style-src 'unsafe-inline'; script-src 'sha256-${hashOf(REPORT_SCRIPT)}'; img-src data:; base-uri 'none'; form-action 'none'`;
   const complete = result.status.phase === "complete";
   const measured = complete && result.status.partitions === undefined;
   // A measurement has no events from the database, only those of its own clients.
   const hasTimeline = !isMeasurement(result) && (complete || input.events.length > 0);
   const { events: _inTheList, ...status } = result.status;
-  const page = html`${pageHead(`${drillTitle(result)} – Outlast drill ${result.metadata.id}`, BASE_STYLE, policy)}
+  const page = html`${pageHead(`${drillTitle(result)} – Outlast drill ${result.metadata.id}`, BASE_STYLE, reportPolicy(hashOf(REPORT_SCRIPT)))}
 <body>
 ${summarySection(result)}
 <main>

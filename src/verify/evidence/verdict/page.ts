@@ -1,7 +1,7 @@
 // Renders verdicts as a self-contained HTML page that needs no prior knowledge of histories. Pure.
 import type { Verdict, VerdictTable } from "../../../core/results/verdict.ts";
 import { formatCount } from "../../../core/text/quantities.ts";
-import { type Html, html, trustedHtml, pageHead } from "../../../core/text/html.ts";
+import { type Html, html, trustedHtml, pageHead, reportPolicy } from "../../../core/text/html.ts";
 import { BASE_STYLE } from "../../../core/text/html-style.ts";
 import { chartSection } from "./chart-section.ts";
 import { columnTitle } from "./column-title.ts";
@@ -83,13 +83,11 @@ const worst = (results: readonly CheckResult[]): Verdict["verdict"] =>
 
 export function verdictsPage(history: string, results: readonly CheckResult[], version: string): string {
   const overall = worst(results);
-  const policy =
-    "default-src 'none'; style-src 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'";
   const counts = (["valid", "invalid", "unknown"] as const)
     .map((each) => ({ each, number: results.filter(({ verdict }) => verdict.verdict === each).length }))
     .filter(({ number }) => number > 0)
     .map(({ each, number }) => `${number} ${each}`);
-  const page = html`${pageHead(`${overall} – ${history}`, BASE_STYLE + VERDICT_STYLE, policy)}
+  const page = html`${pageHead(`${overall} – ${history}`, BASE_STYLE + VERDICT_STYLE, reportPolicy())}
 <body>
 <header class="top"><div class="kicker"><b>Outlast judge</b><span class="mono">${history}</span></div>
 <div class="verdict"><h1>${results.length === 1 ? (results[0]?.verdict.model ?? "") : `${results.length} models`}</h1><span class="badge ${className(overall)}">${results.length === 1 ? BADGE[overall] : counts.join(", ")}</span></div></header>

@@ -1,5 +1,5 @@
 // Renders the result of a rehearsal as a self-contained HTML page without scripts. Pure.
-import { type Html, html, pageHead } from "../../../core/text/html.ts";
+import { type Html, html, pageHead, reportPolicy } from "../../../core/text/html.ts";
 import { BASE_STYLE } from "../../../core/text/html-style.ts";
 import { formatShortDuration } from "../../../core/text/quantities.ts";
 import { PHASES, type RehearsalResult } from "../result.ts";
@@ -18,8 +18,6 @@ import {
 
 type Status = RehearsalResult["status"];
 
-const POLICY =
-  "default-src 'none'; style-src 'unsafe-inline'; img-src data:; base-uri 'none'; form-action 'none'";
 const BADGES = {
   passed: html`<span class="badge met">✓ Passed</span>`,
   failed: html`<span class="badge missed">✕ Failed</span>`,
@@ -92,7 +90,7 @@ export function rehearsalPage(result: RehearsalResult): string {
   const sources = status.sources.map(
     (source) => html`${sourceCells(source).map((cell) => html`<td>${cell}</td>`)}`,
   );
-  const page = html`${pageHead(`Rehearsal ${metadata.name}: ${status.outcome}`, `${BASE_STYLE}li{overflow-wrap:anywhere}`, POLICY)}
+  const page = html`${pageHead(`Rehearsal ${metadata.name}: ${status.outcome}`, `${BASE_STYLE}li{overflow-wrap:anywhere}`, reportPolicy())}
 <body>
 <header class="top"><div class="kicker"><b>Outlast rehearsal</b><span>${metadata.start}</span><span class="mono">${metadata.id}</span></div>
 <div class="verdict"><h1>${metadata.name}</h1>${BADGES[status.outcome]}</div>

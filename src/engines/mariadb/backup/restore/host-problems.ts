@@ -1,5 +1,5 @@
 // Finds what a restored MariaDB needs and this host lacks: the libraries of plugins and functions, and its address.
-import { failing, type Problem, warning } from "../../../../core/problem.ts";
+import { failing, type Problem } from "../../../../core/problem.ts";
 import { canListen } from "../../../../platform/runtime/can-listen.ts";
 import type { RestoreDelivery } from "../../../backup/contract.ts";
 import { type MariadbServerSettings, RESTORED_OPTION_FILE } from "../server-settings.ts";
@@ -16,7 +16,7 @@ export async function restoredMariadbProblems(
     [...serverLog.matchAll(UNLOADED_LIBRARY)].map(([message, library]) => [library, message]),
   );
   const problems = [...libraries.values()].map((message) =>
-    (role === "copy" ? warning : failing)(
+    failing(
       "DATABASE_UNUSABLE",
       `a plugin or function cannot be loaded on this host: ${message}`,
       "install the missing library on this host before you start the server",

@@ -6,6 +6,7 @@ import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
 import { listDirectory, fileSize } from "../../../../platform/runtime/files/files.ts";
 import type { RestoreResult, RestoreTask } from "../../../backup/contract.ts";
 import { countRows } from "../../../backup/count-rows.ts";
+import { withSeverityForUse } from "../../../backup/host-problems.ts";
 import { UNRECORDED_STEPS } from "../../../backup/restore-directory.ts";
 import { type BinlogStopPoint, stopPointAt, ambiguousIntervalAt } from "../binlog/stop-points.ts";
 import { deliverMariadbRestore, refuseUnsupportedDelivery } from "./deliver.ts";
@@ -56,14 +57,7 @@ export async function restoreMariadb(task: RestoreTask): Promise<RestoreResult> 
   return {
     ...contents,
     ...delivered,
-    ...(task.isRehearsal === true
-      ? {
-          problems: (delivered.problems ?? []).map((problem) => ({
-            ...problem,
-            severity: "failing" as const,
-          })),
-        }
-      : {}),
+    problems: withSeverityForUse(delivered.problems ?? [], task),
     lastWriteAt,
     copiedMs,
     replayedMs: clock.nowMs() - startedMs - copiedMs,

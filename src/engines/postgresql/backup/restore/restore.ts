@@ -2,7 +2,6 @@
 import { rm, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { orThrow, OutlastError } from "../../../../core/outcome.ts";
-import type { Problem } from "../../../../core/problem.ts";
 import { provisionPostgresql } from "../../provision/provision.ts";
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
 import { removeTree, listDirectory } from "../../../../platform/runtime/files/files.ts";
@@ -15,6 +14,7 @@ import {
 } from "../../../backup/restore-choice.ts";
 import type { RestoreResult, RestoreTask } from "../../../backup/contract.ts";
 import { readBackupCatalogue } from "../../../backup/read-catalogue.ts";
+import { withSeverityForUse } from "../../../backup/host-problems.ts";
 import { UNRECORDED_STEPS } from "../../../backup/restore-directory.ts";
 import { readBootstrapSuperuser } from "../isolated/shared-catalogs.ts";
 import { deliverPostgresqlRestore } from "../delivery/deliver.ts";
@@ -142,13 +142,7 @@ async function recover(task: RestoreTask, delivers: boolean): Promise<RestoreRes
   const delivered = delivers
     ? await deliverPostgresqlRestore(task, serverSpec.programs)
     : { start: null, problems: [] };
-  // A copy is for reading what it can offer, as before a restore of rows.
-  const problems = [...(delivered.problems ?? []), ...(recovered.problems ?? [])].map(
-    (problem): Problem =>
-      (task.delivery?.role ?? "copy") === "copy" && task.isRehearsal !== true
-        ? { ...problem, severity: "warning" }
-        : problem,
-  );
+  const problems = withSeverityForUse([...(delivered.problems ?? []), ...(recovered.problems ?? [])], task);
   return { ...recovered, ...delivered, problems, copiedMs, replayedMs: clock.nowMs() - startMs - copiedMs };
 }
 

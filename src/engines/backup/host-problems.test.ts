@@ -1,0 +1,14 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { failing, warning } from "../../core/problem.ts";
+import { withSeverityForUse } from "./host-problems.ts";
+
+const PROBLEMS = [failing, warning].map((problem) => problem("DATABASE_UNUSABLE", "", ""));
+const severities = (task: Parameters<typeof withSeverityForUse>[1]) =>
+  withSeverityForUse(PROBLEMS, task).map(({ severity }) => severity);
+
+test("what the host lacks fails every restore except that of a copy for reading", () => {
+  assert.deepEqual(severities({}), ["warning", "warning"]);
+  assert.deepEqual(severities({ isRehearsal: true }), ["failing", "warning"]);
+  assert.deepEqual(severities({ delivery: { role: "replacement", settings: {} } }), ["failing", "warning"]);
+});
