@@ -60,7 +60,7 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   "eastwest rotate": ["outlast eastwest rotate -f plan.yaml --member paris"],
   volume: ["outlast volume status --folder /srv/volume"],
   "volume serve": [
-    "outlast volume serve --folder /srv/volume --name data --size 20GiB --listen 10.0.1.10:7500 --peer 10.0.2.10:7500 --secret volume.secret",
+    "outlast volume serve --folder /srv/volume --name data --size 20GiB --listen 10.0.1.10:7410 --peer 10.0.2.10:7410 --secret volume.secret",
   ],
   "volume promote": ["outlast volume promote --folder /srv/volume --epoch 2"],
   "volume demote": ["outlast volume demote --folder /srv/volume"],

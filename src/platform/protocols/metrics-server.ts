@@ -48,7 +48,7 @@ export async function serveMetrics(
     throw usageError(
       `invalid address "${listen}": expected ADDRESS:PORT, with an IPv6 address in brackets`,
       "--listen",
-      "for example --listen 127.0.0.1:7410 or --listen [::1]:7410",
+      "for example --listen 127.0.0.1:7440 or --listen [::1]:7440",
     );
   let pendingScrape: Promise<readonly MetricSample[]> | null = null;
   const shared = () => {
