@@ -182,7 +182,6 @@ const IN_PAIRS = within(
     "strategies/volume-replication/slow/",
     "asynchronous",
     "backup",
-    "drill",
     "killed-agents",
     "member",
     "old-primary",

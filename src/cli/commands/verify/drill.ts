@@ -142,7 +142,7 @@ export function build(): Command {
       numberBetween(1, 600),
       10,
     )
-    .option("--after <s>", "seconds of load after recovery", numberBetween(2, 600), 4)
+    .option("--after <s>", "minimum seconds of load after recovery", numberBetween(2, 600), 4)
     .addOption(evidenceOption())
     .addOption(verboseOption())
     .option(

@@ -5,7 +5,8 @@ import type { RecoveryPredictor } from "../../../strategies/contract.ts";
 import { strategyOf } from "../../../strategies/table.ts";
 import type { LabChange } from "../../lab/changes.ts";
 import { runTag } from "../../load/schedule.ts";
-import { sitesHit } from "../lab/faults/fault.ts";
+import { areCountedClientsServed } from "../lab/client-progress.ts";
+import { type FaultTarget, sitesHit } from "../lab/faults/fault.ts";
 import { memberProcess } from "../lab/faults/processes.ts";
 import { lostSites } from "../lab/inject-fault.ts";
 import { labDrillCriteria, worstCountedClients } from "../lab/lab-criteria.ts";
@@ -43,6 +44,7 @@ export const engineWorkload =
     let predictRecovery: RecoveryPredictor | null = null;
     let accounts: DrillAccounts | null = null;
     let hasWritten = false;
+    const criteria = (target: FaultTarget) => runbook.adjustCriteria(labDrillCriteria(plan, request, target));
     return {
       watch,
       longestHoldMs: runbook.longestMs,
@@ -111,6 +113,16 @@ export const engineWorkload =
             () => describeNotServing(currentView(), plan, `not caught up: ${lost.join(", ") || "a replica"}`),
           ));
       },
+      async waitUntilServedAgain({ target, healedNs }) {
+        const { objectives, excludedFromRto } = criteria(target);
+        const regions = plan.regions.map(({ name }) => name);
+        // An outage that outlasts the objective has missed it, whenever it ends.
+        const withinMs = Math.min(objectives.recoveryTimeMs ?? 0, servesWithinMs(context));
+        await watch.until(
+          (view) => areCountedClientsServed(view, regions, excludedFromRto, healedNs),
+          withinMs,
+        );
+      },
       marks: () => runbook.marks(),
       async readBack(loads, deletedId) {
         if (deletedId !== null) await deleteWrite(deletedId, drill);
@@ -121,7 +133,7 @@ export const engineWorkload =
           failures: [...failures, ...settled.failures],
         };
       },
-      criteria: (target) => runbook.adjustCriteria(labDrillCriteria(plan, request, target)),
+      criteria,
       [Symbol.dispose]() {
         watch[Symbol.dispose]();
         if (hasWritten) context.earlierTags.push(runTag(originNs));

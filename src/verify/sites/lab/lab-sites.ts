@@ -98,7 +98,8 @@ export const labSites =
         );
         ({ fidelity } = injected);
         const redundancyRestoredAtMs = (await workload.waitUntilRedundant(injected)) ? nowNs() / 1e6 : null;
-        await Promise.all([pause(phasesMs.after), workload.waitUntilServedAgain?.(injected.healedNs)]);
+        await pause(phasesMs.after);
+        await workload.waitUntilServedAgain(injected);
         const [faultMark, healMark] = faultMarks(injected, hitsLeader, originNs);
         marks.push(faultMark, ...(workload.marks?.() ?? []), healMark);
         return { redundancyRestoredAtMs };

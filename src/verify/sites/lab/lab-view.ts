@@ -5,8 +5,9 @@ import { dataSites, type Plan } from "../../../core/plan/plan.ts";
 import type { RedundancyView } from "../../../strategies/contract.ts";
 import { strategyOf } from "../../../strategies/table.ts";
 import { hostsStoppedBy, type StoredLabChange } from "../../lab/stored-change.ts";
+import { type ClientProgress, withProgressReport } from "./client-progress.ts";
 
-export interface LabView extends RedundancyView {
+export interface LabView extends RedundancyView, ClientProgress {
   /** Site → when its member was last ready. */
   readonly memberReadyNs: ReadonlyMap<string, bigint>;
   readonly term: number;
@@ -21,6 +22,7 @@ export const EMPTY_LAB_VIEW: LabView = {
   term: 0,
   standbyReport: null,
   routes: new Map(),
+  progress: new Map(),
 };
 
 const withEntry = <K, V>(map: ReadonlyMap<K, V>, key: K, value: V): ReadonlyMap<K, V> =>
@@ -75,6 +77,8 @@ export function applyLabEvent(view: LabView, event: OutlastEvent): LabView {
         (updated, site) => withReadiness(updated, site, false, BigInt(event.at)),
         view,
       );
+    case "load-progress":
+      return withProgressReport(view, event);
     default:
       return view;
   }

@@ -40,8 +40,8 @@ export interface LabWorkload extends Disposable, Pick<DrillSites, "recipeText"> 
   hold(target: FaultTarget, hitsLeader: boolean, appliedNs: bigint): Promise<void>;
   /** Resolves to whether redundancy was restored after the heal. */
   waitUntilRedundant(injected: InjectedFault): Promise<boolean>;
-  /** Prolongs the drill's last phase until the clients are served. */
-  waitUntilServedAgain?(healedNs: bigint): Promise<unknown>;
+  /** Prolongs the drill's last phase until the clients are served, so that the length of a late outage is known. */
+  waitUntilServedAgain(injected: InjectedFault): Promise<unknown>;
   /** Returns the history's marks between the fault and the heal. */
   marks?(): readonly HistoryMark[];
   /** Runs after `loads` have stopped. `deletedId` is a positive control: an acknowledged write to delete first. */

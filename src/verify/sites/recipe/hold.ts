@@ -3,7 +3,8 @@
 import { formatSeconds } from "../../../core/text/quantities.ts";
 import { affectsAllSites, type LabFault } from "../lab/faults/fault.ts";
 import { diskFull } from "../lab/faults/degrade.ts";
-import { leaderClaims, recentSuccess, type RecipeView } from "./recipe-view.ts";
+import { recentSuccess } from "../lab/client-progress.ts";
+import { leaderClaims, type RecipeView } from "./recipe-view.ts";
 
 /** Longer than the window in which the checker needs to see clients served (src/checkers/availability/availability.ts). */
 export const SERVED_FOR_MS = 3_000;

@@ -8,7 +8,8 @@ import {
 import type { OpenPartitionedWorkload } from "../lab/partitions/partition-drill.ts";
 import { prepareRecipeRun, startRecipeJob } from "./clients.ts";
 import { SERVED_FOR_MS, SERVED_SHARE } from "./hold.ts";
-import { isMemberReady, leaderClaims, recentSuccess, type RecipeView } from "./recipe-view.ts";
+import { recentSuccess } from "../lab/client-progress.ts";
+import { isMemberReady, leaderClaims, type RecipeView } from "./recipe-view.ts";
 import { type RecipeContext, watchRecipeLab } from "./watch.ts";
 
 /** A side that behaves as documented from the start may still change when the product detects the partition. */

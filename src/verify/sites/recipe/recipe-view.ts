@@ -1,11 +1,12 @@
 // Folds the events of a recipe's lab into its current state. Pure. The state decides how long a drill waits; no
 // measurement depends on it. Logs are read one after another, so every entry keeps its time, and the newest wins.
 import { type OutlastEvent, eventLocationOf } from "../../../core/event.ts";
+import { type ClientProgress, withProgressReport } from "../lab/client-progress.ts";
 import { stoppedBy } from "../lab/lab-view.ts";
 
 type EventOf<Name extends OutlastEvent["event"]> = Extract<OutlastEvent, { event: Name }>;
 
-export interface RecipeView {
+export interface RecipeView extends ClientProgress {
   readonly hadFault: boolean;
   /** Site → its member's latest report. */
   readonly readiness: ReadonlyMap<string, EventOf<"readiness-changed">>;
@@ -17,8 +18,6 @@ export interface RecipeView {
   readonly stopped: ReadonlyMap<string, EventOf<"fault-applied">>;
   /** "HOST/PROCESS" → the latest start or exit of a lab process. */
   readonly processes: ReadonlyMap<string, EventOf<"process-started" | "process-exited">>;
-  /** The clients' location → their recent reports, oldest first. */
-  readonly progress: ReadonlyMap<string, readonly EventOf<"load-progress">[]>;
 }
 
 export const EMPTY_RECIPE_VIEW: RecipeView = {
@@ -30,9 +29,6 @@ export const EMPTY_RECIPE_VIEW: RecipeView = {
   processes: new Map(),
   progress: new Map(),
 };
-
-/** More than the longest period that a drill asks about: a partition table's final window and a deadline of a minute. */
-const REPORTS_KEPT_MAX = 150;
 
 const atNs = (event: Pick<OutlastEvent, "at"> | undefined): bigint => BigInt(event?.at ?? 0);
 
@@ -63,10 +59,8 @@ export function applyRecipeEvent(view: RecipeView, event: OutlastEvent): RecipeV
     case "process-started":
     case "process-exited":
       return { ...view, processes: withNewest(view.processes, event.process, event) };
-    case "load-progress": {
-      const reports = [...(view.progress.get(event.region) ?? []), event].slice(-REPORTS_KEPT_MAX);
-      return { ...view, progress: new Map([...view.progress, [event.region, reports]]) };
-    }
+    case "load-progress":
+      return withProgressReport(view, event);
     default:
       return view;
   }
@@ -94,28 +88,3 @@ export const leaderClaims = (view: RecipeView, process: string | null = null): L
     .filter((report) => report.leads && report.process === process && isCurrent(view, report.site, report))
     .map((report) => ({ site: report.site, sinceNs: atNs(report) }))
     .sort((a, b) => Number(b.sinceNs - a.sinceNs));
-
-/**
- * Returns, for each profile at a location, the share of its requests that succeeded in the last `forMs`. Returns null if
- * the clients have not reported for that long since `sinceNs`.
- */
-export function recentSuccess(
-  view: RecipeView,
-  location: string,
-  sinceNs: bigint,
-  forMs: number,
-): ReadonlyMap<string, number> | null {
-  const reports = view.progress.get(location) ?? [];
-  const fromNs = atNs(reports.at(-1)) - BigInt(Math.ceil(forMs * 1e6));
-  const [first] = reports;
-  if (first === undefined || fromNs < sinceNs || fromNs < atNs(first) - BigInt(first.windowMs * 1e6))
-    return null;
-  const counts = reports.filter((report) => atNs(report) > fromNs).flatMap(({ profiles }) => profiles);
-  return new Map(
-    [...Map.groupBy(counts, ({ profile }) => profile)].map(([profile, windows]) => {
-      const succeeded = windows.reduce((sum, { ok }) => sum + ok, 0);
-      const failed = windows.reduce((sum, { fail, unknown }) => sum + fail + unknown, 0);
-      return [profile, succeeded === 0 ? 0 : succeeded / (succeeded + failed)];
-    }),
-  );
-}

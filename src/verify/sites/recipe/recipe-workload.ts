@@ -158,7 +158,7 @@ export const recipeWorkload =
       hold: ({ site }, hitsLeader, appliedNs) => hold({ fault, site, hitsLeader, appliedNs, regions }),
       waitUntilRedundant: membersReturn,
       // A returning member may cause another election. If the clients never recover, the result says so.
-      waitUntilServedAgain: (healedNs) =>
+      waitUntilServedAgain: ({ healedNs }) =>
         watch.until((view) => areClientsServed(view, regions, healedNs), plan.failoverTimeoutMs),
       async readBack(loads, omittedId) {
         const histories = loads.map(({ historyFile }) => historyFile);

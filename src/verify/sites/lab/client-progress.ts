@@ -1,0 +1,63 @@
+// Keeps the recent reports of a lab's load generators, and tells from them whether the clients are served. Pure. This
+// decides how long a drill waits; no measurement depends on it.
+import { AVAILABILITY_DEFAULTS } from "../../../checkers/availability/availability.ts";
+import type { OutlastEvent } from "../../../core/event.ts";
+import type { DrillCriteria } from "../contract.ts";
+
+type ProgressReport = Extract<OutlastEvent, { event: "load-progress" }>;
+
+export interface ClientProgress {
+  /** The clients' location → their recent reports, oldest first. */
+  readonly progress: ReadonlyMap<string, readonly ProgressReport[]>;
+}
+
+/** More than the longest period that a drill asks about: a partition table's final window and a deadline of a minute. */
+const REPORTS_KEPT_MAX = 150;
+
+const atNs = (report: ProgressReport | undefined): bigint => BigInt(report?.at ?? 0);
+
+export function withProgressReport<View extends ClientProgress>(view: View, report: ProgressReport): View {
+  const reports = [...(view.progress.get(report.region) ?? []), report].slice(-REPORTS_KEPT_MAX);
+  return { ...view, progress: new Map([...view.progress, [report.region, reports]]) };
+}
+
+/**
+ * Returns, for each profile at a location, the share of its requests that succeeded in the last `forMs`. Returns null if
+ * the clients have not reported for that long since `sinceNs`.
+ */
+export function recentSuccess(
+  view: ClientProgress,
+  location: string,
+  sinceNs: bigint,
+  forMs: number,
+): ReadonlyMap<string, number> | null {
+  const reports = view.progress.get(location) ?? [];
+  const fromNs = atNs(reports.at(-1)) - BigInt(Math.ceil(forMs * 1e6));
+  const [first] = reports;
+  if (first === undefined || fromNs < sinceNs || fromNs < atNs(first) - BigInt(first.windowMs * 1e6))
+    return null;
+  const counts = reports.filter((report) => atNs(report) > fromNs).flatMap(({ profiles }) => profiles);
+  return new Map(
+    [...Map.groupBy(counts, ({ profile }) => profile)].map(([profile, windows]) => {
+      const succeeded = windows.reduce((sum, { ok }) => sum + ok, 0);
+      const failed = windows.reduce((sum, { fail, unknown }) => sum + fail + unknown, 0);
+      return [profile, succeeded === 0 ? 0 : succeeded / (succeeded + failed)];
+    }),
+  );
+}
+
+/** Whether no client that counts towards the RTO has failed in the latest window that the checker needs to see. */
+export const areCountedClientsServed = (
+  view: ClientProgress,
+  regions: readonly string[],
+  excluded: DrillCriteria["excludedFromRto"],
+  sinceNs: bigint,
+): boolean =>
+  regions.every((region) => {
+    if (excluded.regions.includes(region)) return true;
+    const shares = recentSuccess(view, region, sinceNs, AVAILABILITY_DEFAULTS.windowMs);
+    return (
+      shares !== null &&
+      [...shares].every(([profile, share]) => share === 1 || excluded.profiles.includes(profile))
+    );
+  });
