@@ -38,8 +38,7 @@ export function dialSocket(
     };
     const fail = (cause: Error) => {
       settle();
-      // If all of a host's addresses fail, Node.js reports them in an error with an empty message.
-      if (cause instanceof AggregateError) cause.message ||= cause.errors.map(errorMessage).join("; ");
+      cause.message ||= errorMessage(cause); // Drivers that are given this error read only its message.
       socket.on("error", () => undefined); // the failure is reported by the rejection
       socket.destroy();
       reject(cause);
