@@ -46,7 +46,7 @@ export interface TestCluster extends AsyncDisposable {
   readonly members: readonly TestMember[];
   observe(): Promise<Reading<MemberObservation>[]>;
   /** Like `until`, but a failure includes each member's state and the end of its log. */
-  until<T>(what: string, limitMs: number, ask: () => Promise<T | null>): Promise<T>;
+  until<T extends {}>(what: string, limitMs: number, ask: () => Promise<T | null>): Promise<T>;
 }
 
 const LOG_END_LINES = 20;

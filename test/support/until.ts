@@ -9,8 +9,9 @@ const INTERVAL_MAX_MS = 100;
 /**
  * Returns the first result of `probe` that is neither null nor false, and throws if there is none within `limitMs`. By
  * default the interval is a tenth of the time waited, so that short waits end promptly and long ones cost little CPU.
+ * The type excludes undefined, because a failed `find` would otherwise end the wait.
  */
-export async function until<T>(
+export async function until<T extends {}>(
   what: string,
   limitMs: number,
   probe: () => Promise<T | null | false> | T | null | false,
@@ -35,11 +36,15 @@ export async function eventually<T>(
 ): Promise<T> {
   let lastError = "no attempt threw";
   const probe = () =>
-    attempt().catch((cause: unknown) => {
-      lastError = String(cause);
-      return null;
-    });
-  return await until(what, limitMs, probe, everyMs).catch((cause: unknown) => {
+    attempt().then(
+      (value) => value !== null && value !== false && { value },
+      (cause: unknown) => {
+        lastError = String(cause);
+        return null;
+      },
+    );
+  const { value } = await until(what, limitMs, probe, everyMs).catch((cause: unknown) => {
     throw new Error(`${errorMessage(cause)}: ${lastError}`);
   });
+  return value;
 }

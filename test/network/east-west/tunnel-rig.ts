@@ -150,7 +150,7 @@ export async function launchMember(
       output += chunk.toString();
     });
   const at = { directory: options.directory };
-  const poll = async <T>(what: string, pick: (status: TunnelStatus) => T | null): Promise<T> => {
+  const poll = async <T extends {}>(what: string, pick: (status: TunnelStatus) => T | null): Promise<T> => {
     let last: unknown;
     return await until(
       what,
