@@ -90,3 +90,18 @@ test("a standby that no other host has reached is named as not checked", () => {
   const status = aggregateStatus(examplePostgresPlan(), responses, { wall: "2026-11-22T10:00:00.000Z" });
   assert.deepEqual(status.clientPath?.notChecked, ["standby london"]);
 });
+
+test("the status fails while the primary is a site that the routing policy omits", () => {
+  const statusFor = (order: readonly string[]) => {
+    const plan = examplePostgresPlan();
+    const balancer = { ...plan.balancer, policy: { kind: "primary-secondary" as const, order } };
+    const responses = EXAMPLE_SITES.map((site) => siteResponse(site));
+    const status = aggregateStatus({ ...plan, balancer }, responses, { wall: "2026-11-22T10:00:00.000Z" });
+    const problems = status.sites.flatMap(({ site, problems }) =>
+      problems.map(({ code }) => `${site} ${code}`),
+    );
+    return [status.asPromised, ...problems];
+  };
+  assert.deepEqual(statusFor(["frankfurt", "london"]), [false, "paris PRIMARY_NOT_ROUTED"]);
+  assert.deepEqual(statusFor(["london", "paris"]), [true]);
+});

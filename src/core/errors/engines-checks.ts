@@ -115,6 +115,13 @@ export const ENGINES_CHECKS_ERRORS = {
     remedy:
       "The primary's agent restores the role's password within seconds. If the problem persists, run `ALTER ROLE outlast SUPERUSER REPLICATION LOGIN` on the primary.",
   },
+  PRIMARY_NOT_ROUTED: {
+    exitCodes: [],
+    meaning:
+      "The primary is a site that the routing policy omits. Clients of the DNS name and of the virtual IP cannot write.",
+    remedy:
+      "Switch over to a listed site, or add the primary to `balancer.policy.primarySecondary` and restart the balancers.",
+  },
   READ_ONLY_BY_SETTING: {
     exitCodes: [],
     meaning:

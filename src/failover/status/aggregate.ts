@@ -4,7 +4,12 @@ import { type AgentStatus, reportedEpochOf, reportedProblemOf } from "../../core
 import type { FailureDomain, Plan } from "../../core/plan/plan.ts";
 import { siteDifferenceAdvice } from "./advice/site-differences.ts";
 import { inDoubtTransactionAdvice } from "./advice/in-doubt-transactions.ts";
-import { blockedPortProblemsOf, clientPathDoubt, clientPathStatus } from "./client-path.ts";
+import {
+  blockedPortProblemsOf,
+  clientPathDoubt,
+  clientPathStatus,
+  unroutedPrimaryProblemsOf,
+} from "./client-path.ts";
 import { type CurrentEpoch, epochDisagreements, staleOpenFences } from "./current-epoch.ts";
 import {
   availableCondition,
@@ -70,6 +75,7 @@ export function buildWorkloadStatus(
   const recoveryPointsMs = plan.objectives.map(({ recoveryPointMs }) => recoveryPointMs);
   const workflows = agentStatusOf(responses, currentEpoch?.reportedBy ?? null)?.recovery?.workflows;
   const failedDrill = lastDrill?.failed === true ? lastDrill.summary : null;
+  const sites = plan.sites.map(({ name }) => siteStatus(plan, name, responses, assessment));
   return assessment.amend({
     name: plan.name,
     phase,
@@ -78,7 +84,7 @@ export function buildWorkloadStatus(
     asPromised:
       staleOpenFences(responses, currentEpoch).length > 0
         ? false
-        : meetsObjectives(responses, requiredTolerances, conditions),
+        : meetsObjectives(sites, requiredTolerances, conditions),
     conditions,
     clientPath: isServing ? clientPathStatus(plan, responses) : null,
     survives: tolerances,
@@ -89,7 +95,7 @@ export function buildWorkloadStatus(
     lag: lagOf(responses, currentEpoch, wall),
     ...(plan.workload.engine === "mariadb" ? { lagUnit: "transactions" } : {}),
     cancelledCommits: cancelledCommits(responses, currentEpoch),
-    sites: plan.sites.map(({ name }) => siteStatus(name, responses, assessment)),
+    sites,
     disagreements: [...epochDisagreements(responses, currentEpoch), ...assessment.disagreements],
     paused: currentEpoch?.record.paused ?? null,
     running: runningOf(workflows?.running ?? null),
@@ -140,22 +146,30 @@ function domainsOf({ sites, objectives }: Plan): readonly FailureDomain[] {
 }
 
 /** Blocking problems first. */
-const allProblemsOf = (responses: readonly SiteResponse[], site: string): SiteStatus["problems"] =>
-  [...siteProblemsOf(responses, site), ...blockedPortProblemsOf(responses, site)].toSorted(
-    (a, b) => Number(isBlocking(b)) - Number(isBlocking(a)),
-  );
+const allProblemsOf = (
+  plan: Plan,
+  responses: readonly SiteResponse[],
+  site: string,
+  currentEpoch: CurrentEpoch | null,
+): SiteStatus["problems"] =>
+  [
+    ...siteProblemsOf(responses, site),
+    ...blockedPortProblemsOf(responses, site),
+    ...(site === currentEpoch?.record.primary ? unroutedPrimaryProblemsOf(plan, site) : []),
+  ].toSorted((a, b) => Number(isBlocking(b)) - Number(isBlocking(a)));
 
 /** Returns false if any check certainly fails, true if all certainly pass, and otherwise null. */
 function meetsObjectives(
-  responses: readonly SiteResponse[],
+  sites: readonly SiteStatus[],
   tolerances: readonly FaultTolerance[],
   conditions: readonly StatusCondition[],
 ): boolean | null {
   if (conditions.some(({ status }) => status === "False")) return false;
-  if (responses.some(({ site }) => allProblemsOf(responses, site).some(isBlocking))) return false;
+  const problems = sites.flatMap((site) => site.problems);
+  if (problems.some(isBlocking)) return false;
   if (tolerances.some(({ promised: count, atMost }) => atMost < count)) return false;
   const isCertain =
-    !responses.some(({ site }) => allProblemsOf(responses, site).some(({ unverified }) => unverified)) &&
+    !problems.some(({ unverified }) => unverified) &&
     conditions.every(({ status }) => status === "True") &&
     tolerances.every(({ promised: count, now: certain }) => certain >= count);
   return isCertain ? true : null;
@@ -220,6 +234,7 @@ function failoverLoss(responses: readonly SiteResponse[]): string | null {
 }
 
 function siteStatus(
+  plan: Plan,
   site: string,
   responses: readonly SiteResponse[],
   assessment: StatusAssessment,
@@ -254,7 +269,7 @@ function siteStatus(
     remark:
       status === null ? null : (remarkOf(status) ?? describeCatchUp(catchUpMs) ?? assessment.remark(site)),
     canTakeOver: canTakeOver(responses, site, siteRedundancy?.data ?? "unknown"),
-    problems: allProblemsOf(responses, site),
+    problems: allProblemsOf(plan, responses, site, currentEpoch),
     version: status === null || status.recovery?.role === "witness" ? null : status.engine.version,
     applyDelayMs: status?.recovery?.applyDelayMs ?? null,
     pendingRestart: status?.recovery?.pendingRestart ?? [],

@@ -1,7 +1,8 @@
 // Summarises how far the path of clients to the sites that can commit has been checked. Pure.
 import type { ServedPort } from "../../core/api/client-path.ts";
-import { isReadinessVerified, type SiteProblem } from "../../core/failover/site-problem.ts";
+import { blockingProblem, isReadinessVerified, type SiteProblem } from "../../core/failover/site-problem.ts";
 import type { Plan } from "../../core/plan/plan.ts";
+import { eligibleSites } from "../../network/balancer/routing/policy.ts";
 import { type ConditionVerdict, conditionVerdict, listSites } from "./conditions.ts";
 import { NOT_VERIFIED } from "./readiness.ts";
 import { agentStatusOf, siteReportOf, type SiteResponse } from "./site-response.ts";
@@ -12,6 +13,18 @@ export const blockedPortProblemsOf = (
   responses: readonly SiteResponse[],
   site: string,
 ): readonly SiteProblem[] => agentStatusOf(responses, site)?.clientPath?.problems ?? [];
+
+/** The balancers do not probe a site that their policy omits, so they keep sending clients to the former primary. */
+export const unroutedPrimaryProblemsOf = (plan: Plan, primary: string): readonly SiteProblem[] =>
+  eligibleSites(plan).includes(primary)
+    ? []
+    : [
+        blockingProblem(
+          "PRIMARY_NOT_ROUTED",
+          `the balancers send no clients to the primary, because primarySecondary does not list ${primary}`,
+          `run 'outlast switchover --to SITE' with a listed site, or add ${primary} to balancer.policy.primarySecondary and restart the balancers`,
+        ),
+      ];
 
 interface SitePath
   extends Pick<ServedPort, "reachedFrom" | "blockedFrom" | "notAdmitted" | "isHandshakeOnly"> {
