@@ -16,9 +16,16 @@ export const VERIFY_REHEARSALS_ERRORS = {
   DATA_AGE_UNKNOWN: {
     exitCodes: [1, 5],
     meaning:
-      "A rehearsal has an RPO objective, but a dump does not record the time of its data; or `dump.timeQuery` did not return a time.",
+      "A rehearsal has an RPO objective or a schedule, but a dump does not record the time of its data; or `dump.timeQuery` did not return a time.",
     remedy:
       "Set `dump.timeQuery` to a query that returns the time of the newest write, in seconds since 1970.",
+  },
+  LIVE_DATA_EXPOSED: {
+    exitCodes: [5],
+    meaning:
+      "The paths that a rehearsal takes from the host contain files that look like production's data. The checks may have passed only because of them.",
+    remedy:
+      "Restore such a directory from a backup with spec.directories, hide it with spec.emptyDirectories, or list it in spec.replaceablePaths if you can recreate it.",
   },
   DUMP_UNREADABLE: {
     exitCodes: [1],

@@ -56,6 +56,10 @@ export const rehearsalProof = (
         name: `${path} came from the host, not from a backup`,
         passed: null,
       })),
+      ...status.replaceablePaths.map((path) => ({
+        name: `${path} was declared replaceable without a backup`,
+        passed: null,
+      })),
     ],
     evidence: metadata.id,
   });

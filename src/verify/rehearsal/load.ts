@@ -135,6 +135,7 @@ const toRehearsal = ({ metadata, spec }: RehearsalDocument, context: FileContext
   sources: [...spec.databases, ...spec.directories].map((entry) => sourceOf(entry, spec, context)),
   isTogether: spec.together,
   paths: spec.paths.map(context.absolute),
+  replaceablePaths: (spec.replaceablePaths ?? []).map(context.absolute),
   emptyDirectories: spec.emptyDirectories.map(context.absolute),
   user: spec.user ?? null,
   services: (servicesInOrder(spec) ?? []).map((service) => serviceOf(service, spec, context)),

@@ -12,8 +12,9 @@ import type { Clock } from "../../platform/runtime/clock.ts";
 import { outlastVersion } from "../../platform/runtime/version.ts";
 import { removeAllLeftoverScans } from "../../storage/backup/external/scan-directory.ts";
 import { planAddresses } from "./addresses.ts";
-import { type EnvironmentPlan, openEnvironment } from "./environment.ts";
-import { concludeRehearsal, type RehearsalResult } from "./result.ts";
+import { credentialPaths, type EnvironmentPlan, openEnvironment } from "./environment.ts";
+import { liveDataProblems } from "./live-files.ts";
+import { concludeRehearsal, type RehearsalResult, withDoubts } from "./result.ts";
 import { secretMasker } from "./secrets.ts";
 import { type ResolvedSource, resolveSources, type SourceContext } from "./sources.ts";
 import type { RehearsalSpec } from "./spec.ts";
@@ -155,6 +156,12 @@ async function run(
   const { clock, signal } = context;
   await using cleanup = new AsyncDisposableStack();
   const workspace = cleanup.use(await openWorkspace(context));
+  // The search is no part of a recovery, so it comes before the start.
+  const liveData = await liveDataProblems(
+    spec,
+    [workspace.directory, ...credentialPaths(spec, context)],
+    signal,
+  );
 
   const start = clock.wall();
   const journal = newJournal(spec, clock);
@@ -179,7 +186,8 @@ async function run(
         location: each.location && mask(each.location),
       })),
     };
-    return Object.assign(cleanup.move(), { result: concludeRehearsal(spec, metadata, masked), enterCommand });
+    const result = withDoubts(concludeRehearsal(spec, metadata, masked), liveData);
+    return Object.assign(cleanup.move(), { result, enterCommand });
   }
 
   const sources = await resolveSources(spec, context).catch(recordFailure);

@@ -8,6 +8,7 @@ const SPEC: RehearsalSpec = {
   sources: [],
   isTogether: false,
   paths: [],
+  replaceablePaths: [],
   emptyDirectories: [],
   user: null,
   services: [],

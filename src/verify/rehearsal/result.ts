@@ -77,6 +77,8 @@ export interface RehearsalResult {
     readonly objectives: readonly ObjectiveResult[];
     /** These came from the host, so the rehearsal does not show that they can be recovered. */
     readonly hostPaths: readonly string[];
+    /** The user has stated that these need no backup. */
+    readonly replaceablePaths: readonly string[];
     readonly problems: readonly ProblemJson[];
   };
 }
@@ -183,7 +185,18 @@ export function concludeRehearsal(
       objectives,
       ...observed,
       hostPaths: spec.paths,
+      replaceablePaths: spec.replaceablePaths,
       problems: problems.map(problemJson),
     },
+  };
+}
+
+/** Adds reasons to doubt a result. One that had passed becomes inconclusive. */
+export function withDoubts(result: RehearsalResult, doubts: readonly Problem[]): RehearsalResult {
+  const { status } = result;
+  const outcome = doubts.length > 0 && status.outcome === "passed" ? "inconclusive" : status.outcome;
+  return {
+    ...result,
+    status: { ...status, outcome, problems: [...status.problems, ...doubts.map(problemJson)] },
   };
 }

@@ -106,6 +106,8 @@ export const rehearsalSchema = z.strictObject({
     directories: list(z.strictObject({ ...source, path }), SOURCES_MAX),
     together: z.boolean(expected("true or false")).default(false),
     paths: list(path),
+    // A default would change the digest of every file that lacks this key, and so outdate its proof.
+    replaceablePaths: list(path).unwrap().optional(),
     emptyDirectories: list(path),
     user: text('a user name such as "git"', /^(?!root$)[a-z_][\w.-]{0,31}$/i).optional(),
     ...environment,

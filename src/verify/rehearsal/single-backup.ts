@@ -18,6 +18,7 @@ export function rehearsalOfRepository(
     sources: [{ name, kind: null, repository, workload, path: null, hosts: [], port: null, dump: {} }],
     isTogether: false,
     paths: [],
+    replaceablePaths: [],
     emptyDirectories: [],
     user: null,
     services: [],

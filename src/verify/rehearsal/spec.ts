@@ -8,6 +8,8 @@ export interface RehearsalSpec {
   readonly isTogether: boolean;
   /** The paths of this host that the environment may read, besides the system's. */
   readonly paths: readonly string[];
+  /** The parts of `paths` that the user can recreate without a backup. */
+  readonly replaceablePaths: readonly string[];
   /** Writable, and discarded afterwards. */
   readonly emptyDirectories: readonly string[];
   /** The name of the system user in the environment; null for that of the invoking user. */

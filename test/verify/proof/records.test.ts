@@ -73,6 +73,33 @@ test("every rehearsal leaves a record without data or secrets, and the status fo
   assert.doesNotMatch(JSON.stringify(proofs), /Example Ltd|hunter2/);
 });
 
+test("a check that reads live files of the host does not pass the rehearsal, unless they are declared replaceable", async () => {
+  const location = await newLocation("live-records");
+  const uploads = join(rig.root, "application", "uploads");
+  await mkdir(uploads, { recursive: true });
+  await writeFile(join(uploads, "contract.pdf"), "in no backup");
+  const spec = { ...rehearsalWith(location.path, `cat ${uploads}/contract.pdf`), paths: ["application"] };
+  const { code, status, page } = await rig.rehearse(spec);
+  assert.deepEqual([code, ...status.problems.map((each) => each.code)], [5, "LIVE_DATA_EXPOSED"]);
+  assert.ok(page.includes(`${uploads} (1 file)`));
+  const hidden = await rig.rehearse({ ...spec, emptyDirectories: [uploads] });
+  assert.deepEqual(
+    [hidden.code, ...hidden.status.problems.map((each) => each.code)],
+    [1, "REHEARSAL_CHECK_FAILED"],
+  );
+  assert.equal((await rig.rehearse({ ...spec, replaceablePaths: [uploads] })).code, 0);
+  assert.deepEqual(
+    (await location.read()).records
+      .at(-1)
+      ?.checks.slice(-2)
+      .map(({ name }) => name),
+    [
+      `${rig.root}/application came from the host, not from a backup`,
+      `${uploads} was declared replaceable without a backup`,
+    ],
+  );
+});
+
 test("a location that is missing fails the rehearsal after its report, and makes the status unknown", async () => {
   const { code, status, stderr } = await rig.rehearse(rehearsalWith(join(rig.root, "unmounted"), "true"));
   assert.deepEqual([code, status.outcome], [3, "passed"]);

@@ -1,10 +1,9 @@
 // Tests that a scheduled rehearsal does not pass on a backup that is no longer renewed.
 import assert from "node:assert/strict";
-import { mkdir, utimes, writeFile } from "node:fs/promises";
+import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { outlastCommand, runCommand } from "../../../src/platform/runtime/process.ts";
-import { DAY_MS } from "../../support/example-proofs.ts";
 import { createRehearsalRig } from "../rehearsal/rig.ts";
 
 const DUMP = `--
@@ -22,24 +21,22 @@ test("a weekly rehearsal passes on old data only if an RPO objective allows it",
   const [records, from] = [join(rig.root, "records"), join(rig.root, "shop.sql")];
   await mkdir(records);
   await writeFile(from, DUMP);
-  const age = (days: number) => utimes(from, new Date(), new Date(Date.now() - days * DAY_MS));
   async function rehearse(changes: object = {}) {
     const proof = { records, schedule: { cron: "0 3 * * sun" } };
     const { code, status } = await rig.rehearse({ databases: [{ name: "shop", from }], proof, ...changes });
     return [code, ...status.problems.map((problem) => problem.code)];
   }
-  await age(7.5);
-  assert.deepEqual(await rehearse(), [0]);
-  await age(8.5);
-  assert.deepEqual(await rehearse(), [5, "REHEARSAL_BACKUP_STALE"]);
+  assert.deepEqual(await rehearse(), [5, "DATA_AGE_UNKNOWN"], "the file is new, but its data is not");
   const { code, stdout } = await runCommand(outlastCommand("status", "-f", join(rig.root, "rehearsal.yaml")));
   assert.equal(code, 5);
-  assert.match(stdout, /REHEARSAL_BACKUP_STALE/);
+  assert.match(stdout, /DATA_AGE_UNKNOWN/);
   assert.deepEqual(await rehearse({ proof: { records } }), [0]);
 
-  await age(0);
-  const timeQuery = "shop: select extract(epoch from max(created)) from orders";
-  const databases = [{ name: "shop", from, dump: { timeQuery } }];
-  assert.deepEqual(await rehearse({ databases }), [5, "REHEARSAL_BACKUP_STALE"]);
-  assert.deepEqual(await rehearse({ databases, objectives: { rpo: "100d" } }), [0]);
+  const agedDays = (days: number) => {
+    const timeQuery = `shop: select extract(epoch from max(created) + interval '${90 - days} days') from orders`;
+    return [{ name: "shop", from, dump: { timeQuery } }];
+  };
+  assert.deepEqual(await rehearse({ databases: agedDays(7.5) }), [0]);
+  assert.deepEqual(await rehearse({ databases: agedDays(8.5) }), [5, "REHEARSAL_BACKUP_STALE"]);
+  assert.deepEqual(await rehearse({ databases: agedDays(90), objectives: { rpo: "100d" } }), [0]);
 });

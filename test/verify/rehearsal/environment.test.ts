@@ -96,7 +96,7 @@ test("the environment reaches no socket, process, variable or credential of the 
     once(tcp.listen(0, "127.0.0.1"), "listening"),
   ]);
   t.after(() => [unix, tcp].map((server) => server.close()));
-  await writeFile(join(application, "settings"), "original");
+  await writeFile(join(application, "settings.ini"), "original");
   await symlink(application, join(rig.root, "current"));
   const probes = {
     unix: cannotConnect(JSON.stringify(join(application, "live.sock"))),
@@ -114,7 +114,11 @@ test("the environment reaches no socket, process, variable or credential of the 
     { name: "no /etc/shadow", command: "! test -e /etc/shadow" },
     { name: "no capability", command: "grep -q '^CapEff:[[:space:]]*0*$' /proc/self/status" },
     { name: "own processes", command: "test $(ls -d /proc/[0-9]* | wc -l) -lt 10" },
-    { name: "write", command: "echo changed >settings && grep changed settings", directory: application },
+    {
+      name: "write",
+      command: "echo changed >settings.ini && grep changed settings.ini",
+      directory: application,
+    },
   ];
   const env = { HOST_ONLY_VARIABLE: "1" };
   const { code, all, status } = await rig.rehearse(
@@ -124,7 +128,7 @@ test("the environment reaches no socket, process, variable or credential of the 
   assert.equal(code, 0, all);
   assert.equal(status.checks.length, checks.length + 1);
   assert.equal(connections, 0);
-  assert.equal(await readFile(join(application, "settings"), "utf8"), "original");
+  assert.equal(await readFile(join(application, "settings.ini"), "utf8"), "original");
   for (const [name, argv] of Object.entries(probes))
     assert.equal((await runCommand(argv, { env })).code, 1, `on the host, the probe "${name}" gets through`);
 });

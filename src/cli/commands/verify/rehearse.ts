@@ -23,8 +23,8 @@ import { resultOfError, storeRecords, warnIfNotStored } from "../../../storage/p
 import type { ProofSubject } from "../../../storage/proof/subject.ts";
 import { rehearsalProofSubject } from "../../../verify/proof/load-subject.ts";
 import { rehearsalProof, unfinishedRehearsalProof } from "../../../verify/proof/rehearsal.ts";
-import { withStaleBackups } from "../../../verify/proof/stale-backups.ts";
-import type { RehearsalResult } from "../../../verify/rehearsal/result.ts";
+import { staleBackupProblems } from "../../../verify/proof/stale-backups.ts";
+import { type RehearsalResult, withDoubts } from "../../../verify/rehearsal/result.ts";
 
 interface Options {
   readonly file?: string;
@@ -109,7 +109,7 @@ async function run(backup: string | undefined, options: Options, command: Comman
     throw cause;
   });
   const { spec, enterCommand } = rehearsal;
-  const result = await withStaleBackups(rehearsal.result, spec, subject);
+  const result = withDoubts(rehearsal.result, staleBackupProblems(rehearsal.result, spec, subject));
   try {
     if (subject !== null) await storeRecords(subject, [rehearsalProof(subject, result, clock.wall())], clock);
   } finally {

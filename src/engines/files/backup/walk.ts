@@ -11,33 +11,37 @@ export interface DirectoryTreeEntry {
 const SLASH = Buffer.from("/");
 const STAT_CONCURRENCY = 64;
 
-/**
- * Yields everything except directories. With `withDirectories`, also yields each directory before its contents. Entries
- * that vanish during the walk are skipped.
- */
+export interface WalkOptions {
+  /** Also yield each directory, before its contents. */
+  readonly withDirectories?: boolean;
+  /** Whether to walk the contents of the directory with this relative path. */
+  readonly enters?: (name: string) => boolean;
+  /** Skip what this user may not read, instead of failing. */
+  readonly skipsForbidden?: boolean;
+}
+
+/** Yields everything except directories. Entries that vanish during the walk are skipped. */
 export async function* walkDirectoryTree(
   directory: string | Buffer,
-  { withDirectories = false, prefix = "" } = {},
+  options: WalkOptions = {},
+  prefix = "",
 ): AsyncGenerator<DirectoryTreeEntry> {
-  const names = await nullIfMissing(readdir(directory, { encoding: "buffer" }));
+  const { withDirectories = false, enters = () => true, skipsForbidden = false } = options;
+  const skip = (cause: NodeJS.ErrnoException): null => {
+    if (cause.code === "ENOENT" || cause.code === "ENOTDIR" || (skipsForbidden && cause.code === "EACCES"))
+      return null;
+    throw cause;
+  };
+  const names = await readdir(directory, { encoding: "buffer" }).catch(skip);
   for (let start = 0; names !== null && start < names.length; start += STAT_CONCURRENCY) {
     const batch = names.slice(start, start + STAT_CONCURRENCY).map(async (bytes) => {
       const path = Buffer.concat([Buffer.from(directory), SLASH, bytes]);
-      return { path, name: prefix + bytes.toString(), stats: await nullIfMissing(lstat(path)) };
+      return { path, name: prefix + bytes.toString(), stats: await lstat(path).catch(skip) };
     });
     for (const { path, name, stats } of await Promise.all(batch)) {
       if (stats === null) continue;
       if (withDirectories || !stats.isDirectory()) yield { name, stats };
-      if (stats.isDirectory()) yield* walkDirectoryTree(path, { withDirectories, prefix: `${name}/` });
+      if (stats.isDirectory() && enters(name)) yield* walkDirectoryTree(path, options, `${name}/`);
     }
-  }
-}
-
-async function nullIfMissing<T>(operation: Promise<T>): Promise<T | null> {
-  try {
-    return await operation;
-  } catch (cause) {
-    if (["ENOENT", "ENOTDIR"].includes((cause as NodeJS.ErrnoException).code ?? "")) return null;
-    throw cause;
   }
 }

@@ -7,6 +7,7 @@ import { PHASES, type RehearsalResult } from "../result.ts";
 import {
   checkDetail,
   checkLabel,
+  describeHostPaths,
   describeObjective,
   formatTime,
   headline,
@@ -104,7 +105,7 @@ ${htmlSection("Backups", null, htmlTable("Backups", SOURCE_COLUMNS, sources))}
 ${servicesSection(status)}
 ${phasesSection(status)}
 ${listSection("Unresolved names", UNRESOLVED_MEANING, status.unresolvedNames)}
-${listSection("Not from a backup", HOST_PATHS_MEANING, status.hostPaths)}
+${listSection("Not from a backup", HOST_PATHS_MEANING, describeHostPaths(status))}
 </main>
 <footer><p>Written by outlast ${metadata.outlastVersion}. The rehearsal ran on a copy in an isolated environment, and shows only what its checks test.</p></footer>
 </body></html>

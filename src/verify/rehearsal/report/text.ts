@@ -6,6 +6,7 @@ import { PHASES, type RehearsalResult } from "../result.ts";
 import {
   checkDetail,
   checkLabel,
+  describeHostPaths,
   describeObjective,
   headline,
   SOURCE_COLUMNS,
@@ -45,7 +46,7 @@ export function rehearsalText(result: RehearsalResult): string {
       : `Unresolved names: ${unresolvedNames.join(", ")}\n${UNRESOLVED_MEANING}`,
     result.status.hostPaths.length === 0
       ? ""
-      : `Not from a backup: ${result.status.hostPaths.join(", ")}\nThese came from this machine, so the rehearsal shows nothing about data in them.`,
+      : `Not from a backup: ${describeHostPaths(result.status).join(", ")}\nThese came from this machine, so the rehearsal shows nothing about data in them.`,
     problems
       .filter(({ code }) => code !== "REHEARSAL_CHECK_FAILED")
       .flatMap((problem) => problemLines(problemFromJson(problem)))

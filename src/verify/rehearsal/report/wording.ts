@@ -17,6 +17,17 @@ export const UNRESOLVED_MEANING =
 export const HOST_PATHS_MEANING =
   "These paths came from this host, not from a backup. The rehearsal does not show that they can be recovered.";
 
+const DOUBTS: Readonly<Record<string, string>> = {
+  REHEARSAL_BACKUP_STALE: "the backup is stale",
+  DATA_AGE_UNKNOWN: "the age of its data is unknown",
+  LIVE_DATA_EXPOSED: "it could read live files that no backup provided",
+};
+
+export const describeHostPaths = ({ hostPaths, replaceablePaths }: RehearsalResult["status"]): string[] => [
+  ...hostPaths,
+  ...replaceablePaths.map((path) => `${path} (declared replaceable)`),
+];
+
 export function headline({ status: { outcome, rtoMs, services, problems } }: RehearsalResult): string {
   const subject =
     services.length === 0
@@ -26,11 +37,11 @@ export function headline({ status: { outcome, rtoMs, services, problems } }: Reh
     return outcome === "inconclusive"
       ? "It could not be shown that the recovery succeeded."
       : "The recovery did not succeed.";
-  const isStale = problems.some(({ code }) => code === "REHEARSAL_BACKUP_STALE");
+  const doubt = problems.map(({ code }) => DOUBTS[code]).find((text) => text !== undefined);
   const reservation = {
     passed: "",
     failed: ", but an objective was missed",
-    inconclusive: isStale ? ", but the backup is stale" : ", but an objective could not be judged",
+    inconclusive: `, but ${doubt ?? "an objective could not be judged"}`,
   }[outcome];
   return `${subject} in ${formatLongDuration(rtoMs)}${reservation}.`;
 }

@@ -1,0 +1,154 @@
+// Finds production's own data among the paths that a rehearsal takes from this host. An application that can read its live uploads
+// passes its checks, although no backup has them.
+//
+// A deployment writes programs and their assets together. So a file is live data if no program file in any of the paths changed within a
+// minute or two of it, unless it is configuration, a log or a cache. The change time (ctime) counts, because copying tools keep the other.
+import type { Stats } from "node:fs";
+import { stat } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { type Problem, unverified } from "../../core/problem.ts";
+import { formatCount, formatPlural } from "../../core/text/quantities.ts";
+import { walkDirectoryTree } from "../../engines/files/backup/walk.ts";
+import { isBelow } from "../../platform/linux/sandbox/host-paths.ts";
+import { errorMessage } from "../../platform/runtime/error-message.ts";
+import { realPathOf } from "../../platform/runtime/files/real-path.ts";
+import type { RehearsalSpec } from "./spec.ts";
+
+const MINUTE_MS = 60_000;
+const ENTRIES_MAX = 500_000;
+const NAMED_MAX = 5;
+/** Deeper directories are often named after users or their documents. */
+const NAMED_DEPTH_MAX = 2;
+const ANY_EXECUTE_BIT = 0o111;
+
+const PROGRAM =
+  /\.(?:py|[cm]?js|[jt]sx|ts|php|rb|p[lm]|lua|sh|go|rs|java|class|[jwe]ar|dll|beam|exs?|wasm|node|so(?:\.\d+)*)$/;
+const CONFIGURATION =
+  /\.(?:ini|conf|cfg|cnf|toml|ya?ml|properties|pem|key|crt|service)$|(?:^|\.)env(?:\.|$)|(?:config|settings).*\.(?:json|xml)$/i;
+const TEMPORARY = /\.(?:log(?:[.-][\w.-]+)?|pid|lock|pyc|swp|tmp)$|~$|^nohup\.out$/;
+const INSTALLED_DIRECTORY = /^(?:node_modules|site-packages|dist-packages)$/;
+/** The last alternative is the report of an earlier rehearsal. */
+const IGNORED_DIRECTORY =
+  /^(?:\.git|__pycache__|\.?cache|\.\w+_cache|logs?|te?mp|\d{8}-\d{6}-[\da-f]{4}-[a-z][a-z\d-]*)$/;
+
+export interface HostEntry {
+  /** The entry of `paths` in which it was found. */
+  readonly root: string;
+  readonly path: string;
+  readonly stats: Pick<Stats, "ctimeMs" | "mode" | "size" | "isFile" | "isDirectory">;
+}
+
+/** Pure. */
+function kindOf({ path, stats }: HostEntry): "program" | "data" | "other" {
+  const name = basename(path);
+  if (stats.isDirectory()) return INSTALLED_DIRECTORY.test(name) ? "program" : "other";
+  if (!stats.isFile() || stats.size === 0) return "other";
+  if (PROGRAM.test(name) || (!name.includes(".") && (stats.mode & ANY_EXECUTE_BIT) !== 0)) return "program";
+  return CONFIGURATION.test(name) || TEMPORARY.test(name) || isBelow("/etc", path) ? "other" : "data";
+}
+
+/** The directory under which a file is reported, or the file itself if it is not in a subdirectory. Pure. */
+function groupOf({ root, path }: HostEntry): string {
+  if (path === root || dirname(path) === root) return path;
+  return join(
+    root,
+    ...dirname(path)
+      .slice(root.length)
+      .split("/", NAMED_DEPTH_MAX + 1),
+  );
+}
+
+/** Returns how many live files each directory has, the largest number first. */
+export async function countLiveFiles(
+  entries: AsyncIterable<HostEntry> | Iterable<HostEntry>,
+): Promise<(readonly [path: string, count: number])[]> {
+  const deploymentMinutes = new Set<number>();
+  const dataMinutes = new Map<string, number[]>();
+  for await (const entry of entries) {
+    const [kind, minute] = [kindOf(entry), Math.floor(entry.stats.ctimeMs / MINUTE_MS)];
+    if (kind === "program") for (const near of [minute - 1, minute, minute + 1]) deploymentMinutes.add(near);
+    if (kind !== "data") continue;
+    const group = groupOf(entry);
+    if (dataMinutes.get(group)?.push(minute) === undefined) dataMinutes.set(group, [minute]);
+  }
+  return [...dataMinutes]
+    .map(
+      ([path, minutes]) => [path, minutes.filter((minute) => !deploymentMinutes.has(minute)).length] as const,
+    )
+    .filter(([, count]) => count > 0)
+    .sort(([a, countOfA], [b, countOfB]) => countOfB - countOfA || a.localeCompare(b));
+}
+
+async function* hostEntries(
+  paths: readonly string[],
+  excluded: readonly string[],
+  signal: AbortSignal,
+): AsyncGenerator<HostEntry> {
+  const isExcluded = (path: string) => excluded.some((each) => each === path || isBelow(each, path));
+  let count = 0;
+  for (const root of paths.filter(
+    (path) => !isExcluded(path) && !paths.some((each) => isBelow(each, path)),
+  )) {
+    const rootStats = await stat(root);
+    yield { root, path: root, stats: rootStats };
+    const enters = (name: string) =>
+      !isExcluded(join(root, name)) &&
+      ![INSTALLED_DIRECTORY, IGNORED_DIRECTORY].some((pattern) => pattern.test(basename(name)));
+    if (!rootStats.isDirectory() || INSTALLED_DIRECTORY.test(basename(root))) continue;
+    const options = { withDirectories: true, enters, skipsForbidden: true };
+    for await (const { name, stats } of walkDirectoryTree(root, options)) {
+      signal.throwIfAborted();
+      count += 1;
+      if (count > ENTRIES_MAX)
+        throw new RangeError(`they have more than ${formatCount(ENTRIES_MAX)} entries`);
+      if (!isExcluded(join(root, name))) yield { root, path: join(root, name), stats };
+    }
+  }
+}
+
+const liveDataProblem = (cause: string): Problem => ({
+  ...unverified(
+    "LIVE_DATA_EXPOSED",
+    cause,
+    "restore such a directory from a backup with spec.directories, hide it with spec.emptyDirectories, or list it in spec.replaceablePaths if you can recreate it after a disaster",
+  ),
+  location: "spec.paths",
+});
+
+/** `ownPaths` hold files of the rehearsal itself, such as its credentials. */
+export async function liveDataProblems(
+  spec: RehearsalSpec,
+  ownPaths: readonly string[],
+  signal: AbortSignal,
+): Promise<Problem[]> {
+  if (spec.services.length === 0 && spec.checks.every(({ probe }) => probe.kind !== "command")) return [];
+  const covered = spec.sources.flatMap(({ path, repository: { storage } }) => [
+    ...(path === null ? [] : [path]),
+    ...(storage.kind === "folder" ? [storage.path] : []),
+  ]);
+  const realPaths = async (paths: readonly string[]) => [
+    ...new Set(await Promise.all(paths.map(realPathOf))),
+  ];
+  const excluded = await realPaths([
+    ...ownPaths,
+    ...covered,
+    ...spec.emptyDirectories,
+    ...spec.replaceablePaths,
+  ]);
+  const live = await countLiveFiles(hostEntries(await realPaths(spec.paths), excluded, signal)).catch(
+    (cause: unknown) => {
+      signal.throwIfAborted();
+      return errorMessage(cause);
+    },
+  );
+  if (typeof live === "string")
+    return [liveDataProblem(`the paths could not be searched for live data: ${live}`)];
+  if (live.length === 0) return [];
+  const named = live.slice(0, NAMED_MAX).map(([path, count]) => `${path} (${formatPlural(count, "file")})`);
+  const more = live.length > NAMED_MAX ? ` and ${live.length - NAMED_MAX} more` : "";
+  return [
+    liveDataProblem(
+      `the application could read files of this host that were not written together with its programs, and that no backup provided: ${named.join(", ")}${more}`,
+    ),
+  ];
+}
