@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { definiteError, OutlastError } from "../core/outcome.ts";
 import type { Plan, RoutingPlan } from "../core/plan/plan.ts";
-import type { RecipePlan } from "../core/plan/recipe-plan.ts";
+import { isRecipePlan, type RecipePlan } from "../core/plan/recipe-plan.ts";
 import { errorMessage } from "../platform/runtime/error-message.ts";
 import { defaultCacheDirectory } from "../platform/runtime/files/cache-directory.ts";
 import { readText } from "../platform/runtime/files/files.ts";
@@ -67,16 +67,16 @@ async function withAddresses<P extends RoutingPlan>(
   return withResolvedAddresses(plan, hosts);
 }
 
-const load = async (path: string, needsEveryAddress: boolean, text?: string): Promise<Plan> =>
-  await withAddresses((await checkPlan(path, text)).plan, path, needsEveryAddress);
+const load = async (path: string, needsEveryAddress: boolean): Promise<Plan> =>
+  await withAddresses((await checkPlan(path)).plan, path, needsEveryAddress);
 
 /** For commands that must work while a site is down: a host name without an address is only a warning. */
 export const loadPlan = (path: string): Promise<Plan> => load(path, false);
 
-/** For commands that run a lab, which also accept a plan that names a recipe. */
-export async function loadLabPlan(path: string): Promise<Plan | RecipePlan> {
+/** The plan as it is written, which may name a recipe. */
+export async function checkLabPlan(path: string): Promise<Plan | RecipePlan> {
   const text = await readPlanText(path);
-  if (!namesRecipe(text)) return await load(path, false, text);
+  if (!namesRecipe(text)) return (await checkPlan(path, text)).plan;
   const { findings, plan } = await (await import("./recipe/parse.ts")).parseRecipePlan(text, path);
   if (plan === null)
     throw invalidPlanError(
@@ -84,6 +84,12 @@ export async function loadLabPlan(path: string): Promise<Plan | RecipePlan> {
       findings.filter(({ level }) => level === "error"),
     );
   return plan;
+}
+
+/** For commands that run a lab, which also accept a plan that names a recipe. */
+export async function loadLabPlan(path: string): Promise<Plan | RecipePlan> {
+  const plan = await checkLabPlan(path);
+  return isRecipePlan(plan) ? plan : await withAddresses(plan, path, false);
 }
 
 /**

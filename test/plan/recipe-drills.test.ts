@@ -80,6 +80,7 @@ async function drilled(t: TestContext, ...drills: readonly Drill[]) {
       text,
       file,
       await readDrillEvidence(evidence, { wall: () => new Date().toISOString() }),
+      async () => [],
     );
   const summary = async () => drillLines((await analyse(GUIDE_PLAN)).explanation?.drills ?? null).join("\n");
   async function check(text = GUIDE_PLAN): Promise<string> {

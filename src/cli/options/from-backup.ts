@@ -14,7 +14,7 @@ import { invalidLocationError } from "./repository.ts";
 
 const OPTION = "--from-backup";
 
-async function rehearsalOf(source: string | true, { name, backup }: Plan): Promise<RehearsalSpec> {
+export async function rehearsalOf(source: string | true, { name, backup }: Plan): Promise<RehearsalSpec> {
   if (source === true) {
     if (backup !== undefined) return rehearsalOfRepository(backup, name);
     throw usageError(

@@ -50,6 +50,8 @@ const drillConditions = z.object({
   isInKubernetes: z.boolean(),
   /** The operator accepted this drill as a retest, however it differs from the failed ones. */
   clearsFailures: z.boolean(),
+  /** Only the drill of a recipe has it. `process` is null for the default. */
+  recipe: z.object({ process: z.string().nullable() }).optional(),
 });
 export type DrillConditions = Readonly<z.output<typeof drillConditions>>;
 
@@ -111,7 +113,12 @@ export interface ProofSchedule {
   readonly timing: BackupSchedule;
   /** A test is overdue once it has been due for this long. */
   readonly graceMs: number;
+  /** A drill with the sample application does not count as a run. */
+  readonly needsUserData?: true | undefined;
 }
+
+export const countsFor = ({ needsUserData }: ProofSchedule, { scope }: ProofRecord): boolean =>
+  needsUserData !== true || scope.data === "user";
 
 export const DEFAULT_GRACE_MS = 86_400_000;
 
@@ -122,6 +129,8 @@ export interface ProofSpec {
   readonly schedule: ProofSchedule | null;
   /** The scenario of the scheduled drill, if there is one. */
   readonly scenario: string | null;
+  /** The scheduled drill's `--from-backup`. True stands for the plan's own repository. */
+  readonly fromBackup?: string | true;
 }
 
 const scheduleSchema: z.ZodType<ProofSchedule> = z.object({
@@ -130,6 +139,7 @@ const scheduleSchema: z.ZodType<ProofSchedule> = z.object({
     z.object({ kind: z.literal("cron"), pattern: z.string(), timeZone: z.string() }),
   ]),
   graceMs: z.number().nonnegative(),
+  needsUserData: z.literal(true).optional(),
 });
 
 /** A schedule applies from `since` until the next entry of the same test. Entries are only ever added. */

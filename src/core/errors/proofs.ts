@@ -42,9 +42,10 @@ export const PROOF_ERRORS = {
   },
   PROOF_MISSING: {
     exitCodes: [5],
-    meaning: "The records have no attempt of a scheduled test, or no test at all.",
+    meaning:
+      "The records have no attempt of a scheduled test, or none since it was last due, or no test at all.",
     remedy:
-      "Run the test once. If it has run, check that spec.proof.records is the location that it wrote to.",
+      "Run the test once. If it has run, read its log, and check that spec.proof.records is the location that it wrote to.",
   },
   PROOF_RECORD_DAMAGED: {
     exitCodes: [5],

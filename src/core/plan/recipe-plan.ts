@@ -3,7 +3,7 @@
 import type { Plan, SiteLayout } from "./plan.ts";
 import type { Recipe, RecipePreset, RecipeSettings } from "./recipe.ts";
 
-export interface RecipePlan extends SiteLayout, Pick<Plan, "objectives"> {
+export interface RecipePlan extends SiteLayout, Pick<Plan, "objectives" | "proof"> {
   /** The plan as it is written. */
   readonly text: string;
   readonly recipe: Recipe;

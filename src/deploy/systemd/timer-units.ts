@@ -15,6 +15,7 @@ export interface TimerOptions extends TimerIdentity {
   readonly file: string;
   /** Null for a rehearsal. */
   readonly scenario: string | null;
+  readonly fromBackup?: string | true | undefined;
   readonly timing: ProofSchedule["timing"];
   readonly user: string;
   readonly program: ServiceCommand;
@@ -26,11 +27,13 @@ export const timerBaseName = ({ type, name }: TimerIdentity): string => `outlast
 export const reportsDirectory = (timer: TimerIdentity): string => `/var/lib/${timerBaseName(timer)}`;
 
 export function buildTimerUnits(options: TimerOptions): readonly [service: SystemdUnit, timer: SystemdUnit] {
-  const { type, name, file, scenario, timing, user, program } = options;
+  const { type, name, file, scenario, fromBackup, timing, user, program } = options;
   const events = timing.kind === "cron" ? calendarEvents(timing.pattern, timing.timeZone) : null;
   if (events === null) throw new RangeError("the schedule was not validated");
   const base = timerBaseName(options);
   const command = scenario === null ? ["rehearse"] : ["drill", "run", scenario];
+  const source =
+    fromBackup === undefined ? [] : ["--from-backup", ...(fromBackup === true ? [] : [fromBackup])];
   const unit = (suffix: string, lines: readonly string[]): SystemdUnit => ({
     name: `${base}.${suffix}`,
     text: `${[UNIT_HEADER, "[Unit]", `Description=Outlast ${type} of ${name}`, ...lines].join("\n")}\n`,
@@ -44,7 +47,7 @@ export function buildTimerUnits(options: TimerOptions): readonly [service: Syste
       "Type=oneshot",
       "# A record that its location does not accept is kept here, where 'outlast status' finds it.",
       `ExecStartPre=-+install -d -m 755 -o ${user} ${spoolDirectory(user)}`,
-      `ExecStart=${commandLine([program.path, ...command, "-f", file])}`,
+      `ExecStart=${commandLine([program.path, ...command, "-f", file, ...source])}`,
       `User=${user}`,
       ...pathDirectives(program.nodeDirectory),
       `StateDirectory=${base}`,

@@ -126,7 +126,16 @@ export async function installTimer(
   const user = await chooseUser(options, previous);
   const { timing } = test.schedule;
   const file = resolve(options.file);
-  const units = buildTimerUnits({ type, name, file, scenario: test.scope.subject, timing, user, program });
+  const units = buildTimerUnits({
+    type,
+    name,
+    file,
+    scenario: test.scope.subject,
+    fromBackup: test.fromBackup,
+    timing,
+    user,
+    program,
+  });
   const [{ name: serviceName }, { name: timerName }] = units;
   const desired = units.map((unit) => ({ path: join(INSTALL_PATHS.units, unit.name), text: unit.text }));
   const files = await readExistingFiles(desired.map(({ path }) => path));

@@ -2,8 +2,7 @@
 import { backupGroupOf } from "../../core/backup.ts";
 import type { Plan } from "../../core/plan/plan.ts";
 import type { Problem } from "../../core/problem.ts";
-import { digestOf } from "../../storage/proof/encoding.ts";
-import { type ProofSubject, scheduledRestoreTest } from "../../storage/proof/subject.ts";
+import { drillProofSubject, type ProofSubject, scheduledRestoreTest } from "../../storage/proof/subject.ts";
 import { effectiveSettings } from "./plan-changes.ts";
 import type { Rule } from "./rule.ts";
 
@@ -11,24 +10,13 @@ import type { Rule } from "./rule.ts";
 export function planProofSubject(plan: Plan): ProofSubject | null {
   const { name, proof, backup } = plan;
   if (proof === undefined) return null;
-  const { location, schedule, scenario } = proof;
-  const configuration = digestOf(effectiveSettings(plan));
-  const members = backup === undefined ? [] : backupGroupOf(name, backup);
-  return {
-    name,
-    location,
-    type: "drill",
-    configuration,
-    sites: plan.sites.map((site) => site.name),
-    scheduled: [
-      ...members.flatMap(({ name: subject, backup: member }) =>
-        member.proof === null ? [] : [scheduledRestoreTest(name, subject, member, member.proof)],
-      ),
-      ...(schedule === null
-        ? []
-        : [{ type: "drill" as const, scope: { name, subject: scenario }, schedule, configuration }]),
-    ],
-  };
+  const subject = drillProofSubject(plan, proof, effectiveSettings(plan));
+  const restoreTests = (backup === undefined ? [] : backupGroupOf(name, backup)).flatMap((member) =>
+    member.backup.proof === null
+      ? []
+      : [scheduledRestoreTest(name, member.name, member.backup, member.backup.proof)],
+  );
+  return { ...subject, scheduled: [...restoreTests, ...subject.scheduled] };
 }
 
 const KNOWN_CODES = ["PROOF_FAILED", "PROOF_OVERDUE", "PROOF_OUTDATED"];

@@ -13,16 +13,24 @@ import type { CheckedFile } from "../analysis/output/documents.ts";
 import { drillLines } from "../analysis/output/text.ts";
 import type { Finding } from "../analysis/rule.ts";
 import { INVALID_PLAN } from "../analysis/rules.ts";
-import { reviewRecipeDrills } from "./last-drill.ts";
+import { recipeProofSubject, reviewRecipeDrills } from "./last-drill.ts";
 import { parseRecipePlan, readRecipePlanYaml } from "./parse.ts";
+import type { Problem } from "../../core/problem.ts";
+import type { ProofSubject } from "../../storage/proof/subject.ts";
+import { PROOF_RULES } from "../analysis/proof.ts";
 
 /** The only warning that applies to sites and regions. */
 const WARNING = "region-without-site";
 
-function drillFindings(plan: RecipePlan, file: string, drills: DrillReview | null): Finding[] {
+function drillFindings(
+  plan: RecipePlan,
+  file: string,
+  drills: DrillReview | null,
+  proofProblems: readonly Problem[],
+): Finding[] {
   const { locate } = readRecipePlanYaml(plan.text, file);
-  return DRILL_RULES.flatMap((rule) =>
-    rule.check({ plan, drills }).map(({ path, reason, remedy }) => ({
+  return [...DRILL_RULES, ...PROOF_RULES].flatMap((rule) =>
+    rule.check({ plan, drills, proofProblems }).map(({ path, reason, remedy }) => ({
       rule: rule.id,
       severity: rule.severity,
       ...locate(path),
@@ -41,7 +49,12 @@ export function unusableRecipeAnalysis(text: string, file: string, { failure }: 
 }
 
 /** Throws RECIPE_NOT_FOUND or RECIPE_INVALID (exit 2). */
-export async function analyseRecipePlan(text: string, file: string, evidence: DrillEvidence) {
+export async function analyseRecipePlan(
+  text: string,
+  file: string,
+  evidence: DrillEvidence,
+  readProofProblems: (subject: ProofSubject | null) => Promise<readonly Problem[]>,
+) {
   const { plan, findings } = await parseRecipePlan(text, file);
   const { severity, remedy } = REMARK_RULES[WARNING];
   const drills = plan === null ? null : reviewRecipeDrills(plan, evidence);
@@ -57,7 +70,9 @@ export async function analyseRecipePlan(text: string, file: string, evidence: Dr
           ...(finding.level === "error" ? {} : { rule: WARNING, severity, remedy }),
         }),
       ),
-      ...(plan === null ? [] : drillFindings(plan, file, drills)),
+      ...(plan === null
+        ? []
+        : drillFindings(plan, file, drills, await readProofProblems(recipeProofSubject(plan)))),
     ].toSorted(compareFindings),
   };
 }

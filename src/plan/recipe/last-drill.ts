@@ -12,6 +12,7 @@ import { changedSettings, type PlanChange, withLinksLike } from "../analysis/pla
 import { layoutDocument, objectivesDocument } from "../format.ts";
 import { respellKeys } from "../schema/aliases.ts";
 import { readRecipePlanYaml, type RecipeLayout, toRecipeLayout } from "./parse.ts";
+import { drillProofSubject, type ProofSubject } from "../../storage/proof/subject.ts";
 
 const RECIPE_KEY = ["spec", "workload", "recipe"];
 
@@ -36,6 +37,16 @@ function contentOf(recipeText: string): string {
   );
   return JSON.stringify([rest, undescribed]);
 }
+
+/** Returns null if the plan keeps no records. */
+export const recipeProofSubject = (plan: RecipePlan): ProofSubject | null =>
+  plan.proof === undefined
+    ? null
+    : drillProofSubject(plan, plan.proof, [
+        settingsOf(plan, plan.settings),
+        contentOf(plan.recipeText),
+        applicationDigestOf(plan),
+      ]);
 
 const recipeChanges = (plan: RecipePlan, drilled: RecipeRecord): PlanChange[] =>
   [

@@ -18,6 +18,7 @@ import { PLAN_SPELLINGS } from "../schema/aliases.ts";
 import { validatedDurationMs } from "../schema/validated.ts";
 import { toObjectives, toSiteLayout } from "../to-plan.ts";
 import { type RecipePlanDocument, recipePlanSchema } from "./schema.ts";
+import { toProofSpec } from "../schema/proof.ts";
 
 /** With their default settings, products take up to a minute to fail over. */
 const FAILOVER_TIMEOUT_MS = 90_000;
@@ -108,7 +109,8 @@ function toRecipePlan(
     ),
   ];
   if ("problems" in resolved || violations.length > 0) return violations;
-  return { ...toRecipeLayout(document), ...sources, preset, settings: resolved.settings };
+  const proof = spec.proof === undefined ? {} : { proof: toProofSpec(spec.proof) };
+  return { ...toRecipeLayout(document), ...sources, ...proof, preset, settings: resolved.settings };
 }
 
 /** A recipe's path is relative to `file`. Throws RECIPE_NOT_FOUND or RECIPE_INVALID (exit 2). */

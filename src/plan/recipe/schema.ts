@@ -5,6 +5,7 @@ import { planDocumentSchema } from "../schema/document.ts";
 import { positiveDuration } from "../schema/scalars.ts";
 import { oneOf } from "../../platform/yaml/scalars.ts";
 import { expected } from "../../platform/yaml/expected.ts";
+import { recipeProofSchema } from "../schema/proof.ts";
 
 const RECIPE = expected('the name of a built-in recipe, or a path such as "./my-recipe.yaml"');
 
@@ -45,6 +46,7 @@ export const recipePlanSchema = planDocumentSchema.extend({
     clientRoundTrip,
     workload,
     objectives,
+    proof: recipeProofSchema.optional(),
   }),
 });
 

@@ -15,6 +15,8 @@ const NOT_A_LOCATION = {
 };
 const LOCATION = /^(?:\/[^\r\n]+|s3:https?:\/\/[^\s/@]+\/[^\s/]\S*)$/;
 
+const BACKUP_SOURCE = '"plan", or the absolute path of a rehearsal file, a dump or a repository';
+
 const scheduleKeys = {
   cron: z.string(expected(CRON)),
   timeZone: text(TIME_ZONE, /^[A-Za-z][\w+/-]*$/).default("UTC"),
@@ -39,12 +41,22 @@ export const rehearsalProofSchema = z.strictObject({
   schedule: z.strictObject(scheduleKeys).superRefine(checkCron).optional(),
 });
 
+const drillKeys = {
+  ...scheduleKeys,
+  scenario: text('a scenario such as "lose-site"', /^[a-z][a-z-]{0,63}$/).default("lose-site"),
+};
+
+export const recipeProofSchema = z.strictObject({
+  ...locationKeys,
+  schedule: z.strictObject(drillKeys).superRefine(checkCron).optional(),
+});
+
 export const planProofSchema = z.strictObject({
   ...locationKeys,
   schedule: z
     .strictObject({
-      ...scheduleKeys,
-      scenario: text('a scenario such as "lose-site"', /^[a-z][a-z-]{0,63}$/).default("lose-site"),
+      ...drillKeys,
+      fromBackup: text(BACKUP_SOURCE, /^(?:plan|\/[^\r\n]+)$/).optional(),
     })
     .superRefine(checkCron)
     .optional(),
@@ -59,9 +71,12 @@ export function toProofSpec({
   if (location?.kind !== "folder" && location?.kind !== "s3")
     throw new RangeError("the location of the records was not validated");
   if (schedule === undefined) return { location, schedule: null, scenario: null };
+  const source = "fromBackup" in schedule ? schedule.fromBackup : undefined;
   return {
     location,
+    ...(source === undefined ? {} : { fromBackup: source === "plan" || source }),
     schedule: {
+      ...(source === undefined ? {} : { needsUserData: true }),
       timing: {
         kind: "cron",
         pattern: schedule.cron.trim().split(/\s+/).join(" "),

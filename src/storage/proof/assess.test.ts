@@ -73,6 +73,7 @@ test("in a simulated year, a failed test and a skipped month each raise a proble
     "01-01 healthy",
     "03-01 failing PROOF_FAILED",
     "03-04 healthy",
+    "07-01 unknown PROOF_MISSING",
     "07-02 failing PROOF_OVERDUE",
     "08-01 healthy",
   ]);
@@ -83,6 +84,31 @@ test("in a simulated year, a failed test and a skipped month each raise a proble
     missed.map(({ dueMs }) => dueMs),
     [Date.parse("2027-07-01T03:00Z")],
   );
+});
+
+test("an older pass stands only until the next run should have ended, because its record may not have been stored", () => {
+  const records = [exampleProof("2027-01-01T03:00Z", "passed", { end: "2027-01-01T03:30:00.000Z" })];
+  assert.deepEqual(problems("2027-02-01T04:59Z", { records }), []);
+  assert.deepEqual(problems("2027-02-01T05:00Z", { records }), ["unknown PROOF_MISSING"]);
+  assert.deepEqual(
+    problems("2027-02-01T09:00Z", { records: [...records, exampleProof("2027-02-01T08:00Z")] }),
+    [],
+  );
+});
+
+test("a drill of the sample application does not count for a schedule that needs the user's data", () => {
+  const scope = { name: "shop", subject: "isolate-site" };
+  const schedules = [
+    exampleSchedule("2026-12-15", { ...MONTHLY, needsUserData: true }, { type: "drill", scope }),
+  ];
+  const range = { fromMs: 0, toMs: Date.parse("2027-01-03"), nowMs: Date.parse("2027-01-03") };
+  const outcomeWith = (data: "user" | "sample") => {
+    const records = [drill("2027-01-01T03:00Z", "passed", { data })];
+    const [period] = duePeriods({ schedules, records }, range).periods;
+    return [period?.status, ...problems("2027-01-03", { schedules, records }, PLAN)];
+  };
+  assert.deepEqual(outcomeWith("user"), ["on-time"]);
+  assert.deepEqual(outcomeWith("sample"), ["overdue", "failing PROOF_OVERDUE"]);
 });
 
 test("only a test that passes clears a failure", () => {
@@ -130,6 +156,7 @@ test("a drill with easier options, at another site or of the same series does no
     { afterSeconds: 2 },
     { hasLoopDisks: false },
     { isInKubernetes: false },
+    { recipe: { process: "router" } },
   ])
     assert.equal(isCleared(failure, retest(easier)), false, JSON.stringify(easier));
   for (const comparable of [

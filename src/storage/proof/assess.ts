@@ -2,6 +2,7 @@
 //
 // A failure stands until a comparable retest passes (retests.ts). Real failovers are not judged, because they cannot be repeated.
 import {
+  countsFor,
   describeTest,
   hasRun,
   isDatedInFuture,
@@ -11,10 +12,8 @@ import {
   testKey,
 } from "../../core/api/proof-record.ts";
 import { failing, type Problem, unverified, warning, worstFirst } from "../../core/problem.ts";
-import { canonicalJson } from "../../core/text/canonical-json.ts";
-import { deadlineMsOf, nextDueMs } from "./calendar.ts";
-import { type ScheduleTerm, scheduleTerms } from "./due-periods.ts";
-import { describeDrillRetest, findSetbacks, retestKey } from "./retests.ts";
+import { describeDrillRetest, findSetbacks, RETEST, retestKey } from "./retests.ts";
+import { scheduleProblems } from "./schedule-problems.ts";
 import { activeSchedules } from "./schedules.ts";
 import type { ProofSubject } from "./subject.ts";
 import type { KnownProofs, UnsentRecord } from "./unsent.ts";
@@ -72,29 +71,6 @@ function changeSince(
     : `${current.engine} has changed from ${tested[0].version} to ${untested}`;
 }
 
-/** The first due time after the latest run whose deadline has passed, or null. A change of schedule does not clear it. */
-function overdueSinceMs(
-  terms: readonly ScheduleTerm[],
-  run: ProofRecord | undefined,
-  nowMs: number,
-): number | null {
-  for (const { entry, schedule, untilMs } of terms) {
-    const { timing } = schedule;
-    const ranAt = timing.kind === "every" ? (run?.end ?? run?.start) : run?.start;
-    const dueMs = nextDueMs(timing, Math.max(Date.parse(entry.since), Date.parse(ranAt ?? entry.since)));
-    const deadlineMs = deadlineMsOf(schedule, dueMs);
-    if (deadlineMs <= nowMs && deadlineMs < untilMs) return dueMs;
-  }
-  return null;
-}
-
-const RETEST: Readonly<Record<ProofRecord["type"], string>> = {
-  "restore-test": "check that 'outlast backup run' is running with this plan, and read its log",
-  rehearsal: "run 'outlast rehearse -f FILE'",
-  drill: "run the scenario with 'outlast drill run'",
-  failover: "",
-};
-
 const labelOf = ({ scope, type }: ProofRecord): string =>
   describeTest({ scope, type }) + (scope.environment === "production" ? " in production" : "");
 
@@ -145,42 +121,6 @@ function doubtsAbout(latest: ProofRecord, expectation: Expectation): Problem[] {
   return change === null
     ? []
     : [doubt("PROOF_OUTDATED", `it passed at ${latest.start}, but since then ${change}`, retest)];
-}
-
-function scheduleProblems(subject: ProofSubject, { schedules, records }: Proofs, nowMs: number): Problem[] {
-  const active = activeSchedules(schedules);
-  const terms = Map.groupBy(scheduleTerms(schedules), ({ entry }) => testKey(entry));
-  const about = (test: TestIdentity, problem: Problem) => ({ ...problem, location: describeTest(test) });
-  const unstored = subject.scheduled.filter(
-    (test) =>
-      canonicalJson(active.find((entry) => testKey(entry) === testKey(test))?.schedule) !==
-      canonicalJson(test.schedule),
-  );
-  return [
-    ...unstored.map((test) =>
-      about(
-        test,
-        unverified(
-          "SCHEDULE_NOT_INSTALLED",
-          "its schedule is not stored with the records, so it may never run",
-          test.type === "restore-test"
-            ? "restart 'outlast backup run' with this plan"
-            : "run 'outlast install --schedule -f FILE' on the host that runs it",
-        ),
-      ),
-    ),
-    ...active.flatMap((entry) => {
-      const attempts = records.filter((record) => testKey(record) === testKey(entry));
-      const dueMs = overdueSinceMs(terms.get(testKey(entry)) ?? [], attempts.findLast(hasRun), nowMs);
-      if (dueMs !== null) {
-        const cause = `it was due at ${new Date(dueMs).toISOString()}, and has not run since`;
-        return about(entry, failing("PROOF_OVERDUE", cause, RETEST[entry.type]));
-      }
-      return attempts.length > 0
-        ? []
-        : about(entry, unverified("PROOF_MISSING", "it is scheduled, but has never run", RETEST[entry.type]));
-    }),
-  ];
 }
 
 function integrityProblems(damaged: Proofs["damaged"], future: readonly string[]): Problem[] {
@@ -244,7 +184,10 @@ export function assessProofs(
     if (latest === undefined) continue;
     const isSameTest = (test: TestIdentity) => testKey(test) === testKey(latest);
     const schedule = scheduled.find(isSameTest);
-    const isScheduled = schedule !== undefined && records.findLast(isSameTest) === latest;
+    const expected = schedule?.schedule ?? null;
+    const isScheduled =
+      expected !== null &&
+      records.findLast((each) => isSameTest(each) && countsFor(expected, each)) === latest;
     const removedAt = schedule === undefined ? schedules.findLast(isSameTest)?.since : undefined;
     const configuration =
       latest.type === subject.type ? subject.configuration : (schedule?.configuration ?? null);

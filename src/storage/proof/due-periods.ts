@@ -3,6 +3,7 @@
 // A cron schedule is due at fixed times, and a run counts for the latest of them. An interval is due that long after the previous run
 // ended, or after the previous due time if nothing ran.
 import {
+  countsFor,
   hasRun,
   type ProofRecord,
   type Proofs,
@@ -73,12 +74,13 @@ function statusOf(
   return nowMs < Math.min(endMs, untilMs) ? "overdue" : "missed";
 }
 
-/** Yields the periods that have begun by `nowMs`, oldest first. `records` are those of the term's test, oldest first. */
+/** Yields the periods that have begun by `nowMs`, oldest first. `ofTest` are the records of the term's test, oldest first. */
 export function* periodsOfTerm(
   { entry, schedule, untilMs }: ScheduleTerm,
-  records: readonly ProofRecord[],
+  ofTest: readonly ProofRecord[],
   nowMs: number,
 ): Generator<DuePeriod> {
+  const records = ofTest.filter((record) => countsFor(schedule, record));
   const { timing } = schedule;
   const sinceMs = Date.parse(entry.since);
   const isInterval = timing.kind === "every";

@@ -13,6 +13,14 @@ export interface Setback {
   readonly retests: number;
 }
 
+/** How to run each kind of test again. */
+export const RETEST: Readonly<Record<ProofRecord["type"], string>> = {
+  "restore-test": "check that 'outlast backup run' is running with this plan, and read its log",
+  rehearsal: "run 'outlast rehearse -f FILE'",
+  drill: "run the scenario with 'outlast drill run'",
+  failover: "",
+};
+
 /** A pass with the sample application or in a lab shows nothing about a failure with real data or in production. */
 export const retestKey = (record: ProofRecord): string =>
   JSON.stringify([testKey(record), record.scope.data, record.scope.environment]);
@@ -38,6 +46,7 @@ const hasNoEasierOptions = (retest: DrillConditions, failed: DrillConditions): b
   retest.beforeSeconds >= failed.beforeSeconds &&
   (retest.holdSeconds >= failed.holdSeconds || (retest.isDefaultHold && failed.isDefaultHold)) &&
   retest.afterSeconds >= failed.afterSeconds &&
+  retest.recipe?.process === failed.recipe?.process &&
   (retest.hasLoopDisks || !failed.hasLoopDisks) &&
   (retest.isInKubernetes || !failed.isInKubernetes);
 
@@ -95,12 +104,13 @@ export function findSetbacks(tests: readonly ProofRecord[], configuration: strin
 }
 
 function optionsOf(conditions: DrillConditions, isInLab: boolean, sites?: readonly string[]): string[] {
-  const { peer, clients } = conditions;
+  const { peer, clients, recipe } = conditions;
   return [
     ...(isStillSite(peer, sites) ? [`--peer ${peer}`] : []),
     `--rate ${conditions.ratePerSecond}`,
     `--deadline ${conditions.deadlineMs}`,
-    `${isInLab ? "--profiles" : "--clients"} ${clients.map(profileLabel).join(",")}`,
+    ...(typeof recipe?.process === "string" ? [`--process ${recipe.process}`] : []),
+    `${isInLab && recipe === undefined ? "--profiles" : "--clients"} ${clients.map(profileLabel).join(",")}`,
     `--before ${conditions.beforeSeconds}`,
     ...(conditions.isDefaultHold ? [] : [`--hold ${conditions.holdSeconds}`]),
     `--after ${conditions.afterSeconds}`,

@@ -2,6 +2,7 @@
 import {
   DEFAULT_GRACE_MS,
   type ProofSchedule,
+  type ProofSpec,
   type RecordsLocation,
   type TestKind,
 } from "../../core/api/proof-record.ts";
@@ -13,6 +14,8 @@ export interface ScheduledTest {
   readonly scope: { readonly name: string; readonly subject: string | null };
   readonly schedule: ProofSchedule;
   readonly configuration: string;
+  /** A drill's `--from-backup`. It is not stored. */
+  readonly fromBackup?: string | true | undefined;
 }
 
 export interface ProofSubject {
@@ -42,5 +45,23 @@ export function scheduledRestoreTest(
       graceMs: Math.min(DEFAULT_GRACE_MS, testSpec.everyMs),
     },
     configuration: digestOf([source, formatRepositoryLocation(storage), testSpec.queries]),
+  };
+}
+
+/** The subject of a plan, without its restore tests. `settings` are those that affect a drill's result. */
+export function drillProofSubject(
+  { name, sites }: { readonly name: string; readonly sites: readonly { readonly name: string }[] },
+  { location, schedule, scenario, fromBackup }: ProofSpec,
+  settings: unknown,
+): ProofSubject {
+  const configuration = digestOf(settings);
+  const scope = { name, subject: scenario };
+  return {
+    name,
+    location,
+    type: "drill",
+    configuration,
+    sites: sites.map((site) => site.name),
+    scheduled: schedule === null ? [] : [{ type: "drill", scope, schedule, configuration, fromBackup }],
   };
 }

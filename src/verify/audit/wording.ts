@@ -15,7 +15,7 @@ export const describeSchedule = (schedule: ProofSchedule | null): string =>
         schedule.timing.kind === "every"
           ? `every ${formatLongDuration(schedule.timing.ms)}`
           : `cron schedule "${schedule.timing.pattern}" (${schedule.timing.timeZone})`
-      }, late after ${formatLongDuration(schedule.graceMs)}`;
+      }, late after ${formatLongDuration(schedule.graceMs)}${schedule.needsUserData ? ", with your own data" : ""}`;
 
 export function describeObjective({
   name,

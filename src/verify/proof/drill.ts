@@ -4,7 +4,6 @@ import { OutlastError } from "../../core/outcome.ts";
 import { hasUserDatabases, type Plan } from "../../core/plan/plan.ts";
 import type { DrillResult } from "../../core/results/drill-result.ts";
 import { maskPasswords } from "../../core/text/mask-passwords.ts";
-import { planProofSubject } from "../../plan/analysis/proof.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { evidenceDirectory } from "../../platform/runtime/directories.ts";
 import { printProgress } from "../../platform/runtime/print.ts";
@@ -18,9 +17,11 @@ import {
 import { passedOf } from "../evidence/drill-records.ts";
 import { listEvidence } from "../evidence/load-evidence.ts";
 import { lostWritesOf, rpoMsOf, runFigures } from "../evidence/run-figures.ts";
+import { isRecipePlan, type RecipePlan } from "../../core/plan/recipe-plan.ts";
+import { labPlanProofSubject } from "./load-subject.ts";
 
 export interface DrillRequest {
-  readonly plan: Plan;
+  readonly plan: Plan | RecipePlan;
   readonly scenario: string;
   readonly on: "lab" | "servers";
   readonly fromBackup?: string | true | undefined;
@@ -32,6 +33,7 @@ export interface DrillRequest {
   readonly after: number;
   readonly disks?: string | undefined;
   readonly kubernetes?: boolean | undefined;
+  readonly process?: string | undefined;
   readonly clearFailures?: boolean | undefined;
 }
 
@@ -44,6 +46,7 @@ function dataOf(
   { plan, on, fromBackup }: DrillRequest,
   spec: DrillResult["spec"] | null,
 ): ProofRecord["scope"]["data"] {
+  if (isRecipePlan(plan)) return "sample";
   const isUserData =
     on === "servers"
       ? hasUserDatabases(plan) || plan.workload.program !== undefined
@@ -82,7 +85,18 @@ function conditionsOf(request: DrillRequest, { metadata, spec, status }: DrillRe
     hasLoopDisks: request.disks === "loop",
     isInKubernetes: request.kubernetes === true,
     clearsFailures: request.clearFailures === true,
+    ...(isRecipePlan(request.plan) ? { recipe: { process: request.process ?? null } } : {}),
   };
+}
+
+function enginesOf(plan: DrillRequest["plan"], { status }: DrillResult): ProofRecord["versions"]["engines"] {
+  const versions = status.environment?.versions;
+  const engine = isRecipePlan(plan) ? plan.recipe.name : plan.workload.engine;
+  const version =
+    versions?.[engine] ??
+    /\d+(?:\.\d+)+/.exec(versions?.["target"] ?? "")?.[0] ??
+    (isRecipePlan(plan) ? plan.recipe.version : null);
+  return version === null ? [] : [{ source: plan.name, engine, version }];
 }
 
 /** The record of a complete drill. Pure. */
@@ -93,16 +107,13 @@ export function drillProof(
   end: string | null,
 ): ProofRecord {
   const { metadata, spec, status } = result;
-  const { name, workload } = request.plan;
-  const versions = status.environment?.versions;
-  const version = versions?.[workload.engine] ?? /\d+(?:\.\d+)+/.exec(versions?.["target"] ?? "")?.[0];
   return proofRecord({
     type: "drill",
     scope: scopeOf(request, spec),
     start: metadata.start,
     end,
     versions: {
-      engines: version === undefined ? [] : [{ source: name, engine: workload.engine, version }],
+      engines: enginesOf(request.plan, result),
       configuration,
     },
     objectives: status.objectives.map(({ asked: limit, ...objective }) => ({ ...objective, limit })),
@@ -157,7 +168,7 @@ export async function withDrillProofs(
   run: () => Promise<readonly DrillResult[]>,
   report: (results: readonly DrillResult[]) => void,
 ): Promise<void> {
-  const subject = planProofSubject(request.plan);
+  const subject = await labPlanProofSubject(request.plan);
   if (subject === null) return report(await run());
   const { configuration } = subject;
   const start = clock.wall();

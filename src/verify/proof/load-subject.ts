@@ -6,13 +6,16 @@ import { parseRepositoryLocation } from "../../core/backup.ts";
 import { type OutlastError, usageError } from "../../core/outcome.ts";
 import { maskPasswords } from "../../core/text/mask-passwords.ts";
 import { planProofSubject } from "../../plan/analysis/proof.ts";
-import { checkPlan, readPlanText } from "../../plan/load.ts";
+import { checkLabPlan, readPlanText } from "../../plan/load.ts";
 import { toProofSpec } from "../../plan/schema/proof.ts";
 import { ifMissingOrForbidden } from "../../platform/runtime/files/expected-errors.ts";
 import { readYaml } from "../../platform/yaml/read-yaml.ts";
 import { digestOf } from "../../storage/proof/encoding.ts";
 import type { ProofSubject } from "../../storage/proof/subject.ts";
 import type { RehearsalDocument } from "../rehearsal/schema.ts";
+import type { Plan } from "../../core/plan/plan.ts";
+import { isRecipePlan, type RecipePlan } from "../../core/plan/recipe-plan.ts";
+import { namesRecipe } from "../../plan/recipe/names-recipe.ts";
 
 /** A digest of a short password could be reversed, so the values of variables are left out, and passwords are masked. */
 function withoutSecrets(key: string, value: unknown): unknown {
@@ -61,6 +64,18 @@ export const isRehearsalFile = async (file: string): Promise<boolean> =>
   (await isRegularFile(file)) &&
   rehearsalKind.safeParse(readYaml(await readPlanText(file), file, "a rehearsal", z.unknown()).raw).success;
 
+/** Whether the file describes only a test, and no running system: a rehearsal, or the plan of a recipe with records. */
+export const describesOnlyTests = async (file: string): Promise<boolean> =>
+  (await isRehearsalFile(file)) ||
+  ((await isRegularFile(file)) &&
+    namesRecipe(await readPlanText(file)) &&
+    (await checkLabPlan(file)).proof !== undefined);
+
+export const labPlanProofSubject = async (plan: Plan | RecipePlan): Promise<ProofSubject | null> =>
+  isRecipePlan(plan)
+    ? (await import("../../plan/recipe/last-drill.ts")).recipeProofSubject(plan)
+    : planProofSubject(plan);
+
 /** `subject` is null if the file keeps no records. Throws (exit 2) if the file is invalid. */
 export async function loadProofFile(
   file: string,
@@ -73,8 +88,8 @@ export async function loadProofFile(
       subject: rehearsalProofSubject(document, file),
     };
   }
-  const { plan } = await checkPlan(file);
-  return { name: plan.name, type: "drill", subject: planProofSubject(plan) };
+  const plan = await checkLabPlan(file);
+  return { name: plan.name, type: "drill", subject: await labPlanProofSubject(plan) };
 }
 
 export const noProofRecordsError = (file: string): OutlastError =>

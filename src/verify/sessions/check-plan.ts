@@ -22,6 +22,7 @@ import type { Plan } from "../../core/plan/plan.ts";
 import { planProofSubject } from "../../plan/analysis/proof.ts";
 import type { ProofStatus } from "../../storage/proof/assess.ts";
 import { formatProofStatus, proofStatusOf, readProofsOf } from "../../storage/proof/status.ts";
+import type { ProofSubject } from "../../storage/proof/subject.ts";
 
 export interface CheckPlanOptions {
   readonly output: "text" | "json" | "sarif";
@@ -56,6 +57,11 @@ async function printDocument(
   printJson(sarifDocument(analysis, { path, text }, outlastVersion()));
 }
 
+async function readProofProblems(subject: ProofSubject | null): Promise<ProofStatus["problems"]> {
+  const reading = await readProofsOf(() => subject, null);
+  return reading === null ? [] : proofStatusOf(reading, null, systemClock).problems;
+}
+
 async function checkRecipePlan(
   text: string,
   file: string,
@@ -65,11 +71,13 @@ async function checkRecipePlan(
   const { analyseRecipePlan, recipeExplanationLines, unusableRecipeAnalysis } = await import(
     "../../plan/recipe/analyse.ts"
   );
-  const analysis = await analyseRecipePlan(text, file, evidence).catch(async (error: unknown) => {
-    if (error instanceof OutlastError)
-      await printDocument(unusableRecipeAnalysis(text, file, error), text, options);
-    throw error;
-  });
+  const analysis = await analyseRecipePlan(text, file, evidence, readProofProblems).catch(
+    async (error: unknown) => {
+      if (error instanceof OutlastError)
+        await printDocument(unusableRecipeAnalysis(text, file, error), text, options);
+      throw error;
+    },
+  );
   const { plan, errors, explanation, findings } = analysis;
   await printDocument(analysis, text, options);
   if (plan === null) throw invalidPlanError(file, errors);

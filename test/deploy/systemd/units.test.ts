@@ -130,6 +130,7 @@ test("systemd-analyze reports no problem with the timers", async () => {
     const timer = buildTimerUnits({
       type,
       scenario,
+      fromBackup: scenario === null ? undefined : "/srv/rehearsal.yaml",
       name: "shop",
       file: '/srv/a "file" at 5 %$HOME.yaml',
       timing: { kind: "cron", pattern: "30 3 1,15 * sun", timeZone: "Europe/Paris" },
@@ -137,6 +138,10 @@ test("systemd-analyze reports no problem with the timers", async () => {
       program: { path: "/bin/true", nodeDirectory: "/opt/node 24/bin" },
     });
     assert.equal(await verifyWarnings(timer), "");
+    assert.equal(
+      /^ExecStart=.* --from-backup \/srv\/rehearsal\.yaml$/m.test(timer[0].text),
+      type === "drill",
+    );
   }
 });
 

@@ -82,6 +82,7 @@ test("in that year, only the failed test and the skipped month raise an alert", 
     ]),
     [
       ["PROOF_FAILED failing", "2025-03-01", "2025-03-02"],
+      ["PROOF_MISSING unknown", "2025-07-01", "2025-07-01"],
       ["PROOF_OVERDUE failing", "2025-07-02", "2025-07-31"],
     ],
   );

@@ -45,8 +45,8 @@ import { strategyOf } from "../../../strategies/table.ts";
 import { aggregateStatus } from "../../../strategies/status.ts";
 import { planProofSubject } from "../../../plan/analysis/proof.ts";
 import { type ProofReading, pollProofs, proofStatusOf, readProofsOf } from "../../../storage/proof/status.ts";
-import { isRegularFile, isRehearsalFile, loadProofFile } from "../../../verify/proof/load-subject.ts";
-import { showRehearsalStatus } from "./rehearsal-status.ts";
+import { describesOnlyTests, isRegularFile, loadProofFile } from "../../../verify/proof/load-subject.ts";
+import { showTestStatus } from "./test-status.ts";
 
 interface Options extends CertificatesOption {
   readonly file: string;
@@ -56,6 +56,7 @@ interface Options extends CertificatesOption {
   readonly searchTimeout?: number;
   readonly evidence?: string;
   readonly listen?: string;
+  readonly testsOnly?: boolean;
 }
 
 const EVIDENCE_EVERY_MS = 60_000;
@@ -112,7 +113,8 @@ async function show(options: Options): Promise<void> {
   const { file, output, watch, listen } = options;
   const timeoutMs = timeoutOf(options.timeout);
   const signal = interruptSignal();
-  if (await isRehearsalFile(file)) return await showRehearsalStatus(options, signal);
+  if (options.testsOnly === true || (await describesOnlyTests(file)))
+    return await showTestStatus(options, signal);
   const plan = await loadRoutingPlan(file);
   await loadTlsIdentity(plan, options, null, clock);
   if (!hasWorkload(plan)) return await showBalancers(plan, options, timeoutMs, signal);
@@ -192,6 +194,7 @@ export function build(): Command {
       "evidence directory, for the last drill (default: $OUTLAST_EVIDENCE or ./evidence)",
     )
     .option("--listen <address:port>", "serve a live status page at / and Prometheus metrics at /metrics")
+    .option("--tests-only", "show only the proof records of spec.proof, and query no site")
     .addOption(searchTimeoutOption())
     .action(show);
 }

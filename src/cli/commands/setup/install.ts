@@ -7,12 +7,14 @@ import type { RoutingPlan } from "../../../core/plan/plan.ts";
 import { installOnThisMachine, type InstallOptions } from "../../../deploy/systemd/install.ts";
 import type { InstallTarget } from "../../../deploy/systemd/layout.ts";
 import { planMember, requireEastWest } from "../../../network/east-west/plan/plan-members.ts";
-import { checkPlan, loadAddressedRoutingPlan } from "../../../plan/load.ts";
+import { checkLabPlan, loadAddressedRoutingPlan } from "../../../plan/load.ts";
 import { printLine } from "../../../platform/runtime/print.ts";
 import { useStandardUmask } from "../../../platform/runtime/standard-environment.ts";
 import { planOption } from "../../options/shared.ts";
 import { installTimer } from "../../../deploy/systemd/timers.ts";
 import { isRegularFile, isRehearsalFile, loadProofFile } from "../../../verify/proof/load-subject.ts";
+import { isRecipePlan } from "../../../core/plan/recipe-plan.ts";
+import type { ScheduledTest } from "../../../storage/proof/subject.ts";
 
 interface Options extends InstallOptions {
   readonly site?: string;
@@ -38,16 +40,23 @@ async function installSchedule(options: Options): Promise<void> {
   const timer = await loadProofFile(file);
   if (timer.type === "rehearsal" && timer.subject?.scheduled.length === 1)
     await (await import("../../../verify/rehearsal/load.ts")).loadRehearsal(file);
-  for (const { type, scope } of timer.subject?.scheduled ?? [])
-    if (type === "drill") await requireSupportedScenario(scope.subject ?? "", file);
+  for (const test of timer.subject?.scheduled ?? [])
+    if (test.type === "drill") await requireSupportedDrill(test, file);
   await installTimer(timer, options, printLine);
 }
 
-async function requireSupportedScenario(scenario: string, file: string): Promise<void> {
+async function requireSupportedDrill({ scope, fromBackup }: ScheduledTest, file: string): Promise<void> {
   const { scenarioNamed } = await import("../../../verify/sites/lab/scenarios.ts");
   const { checkScenarioSupport } = await import("../../../verify/sites/lab/scenario-support.ts");
-  const problem = checkScenarioSupport((await checkPlan(file)).plan, scenarioNamed(scenario), file);
+  const { checkRecipeScenario } = await import("../../../verify/sites/recipe/support.ts");
+  const [plan, fault] = [await checkLabPlan(file), scenarioNamed(scope.subject ?? "")];
+  const problem = isRecipePlan(plan)
+    ? checkRecipeScenario(fault, plan, file)
+    : checkScenarioSupport(plan, fault, file);
   if (problem !== null) throw new OutlastError(problem, 2);
+  if (fromBackup === undefined || isRecipePlan(plan)) return;
+  (await import("../../../verify/sites/lab/from-backup/support.ts")).requireDrillFromBackup(plan, fault);
+  await (await import("../../options/from-backup.ts")).rehearsalOf(fromBackup, plan);
 }
 
 function selectInstallTarget(plan: RoutingPlan, { site, region, host, data, user }: Options): InstallTarget {

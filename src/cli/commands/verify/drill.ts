@@ -122,12 +122,13 @@ async function runScenario(name: string, options: RunOptions, command: Command):
   const explicitOptions = givenOptions(command);
   rejectInapplicableOptions(options.on, explicitOptions);
   const plan = await (options.on === "servers" ? loadPlan : loadLabPlan)(options.file);
-  if (options.clearFailures === true && (isRecipePlan(plan) || plan.proof === undefined))
-    throw noProofRecordsError(options.file);
+  if (options.clearFailures === true && plan.proof === undefined) throw noProofRecordsError(options.file);
   const report = (results: readonly DrillResult[]) => printDrills(results, options);
   const inLabs = () => runInLabs(plan, fault, options, explicitOptions);
-  if (isRecipePlan(plan)) return report(await inLabs());
-  const run = options.on === "servers" ? async () => [await runOnServers(plan, name, options)] : inLabs;
+  const run =
+    options.on === "servers" && !isRecipePlan(plan)
+      ? async () => [await runOnServers(plan, name, options)]
+      : inLabs;
   const hold = explicitOptions.includes("hold") ? options.hold : null;
   await withDrillProofs({ ...options, plan, scenario: name, hold }, run, report);
 }

@@ -95,3 +95,44 @@ test("a drill that passes is recorded with its conditions, and the retest that t
   assert.ok((record.result.rtoMs ?? 0) > 0 && record.objectives.every(({ met }) => met === true));
   assert.doesNotMatch((await outlast("check -f plan.yaml -o json")).stdout, /"proof-/);
 });
+
+test("the drill of a recipe is recorded, and an operator can clear a failure with it", async () => {
+  await using directory = await mkdtempDisposable(join(tmpdir(), "outlast-drill-proof-"));
+  const location = { kind: "folder", path: join(directory.path, "records") } as const;
+  await mkdir(location.path);
+  const plan = parse(await readFile("examples/recipes/valkey-sentinel.yaml", "utf8")) as { spec: object };
+  const proof = { records: location.path, schedule: { cron: "0 3 1 1 *" } };
+  const writePlan = (rto: string) =>
+    writeFile(
+      join(directory.path, "plan.yaml"),
+      stringify({
+        ...plan,
+        metadata: { name: "shop" },
+        spec: { ...plan.spec, objectives: [{ survive: "site", rto, rpo: "10s" }], proof },
+      }),
+    );
+  const outlast = (line: string) =>
+    runCommand(outlastCommand(...line.split(" "), "-f", "plan.yaml"), {
+      cwd: directory.path,
+      timeoutMs: 400_000,
+    });
+  const signal = AbortSignal.timeout(500_000);
+  await writePlan("60s");
+  await writeProof(location, exampleDrill("2025-01-01", "failed", { recipe: { process: null } }), signal);
+  const failed = await outlast("status");
+  assert.equal(failed.code, 1, failed.stderr);
+  assert.match(failed.stdout, /--clients /);
+  assert.match((await outlast("check --strict")).stdout, /\[proof-failed\]/);
+  assert.match((await outlast("install --schedule --dry-run")).stdout, /outlast-drill-shop\.timer/);
+
+  const drill = await outlast("drill run lose-site --rate 5 --before 2 --clear-failures");
+  assert.equal(drill.code, 0, drill.stdout + drill.stderr);
+  const record = (await readProofs(location, signal)).records.at(-1) ?? assert.fail();
+  assert.deepEqual(
+    [record.scope.data, record.result.outcome, record.versions.engines[0]?.engine],
+    ["sample", "passed", "valkey-sentinel"],
+  );
+  assert.equal((await outlast("status")).code, 0);
+  await writePlan("50s");
+  assert.match((await outlast("status")).stdout, /PROOF_OUTDATED/);
+});

@@ -1,4 +1,5 @@
-// `outlast status -f REHEARSAL`: shows whether a rehearsal has passed and is up to date; docs/how-to/schedule.md.
+// `outlast status` for a rehearsal file, a recipe's plan or --tests-only: shows whether the tests have passed and are up to date;
+// docs/how-to/schedule.md.
 import { isHealthy, problemsExitCode, withJsonProblems } from "../../../core/problem.ts";
 import { API_VERSION } from "../../../core/results/drill-result.ts";
 import { formatStatus, type StatusOutput, watchStatus } from "../../../failover/client/status-view.ts";
@@ -21,13 +22,14 @@ interface Options {
   readonly listen?: string;
 }
 
-export async function showRehearsalStatus(
+export async function showTestStatus(
   { file, output, watch, listen }: Options,
   signal: AbortSignal,
 ): Promise<void> {
   const load = () => loadProofSubject(file);
   const subject = await load();
-  const { name } = subject;
+  const { name, type } = subject;
+  const title = type === "rehearsal" ? `rehearsal ${name}` : `tests of ${name}`;
   const reading = pollProofs(
     await readProofsOf(() => subject, signal),
     () => readProofsOf(load, signal),
@@ -35,30 +37,25 @@ export async function showRehearsalStatus(
   );
   function currentStatus() {
     const current = reading();
-    if (current === null) throw new RangeError("a rehearsal with records has no reading");
+    if (current === null) throw new RangeError("a file with records has no reading");
     return proofStatusOf(current, null, clock);
   }
   function view(status = currentStatus()) {
     const healthy = isHealthy(status.problems);
     const text = [
-      `rehearsal ${name}: ${healthy === null ? "health unknown" : healthy ? "healthy" : "NOT healthy"}`,
+      `${title}: ${healthy === null ? "health unknown" : healthy ? "healthy" : "NOT healthy"}`,
       ...formatProofStatus(status),
     ].join("\n");
     const document = {
       apiVersion: API_VERSION,
-      kind: "RehearsalStatus",
+      kind: type === "rehearsal" ? "RehearsalStatus" : "TestStatus",
       metadata: { name },
       status: withJsonProblems(status),
     };
     return { text, document, changeKey: text };
   }
   if (listen !== undefined)
-    return await serveMetrics(
-      `rehearsal ${name}`,
-      listen,
-      () => Promise.resolve(proofSamples(currentStatus())),
-      signal,
-    );
+    return await serveMetrics(title, listen, () => Promise.resolve(proofSamples(currentStatus())), signal);
   if (watch === true) return await watchStatus(() => Promise.resolve(view()), output, signal);
   const status = currentStatus();
   printLine(formatStatus(view(status), output, false));
