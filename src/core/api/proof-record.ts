@@ -113,12 +113,12 @@ export interface ProofSchedule {
   readonly timing: BackupSchedule;
   /** A test is overdue once it has been due for this long. */
   readonly graceMs: number;
-  /** A drill with the sample application does not count as a run. */
+  /** Only a drill from a backup counts as a run. */
   readonly needsUserData?: true | undefined;
 }
 
 export const countsFor = ({ needsUserData }: ProofSchedule, { scope }: ProofRecord): boolean =>
-  needsUserData !== true || scope.data === "user";
+  needsUserData !== true || (scope.data === "user" && scope.environment === "lab");
 
 export const DEFAULT_GRACE_MS = 86_400_000;
 
@@ -154,6 +154,8 @@ export const scheduleEntrySchema = z.object({
   schedule: scheduleSchema.nullable(),
   /** `versions.configuration` of the file from which the schedule was taken. */
   configuration: versions.configuration,
+  /** The file that a timer runs. A run of another file, such as an edited copy, does not replace this entry. */
+  timerFile: z.string().optional(),
 });
 export type ScheduleEntry = Readonly<z.output<typeof scheduleEntrySchema>>;
 

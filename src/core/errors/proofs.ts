@@ -56,7 +56,7 @@ export const PROOF_ERRORS = {
   REHEARSAL_BACKUP_STALE: {
     exitCodes: [5],
     meaning:
-      "A scheduled rehearsal without an RPO objective restored data that is older than the schedule's interval and grace period. The backups may have stopped.",
+      "A scheduled test restored data that is older than the rehearsal's RPO objective or, without one, the schedule's interval and grace period. The backups may have stopped.",
     remedy:
       "Check the job that takes the backups. If data of this age is acceptable, set spec.objectives.rpo in the rehearsal file.",
   },

@@ -69,9 +69,20 @@ const storeSchedule = (
   location: RecordsLocation,
   { type, name }: TimerIdentity,
   scheduled: readonly ScheduledTest[],
+  file?: string,
 ) =>
   withTimeout(STORE_TIMEOUT_MS, null, (signal) =>
-    updateSchedules(location, { name, owns: (test) => test.type === type, scheduled }, clock.wall(), signal),
+    updateSchedules(
+      location,
+      {
+        name,
+        owns: (test) => test.type === type,
+        scheduled,
+        ...(file === undefined ? {} : { source: { file, isInstalling: true } }),
+      },
+      clock.wall(),
+      signal,
+    ),
   );
 
 export interface TimerInstallOptions {
@@ -158,7 +169,7 @@ export async function installTimer(
   if (options.dryRun === true) return;
 
   // First, so that a timer that never runs is reported as overdue.
-  await storeSchedule(subject.location, timer, [test]);
+  await storeSchedule(subject.location, timer, [test], file);
   const digests = desired.map<[string, string[]]>(({ path, text }) => [
     path,
     [...new Set([text, files[path] ?? text].map(fileDigest))],

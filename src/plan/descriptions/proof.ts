@@ -25,7 +25,7 @@ export const PROOF_KEYS: KeyDescriptions = {
   ),
   "spec.proof.schedule.scenario": keyDescription("The scenario, as for `outlast drill run`."),
   "spec.proof.schedule.fromBackup": keyDescription(
-    "Starts the lab from your data, as `--from-backup` does: `plan` for the plan's repository, or the absolute path of a rehearsal file, a dump or a repository.",
+    "Starts the lab from your data, as `--from-backup` does: `plan` for the plan's repository, or the absolute path of a rehearsal file or a repository.",
     "the sample application",
   ),
 };

@@ -15,7 +15,7 @@ const NOT_A_LOCATION = {
 };
 const LOCATION = /^(?:\/[^\r\n]+|s3:https?:\/\/[^\s/@]+\/[^\s/]\S*)$/;
 
-const BACKUP_SOURCE = '"plan", or the absolute path of a rehearsal file, a dump or a repository';
+const BACKUP_SOURCE = '"plan", or the absolute path of a rehearsal file or a repository';
 
 const scheduleKeys = {
   cron: z.string(expected(CRON)),

@@ -90,6 +90,8 @@ test("an older pass stands only until the next run should have ended, because it
   const records = [exampleProof("2027-01-01T03:00Z", "passed", { end: "2027-01-01T03:30:00.000Z" })];
   assert.deepEqual(problems("2027-02-01T04:59Z", { records }), []);
   assert.deepEqual(problems("2027-02-01T05:00Z", { records }), ["unknown PROOF_MISSING"]);
+  const schedules = [SCHEDULE, exampleSchedule("2027-02-01T06:00Z", { ...MONTHLY, graceMs: 5 * DAY_MS })];
+  assert.deepEqual(problems("2027-02-10", { records, schedules }, PLAN), ["unknown PROOF_MISSING"]);
   assert.deepEqual(
     problems("2027-02-01T09:00Z", { records: [...records, exampleProof("2027-02-01T08:00Z")] }),
     [],
@@ -280,4 +282,28 @@ test("a record that ends in the future does not postpone a test that is due at a
     "failing PROOF_OVERDUE",
     "unknown PROOF_RECORD_DAMAGED",
   ]);
+});
+
+test("a rehearsal without a schedule is not healthy if its latest attempt showed nothing", () => {
+  const proofs = { records: [exampleProof("2027-01-01", "not-started")], schedules: [] };
+  assert.deepEqual(problems("2027-01-02", proofs, { ...REHEARSAL, scheduled: [] }), [
+    "unknown PROOF_INCONCLUSIVE",
+  ]);
+});
+
+test("only the timer's own file, or another installation, replaces an installed schedule", () => {
+  const update = (file: string, isInstalling: boolean, digest: string) => ({
+    name: "shop",
+    owns: () => true,
+    scheduled: REHEARSAL.scheduled.map((each) => ({ ...each, configuration: digest })),
+    source: { file, isInstalling },
+  });
+  const now = "2027-01-01T00:00:00.000Z";
+  const installed = scheduleChanges([], update("/srv/shop.yaml", true, "first"), now);
+  const changesBy = (...args: Parameters<typeof update>) =>
+    scheduleChanges(installed, update(...args), now).map(({ timerFile }) => timerFile);
+  assert.deepEqual(changesBy("/tmp/copy.yaml", false, "edited"), []);
+  assert.deepEqual(changesBy("/srv/shop.yaml", false, "first"), []);
+  assert.deepEqual(changesBy("/srv/shop.yaml", false, "edited"), ["/srv/shop.yaml"]);
+  assert.deepEqual(changesBy("/srv/moved.yaml", true, "first"), ["/srv/moved.yaml"]);
 });

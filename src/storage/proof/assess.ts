@@ -81,7 +81,7 @@ function codesOf({ result }: ProofRecord): string {
 
 interface Expectation {
   /** What is unknown about such a test makes the health unknown. Otherwise it is a warning. */
-  readonly isScheduled: boolean;
+  readonly isRequired: boolean;
   /** Null if the age of the result does not matter. */
   readonly changeSince: ((record: ProofRecord) => string | null) | null;
 }
@@ -107,7 +107,7 @@ function failureProblems(
 
 /** For the latest attempt of a test that needs no retest. */
 function doubtsAbout(latest: ProofRecord, expectation: Expectation): Problem[] {
-  const doubt = expectation.isScheduled ? unverified : warning;
+  const doubt = expectation.isRequired ? unverified : warning;
   const retest = RETEST[latest.type];
   if (latest.result.outcome !== "passed")
     return [
@@ -199,7 +199,8 @@ export function assessProofs(
     const isRetired = removedAt !== undefined && Date.parse(removedAt) > Date.parse(latest.start);
     const needsRetest = failures.length > 0;
     const expectation: Expectation = {
-      isScheduled,
+      // A rehearsal's status has nothing else that could be healthy.
+      isRequired: isScheduled || (subject.type === "rehearsal" && latest.result.outcome !== "passed"),
       changeSince: mustBeCurrent ? (record) => changeSince(record, configuration, engine) : null,
     };
     const found = needsRetest

@@ -1,4 +1,5 @@
 // Builds the parts of a proof record that all kinds share, and stores the records of a rehearsal or a drill.
+import { resolve } from "node:path";
 import type { ProofRecord } from "../../core/api/proof-record.ts";
 import { findErrorEntry } from "../../core/errors/catalogue.ts";
 import { OutlastError } from "../../core/outcome.ts";
@@ -53,6 +54,7 @@ export function resultOfError(cause: unknown, outcome: Result["outcome"]): Proof
  */
 export const storeRecords = (
   { name, location, type, scheduled }: ProofSubject,
+  file: string,
   records: readonly ProofRecord[],
   clock: Pick<Clock, "wall">,
 ): Promise<void> =>
@@ -62,7 +64,12 @@ export const storeRecords = (
     if (scheduled.some(owns))
       await updateSchedules(
         location,
-        { name, owns, scheduled: scheduled.filter(owns) },
+        {
+          name,
+          owns,
+          scheduled: scheduled.filter(owns),
+          source: { file: resolve(file), isInstalling: false },
+        },
         clock.wall(),
         signal,
       );

@@ -50,13 +50,14 @@ function overdueSinceMs(
 }
 
 /** A restore test waits for a running backup, and its failure is also in the repository. So only a cron schedule can be silent. */
-function silentSinceMs(term: ScheduleTerm, attempts: readonly ProofRecord[], nowMs: number): number | null {
+function silentSinceMs(term: ScheduleTerm, ofTest: readonly ProofRecord[], nowMs: number): number | null {
+  const attempts = attemptsFor(term, ofTest);
   const dueMs = outstandingSinceMs(term, attempts);
   if (term.schedule.timing.kind !== "cron" || attempts.some(({ start }) => Date.parse(start) >= dueMs))
     return null;
   const pass = attempts.findLast(({ result }) => result.outcome === "passed");
   const tookMs = pass === undefined ? 0 : Date.parse(pass.end ?? pass.start) - Date.parse(pass.start);
-  return dueMs + 2 * tookMs + START_DELAY_MS <= nowMs ? dueMs : null;
+  return dueMs < term.untilMs && dueMs + 2 * tookMs + START_DELAY_MS <= nowMs ? dueMs : null;
 }
 
 /** `terms` are those of one test whose schedule still applies. */
@@ -74,7 +75,7 @@ function lateness(
     return failing("PROOF_OVERDUE", `${dueAt(overdueMs)}, and has not run since`, remedy);
   const attempts = attemptsFor(current, ofTest);
   if (attempts.length === 0) return unverified("PROOF_MISSING", "it is scheduled, but has never run", remedy);
-  const silentMs = silentSinceMs(current, attempts, nowMs);
+  const silentMs = terms.map((term) => silentSinceMs(term, ofTest, nowMs)).find((ms) => ms !== null) ?? null;
   return silentMs === null
     ? null
     : unverified(

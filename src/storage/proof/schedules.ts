@@ -26,17 +26,24 @@ export interface ScheduleUpdate {
   /** Selects the tests that the caller is responsible for. Those of them that are not in `scheduled` are no longer due. */
   readonly owns: (test: TestIdentity) => boolean;
   readonly scheduled: readonly ScheduledTest[];
+  /** The absolute path of the file that has the schedule, and whether a timer is being installed for it or it is only being run. */
+  readonly source?: { readonly file: string; readonly isInstalling: boolean };
 }
 
 /** The entries to add. Pure. */
 export function scheduleChanges(
   entries: readonly ScheduleEntry[],
-  { owns, scheduled }: ScheduleUpdate,
+  { owns, scheduled, source }: ScheduleUpdate,
   now: string,
 ): ScheduleEntry[] {
   const active = activeSchedules(entries).filter(owns);
+  const installedFile = active.find((entry) => entry.timerFile !== undefined)?.timerFile;
+  const timerFile = source?.isInstalling === true ? source.file : installedFile;
+  if (source !== undefined && timerFile !== undefined && timerFile !== source.file) return [];
   const contentOf = (test: ScheduleEntry | ScheduledTest) =>
     canonicalJson([testKey(test), test.schedule, test.configuration]);
+  const isStored = (test: ScheduledTest) =>
+    active.some((entry) => contentOf(entry) === contentOf(test) && entry.timerFile === timerFile);
   // A host whose clock is behind must still supersede the latest entry.
   const sinceMs = entries.reduce(
     (latest, { since }) => Math.max(latest, Date.parse(since) + 1),
@@ -47,7 +54,7 @@ export function scheduleChanges(
     ...active
       .filter((entry) => !scheduled.some((test) => testKey(test) === testKey(entry)))
       .map((entry) => ({ ...entry, schedule: null })),
-    ...scheduled.filter((test) => !active.some((entry) => contentOf(entry) === contentOf(test))),
+    ...scheduled.filter((test) => !isStored(test)),
   ].map(({ type, scope, schedule, configuration }) => ({
     apiVersion: API_VERSION,
     kind: "ProofSchedule",
@@ -57,6 +64,7 @@ export function scheduleChanges(
     since,
     schedule,
     configuration,
+    ...(timerFile === undefined || schedule === null ? {} : { timerFile }),
   }));
 }
 

@@ -22,6 +22,7 @@ import { labPlanProofSubject } from "./load-subject.ts";
 
 export interface DrillRequest {
   readonly plan: Plan | RecipePlan;
+  readonly file: string;
   readonly scenario: string;
   readonly on: "lab" | "servers";
   readonly fromBackup?: string | true | undefined;
@@ -192,13 +193,13 @@ export async function withDrillProofs(
       evidence: aborted?.metadata.id ?? null,
     };
     if (!runs.some(isControl))
-      await storeRecords(subject, [...recordsOf(runs), proofRecord(facts)], clock).catch(
+      await storeRecords(subject, request.file, [...recordsOf(runs), proofRecord(facts)], clock).catch(
         warnIfNotStored(printProgress),
       );
     throw cause;
   });
   try {
-    await storeRecords(subject, recordsOf(results), clock);
+    await storeRecords(subject, request.file, recordsOf(results), clock);
   } finally {
     report(results);
   }

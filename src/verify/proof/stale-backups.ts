@@ -1,37 +1,35 @@
-// Keeps a scheduled rehearsal from passing on the same old backup after the backups have stopped.
+// Keeps a scheduled rehearsal or drill from passing on the same old backup after the backups have stopped.
 //
 // Without an RPO objective, it passes only if, for every source, age of the data <= longest interval of the schedule + grace period.
+import type { ProofSchedule } from "../../core/api/proof-record.ts";
 import { type Problem, unverified } from "../../core/problem.ts";
 import { formatLongDuration } from "../../core/text/quantities.ts";
 import { longestIntervalMs } from "../../storage/proof/calendar.ts";
-import type { ProofSubject } from "../../storage/proof/subject.ts";
-import type { RehearsalResult } from "../rehearsal/result.ts";
-import type { RehearsalSpec } from "../rehearsal/spec.ts";
+import type { SourceResult } from "../rehearsal/result.ts";
 
 const DUMP_AGE_UNKNOWN = unverified(
   "DATA_AGE_UNKNOWN",
-  "the dump may be an old one that was copied again, and a scheduled rehearsal must show that the backups continue",
-  "set dump.timeQuery",
+  "the dump may be an old one that was copied again, and a scheduled test must show that the backups continue",
+  "set dump.timeQuery in the rehearsal file",
 );
 
 const staleProblem = (ageMs: number, limitMs: number): Problem =>
   unverified(
     "REHEARSAL_BACKUP_STALE",
-    `the newest backup's data is ${formatLongDuration(ageMs)} old, and without an RPO objective this schedule allows ${formatLongDuration(limitMs)}`,
-    "check that backups are still being taken; if this age is acceptable, set spec.objectives.rpo",
+    `the newest backup's data is ${formatLongDuration(ageMs)} old, and this scheduled test allows ${formatLongDuration(limitMs)}`,
+    "check that backups are still being taken; if this age is acceptable, set spec.objectives.rpo in the rehearsal file",
   );
 
-/** Returns a problem for each source that is stale, or whose age is unknown. Pure. */
+/** Returns a problem for each source that is stale at `start`, or whose age is unknown. Pure. */
 export function staleBackupProblems(
-  { metadata, status }: RehearsalResult,
-  { objectives }: RehearsalSpec,
-  subject: ProofSubject | null,
+  sources: readonly SourceResult[],
+  start: string,
+  schedule: ProofSchedule,
+  rpoMs: number | null,
 ): Problem[] {
-  const schedule = subject?.scheduled[0]?.schedule;
-  if (schedule === undefined || objectives.rpoMs !== null) return [];
-  const startMs = Date.parse(metadata.start);
-  const limitMs = longestIntervalMs(schedule.timing, startMs) + schedule.graceMs;
-  return status.sources
+  const startMs = Date.parse(start);
+  const limitMs = rpoMs ?? longestIntervalMs(schedule.timing, startMs) + schedule.graceMs;
+  return sources
     .filter(({ isRestored }) => isRestored)
     .flatMap(({ name: location, dataTime }) => {
       if (dataTime === null) return [{ ...DUMP_AGE_UNKNOWN, location }];

@@ -9,12 +9,11 @@ const liveIn = (root: string, ...entries: string[]) =>
       const [name = "", minutes] = entry.split(" ");
       const stats = {
         ctimeMs: Number(minutes) * 60_000,
-        mode: name.endsWith("*") ? 0o755 : 0o644,
         size: 1,
         isFile: () => !name.endsWith("/"),
         isDirectory: () => name.endsWith("/"),
       };
-      return { root, path: `${root}/${name.replace(/[*/]$/, "")}`, stats };
+      return { root, path: `${root}/${name.replace(/[*/]$/, "")}`, stats, isCommand: name.endsWith("*") };
     }),
   );
 
@@ -28,13 +27,24 @@ test("uploads are live data whether they are older or newer than the last deploy
   ]);
 });
 
-test("configuration and logs may change at any time", async () => {
-  const edited = [".env", ".env.local", "app.ini", "config.json", "web.log.2.gz", "web.pid", "tls/site.key"];
+test("configuration, templates and logs may change at any time", async () => {
+  const edited = [
+    ".env",
+    ".env.local",
+    "app.ini",
+    "config.json",
+    "web.log.2.gz",
+    "web.pid",
+    "templates/base.html",
+    "README.md",
+    "access_log",
+    "tls/site.key",
+  ];
   assert.deepEqual(await liveIn("/opt/app", "server* 1", ...edited.map((name) => `${name} 500`)), []);
   assert.deepEqual(await liveIn("/etc/app", "secret 500"), []);
 });
 
-test("a binary or a directory of packages marks a deployment, but an executable upload does not", async () => {
+test("a binary or a directory of packages marks a deployment", async () => {
   assert.deepEqual(await liveIn("/opt/app", "server* 10", "README 10", "node_modules/ 90", "a.json 90"), []);
-  assert.deepEqual(await liveIn("/mnt/share", "scans/a.pdf* 10"), [["/mnt/share/scans", 1]]);
+  assert.deepEqual(await liveIn("/mnt/share", "scans/a.pdf 10"), [["/mnt/share/scans", 1]]);
 });

@@ -4,7 +4,7 @@
 // A deployment writes programs and their assets together. So a file is live data if no program file in any of the paths changed within a
 // minute or two of it, unless it is configuration, a log or a cache. The change time (ctime) counts, because copying tools keep the other.
 import type { Stats } from "node:fs";
-import { stat } from "node:fs/promises";
+import { open, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { type Problem, unverified } from "../../core/problem.ts";
 import { formatCount, formatPlural } from "../../core/text/quantities.ts";
@@ -13,6 +13,7 @@ import { isBelow } from "../../platform/linux/sandbox/host-paths.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
 import { realPathOf } from "../../platform/runtime/files/real-path.ts";
 import type { RehearsalSpec } from "./spec.ts";
+import { ifMissingOrForbidden } from "../../platform/runtime/files/expected-errors.ts";
 
 const MINUTE_MS = 60_000;
 const ENTRIES_MAX = 500_000;
@@ -22,29 +23,34 @@ const NAMED_DEPTH_MAX = 2;
 const ANY_EXECUTE_BIT = 0o111;
 
 const PROGRAM =
-  /\.(?:py|[cm]?js|[jt]sx|ts|php|rb|p[lm]|lua|sh|go|rs|java|class|[jwe]ar|dll|beam|exs?|wasm|node|so(?:\.\d+)*)$/;
-const CONFIGURATION =
-  /\.(?:ini|conf|cfg|cnf|toml|ya?ml|properties|pem|key|crt|service)$|(?:^|\.)env(?:\.|$)|(?:config|settings).*\.(?:json|xml)$/i;
-const TEMPORARY = /\.(?:log(?:[.-][\w.-]+)?|pid|lock|pyc|swp|tmp)$|~$|^nohup\.out$/;
+  /\.(?:py|[cm]?js|[jt]sx|php|rb|p[lm]|lua|sh|go|rs|java|class|[jwe]ar|dll|beam|exs?|wasm|node|so(?:\.\d+)*)$/;
+/** Files that are no data, although they change without any program. */
+const NOT_DATA = [
+  /^\.|\.(?:ini|conf|cfg|cnf|env|toml|ya?ml(?:\.enc)?|properties|pem|key|crt|service)$|(?:config|settings).*\.(?:json|xml)$/i,
+  /\.(?:html|s?css|map|tm?pl|twig|erb|j2|jinja2?|[mp]o)$|^(?:README|LICEN[CS]E|CHANGELOG|requirements)/,
+  /[._]log(?:[.-][\w.-]+)?$|\.(?:pid|lock|pyc|tmp)$|~$|^(?:nohup\.out$|celerybeat-)/,
+];
 const INSTALLED_DIRECTORY = /^(?:node_modules|site-packages|dist-packages)$/;
 /** The last alternative is the report of an earlier rehearsal. */
 const IGNORED_DIRECTORY =
-  /^(?:\.git|__pycache__|\.?cache|\.\w+_cache|logs?|te?mp|\d{8}-\d{6}-[\da-f]{4}-[a-z][a-z\d-]*)$/;
+  /^(?:\.git|__pycache__|\.?cache|\.\w+_cache|te?mp|\d{8}-\d{6}-[\da-f]{4}-[a-z][a-z\d-]*)$/;
 
 export interface HostEntry {
   /** The entry of `paths` in which it was found. */
   readonly root: string;
   readonly path: string;
-  readonly stats: Pick<Stats, "ctimeMs" | "mode" | "size" | "isFile" | "isDirectory">;
+  readonly stats: Pick<Stats, "ctimeMs" | "size" | "isFile" | "isDirectory">;
+  /** It is an executable binary or script without an extension. */
+  readonly isCommand: boolean;
 }
 
 /** Pure. */
-function kindOf({ path, stats }: HostEntry): "program" | "data" | "other" {
+function kindOf({ path, stats, isCommand }: HostEntry): "program" | "data" | "other" {
   const name = basename(path);
   if (stats.isDirectory()) return INSTALLED_DIRECTORY.test(name) ? "program" : "other";
   if (!stats.isFile() || stats.size === 0) return "other";
-  if (PROGRAM.test(name) || (!name.includes(".") && (stats.mode & ANY_EXECUTE_BIT) !== 0)) return "program";
-  return CONFIGURATION.test(name) || TEMPORARY.test(name) || isBelow("/etc", path) ? "other" : "data";
+  if (PROGRAM.test(name) || isCommand) return "program";
+  return NOT_DATA.some((pattern) => pattern.test(name)) || isBelow("/etc", path) ? "other" : "data";
 }
 
 /** The directory under which a file is reported, or the file itself if it is not in a subdirectory. Pure. */
@@ -79,6 +85,15 @@ export async function countLiveFiles(
     .sort(([a, countOfA], [b, countOfB]) => countOfB - countOfA || a.localeCompare(b));
 }
 
+/** On some network file systems, every file has its execute bits set. */
+async function hostEntry(root: string, path: string, stats: Stats): Promise<HostEntry> {
+  const mayBeCommand =
+    stats.isFile() && !basename(path).includes(".") && (stats.mode & ANY_EXECUTE_BIT) !== 0;
+  await using file = mayBeCommand ? await open(path, "r").catch(ifMissingOrForbidden(null)) : null;
+  const head = (await file?.read(Buffer.alloc(4), 0, 4, 0))?.buffer.toString("latin1") ?? "";
+  return { root, path, stats, isCommand: head === "\u007fELF" || head.startsWith("#!") };
+}
+
 async function* hostEntries(
   paths: readonly string[],
   excluded: readonly string[],
@@ -90,7 +105,7 @@ async function* hostEntries(
     (path) => !isExcluded(path) && !paths.some((each) => isBelow(each, path)),
   )) {
     const rootStats = await stat(root);
-    yield { root, path: root, stats: rootStats };
+    yield await hostEntry(root, root, rootStats);
     const enters = (name: string) =>
       !isExcluded(join(root, name)) &&
       ![INSTALLED_DIRECTORY, IGNORED_DIRECTORY].some((pattern) => pattern.test(basename(name)));
@@ -101,7 +116,7 @@ async function* hostEntries(
       count += 1;
       if (count > ENTRIES_MAX)
         throw new RangeError(`they have more than ${formatCount(ENTRIES_MAX)} entries`);
-      if (!isExcluded(join(root, name))) yield { root, path: join(root, name), stats };
+      if (!isExcluded(join(root, name))) yield await hostEntry(root, join(root, name), stats);
     }
   }
 }

@@ -4,7 +4,7 @@
 //
 // The environment exists before any data is fetched. Repositories are read outside it, so their credentials never enter.
 import { OutlastError } from "../../core/outcome.ts";
-import { problemFromFailure } from "../../core/problem.ts";
+import { type Problem, problemFromFailure } from "../../core/problem.ts";
 import { newBackupId } from "../../engines/backup/backup-id.ts";
 import type { SandboxTools } from "../../platform/linux/sandbox/command.ts";
 import { provideSandboxTools } from "../../platform/linux/sandbox/sandbox.ts";
@@ -85,6 +85,13 @@ export async function openWorkspace(context: RehearsalContext): Promise<Rehearsa
   return Object.assign(await createWorkspace(context.directory, cacheDirectory), { tools });
 }
 
+export const findLiveData = (
+  spec: RehearsalSpec,
+  { directory }: Workspace,
+  context: RehearsalContext,
+): Promise<Problem[]> =>
+  liveDataProblems(spec, [directory, ...credentialPaths(spec, context)], context.signal);
+
 /** Throws DISK_FULL now, or aborts `stop` with it until the result is disposed of. */
 export async function reserveDiskSpace(
   { directory }: Workspace,
@@ -157,11 +164,7 @@ async function run(
   await using cleanup = new AsyncDisposableStack();
   const workspace = cleanup.use(await openWorkspace(context));
   // The search is no part of a recovery, so it comes before the start.
-  const liveData = await liveDataProblems(
-    spec,
-    [workspace.directory, ...credentialPaths(spec, context)],
-    signal,
-  );
+  const liveData = await findLiveData(spec, workspace, context);
 
   const start = clock.wall();
   const journal = newJournal(spec, clock);

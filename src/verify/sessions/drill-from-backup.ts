@@ -10,6 +10,7 @@ import { labHostOf } from "../lab/topology.ts";
 import { runDrill } from "../drills/run-drill.ts";
 import { credentialPaths, type EnvironmentNetwork } from "../rehearsal/environment.ts";
 import {
+  findLiveData,
   openSteps,
   openWorkspace,
   type RehearsalContext,
@@ -30,6 +31,8 @@ import type { LabDrillContext, LabDrillRequest } from "../sites/lab/request.ts";
 import { type DrillSession, labOptionsFor, openDrillLab } from "./lab-drill.ts";
 import { backupFacts } from "../../engines/table.ts";
 import { runbookForFault } from "../sites/lab/operator-runbook.ts";
+import { problemLines } from "../../core/problem.ts";
+import { staleBackupProblems } from "../proof/stale-backups.ts";
 
 export interface DrillFromBackup {
   readonly rehearsal: RehearsalSpec;
@@ -66,6 +69,9 @@ async function run(
 ): Promise<DrillResult> {
   const { plan, request } = session;
   await using workspace = await openWorkspace(context);
+  const start = context.clock.wall();
+  const liveData = await findLiveData(spec, workspace, context);
+  for (const line of liveData.flatMap(problemLines)) context.progress(line);
   const { resolved, drilled } = await resolveForPlan(spec, plan, context);
   // The restored copy is not on a site's disk, so it stays when that disk is wiped.
   const cloneCount = dataSites(plan).length - (request.fault.kind === loseSiteWithDisks.kind ? 0 : 1);
@@ -115,10 +121,15 @@ async function run(
     drill,
   );
   const runbookOf = driver.seedMember === undefined ? runbookForFault : session.userDatabaseDrill?.runbookOf;
+  const schedule = plans.written.proof?.schedule;
+  const staleBackups = () =>
+    schedule?.needsUserData === true
+      ? staleBackupProblems(steps.journal.sources, start, schedule, spec.objectives.rpoMs)
+      : [];
   const workload = withUserApplication(
     engineWorkload(request, drill, runbookOf),
     application,
-    { extendsHold },
+    { extendsHold, doubts: () => [...liveData, ...staleBackups()] },
     drill,
   );
   return await runDrill(labSites(request, drill, workload), { ...drill, series: request.series });

@@ -77,8 +77,8 @@ test("a check that reads live files of the host does not pass the rehearsal, unl
   const location = await newLocation("live-records");
   const uploads = join(rig.root, "application", "uploads");
   await mkdir(uploads, { recursive: true });
-  await writeFile(join(uploads, "contract.pdf"), "in no backup");
-  const spec = { ...rehearsalWith(location.path, `cat ${uploads}/contract.pdf`), paths: ["application"] };
+  await writeFile(join(uploads, "contract"), "in no backup", { mode: 0o755 });
+  const spec = { ...rehearsalWith(location.path, `cat ${uploads}/contract`), paths: ["application"] };
   const { code, status, page } = await rig.rehearse(spec);
   assert.deepEqual([code, ...status.problems.map((each) => each.code)], [5, "LIVE_DATA_EXPOSED"]);
   assert.ok(page.includes(`${uploads} (1 file)`));

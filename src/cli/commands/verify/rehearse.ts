@@ -87,6 +87,7 @@ async function report(result: RehearsalResult, { reports, output }: Options): Pr
 async function run(backup: string | undefined, options: Options, command: Command): Promise<void> {
   const signal = persistentInterruptSignal();
   const start = clock.wall();
+  const { file = "" } = options;
   let subject = null as ProofSubject | null;
   const context = {
     ...driverEnvironment(),
@@ -103,15 +104,21 @@ async function run(backup: string | undefined, options: Options, command: Comman
   await using rehearsal = await begin().catch(async (cause: unknown) => {
     if (subject === null) throw cause;
     const facts = { start, end: clock.wall(), result: resultOfError(cause, "not-started") };
-    await storeRecords(subject, [unfinishedRehearsalProof(subject, facts)], clock).catch(
+    await storeRecords(subject, file, [unfinishedRehearsalProof(subject, facts)], clock).catch(
       warnIfNotStored(printProgress),
     );
     throw cause;
   });
   const { spec, enterCommand } = rehearsal;
-  const result = withDoubts(rehearsal.result, staleBackupProblems(rehearsal.result, spec, subject));
+  const { metadata, status } = rehearsal.result;
+  // An RPO objective has already judged the age of the data.
+  const schedule = spec.objectives.rpoMs === null ? subject?.scheduled[0]?.schedule : undefined;
+  const stale =
+    schedule === undefined ? [] : staleBackupProblems(status.sources, metadata.start, schedule, null);
+  const result = withDoubts(rehearsal.result, stale);
   try {
-    if (subject !== null) await storeRecords(subject, [rehearsalProof(subject, result, clock.wall())], clock);
+    if (subject !== null)
+      await storeRecords(subject, file, [rehearsalProof(subject, result, clock.wall())], clock);
   } finally {
     await report(result, options);
   }

@@ -1,7 +1,7 @@
 // Drills a plan whose sites start from the backup of a live server, with an application beside the measuring clients.
 import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
-import { appendFile, readFile, writeFile } from "node:fs/promises";
+import { mkdir, appendFile, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { DrillResult } from "../../../../src/core/results/drill-result.ts";
@@ -27,6 +27,7 @@ const PARIS = "192.0.2.10";
 /** Serves the number of customers. With "once", it keeps its first connection for ever. Only with "timeout" do its queries time out. */
 const APPLICATION = `import { createServer } from "node:http";
 import { createRequire } from "node:module";
+import { readProofs } from "../../../../src/storage/proof/store.ts";
 const pg = createRequire(${JSON.stringify(packageFile("package.json"))})("pg");
 const [port, host, mode] = process.argv.slice(2);
 const options = { host, user: "admin", password: process.env.PGPASSWORD, database: "shop", max: 1, connectionTimeoutMillis: 500,
@@ -251,4 +252,28 @@ test("Ctrl-C leaves nothing, and the next run removes what kill -9 left", async 
       stderr,
     );
   }
+});
+
+test("a scheduled drill does not pass on a stale backup or beside live files", async () => {
+  const [records, uploads] = [join(rig.root, "records"), join(rig.root, "uploads")];
+  for (const directory of [records, uploads]) await mkdir(directory);
+  await writeFile(join(uploads, "contract.pdf"), "in no backup");
+  const proof = { records, schedule: { cron: "0 3 * * *", fromBackup: join(rig.root, "rehearsal.yaml") } };
+  await writeFile(
+    join(rig.root, "scheduled.yaml"),
+    editedExample("postgresql-yours", { proof, "objectives.0.rto": "60s" }),
+  );
+  const spec = { paths: [uploads], checks: [{ name: "files", command: "true" }], objectives: { rpo: "1s" } };
+  const { code, stderr, result } = await drill("lose-site", rig.repository, spec, ["-f", "scheduled.yaml"]);
+  assert.equal(code, 5, stderr);
+  assert.match(result.status.reasons.join(), /LIVE_DATA_EXPOSED.*REHEARSAL_BACKUP_STALE/);
+  const stored = await readProofs({ kind: "folder", path: records }, AbortSignal.timeout(60_000));
+  assert.deepEqual(
+    [
+      stored.records[0]?.result.outcome,
+      stored.records[0]?.scope.data,
+      stored.schedules[0]?.schedule?.needsUserData,
+    ],
+    ["inconclusive", "user", true],
+  );
 });

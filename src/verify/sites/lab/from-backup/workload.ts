@@ -7,6 +7,7 @@ import { servesWithinMs } from "../../engine/watch.ts";
 import type { LabDrillContext } from "../request.ts";
 import type { OpenLabWorkload } from "../workload.ts";
 import type { UserApplication } from "./user-application.ts";
+import type { Problem } from "../../../../core/problem.ts";
 
 const POLL_MS = 250;
 /** Many pools find a dead connection only after 30 s. */
@@ -17,12 +18,12 @@ const AFTER_HEAL_MS = 20_000;
 const describeUncountedLoss = (reason: string): string =>
   `${reason}, so a failover can lose its acknowledged writes, which the drill does not count`;
 
-/** With `extendsHold`, the fault lasts until the application has recovered too. */
+/** With `extendsHold`, the fault lasts until the application has recovered too. `doubts` about the data make the drill inconclusive. */
 export const withUserApplication =
   (
     openWorkload: OpenLabWorkload,
     application: UserApplication,
-    { extendsHold }: { readonly extendsHold: boolean },
+    { extendsHold, doubts }: { readonly extendsHold: boolean; readonly doubts: () => readonly Problem[] },
     context: LabDrillContext,
   ): OpenLabWorkload =>
   (originNs, onEvent) => {
@@ -84,7 +85,13 @@ export const withUserApplication =
         const weakened = objectives.loss?.most === 0 ? application.uncountedLosses() : [];
         return {
           ...criteria,
-          inconclusiveReasons: [...inconclusiveReasons, ...weakened.map(describeUncountedLoss)],
+          inconclusiveReasons: [
+            ...inconclusiveReasons,
+            ...weakened.map(describeUncountedLoss),
+            ...doubts().map(
+              ({ code, location, cause, remedy }) => `${location}: ${cause} (${code}); ${remedy}`,
+            ),
+          ],
           ...(observations === undefined ? {} : { application: observations }),
         };
       },
