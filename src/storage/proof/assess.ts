@@ -157,6 +157,7 @@ export function assessProofs(
 ): ProofStatus {
   const isJudged = ({ type }: TestIdentity) =>
     subject.type === "rehearsal" ? type === "rehearsal" : type !== "failover";
+  const isOnlyEvidence = subject.isOnlyEvidence ?? subject.type === "rehearsal";
   const known = [...proofs.records, ...unsent.map(({ record }) => record)].sort(
     (a, b) => Date.parse(a.start) - Date.parse(b.start),
   );
@@ -199,8 +200,7 @@ export function assessProofs(
     const isRetired = removedAt !== undefined && Date.parse(removedAt) > Date.parse(latest.start);
     const needsRetest = failures.length > 0;
     const expectation: Expectation = {
-      // A rehearsal's status has nothing else that could be healthy.
-      isRequired: isScheduled || (subject.type === "rehearsal" && latest.result.outcome !== "passed"),
+      isRequired: isScheduled || (isOnlyEvidence && latest.result.outcome !== "passed"),
       changeSince: mustBeCurrent ? (record) => changeSince(record, configuration, engine) : null,
     };
     const found = needsRetest
@@ -224,7 +224,7 @@ export function assessProofs(
   }
   if (tests.length === 0 && scheduled.length === 0)
     problems.push(
-      (subject.type === "rehearsal" ? unverified : warning)(
+      (isOnlyEvidence ? unverified : warning)(
         "PROOF_MISSING",
         "no test has been recorded, and none is scheduled",
         RETEST[subject.type],

@@ -26,6 +26,8 @@ export interface ProofSubject {
   /** The digest of the file's settings. */
   readonly configuration: string;
   readonly scheduled: readonly ScheduledTest[];
+  /** The status consists of the tests alone, so it is not healthy unless they have passed. */
+  readonly isOnlyEvidence?: boolean;
   /** The sites of a plan. */
   readonly sites?: readonly string[];
 }

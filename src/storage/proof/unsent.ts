@@ -1,7 +1,7 @@
 // Keeps the records that their location did not accept on this host, until a later run delivers them. Otherwise an older record that
 // passed would hide a failure.
 import { chmod, readdir, stat, unlink } from "node:fs/promises";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import type { DamagedRecord, ProofRecord, Proofs, RecordsLocation } from "../../core/api/proof-record.ts";
 import { formatRepositoryLocation } from "../../core/backup.ts";
 import { OutlastError } from "../../core/outcome.ts";
@@ -31,8 +31,12 @@ const namesIn = (directory: string): Promise<string[]> => readdir(directory).cat
 const spoolDirectories = async (): Promise<string[]> => (await namesIn(SPOOL_DIRECTORY)).map(spoolDirectory);
 
 /** Two files with the same name can have different locations. */
-const prefixOf = (location: RecordsLocation): string =>
-  `${digestOf(formatRepositoryLocation(location)).slice(-16)}-`;
+const prefixOf = (spelling: string): string => `${digestOf(spelling).slice(-16)}-`;
+
+const canonicalSpelling = (location: RecordsLocation): string =>
+  location.kind === "folder"
+    ? resolve(location.path)
+    : formatRepositoryLocation(location).replace(/\/+$/, "");
 
 async function ownDirectory(): Promise<string> {
   for (const directory of await spoolDirectories())
@@ -44,7 +48,7 @@ async function ownDirectory(): Promise<string> {
 async function keep(location: RecordsLocation, records: readonly ProofRecord[]): Promise<string> {
   const directory = await ownDirectory();
   for (const record of records) {
-    const path = join(directory, `${prefixOf(location)}${record.id}.json`);
+    const path = join(directory, `${prefixOf(canonicalSpelling(location))}${record.id}.json`);
     await writeFileAtomic(path, encodeProof(record));
     await chmod(path, READABLE);
   }
@@ -54,9 +58,12 @@ async function keep(location: RecordsLocation, records: readonly ProofRecord[]):
 async function readUnsent(location: RecordsLocation, name: string | null) {
   const unsent: UnsentRecord[] = [];
   const damaged: DamagedRecord[] = [];
-  const prefix = prefixOf(location);
+  // Earlier releases used the location as it was written.
+  const prefixes = [canonicalSpelling(location), formatRepositoryLocation(location)].map(prefixOf);
   for (const directory of [...(await spoolDirectories()), privateDirectory()])
-    for (const file of (await namesIn(directory)).filter((each) => each.startsWith(prefix)).sort()) {
+    for (const file of (await namesIn(directory))
+      .filter((each) => prefixes.some((prefix) => each.startsWith(prefix)))
+      .sort()) {
       const path = join(directory, file);
       // A file that has vanished was delivered meanwhile.
       const record = await readText(path).then(

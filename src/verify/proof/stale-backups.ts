@@ -6,6 +6,9 @@ import { type Problem, unverified } from "../../core/problem.ts";
 import { formatLongDuration } from "../../core/text/quantities.ts";
 import { longestIntervalMs } from "../../storage/proof/calendar.ts";
 import type { SourceResult } from "../rehearsal/result.ts";
+import { activeSchedules } from "../../storage/proof/schedules.ts";
+import { readProofsOf } from "../../storage/proof/status.ts";
+import type { ProofSubject } from "../../storage/proof/subject.ts";
 
 const DUMP_AGE_UNKNOWN = unverified(
   "DATA_AGE_UNKNOWN",
@@ -20,15 +23,31 @@ const staleProblem = (ageMs: number, limitMs: number): Problem =>
     "check that backups are still being taken; if this age is acceptable, set spec.objectives.rpo in the rehearsal file",
   );
 
+/** The schedules for which a run of this file would count. A copy of the file without its schedule counts for the stored one too. */
+export async function schedulesOf(
+  subject: ProofSubject | null,
+  signal: AbortSignal,
+): Promise<ProofSchedule[]> {
+  const reading = await readProofsOf(() => subject, signal);
+  // A location that cannot be read is reported when the record is stored.
+  const stored = reading === null || "code" in reading ? [] : activeSchedules(reading.proofs.schedules);
+  return [...(subject?.scheduled ?? []), ...stored].flatMap(({ type, schedule }) =>
+    type === subject?.type && schedule !== null ? [schedule] : [],
+  );
+}
+
 /** Returns a problem for each source that is stale at `start`, or whose age is unknown. Pure. */
 export function staleBackupProblems(
   sources: readonly SourceResult[],
   start: string,
-  schedule: ProofSchedule,
+  schedules: readonly ProofSchedule[],
   rpoMs: number | null,
 ): Problem[] {
   const startMs = Date.parse(start);
-  const limitMs = rpoMs ?? longestIntervalMs(schedule.timing, startMs) + schedule.graceMs;
+  if (schedules.length === 0) return [];
+  const limitMs =
+    rpoMs ??
+    Math.min(...schedules.map(({ timing, graceMs }) => longestIntervalMs(timing, startMs) + graceMs));
   return sources
     .filter(({ isRestored }) => isRestored)
     .flatMap(({ name: location, dataTime }) => {

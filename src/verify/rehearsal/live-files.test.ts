@@ -27,6 +27,11 @@ test("uploads are live data whether they are older or newer than the last deploy
   ]);
 });
 
+test("an uploaded script is no deployment", async () => {
+  const uploads = ["media/docs/invoice.pdf 500", "media/docs/attachment.js 500"];
+  assert.deepEqual(await liveIn("/srv/shop", "manage.py 1", ...uploads), [["/srv/shop/media/docs", 2]]);
+});
+
 test("configuration, templates and logs may change at any time", async () => {
   const edited = [
     ".env",

@@ -30,6 +30,8 @@ const NOT_DATA = [
   /\.(?:html|s?css|map|tm?pl|twig|erb|j2|jinja2?|[mp]o)$|^(?:README|LICEN[CS]E|CHANGELOG|requirements)/,
   /[._]log(?:[.-][\w.-]+)?$|\.(?:pid|lock|pyc|tmp)$|~$|^(?:nohup\.out$|celerybeat-)/,
 ];
+/** Whatever is below such a directory may have come from a user, whatever its name is. */
+const IN_UPLOADS = /(?:^|\/)(?:media|uploads?|attachments?|storage\/app)\//;
 const INSTALLED_DIRECTORY = /^(?:node_modules|site-packages|dist-packages)$/;
 /** The last alternative is the report of an earlier rehearsal. */
 const IGNORED_DIRECTORY =
@@ -45,10 +47,11 @@ export interface HostEntry {
 }
 
 /** Pure. */
-function kindOf({ path, stats, isCommand }: HostEntry): "program" | "data" | "other" {
+function kindOf({ root, path, stats, isCommand }: HostEntry): "program" | "data" | "other" {
   const name = basename(path);
   if (stats.isDirectory()) return INSTALLED_DIRECTORY.test(name) ? "program" : "other";
   if (!stats.isFile() || stats.size === 0) return "other";
+  if (IN_UPLOADS.test(path.slice(dirname(root).length))) return name.startsWith(".") ? "other" : "data";
   if (PROGRAM.test(name) || isCommand) return "program";
   return NOT_DATA.some((pattern) => pattern.test(name)) || isBelow("/etc", path) ? "other" : "data";
 }
@@ -108,7 +111,8 @@ async function* hostEntries(
     yield await hostEntry(root, root, rootStats);
     const enters = (name: string) =>
       !isExcluded(join(root, name)) &&
-      ![INSTALLED_DIRECTORY, IGNORED_DIRECTORY].some((pattern) => pattern.test(basename(name)));
+      (IN_UPLOADS.test(join(basename(root), name)) ||
+        ![INSTALLED_DIRECTORY, IGNORED_DIRECTORY].some((pattern) => pattern.test(basename(name))));
     if (!rootStats.isDirectory() || INSTALLED_DIRECTORY.test(basename(root))) continue;
     const options = { withDirectories: true, enters, skipsForbidden: true };
     for await (const { name, stats } of walkDirectoryTree(root, options)) {

@@ -32,7 +32,8 @@ import { type DrillSession, labOptionsFor, openDrillLab } from "./lab-drill.ts";
 import { backupFacts } from "../../engines/table.ts";
 import { runbookForFault } from "../sites/lab/operator-runbook.ts";
 import { problemLines } from "../../core/problem.ts";
-import { staleBackupProblems } from "../proof/stale-backups.ts";
+import { planProofSubject } from "../../plan/analysis/proof.ts";
+import { schedulesOf, staleBackupProblems } from "../proof/stale-backups.ts";
 
 export interface DrillFromBackup {
   readonly rehearsal: RehearsalSpec;
@@ -121,11 +122,11 @@ async function run(
     drill,
   );
   const runbookOf = driver.seedMember === undefined ? runbookForFault : session.userDatabaseDrill?.runbookOf;
-  const schedule = plans.written.proof?.schedule;
+  const schedules = (await schedulesOf(planProofSubject(plans.written), context.signal)).filter(
+    ({ needsUserData }) => needsUserData,
+  );
   const staleBackups = () =>
-    schedule?.needsUserData === true
-      ? staleBackupProblems(steps.journal.sources, start, schedule, spec.objectives.rpoMs)
-      : [];
+    staleBackupProblems(steps.journal.sources, start, schedules, spec.objectives.rpoMs);
   const workload = withUserApplication(
     engineWorkload(request, drill, runbookOf),
     application,

@@ -116,7 +116,15 @@ test("a failure whose record could not be stored is reported, and the next run d
   await rename(`${path}.away`, path);
   await rig.writeRehearsal(rehearsalWith(path, "true"));
   assert.deepEqual(await statusOf(file), [1, "PROOF_FAILED", "RECORD_NOT_STORED"]);
-  const report = await outlast("report", "-f", file, "--from", "2025-01-01", "--to", "2099-12-31");
+  const report = await outlast(
+    "report",
+    "--records",
+    "flaky-records/",
+    "--from",
+    "2025-01-01",
+    "--to",
+    "2099-12-31",
+  );
   assert.equal(report.code, 5);
   assert.match(report.stdout, /has not been delivered .*: failed/);
 

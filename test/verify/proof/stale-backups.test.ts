@@ -30,7 +30,14 @@ test("a weekly rehearsal passes on old data only if an RPO objective allows it",
   const { code, stdout } = await runCommand(outlastCommand("status", "-f", join(rig.root, "rehearsal.yaml")));
   assert.equal(code, 5);
   assert.match(stdout, /DATA_AGE_UNKNOWN/);
-  assert.deepEqual(await rehearse({ proof: { records } }), [0]);
+  assert.deepEqual(
+    await rehearse({ proof: { records } }),
+    [5, "DATA_AGE_UNKNOWN"],
+    "the schedule is still stored",
+  );
+  assert.deepEqual(await rehearse({ proof: undefined }), [0]);
+  const ofClock = [{ name: "shop", from, dump: { timeQuery: "shop: select extract(epoch from now())" } }];
+  assert.deepEqual(await rehearse({ databases: ofClock }), [1, "DATA_AGE_UNKNOWN"]);
 
   const agedDays = (days: number) => {
     const timeQuery = `shop: select extract(epoch from max(created) + interval '${90 - days} days') from orders`;

@@ -26,7 +26,7 @@ export async function showTestStatus(
   { file, output, watch, listen }: Options,
   signal: AbortSignal,
 ): Promise<void> {
-  const load = () => loadProofSubject(file);
+  const load = async () => ({ ...(await loadProofSubject(file)), isOnlyEvidence: true });
   const subject = await load();
   const { name, type } = subject;
   const title = type === "rehearsal" ? `rehearsal ${name}` : `tests of ${name}`;

@@ -15,6 +15,7 @@ import { installTimer } from "../../../deploy/systemd/timers.ts";
 import { isRegularFile, isRehearsalFile, loadProofFile } from "../../../verify/proof/load-subject.ts";
 import { isRecipePlan } from "../../../core/plan/recipe-plan.ts";
 import type { ScheduledTest } from "../../../storage/proof/subject.ts";
+import { join } from "node:path";
 
 interface Options extends InstallOptions {
   readonly site?: string;
@@ -56,6 +57,16 @@ async function requireSupportedDrill({ scope, fromBackup }: ScheduledTest, file:
   if (problem !== null) throw new OutlastError(problem, 2);
   if (fromBackup === undefined || isRecipePlan(plan)) return;
   (await import("../../../verify/sites/lab/from-backup/support.ts")).requireDrillFromBackup(plan, fault);
+  if (
+    fromBackup !== true &&
+    !(await isRehearsalFile(fromBackup)) &&
+    !(await isRegularFile(join(fromBackup, "config")))
+  )
+    throw usageError(
+      `${fromBackup} is neither a rehearsal file nor a repository`,
+      "spec.proof.schedule.fromBackup",
+      "correct the path; for a dump, write a rehearsal file with dump.timeQuery",
+    );
   await (await import("../../options/from-backup.ts")).rehearsalOf(fromBackup, plan);
 }
 

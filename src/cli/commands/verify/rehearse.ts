@@ -23,7 +23,7 @@ import { resultOfError, storeRecords, warnIfNotStored } from "../../../storage/p
 import type { ProofSubject } from "../../../storage/proof/subject.ts";
 import { rehearsalProofSubject } from "../../../verify/proof/load-subject.ts";
 import { rehearsalProof, unfinishedRehearsalProof } from "../../../verify/proof/rehearsal.ts";
-import { staleBackupProblems } from "../../../verify/proof/stale-backups.ts";
+import { schedulesOf, staleBackupProblems } from "../../../verify/proof/stale-backups.ts";
 import { type RehearsalResult, withDoubts } from "../../../verify/rehearsal/result.ts";
 
 interface Options {
@@ -112,9 +112,9 @@ async function run(backup: string | undefined, options: Options, command: Comman
   const { spec, enterCommand } = rehearsal;
   const { metadata, status } = rehearsal.result;
   // An RPO objective has already judged the age of the data.
-  const schedule = spec.objectives.rpoMs === null ? subject?.scheduled[0]?.schedule : undefined;
-  const stale =
-    schedule === undefined ? [] : staleBackupProblems(status.sources, metadata.start, schedule, null);
+  const needsAgeLimit = spec.objectives.rpoMs === null && status.outcome !== "failed";
+  const schedules = needsAgeLimit ? await schedulesOf(subject, signal) : [];
+  const stale = staleBackupProblems(status.sources, metadata.start, schedules, null);
   const result = withDoubts(rehearsal.result, stale);
   try {
     if (subject !== null)

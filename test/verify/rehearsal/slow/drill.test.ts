@@ -28,6 +28,7 @@ const PARIS = "192.0.2.10";
 const APPLICATION = `import { createServer } from "node:http";
 import { createRequire } from "node:module";
 import { readProofs } from "../../../../src/storage/proof/store.ts";
+import { readProofs } from "../../../../src/storage/proof/store.ts";
 const pg = createRequire(${JSON.stringify(packageFile("package.json"))})("pg");
 const [port, host, mode] = process.argv.slice(2);
 const options = { host, user: "admin", password: process.env.PGPASSWORD, database: "shop", max: 1, connectionTimeoutMillis: 500,
