@@ -38,7 +38,12 @@ export const CLUSTER_SET_RBAC_RULES: Readonly<Record<Component, readonly RbacRul
   dns: [
     rule(MCS, "serviceimports", READ, "serves the names of Services"),
     rule("discovery.k8s.io", "endpointslices", READ, "serves the names of pods"),
-    rule("outlast.dev", "clustersets", READ, "watches the gateway's heartbeat"),
+    rule(
+      "outlast.dev",
+      "clustersets",
+      READ,
+      "watches the gateway's heartbeat, and finds the ranges that it may probe",
+    ),
     rule("outlast.dev", "clustersets/status", ["patch"], "reports that the gateway is down"),
     rule(MCS, "serviceexports", READ, "finds the exports that depend on that gateway"),
     rule(MCS, "serviceexports/status", ["patch"], "reports that they are not known to be ready"),

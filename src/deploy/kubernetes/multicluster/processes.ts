@@ -12,6 +12,7 @@ import { gatewayDataPath } from "./gateway/data-path.ts";
 import { runGateway } from "./gateway/gateway.ts";
 import { runNodeAgent } from "./network/node-agent.ts";
 import { vxlanDevice } from "./network/vxlan-device.ts";
+import { startPodProbeServer } from "./pod-path/probe-server.ts";
 import { startGatewayWatchdog } from "./watchdog/gateway-watchdog.ts";
 
 type Run = (context: {
@@ -80,5 +81,6 @@ export const runDnsProcess = (
 ): Promise<void> =>
   runProcess("clusterset-dns", options, signal, async (context) => {
     await using _watchdog = startGatewayWatchdog(context);
+    await using _probes = await startPodProbeServer({ ...context, host: options.address });
     await runClusterSetDns({ ...context, host: options.address, port: CLUSTER_SET_PORTS.dns }, signal);
   });

@@ -14,6 +14,8 @@ import {
   type ClusterSetObject,
 } from "../../../../src/deploy/kubernetes/multicluster/cluster-set.ts";
 import { runGateway } from "../../../../src/deploy/kubernetes/multicluster/gateway/gateway.ts";
+import { startPodProbeServer } from "../../../../src/deploy/kubernetes/multicluster/pod-path/probe-server.ts";
+import { getFromPeer } from "../../../../src/deploy/kubernetes/multicluster/services/exchange-client.ts";
 import type { SliceObject } from "../../../../src/deploy/kubernetes/multicluster/services/summaries.ts";
 import { startGatewayWatchdog } from "../../../../src/deploy/kubernetes/multicluster/watchdog/gateway-watchdog.ts";
 import { type Clock, systemClock } from "../../../../src/platform/runtime/clock.ts";
@@ -60,20 +62,24 @@ async function startCluster(name: Name, clusters: readonly object[]) {
     );
   const self = { pod: "gateway-1", address: `${NETS[name]}.2`, nodeAddress: "192.0.2.1" };
   await configure(clusters);
-  const addGatewayPod = (pod: string, ready = "True") =>
+  const addPod = (component: keyof typeof CLUSTER_SET_COMPONENTS, pod: string, ip: string, ready: string) =>
     apply(
       "Pod",
       {
         namespace: CLUSTER_SET_NAMESPACE,
         name: pod,
-        labels: { "app.kubernetes.io/name": CLUSTER_SET_COMPONENTS.gateway },
+        labels: { "app.kubernetes.io/name": CLUSTER_SET_COMPONENTS[component] },
       },
       {
         spec: { nodeName: "node" },
-        status: { podIPs: [{ ip: self.address }], conditions: [{ type: "Ready", status: ready }] },
+        status: { podIPs: [{ ip }], conditions: [{ type: "Ready", status: ready }] },
       },
     );
+  const addGatewayPod = (pod: string, ready = "True") => addPod("gateway", pod, self.address, ready);
   await addGatewayPod(self.pod);
+  const dnsAddress = `${NETS[name]}.3`;
+  const setDnsPod = (ready: string) => addPod("dns", "dns-1", dnsAddress, ready);
+  await setDnsPod("True");
   const state = { isForwarding: false };
   const dataPath = {
     async apply() {
@@ -88,8 +94,13 @@ async function startCluster(name: Name, clusters: readonly object[]) {
     ((await api.get(resourcePath("ClusterSet", null, "default"), signal)).body as ClusterSetObject).status;
   const logged: string[] = [];
   const log = startLog("test", name, clock, (line) => void logged.push(JSON.stringify(line)));
+  const startProbes = async () => stack.use(await startPodProbeServer({ api, clock, log, host: dnsAddress }));
   return {
     server,
+    dnsAddress,
+    setDnsPod,
+    probes: await startProbes(),
+    startProbes,
     apply,
     configure,
     status,
@@ -195,6 +206,30 @@ test("within a routing domain, a cluster whose pods cannot be reached directly e
   await paris.becomes(/^False DirectRouteDown: .*london.*endpoints have expired/);
   broken.close();
   for (const cluster of [paris, london]) await cluster.becomes(/^True/);
+});
+
+test("a cluster is not ready while its pods do not reach the other's, although the gateways are connected", async () => {
+  await using paris = await startCluster("paris", both());
+  await using london = await startCluster("london", both());
+  for (const cluster of [paris, london]) cluster.start();
+  await paris.becomes(/^True/);
+  await london.probes[Symbol.asyncDispose]();
+  await paris.becomes(/^False PodsUnreachable: PodsConnected: pod dns-1 .* in london/);
+  await london.becomes(/^Unknown NotProbed: PodsConnected: pod dns-1 did not probe paris/);
+  await london.startProbes();
+  for (const cluster of [paris, london]) await cluster.becomes(/^True/);
+
+  const { signal } = new AbortController();
+  const ownPod = await getFromPeer(paris.dnsAddress, `/v1/reach?address=${paris.dnsAddress}`, {}, signal);
+  assert.equal(ownPod.status, 403, "a DNS pod probes only the other clusters' pods");
+});
+
+test("a cluster without a ready DNS pod is not ready, although cluster DNS still answers", async () => {
+  await using paris = await startCluster("paris", [member("paris")]);
+  paris.start();
+  await paris.becomes(/^True/);
+  await paris.setDnsPod("False");
+  await paris.becomes(/^False DnsPodsMissing: .*kubectl describe deployment/);
 });
 
 test("only endpoints within the ranges that this cluster gives a peer are imported", async () => {

@@ -14,6 +14,7 @@ import {
   summariseService,
   summariseSlice,
 } from "../services/summaries.ts";
+import { type ComponentPod, summariseComponentPod } from "./component-pods.ts";
 
 export interface ClusterCacheOptions {
   readonly api: KubernetesClient;
@@ -37,15 +38,15 @@ export function startClusterCache({
     kind: ResourceKind,
     onChange: () => void,
     reduce: (object: KubernetesObject) => T | null,
+    namespace: string | null = null,
   ) =>
-    stack.use(
-      startInformer({ api, kind, namespace: null, selector: "", clock, log, onChange, reduce, explain }),
-    );
+    stack.use(startInformer({ api, kind, namespace, selector: "", clock, log, onChange, reduce, explain }));
   const topology = {
     sets: watch("ClusterSet", topologyChanged, (object): ClusterSetObject => object),
     nodes: watch("Node", topologyChanged, summariseNode),
     pods: watch("Pod", topologyChanged, (object) => summarisePod(object, CLUSTER_SET_NAMESPACE)),
     services: watch("Service", topologyChanged, summariseService),
+    components: watch("Pod", servicesChanged, summariseComponentPod, CLUSTER_SET_NAMESPACE),
   };
   const discovery = {
     slices: watch("EndpointSlice", servicesChanged, summariseSlice),
@@ -63,7 +64,9 @@ export function startClusterCache({
       .find((each) => each !== null) ?? null;
   return {
     ...allInformers,
-    /** Why the ClusterSet, or a kind whose addresses it must not capture, has never been listed, or null. */
+    readyPods: (component: ComponentPod["component"]): readonly ComponentPod[] =>
+      [...topology.components.objects.values()].filter((pod) => pod.component === component),
+    /** Why the ClusterSet, its pods, or a kind whose addresses it must not capture, has never been listed, or null. */
     topologyUnsyncedReason: () => firstProblem(topology, "unsyncedReason"),
     /** Why any kind has never been listed, or null. */
     unsyncedReason: () => firstProblem(allInformers, "unsyncedReason"),

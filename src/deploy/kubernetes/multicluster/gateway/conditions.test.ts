@@ -23,11 +23,12 @@ function connected(link: Partial<TunnelLinkStatus>, peer: Partial<PeerState>): s
     problem: null,
     routeProblem: null,
     clusters: spec.clusters,
+    probeAddresses: [],
     ...peer,
   };
   const { status, reason, message } = connectedCondition(
     spec,
-    { kind: "running", tunnel: { problem: null, links } },
+    { kind: "running", spec, tunnel: { problem: null, links } },
     [london],
   );
   return `${status} ${reason}: ${message}`;
@@ -49,15 +50,17 @@ test("a cluster is connected only if its link is up and it responds with the sam
   );
 });
 
-test("a ready node that has not reached the gateway is named", () => {
+test("a ready node that has no agent, or has not reached the gateway, is named", () => {
   const nodes = ["one", "two", "failed"].map((name) => ({
     name,
     address: name,
     podRanges: [],
     isReady: name !== "failed",
   }));
-  assert.match(nodesCondition(nodes, (address) => address === "one").message, /clusters: two\./);
-  assert.equal(nodesCondition(nodes, (address) => address !== "failed").status, "True");
+  const agents = [{ node: "one" }, { node: "two" }];
+  assert.match(nodesCondition(nodes, agents.slice(1), () => true).message, /no ready node agent.*: one\./);
+  assert.match(nodesCondition(nodes, agents, (address) => address === "one").message, /clusters: two\./);
+  assert.equal(nodesCondition(nodes, agents, (address) => address !== "failed").status, "True");
 });
 
 test("an unknown condition is never ready", () => {

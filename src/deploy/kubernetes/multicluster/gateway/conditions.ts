@@ -13,13 +13,21 @@ import { CLUSTER_SET_ZONE } from "../dns/zone.ts";
 import type { NodeSummary } from "../network/summaries.ts";
 import type { PeerState } from "../services/exchange.ts";
 import type { ClusterExports } from "../services/exported-services.ts";
+import type { ComponentPod } from "./component-pods.ts";
 
 export type DataPathState =
   | { readonly kind: "starting" }
   | { readonly kind: "failed"; readonly problem: string }
-  | { readonly kind: "running"; readonly tunnel: Pick<TunnelStatus, "problem" | "links"> };
+  | {
+      readonly kind: "running";
+      readonly spec: ClusterSetSpec;
+      readonly tunnel: Pick<TunnelStatus, "problem" | "links">;
+    };
 
 const describe = ({ code, what, next }: TunnelProblem): string => `${code}: ${what}; ${next}`;
+
+const findCause = (kind: string, component: ComponentPod["component"]): string =>
+  `Find the cause with 'kubectl describe ${kind}/${CLUSTER_SET_COMPONENTS[component]} --namespace ${CLUSTER_SET_NAMESPACE}' and in the events of its pods`;
 
 /** Describes what two clusters must agree on, or else one drops the other's packets. */
 function describePair(clusters: ClusterExports["clusters"], names: readonly [string, string]): string {
@@ -92,9 +100,17 @@ export function connectedCondition(
 /** Nodes that are not ready are left out, because their pods are not in use either. */
 export function nodesCondition(
   nodes: readonly NodeSummary[],
+  agents: readonly Pick<ComponentPod, "node">[],
   hasProbed: (address: string) => boolean,
 ): ConditionState {
   const ready = nodes.filter(({ isReady }) => isReady);
+  const withAgent = new Set(agents.map(({ node }) => node));
+  const withoutAgent = ready.map(({ name }) => name).filter((name) => !withAgent.has(name));
+  if (withoutAgent.length > 0)
+    return falseCondition(
+      "NodeAgentMissing",
+      `these nodes have no ready node agent, so nothing maintains their routes to the other clusters: ${someOf(withoutAgent.toSorted())}. ${findCause("daemonset", "node")}`,
+    );
   const silentNodes = ready.filter(({ address }) => !hasProbed(address)).map(({ name }) => name);
   return silentNodes.length === 0
     ? trueCondition("NodesConnected", `all ${ready.length} ready nodes reach the gateway`)
@@ -104,8 +120,21 @@ export function nodesCondition(
       );
 }
 
-/** `problem` is why the gateway's own query for the zone failed. `address` is the DNS Service's cluster IP. */
-export function dnsCondition(problem: string | null, address: string | null): ConditionState {
+/**
+ * `problem` is why the gateway's own query for the zone failed, and undefined before the first. `address` is the DNS
+ * Service's cluster IP. Cluster DNS may answer from its cache, so the query does not show that a DNS pod is ready.
+ */
+export function dnsCondition(
+  problem: string | null | undefined,
+  address: string | null,
+  readyPodCount: number,
+): ConditionState {
+  if (readyPodCount === 0)
+    return falseCondition(
+      "DnsPodsMissing",
+      `no DNS pod is ready, so the names in ${CLUSTER_SET_ZONE} do not resolve. ${findCause("deployment", "dns")}`,
+    );
+  if (problem === undefined) return unknownCondition("Starting", "cluster DNS has not responded yet");
   if (problem === null) return trueCondition("Forwarded", `cluster DNS resolves ${CLUSTER_SET_ZONE}`);
   return address === null
     ? falseCondition(
@@ -114,7 +143,7 @@ export function dnsCondition(problem: string | null, address: string | null): Co
       )
     : falseCondition(
         "NotForwarded",
-        `cluster DNS does not resolve ${CLUSTER_SET_ZONE} (${problem}). Check that the pods of Deployment ${CLUSTER_SET_NAMESPACE}/${CLUSTER_SET_COMPONENTS.dns} are ready, and forward the zone to ${address}; for CoreDNS, add this server block:\n${CLUSTER_SET_ZONE}:53 {\n  forward . ${address}\n}`,
+        `cluster DNS does not resolve ${CLUSTER_SET_ZONE} (${problem}). Forward the zone to ${address}; for CoreDNS, add this server block:\n${CLUSTER_SET_ZONE}:53 {\n  forward . ${address}\n}`,
       );
 }
 
@@ -130,6 +159,17 @@ export function syncedCondition(
     : falseCondition(first.reason, `cannot update ${someOf([...refusals.keys()])}: ${first.message}`);
 }
 
+/** `conflicts` are the Services whose exports differ, as "namespace/name", or null if the exports have not been compared. */
+export function exportsCondition(conflicts: readonly string[] | null): ConditionState {
+  if (conflicts === null) return unknownCondition("Starting", "the exports have not been compared yet");
+  return conflicts.length === 0
+    ? trueCondition("NoConflicts", "the known exports of each Service agree")
+    : falseCondition(
+        "ExportConflict",
+        `the clusters export different Services as ${someOf(conflicts)}, so clients may miss a port or a cluster. Make the Services equal; the condition Conflict of each ServiceExport shows the difference`,
+      );
+}
+
 /** Adds `Ready`, which repeats the first condition that is not true. */
 export function withReadyCondition(
   conditions: Readonly<Record<string, ConditionState>>,
@@ -141,7 +181,7 @@ export function withReadyCondition(
     [];
   const ready =
     first === undefined
-      ? trueCondition("Ready", "the tunnel, the nodes' routes and DNS work")
+      ? trueCondition("Ready", "pods reach the other clusters, DNS works, and the exports agree")
       : { ...first, message: `${type}: ${first.message}` };
   return { ...conditions, Ready: ready };
 }

@@ -1,8 +1,9 @@
-// Runs a cluster's gateway. Three loops share what they observe, so that none waits for another:
+// Runs a cluster's gateway. Four loops share what they observe, so that none waits for another:
 //
 //    data path   ClusterSet, nodes, pods ─► tunnel and routes; works from the cache if the API server is down
 //    services    exports, the peers' exports ─► imports, and the status of exports and of the ClusterSet
 //    DNS check   does cluster DNS resolve clusterset.local?
+//    pod check   do this cluster's DNS pods reach those of the others?
 //
 // Only the newest gateway pod acts. An older one that still runs takes its tunnel down and writes nothing.
 import type { Clock } from "../../../../platform/runtime/clock.ts";
@@ -13,7 +14,6 @@ import { type PassScheduler, passScheduler } from "../../traffic/pass-scheduler.
 import { statusIfChanged, unknownCondition } from "../api-changes.ts";
 import {
   CLUSTER_SET_API_VERSION,
-  CLUSTER_SET_COMPONENTS,
   CLUSTER_SET_NAME,
   CLUSTER_SET_NAMESPACE,
   type ClusterSetObject,
@@ -22,24 +22,19 @@ import {
   type GatewayLocation,
   localPodRanges,
 } from "../cluster-set.ts";
-import { NODE_PROBE_INTERVAL_MS } from "../network/node-agent.ts";
 import { oldestFirst } from "../network/summaries.ts";
+import { podsCondition } from "../pod-path/pods-condition.ts";
+import { probePods } from "../pod-path/probe-pods.ts";
 import { describeError, problemLog } from "../problem-log.ts";
-import { decideImports, suspendedExports } from "../services/decide-imports.ts";
-import { type Exchange, startExchange } from "../services/exchange.ts";
+import { conflictingServices, decideImports, suspendedExports } from "../services/decide-imports.ts";
+import { startExchange } from "../services/exchange.ts";
 import { localExports } from "../services/exported-services.ts";
 import { type AcceptedSpec, acceptSpec } from "./accept-spec.ts";
 import type { LocalAddress } from "./check-local-addresses.ts";
 import { type ClusterCache, startClusterCache } from "./cluster-cache.ts";
-import {
-  connectedCondition,
-  type DataPathState,
-  dnsCondition,
-  nodesCondition,
-  syncedCondition,
-  withReadyCondition,
-} from "./conditions.ts";
+import { withReadyCondition } from "./conditions.ts";
 import type { GatewayDataPath } from "./data-path.ts";
+import { type GatewayView, nothingObserved, observedConditions } from "./observations.ts";
 import { writeChanges, writeServiceChanges } from "./write-changes.ts";
 
 export interface GatewayOptions {
@@ -56,21 +51,9 @@ const PASS_INTERVAL_MS = 2_000;
 /** Changes that arrive together are handled in one pass. */
 const SETTLE_MS = 100;
 const DNS_CHECK_MS = { working: 30_000, failing: 3_000 } as const;
-const NODE_SILENCE_MS = 3 * NODE_PROBE_INTERVAL_MS;
+const POD_CHECK_MS = { working: 10_000, failing: 1_000 } as const;
 
-/** What the loops have observed. */
-interface Observed {
-  dataPath: DataPathState;
-  /** Undefined before the first check. */
-  dnsProblem: string | null | undefined;
-  refusals: ReadonlyMap<string, ConditionState>;
-}
-
-interface Gateway extends GatewayOptions {
-  readonly cache: ClusterCache;
-  readonly exchange: Exchange;
-  readonly observed: Observed;
-}
+type Gateway = GatewayOptions & GatewayView;
 
 export async function runGateway(options: GatewayOptions, signal: AbortSignal): Promise<void> {
   const { clock, log } = options;
@@ -82,7 +65,7 @@ export async function runGateway(options: GatewayOptions, signal: AbortSignal): 
   };
   await using cache = startClusterCache({ ...options, topologyChanged, servicesChanged });
   await using exchange = startExchange(clock, options.self.address, servicesChanged);
-  const observed: Observed = { dataPath: { kind: "starting" }, dnsProblem: undefined, refusals: new Map() };
+  const observed = nothingObserved();
   const gateway: Gateway = { ...options, cache, exchange, observed };
 
   /** A pass returns its problem, if it has one. */
@@ -108,10 +91,24 @@ export async function runGateway(options: GatewayOptions, signal: AbortSignal): 
       await clock.sleep(observed.dnsProblem === null ? DNS_CHECK_MS.working : DNS_CHECK_MS.failing, signal);
     }
   }
+  async function watchPods(): Promise<void> {
+    while (!signal.aborted) {
+      const peers = observed.dataPath.kind === "running" ? exchange.peers(observed.dataPath.spec) : null;
+      const pods = cache.readyPods("dns");
+      observed.podProbes = await probePods(
+        pods.map(({ address }) => address),
+        peers ?? [],
+        signal,
+      );
+      const isWorking = peers !== null && podsCondition(peers, pods, observed.podProbes).status === "True";
+      await clock.sleep(isWorking ? POD_CHECK_MS.working : POD_CHECK_MS.failing, signal);
+    }
+  }
   await Promise.all([
     repeat(network, "the tunnel and the routes are set up", dataPathPass),
     repeat(services, "the ClusterSet is ready", servicesPass),
     watchDns(),
+    watchPods(),
   ]);
 }
 
@@ -157,7 +154,7 @@ async function dataPathPass(gateway: Gateway, signal: AbortSignal): Promise<stri
     };
     const tunnel = await dataPath.apply(spec, topology, signal);
     await exchange.configure(spec);
-    observed.dataPath = { kind: "running", tunnel };
+    observed.dataPath = { kind: "running", spec, tunnel };
     return null;
   } catch (cause) {
     observed.dataPath = { kind: "failed", problem: describeError(cause) };
@@ -220,40 +217,20 @@ async function synchroniseServices(
   exchange.publish(
     spec,
     [...local.values()].flatMap((each) => (each.kind === "exported" ? [each.service] : [])),
+    cache.readyPods("dns").map(({ address }) => address),
   );
+  const known = { localCluster: spec.localCluster, local, peers: exchange.peers(spec) };
+  observed.conflicts = conflictingServices(known);
   const changes = decideImports({
     ...sources,
     clusterSet: { apiVersion: CLUSTER_SET_API_VERSION, kind: "ClusterSet", name, uid },
-    localCluster: spec.localCluster,
-    local,
-    peers: exchange.peers(spec),
+    ...known,
     imports: cache.imports.objects,
     namespaces: new Set(cache.namespaces.objects.values()),
     refusals: observed.refusals,
     now: clock.wall(),
   });
   observed.refusals = await writeServiceChanges(api, changes, signal);
-}
-
-function observedConditions(
-  { cache, clock, exchange, observed }: Gateway,
-  spec: ClusterSetSpec,
-  writeFailure: ConditionState | null,
-): Record<string, ConditionState> {
-  const hasProbed = (address: string) =>
-    clock.nowMs() - (exchange.probedAtMs(address) ?? Number.NEGATIVE_INFINITY) < NODE_SILENCE_MS;
-  const dnsAddress =
-    cache.services.objects.get(`${CLUSTER_SET_NAMESPACE}/${CLUSTER_SET_COMPONENTS.dns}`)?.spec.clusterIP ??
-    null;
-  return {
-    Synced: syncedCondition(cache.staleReason() ?? writeFailure, observed.refusals),
-    Connected: connectedCondition(spec, observed.dataPath, exchange.peers(spec)),
-    NodesConnected: nodesCondition([...cache.nodes.objects.values()], hasProbed),
-    DNSForwarded:
-      observed.dnsProblem === undefined
-        ? unknownCondition("Starting", "cluster DNS has not responded yet")
-        : dnsCondition(observed.dnsProblem, dnsAddress),
-  };
 }
 
 /** Returns why the ClusterSet is not ready, or null if it is. Without `fields`, the nodes keep their routes. */

@@ -46,7 +46,7 @@ export interface PodSummary {
   readonly isGateway: boolean;
 }
 
-interface PodObject extends KubernetesObject {
+export interface PodObject extends KubernetesObject {
   readonly spec?: { readonly hostNetwork?: boolean; readonly nodeName?: string };
   readonly status?: { readonly phase?: string; readonly podIPs?: readonly { readonly ip: string }[] };
 }

@@ -151,6 +151,22 @@ test("a restarted gateway changes no import until it has heard from its clusters
   ]);
 });
 
+test("an export that conflicts is not ready, and neither is an import without a ready pod", () => {
+  const cluster = paris(EXPORT, SERVICE);
+  cluster.settle(london({}, { sessionAffinity: "ClientIP" }));
+  assert.ok(cluster.conditions("ServiceExport").includes("Ready=False Conflict"));
+  assert.deepEqual(cluster.conditions("ServiceImport"), ["Ready=True Ready"]);
+  const endpoints = [{ address: "10.2.0.1", ready: false, serving: false, terminating: false }];
+  for (const peer of [
+    london({}, { slices: [{ name: "web-1", ports: PORTS, endpoints }] }),
+    london({ isExpired: true }),
+  ]) {
+    cluster.settle(peer);
+    assert.ok(cluster.conditions("ServiceExport").includes("Ready=True Exported"));
+    assert.deepEqual(cluster.conditions("ServiceImport"), ["Ready=False NoReadyEndpoints"]);
+  }
+});
+
 test("an import that becomes headless loses its Service and its address", () => {
   const cluster = paris();
   cluster.settle(london());

@@ -53,10 +53,14 @@ export interface ImportInputs extends ExportSources {
   readonly now: string;
 }
 
-/** Returns the changes by "namespace/name". A new import needs several rounds, as the server assigns UID and address. */
-export function decideImports(inputs: ImportInputs): ReadonlyMap<string, readonly ApiChange[]> {
-  const { localCluster, local, peers, imports } = inputs;
-  const exported = Map.groupBy(
+type KnownExports = Pick<ImportInputs, "localCluster" | "local" | "peers">;
+
+const exportsByService = ({
+  localCluster,
+  local,
+  peers,
+}: KnownExports): ReadonlyMap<string, readonly ClusterExport[]> =>
+  Map.groupBy(
     [
       ...[...local.values()].flatMap((each) =>
         each.kind === "exported" ? [{ cluster: localCluster, service: each.service }] : [],
@@ -65,6 +69,18 @@ export function decideImports(inputs: ImportInputs): ReadonlyMap<string, readonl
     ],
     ({ service }) => serviceKey(service),
   );
+
+/** Returns the Services whose exports differ, as "namespace/name". */
+export const conflictingServices = (inputs: KnownExports): readonly string[] =>
+  [...exportsByService(inputs)]
+    .filter(([, exports]) => mergeExports(exports)?.conflict.status === "True")
+    .map(([key]) => key)
+    .toSorted();
+
+/** Returns the changes by "namespace/name". A new import needs several rounds, as the server assigns UID and address. */
+export function decideImports(inputs: ImportInputs): ReadonlyMap<string, readonly ApiChange[]> {
+  const { local, imports } = inputs;
+  const exported = exportsByService(inputs);
   const owned = Map.groupBy(
     [...inputs.services.values(), ...inputs.slices.values()].filter(isManaged),
     ({ metadata }) => `${metadata.namespace}/${metadata.labels?.[SLICE_LABELS.import]}`,
@@ -135,11 +151,12 @@ function decideImport(
 
   const owner = { apiVersion: MCS_API_VERSION, kind: "ServiceImport", name, uid: actual.metadata.uid };
   const expired = new Set(peers.filter(({ isExpired }) => isExpired).map(({ cluster }) => cluster));
+  const liveExports = exports.filter(({ cluster }) => !expired.has(cluster));
   const desired = [
     ...(type === "Headless" || problem !== null ? [] : [derivedService(merged, owner)]),
-    ...exports
-      .filter(({ cluster }) => !expired.has(cluster))
-      .flatMap((each) => importedSlices(merged, each, each.cluster === inputs.localCluster, owner)),
+    ...liveExports.flatMap((each) =>
+      importedSlices(merged, each, each.cluster === inputs.localCluster, owner),
+    ),
   ];
   const isSame = (a: KubernetesObject) => (b: KubernetesObject) =>
     a.kind === b.kind && a.metadata.name === b.metadata.name;
@@ -151,8 +168,20 @@ function decideImport(
   const failure = problem ?? inputs.refusals.get(key)?.message;
   const isPending = type === "ClusterSetIP" && actual.spec?.ips === undefined;
   const pending = isPending ? falseCondition("Pending", "the ClusterSetIP has not been assigned yet") : null;
-  const obstacle = failure === undefined ? pending : falseCondition("Failed", failure);
+  const obstacle =
+    failure === undefined ? (pending ?? endpointsProblem(liveExports)) : falseCondition("Failed", failure);
   return { changes: [...objects, ...importStatus(inputs, actual, clusters, obstacle)], problem };
+}
+
+/** Returns null if a client has a pod to connect to, or if all exports have expired, which has a reason of its own. */
+function endpointsProblem(liveExports: readonly ClusterExport[]): ConditionState | null {
+  const slices = liveExports.flatMap(({ service }) => service.slices);
+  if (liveExports.length === 0 || slices.some(({ endpoints }) => endpoints.some(({ ready }) => ready)))
+    return null;
+  return falseCondition(
+    "NoReadyEndpoints",
+    `the Service has no ready pod in ${someOf(liveExports.map(({ cluster }) => cluster).toSorted())}. Check its selector and its pods there`,
+  );
 }
 
 function importStatus(
@@ -204,6 +233,7 @@ function exportStatus(
       outcome.omitted,
       problem ?? inputs.refusals.get(key)?.message ?? null,
       key,
+      merged,
     ),
     Conflict:
       merged.conflict.status === "False" && unknownPeers.length > 0
@@ -220,6 +250,7 @@ function exportReadiness(
   omitted: readonly string[],
   problem: string | null,
   key: string,
+  { conflict }: MergedService,
 ): ConditionState {
   if (problem !== null)
     return falseCondition("Failed", `the Service is exported, but this cluster cannot import it: ${problem}`);
@@ -228,6 +259,7 @@ function exportReadiness(
       "Failed",
       `the endpoints ${someOf(omitted)} are not exported, because they are outside this cluster's podRanges. Add their range to the ClusterSet, or run the pods without hostNetwork`,
     );
+  if (conflict.status === "True") return falseCondition("Conflict", conflict.message);
   const missing = peers.filter(({ received }) => !received.has(key)).map(({ cluster }) => cluster);
   return missing.length === 0
     ? trueCondition("Exported", "every cluster has received the export")

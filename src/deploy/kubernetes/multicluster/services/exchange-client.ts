@@ -1,5 +1,10 @@
 // Sends the two requests that a gateway serves (exchange.ts).
-import { http, type HttpResponse, requestText } from "../../../../platform/protocols/http/request.ts";
+import {
+  http,
+  type HttpRequestOptions,
+  type HttpResponse,
+  requestText,
+} from "../../../../platform/protocols/http/request.ts";
 import { withTimeout } from "../../../../platform/runtime/with-timeout.ts";
 import { CLUSTER_SET_PORTS } from "../cluster-set.ts";
 import { describeError } from "../problem-log.ts";
@@ -14,18 +19,24 @@ const EXPORTS_MAX_BYTES = 64 * 1024 * 1024;
 /** The global agent could send the requests to a proxy. A new connection also proves that the path works now. */
 const agent = new http.Agent();
 
-const get = (address: string, path: string, options: object, signal: AbortSignal): Promise<HttpResponse> =>
+/** Sends a request to the cluster set's HTTP port at `address`. */
+export const getFromPeer = (
+  address: string,
+  path: string,
+  options: HttpRequestOptions,
+  signal: AbortSignal,
+): Promise<HttpResponse> =>
   withTimeout(TRANSFER_TIMEOUT_MS, signal, (timeoutSignal) =>
     requestText(
       `http://${address}:${CLUSTER_SET_PORTS.exchange}${path}`,
-      { ...options, agent, idleTimeout: IDLE_TIMEOUT, signal: timeoutSignal },
+      { idleTimeout: IDLE_TIMEOUT, ...options, agent, signal: timeoutSignal },
       EXPORTS_MAX_BYTES,
     ),
   );
 
 /** Checks the route to a gateway, which records a node's probe. Returns null, or why there was no response. */
 export const probeGateway = (address: string, signal: AbortSignal): Promise<string | null> =>
-  get(address, EXCHANGE_PATHS.probe, {}, signal).then(
+  getFromPeer(address, EXCHANGE_PATHS.probe, {}, signal).then(
     ({ status }) => (status === 204 ? null : `HTTP ${status}`),
     describeError,
   );
@@ -52,7 +63,7 @@ export async function fetchExports(
   const failed = (problem: string): ExportsResponse => ({ kind: "failed", problem });
   try {
     const headers = version === null ? {} : { "if-none-match": version };
-    const response = await get(address, EXCHANGE_PATHS.exports, { localAddress, headers }, signal);
+    const response = await getFromPeer(address, EXCHANGE_PATHS.exports, { localAddress, headers }, signal);
     if (response.status === 304 && version !== null) return { kind: "unchanged" };
     if (response.status !== 200)
       return failed(`HTTP ${response.status}: ${response.text.slice(0, 300).trim()}`);

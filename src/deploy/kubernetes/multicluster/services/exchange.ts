@@ -4,30 +4,28 @@
 //
 // Within a routing domain, the pods' traffic does not use the tunnel. Such a peer counts as heard only if its gateway
 // pod also responds at its pod address.
-import { once } from "node:events";
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
-import { http } from "../../../../platform/protocols/http/request.ts";
 import type { Clock } from "../../../../platform/runtime/clock.ts";
 import { inRanges } from "../address-ranges.ts";
 import {
-  CLUSTER_SET_PORTS,
   type ClusterSetSpec,
   durationMs,
   gatewayOverlayAddress,
   isTunnelled,
   peersOf,
 } from "../cluster-set.ts";
+import type { ProbedPeer } from "../pod-path/pods-condition.ts";
 import type { PeerExports } from "./decide-imports.ts";
 import { EXCHANGE_PATHS, fetchExports, probeGateway } from "./exchange-client.ts";
 import { type ClusterExports, type ExportedService, serviceKey, withinRanges } from "./exported-services.ts";
+import { listenHttp } from "./http-listener.ts";
 import { shortHash } from "./import-objects.ts";
 
 const POLL_INTERVAL_MS = 1_000;
-const CONNECTIONS_MAX = 1_024;
-const REQUEST_TIMEOUT_MS = 10_000;
 const PROBED_NODES_MAX = 20_000;
+const PROBED_PODS_MAX = 3;
 
-export interface PeerState extends PeerExports {
+export interface PeerState extends PeerExports, ProbedPeer {
   /** Why the latest request failed, or null if it succeeded. */
   readonly problem: string | null;
   /** Why the direct route to a peer in the same routing domain does not work, or null. */
@@ -40,7 +38,11 @@ export interface Exchange extends AsyncDisposable {
   /** Starts polling the spec's peers, and listens on the overlay address. Rejects if that address does not exist. */
   configure(spec: ClusterSetSpec): Promise<void>;
   /** Until the first call, peers get an error, because an empty list would withdraw every export. */
-  publish(spec: ClusterSetSpec, services: readonly ExportedService[]): void;
+  publish(
+    spec: ClusterSetSpec,
+    services: readonly ExportedService[],
+    probeAddresses: readonly string[],
+  ): void;
   peers(spec: ClusterSetSpec): readonly PeerState[];
   /** When the node at this address last reached the gateway through VXLAN. */
   probedAtMs(address: string): number | null;
@@ -134,23 +136,6 @@ export function startExchange(clock: Clock, podAddress: string, onChange: () => 
     return response.writeHead(304).end();
   }
 
-  async function listen(address: string, respond: RequestListener): Promise<AsyncDisposable> {
-    const server = http.createServer(
-      { requestTimeout: REQUEST_TIMEOUT_MS, headersTimeout: REQUEST_TIMEOUT_MS },
-      respond,
-    );
-    server.maxConnections = CONNECTIONS_MAX;
-    server.setTimeout(REQUEST_TIMEOUT_MS);
-    server.listen(CLUSTER_SET_PORTS.exchange, address);
-    await once(server, "listening");
-    return {
-      async [Symbol.asyncDispose]() {
-        server.closeAllConnections();
-        await server[Symbol.asyncDispose]();
-      },
-    };
-  }
-
   /** Whether pods have a route to a peer whose tunnel works. */
   async function isRouted(cluster: string, peer: Peer): Promise<boolean> {
     const member = spec?.clusters.find(({ name }) => name === cluster);
@@ -207,9 +192,9 @@ export function startExchange(clock: Clock, podAddress: string, onChange: () => 
           await listener[Symbol.asyncDispose]();
         }
       for (const [address, respond] of desiredListeners)
-        if (!listeners.has(address)) listeners.set(address, await listen(address, respond));
+        if (!listeners.has(address)) listeners.set(address, await listenHttp(address, respond));
     },
-    publish(currentSpec, services) {
+    publish(currentSpec, services, probeAddresses) {
       const exports: ClusterExports = {
         format: 1,
         cluster: currentSpec.localCluster,
@@ -219,6 +204,7 @@ export function startExchange(clock: Clock, podAddress: string, onChange: () => 
           routingDomain,
         })),
         gatewayAddress: podAddress,
+        probeAddresses: probeAddresses.toSorted(),
         services: [...services],
       };
       const body = JSON.stringify(exports);
@@ -240,6 +226,8 @@ export function startExchange(clock: Clock, podAddress: string, onChange: () => 
           problem,
           routeProblem: isTunnelled(currentSpec, member) ? null : routeProblem,
           clusters: latest?.exports.clusters ?? null,
+          probeAddresses:
+            latest?.exports.probeAddresses?.filter(inRanges(podRanges)).slice(0, PROBED_PODS_MAX) ?? null,
         };
       }),
     probedAtMs: (address) => probes.get(address) ?? null,

@@ -14,7 +14,15 @@ import type { ExportObject, ImportObject } from "../services/summaries.ts";
 /** The kubelet reports a pod as ready somewhat later than its gateway starts to work. */
 const POD_GRACE_MS = 10_000;
 const HEARTBEAT_TIMEOUT_MS = 3 * GATEWAY_HEARTBEAT_MS;
-const GATEWAY_CONDITIONS = ["Accepted", "Synced", "Connected", "NodesConnected", "DNSForwarded"];
+const GATEWAY_CONDITIONS = [
+  "Accepted",
+  "Synced",
+  "Connected",
+  "NodesConnected",
+  "DNSForwarded",
+  "PodsConnected",
+  "ExportsAgree",
+];
 const DEPLOYMENT = `deployment/${CLUSTER_SET_COMPONENTS.gateway} --namespace ${CLUSTER_SET_NAMESPACE}`;
 
 const GATEWAY_DOWN = falseCondition(

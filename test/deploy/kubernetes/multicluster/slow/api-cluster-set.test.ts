@@ -23,6 +23,7 @@ import {
 import { runClusterSetDns } from "../../../../../src/deploy/kubernetes/multicluster/dns/server.ts";
 import { runGateway } from "../../../../../src/deploy/kubernetes/multicluster/gateway/gateway.ts";
 import { writeChanges } from "../../../../../src/deploy/kubernetes/multicluster/gateway/write-changes.ts";
+import { startPodProbeServer } from "../../../../../src/deploy/kubernetes/multicluster/pod-path/probe-server.ts";
 import type { ImportObject } from "../../../../../src/deploy/kubernetes/multicluster/services/summaries.ts";
 import { absenceChanges } from "../../../../../src/deploy/kubernetes/multicluster/watchdog/gateway-absence.ts";
 import { startGatewayWatchdog } from "../../../../../src/deploy/kubernetes/multicluster/watchdog/gateway-watchdog.ts";
@@ -38,6 +39,8 @@ const DNS_PORT = 5_353;
 const PORTS = [{ name: "http", port: 80, protocol: "TCP" }];
 const links = NAMES.map((peer) => ({ peer, state: "up", problem: null }) as TunnelLinkStatus);
 
+const dnsAddress = (cluster: number) => `127.${NET}.62.${cluster}`;
+
 const clusterSet = (localCluster: string, more: object = {}) => ({
   apiVersion: "outlast.dev/v1alpha1",
   kind: "ClusterSet",
@@ -48,7 +51,7 @@ const clusterSet = (localCluster: string, more: object = {}) => ({
     expireAfter: "5s",
     clusters: NAMES.map((name, at) => ({
       name,
-      podRanges: [`10.${at + 1}.0.0/16`],
+      podRanges: [`10.${at + 1}.0.0/16`, `${dnsAddress(at + 1)}/32`],
       endpoint: `${name}.example.test:7430`,
     })),
     ...more,
@@ -120,21 +123,26 @@ async function startCluster(name: string, number: number) {
     return status === 200 ? (body as T) : null;
   };
   const address = `10.${number}.0.2`;
-  async function addGatewayPod(pod: string, ready = "True"): Promise<void> {
+  async function addPod(
+    component: keyof typeof CLUSTER_SET_COMPONENTS,
+    pod: string,
+    ip: string,
+    ready: string,
+  ): Promise<void> {
     const metadata = {
       namespace: CLUSTER_SET_NAMESPACE,
       name: pod,
-      labels: { "app.kubernetes.io/name": CLUSTER_SET_COMPONENTS.gateway },
+      labels: { "app.kubernetes.io/name": CLUSTER_SET_COMPONENTS[component] },
     };
     await apply({
       apiVersion: "v1",
       kind: "Pod",
       metadata,
-      spec: { nodeName: "node", containers: [{ name: "gateway", image: "outlast" }] },
+      spec: { nodeName: "node", containers: [{ name: component, image: "outlast" }] },
     });
     const status = {
-      podIP: address,
-      podIPs: [{ ip: address }],
+      podIP: ip,
+      podIPs: [{ ip }],
       conditions: [{ type: "Ready", status: ready }],
     };
     assert.equal(
@@ -148,15 +156,18 @@ async function startCluster(name: string, number: number) {
       200,
     );
   }
+  const addGatewayPod = (pod: string, ready = "True") => addPod("gateway", pod, address, ready);
   await addGatewayPod("gateway-1");
 
   const log = startLog("test", name, clock, () => undefined);
-  const host = `127.${NET}.62.${number}`;
+  const host = dnsAddress(number);
+  await addPod("dns", "dns-1", host, "True");
   const dnsApi = await connectAs(CLUSTER_SET_COMPONENTS.dns);
   stack.use(
     background((signal) => runClusterSetDns({ api: dnsApi, clock, log, host, port: DNS_PORT }, signal)),
   );
   stack.use(startGatewayWatchdog({ api: dnsApi, clock, log }));
+  stack.use(await startPodProbeServer({ api: dnsApi, clock, log, host }));
   function resolver(): Resolver {
     const uncached = new Resolver({ timeout: 1_000, tries: 1 });
     uncached.setServers([`${host}:${DNS_PORT}`]);
@@ -297,7 +308,9 @@ test("conflicting exports are reported in both clusters until one is withdrawn",
       "shop/web",
       /^Conflict=True TypeConflict.*oldest export, in paris/,
     );
+  await paris.waitFor("ClusterSet", "/default", /^Ready=False ExportConflict: .*shop\/web/);
   await london.kubectl(["-n", "shop", "delete", "serviceexport", "web"]);
+  await paris.waitFor("ClusterSet", "/default", /^Ready=True/);
   await paris.waitFor("ServiceExport", "shop/web", /^Conflict=False/);
   await london.waitFor("ServiceImport", "shop/web", /imported from paris$/);
 });

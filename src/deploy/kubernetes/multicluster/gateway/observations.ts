@@ -1,0 +1,65 @@
+// Holds what the gateway's loops have observed, and collects the ClusterSet's conditions from it.
+import type { Clock } from "../../../../platform/runtime/clock.ts";
+import type { ConditionState } from "../../kubernetes-object.ts";
+import { CLUSTER_SET_COMPONENTS, CLUSTER_SET_NAMESPACE, type ClusterSetSpec } from "../cluster-set.ts";
+import { NODE_PROBE_INTERVAL_MS } from "../network/node-agent.ts";
+import { type PodProbe, podsCondition } from "../pod-path/pods-condition.ts";
+import type { Exchange } from "../services/exchange.ts";
+import type { ClusterCache } from "./cluster-cache.ts";
+import {
+  connectedCondition,
+  type DataPathState,
+  dnsCondition,
+  exportsCondition,
+  nodesCondition,
+  syncedCondition,
+} from "./conditions.ts";
+
+const NODE_SILENCE_MS = 3 * NODE_PROBE_INTERVAL_MS;
+
+export interface Observed {
+  dataPath: DataPathState;
+  /** Undefined before the first check. */
+  dnsProblem: string | null | undefined;
+  podProbes: readonly PodProbe[];
+  /** The Services whose exports differ, or null before the first comparison. */
+  conflicts: readonly string[] | null;
+  refusals: ReadonlyMap<string, ConditionState>;
+}
+
+export const nothingObserved = (): Observed => ({
+  dataPath: { kind: "starting" },
+  dnsProblem: undefined,
+  podProbes: [],
+  conflicts: null,
+  refusals: new Map(),
+});
+
+export interface GatewayView {
+  readonly clock: Clock;
+  readonly cache: ClusterCache;
+  readonly exchange: Exchange;
+  readonly observed: Observed;
+}
+
+/** The order decides which problem `Ready` repeats, so causes come before their effects. */
+export function observedConditions(
+  { cache, clock, exchange, observed }: GatewayView,
+  spec: ClusterSetSpec,
+  writeFailure: ConditionState | null,
+): Record<string, ConditionState> {
+  const hasProbed = (address: string) =>
+    clock.nowMs() - (exchange.probedAtMs(address) ?? Number.NEGATIVE_INFINITY) < NODE_SILENCE_MS;
+  const dnsAddress =
+    cache.services.objects.get(`${CLUSTER_SET_NAMESPACE}/${CLUSTER_SET_COMPONENTS.dns}`)?.spec.clusterIP ??
+    null;
+  const [peers, dnsPods] = [exchange.peers(spec), cache.readyPods("dns")];
+  return {
+    Synced: syncedCondition(cache.staleReason() ?? writeFailure, observed.refusals),
+    Connected: connectedCondition(spec, observed.dataPath, peers),
+    NodesConnected: nodesCondition([...cache.nodes.objects.values()], cache.readyPods("node"), hasProbed),
+    DNSForwarded: dnsCondition(observed.dnsProblem, dnsAddress, dnsPods.length),
+    PodsConnected: podsCondition(peers, dnsPods, observed.podProbes),
+    ExportsAgree: exportsCondition(observed.conflicts),
+  };
+}

@@ -1,0 +1,30 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type PodProbe, podsCondition } from "./pods-condition.ts";
+
+const PODS = ["a", "b"].map((address) => ({ name: `dns-${address}`, address }));
+
+/** Each probe is "FROM TO KIND". */
+function verdict(probeAddresses: readonly string[] | null, ...probes: readonly string[]): string {
+  const parsed = probes.map((text) => {
+    const [from, to, kind] = text.split(" ");
+    return { from, to, kind, problem: "cause" } as PodProbe;
+  });
+  const { status, reason, message } = podsCondition([{ cluster: "london", probeAddresses }], PODS, parsed);
+  return `${status} ${reason}: ${message}`;
+}
+
+test("every local pod that probes must reach one of the other cluster's pods", () => {
+  assert.match(verdict(["x", "y"], "a x unreachable", "a y reached", "b x untested"), /^True/);
+  assert.match(
+    verdict(["x"], "a x reached", "b x unreachable"),
+    /^False PodsUnreachable: pod dns-b .* x in london \(cause\).*OVN-Kubernetes/,
+  );
+});
+
+test("without a probe between two current pods, the path is unknown", () => {
+  assert.match(verdict(null), /^Unknown NotProbed: .*upgrade/);
+  assert.match(verdict([], "a x reached"), /^Unknown NotProbed: london has no ready DNS pod/);
+  assert.match(verdict(["x"], "gone x reached", "a gone reached"), /^Unknown NotProbed: .* yet/);
+  assert.match(verdict(["x"], "a x untested"), /^Unknown NotProbed: pod dns-a did not probe london/);
+});

@@ -1,0 +1,85 @@
+// Derives the condition PodsConnected: whether ordinary pods of this cluster reach those of every other cluster. Pure.
+import { type ConditionState, falseCondition } from "../../kubernetes-object.ts";
+import { someOf, trueCondition, unknownCondition } from "../api-changes.ts";
+import { CLUSTER_SET_COMPONENTS, CLUSTER_SET_NAMESPACE, CLUSTER_SET_PORTS } from "../cluster-set.ts";
+
+export type ProbeOutcome =
+  | { readonly kind: "reached" }
+  /** "untested": the local DNS pod did not carry out the probe. */
+  | { readonly kind: "unreachable" | "untested"; readonly problem: string };
+
+/** A probe from a DNS pod of this cluster to one of another, by their addresses. */
+export type PodProbe = ProbeOutcome & { readonly from: string; readonly to: string };
+
+export interface ProbedPeer {
+  readonly cluster: string;
+  /** The addresses of its ready DNS pods. Null if its gateway has not reported them. */
+  readonly probeAddresses: readonly string[] | null;
+}
+
+export interface ProbingPod {
+  readonly name: string;
+  readonly address: string;
+}
+
+const DEPLOYMENT = `Deployment ${CLUSTER_SET_NAMESPACE}/${CLUSTER_SET_COMPONENTS.dns}`;
+const ALLOW_PORT = `allow TCP port ${CLUSTER_SET_PORTS.exchange} to the DNS pods`;
+
+/**
+ * Returns null if a local pod has reached the peer, and none has failed to. One of the peer's pods is enough, because the
+ * peer reports the failure of a node itself.
+ */
+function peerProblem(
+  { cluster, probeAddresses }: ProbedPeer,
+  pods: readonly ProbingPod[],
+  probes: readonly PodProbe[],
+): ConditionState | null {
+  if (probeAddresses === null)
+    return unknownCondition(
+      "NotProbed",
+      `${cluster} has not named a pod to probe. If the condition Connected is true, upgrade Outlast in that cluster`,
+    );
+  if (probeAddresses.length === 0)
+    return unknownCondition(
+      "NotProbed",
+      `${cluster} has no ready DNS pod to probe. See the conditions of its ClusterSet`,
+    );
+  const results = pods.flatMap((pod) => {
+    const own = probes.filter(({ from, to }) => from === pod.address && probeAddresses.includes(to));
+    const best =
+      own.find(({ kind }) => kind === "reached") ?? own.find(({ kind }) => kind === "untested") ?? own[0];
+    return best === undefined ? [] : [{ ...best, pod: pod.name }];
+  });
+  for (const result of results)
+    if (result.kind === "unreachable")
+      return falseCondition(
+        "PodsUnreachable",
+        `pod ${result.pod} cannot reach the pod at ${result.to} in ${cluster} (${result.problem}). In both clusters, the network plugin must send pods' packets through the node's routing table, which OVN-Kubernetes (OpenShift) and Cilium's eBPF host routing do not by default. Also ${ALLOW_PORT}, and check that spec.mtu is at least 60 less than the pods' MTU`,
+      );
+  if (results.some(({ kind }) => kind === "reached")) return null;
+  const [first] = results;
+  return unknownCondition(
+    "NotProbed",
+    first?.kind === "untested"
+      ? `pod ${first.pod} did not probe ${cluster} (${first.problem}). Run the gateway's image in ${DEPLOYMENT}, and ${ALLOW_PORT}`
+      : `no ready pod of ${DEPLOYMENT} has probed ${cluster} yet`,
+  );
+}
+
+/** `pods` are the ready DNS pods. Probes from or to a pod that has gone do not count. */
+export function podsCondition(
+  peers: readonly ProbedPeer[],
+  pods: readonly ProbingPod[],
+  probes: readonly PodProbe[],
+): ConditionState {
+  const problems = peers.flatMap((peer) => peerProblem(peer, pods, probes) ?? []);
+  const clusters = someOf(peers.map(({ cluster }) => cluster));
+  return (
+    problems.find(({ status }) => status === "False") ??
+    problems[0] ??
+    trueCondition(
+      "PodsConnected",
+      peers.length === 0 ? "there is no other cluster" : `ordinary pods reach those of ${clusters}`,
+    )
+  );
+}

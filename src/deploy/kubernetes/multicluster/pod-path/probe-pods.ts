@@ -1,0 +1,35 @@
+// Asks each DNS pod of this cluster to reach the DNS pods of the other clusters (probe-server.ts).
+import { describeError } from "../problem-log.ts";
+import { getFromPeer } from "../services/exchange-client.ts";
+import type { PodProbe, ProbedPeer, ProbeOutcome } from "./pods-condition.ts";
+import { POD_PROBE_PATHS } from "./probe-server.ts";
+
+/** Longer than the DNS pod waits for the other cluster. */
+const IDLE_TIMEOUT = { ms: 5_000, message: "no response within 5 s" } as const;
+const PROBLEM_LENGTH_MAX = 200;
+
+const probe = (from: string, to: string, signal: AbortSignal): Promise<ProbeOutcome> =>
+  getFromPeer(from, `${POD_PROBE_PATHS.reach}?address=${to}`, { idleTimeout: IDLE_TIMEOUT }, signal).then(
+    ({ status, text }) => {
+      const problem = text.slice(0, PROBLEM_LENGTH_MAX);
+      if (status === 204) return { kind: "reached" };
+      return status === 502
+        ? { kind: "unreachable", problem }
+        : { kind: "untested", problem: `HTTP ${status}: ${problem}` };
+    },
+    (cause: unknown) => ({ kind: "untested", problem: describeError(cause) }),
+  );
+
+/** `sources` are the addresses of this cluster's DNS pods. Never rejects. */
+export const probePods = (
+  sources: readonly string[],
+  peers: readonly ProbedPeer[],
+  signal: AbortSignal,
+): Promise<readonly PodProbe[]> =>
+  Promise.all(
+    sources.flatMap((from) =>
+      peers
+        .flatMap(({ probeAddresses }) => probeAddresses ?? [])
+        .map(async (to) => ({ from, to, ...(await probe(from, to, signal)) })),
+    ),
+  );
