@@ -48,6 +48,7 @@ export const OPERATOR_RBAC_RULES: readonly RbacRule[] = [
     ["create", "patch", "delete"],
     "holds back a drain while the site is needed",
   ),
+  rule("", "nodes", ["get"], "sees that the node of a site's pod is being drained"),
   rule("", "pods", ["list", "watch"], "reports why the site's pod is not running"),
   rule("", "events", ["list"], "reports why a pod was rejected or cannot mount its volumes"),
   rule("", "namespaces", ["get"], "reads what an administrator permits in a plan's namespace"),
