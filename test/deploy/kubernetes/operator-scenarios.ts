@@ -51,6 +51,8 @@ export function startOperator(
     readonly askTunnel?: OperatorOptions["queryTunnel"];
     readonly askBackups?: OperatorOptions["queryBackups"];
     readonly askBalancers?: OperatorOptions["queryBalancers"];
+    readonly askClocks?: OperatorOptions["queryClocks"];
+    readonly clock?: OperatorOptions["clock"];
     readonly endsAfter?: (written: KubernetesObject) => boolean;
   } = {},
 ): RunningOperator {
@@ -75,9 +77,10 @@ export function startOperator(
       namespace: null,
       storage: { size: "1Gi", className: null },
       version: more.version ?? "0.2.0",
-      clock,
+      clock: more.clock ?? clock,
       log: startLog("operator", "test", clock, () => undefined),
       queryAgents: async () => answers,
+      queryClocks: more.askClocks ?? (async () => "no agent runs in this test"),
       queryTunnel: more.askTunnel ?? (async () => "no pod runs in this test"),
       queryBackups: more.askBackups ?? (async () => assert.fail("no backup exporter runs in this test")),
       queryBalancers: more.askBalancers ?? (async () => ({ problems: [], warnings: [] })),

@@ -223,7 +223,7 @@ test("a site that is needed is protected while its agent responds, even if its p
       cluster.field("PodDisruptionBudget", NAME, `spec.${key}`),
     );
   };
-  assert.deepEqual(await budget(), [1, "AlwaysAllow"]);
+  assert.deepEqual(await budget(), [0, "IfHealthyBudget"]);
   assert.deepEqual(await budget("london"), [0, "IfHealthyBudget"]);
   assert.deepEqual(await budget("paris"), [0, "AlwaysAllow"]);
 });

@@ -1,9 +1,8 @@
-// Maintains what a deployed site needs whether or not its latest plan can be applied: the clients' Services, the
-// operator's way to the other sites, and the disruption budgets.
+// Maintains what a deployed site needs whether or not its latest plan can be applied: the clients' Services, and
+// the operator's way to the other sites.
 import * as z from "zod";
 import { siteKubernetes } from "../../../core/plan/kubernetes.ts";
 import { planFamily } from "../../../core/plan/site-address.ts";
-import type { WorkloadStatus } from "../../../failover/status/workload-status.ts";
 import { parseTunnelSecrets } from "../../../network/east-west/secret.ts";
 import type { Connector } from "../../../platform/protocols/http/client.ts";
 import { resourcePath } from "../api-client.ts";
@@ -22,7 +21,6 @@ import {
 } from "./client-services.ts";
 import { dnsExposedCondition } from "./dns-exposed-condition.ts";
 import { buildEndpointService, exposedCondition, isSameEndpoint } from "./endpoint-service.ts";
-import { buildDisruptionBudget, decideEviction, OPEN_BUDGET } from "./eviction.ts";
 import { blocksRollout, GATEWAY_SUFFIX, gatewayCount } from "./gateways.ts";
 import {
   connectedCondition,
@@ -181,7 +179,7 @@ async function routeClients(turn: PlanTurn, deployed: DeployedSite, pods: SitePo
 
 /** Returns no condition before the Service exists. */
 export async function checkEndpoint(
-  { cluster, writer }: PlanTurn,
+  { cluster, writer, signal }: PlanTurn,
   deployed: DeployedSite,
   tunnel: TunnelReading,
 ): Promise<Conditions> {
@@ -194,8 +192,12 @@ export async function checkEndpoint(
   // Links that were opened under an earlier plan prove nothing about a new endpoint.
   const isEvidence =
     typeof tunnel !== "string" && isSameEndpoint(deployed.site, deployed.plan, podPlan(deployed, pod));
+  const condition = exposedCondition(deployed.plan, deployed.site, lookup.stored, isEvidence ? tunnel : null);
   return {
-    Exposed: exposedCondition(deployed.plan, deployed.site, lookup.stored, isEvidence ? tunnel : null),
+    Exposed:
+      condition.reason === "LoadBalancerPending"
+        ? await withLatestWarning(cluster.api, condition, lookup.stored, signal)
+        : condition,
   };
 }
 
@@ -231,32 +233,4 @@ export async function serveTunnelSite(turn: PlanTurn, deployed: DeployedSite): P
     ...(await checkEndpoint(turn, deployed, tunnel)),
     ...(routed === null ? {} : { Routed: routed }),
   };
-}
-
-/** Applies the disruption budgets, and returns the condition Evictable. A null status is unknown. */
-export async function protectSite(
-  { cluster, writer, memory }: PlanTurn,
-  deployed: DeployedSite,
-  status: WorkloadStatus | null,
-): Promise<ConditionState> {
-  const {
-    condition,
-    spareSinceMs,
-    budget: siteBudget,
-  } = decideEviction(deployed, status, memory.spareSinceMs, cluster.clock.nowMs());
-  memory.spareSinceMs = spareSinceMs;
-  const budgets = [
-    buildDisruptionBudget(deployed, "site", siteBudget),
-    ...(gatewayCount(deployed.plan, deployed.site) === 0
-      ? []
-      : [buildDisruptionBudget(deployed, "gateway", OPEN_BUDGET)]),
-  ];
-  const isEnabled = siteKubernetes(deployed.plan, deployed.site).disruptionBudget ?? true;
-  for (const budget of budgets) {
-    const refusal = await (isEnabled ? writer.apply(budget) : writer.remove(budget));
-    if (refusal !== null) return { ...refusal, status: "Unknown" };
-  }
-  return isEnabled
-    ? condition
-    : { status: "True", reason: "NoBudget", message: "spec.kubernetes.disruptionBudget is false" };
 }

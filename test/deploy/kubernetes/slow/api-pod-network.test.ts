@@ -96,7 +96,6 @@ test("a plan with a tunnel gets valid pods, Services that follow the gateways, a
   await serving("192.0.2.77");
 
   await waitForCondition(admin, "ledger", "Evictable", "Spare");
-  assert.equal(await field(`pdb/${name}`, ".spec.maxUnavailable"), "1");
   operator.answers(EXAMPLE_SITES.map(silentResponse));
   await waitForCondition(admin, "ledger", "Evictable", "StatusUnknown");
   assert.equal(await field(`pdb/${name}`, ".spec.maxUnavailable"), "0");

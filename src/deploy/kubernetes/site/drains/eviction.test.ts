@@ -5,9 +5,9 @@ import {
   examplePostgresPlan,
   silentResponse,
   siteResponse,
-} from "../../../../test/failover/status/example-responses.ts";
-import { aggregateStatus } from "../../../strategies/status.ts";
-import { decideEviction, STAGGER_MS, whySiteIsNeeded } from "./eviction.ts";
+} from "../../../../../test/failover/status/example-responses.ts";
+import { aggregateStatus } from "../../../../strategies/status.ts";
+import { isBeingDrained, whySiteIsNeeded } from "./eviction.ts";
 
 const plan = examplePostgresPlan();
 const statusWithout = (...silent: readonly string[]) =>
@@ -16,18 +16,21 @@ const statusWithout = (...silent: readonly string[]) =>
     EXAMPLE_SITES.map((site) => (silent.includes(site) ? silentResponse(site) : siteResponse(site))),
     { wall: "2026-01-01T00:00:00Z" },
   );
-const reasons = (status: ReturnType<typeof statusWithout> | null, nowMs: number) =>
-  EXAMPLE_SITES.map((site) => decideEviction({ plan, site }, status, 0, nowMs).condition.reason);
+const reasons = (status: ReturnType<typeof statusWithout> | null) =>
+  EXAMPLE_SITES.map((site) => whySiteIsNeeded(site, status)?.reason);
 
 test("no site may be evicted while another is silent, or while the status is unknown", () => {
-  assert.deepEqual(reasons(statusWithout("london"), 1e9), ["NoRedundancy", "NoRedundancy", "NoRedundancy"]);
-  assert.deepEqual(reasons(null, 1e9), ["StatusUnknown", "StatusUnknown", "StatusUnknown"]);
-  assert.equal(decideEviction({ plan, site: "paris" }, null, 0, 1).spareSinceMs, null);
+  assert.deepEqual(reasons(statusWithout("london")), ["NoRedundancy", "NoRedundancy", "NoRedundancy"]);
+  assert.deepEqual(reasons(null), ["StatusUnknown", "StatusUnknown", "StatusUnknown"]);
 });
 
-test("after a recovery, the sites become evictable one after another", () => {
-  assert.deepEqual(reasons(statusWithout(), 0), ["Spare", "AwaitsTurn", "AwaitsTurn"]);
-  assert.deepEqual(reasons(statusWithout(), STAGGER_MS), ["Spare", "Spare", "AwaitsTurn"]);
+test("a node is being drained if it is cordoned, or has an autoscaler's taint", () => {
+  const taints = (key: string) => ({ taints: [{ key }] });
+  const specs = [{}, taints("dedicated"), { unschedulable: true }, taints("karpenter.sh/disrupted")];
+  assert.deepEqual(
+    specs.map((spec) => isBeingDrained({ apiVersion: "v1", kind: "Node", metadata: { name: "a" }, spec })),
+    [false, false, true, true],
+  );
 });
 
 test("no site may be evicted during an operation, and the primary only if it has a successor", () => {

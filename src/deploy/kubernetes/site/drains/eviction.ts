@@ -1,18 +1,12 @@
-// Decides whether a node drain may evict the site's pod now, and builds the PodDisruptionBudgets. Pure.
+// Decides whether the workload can spare a site and whether its node is being drained, and builds the
+// PodDisruptionBudgets. Pure.
 //
-// A budget counts only one cluster's pods, but a quorum spans clusters. The operator therefore opens the budget while the
-// workload can spare this site, and closes it otherwise. An evicted primary switches over before it stops.
-import type { Plan } from "../../../core/plan/plan.ts";
-import type { WorkloadStatus } from "../../../failover/status/workload-status.ts";
-import { type ConditionState, falseCondition, type KubernetesObject } from "../kubernetes-object.ts";
-import { type DeployedSite, type PodRole, podSelector, siteMetadata } from "./objects.ts";
-import { GATEWAY_SUFFIX } from "./gateways.ts";
-
-/**
- * Drains that wait in several clusters would all continue once the workload has recovered. Each site therefore waits
- * this much longer than the one before it in the plan, which is enough to see that site stop.
- */
-export const STAGGER_MS = 30_000;
+// A budget counts only one cluster's pods, but a quorum spans clusters. An evicted primary switches over before it stops.
+import * as z from "zod";
+import type { WorkloadStatus } from "../../../../failover/status/workload-status.ts";
+import { type ConditionState, falseCondition, type KubernetesObject } from "../../kubernetes-object.ts";
+import { type DeployedSite, type PodRole, podSelector, siteMetadata } from "../objects.ts";
+import { GATEWAY_SUFFIX } from "../gateways.ts";
 
 /** Returns why the workload needs the site now, or null if it can spare it. A null status is unknown. */
 export function whySiteIsNeeded(site: string, status: WorkloadStatus | null): ConditionState | null {
@@ -45,11 +39,22 @@ export function whySiteIsNeeded(site: string, status: WorkloadStatus | null): Co
   return null;
 }
 
-export interface EvictionDecision {
-  readonly condition: ConditionState;
-  /** Since when the workload has been able to spare the site, or null if it cannot. */
-  readonly spareSinceMs: number | null;
-  readonly budget: DisruptionBudget;
+const nodeSchema = z.object({
+  spec: z
+    .object({
+      unschedulable: z.boolean().default(false),
+      taints: z.array(z.object({ key: z.string() })).default([]),
+    })
+    .prefault({}),
+});
+
+/** Karpenter and the cluster autoscaler taint a node that they drain, instead of cordoning it. */
+const DRAIN_TAINTS = ["karpenter.sh/disrupted", "karpenter.sh/disruption", "ToBeDeletedByClusterAutoscaler"];
+
+/** A refused eviction leaves no trace, so a node that is only cordoned counts too. */
+export function isBeingDrained(node: KubernetesObject): boolean {
+  const { unschedulable, taints } = nodeSchema.parse(node).spec;
+  return unschedulable || taints.some(({ key }) => DRAIN_TAINTS.includes(key));
 }
 
 export interface DisruptionBudget {
@@ -63,41 +68,13 @@ export const OPEN_BUDGET: DisruptionBudget = { maxUnavailable: 1, unhealthyPodEv
  * A pod is also not ready if only its backup scheduler fails or its kubelet is silent, while its agent still votes. Such a
  * pod is protected. One whose agent does not respond must not hold up the repair of its node.
  */
-const closedBudget = (site: string, status: WorkloadStatus | null): DisruptionBudget => ({
+export const closedBudget = (site: string, status: WorkloadStatus | null): DisruptionBudget => ({
   maxUnavailable: 0,
   unhealthyPodEvictionPolicy:
     status?.sites.some((each) => each.site === site && each.answers) === true
       ? "IfHealthyBudget"
       : "AlwaysAllow",
 });
-
-export function decideEviction(
-  { plan, site }: { readonly plan: Plan; readonly site: string },
-  status: WorkloadStatus | null,
-  previousSpareSinceMs: EvictionDecision["spareSinceMs"],
-  nowMs: number,
-): EvictionDecision {
-  const neededReason = whySiteIsNeeded(site, status);
-  if (neededReason !== null) {
-    const message = `${neededReason.message}, so a node drain waits. Deleting the pod overrides this`;
-    return {
-      condition: { ...neededReason, message },
-      spareSinceMs: null,
-      budget: closedBudget(site, status),
-    };
-  }
-  const spareSinceMs = previousSpareSinceMs ?? nowMs;
-  const waitMs = STAGGER_MS * plan.sites.findIndex(({ name }) => name === site);
-  const condition: ConditionState =
-    nowMs - spareSinceMs < waitMs
-      ? falseCondition(
-          "AwaitsTurn",
-          `a node drain waits until the workload has been able to spare ${site} for ${waitMs / 1_000} s, so that two clusters do not evict their sites at once`,
-        )
-      : { status: "True", reason: "Spare", message: `the workload can spare ${site}` };
-  const budget = condition.status === "True" ? OPEN_BUDGET : closedBudget(site, status);
-  return { condition, spareSinceMs, budget };
-}
 
 export const buildDisruptionBudget = (
   deployed: DeployedSite,
