@@ -94,6 +94,64 @@ test("a namespace reaches its predecessor's site only after an administrator's a
   await waitForCondition(admin, "ledger", "Applied", "NoPodYet");
 });
 
+test("a namespace does not get its predecessor's gateways and Secrets when the claim has been deleted", async () => {
+  const earlier = [{ annotations: { [UID]: "earlier" } }, { creationTimestamp: "2026-01-01T00:00:00Z" }];
+  for (const metadata of earlier) {
+    await using cluster = await startCluster("");
+    const { admin, apply, read, connection } = cluster;
+    await apply("Namespace", { name: "shop", creationTimestamp: "2026-02-01T00:00:00Z" });
+    const copy = { name: `${SITE.name}-east-west`, namespace: SITE.namespace };
+    await apply("Secret", { ...copy, ...metadata }, { data: { "east-west.secret": "theirs" } });
+    await using _operator = startOperator(connection, { site: "paris", allow: [] });
+    await applyObject(admin, plan);
+    const { message } = await waitForCondition(admin, "ledger", "Applied", "NamespaceRecreated");
+    assert.match(message, /Delete the plan/);
+    assert.deepEqual((await read("Secret", copy.namespace, copy.name))["data"], {
+      "east-west.secret": "theirs",
+    });
+  }
+});
+
+test("the operator presents a certificate only for a plan that was granted one, or that already runs with one", async () => {
+  await using cluster = await startCluster("");
+  const { admin, apply, read, connection } = cluster;
+  const grant = (names: string) =>
+    apply("Namespace", { name: "shop", annotations: { "outlast.dev/certificates": names } });
+  const secured = { ...plan, spec: { ...(example["spec"] as object), certificates: "required" } };
+  await apply("Secret", { name: "outlast-ledger-certificates", namespace: "shop" }, { data: {} });
+  await grant("orders");
+  let queries = 0;
+  const start = () =>
+    startOperator(connection, {
+      site: "paris",
+      allow: [],
+      async askBalancers() {
+        queries += 1;
+        return { problems: [], warnings: [] };
+      },
+    });
+  {
+    await using _operator = start();
+    await applyObject(admin, secured);
+    const { message } = await waitForCondition(admin, "ledger", "Permitted", "NotPermitted");
+    assert.match(message, /namespace shop outlast.dev\/certificates=orders,ledger$/);
+    assert.equal(queries, 0);
+    await grant("orders,ledger");
+    await waitForCondition(admin, "ledger", "Applied", "NoPodYet");
+  }
+  const { uid } = (await read("Namespace", null, "shop")).metadata;
+  const copy = await read("Secret", SITE.namespace, `${SITE.name}-certificates`);
+  assert.equal(copy.metadata.annotations?.[UID], uid);
+
+  // This is the state that an earlier release leaves.
+  await grant("");
+  await apply("RecoveryPlan", plan.metadata, { apiVersion: plan.apiVersion, status: { conditions: [] } });
+  await using _operator = start();
+  await waitForCondition(admin, "ledger", "Permitted", "Permitted");
+  await apply("PersistentVolumeClaim", { ...SITE, annotations: { [UID]: "earlier" } });
+  await waitForCondition(admin, "ledger", "Permitted", "NotPermitted");
+});
+
 test("a StatefulSet that a team labels as a site does not take a node from another namespace", async () => {
   await using cluster = await startCluster("host-network");
   const { admin, apply, connection } = cluster;

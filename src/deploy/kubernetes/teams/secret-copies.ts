@@ -25,16 +25,19 @@ const statefulSet = z.object({
     }),
   }),
 });
-const secret = z.object({ data: z.record(z.string(), z.string()).default({}) });
+const texts = z.record(z.string(), z.string()).default({});
+const secret = z.object({ metadata: z.object({ annotations: texts }), data: texts });
 
 /** Pure. Returns the keys that the pod's plan names as files, by the name of each Secret that the pod mounts. */
 function mountedSecretKeys({ spec }: KubernetesObject): ReadonlyMap<string, ReadonlySet<string>> {
   const { metadata, spec: pod } = statefulSet.parse(spec).template;
-  const texts = (metadata.annotations[OPERATOR_ANNOTATIONS.plan] ?? "").split('"');
+  const planStrings = (metadata.annotations[OPERATOR_ANNOTATIONS.plan] ?? "").split('"');
   return new Map(
     pod.volumes.flatMap(({ name, secret }) => {
       if (secret === undefined) return [];
-      const files = texts.filter((text) => text.startsWith(`${POD_DIRECTORIES[name as PodVolumeName]}/`));
+      const files = planStrings.filter((text) =>
+        text.startsWith(`${POD_DIRECTORIES[name as PodVolumeName]}/`),
+      );
       return [[secret.secretName, new Set(files.map(baseName))] as const];
     }),
   );
@@ -49,12 +52,14 @@ export interface SecretCopyOptions {
   readonly placement: SitePlacement;
   /** The site's StatefulSet. The gateways mount some of the same Secrets. */
   readonly workload: KubernetesObject;
+  /** They record whose copies these are (claim-owner.ts). */
+  readonly annotations?: Readonly<Record<string, string>>;
 }
 
 /** Returns null if every copy is current. */
 export async function copySecrets(
   api: KubernetesClient,
-  { resource, placement, workload }: SecretCopyOptions,
+  { resource, placement, workload, annotations = {} }: SecretCopyOptions,
   signal: AbortSignal,
 ): Promise<ConditionState | null> {
   const { name: plan, namespace = "default" } = resource.metadata;
@@ -76,8 +81,17 @@ export async function copySecrets(
     else if (missing.length > 0) problems.push(`Secret ${name} lacks the keys ${missing.join(", ")}`);
     if (problems.length > 0) continue;
     const current = await api.get(resourcePath("Secret", placement.namespace, copyName), signal);
-    if (current.status === 200 && isDeepStrictEqual(secret.parse(current.body).data, data)) continue;
-    const metadata = { name: copyName, namespace: placement.namespace, labels: placement.labels };
+    const stored = current.status === 200 ? secret.parse(current.body) : null;
+    const isAnnotated = Object.entries(annotations).every(
+      ([key, value]) => stored?.metadata.annotations[key] === value,
+    );
+    if (isAnnotated && isDeepStrictEqual(stored?.data, data)) continue;
+    const metadata = {
+      name: copyName,
+      namespace: placement.namespace,
+      labels: placement.labels,
+      annotations,
+    };
     const applied = await api.apply({ apiVersion: "v1", kind: "Secret", metadata, data }, signal, {
       force: true,
     });
