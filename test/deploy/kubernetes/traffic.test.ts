@@ -13,6 +13,7 @@ import { siteAddress } from "../../../src/core/plan/site-address.ts";
 import type { ApplicationOffer } from "../../../src/core/routing/application-offer.ts";
 import { kubernetesClient } from "../../../src/deploy/kubernetes/api-client.ts";
 import type { KubernetesObject } from "../../../src/deploy/kubernetes/kubernetes-object.ts";
+import { SITE_NAMESPACE, siteNamespaceName } from "../../../src/deploy/kubernetes/teams/placement.ts";
 import { removeTree } from "../../../src/platform/runtime/files/files.ts";
 import { until } from "../../support/until.ts";
 import { startFakeApiServer } from "./fake-api-server.ts";
@@ -154,4 +155,35 @@ test("external-dns gets no delegation to a tunnel's overlay addresses", async ()
   const { status } = await waitForCondition(cluster.admin, "ledger", "Published", "OverlayAddresses");
   assert.equal(status, "False");
   assert.equal(await readObject(cluster.admin, "DNSEndpoint", "outlast-ledger"), null);
+});
+
+test("external-dns gets no delegation until the DNS server's load balancer has the published address", async () => {
+  await using cluster = await startCluster();
+  const { admin } = cluster;
+  await using _operator = startOperator(cluster.connection, { site: "paris" });
+  const plan = parse(await readFile("examples/east-west.yaml", "utf8")) as KubernetesObject & {
+    spec: { balancer: object };
+  };
+  const spec = {
+    ...plan.spec,
+    balancer: { ...plan.spec.balancer, dns: { nameServers: { paris: ["192.0.2.53"] } } },
+    kubernetes: { dnsService: { type: "LoadBalancer" } },
+  };
+  const annotations = { "outlast.dev/external-dns": "delegation" };
+  await applyObject(admin, { ...plan, metadata: { name: "ledger", namespace: "shop", annotations }, spec });
+  const assign = (...addresses: readonly string[]) =>
+    applyObject(admin, {
+      apiVersion: "v1",
+      kind: "Service",
+      metadata: { name: `${siteNamespaceName("shop", "ledger")}-names`, namespace: SITE_NAMESPACE },
+      status: { loadBalancer: { ingress: addresses.map((ip) => ({ ip })) } },
+    });
+  await assign();
+  const { message } = await waitForCondition(admin, "ledger", "Published", "LoadBalancerPending");
+  assert.match(message, /not delegated.*has no address yet.*set spec.kubernetes.dnsService/);
+  await assign("192.0.2.54");
+  await waitForCondition(admin, "ledger", "Published", "OtherAddress");
+  assert.equal(await readObject(admin, "DNSEndpoint", "outlast-ledger"), null);
+  await assign("192.0.2.53");
+  await waitForCondition(admin, "ledger", "Published", "NotReadYet");
 });

@@ -9,6 +9,7 @@ import type { KubernetesClient } from "../api-client.ts";
 import { apiErrorCondition } from "../api-errors.ts";
 import { objectKey } from "../informer.ts";
 import { OPERATOR_ANNOTATIONS, type KubernetesObject, type ConditionState } from "../kubernetes-object.ts";
+import { delegationHold } from "./delegation-hold.ts";
 import {
   answerEndpoints,
   delegationEndpoints,
@@ -62,6 +63,7 @@ interface Publication {
 export function startDnsEndpointPublisher(options: {
   readonly api: KubernetesClient;
   readonly clock: Clock;
+  readonly siteNamespace: string;
   readonly queryNames: QueryRoutedNames;
   readonly onChange: (key: string) => void;
 }): DnsEndpointPublisher {
@@ -116,6 +118,9 @@ export function startDnsEndpointPublisher(options: {
     const unread = last?.unread ?? null;
     const reapplyMs = unread === null ? REAPPLY_MS : UNREAD_REAPPLY_MS;
     if (last?.text === text && clock.nowMs() - last.atMs < reapplyMs) return last;
+    const hold =
+      mode === "delegation" ? await delegationHold(options, { resource, plan, site }, signal) : null;
+    if (hold !== null) return { text: "", condition: hold };
     const response = await api.apply(object, signal);
     return response.status < 300
       ? { text, ...publishedCondition(response.body as KubernetesObject, mode, unread, clock.nowMs()) }

@@ -31,7 +31,6 @@ export interface OfferSender extends AsyncDisposable {
   offer(key: string, plan: Plan, site: string, applications: readonly OfferedApplication[]): void;
   /** Drops a deleted plan. */
   forget(key: string): void;
-  plans(): readonly string[];
   deliveries(key: string): readonly OfferDelivery[];
 }
 
@@ -150,7 +149,6 @@ export function startOfferSender(options: {
       alarm.set(0);
     },
     forget: (key) => void offers.delete(key),
-    plans: () => [...offers.keys()],
     deliveries: (key) => (offers.get(key)?.recipients ?? []).map(({ site, error }) => ({ site, error })),
     async [Symbol.asyncDispose]() {
       stop.abort();

@@ -32,6 +32,7 @@ export interface TrafficControllerOptions {
   readonly namespace: string | null;
   readonly clock: Clock;
   readonly log: Log;
+  readonly siteNamespace: string;
   readonly sendOffer: SendOffer;
   readonly queryNames: QueryRoutedNames;
   readonly plans: Informer;
@@ -88,7 +89,7 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
   const slices = watch("EndpointSlice", summarizeEndpointSlice);
   const informers: readonly Informer<unknown>[] = [services, ...routes, gateways, slices, plans];
   const events = startKubernetesEventRecorder({ api, clock, log });
-  const publisher = startDnsEndpointPublisher({ api, clock, queryNames: options.queryNames, onChange });
+  const publisher = startDnsEndpointPublisher(options);
   const offerSender = startOfferSender({ sendOffer: options.sendOffer, clock, onChange });
 
   /** The last good state of each plan, used while the plan is invalid or its node is briefly missing. */
@@ -101,6 +102,12 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
   /** The last addresses of each application, keyed by UID. */
   let addresses: ClusterOffers["addresses"] = new Map();
 
+  function forgetPlan(key: string): void {
+    lastGoodPlans.delete(key);
+    permitted.delete(key);
+    offerSender.forget(key);
+  }
+
   async function readLocalPlans(): Promise<ReadonlyMap<string, LocalPlan | null>> {
     const nodes = await options.nodes(signal);
     const result = new Map<string, LocalPlan | null>();
@@ -111,6 +118,8 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
         await clock.sleep(0);
         fromMs = clock.nowMs();
       }
+      // A plan that was deleted and created again between two passes may be another team's.
+      if (permitted.get(key)?.metadata.uid !== resource.metadata.uid) forgetPlan(key);
       if (resource.metadata.deletionTimestamp !== undefined) continue;
       const parsed = parsePlanResource(resource);
       const isPermitted = (await options.permitted(resource, signal)).status === "True";
@@ -127,8 +136,7 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
       }
       result.set(key, lastGoodPlans.get(key) ?? null);
     }
-    for (const cache of [lastGoodPlans, permitted])
-      for (const key of cache.keys()) if (!result.has(key)) cache.delete(key);
+    for (const key of permitted.keys()) if (!result.has(key)) forgetPlan(key);
     return result;
   }
 
@@ -164,7 +172,6 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
     events.record(computed.conditions);
     const previous = conditions;
     conditions = Map.groupBy(computed.conditions, ({ plan }) => plan);
-    for (const key of offerSender.plans()) if (!localPlans.has(key)) offerSender.forget(key);
     for (const [key, plan] of localPlans) {
       if (plan === null || plan.site === null) continue;
       offerSender.offer(key, plan.plan, plan.site, offers.get(key) ?? []);
