@@ -16,6 +16,7 @@ import { buildEndpointService, clusterAddressOf, lacksEndpoints } from "./endpoi
 import { buildGateways } from "./gateways.ts";
 import { buildSiteObjects, podPlanText, type SiteObjects, type SiteObjectsOptions } from "./objects.ts";
 import { podPlan, runningPlan } from "./observed-pod.ts";
+import { checkOpenShift } from "./openshift.ts";
 import { hasOverlayAnnotations, overlayAnnotations, overlayChangedCondition } from "./overlay-binding.ts";
 import { runningCondition } from "./running-condition.ts";
 import { explainWithEvents } from "./warning-events.ts";
@@ -94,7 +95,8 @@ async function findConflict(
     // An operator that may not read the site namespace has never run a site there.
     if ("reason" in other && (options.node === null || other.reason !== "Forbidden")) return other;
     const changed = "stored" in other ? networkChangedCondition(other.stored, options.plan) : null;
-    if (changed !== null) return changed;
+    const refusal = changed ?? (await checkOpenShift(cluster.api, turn.resource, turn.signal));
+    if (refusal !== null) return refusal;
   }
   const conflict = ownershipConflict(
     {
@@ -189,7 +191,7 @@ export async function applyLocalSite(turn: PlanTurn, plan: Plan): Promise<LocalS
     node === null ? buildEndpointService(options, podPlan(options, cache.pods.get(`${key}-0`))) : null;
   const refusal =
     (node === null
-      ? await copySecrets(api, { resource, placement, workload: objects.workload }, signal)
+      ? await copySecrets(api, { resource, placement, workload: objects.workload, ...owner }, signal)
       : null) ?? (await applySiteObjects(turn, options, objects, endpoint === null ? [] : [endpoint]));
   if (refusal !== null) return { site, condition: refusal, isApplied: false };
   const gateways =
