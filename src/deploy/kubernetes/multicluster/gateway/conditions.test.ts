@@ -3,7 +3,12 @@ import { test } from "node:test";
 import type { TunnelLinkStatus } from "../../../../core/api/tunnel.ts";
 import { clusterSetSpecSchema } from "../cluster-set.ts";
 import type { PeerState } from "../services/exchange.ts";
-import { connectedCondition, nodesCondition, withReadyCondition } from "./conditions.ts";
+import {
+  connectedCondition,
+  nodesCondition,
+  withPendingLoadBalancer,
+  withReadyCondition,
+} from "./conditions.ts";
 
 const spec = clusterSetSpecSchema.parse({
   localCluster: "paris",
@@ -48,6 +53,14 @@ test("a cluster is connected only if its link is up and it responds with the sam
     connected({}, { clusters: [{ name: "london", podRanges: ["10.9.0.0/16"] }] }),
     /^False ConfigurationDiffers: the ClusterSet of london .*10.9.0.0\/16.*10.2.0.0\/16/,
   );
+});
+
+test("a link that is down names a load balancer without an address, if this cluster needs one", () => {
+  const down = { status: "False", reason: "LinkDown", message: "down" } as const;
+  const exposed = { ...spec, clusters: spec.clusters.map((each) => ({ ...each, endpoint: "a.test:7430" })) };
+  assert.match(withPendingLoadBalancer(down, exposed, true).message, /has no address.*NodePort/);
+  assert.equal(withPendingLoadBalancer(down, exposed, false), down);
+  assert.equal(withPendingLoadBalancer(down, spec, true), down);
 });
 
 test("a ready node that has no agent, or has not reached the gateway, is named", () => {

@@ -97,6 +97,21 @@ export function connectedCondition(
     : falseCondition(first.reason, problems.map(({ message }) => message).join(". "));
 }
 
+/** Names a likely cause of a link that is down. A cluster without an endpoint opens its links itself, and needs no load balancer. */
+export function withPendingLoadBalancer(
+  connected: ConditionState,
+  { clusters, localCluster }: ClusterSetSpec,
+  isPending: boolean,
+): ConditionState {
+  const endpoint = clusters.find(({ name }) => name === localCluster)?.endpoint;
+  if (connected.reason !== "LinkDown" || endpoint === undefined || !isPending) return connected;
+  const service = `${CLUSTER_SET_COMPONENTS.gateway} --namespace ${CLUSTER_SET_NAMESPACE}`;
+  return {
+    ...connected,
+    message: `${connected.message}. This cluster's own load balancer has no address, so ${endpoint} may lead nowhere. Find the cause with 'kubectl describe service ${service}', and select a load balancer for UDP or the type NodePort`,
+  };
+}
+
 /** Nodes that are not ready are left out, because their pods are not in use either. */
 export function nodesCondition(
   nodes: readonly NodeSummary[],

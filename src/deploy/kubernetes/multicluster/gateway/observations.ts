@@ -13,6 +13,7 @@ import {
   exportsCondition,
   nodesCondition,
   syncedCondition,
+  withPendingLoadBalancer,
 } from "./conditions.ts";
 
 const NODE_SILENCE_MS = 3 * NODE_PROBE_INTERVAL_MS;
@@ -50,15 +51,18 @@ export function observedConditions(
 ): Record<string, ConditionState> {
   const hasProbed = (address: string) =>
     clock.nowMs() - (exchange.probedAtMs(address) ?? Number.NEGATIVE_INFINITY) < NODE_SILENCE_MS;
-  const dnsAddress =
-    cache.services.objects.get(`${CLUSTER_SET_NAMESPACE}/${CLUSTER_SET_COMPONENTS.dns}`)?.spec.clusterIP ??
-    null;
+  const service = (component: keyof typeof CLUSTER_SET_COMPONENTS) =>
+    cache.services.objects.get(`${CLUSTER_SET_NAMESPACE}/${CLUSTER_SET_COMPONENTS[component]}`);
   const [peers, dnsPods] = [exchange.peers(spec), cache.readyPods("dns")];
   return {
     Synced: syncedCondition(cache.staleReason() ?? writeFailure, observed.refusals),
-    Connected: connectedCondition(spec, observed.dataPath, peers),
+    Connected: withPendingLoadBalancer(
+      connectedCondition(spec, observed.dataPath, peers),
+      spec,
+      service("gateway")?.isPending === true,
+    ),
     NodesConnected: nodesCondition([...cache.nodes.objects.values()], cache.readyPods("node"), hasProbed),
-    DNSForwarded: dnsCondition(observed.dnsProblem, dnsAddress, dnsPods.length),
+    DNSForwarded: dnsCondition(observed.dnsProblem, service("dns")?.spec.clusterIP ?? null, dnsPods.length),
     PodsConnected: podsCondition(peers, dnsPods, observed.podProbes),
     ExportsAgree: exportsCondition(observed.conflicts),
   };

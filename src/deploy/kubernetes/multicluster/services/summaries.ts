@@ -38,6 +38,8 @@ export interface ServiceObject extends KubernetesObject {
     readonly internalTrafficPolicy?: string;
     readonly trafficDistribution?: string;
   };
+  /** The Service has the type LoadBalancer, and no address. */
+  readonly isPending?: boolean;
 }
 
 export interface SliceEndpoint {
@@ -96,10 +98,13 @@ const identity = ({ apiVersion, kind, metadata }: KubernetesObject): KubernetesO
     : { name: metadata.name, namespace: metadata.namespace ?? "", labels: metadata.labels ?? {} },
 });
 
-export const summariseService = (object: KubernetesObject): ServiceObject => ({
-  ...identity(object),
-  spec: (object as ServiceObject).spec,
-});
+export function summariseService(object: KubernetesObject): ServiceObject {
+  const { spec, status } = object as ServiceObject & {
+    readonly status?: { readonly loadBalancer?: { readonly ingress?: readonly object[] } };
+  };
+  const isPending = spec.type === "LoadBalancer" && (status?.loadBalancer?.ingress ?? []).length === 0;
+  return { ...identity(object), spec, isPending };
+}
 
 export function summariseSlice(object: KubernetesObject): SliceObject | null {
   const { addressType, ports, endpoints } = object as SliceObject;
