@@ -21,6 +21,7 @@ import { type ApiServerAccess, connectToApiServer } from "./api-access.ts";
 import { fetchDnsAnswers, sendOffer } from "./dns-server-client.ts";
 import { runOperator } from "./operator.ts";
 import { queryBackupExporter } from "./site/checks/backup-exporter.ts";
+import { queryClockOffsets } from "./site/drains/clock-offsets.ts";
 import type { TunnelReading } from "./site/link-conditions.ts";
 import type { PlanPermission } from "./teams/permissions.ts";
 import { queryBalancerFindings } from "../../network/balancer/status/workload-findings.ts";
@@ -91,6 +92,8 @@ export async function runOperatorProcess(
         log,
         queryAgents,
         queryTunnel,
+        queryClocks: (plan, requestSignal) =>
+          asPlan(plan, () => queryClockOffsets(plan, clock, requestSignal)),
         queryBackups: (plan, address, pod, requestSignal) =>
           asPlan(plan, () => queryBackupExporter(address, pod, requestSignal)),
         queryBalancers: (plan, requestSignal) =>

@@ -16,8 +16,10 @@ import type { QueryRoutedNames } from "./traffic/dns-publisher.ts";
 import type { SendOffer } from "./traffic/offer-sender.ts";
 import type { PlanMemory, ReconcileContext } from "./plan-turn.ts";
 import { newPlanMemory, queryWorkloadStatus, reachSites, reconcilePlan } from "./reconcile.ts";
+import { startBudgetOpener } from "./site/drains/budget-opener.ts";
 import { startSiteObjectCache } from "./site/object-cache.ts";
 import { invalidPlanCondition } from "./site/admission.ts";
+import { withCertificateGrant } from "./teams/certificate-grant.ts";
 import { type OrphanCollector, startOrphanCollector } from "./teams/orphans.ts";
 import { permissionCheck } from "./teams/permission-check.ts";
 import type { PlanPermission } from "./teams/permissions.ts";
@@ -25,7 +27,10 @@ import { planKeyOf } from "./teams/placement.ts";
 import { startRequestController } from "./teams/requests/request-controller.ts";
 
 export interface OperatorOptions
-  extends Omit<ReconcileContext, "objectsIn" | "nodes" | "trafficConditions" | "checkPermission"> {
+  extends Omit<
+    ReconcileContext,
+    "objectsIn" | "nodes" | "budgets" | "trafficConditions" | "checkPermission"
+  > {
   /** The permissions that the plans of all namespaces have. */
   readonly allow: readonly PlanPermission[];
   /** Null means all namespaces. */
@@ -133,7 +138,7 @@ export async function runOperator(options: OperatorOptions, signal: AbortSignal)
     onChange: planChanged,
   });
   const nodes = nodesByAddress(api, clock);
-  const checkPermission = permissionCheck(api, clock, options.allow);
+  const checkPermission = withCertificateGrant(permissionCheck(api, clock, options.allow), options);
   await using trafficController = startTrafficController({
     ...options,
     permitted: checkPermission,
@@ -148,12 +153,14 @@ export async function runOperator(options: OperatorOptions, signal: AbortSignal)
       reachSites(plan, states.get(key)?.memory, () => options.queryNames(plan, site, requestSignal, key)),
   });
   traffic = trafficController;
+  await using budgets = startBudgetOpener(options);
   const cluster: ReconcileContext = {
     ...options,
     objectsIn: (name) => (name === siteNamespace ? siteObjects : null) ?? ownObjects,
     nodes,
     checkPermission,
     trafficConditions: trafficController.conditions,
+    budgets,
   };
   await using collector = startOrphanCollector({ ...options, plans });
   orphans = collector;

@@ -7,6 +7,8 @@ import type { KubernetesClient } from "./api-client.ts";
 import type { ConditionState, KubernetesObject } from "./kubernetes-object.ts";
 import type { NodesByAddress } from "./nodes.ts";
 import type { ObjectWriter, WriteMemory } from "./object-writer.ts";
+import type { BudgetOpener } from "./site/drains/budget-opener.ts";
+import type { ClockOffset } from "./site/drains/turns.ts";
 import type { TunnelReading } from "./site/link-conditions.ts";
 import type { SiteObjectCache } from "./site/object-cache.ts";
 import type { SiteStorage } from "./site/claim.ts";
@@ -23,6 +25,7 @@ export interface ReconcileContext {
   readonly version: string;
   readonly clock: Clock;
   readonly nodes: NodesByAddress;
+  readonly budgets: BudgetOpener;
   readonly checkPermission: PermissionCheck;
   /** Returns the cache that has the objects of this namespace. */
   readonly objectsIn: (namespace: string) => SiteObjectCache;
@@ -42,6 +45,8 @@ export interface ReconcileContext {
     pod: string,
     signal: AbortSignal,
   ) => Promise<ConditionState | string>;
+  /** Compares the operator's clock with each agent's. Returns an error message if no query can even be attempted. */
+  readonly queryClocks: (plan: Plan, signal: AbortSignal) => Promise<readonly ClockOffset[] | string>;
   /** Queries the tunnel of the pod at this address. Never rejects. */
   readonly queryTunnel: (address: string, signal: AbortSignal) => Promise<TunnelReading>;
 }
@@ -50,8 +55,6 @@ export interface PlanMemory {
   readonly writes: WriteMemory;
   /** How the operator reaches the sites of a plan with a tunnel, as of the last turn. */
   connector: Connector;
-  /** Since when the workload has been able to spare this cluster's site (site/eviction.ts). */
-  spareSinceMs: number | null;
   /** The last result of the checks in the site's pod, if all of them passed (site/checks/pod-checks.ts). */
   podChecks: {
     readonly generation: number;

@@ -8,13 +8,13 @@ import type { KubernetesResponse } from "./api-client.ts";
 import { invalidPlanCondition } from "./site/admission.ts";
 import { applyLocalSite, type LocalSiteResult, otherPlacement, placementKey } from "./site/apply-site.ts";
 import { checkSitePod } from "./site/checks/pod-checks.ts";
+import { protectSite } from "./site/drains/protect-site.ts";
 import type { DeployedSite } from "./site/objects.ts";
 import { runningPlan } from "./site/observed-pod.ts";
 import {
   checkDnsService,
   checkEndpoint,
   type Conditions,
-  protectSite,
   serveTunnelSite,
   siteConnector,
 } from "./site/serve-site.ts";
@@ -35,7 +35,6 @@ const NOT_DEPLOYED = failingConnector("this cluster runs no site of the plan");
 export const newPlanMemory = (): PlanMemory => ({
   writes: new Map(),
   connector: NOT_DEPLOYED,
-  spareSinceMs: null,
   podChecks: null,
   backupScrape: null,
 });
@@ -127,6 +126,7 @@ async function observeSite(
   const hasTunnel = deployed?.plan.eastWest !== undefined;
   memory.connector = deployed !== null && hasTunnel ? await siteConnector(turn, deployed) : NOT_DEPLOYED;
   const queriedPlan = deployed?.plan ?? plan;
+  const queriedAt = cluster.clock.wall();
   const [agentStatus, links, checks, dnsService, balancerFindings, traffic] = await Promise.all([
     queriedPlan === null
       ? { ...localSite.condition, status: "Unknown" as const }
@@ -145,7 +145,12 @@ async function observeSite(
   ]);
   const workload = withBalancerFindings(agentStatus, balancerFindings);
   if (deployed === null || !mayWrite) return { workload, conditions: { ...links, ...traffic } };
-  const Evictable = await protectSite(turn, deployed, "conditions" in agentStatus ? agentStatus : null);
+  const Evictable = await protectSite(turn, deployed, {
+    status: "conditions" in agentStatus ? agentStatus : null,
+    queriedAt,
+    queryClocks: () =>
+      reachSites(deployed.plan, memory, () => cluster.queryClocks(deployed.plan, turn.signal)),
+  });
   return { workload, conditions: { ...links, ...checks, ...dnsService, Evictable, ...traffic } };
 }
 
