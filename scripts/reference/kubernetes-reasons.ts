@@ -42,8 +42,9 @@ const APPLIED: ConditionReasons = {
     ["ClaimOfAnother", "The volume holds the data of another plan or site"],
     [
       "NamespaceRecreated",
-      "The volume belongs to an earlier namespace of the same name. After a restore of the cluster, an administrator runs the command in the message",
+      "The volume, or the site's remaining Secrets and pods, belong to an earlier namespace of the same name. After a restore of the cluster, an administrator runs the command in the message",
     ],
+    ["OpenShiftUnsupported", "The cluster runs [OpenShift](#openshift), so no site is created"],
     [
       "ClaimNotBound ClaimElsewhere ClaimLost",
       "The volume is unbound, is on another node, is being deleted, or is gone",
@@ -124,7 +125,7 @@ const EXPOSED: ConditionReasons = {
     ["Reached", "A gateway pod of another cluster has a link to this site"],
     ["NotNeeded", "The site is a witness without an endpoint"],
     ["NotReached", "No such link is known, although the Service has no visible problem"],
-    ["LoadBalancerPending", "The Service has no address yet"],
+    ["LoadBalancerPending", "The Service has no address yet; the message has its last warning"],
     ["EndpointMissing", "The plan has no endpoint for this site"],
     ["HostNameOnly OtherAddress", "The load balancer does not have the plan's IP address"],
   ],
@@ -192,13 +193,14 @@ const BACKED_UP: ConditionReasons = {
 const EVICTABLE: ConditionReasons = {
   title: "Evictable",
   introduction:
-    "Whether a node drain may evict the site's pod now. A primary switches over before it stops. A pod that is not ready and whose agent does not respond can always be evicted, and deleting a pod ignores the budget.",
+    "Whether a [node drain](../how-to/kubernetes.md#drain-a-node) may evict the site's pod. The budget is open only while this is true and the pod's node is cordoned. A primary switches over before it stops. A pod that is not ready and whose agent does not respond can always be evicted, and deleting a pod ignores the budget.",
   rows: [
-    ["Spare", "The workload can spare the site"],
+    ["Spare", "The workload can spare the site and, if its node is cordoned, it is the site's turn"],
     ["NoBudget", "`spec.kubernetes.disruptionBudget` is false"],
+    ["AwaitsTurn", "The node is cordoned, and the message has the time of the site's next turn"],
     [
-      "AwaitsTurn",
-      "Each site waits 30 s longer than the one before it in the plan, so that drains in several clusters take turns",
+      "ClocksDiffer",
+      "The node is cordoned, but the operator's clock is not within 5 s of those of most sites",
     ],
     ["NoRedundancy", "The workload would not survive the loss of a site now"],
     ["NoStandbyReady", "The site is the primary, and no standby can take over"],
@@ -261,6 +263,10 @@ const PUBLISHED: ConditionReasons = {
       "OverlayAddresses",
       "The delegation would lead into the tunnel, so it is not written. Set `spec.balancer.dns.nameServers`",
     ],
+    [
+      "LoadBalancerPending PortFailed OtherAddress",
+      "The delegation is not written, because this cluster's `DnsExposed` is false for that reason",
+    ],
     ["WordUnknown", "`outlast.dev/external-dns` has an unknown value"],
     ["NameServerSilent", "This site's DNS server did not respond, so the records are unchanged"],
   ],
@@ -269,7 +275,7 @@ const PUBLISHED: ConditionReasons = {
 const CLUSTER_SET: ConditionReasons = {
   title: "ClusterSet",
   introduction:
-    "`Ready` is true if `Accepted`, `Synced`, `Connected`, `NodesConnected` and `DNSForwarded` are, and otherwise repeats the first problem. The gateway writes them. If it fails, the cluster set's DNS pods report that in `Ready`, and set the other conditions to `Unknown`. If the DNS pods are down too, only the age of `status.lastHeartbeatTime`, which the gateway renews every minute, shows that the conditions are stale.",
+    "`Ready` is true if `Accepted`, `Synced`, `Connected`, `NodesConnected`, `DNSForwarded`, `PodsConnected` and `ExportsAgree` are, and otherwise repeats the first problem. The gateway writes them. If it fails, the cluster set's DNS pods report that in `Ready`, and set the other conditions to `Unknown`. If the DNS pods are down too, only the age of `status.lastHeartbeatTime`, which the gateway renews every minute, shows that the conditions are stale.",
   rows: [
     ["GatewayDown", "No gateway pod has been ready for 10 seconds"],
     ["GatewaySilent", "Unknown: the gateway has not renewed its heartbeat for three minutes"],
@@ -284,8 +290,16 @@ const CLUSTER_SET: ConditionReasons = {
     ["ExportsUnavailable", "Another cluster's gateway does not serve its exports"],
     ["ConfigurationDiffers", "Two clusters disagree about their pod ranges or their `routingDomain`"],
     ["DirectRouteDown", "A gateway pod in the same `routingDomain` cannot be reached without the tunnel"],
+    ["NodeAgentMissing", "A ready node has no ready pod of the DaemonSet"],
     ["NodesSilent", "A ready node does not reach the gateway through VXLAN"],
+    ["DnsPodsMissing", "None of the cluster set's DNS pods is ready"],
     ["NotForwarded ServiceMissing", "Cluster DNS does not resolve `clusterset.local`"],
+    ["PodsUnreachable", "A DNS pod, which is an ordinary pod, reaches no DNS pod of another cluster"],
+    [
+      "NotProbed",
+      "Unknown: that probe has not run. The other cluster has no ready DNS pod or runs an earlier release, or the local DNS pods do not respond to the gateway",
+    ],
+    ["ExportConflict", "The clusters' exports of a Service differ"],
   ],
 };
 
@@ -296,7 +310,8 @@ const SERVICE_EXPORT: ConditionReasons = {
     ["NoService InvalidServiceType InvalidService", "The Service is missing, or cannot be exported"],
     ["IPFamilyNotSupported", "The Service has no IPv4 endpoints"],
     ["TooLarge", "The export has more than 5 000 endpoints, or more than 16 KiB of labels and annotations"],
-    ["Exported", "Every cluster's gateway has received the export"],
+    ["Exported", "Every cluster's gateway has received the export, and no known export conflicts with it"],
+    ["Conflict", "The export is not ready, because its condition `Conflict` is true. It is still imported"],
     [
       "Pending",
       "A cluster has not responded, there is no accepted ClusterSet, or the ClusterSetIP is not assigned yet",
@@ -310,6 +325,7 @@ const SERVICE_EXPORT: ConditionReasons = {
       "TypeConflict SessionAffinityConflict SessionAffinityConfigConflict InternalTrafficPolicyConflict TrafficDistributionConflict LabelsConflict AnnotationsConflict",
       "The exports differ in this property, and the oldest one decides",
     ],
+    ["NoReadyEndpoints", "The import is not ready, because no exporting cluster has a ready pod"],
     ["ClustersSilent", "The endpoints of every exporting cluster have expired"],
   ],
 };

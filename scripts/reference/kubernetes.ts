@@ -14,6 +14,8 @@ import { teamSecretNames } from "../../src/deploy/kubernetes/teams/placement.ts"
 import { z } from "zod";
 import { chartValues } from "../../src/deploy/kubernetes/manifests/helm-chart.ts";
 import type { JsonSchema } from "../../src/deploy/kubernetes/manifests/structural-schema.ts";
+import { OPENSHIFT_ANNOTATION } from "../../src/deploy/kubernetes/site/openshift.ts";
+import { CERTIFICATES_ANNOTATION } from "../../src/deploy/kubernetes/teams/certificate-grant.ts";
 import { ALLOW_ANNOTATION, PLAN_PERMISSIONS } from "../../src/deploy/kubernetes/teams/permissions.ts";
 import { REQUEST_KINDS } from "../../src/deploy/kubernetes/teams/requests/request-kinds.ts";
 import { START_DEADLINE_MS } from "../../src/deploy/kubernetes/teams/requests/request-status.ts";
@@ -109,6 +111,7 @@ const annotations = (): string[] => [
         "The operator's `--storage-class`",
       ],
       [code(OPERATOR_ANNOTATIONS.externalDns), "`delegation` or `answers`", "No `DNSEndpoint`"],
+      [code(OPENSHIFT_ANNOTATION), "`prepared`, to run on [OpenShift](#openshift)", "OpenShift is refused"],
     ],
   ),
   table(
@@ -149,6 +152,7 @@ const routing = (): string[] => [
   "Problems appear as events on the object and in the plan's `Offered` condition. If a name leads to a cluster where its application is not ready, the condition `ApplicationsReady` is false.",
   "### external-dns",
   "The plan annotation `outlast.dev/external-dns` creates a `DNSEndpoint` for external-dns with `--source=crd`, which is not among its default sources. The `Published` condition reports whether external-dns has read it.",
+  "A cluster writes no delegation while the load balancer of its own DNS server has no address, or another than the plan's. It does not know the state of the other clusters' load balancers, so a delegation can name a server that does not answer yet beside one that does.",
   "Prefer `delegation`. With `answers`, failover waits for external-dns and the DNS provider, and all clusters need the same record types. An isolated site omits unconfirmed answers, but if its API server is also down, external-dns may republish stale ones. If you remove the annotation, delete the `DNSEndpoint` yourself.",
 ];
 
@@ -167,7 +171,7 @@ const clusterSets = (): string[] => [
     "- Pod ranges must be IPv4 and must not overlap.",
     "- Each cluster has one gateway pod. Its tunnel is down while that pod is replaced.",
     "- All pods can reach each other, exported or not, unless a NetworkPolicy prevents it.",
-    "- Network plugins that bypass the node's routing table are unsupported.",
+    "- Network plugins that bypass the node's routing table are unsupported, and make `PodsConnected` false.",
     "- Within a `routingDomain`, Outlast neither encrypts traffic nor keeps the network plugin from masquerading it.",
     "- `trafficDistribution` is imported but has no effect, because imported endpoints have no hints.",
     "- CoreDNS adds a PTR record for each imported endpoint, local pods included. Its target may not resolve.",
@@ -212,7 +216,7 @@ const permissions = (): string[] => [
 
 const openShift = (): string[] => [
   "## OpenShift",
-  "Outlast has not been run on OpenShift, which rejects its objects until an administrator makes these changes. Make the last one before you need a restore.",
+  "Outlast has not been run on OpenShift, and does not support it. The operator refuses to create a site there, with the reason `OpenShiftUnsupported`; a site that has its volume is unaffected. To run one anyway, make these changes, annotate the plan with `outlast.dev/openshift: prepared`, and test a restore. The operator does not check the changes.",
   table(
     ["For", "Change"],
     [
@@ -231,7 +235,7 @@ const openShift = (): string[] => [
       ],
     ],
   ),
-  "Cluster sets are unsupported on OpenShift, because by default OVN-Kubernetes bypasses the node's routing table.",
+  "Cluster sets are unsupported on OpenShift, because by default OVN-Kubernetes bypasses the node's routing table. Such a cluster set does not become ready.",
 ];
 
 const planPermissions = (): string[] => [
@@ -242,6 +246,7 @@ const planPermissions = (): string[] => [
     ["Permission", "Required by"],
     Object.entries(PLAN_PERMISSIONS).map(([name, settings]) => [code(name), settings]),
   ),
+  `A plan with \`certificates\` also needs its name in the namespace's annotation ${code(CERTIFICATES_ANNOTATION)}, unless its site already runs with certificates. See [Use certificates](../how-to/kubernetes.md#use-certificates).`,
 ];
 
 function fieldRows({ properties = {}, required = [] }: JsonSchema, prefix = ""): string[][] {
