@@ -186,6 +186,30 @@ test("etcd forms its quorum through the pods' names", async () => {
   assert.equal((await memberAddresses("paris")).length, 3);
 });
 
+test("a cluster whose pods' packets miss the nodes' routes is not ready, although its nodes reach the gateway", async () => {
+  const inLondon = (...args: readonly string[]) =>
+    lab.kubectl("london", `--namespace=${CLUSTER_SET_NAMESPACE}`, ...args);
+  const rangeOf = (site: string) => `${lab.clusters.find(({ name }) => name === site)?.pods}.0/24`;
+  const agents = await inLondon(
+    "get",
+    "pods",
+    `--selector=app.kubernetes.io/name=${CLUSTER_SET_COMPONENTS.node}`,
+    "-o=name",
+  );
+  async function changeRule(verb: "add" | "del"): Promise<void> {
+    const rule = `ip rule ${verb} priority 90 from ${rangeOf("london")} to ${rangeOf("paris")} blackhole`;
+    for (const agent of agents.split("\n")) await inLondon("exec", agent, "--", ...rule.split(" "));
+  }
+  await changeRule("add");
+  try {
+    for (const site of ["london", "paris"])
+      await waitFor(`${site} reports it`, async () => (await readiness(site)).includes("PodsUnreachable"));
+  } finally {
+    await changeRule("del");
+  }
+  for (const site of SITES) await becomesReady(site);
+});
+
 test("a cluster without a gateway pod is not ready", async () => {
   const scale = (replicas: number) =>
     lab.kubectl(
