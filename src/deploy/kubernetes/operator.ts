@@ -49,6 +49,7 @@ export interface OperatorOptions
 }
 
 interface ReconcileState {
+  readonly uid: string | undefined;
   dueMs: number;
   isRunning: boolean;
   /** The plan changed during its turn, so another turn follows at once. */
@@ -57,7 +58,8 @@ interface ReconcileState {
   readonly memory: PlanMemory;
 }
 
-const newReconcileState = (): ReconcileState => ({
+const newReconcileState = (uid: string | undefined): ReconcileState => ({
+  uid,
   dueMs: 0,
   isRunning: false,
   isChanged: false,
@@ -122,7 +124,9 @@ export async function runOperator(options: OperatorOptions, signal: AbortSignal)
     const fingerprint = JSON.stringify([uid, generation, ownAnnotations]);
     if (seen.get(key) === fingerprint) return;
     seen.set(key, fingerprint);
-    const state = states.get(key) ?? newReconcileState();
+    // After a missed deletion, this may be another team's plan, which must not get the old one's connector.
+    const previous = states.get(key);
+    const state = previous !== undefined && previous.uid === uid ? previous : newReconcileState(uid);
     state.failures = 0;
     states.set(key, state);
     markChanged(key);
