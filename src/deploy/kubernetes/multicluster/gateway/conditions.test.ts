@@ -3,7 +3,12 @@ import { test } from "node:test";
 import type { TunnelLinkStatus } from "../../../../core/api/tunnel.ts";
 import { clusterSetSpecSchema } from "../cluster-set.ts";
 import type { PeerState } from "../services/exchange.ts";
-import { connectedCondition, nodesCondition, withReadyCondition } from "./conditions.ts";
+import {
+  connectedCondition,
+  nodesCondition,
+  withPendingLoadBalancer,
+  withReadyCondition,
+} from "./conditions.ts";
 
 const spec = clusterSetSpecSchema.parse({
   localCluster: "paris",
@@ -23,11 +28,12 @@ function connected(link: Partial<TunnelLinkStatus>, peer: Partial<PeerState>): s
     problem: null,
     routeProblem: null,
     clusters: spec.clusters,
+    probeAddresses: [],
     ...peer,
   };
   const { status, reason, message } = connectedCondition(
     spec,
-    { kind: "running", tunnel: { problem: null, links } },
+    { kind: "running", spec, tunnel: { problem: null, links } },
     [london],
   );
   return `${status} ${reason}: ${message}`;
@@ -49,15 +55,25 @@ test("a cluster is connected only if its link is up and it responds with the sam
   );
 });
 
-test("a ready node that has not reached the gateway is named", () => {
+test("a link that is down names a load balancer without an address, if this cluster needs one", () => {
+  const down = { status: "False", reason: "LinkDown", message: "down" } as const;
+  const exposed = { ...spec, clusters: spec.clusters.map((each) => ({ ...each, endpoint: "a.test:7430" })) };
+  assert.match(withPendingLoadBalancer(down, exposed, true).message, /has no address.*NodePort/);
+  assert.equal(withPendingLoadBalancer(down, exposed, false), down);
+  assert.equal(withPendingLoadBalancer(down, spec, true), down);
+});
+
+test("a ready node that has no agent, or has not reached the gateway, is named", () => {
   const nodes = ["one", "two", "failed"].map((name) => ({
     name,
     address: name,
     podRanges: [],
     isReady: name !== "failed",
   }));
-  assert.match(nodesCondition(nodes, (address) => address === "one").message, /clusters: two\./);
-  assert.equal(nodesCondition(nodes, (address) => address !== "failed").status, "True");
+  const agents = [{ node: "one" }, { node: "two" }];
+  assert.match(nodesCondition(nodes, agents.slice(1), () => true).message, /no ready node agent.*: one\./);
+  assert.match(nodesCondition(nodes, agents, (address) => address === "one").message, /clusters: two\./);
+  assert.equal(nodesCondition(nodes, agents, (address) => address !== "failed").status, "True");
 });
 
 test("an unknown condition is never ready", () => {
