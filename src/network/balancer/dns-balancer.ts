@@ -39,6 +39,7 @@ import { startBalancerApi } from "./control-api.ts";
 import { healthReportMaxAgeMs, regionView, type ReceivedHealthReport } from "./routing/region-view.ts";
 import type { ReachabilityRow } from "../../core/routing/health.ts";
 import { withCommitCheck } from "./health/commit/commit-check.ts";
+import { sitesWithoutCommit } from "./health/commit/excluded-sites.ts";
 import { withdrawalReason, withoutHeldGroups } from "./health/commit/withdraw-route.ts";
 import { startDnsObserver, verdictMetrics } from "./health/dns-observer.ts";
 import { failedAddressesKey, withoutFailedAddresses } from "./health/failed-addresses.ts";
@@ -56,6 +57,10 @@ export interface DnsBalancerOptions {
   readonly clock?: Clock;
   /** The address on which DNS is served. The default is the site's. */
   readonly dnsHost?: string;
+  /** The address of DNS and the control API behind a load balancer that has the site's address. */
+  readonly listenHost?: string;
+  /** The port on which the other servers are probed. The default is this server's own. */
+  readonly peerDnsPort?: number;
   /** Set on Kubernetes, where the operators advertise applications. */
   readonly expectsOffers?: boolean;
   readonly dnsPort?: number;
@@ -69,7 +74,7 @@ export interface DnsBalancer extends AsyncDisposable {
 
 export async function startDnsBalancer(options: DnsBalancerOptions): Promise<DnsBalancer> {
   const { plan, site, log, clock = systemClock } = options;
-  const host = siteAddress(plan, site);
+  const host = options.listenHost ?? siteAddress(plan, site);
   const sites = eligibleSites(plan);
   const reportStore = newHealthReportStore(plan);
   const store = options.stateDirectory === null ? null : routeStore(options.stateDirectory, site, plan);
@@ -124,13 +129,17 @@ export async function startDnsBalancer(options: DnsBalancerOptions): Promise<Dns
     onBadClient: (message) => log.info(`dns: ${message}`),
   });
 
-  const applicationSites = (reports: ReadonlyMap<string, ReceivedHealthReport>) =>
-    regionSites(plan, reports, routeTracker.current(), (region) => {
+  const applicationSites = (reports: ReadonlyMap<string, ReceivedHealthReport>) => {
+    const route = routeTracker.current();
+    const rows = reportStore.fresh(clock.nowMs());
+    const hasRoute = route !== null && withdrawalReason(plan, site, route, rows) === null;
+    const excludedSites = sitesWithoutCommit(plan, rows, hasRoute);
+    return regionSites(plan, reports, route, (region) => {
       const usable = routeTracker.usableSites(region);
-      const lastWeights =
-        routeTracker.current()?.groups.find((group) => group.region === region)?.weights ?? {};
-      return { sites: usable ?? Object.keys(lastWeights), isHeld: usable === null };
+      const lastWeights = route?.groups.find((group) => group.region === region)?.weights ?? {};
+      return { sites: usable ?? Object.keys(lastWeights), isHeld: usable === null, excludedSites };
     });
+  };
   const objection = (target: string, drained: ReadonlySet<string>) => {
     const reports = reportStore.byRegion(clock.nowMs());
     return drainObjection(
@@ -227,7 +236,7 @@ export async function startDnsBalancer(options: DnsBalancerOptions): Promise<Dns
           startPeerDnsMonitor({
             plan,
             site,
-            dnsPort: dns.port,
+            dnsPort: options.peerDnsPort ?? dns.port,
             controlPort,
             isInUse: () => !hasWorkload(plan) || reportStore.received(clock.nowMs()).length > 0,
             clock,

@@ -146,7 +146,10 @@ function routeApplication(
     alternatives: [...offered.values()].map(({ addresses }) => addresses),
     isUncacheable,
     extendedError: isUncacheable
-      ? { code: 3, text: regionRoute?.because ?? "no health data for this region" }
+      ? {
+          code: regionRoute !== undefined && sites.length === 0 ? 22 : 3,
+          text: regionRoute?.because ?? "no health data for this region",
+        }
       : null,
   };
 }

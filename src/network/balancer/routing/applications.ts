@@ -7,7 +7,7 @@
 //
 // An unready application therefore loses its clients only to a site that is otherwise as healthy. This matters because
 // a cluster briefly reports everything as unready after an API server outage. The plan's policy breaks ties. While it
-// is unknown which sites can commit, the last route applies.
+// is unknown which sites can commit, the last route applies. A site that fails a commit check is not ranked at all.
 import {
   type OfferedApplication,
   applicationHostnameValidator,
@@ -26,6 +26,8 @@ export interface RegionSites {
   /** Whether `committingSites` is only the last known state. */
   readonly isHeld: boolean;
   readonly reachableSites: readonly string[];
+  /** The sites whose databases fail the commit check (../health/commit/excluded-sites.ts). */
+  readonly excludedSites?: readonly string[];
   readonly latency?: MeasuredOrder | undefined;
   /** The region's route, if capacity or a gradual return can shape it. Applications at all of its sites follow it. */
   readonly regionRoute?: Pick<RouteGroup, "weights" | "split"> | undefined;
@@ -55,7 +57,9 @@ export function regionSites(
   plan: RoutingPlan,
   reports: ReadonlyMap<string, ReceivedHealthReport>,
   route: Route | null,
-  committingSitesOf: (region: string) => { readonly sites: readonly string[]; readonly isHeld: boolean },
+  committingSitesOf: (
+    region: string,
+  ) => { readonly sites: readonly string[] } & Pick<RegionSites, "isHeld" | "excludedSites">,
 ): readonly RegionSites[] {
   const { capacity, gradualReturn } = plan.balancer;
   const groups = capacity === undefined && gradualReturn === undefined ? [] : (route?.groups ?? []);
@@ -64,12 +68,12 @@ export function regionSites(
     const regionReports = fresh.filter(({ row }) => row.region === region);
     const siteHealth = (regionReports.length > 0 ? regionReports : fresh).flatMap(({ row }) => row.sites);
     const reachable = new Set(siteHealth.filter((health) => health.reachable).map(({ site }) => site));
-    const { sites, isHeld } = committingSitesOf(region);
+    const { sites, ...state } = committingSitesOf(region);
     const group = groups.find((each) => each.region === region);
     return {
       region,
       committingSites: sites,
-      isHeld,
+      ...state,
       reachableSites: [...reachable].toSorted(),
       latency: measuredOrderOf(regionReports[0]?.row.sites ?? []),
       regionRoute: group && { weights: group.weights, split: group.split },
@@ -119,16 +123,20 @@ export function routeApplications(
   );
 }
 
+const NO_COMMIT = "no site that runs the application can commit";
+
 function routeApplication(
   plan: RoutingPlan,
-  { region, committingSites, isHeld, reachableSites, latency, regionRoute }: RegionSites,
+  { region, committingSites, isHeld, reachableSites, excludedSites = [], latency, regionRoute }: RegionSites,
   offered: ReadonlyMap<string, OfferedApplication>,
   drained: ReadonlySet<string>,
 ): ApplicationRoute {
   const scoreOf = ([site, { ready }]: readonly [string, OfferedApplication]): number =>
     (committingSites.includes(site) ? 4 : 0) + (reachableSites.includes(site) ? 2 : 0) + (ready ? 1 : 0);
-  const bestScore = Math.max(...[...offered].map(scoreOf));
-  const sites = [...offered].filter((each) => scoreOf(each) === bestScore).map(([site]) => site);
+  const ranked = [...offered].filter(([site]) => !excludedSites.includes(site));
+  if (ranked.length === 0) return { weights: {}, because: `unavailable: ${NO_COMMIT}`, isUncacheable: true };
+  const bestScore = Math.max(...ranked.map(scoreOf));
+  const sites = ranked.filter((each) => scoreOf(each) === bestScore).map(([site]) => site);
   const candidates = preferUndrained(sites, drained);
   const routed = Object.keys(regionRoute?.weights ?? {});
   const choice =
@@ -136,7 +144,7 @@ function routeApplication(
       ? { ...regionRoute, because: `it follows the route of ${plan.balancer.hostname}` }
       : applyRoutingPolicy(plan, region, candidates, latency);
   const caveats = [
-    ...(bestScore >= 4 ? [] : ["no site that runs the application can commit"]),
+    ...(bestScore >= 4 ? [] : [NO_COMMIT]),
     ...(isHeld ? ["it is currently unknown which site can commit"] : []),
     ...(bestScore % 2 === 1 ? [] : ["the application is not ready, and no healthier site runs it"]),
   ];
