@@ -6,6 +6,7 @@ import { readYaml } from "../../platform/yaml/read-yaml.ts";
 import { findPlan } from "../find-plan.ts";
 import type { PlanSource } from "../parse.ts";
 import { unusedEndpointRules } from "../rules/east-west.ts";
+import { kubernetesRules } from "../rules/kubernetes.ts";
 import { nameRules } from "../rules/names.ts";
 import { balancerRules } from "../rules/numbers.ts";
 import { toBalancer, toSiteLayout } from "../to-plan.ts";
@@ -50,7 +51,7 @@ const equalLinks = ({ sites }: SiteLayout): SiteLink[] =>
   );
 
 function toRoutingPlan({ metadata, spec }: BalancerOnlyDocument): RoutingPlan {
-  const { balancer, certificates } = spec;
+  const { balancer, certificates, kubernetes } = spec;
   const { commit } = balancer.health;
   const layout = toSiteLayout(metadata.name, spec);
   return {
@@ -63,6 +64,7 @@ function toRoutingPlan({ metadata, spec }: BalancerOnlyDocument): RoutingPlan {
       port: balancer.port ?? (balancer.health.https === undefined ? 80 : 443),
     },
     ...(certificates === undefined ? {} : { certificates }),
+    ...(kubernetes === undefined ? {} : { kubernetes }),
   };
 }
 
@@ -78,6 +80,7 @@ export function parseBalancerOnlyPlan(text: string, file: string): BalancerOnlyS
           ...balancerRules(plan, document.spec.balancer),
           ...balancerOnlyRules(plan, document, raw),
           ...unusedEndpointRules(plan),
+          ...kubernetesRules(plan),
         ]),
   ];
   for (const { level, path, message } of violations) yaml.add(level, path, message);

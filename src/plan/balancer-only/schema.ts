@@ -7,7 +7,8 @@ import { integer } from "../../platform/yaml/scalars.ts";
 import { commitCheckSchema } from "./commit-check.ts";
 
 const planSpec = planDocumentSchema.shape.spec;
-const { sites, regions, links, clientRoundTrip, balancer, certificates, ...workloadKeys } = planSpec.shape;
+const { sites, regions, links, clientRoundTrip, balancer, certificates, kubernetes, ...workloadKeys } =
+  planSpec.shape;
 
 const CONTAINS = expected("a text of 1 to 255 characters");
 const request = {
@@ -51,6 +52,7 @@ export const balancerOnlySchema = planDocumentSchema.extend({
     clientRoundTrip,
     balancer: balancerAlone,
     certificates,
+    kubernetes,
   }),
 });
 

@@ -88,12 +88,14 @@ export const KUBERNETES_KEYS: KeyDescriptions = {
       "`LoadBalancer`, or `ClusterIP` for a site without an endpoint",
     ),
   ),
-  [`${BASE}.dnsService`]: keyDescription("The Service of the site's DNS server, on UDP and TCP port 53."),
+  [`${BASE}.dnsService`]: keyDescription(
+    "The Service of the site's DNS server, on UDP and TCP port 53. In a plan without a workload it has the site's address, and also the control port 7500.",
+  ),
   ...serviceKeys(
     `${BASE}.dnsService`,
     keyDescription(
       "Use `LoadBalancer` to delegate the zone to pods that are not on the host network. The `DnsExposed` condition then compares its address with the plan.",
-      "`ClusterIP`",
+      "`ClusterIP`; a plan without a workload always has a `LoadBalancer`",
     ),
   ),
   [`${BASE}.dnsService.address`]: keyDescription(

@@ -1,6 +1,6 @@
 // Checks `spec.kubernetes` for settings that would have no effect, or that would leave a site unreachable.
 import type { ServiceSettings, SiteKubernetesSettings } from "../../core/plan/kubernetes.ts";
-import type { Plan } from "../../core/plan/plan.ts";
+import { hasWorkload, type RoutingPlan } from "../../core/plan/plan.ts";
 import { type PlanPath, type RuleViolation, ruleError } from "../../core/plan/violation.ts";
 import { podMetadataRules } from "./pod-metadata.ts";
 
@@ -22,8 +22,30 @@ function serviceRules(
   );
 }
 
-function settingRules(plan: Plan, settings: SiteKubernetesSettings, path: PlanPath): RuleViolation[] {
+/** A plan without a workload has one DNS server in each cluster, behind a load balancer that has the site's address. */
+function balancerOnlyRules(settings: SiteKubernetesSettings, path: PlanPath): RuleViolation[] {
+  const { resources = {}, disruptionBudget, geographyClaim, dnsService } = settings;
+  const unusedKeys = [
+    ...Object.keys(resources).flatMap((role) => (role === "dns" ? [] : [["resources", role]])),
+    ...(disruptionBudget === undefined ? [] : [["disruptionBudget"]]),
+    ...(geographyClaim === undefined ? [] : [["geographyClaim"]]),
+  ];
+  return [
+    ...unusedKeys.map((keys) => ruleError([...path, ...keys], "this key needs a workload: remove it")),
+    ...((dnsService?.type ?? "LoadBalancer") === "LoadBalancer"
+      ? []
+      : [
+          ruleError(
+            [...path, "dnsService", "type"],
+            "without a workload, the other clusters reach the DNS server through a load balancer: remove this key",
+          ),
+        ]),
+  ];
+}
+
+function settingRules(plan: RoutingPlan, settings: SiteKubernetesSettings, path: PlanPath): RuleViolation[] {
   const { affinity = {}, endpointService, dnsService, geographyClaim } = settings;
+  const dnsServiceType = hasWorkload(plan) ? "ClusterIP" : "LoadBalancer";
   const errorIf = (isWrong: boolean, key: string, message: string) =>
     isWrong ? [ruleError([...path, key], message)] : [];
   return [
@@ -40,10 +62,11 @@ function settingRules(plan: Plan, settings: SiteKubernetesSettings, path: PlanPa
       "geographyClaim",
       "the plan has no spec.balancer.geography: remove this key",
     ),
+    ...(hasWorkload(plan) ? [] : balancerOnlyRules(settings, path)),
     ...podMetadataRules(settings, path),
     ...serviceRules(endpointService, "LoadBalancer", [...path, "endpointService"]),
-    ...serviceRules(dnsService, "ClusterIP", [...path, "dnsService"]),
-    ...(dnsService?.externalTrafficPolicy !== undefined && (dnsService.type ?? "ClusterIP") === "ClusterIP"
+    ...serviceRules(dnsService, dnsServiceType, [...path, "dnsService"]),
+    ...(dnsService?.externalTrafficPolicy !== undefined && (dnsService.type ?? dnsServiceType) === "ClusterIP"
       ? [
           ruleError(
             [...path, "dnsService", "externalTrafficPolicy"],
@@ -54,7 +77,7 @@ function settingRules(plan: Plan, settings: SiteKubernetesSettings, path: PlanPa
   ];
 }
 
-export function kubernetesRules(plan: Plan): RuleViolation[] {
+export function kubernetesRules(plan: RoutingPlan): RuleViolation[] {
   const { sites = {}, ...common } = plan.kubernetes ?? {};
   const names = plan.sites.map(({ name }) => name);
   return [

@@ -4,7 +4,6 @@ import * as z from "zod";
 import { KEY_ALIASES } from "./aliases.ts";
 import { describeKey } from "../descriptions/table.ts";
 import { documentedPlanSchema } from "../balancer-only/schema.ts";
-import { planDocumentSchema } from "./document.ts";
 
 export interface SchemaNode {
   readonly type?: string;
@@ -75,25 +74,23 @@ function titled(schema: z.ZodType): SchemaNode {
   };
 }
 
-/** For the CRD. The operator runs workloads, so it takes no plan that consists of a balancer alone. */
-export const workloadPlanJsonSchema = (): Record<string, unknown> => titled(planDocumentSchema);
-
 const WORKLOAD_KEYS = ["workload", "strategy", "objectives"];
+
+/** For the CRD, which cannot express that a plan has all of `WORKLOAD_KEYS` or none, except by a rule. */
+export function resourcePlanJsonSchema(): SchemaNode {
+  const schema = titled(documentedPlanSchema);
+  const spec = schema.properties?.["spec"];
+  const required = (spec?.required ?? []).filter((key) => !WORKLOAD_KEYS.includes(key));
+  return { ...schema, properties: { ...schema.properties, spec: { ...spec, required } } };
+}
 
 /** For editors. A plan has all of `WORKLOAD_KEYS`, or none. */
 export function planJsonSchema(): Record<string, unknown> {
-  const schema = titled(documentedPlanSchema);
-  const spec = schema.properties?.["spec"];
+  const schema = resourcePlanJsonSchema();
   const others = (key: string): string[] => WORKLOAD_KEYS.filter((other) => other !== key);
+  const dependentRequired = Object.fromEntries(WORKLOAD_KEYS.map((key) => [key, others(key)]));
   return {
     ...schema,
-    properties: {
-      ...schema.properties,
-      spec: {
-        ...spec,
-        required: spec?.required?.filter((key) => !WORKLOAD_KEYS.includes(key)),
-        dependentRequired: Object.fromEntries(WORKLOAD_KEYS.map((key) => [key, others(key)])),
-      },
-    },
+    properties: { ...schema.properties, spec: { ...schema.properties?.["spec"], dependentRequired } },
   };
 }

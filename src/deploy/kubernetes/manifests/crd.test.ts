@@ -26,7 +26,8 @@ const asJavaScript = (rule: string): string =>
 const compiled = new Map<string, (self: Value) => boolean>();
 function holds({ rule }: CelRule, self: Value): boolean {
   const judge =
-    compiled.get(rule) ?? (runInThisContext(`(self) => ${asJavaScript(rule)}`) as (self: Value) => boolean);
+    compiled.get(rule) ??
+    (runInThisContext(`(self, oldSelf = self) => ${asJavaScript(rule)}`) as (self: Value) => boolean);
   compiled.set(rule, judge);
   return judge(self);
 }

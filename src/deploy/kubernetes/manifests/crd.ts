@@ -1,7 +1,7 @@
 // Defines the RecoveryPlan CRD in deploy/crd.yaml. scripts/generate-deploy.ts writes the file, and a test fails if it
 // is stale.
 import { engineFacts } from "../../../engines/table.ts";
-import { workloadPlanJsonSchema } from "../../../plan/schema/json-schema.ts";
+import { resourcePlanJsonSchema } from "../../../plan/schema/json-schema.ts";
 import {
   type JsonSchema,
   type CelRule,
@@ -49,7 +49,9 @@ const PLAN_STATUS_SCHEMA: StructuralSchema = {
       properties: { version: text("The version of the operator that wrote this status.") },
     },
     phase: text("The phase of the workload: beginning, serving, taking-over, stopped or unknown."),
-    serving: text("The primary site or, for a strategy without a primary, all sites that accept writes."),
+    serving: text(
+      "The primary site or, for a strategy without a primary, all sites that accept writes. Without a workload, the sites that pass their checks.",
+    ),
     epoch: {
       type: "integer",
       format: "int64",
@@ -89,7 +91,22 @@ const BACKUP_RESTORE_ENGINES = ENGINE_KINDS.filter((kind) => "withColdSite" in e
 /** The rules of `outlast check` that are short in CEL. The operator reports the others in a condition. */
 const SPEC_RULES: readonly CelRule[] = [
   {
-    rule: `(self.strategy.kind == "distributed") == (self.workload.engine in ${JSON.stringify(enginesOf("distributed"))}) || (self.strategy.kind == "backup-restore" && self.workload.engine in ${JSON.stringify(BACKUP_RESTORE_ENGINES)})`,
+    rule: "has(self.workload) == has(self.strategy) && has(self.workload) == has(self.objectives)",
+    message:
+      "set all of spec.workload, spec.strategy and spec.objectives, or none of them for a balancer alone",
+  },
+  {
+    // Otherwise the database would go on running without an operator, or start under the clients of another one.
+    rule: "has(self.workload) == has(oldSelf.workload)",
+    message: "spec.workload cannot be added to a plan or removed from it: apply a plan with another name",
+  },
+  {
+    rule: "!has(self.workload) || !has(self.balancer.health) || !(has(self.balancer.health.https) || has(self.balancer.health.commit) || (has(self.balancer.health.http) && (has(self.balancer.health.http.host) || has(self.balancer.health.http.status) || has(self.balancer.health.http.contains))))",
+    message:
+      "https, commit, http.host, http.status and http.contains under spec.balancer.health are for a plan without a workload",
+  },
+  {
+    rule: `!has(self.workload) || !has(self.strategy) || (self.strategy.kind == "distributed") == (self.workload.engine in ${JSON.stringify(enginesOf("distributed"))}) || (self.strategy.kind == "backup-restore" && self.workload.engine in ${JSON.stringify(BACKUP_RESTORE_ENGINES)})`,
     message: `strategy "distributed" is for ${enginesOf("distributed").join(", ")}; the others are for ${enginesOf("transaction-replication").join(", ")}`,
   },
   {
@@ -101,7 +118,7 @@ const SPEC_RULES: readonly CelRule[] = [
     message: "a link must connect two different sites",
   },
   {
-    rule: "!has(self.strategy.candidates) || self.strategy.candidates.all(name, self.sites.exists(site, site.name == name))",
+    rule: "!has(self.strategy) || !has(self.strategy.candidates) || self.strategy.candidates.all(name, self.sites.exists(site, site.name == name))",
     message: "spec.strategy.candidates names a site that is not in spec.sites",
   },
   { rule: "!has(self.proof)", message: "spec.proof is not available in Kubernetes" },
@@ -205,7 +222,7 @@ const COLUMNS: readonly Column[] = [
 
 /** Returns the plan's structural schema. */
 export function planStructuralSchema(): StructuralSchema {
-  const { properties = {}, description } = workloadPlanJsonSchema() as JsonSchema;
+  const { properties = {}, description } = resourcePlanJsonSchema() as JsonSchema;
   const { metadata, spec } = properties;
   const name = metadata?.properties?.["name"];
   if (spec === undefined || name === undefined)
