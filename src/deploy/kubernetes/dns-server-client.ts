@@ -9,16 +9,16 @@ import {
 import { encodeOffer } from "../../core/api/application-offer.ts";
 import { siteAddress } from "../../core/plan/site-address.ts";
 import type { ApplicationOffer } from "../../core/routing/application-offer.ts";
-import { type Plan, PORTS } from "../../core/plan/plan.ts";
+import { type RoutingPlan, PORTS } from "../../core/plan/plan.ts";
 import { requestJson, requestErrorMessage } from "../../platform/protocols/http/client.ts";
 import { componentUrl } from "../../platform/certificates/tls-identity.ts";
 
-const urlOf = (plan: Plan, site: string, path: string): string =>
+const urlOf = (plan: RoutingPlan, site: string, path: string): string =>
   componentUrl(siteAddress(plan, site), PORTS.balancer) + path;
 
 /** Returns the current answers of a site's DNS server, or an error message. */
 export async function fetchDnsAnswers(
-  plan: Plan,
+  plan: RoutingPlan,
   site: string,
   signal: AbortSignal,
 ): Promise<DnsNamesResponse["names"] | string> {
@@ -33,7 +33,7 @@ export async function fetchDnsAnswers(
 
 /** Returns null if the offer was accepted, and otherwise the error. */
 export async function sendOffer(
-  plan: Plan,
+  plan: RoutingPlan,
   site: string,
   offer: ApplicationOffer,
   signal: AbortSignal,

@@ -70,6 +70,17 @@ export function applicationsReadyCondition(
       `${listed(problems, "; ")}. Start or repair the application's pods in that cluster, and check that it has an address. To move its clients instead, switch over to a site where it is ready`,
     );
   }
+  const offered = new Set(local.applications.map(({ hostname }) => hostname));
+  const unrouted = answers
+    .filter(
+      ({ hostname, regions }) => offered.has(hostname) && regions.some(({ sites }) => sites.length === 0),
+    )
+    .map(({ hostname }) => hostname);
+  if (unrouted.length > 0)
+    return falseCondition(
+      "NoSiteCommits",
+      `a DNS server has no answer for ${listed([...new Set(unrouted)].toSorted(), ", ")}, because it knows no site that runs the application and can commit. See the condition Committing`,
+    );
   // A standby cluster may run no pods on purpose, so this is no failure.
   const idle = local.applications.flatMap(({ hostname, ready }) => (ready ? [] : hostname)).toSorted();
   return {

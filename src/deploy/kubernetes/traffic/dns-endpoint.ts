@@ -9,7 +9,7 @@ import {
   targetRecordSets,
   type TargetRecordType,
 } from "../../../core/routing/dns-records.ts";
-import type { Plan } from "../../../core/plan/plan.ts";
+import type { RoutingPlan } from "../../../core/plan/plan.ts";
 import { publishedNameServers } from "../../../core/plan/name-servers.ts";
 import { isAddressIn } from "../../../platform/protocols/ip-address.ts";
 import { siteLabels, siteObjectName } from "../site/objects.ts";
@@ -35,7 +35,7 @@ interface Endpoint {
 }
 
 /** Returns why the parent zone must not delegate to the plan's DNS servers, or null. */
-export function delegationRefusal(plan: Plan): ConditionState | null {
+export function delegationRefusal(plan: RoutingPlan): ConditionState | null {
   const network = plan.eastWest?.network;
   if (network === undefined) return null;
   const sites = publishedNameServers(plan)
@@ -49,7 +49,7 @@ export function delegationRefusal(plan: Plan): ConditionState | null {
       );
 }
 
-export function delegationEndpoints(plan: Plan): readonly Endpoint[] {
+export function delegationEndpoints(plan: RoutingPlan): readonly Endpoint[] {
   const zone = dnsZoneOf(plan.balancer);
   const servers = publishedNameServers(plan).map(({ site, addresses }) => ({
     name: dnsServerName(site, zone),
@@ -62,7 +62,10 @@ export function delegationEndpoints(plan: Plan): readonly Endpoint[] {
   ];
 }
 
-export const answerEndpoints = ({ balancer }: Plan, names: readonly AnsweredName[]): readonly Endpoint[] =>
+export const answerEndpoints = (
+  { balancer }: RoutingPlan,
+  names: readonly AnsweredName[],
+): readonly Endpoint[] =>
   names.flatMap(({ hostname, regions }) => {
     const stableTargets = regions
       .filter(({ passing }) => !passing)

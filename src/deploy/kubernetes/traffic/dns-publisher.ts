@@ -1,7 +1,7 @@
 // Maintains the DNSEndpoint of each plan that requests one (dns-endpoint.ts), from the answers of this cluster's DNS
 // server.
 import type { DnsNamesResponse } from "../../../core/api/balancer.ts";
-import type { Plan } from "../../../core/plan/plan.ts";
+import type { RoutingPlan } from "../../../core/plan/plan.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
@@ -21,7 +21,7 @@ import { publishedCondition, type UnreadPeriod } from "./published-condition.ts"
 
 /** Returns the answers of the DNS server of `site`, or an error message. `key` identifies the plan's resource. Never rejects. */
 export type QueryRoutedNames = (
-  plan: Plan,
+  plan: RoutingPlan,
   site: string,
   signal: AbortSignal,
   key: string,
@@ -29,7 +29,7 @@ export type QueryRoutedNames = (
 
 export interface DnsPublication {
   readonly resource: KubernetesObject;
-  readonly plan: Plan;
+  readonly plan: RoutingPlan;
   readonly site: string;
 }
 

@@ -2,7 +2,7 @@
 // has lost it. An unresponsive server is retried with backoff and delays no other. Concurrency is limited overall, and
 // to one call per server.
 import type { ApplicationOffer, OfferedApplication } from "../../../core/routing/application-offer.ts";
-import type { Plan } from "../../../core/plan/plan.ts";
+import type { RoutingPlan } from "../../../core/plan/plan.ts";
 import { startAlarm } from "../../../platform/runtime/alarm.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
@@ -13,7 +13,7 @@ import { apiBackoffMs } from "../informer.ts";
  * resource. Never rejects.
  */
 export type SendOffer = (
-  plan: Plan,
+  plan: RoutingPlan,
   site: string,
   offer: ApplicationOffer,
   signal: AbortSignal,
@@ -28,7 +28,7 @@ export interface OfferDelivery {
 
 export interface OfferSender extends AsyncDisposable {
   /** Sets the applications that `site` offers. An identical offer is ignored. */
-  offer(key: string, plan: Plan, site: string, applications: readonly OfferedApplication[]): void;
+  offer(key: string, plan: RoutingPlan, site: string, applications: readonly OfferedApplication[]): void;
   /** Drops a deleted plan. */
   forget(key: string): void;
   plans(): readonly string[];
@@ -45,7 +45,7 @@ interface Recipient {
 }
 
 interface PlanOffer {
-  readonly plan: Plan;
+  readonly plan: RoutingPlan;
   readonly site: string;
   readonly applications: readonly OfferedApplication[];
   readonly text: string;

@@ -10,14 +10,14 @@ import {
 } from "../../../core/routing/application-offer.ts";
 import { areValidTargets, isIpAddress, parseTargetName } from "../../../core/routing/dns-records.ts";
 import { canonicalAddress } from "../../../platform/protocols/ip-address.ts";
-import type { Plan } from "../../../core/plan/plan.ts";
+import type { RoutingPlan } from "../../../core/plan/plan.ts";
 import { OPERATOR_ANNOTATIONS, type ConditionState, falseCondition } from "../kubernetes-object.ts";
 import { type AnnotatedObject, type GatewaySummary, type EndpointSliceSummary } from "./object-summaries.ts";
 import { assessRoute, combineProblems } from "./route-acceptance.ts";
 
 /** A plan and this cluster's site in it. `site` is null if the cluster is not a site, or if that is unknown. */
 export interface LocalPlan {
-  readonly plan: Plan;
+  readonly plan: RoutingPlan;
   readonly site: string | null;
 }
 
@@ -154,7 +154,7 @@ function findPlan(
   { namespace, dependsOn }: AnnotatedObject,
   plans: ClusterTrafficState["plans"],
   inNamespace: readonly string[],
-): { readonly key: string; readonly plan: Plan } | ConditionState {
+): { readonly key: string; readonly plan: RoutingPlan } | ConditionState {
   const [only] = inNamespace;
   if (dependsOn === null && inNamespace.length > 1)
     return falseCondition(
@@ -183,7 +183,7 @@ function findPlan(
 
 function hostnameProblem(
   object: AnnotatedObject,
-  plan: Plan,
+  plan: RoutingPlan,
   hostname: string,
   rejection: HostnameRejection | null,
   holder: AnnotatedObject | undefined,

@@ -5,6 +5,7 @@
 //
 // Nothing is advertised until all kinds have been listed. A restarted operator would otherwise withdraw the
 // applications that it has not seen yet.
+import { hasWorkload } from "../../../core/plan/plan.ts";
 import { whenAborted } from "../../../platform/runtime/aborted.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
@@ -16,7 +17,7 @@ import { startInformer, type Informer } from "../informer.ts";
 import type { KubernetesObject, ConditionState } from "../kubernetes-object.ts";
 import type { NodesByAddress } from "../nodes.ts";
 import type { PermissionCheck } from "../teams/permission-check.ts";
-import { parsePlanResource } from "../plan-cache.ts";
+import { parseRoutingResource } from "../plan-cache.ts";
 import { applicationsReadyCondition } from "./applications-ready-condition.ts";
 import { type ClusterOffers, computeOffers, type LocalPlan, type ObjectCondition } from "./offers.ts";
 import { startKubernetesEventRecorder } from "./event-recorder.ts";
@@ -112,12 +113,12 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
         fromMs = clock.nowMs();
       }
       if (resource.metadata.deletionTimestamp !== undefined) continue;
-      const parsed = parsePlanResource(resource);
+      const parsed = parseRoutingResource(resource);
       const isPermitted = (await options.permitted(resource, signal)).status === "True";
       if (isPermitted) permitted.set(key, resource);
       if ("plan" in parsed && isPermitted) {
         const localSite =
-          parsed.plan.eastWest !== undefined
+          !hasWorkload(parsed.plan) || parsed.plan.eastWest !== undefined
             ? findDeclaredSite(parsed.plan, resource, options.site)
             : "reason" in nodes
               ? nodes
