@@ -2,6 +2,7 @@
 //
 // A team writes the plan, but the operator runs it with rights that the team lacks. Every setting that could reach the
 // node, or the objects of another team, is therefore listed here.
+import { isBalancerOnlyResource } from "../balancer-only/detect.ts";
 import {
   type ConditionState,
   falseCondition,
@@ -18,7 +19,9 @@ export const TEAM_ROLE = "outlast-edit";
 
 export const PLAN_PERMISSIONS = {
   "host-network":
-    "A plan without `spec.eastWest`. Its pod is privileged and uses the node's network, so such a plan needs no other permission",
+    "A plan with a workload and without `spec.eastWest`. Its pod is privileged and uses the node's network, so such a plan needs no other permission",
+  balancer:
+    "A plan without `spec.workload`. It gets a load balancer, and the operator sends requests to the sites' addresses that it names",
   hooks: "`spec.hooks`",
   "custom-commands": "`spec.workload.program`",
   scheduling:
@@ -66,9 +69,11 @@ function* restrictedSettings(value: unknown, path: string): Generator<RequiredPe
 
 /** Reads the resource as it was applied, so that an invalid plan has a verdict too. */
 export function requiredPermissions(resource: KubernetesObject): readonly RequiredPermission[] {
-  if (!usesPodNetwork(resource))
+  const isBalancerOnly = isBalancerOnlyResource(resource);
+  if (!isBalancerOnly && !usesPodNetwork(resource))
     return [{ permission: "host-network", setting: "a plan without spec.eastWest" }];
   const required = [...restrictedSettings(resource["spec"], "spec")];
+  if (isBalancerOnly) required.push({ permission: "balancer", setting: "a plan without spec.workload" });
   const { externalDns } = OPERATOR_ANNOTATIONS;
   if (resource.metadata.annotations?.[externalDns] !== undefined)
     required.push({ permission: "external-dns", setting: `the annotation ${externalDns}` });
