@@ -1,7 +1,7 @@
 // Decides whether the operator may apply a plan in this cluster. If not, running resources are left unchanged. Pure.
 import { familyOf, isHostName } from "../../../core/plan/site-address.ts";
 import type { YamlFinding } from "../../../platform/yaml/finding.ts";
-import type { Plan } from "../../../core/plan/plan.ts";
+import type { Plan, SiteLayout } from "../../../core/plan/plan.ts";
 import {
   OPERATOR_ANNOTATIONS,
   type KubernetesObject,
@@ -36,11 +36,11 @@ const notASiteCondition = (site: string, names: readonly string[], setting: stri
   );
 
 /**
- * Identifies this cluster's site of a plan with a tunnel, from the operator's --site (`configuredSite`) or the plan's annotation.
+ * Identifies this cluster's site of a plan with a tunnel or without a workload, from the operator's --site (`configuredSite`) or the plan's annotation.
  * It is never guessed: a second cluster that joined under a site's name would retire the first.
  */
 export function findDeclaredSite(
-  plan: Plan,
+  plan: SiteLayout,
   { metadata: { annotations = {} } }: KubernetesObject,
   configuredSite: string | null,
 ): LocalSite | ConditionState {

@@ -7,7 +7,7 @@ import {
   type ResourceQuantities,
   siteKubernetes,
 } from "../../../core/plan/kubernetes.ts";
-import type { Plan } from "../../../core/plan/plan.ts";
+import type { Plan, RoutingPlan } from "../../../core/plan/plan.ts";
 import { planFamily } from "../../../core/plan/site-address.ts";
 import { TUNNEL_STATUS_PORT } from "../../../network/east-west/member.ts";
 import { INSTALL_PATHS } from "../../systemd/layout.ts";
@@ -38,7 +38,10 @@ const DEFAULT_RESOURCES = {
 const asStrings = (quantities: ResourceQuantities = {}) =>
   Object.fromEntries(Object.entries(quantities).map(([name, value]) => [name, String(value)]));
 
-function containerResources({ plan, site }: PodOptions, role: ContainerRole): object {
+/** Suits a plan without a workload too. */
+type RoutingPodOptions = Pick<PodOptions, "site"> & { readonly plan: RoutingPlan };
+
+export function containerResources({ plan, site }: RoutingPodOptions, role: ContainerRole): object {
   const configured = siteKubernetes(plan, site).resources?.[role];
   if (configured === undefined) return DEFAULT_RESOURCES[role === "agent" ? "agent" : "other"];
   return Object.fromEntries(Object.entries(configured).map(([kind, each]) => [kind, asStrings(each)]));
@@ -126,7 +129,12 @@ export interface PodMetadata {
   readonly annotations: Readonly<Record<string, string>>;
 }
 
-export function podMetadata({ plan, site, labels, planText }: PodOptions): PodMetadata {
+export function podMetadata({
+  plan,
+  site,
+  labels,
+  planText,
+}: RoutingPodOptions & Pick<PodOptions, "labels" | "planText">): PodMetadata {
   const { podLabels, podAnnotations } = siteKubernetes(plan, site);
   return {
     labels: { ...podLabels, ...labels },
