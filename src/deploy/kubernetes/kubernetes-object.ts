@@ -34,6 +34,10 @@ export const falseCondition = (reason: string, message: string): ConditionState 
   message,
 });
 
+/** Converts an error code to a Kubernetes reason: ADDRESS_MISSING → AddressMissing. */
+export const reasonFromCode = (code: string): string =>
+  code.toLowerCase().replaceAll(/(?:^|_)([a-z0-9])/g, (_, letter: string) => letter.toUpperCase());
+
 export const OPERATOR_LABELS = {
   name: "app.kubernetes.io/name",
   instance: "app.kubernetes.io/instance",
@@ -43,7 +47,11 @@ export const OPERATOR_LABELS = {
 } as const;
 
 /** The values of the label `app.kubernetes.io/name`. */
-export const POD_ROLES = { site: "outlast-site", gateway: "outlast-gateway" } as const;
+export const POD_ROLES = {
+  site: "outlast-site",
+  gateway: "outlast-gateway",
+  balancer: "outlast-balancer",
+} as const;
 
 export const FIELD_MANAGER = "outlast-operator";
 

@@ -1,6 +1,6 @@
 // Connects the operator to its API server and to the agents and DNS servers of each plan, and runs it.
 import { join } from "node:path";
-import type { Plan } from "../../core/plan/plan.ts";
+import type { Plan, RoutingPlan } from "../../core/plan/plan.ts";
 import { querySites } from "../../failover/client/query-sites.ts";
 import { fetchTunnelStatus } from "../../network/east-west/tunnel-client.ts";
 import { readHolderCrls, readTlsIdentity } from "../../platform/certificates/certificate-directory.ts";
@@ -23,6 +23,7 @@ import { runOperator } from "./operator.ts";
 import { queryBackupExporter } from "./site/checks/backup-exporter.ts";
 import type { TunnelReading } from "./site/link-conditions.ts";
 import type { PlanPermission } from "./teams/permissions.ts";
+import { queryBalancerOnlyStatus } from "../../network/balancer/status/query.ts";
 import { queryBalancerFindings } from "../../network/balancer/status/workload-findings.ts";
 
 export interface OperatorProcessOptions extends CertificatesOption, ApiServerAccess {
@@ -38,7 +39,7 @@ export interface OperatorProcessOptions extends CertificatesOption, ApiServerAcc
 const STATUS_TIMEOUT_MS = 2_000;
 
 /** A workload may have its own CA, whose files are then in a subdirectory named after the plan. */
-async function identityFor(plan: Plan, directory: string): Promise<TlsIdentity | null> {
+async function identityFor(plan: RoutingPlan, directory: string): Promise<TlsIdentity | null> {
   if (plan.certificates === undefined) return null;
   const planDirectory = join(directory, plan.name);
   const certificateDirectory = (await listDirectory(planDirectory)).length > 0 ? planDirectory : directory;
@@ -68,7 +69,7 @@ export async function runOperatorProcess(
     );
   };
   /** An unreadable certificate is returned as an error message, like a missing response. */
-  const asPlan = async <T>(plan: Plan, action: () => Promise<T>): Promise<T | string> => {
+  const asPlan = async <T>(plan: RoutingPlan, action: () => Promise<T>): Promise<T | string> => {
     try {
       return await withClientIdentity(await identityFor(plan, options.certificates), action);
     } catch (cause) {
@@ -96,6 +97,10 @@ export async function runOperatorProcess(
         queryBalancers: (plan, requestSignal) =>
           asPlan(plan, () =>
             queryBalancerFindings(plan, { timeoutMs: STATUS_TIMEOUT_MS, signal: requestSignal }),
+          ),
+        queryBalancerOnly: (plan, requestSignal) =>
+          asPlan(plan, () =>
+            queryBalancerOnlyStatus(plan, { timeoutMs: STATUS_TIMEOUT_MS, signal: requestSignal }),
           ),
         sendOffer: (plan, targetSite, offer, requestSignal) =>
           asPlan(plan, () => sendOffer(plan, targetSite, offer, requestSignal)),

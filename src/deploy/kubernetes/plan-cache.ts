@@ -1,21 +1,42 @@
 // Parses each plan once per generation. Its status changes far more often, and parsing takes milliseconds.
+import type { RoutingPlan } from "../../core/plan/plan.ts";
 import { canonicalJson } from "../../core/text/canonical-json.ts";
-import { type ParsedPlan, parsePlan } from "../../plan/parse.ts";
+import { parsePlan } from "../../plan/parse.ts";
+import { isBalancerOnlyResource } from "./balancer-only/detect.ts";
+import { parseBalancerResource } from "./balancer-only/parse-resource.ts";
 import { appliedPlan } from "./site/objects.ts";
 import type { KubernetesObject } from "./kubernetes-object.ts";
 
-/** The existing plans, keyed by UID. */
-const parsedPlans = new Map<string, { readonly generation: number; readonly parsed: ParsedPlan }>();
+/** Each has the existing plans, keyed by UID. */
+const caches: Map<string, unknown>[] = [];
 
-export function parsePlanResource(resource: KubernetesObject): ParsedPlan {
-  const { uid, generation } = resource.metadata;
-  const cached = uid === undefined ? undefined : parsedPlans.get(uid);
-  if (cached !== undefined && cached.generation === generation) return cached.parsed;
-  const parsed = parsePlan(canonicalJson(appliedPlan(resource)), "plan.yaml");
-  if (uid !== undefined && generation !== undefined) parsedPlans.set(uid, { generation, parsed });
-  return parsed;
+function cachedByGeneration<T>(parse: (resource: KubernetesObject) => T): (resource: KubernetesObject) => T {
+  const cache = new Map<string, { readonly generation: number; readonly parsed: T }>();
+  caches.push(cache);
+  return (resource) => {
+    const { uid, generation } = resource.metadata;
+    const cached = uid === undefined ? undefined : cache.get(uid);
+    if (cached !== undefined && cached.generation === generation) return cached.parsed;
+    const parsed = parse(resource);
+    if (uid !== undefined && generation !== undefined) cache.set(uid, { generation, parsed });
+    return parsed;
+  };
 }
 
-/** Drops a deleted plan from the cache. */
-export const evictPlanResource = ({ metadata }: KubernetesObject): void =>
-  void parsedPlans.delete(metadata.uid ?? "");
+/** For a plan with a workload. */
+export const parsePlanResource = cachedByGeneration((resource) =>
+  parsePlan(canonicalJson(appliedPlan(resource)), "plan.yaml"),
+);
+
+export const parseBalancerPlanResource = cachedByGeneration(parseBalancerResource);
+
+/** For a plan with or without a workload. The result has no `plan` if the plan is refused. */
+export const parseRoutingResource = (
+  resource: KubernetesObject,
+): { readonly plan: RoutingPlan } | { readonly errors: unknown } | { readonly reason: string } =>
+  isBalancerOnlyResource(resource) ? parseBalancerPlanResource(resource) : parsePlanResource(resource);
+
+/** Drops a deleted plan from the caches. */
+export function evictPlanResource({ metadata }: KubernetesObject): void {
+  for (const cache of caches) cache.delete(metadata.uid ?? "");
+}

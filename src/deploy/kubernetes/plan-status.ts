@@ -3,7 +3,7 @@
 import { isHealthy } from "../../core/problem.ts";
 import { workloadProblems } from "../../failover/status/problems.ts";
 import type { WorkloadStatus } from "../../failover/status/workload-status.ts";
-import type { ConditionState } from "./kubernetes-object.ts";
+import type { ConditionState, KubernetesObject } from "./kubernetes-object.ts";
 
 export interface PlanCondition extends ConditionState {
   readonly type: string;
@@ -38,6 +38,8 @@ export interface PlanResourceStatusOptions {
   /** RFC 3339. */
   readonly now: string;
 }
+
+type StatusContext = Omit<PlanResourceStatusOptions, "applied" | "localConditions" | "workload">;
 
 const READY_STATUS = { true: "True", false: "False", null: "Unknown" } as const;
 const MIRRORED = ["Available", "Protected", "PeerReady"] as const;
@@ -91,7 +93,7 @@ function readyCondition({ workload, applied, localConditions }: PlanResourceStat
 export const HEARTBEAT_MS = 120_000;
 
 /** Without this condition, a reader could not tell an unchanged status from that of an operator that has stopped. */
-function heartbeat({ previousConditions, generation, now }: PlanResourceStatusOptions): PlanCondition {
+function heartbeat({ previousConditions, generation, now }: StatusContext): PlanCondition {
   const last = previousConditions.find(({ type }) => type === "Observed")?.lastTransitionTime;
   const isRecent = last !== undefined && Math.abs(Date.parse(now) - Date.parse(last)) < HEARTBEAT_MS;
   return {
@@ -104,14 +106,15 @@ function heartbeat({ previousConditions, generation, now }: PlanResourceStatusOp
   };
 }
 
-export function buildPlanResourceStatus(options: PlanResourceStatusOptions): PlanResourceStatus {
-  const { workload, previousConditions, generation, now } = options;
-  const byType: Record<string, ConditionState> = { Applied: options.applied, ...options.localConditions };
-  byType["Ready"] = readyCondition(options);
-  if ("conditions" in workload) {
-    for (const { type, status, reason, message } of workload.conditions)
-      byType[type] = { status, reason, message };
-  } else for (const type of MIRRORED) byType[type] = workload;
+export const storedConditions = ({ status }: KubernetesObject): readonly Partial<PlanCondition>[] =>
+  (status as Partial<PlanResourceStatus> | undefined)?.conditions ?? [];
+
+/** Returns the part of the status that plans with and without a workload have. */
+export function commonStatus(
+  byType: Readonly<Record<string, ConditionState>>,
+  options: StatusContext,
+): PlanResourceStatus {
+  const { previousConditions, generation, now } = options;
   const conditions = Object.entries(byType).map(([type, { status, reason, message }]): PlanCondition => {
     const last = previousConditions.find((each) => each.type === type);
     const since = last?.status === status ? last.lastTransitionTime : undefined;
@@ -125,12 +128,23 @@ export function buildPlanResourceStatus(options: PlanResourceStatusOptions): Pla
     };
   });
   conditions.push(heartbeat(options));
-  const common = {
+  return {
     observedGeneration: generation,
     ...(options.site === null ? {} : { site: options.site }),
     operator: { version: options.version },
     conditions,
   };
+}
+
+export function buildPlanResourceStatus(options: PlanResourceStatusOptions): PlanResourceStatus {
+  const { workload } = options;
+  const byType: Record<string, ConditionState> = { Applied: options.applied, ...options.localConditions };
+  byType["Ready"] = readyCondition(options);
+  if ("conditions" in workload) {
+    for (const { type, status, reason, message } of workload.conditions)
+      byType[type] = { status, reason, message };
+  } else for (const type of MIRRORED) byType[type] = workload;
+  const common = commonStatus(byType, options);
   if (!("conditions" in workload)) return common;
   const { phase, primary, epoch, asPromised, lastProof, next, sites } = workload;
   const writableSites = sites.filter(({ ableToCommit }) => ableToCommit === true).map(({ site }) => site);

@@ -1,6 +1,7 @@
 // Defines what the steps of a plan's reconciliation share: the cluster, and the memory that outlasts a turn.
-import type { Plan } from "../../core/plan/plan.ts";
+import type { Plan, RoutingPlan } from "../../core/plan/plan.ts";
 import type { SiteResponse } from "../../failover/status/site-response.ts";
+import type { BalancerOnlyStatus } from "../../network/balancer/status/assess.ts";
 import type { Connector } from "../../platform/protocols/http/client.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import type { KubernetesClient } from "./api-client.ts";
@@ -35,6 +36,12 @@ export interface ReconcileContext {
   readonly queryAgents: (plan: Plan, signal: AbortSignal) => Promise<readonly SiteResponse[]>;
   /** Queries the DNS servers and gateways. Returns an error message if no query can even be attempted. */
   readonly queryBalancers: (plan: Plan, signal: AbortSignal) => Promise<ExternalFindings | string>;
+  /** Like `queryBalancers`, for a plan without a workload. `key` identifies the plan's resource. */
+  readonly queryBalancerOnly: (
+    plan: RoutingPlan,
+    signal: AbortSignal,
+    key: string,
+  ) => Promise<BalancerOnlyStatus | string>;
   /** Returns the condition BackedUp according to a pod's backup exporter, or an error message if no query can even be attempted. */
   readonly queryBackups: (
     plan: Plan,

@@ -1,10 +1,12 @@
 // Reconciles one plan: applies this cluster's objects if necessary, queries the agents, and writes the plan's status.
-import type { Plan } from "../../core/plan/plan.ts";
+import type { Plan, RoutingPlan } from "../../core/plan/plan.ts";
 import { canonicalJson } from "../../core/text/canonical-json.ts";
 import { OutlastError } from "../../core/outcome.ts";
 import { withConnector } from "../../platform/protocols/http/client.ts";
 import type { WorkloadStatus } from "../../failover/status/workload-status.ts";
 import type { KubernetesResponse } from "./api-client.ts";
+import { isBalancerOnlyResource } from "./balancer-only/detect.ts";
+import { reconcileBalancer } from "./balancer-only/reconcile-balancer.ts";
 import { invalidPlanCondition } from "./site/admission.ts";
 import { applyLocalSite, type LocalSiteResult, otherPlacement, placementKey } from "./site/apply-site.ts";
 import { checkSitePod } from "./site/checks/pod-checks.ts";
@@ -19,9 +21,14 @@ import {
   siteConnector,
 } from "./site/serve-site.ts";
 import { objectKey } from "./informer.ts";
-import { type KubernetesObject, type ConditionState, OPERATOR_LABELS } from "./kubernetes-object.ts";
+import {
+  type KubernetesObject,
+  type ConditionState,
+  OPERATOR_LABELS,
+  reasonFromCode,
+} from "./kubernetes-object.ts";
 import { isSuccess, objectWriter } from "./object-writer.ts";
-import { buildPlanResourceStatus, type PlanCondition } from "./plan-status.ts";
+import { buildPlanResourceStatus, type PlanResourceStatus, storedConditions } from "./plan-status.ts";
 import { parsePlanResource } from "./plan-cache.ts";
 import type { PlanMemory, PlanTurn, ReconcileContext } from "./plan-turn.ts";
 import { failingConnector } from "./relay/client.ts";
@@ -42,7 +49,7 @@ export const newPlanMemory = (): PlanMemory => ({
 
 /** Runs `action` so that its requests reach the plan's sites, through the tunnel if the plan has one. */
 export const reachSites = <T>(
-  plan: Plan,
+  plan: RoutingPlan,
   memory: PlanMemory | undefined,
   action: () => Promise<T>,
 ): Promise<T> =>
@@ -55,8 +62,20 @@ export async function reconcilePlan(
   memory: PlanMemory,
   signal: AbortSignal,
 ): Promise<KubernetesResponse | null> {
-  const { api, version, clock } = cluster;
   const turn = { cluster, resource, memory, writer: objectWriter(cluster, memory.writes, signal), signal };
+  const status = await (isBalancerOnlyResource(resource) ? reconcileBalancer(turn) : reconcileWorkload(turn));
+  if (canonicalJson(resource["status"]) === canonicalJson(status)) return turn.writer.overload();
+  const { name, namespace = "default" } = resource.metadata;
+  const response = await cluster.api.apply(
+    { apiVersion: resource.apiVersion, kind: resource.kind, metadata: { name, namespace }, status },
+    signal,
+    { subresource: "status", force: true },
+  );
+  return turn.writer.overload() ?? (isSuccess(response) || response.status === 404 ? null : response);
+}
+
+async function reconcileWorkload(turn: PlanTurn): Promise<PlanResourceStatus> {
+  const { cluster, resource, signal } = turn;
   const parsed = parsePlanResource(resource);
   const Permitted = await cluster.checkPermission(resource, signal);
   // The operator does not even query the sites of a plan that is not permitted, because it would present its certificate.
@@ -70,27 +89,16 @@ export async function reconcilePlan(
         }
       : await applyLocalSite(turn, plan);
   const { workload, conditions } = await observeSite(turn, plan, localSite);
-  const { status: storedStatus } = resource as {
-    status?: { conditions?: readonly Partial<PlanCondition>[] };
-  };
-  const status = buildPlanResourceStatus({
+  return buildPlanResourceStatus({
     generation: resource.metadata.generation ?? 0,
     site: localSite.site,
-    version,
+    version: cluster.version,
     applied: localSite.condition,
     localConditions: { Permitted, ...conditions },
     workload,
-    previousConditions: storedStatus?.conditions ?? [],
-    now: clock.wall(),
+    previousConditions: storedConditions(resource),
+    now: cluster.clock.wall(),
   });
-  if (canonicalJson(storedStatus) === canonicalJson(status)) return turn.writer.overload();
-  const { name, namespace = "default" } = resource.metadata;
-  const response = await api.apply(
-    { apiVersion: resource.apiVersion, kind: resource.kind, metadata: { name, namespace }, status },
-    signal,
-    { subresource: "status", force: true },
-  );
-  return turn.writer.overload() ?? (isSuccess(response) || response.status === 404 ? null : response);
 }
 
 interface SiteObservation {
@@ -186,7 +194,3 @@ export async function queryWorkloadStatus(
     };
   }
 }
-
-/** Converts an error code to a Kubernetes reason: ADDRESS_MISSING → AddressMissing. */
-const reasonFromCode = (code: string): string =>
-  code.toLowerCase().replaceAll(/(?:^|_)([a-z0-9])/g, (_, letter: string) => letter.toUpperCase());

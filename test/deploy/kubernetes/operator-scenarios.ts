@@ -51,6 +51,7 @@ export function startOperator(
     readonly askTunnel?: OperatorOptions["queryTunnel"];
     readonly askBackups?: OperatorOptions["queryBackups"];
     readonly askBalancers?: OperatorOptions["queryBalancers"];
+    readonly queryBalancerOnly?: OperatorOptions["queryBalancerOnly"];
     readonly endsAfter?: (written: KubernetesObject) => boolean;
   } = {},
 ): RunningOperator {
@@ -81,6 +82,7 @@ export function startOperator(
       queryTunnel: more.askTunnel ?? (async () => "no pod runs in this test"),
       queryBackups: more.askBackups ?? (async () => assert.fail("no backup exporter runs in this test")),
       queryBalancers: more.askBalancers ?? (async () => ({ problems: [], warnings: [] })),
+      queryBalancerOnly: more.queryBalancerOnly ?? (async () => "no DNS server runs in this test"),
       sendOffer: more.sendOffer ?? (async () => null),
       queryNames: fetchDnsAnswers,
       resyncMs: 200,

@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import { Command } from "commander";
 import { usageError } from "../../../core/outcome.ts";
+import { startDnsServerInPod } from "../../../deploy/kubernetes/balancer-only/dns-server.ts";
 import { startPodBalancer } from "../../../deploy/kubernetes/relay/pod-balancer.ts";
 import { newProblemBoard } from "../../../failover/agent/readiness/problem-board.ts";
 import { startProbingGateway } from "../../../failover/client-path/probing-gateway.ts";
@@ -75,7 +76,9 @@ async function runBalancer(options: Options): Promise<void> {
   const tools = toolsIn(options.tools);
   await using _running =
     podAddresses !== undefined
-      ? await startPodBalancer({ ...common, site: target.name, gatewayPod, podAddresses, tools })
+      ? hasWorkload(plan)
+        ? await startPodBalancer({ ...common, site: target.name, gatewayPod, podAddresses, tools })
+        : await startDnsServerInPod({ ...common, site: target.name })
       : target.kind === "site"
         ? await startDnsBalancer({
             ...common,

@@ -2,7 +2,8 @@
 // the zone publishes. Pure.
 import * as z from "zod";
 import { configuredNameServerAddresses } from "../../../core/plan/name-servers.ts";
-import type { Plan } from "../../../core/plan/plan.ts";
+import { hasWorkload, type RoutingPlan } from "../../../core/plan/plan.ts";
+import { siteAddress } from "../../../core/plan/site-address.ts";
 import { canonicalAddress, isPrivateAddress } from "../../../platform/protocols/ip-address.ts";
 import {
   type ConditionState,
@@ -23,7 +24,11 @@ const serviceSchema = z.object({
     .prefault({}),
 });
 
-export function dnsExposedCondition(plan: Plan, site: string, service: KubernetesObject): ConditionState {
+export function dnsExposedCondition(
+  plan: RoutingPlan,
+  site: string,
+  service: KubernetesObject,
+): ConditionState {
   const { ingress } = serviceSchema.parse(service).status.loadBalancer;
   const name = `Service ${service.metadata.name} in namespace ${service.metadata.namespace}`;
   const failedPorts = ingress
@@ -42,8 +47,11 @@ export function dnsExposedCondition(plan: Plan, site: string, service: Kubernete
       `${name} has no address yet. If this lasts, the cluster has no load balancer that serves UDP and TCP on one port: set spec.kubernetes.dnsService to select one`,
     );
   const actual = `${name} has the address ${hosts.join(", ")}`;
-  const remedy = `set spec.balancer.dns.nameServers.${site} to ${addresses.length > 0 ? `[${addresses.join(", ")}]` : "the load balancer's static IP addresses"} in every cluster's plan`;
-  const published = configuredNameServerAddresses(plan, site);
+  // Without a workload, the load balancer has the site's own address.
+  const remedy = hasWorkload(plan)
+    ? `set spec.balancer.dns.nameServers.${site} to ${addresses.length > 0 ? `[${addresses.join(", ")}]` : "the load balancer's static IP addresses"} in every cluster's plan`
+    : `set the address of ${site} in spec.sites to ${addresses[0]} in every cluster's plan`;
+  const published = hasWorkload(plan) ? configuredNameServerAddresses(plan, site) : [siteAddress(plan, site)];
   // Resolvers that are configured to forward the zone to the load balancer do not need its NS records.
   if (published.length === 0 && plan.eastWest !== undefined)
     return unknownCondition(

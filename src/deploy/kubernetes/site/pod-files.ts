@@ -15,6 +15,7 @@ export const POD_DIRECTORIES = {
   certificates: `${configuration}/certificates`,
   backup: `${configuration}/secrets/backup`,
   dns: `${configuration}/secrets/dns`,
+  health: `${configuration}/secrets/health`,
   "east-west": `${configuration}/secrets/east-west`,
   roles: `${configuration}/secrets/roles`,
   geography: `${configuration}/geography`,
@@ -81,6 +82,7 @@ export function withPodPaths(
   const moves: readonly (readonly [readonly string[], (map: Fields) => unknown])[] = [
     [["backup"], (backup) => moveFiles(backup, "backup")],
     [["balancer", "dns"], (dns) => moveFiles(dns, "dns")],
+    [["balancer", "health"], (health) => moveFiles(health, "health")],
     [["balancer", "geography"], (map) => (hasGeographyClaim ? moveFiles(map, "geography") : map)],
     [["eastWest"], (eastWest) => moveFiles({ secretFile: DEFAULT_SECRET_FILE, ...eastWest }, "east-west")],
   ];

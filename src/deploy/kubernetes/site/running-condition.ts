@@ -183,7 +183,10 @@ export const podProblem = (
  * Whether the pod was created before the last change. The pod's images are not compared, because admission webhooks
  * rewrite them. A new image changes the StatefulSet's revision.
  */
-function isOutdated(pod: KubernetesObject, { planText, workload }: ObservedSiteObjects): boolean {
+export function isOutdated(
+  pod: KubernetesObject,
+  { planText, workload }: Pick<ObservedSiteObjects, "planText" | "workload">,
+): boolean {
   const { updateRevision } = workloadStatus.parse(workload?.["status"] ?? {});
   const revision = pod.metadata.labels?.["controller-revision-hash"] ?? "";
   return (
