@@ -27,12 +27,16 @@ const APPLIED: ConditionReasons = {
     ["Runs", "The pod is ready and uses the current plan"],
     ["RunsAsBefore", "The pod uses an earlier plan or image, until it is restarted"],
     ["PlanRefused AddressMissing", "The plan is invalid"],
+    [
+      "ControlPortOpen",
+      "A plan without a workload has a public address, but neither certificates nor source ranges",
+    ],
     ["NotPermitted", "The plan needs an administrator's permission"],
     ["SecretMissing", "A Secret, or one of its keys, is missing from the plan's namespace"],
     ["NotASite NoNodeWithAddress SeveralSites", "The cluster does not match exactly one site"],
     [
       "SiteNotNamed",
-      "A plan with `eastWest` needs the operator's `--site`, or the annotation `outlast.dev/site`",
+      "A plan with `eastWest`, or without a workload, needs the operator's `--site`, or the annotation `outlast.dev/site`",
     ],
     ["EndpointMissing", "No site has an endpoint, so only the endpoint's Service is created"],
     [
@@ -67,6 +71,26 @@ const PERMITTED: ConditionReasons = {
     ["Permitted", "The plan needs no permission, or has all that it needs"],
     ["Unrestricted", "Self-service is not installed, so the plan needs no permission"],
     ["NotPermitted", "The message names the settings, and the command that an administrator must run"],
+  ],
+};
+
+const HEALTHY: ConditionReasons = {
+  title: "Healthy and Committing",
+  introduction:
+    "In a [plan without a workload](../how-to/kubernetes-balancer.md), `Healthy` reports what `outlast status` finds when the operator queries every site's DNS server at its address. `Committing` reports only the commit check, if the plan has one. A problem's reason is its [error code](errors.md) in camel case, such as `TargetDown`. `Ready` then requires these two and `Applied`, and that `DnsExposed` is not false.",
+  rows: [
+    ["Healthy", "Every site passes its checks, and every DNS server answers with the same route"],
+    ["Commits", "Every DNS server that reports commits through every site, except read-only standbys"],
+    [
+      "CommitCheckPasswordFile CommitCheckSettings CommitCheckLoginRefused CommitCheckWriteDenied",
+      "A [configuration error](../how-to/commit-check.md#if-the-check-fails). If it affects all sites alike, the last route is kept",
+    ],
+    [
+      "CommitCheckUnreachable CommitCheckReadOnly CommitCheckNotAcknowledged",
+      "A site's database cannot commit",
+    ],
+    ["NotChecked", "Unknown: a site has no result, or its targets are down"],
+    ["CheckFailed", "Unknown: the operator cannot read its certificate"],
   ],
 };
 
@@ -133,7 +157,7 @@ const EXPOSED: ConditionReasons = {
 const DNS_EXPOSED: ConditionReasons = {
   title: "DnsExposed",
   introduction:
-    "With `dnsService.type: LoadBalancer`: whether the load balancer of this site's DNS server exists, and has the addresses that the zone publishes. The operator reads the Service's status, and sends no query through the load balancer. The AWS Load Balancer Controller serves both UDP and TCP only with the annotation `service.beta.kubernetes.io/aws-load-balancer-enable-tcp-udp-listener: \"true\"`.",
+    "With `dnsService.type: LoadBalancer`, or without a workload: whether the load balancer of this site's DNS server exists, and has the addresses that the zone publishes. The operator reads the Service's status, and sends no query through the load balancer. The AWS Load Balancer Controller serves both UDP and TCP only with the annotation `service.beta.kubernetes.io/aws-load-balancer-enable-tcp-udp-listener: \"true\"`.",
   rows: [
     ["Assigned", "The load balancer has an address, and all those that the plan gives this DNS server"],
     ["LoadBalancerPending", "The Service has no address yet; the message has its last warning"],
@@ -245,6 +269,10 @@ const APPLICATIONS_READY: ConditionReasons = {
       "ApplicationNotReady",
       "A name leads to a cluster, this one or another, where its application is not ready. Repair the application there, or switch over",
     ],
+    [
+      "NoSiteCommits",
+      "With a commit check: a DNS server answers a name with SERVFAIL, because no site that runs the application can commit",
+    ],
     ["NameServersSilent", "Unknown: no DNS server responds"],
   ],
 };
@@ -332,6 +360,7 @@ export const CONDITION_REASONS: readonly ConditionReasons[] = [
   APPLIED,
   PERMITTED,
   OBSERVED,
+  HEALTHY,
   CONNECTED,
   EXPOSED,
   DNS_EXPOSED,

@@ -55,6 +55,17 @@ const objects = (): string[] => [
     ],
   ),
   "The operator must reach TCP ports 7421 and 7501 of these pods. The DNS servers answer with overlay addresses unless the plan has `balancer.targets`.",
+  "A [plan without a workload](../how-to/kubernetes-balancer.md) has only these, in its own namespace:",
+  table(
+    ["Object", "Purpose"],
+    [
+      [
+        "`StatefulSet/outlast-PLAN-balancer`",
+        "One restricted pod with the DNS server, and a volume that is deleted with it",
+      ],
+      ["`Service/outlast-PLAN-names`", "The load balancer with the site's address, for ports 53 and 7500"],
+    ],
+  ),
 ];
 
 function secrets(): string[] {
@@ -82,6 +93,11 @@ function secrets(): string[] {
         ],
         [code(names.dns), "`dns.providers`, `dns.cookieSecretFile`", "The base names of the files"],
         [
+          "`outlast-PLAN-health`",
+          "`health.commit.passwordFile`, `health.https.caFile`",
+          "The base names of the files",
+        ],
+        [
           code(names.roles),
           "Optional, with `eastWest`, PostgreSQL and `databases: yours`",
           "One for each database role, with its password; the same in every cluster. The user of `backup.source` may replicate, and every other role owns a database of its name. Removing a key drops nothing",
@@ -97,7 +113,11 @@ const annotations = (): string[] => [
   table(
     ["Annotation", "Value", "Default"],
     [
-      [code(OPERATOR_ANNOTATIONS.site), "With `eastWest`: this cluster's site", "The operator's `--site`"],
+      [
+        code(OPERATOR_ANNOTATIONS.site),
+        "With `eastWest`, or without a workload: this cluster's site",
+        "The operator's `--site`",
+      ],
       [
         code(OPERATOR_ANNOTATIONS.storage),
         "The size of the site's volume, which never shrinks",
@@ -143,7 +163,7 @@ const annotations = (): string[] => [
 
 const routing = (): string[] => [
   "## Application routing",
-  "The DNS servers prefer clusters that can commit, then those that are reachable, then those where the application has a ready endpoint. `spec.balancer.policy` breaks ties. The first two criteria come from [Outlast gateways](../how-to/route-clients.md); without a gateway, the policy alone decides and answers have TTL 0.",
+  "The DNS servers prefer clusters that can commit, then those that are reachable, then those where the application has a ready endpoint. `spec.balancer.policy` breaks ties. The first two criteria come from [Outlast gateways](../how-to/route-clients.md); without a gateway, the policy alone decides and answers have TTL 0. In a plan without a workload, they come from the DNS servers' own checks, and a cluster that fails a [commit check](../how-to/kubernetes-balancer.md#add-the-commit-check) is left out.",
   "A cluster's last published addresses stay in effect while its operator is down. `outlast route -f plan.yaml` shows their age, and `GET /v1/names` on port 7500 explains each answer. An application that loses its address keeps the previous one, marked not ready, until the operator restarts. To withdraw a name, remove the annotations.",
   "An HTTPRoute is advertised once a Gateway reports it as `Accepted`, and only at the Gateways that do. It is not ready while its `ResolvedRefs` or the Gateway's `Programmed` is false; with `outlast.dev/addresses`, the reason `AddressNotAssigned` is ignored. A route that is rejected later is treated like an application that loses its address. An edit that the controller has not confirmed yet moves no clients.",
   "Problems appear as events on the object and in the plan's `Offered` condition. If a name leads to a cluster where its application is not ready, the condition `ApplicationsReady` is false.",

@@ -48,12 +48,14 @@ export const matchesOutput = (expected: string, actual: string): boolean =>
 
 /**
  * Runs the page in a directory that resembles a clone, except the blocks for which `isSkipped` is true. A failing command ends the test.
- * Different output fails only that block's subtest, so that one run reports every difference.
+ * Different output fails only that block's subtest, so that one run reports every difference. `afterwards` gets the name of the
+ * page's lab, before that is removed.
  */
 export async function followPage(
   t: TestContext,
   path: string,
   isSkipped: (step: PageStep) => boolean,
+  afterwards?: (lab: string) => Promise<void>,
 ): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), "outlast-guide-"));
   const lab = `guide-${process.pid}`;
@@ -83,4 +85,5 @@ export async function followPage(
       assert.ok(matchesOutput(expectedOutput, output), message);
     });
   }
+  await afterwards?.(lab);
 }
