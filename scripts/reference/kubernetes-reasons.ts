@@ -114,6 +114,7 @@ const REQUESTS: ConditionReasons = {
     ["Starting Running Stopping Recovering", "Running"],
     ["Succeeded", "Succeeded"],
     ["CommandFailed", "Failed: the message has the error code and its remedy"],
+    ["NoWorkload", "The plan consists of a balancer alone"],
     [
       "Expired NoBackups HostNetwork",
       "Failed without any effect: it could not start in time, or does not apply to this plan",

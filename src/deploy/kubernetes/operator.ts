@@ -7,8 +7,7 @@ import { startAlarm } from "../../platform/runtime/alarm.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
 import type { Log } from "../../platform/runtime/log.ts";
 import { apiBackoffMs, startInformer, objectKey } from "./informer.ts";
-import { isBalancerOnlyResource } from "./balancer-only/detect.ts";
-import { falseCondition, type KubernetesObject } from "./kubernetes-object.ts";
+import type { KubernetesObject } from "./kubernetes-object.ts";
 import { nodesByAddress } from "./nodes.ts";
 import { evictPlanResource, parsePlanResource } from "./plan-cache.ts";
 import { CRD_GROUP } from "./manifests/crd.ts";
@@ -162,11 +161,6 @@ export async function runOperator(options: OperatorOptions, signal: AbortSignal)
     ...options,
     plans,
     async queryWorkload(resource, requestSignal) {
-      if (isBalancerOnlyResource(resource))
-        return falseCondition(
-          "NoWorkload",
-          "the plan consists of a balancer alone, so Outlast runs no database for it",
-        );
       const parsed = parsePlanResource(resource);
       const memory = states.get(objectKey(resource))?.memory ?? newPlanMemory();
       if (!("plan" in parsed)) return invalidPlanCondition(parsed.errors);

@@ -205,6 +205,12 @@ test("a plan with an open control port, or without addresses, is refused before 
   assert.doesNotMatch(await inShop("get", "statefulsets,services", "--output=name"), /other/);
 });
 
+test("a request for an operation on the database fails", async () => {
+  const request = { apiVersion: "outlast.dev/v1alpha1", kind: "BackupRequest", metadata: { name: "now" } };
+  await kubectl([...TEAM, "create", "-f", "-"], { ...request, spec: { plan: "shop" } });
+  await inShop("wait", "backuprequest/now", "--for=jsonpath={.status.reason}=NoWorkload", "--timeout=50s");
+});
+
 test("a plan cannot lose its workload", async () => {
   await inShop("apply", "-f", "examples/etcd.yaml");
   const removal = ["workload", "strategy", "objectives"].map((key) => ({

@@ -8,6 +8,7 @@ import { apiErrorCondition } from "../../api-errors.ts";
 import { type Informer, objectKey, startInformer } from "../../informer.ts";
 import type { KubernetesObject } from "../../kubernetes-object.ts";
 import { passScheduler } from "../../traffic/pass-scheduler.ts";
+import { isBalancerOnlyResource } from "../../balancer-only/detect.ts";
 import { sitePlacement } from "../placement.ts";
 import { stepBackup, stepSwitchover } from "./pod-command.ts";
 import { REQUEST_KIND_NAMES, REQUEST_KINDS, type RequestKind, type RequestSpec } from "./request-kinds.ts";
@@ -121,6 +122,12 @@ export function startRequestController(options: RequestControllerOptions): Async
         ? progress("Pending", "PlanMissing", `there is no RecoveryPlan ${key}`)
         : progress("Unknown", "Interrupted", `RecoveryPlan ${key} was deleted before the request finished`);
     }
+    if (runningStatus === null && isBalancerOnlyResource(plan))
+      return progress(
+        "Failed",
+        "NoWorkload",
+        `RecoveryPlan ${key} consists of a balancer alone, and has no database to act on`,
+      );
     const placement = sitePlacement(plan, options.siteNamespace);
     const task = {
       ...options,
