@@ -128,3 +128,16 @@ test("the glue has the name servers' own addresses, which only a site that runs 
   );
   assert.match(withServers({ virginia: ["203.0.113.53"] }).errors[0]?.message ?? "", /runs no DNS server/);
 });
+
+test("spec.kubernetes takes the DNS server's settings, and no others", () => {
+  const errorsOf = (kubernetes: string) =>
+    parseBalancerOnlyPlan(
+      `${readFileSync("examples/balancer/commit-check.yaml", "utf8")}  kubernetes: ${kubernetes}`,
+      "plan.yaml",
+    ).errors.map(({ path }) => path.replace("spec.kubernetes.", ""));
+  assert.deepEqual(errorsOf("{ dnsService: { loadBalancerIP: 192.0.2.53 }, resources: { dns: {} } }"), []);
+  assert.deepEqual(
+    errorsOf("{ dnsService: { type: NodePort }, resources: { agent: {} }, disruptionBudget: true }"),
+    ["dnsService.type", "resources.agent", "disruptionBudget"],
+  );
+});

@@ -86,3 +86,19 @@ test("an application cannot claim one of the plan's own names, or a name outside
   }));
   assert.equal(routeApplications(plan, [region(["paris"])], new Map([["paris", offers]])).size, 0);
 });
+
+test("with a commit check, an excluded site is no fallback, and a held route does not outrank readiness", () => {
+  const commitCheck = { urls: {}, passwordFile: null };
+  const offers = new Map(Object.entries({ paris: at("a", false), london: at("b") }));
+  const sitesOf = (sites: RegionSites) => {
+    const routed = routeApplications(
+      { ...plan, balancer: { ...plan.balancer, commitCheck } },
+      [sites],
+      offers,
+    );
+    return Object.keys(routed.get(WEB)?.regions.get("eu-west")?.weights ?? {});
+  };
+  assert.deepEqual(sitesOf(region(["frankfurt"], { excludedSites: ["paris", "london"] })), []);
+  assert.deepEqual(sitesOf(region(["frankfurt"], { excludedSites: ["london"] })), ["paris"]);
+  assert.deepEqual(sitesOf(region(["paris"], { isHeld: true })), ["london"]);
+});

@@ -133,8 +133,12 @@ function routeApplication(
 ): ApplicationRoute {
   const scoreOf = ([site, { ready }]: readonly [string, OfferedApplication]): number =>
     (committingSites.includes(site) ? 4 : 0) + (reachableSites.includes(site) ? 2 : 0) + (ready ? 1 : 0);
-  const ranked = [...offered].filter(([site]) => !excludedSites.includes(site));
-  if (ranked.length === 0) return { weights: {}, because: `unavailable: ${NO_COMMIT}`, isUncacheable: true };
+  const allowed = [...offered].filter(([site]) => !excludedSites.includes(site));
+  if (allowed.length === 0) return { weights: {}, because: `unavailable: ${NO_COMMIT}`, isUncacheable: true };
+  // A wrong password must not move an application to a site of the last route where it is not ready.
+  const readySites = allowed.filter(([, { ready }]) => ready);
+  const ranked =
+    isHeld && plan.balancer.commitCheck !== undefined && readySites.length > 0 ? readySites : allowed;
   const bestScore = Math.max(...ranked.map(scoreOf));
   const sites = ranked.filter((each) => scoreOf(each) === bestScore).map(([site]) => site);
   const candidates = preferUndrained(sites, drained);
