@@ -1,5 +1,6 @@
 // Converts what `outlast status` finds in a plan without a workload into the conditions Healthy and Committing. Pure.
 import { PORTS, type RoutingPlan } from "../../../core/plan/plan.ts";
+import { worstFirst } from "../../../core/problem.ts";
 import { COMMIT_FAILURES } from "../../../core/routing/commit-failure.ts";
 import type { BalancerOnlyStatus } from "../../../network/balancer/status/assess.ts";
 import type { BalancerProblem } from "../../../network/balancer/status/balancer-problem.ts";
@@ -81,7 +82,14 @@ export function balancerConditions(
   const hasCommitCheck = plan.balancer.commitCheck !== undefined;
   if ("reason" in status) return { Healthy: status, ...(hasCommitCheck ? { Committing: status } : {}) };
   const remedies = clusterRemedies(plan, placement);
-  const problems = status.problems.filter(({ severity }) => severity !== "warning");
+  // An isolated observer finds every other site failing, which must not hide the site that is down.
+  const isAtDownSite = ({ location }: BalancerProblem) =>
+    status.sites.some(({ site, state }) => site === location && state === "down");
+  const found = status.problems.filter(({ severity }) => severity !== "warning");
+  const problems = worstFirst([
+    ...found.filter(isAtDownSite),
+    ...found.filter((each) => !isAtDownSite(each)),
+  ]);
   const Committing =
     problemCondition(problems.filter(isCommitProblem), remedies) ?? committingWithoutProblems(status);
   const Healthy = problemCondition(problems, remedies) ?? {
