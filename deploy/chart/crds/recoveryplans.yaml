@@ -957,6 +957,26 @@ spec:
                               type: string
                               description: "The path to request. Default: `/health/ready`; without a workload, `/`."
                               pattern: ^\/[!-~]*$
+                            host:
+                              type: string
+                              description: "The name in the Host header. Only in a plan without a workload. Default: `spec.balancer.hostname`."
+                              pattern: ^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?(?:\.[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?)+$
+                              allOf:
+                                - pattern: ^(?:.{3,253}$)
+                            status:
+                              type: array
+                              description: "The status codes that pass the check, such as `[200, 401]`. Redirects are not followed. Only in a plan without a workload. Default: 200 to 299."
+                              minItems: 1
+                              maxItems: 16
+                              items:
+                                type: integer
+                                minimum: 200
+                                maximum: 599
+                            contains:
+                              type: string
+                              description: "A case-sensitive text that must occur in the first 64 KiB of the response body. Only in a plan without a workload. Default: the body is not checked."
+                              minLength: 1
+                              maxLength: 255
                         tcp:
                           type: object
                           description: "Set to `{}` to test only whether the port is open. Cannot be combined with `http`, `databases: yours` or `engine: program`."
@@ -984,6 +1004,56 @@ spec:
                           description: The number of consecutive successful checks that mark a site as up again.
                           minimum: 1
                           maximum: 100
+                        https:
+                          type: object
+                          description: An HTTPS health check. Each check makes a new TLS handshake. Only in a plan without a workload.
+                          properties:
+                            path:
+                              type: string
+                              description: The path to request with GET.
+                              pattern: ^\/[!-~]*$
+                            host:
+                              type: string
+                              description: "The name in the Host header and in SNI, for which the certificate must be valid. Default: `spec.balancer.hostname`."
+                              pattern: ^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?(?:\.[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?)+$
+                              allOf:
+                                - pattern: ^(?:.{3,253}$)
+                            status:
+                              type: array
+                              description: "The status codes that pass the check, such as `[200, 401]`. Redirects are not followed. Default: 200 to 299."
+                              minItems: 1
+                              maxItems: 16
+                              items:
+                                type: integer
+                                minimum: 200
+                                maximum: 599
+                            contains:
+                              type: string
+                              description: "A case-sensitive text that must occur in the first 64 KiB of the response body. Default: the body is not checked."
+                              minLength: 1
+                              maxLength: 255
+                            caFile:
+                              type: string
+                              description: "The absolute path of a PEM file with the CA certificates to trust, on each DNS server and gateway. It is read at start. Default: the public CAs that Node.js trusts."
+                              pattern: ^\/.+$
+                            verify:
+                              type: boolean
+                              description: Whether the certificate must be trusted, unexpired and valid for `host`. `false` causes a warning.
+                        commit:
+                          type: object
+                          description: A check that each site's database can commit, in addition to `http`, `https` or `tcp`. Every DNS server and gateway writes one record through each site's instance, and a site is up only if that write is acknowledged within `timeout`. Only in a plan without a workload.
+                          properties:
+                            urls:
+                              type: object
+                              description: "The URL of each site's own database instance, such as `{ paris: 'postgres://health@192.0.2.20/shop' }`, for PostgreSQL, etcd, MySQL, MariaDB, MongoDB, Redis or Valkey. Every site except a witness needs one. A URL has exactly one host and no password."
+                              additionalProperties:
+                                type: string
+                            passwordFile:
+                              type: string
+                              description: "The absolute path of a file that contains the password, on each DNS server and gateway. It is read for every check, so a new password needs no restart. Default: no password is sent."
+                              pattern: ^\/.
+                          required:
+                            - urls
                       x-kubernetes-validations:
                         - rule: "!(has(self.http) && has(self.tcp))"
                           message: "http and tcp are mutually exclusive: remove one of them"
@@ -1611,11 +1681,11 @@ spec:
                             pattern: ^(?:(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)\.){3}(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)\/(?:3[0-2]|[12]?\d)|(?:[0-9A-Fa-f]{0,4}:){2,8}[0-9A-Fa-f.]{0,15}\/(?:12[0-8]|1[01]\d|[1-9]?\d))$
                     dnsService:
                       type: object
-                      description: The Service of the site's DNS server, on UDP and TCP port 53.
+                      description: The Service of the site's DNS server, on UDP and TCP port 53. In a plan without a workload it has the site's address, and also the control port 7500.
                       properties:
                         type:
                           type: string
-                          description: "Use `LoadBalancer` to delegate the zone to pods that are not on the host network. The `DnsExposed` condition then compares its address with the plan. Default: `ClusterIP`."
+                          description: "Use `LoadBalancer` to delegate the zone to pods that are not on the host network. The `DnsExposed` condition then compares its address with the plan. Default: `ClusterIP`; a plan without a workload always has a `LoadBalancer`."
                           enum:
                             - ClusterIP
                             - NodePort
@@ -1832,18 +1902,21 @@ spec:
                             pattern: ^[a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?$
               required:
                 - sites
-                - workload
-                - strategy
-                - objectives
                 - balancer
               x-kubernetes-validations:
-                - rule: (self.strategy.kind == "distributed") == (self.workload.engine in ["etcd","postgresql-pair","cassandra"]) || (self.strategy.kind == "backup-restore" && self.workload.engine in ["etcd"])
+                - rule: has(self.workload) == has(self.strategy) && has(self.workload) == has(self.objectives)
+                  message: set all of spec.workload, spec.strategy and spec.objectives, or none of them for a balancer alone
+                - rule: has(self.workload) == has(oldSelf.workload)
+                  message: "spec.workload cannot be added to a plan or removed from it: apply a plan with another name"
+                - rule: "!has(self.workload) || !has(self.balancer.health) || !(has(self.balancer.health.https) || has(self.balancer.health.commit) || (has(self.balancer.health.http) && (has(self.balancer.health.http.host) || has(self.balancer.health.http.status) || has(self.balancer.health.http.contains))))"
+                  message: https, commit, http.host, http.status and http.contains under spec.balancer.health are for a plan without a workload
+                - rule: '!has(self.workload) || !has(self.strategy) || (self.strategy.kind == "distributed") == (self.workload.engine in ["etcd","postgresql-pair","cassandra"]) || (self.strategy.kind == "backup-restore" && self.workload.engine in ["etcd"])'
                   message: strategy "distributed" is for etcd, postgresql-pair, cassandra; the others are for postgresql, mariadb, program
                 - rule: "!has(self.links) || self.links.all(link, link.between.all(name, self.sites.exists(site, site.name == name)))"
                   message: a link names a site that is not in spec.sites
                 - rule: "!has(self.links) || self.links.all(link, link.between[0] != link.between[1])"
                   message: a link must connect two different sites
-                - rule: "!has(self.strategy.candidates) || self.strategy.candidates.all(name, self.sites.exists(site, site.name == name))"
+                - rule: "!has(self.strategy) || !has(self.strategy.candidates) || self.strategy.candidates.all(name, self.sites.exists(site, site.name == name))"
                   message: spec.strategy.candidates names a site that is not in spec.sites
                 - rule: "!has(self.proof)"
                   message: spec.proof is not available in Kubernetes
@@ -1869,7 +1942,7 @@ spec:
                   description: "The phase of the workload: beginning, serving, taking-over, stopped or unknown."
                 serving:
                   type: string
-                  description: The primary site or, for a strategy without a primary, all sites that accept writes.
+                  description: The primary site or, for a strategy without a primary, all sites that accept writes. Without a workload, the sites that pass their checks.
                 epoch:
                   type: integer
                   format: int64
