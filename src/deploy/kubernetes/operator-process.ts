@@ -1,6 +1,6 @@
 // Connects the operator to its API server and to the agents and DNS servers of each plan, and runs it.
 import { join } from "node:path";
-import type { Plan } from "../../core/plan/plan.ts";
+import type { Plan, RoutingPlan } from "../../core/plan/plan.ts";
 import { querySites } from "../../failover/client/query-sites.ts";
 import { fetchTunnelStatus } from "../../network/east-west/tunnel-client.ts";
 import { readHolderCrls, readTlsIdentity } from "../../platform/certificates/certificate-directory.ts";
@@ -24,6 +24,7 @@ import { queryBackupExporter } from "./site/checks/backup-exporter.ts";
 import { queryClockOffsets } from "./site/drains/clock-offsets.ts";
 import type { TunnelReading } from "./site/link-conditions.ts";
 import type { PlanPermission } from "./teams/permissions.ts";
+import { queryBalancerOnlyStatus } from "../../network/balancer/status/query.ts";
 import { queryBalancerFindings } from "../../network/balancer/status/workload-findings.ts";
 
 export interface OperatorProcessOptions extends CertificatesOption, ApiServerAccess {
@@ -39,7 +40,7 @@ export interface OperatorProcessOptions extends CertificatesOption, ApiServerAcc
 const STATUS_TIMEOUT_MS = 2_000;
 
 /** A workload may have its own CA, whose files are then in a subdirectory named after the plan. */
-async function identityFor(plan: Plan, directory: string): Promise<TlsIdentity | null> {
+async function identityFor(plan: RoutingPlan, directory: string): Promise<TlsIdentity | null> {
   if (plan.certificates === undefined) return null;
   const planDirectory = join(directory, plan.name);
   const certificateDirectory = (await listDirectory(planDirectory)).length > 0 ? planDirectory : directory;
@@ -69,7 +70,7 @@ export async function runOperatorProcess(
     );
   };
   /** An unreadable certificate is returned as an error message, like a missing response. */
-  const asPlan = async <T>(plan: Plan, action: () => Promise<T>): Promise<T | string> => {
+  const asPlan = async <T>(plan: RoutingPlan, action: () => Promise<T>): Promise<T | string> => {
     try {
       return await withClientIdentity(await identityFor(plan, options.certificates), action);
     } catch (cause) {
@@ -99,6 +100,10 @@ export async function runOperatorProcess(
         queryBalancers: (plan, requestSignal) =>
           asPlan(plan, () =>
             queryBalancerFindings(plan, { timeoutMs: STATUS_TIMEOUT_MS, signal: requestSignal }),
+          ),
+        queryBalancerOnly: (plan, requestSignal) =>
+          asPlan(plan, () =>
+            queryBalancerOnlyStatus(plan, { timeoutMs: STATUS_TIMEOUT_MS, signal: requestSignal }),
           ),
         sendOffer: (plan, targetSite, offer, requestSignal) =>
           asPlan(plan, () => sendOffer(plan, targetSite, offer, requestSignal)),

@@ -53,6 +53,7 @@ export function startOperator(
     readonly askBalancers?: OperatorOptions["queryBalancers"];
     readonly askClocks?: OperatorOptions["queryClocks"];
     readonly clock?: OperatorOptions["clock"];
+    readonly queryBalancerOnly?: OperatorOptions["queryBalancerOnly"];
     readonly endsAfter?: (written: KubernetesObject) => boolean;
   } = {},
 ): RunningOperator {
@@ -84,6 +85,7 @@ export function startOperator(
       queryTunnel: more.askTunnel ?? (async () => "no pod runs in this test"),
       queryBackups: more.askBackups ?? (async () => assert.fail("no backup exporter runs in this test")),
       queryBalancers: more.askBalancers ?? (async () => ({ problems: [], warnings: [] })),
+      queryBalancerOnly: more.queryBalancerOnly ?? (async () => "no DNS server runs in this test"),
       sendOffer: more.sendOffer ?? (async () => null),
       queryNames: fetchDnsAnswers,
       resyncMs: 200,
