@@ -235,6 +235,10 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
         ...context,
         workflows: workflows.handlers,
         isPrimary: () => !withoutStandbys && decisions.state().view?.epoch?.value.primary === site,
+        isNeededByStore() {
+          const { observed } = storeMember.status();
+          return plan.isSingleVoter && (observed.kind !== "known" || observed.value.role !== "learner");
+        },
       }),
     problems,
     failed: failed.promise,

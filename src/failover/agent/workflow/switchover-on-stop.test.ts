@@ -13,12 +13,13 @@ const workflow = (ended: WorkflowResponse["ended"]): WorkflowResponse => ({
 });
 
 /** Refuses the first requests, and ends the workflow at `doneAtMs`. */
-async function stop({ isPrimary = true, paused = false, refusals = 0, doneAtMs = 500 }) {
+async function stop({ isPrimary = true, paused = false, refusals = 0, doneAtMs = 500, votesUntilMs = 0 }) {
   let [nowMs, requests] = [0, 0];
   const logged: string[] = [];
   await switchOverOnStop({
     site: "paris",
     isPrimary: () => isPrimary,
+    isNeededByStore: () => nowMs < votesUntilMs,
     decisions: { state: () => ({ view: { control: { value: { paused } } } }) },
     workflows: {
       begin: async () => ((requests += 1) <= refusals ? { refused: "no standby" } : workflow(null)),
@@ -34,6 +35,11 @@ test("only the primary switches over, and it waits for the end", async () => {
   assert.deepEqual(await stop({ isPrimary: false }), [0, 0]);
   assert.deepEqual(await stop({}), [1, 500, "info"]);
   assert.deepEqual(await stop({ refusals: 2 }), [3, 2_100, "info"]);
+});
+
+test("with two sites, the agent stops only after the store's vote has moved, but not much later", async () => {
+  assert.deepEqual(await stop({ votesUntilMs: 3_000 }), [1, 3_000, "info"]);
+  assert.deepEqual(await stop({ votesUntilMs: Infinity }), [1, 20_500, "warning"]);
 });
 
 test("a paused workload is not switched over", async () => {
