@@ -41,6 +41,8 @@ export const workflowRequestSchema = z.object({
   by: z.string().min(1),
   reason: z.string().min(1).optional(),
   allowDataLoss: z.boolean().optional(),
+  /** Refuses the request if a primary of a later epoch has served. Earlier releases ignore it. */
+  lastEpoch: z.int().optional(),
 });
 export type WorkflowRequestBody = z.infer<typeof workflowRequestSchema>;
 

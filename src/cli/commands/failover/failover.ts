@@ -1,45 +1,54 @@
 // `outlast failover`: promotes a standby after the primary has failed; docs/how-to/failover.md.
 import type { Command } from "commander";
-import { definiteError, usageError } from "../../../core/outcome.ts";
+import type { FailoverEstimate } from "../../../core/api/failover-estimate.ts";
+import { usageError } from "../../../core/outcome.ts";
 import { rejectUnknownSites } from "../../../core/plan/known-sites.ts";
-import { hasSingleVoter } from "../../../core/plan/plan.ts";
+import { type FailoverStrategy, hasSingleVoter, type Plan } from "../../../core/plan/plan.ts";
 import { agentClientError, agentsToContact } from "../../../failover/client/call-agent.ts";
 import { declareSitesLost, requestStoreRebuild } from "../../../failover/client/declare-site-lost.ts";
+import {
+  failoverStateOf,
+  lastOpenedEpoch,
+  type LossPreview,
+  previewFailover,
+  previewTwoSiteFailover,
+} from "../../../failover/client/estimate-failover.ts";
+import { querySites } from "../../../failover/client/query-sites.ts";
+import type { SiteResponse } from "../../../failover/status/site-response.ts";
 import { loadPlan } from "../../../plan/load.ts";
 import { loadTlsIdentity } from "../../../platform/certificates/load-identity.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
-import { printLine } from "../../../platform/runtime/print.ts";
+import { printJson, printLine, printLines } from "../../../platform/runtime/print.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
+import { aggregateStatus } from "../../../strategies/status.ts";
 import {
   type AgentCommandOptions,
+  loadOperatedPlan,
   operatorName,
   readTokenFile,
   runWorkflowRequest,
   workflowCommand,
 } from "../../agent-requests.ts";
 import { confirmWorkloadName, requireWorkloadName } from "../../confirm.ts";
+import {
+  type FailoverAcknowledgements,
+  lostSitesOf,
+  requireFailoverReason,
+  withAcknowledgementOptions,
+} from "../../options/failover.ts";
+import { outputOption } from "../../options/shared.ts";
 
-interface Options extends AgentCommandOptions {
+interface Options extends AgentCommandOptions, FailoverAcknowledgements {
   readonly to?: string;
-  readonly allowDataLoss?: boolean;
-  /** Site names, separated by commas. */
-  readonly lost?: string;
-  readonly workload?: string;
+  readonly ifState?: string;
+  readonly output: string;
 }
 
-/** Returns true if the surviving site serves without a further failover. */
-async function declareLost(lost: readonly string[], options: Options): Promise<boolean> {
-  const signal = interruptSignal();
-  const plan = await loadPlan(options.file);
-  const { reason, to } = options;
-  if (reason === undefined)
-    throw agentClientError(
-      "REASON_MISSING",
-      "--lost requires --reason",
-      "--lost",
-      "add --reason with an explanation, which is recorded in the history",
-      2,
-    );
+const STATUS_TIMEOUT_MS = 3_000;
+
+/** Returns what a declaration of lost sites is sent with, and to whom. Throws OutlastError (exit 2). */
+async function prepareDeclaration(plan: Plan, lost: readonly string[], options: Options) {
+  const { reason = "", to } = options;
   for (const lostSite of lost) rejectUnknownSites(plan, { "--lost": lostSite });
   rejectUnknownSites(plan, { "--to": to, "--via": options.via });
   if (!hasSingleVoter(plan) && to !== undefined && (options.via ?? to) !== to)
@@ -58,12 +67,21 @@ async function declareLost(lost: readonly string[], options: Options): Promise<b
       "give a surviving data site with --to; a witness has no data, so if only a witness is left, restore a backup",
       2,
     );
-  const session = { token: await readTokenFile(options.tokenFile), signal, print: printLine };
-  const requester = { by: operatorName(options.by), reason };
-  if (hasSingleVoter(plan))
-    return await declareSitesLost(session, survivor, { ...requester, lost: lost[0] ?? "" });
+  const token = await readTokenFile(options.tokenFile);
+  return {
+    survivor,
+    session: { token, signal: interruptSignal(), print: printLine },
+    request: { by: operatorName(options.by), reason, lost: [...lost] },
+  };
+}
 
-  const request = { ...requester, lost: [...lost] };
+/** Returns true if the surviving site serves without a further failover. */
+async function declareLost(lost: readonly string[], options: Options): Promise<boolean> {
+  const plan = await loadPlan(options.file);
+  const { survivor, session, request } = await prepareDeclaration(plan, lost, options);
+  if (hasSingleVoter(plan))
+    return await declareSitesLost(session, survivor, { ...request, lost: lost[0] ?? "" });
+
   const { what: possibleLoss } = await requestStoreRebuild(session, survivor, request);
   printLine(possibleLoss);
   if (options.allowDataLoss !== true)
@@ -75,50 +93,103 @@ async function declareLost(lost: readonly string[], options: Options): Promise<b
       4,
     );
   requireWorkloadName(plan.name, options.workload, "failover");
-  if (options.workload === undefined) await confirmWorkloadName(plan.name, signal);
+  if (options.workload === undefined) await confirmWorkloadName(plan.name, session.signal);
   return await declareSitesLost(session, survivor, { ...request, workload: plan.name });
 }
 
+/** Throws NO_AGENT_ANSWERS (exit 3) unless an agent that the request could go to responds. */
+async function observeSites(options: Options) {
+  const plan = (await loadOperatedPlan(options, { "--to": options.to })) as Plan<FailoverStrategy>;
+  const signal = interruptSignal();
+  const responses = await querySites(plan, { timeoutMs: STATUS_TIMEOUT_MS, clock, signal });
+  if (signal.aborted)
+    throw agentClientError(
+      "INTERRUPTED",
+      "interrupted; nothing was changed",
+      "outlast failover",
+      "run the command again",
+      130,
+    );
+  const asked = responses.filter(({ site }) => site === (options.via ?? options.to ?? site));
+  if (asked.some(({ status }) => status.kind === "known")) return { plan, responses };
+  throw agentClientError(
+    "NO_AGENT_ANSWERS",
+    "no agent responds; nothing was changed",
+    asked.map(({ site }) => site).join(", "),
+    "check that an agent is running and reachable",
+    3,
+  );
+}
+
+async function previewLoss(
+  plan: Plan<FailoverStrategy>,
+  responses: readonly SiteResponse[],
+  options: Options,
+): Promise<LossPreview> {
+  const lost = lostSitesOf(options);
+  if (lost === undefined)
+    return previewFailover(responses, aggregateStatus(plan, responses, { wall: clock.wall() }));
+  const { survivor, session, request } = await prepareDeclaration(plan, lost, options);
+  if (hasSingleVoter(plan))
+    return previewTwoSiteFailover(plan, responses, { survivor: survivor[0], lost: lost[0] ?? "" });
+  const { what } = await requestStoreRebuild(session, survivor, request);
+  return { expectedLoss: what, needsReason: true, needsLossAccepted: true };
+}
+
+async function printEstimate(options: Options): Promise<void> {
+  const { plan, responses } = await observeSites(options);
+  const preview = await previewLoss(plan, responses, options);
+  if ("refused" in preview)
+    throw agentClientError("WORKFLOW_REFUSED", preview.refused, "--dry-run", "see 'outlast status'", 4);
+  const estimate: FailoverEstimate = { state: failoverStateOf(responses), ...preview };
+  if (options.output === "json") return printJson(estimate);
+  const needed = estimate.needsLossAccepted ? "--allow-data-loss and --reason" : "--reason";
+  printLines([
+    `expected data loss: ${estimate.expectedLoss}`,
+    ...(estimate.needsReason ? [`the failover requires ${needed}`] : []),
+    `state: ${estimate.state}`,
+  ]);
+}
+
+/** Returns the epoch that the failover may replace. The agent checks it again, atomically with the start. */
+async function requireState(expectedState: string, options: Options): Promise<number> {
+  const { responses } = await observeSites(options);
+  const state = failoverStateOf(responses);
+  if (state === expectedState) return lastOpenedEpoch(responses);
+  throw agentClientError(
+    "WORKFLOW_REFUSED",
+    `the workload's state has changed from ${expectedState} to ${state} since the data loss was estimated; nothing was changed`,
+    "--if-state",
+    "check whether a failover is still needed, and if so, estimate the loss again",
+    4,
+  );
+}
+
+async function failover(options: Options): Promise<void> {
+  const { to, ifState, allowDataLoss } = options;
+  const lost = lostSitesOf(options);
+  requireFailoverReason(options);
+  if (options.dryRun === true) return await printEstimate(options);
+  const guard = ifState === undefined ? {} : { lastEpoch: await requireState(ifState, options) };
+  if (lost !== undefined && (await declareLost(lost, options))) return;
+  const request = {
+    kind: "failover" as const,
+    ...guard,
+    ...(to === undefined ? {} : { to }),
+    ...(allowDataLoss === true ? { allowDataLoss } : {}),
+  };
+  await runWorkflowRequest(options, request, to);
+}
+
 export function build(): Command {
-  return workflowCommand(
+  const command = workflowCommand(
     "failover",
     "Promote a standby after the primary has failed; with --reason, even if the primary is still serving",
-  )
-    .option("--to <site>", "site whose agent coordinates the failover; the most advanced standby is promoted")
-    .option("--allow-data-loss", "proceed even if data loss may exceed the RPO objective; requires --reason")
-    .option(
-      "--lost <sites>",
-      "confirm that these sites, separated by commas, are shut down: one of two, or a majority; requires --reason",
-    )
-    .option(
-      "--workload <name>",
-      "with --lost and more than two sites: the workload name, to skip the confirmation prompt",
-    )
-    .action(async (allOptions: Options) => {
-      const { allowDataLoss, reason, lost, workload: _workload, ...options } = allOptions;
-      if (allowDataLoss === true && reason === undefined)
-        throw definiteError(
-          "REASON_MISSING",
-          2,
-          "--allow-data-loss requires --reason",
-          "--allow-data-loss",
-          "add --reason with an explanation, which is recorded in the history",
-        );
-      const { to } = options;
-      const optionsWithReason = reason === undefined ? options : { ...options, reason };
-      if (
-        lost !== undefined &&
-        (await declareLost(
-          lost.split(",").map((name) => name.trim()),
-          allOptions,
-        ))
-      )
-        return;
-      const request = {
-        kind: "failover" as const,
-        ...(to === undefined ? {} : { to }),
-        ...(allowDataLoss === true ? { allowDataLoss } : {}),
-      };
-      await runWorkflowRequest(optionsWithReason, request, to);
-    });
+  ).option("--to <site>", "site whose agent coordinates the failover; the most advanced standby is promoted");
+  const output = outputOption();
+  output.description = "output format of --dry-run";
+  return withAcknowledgementOptions(command)
+    .option("--if-state <state>", "refuse unless the workload is still in the state that --dry-run printed")
+    .addOption(output)
+    .action(failover);
 }

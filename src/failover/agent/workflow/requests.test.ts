@@ -47,6 +47,19 @@ test("a reinitialisation needs a site that is neither the primary nor the last s
     assert.ok("refused" in refused);
 });
 
+test("a failover that names the last epoch is refused once a later one has opened", () => {
+  const opened = { value: { epoch: 2, primary: "a", standbys: ["b"], acknowledgements: 1 }, revision: 5 };
+  const after = (lastEpoch: number) =>
+    buildWorkflowRequest(
+      { kind: "failover", by: "ada", lastEpoch },
+      { ...view("opened"), opened },
+      "b",
+      sites,
+    );
+  assert.deepEqual(after(2), FAILOVER_BY_B);
+  assert.deepEqual(after(1), { refused: "a has meanwhile become the primary of epoch 2" });
+});
+
 test("a failover is coordinated by a site that is not the primary", () => {
   assert.deepEqual(ask({ kind: "failover" }), FAILOVER_BY_B);
   assert.deepEqual(ask({ kind: "failover" }, "a"), FAILOVER_BY_B);

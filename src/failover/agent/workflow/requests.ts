@@ -80,6 +80,9 @@ export function buildWorkflowRequest(
   const unknownSite = [body.site, body.to].find((name) => name !== undefined && !sites.includes(name));
   if (unknownSite !== undefined) return { refused: `there is no site ${unknownSite}` };
   if (epochRecord === undefined) return { refused: "the cluster has not been bootstrapped yet" };
+  const opened = view.opened?.value;
+  if (body.lastEpoch !== undefined && opened !== undefined && opened.epoch > body.lastEpoch)
+    return { refused: `${opened.primary} has meanwhile become the primary of epoch ${opened.epoch}` };
   // These are allowed during a failover, which may be waiting for them.
   if (body.kind === "fence" || body.kind === "unfence") {
     const targetSite = body.site ?? primary ?? site;
