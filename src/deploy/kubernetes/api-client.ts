@@ -24,6 +24,7 @@ export interface KubernetesConnection {
 const RESOURCES = {
   RecoveryPlan: "/apis/outlast.dev/v1alpha1 recoveryplans",
   SwitchoverRequest: "/apis/outlast.dev/v1alpha1 switchoverrequests",
+  FailoverRequest: "/apis/outlast.dev/v1alpha1 failoverrequests",
   BackupRequest: "/apis/outlast.dev/v1alpha1 backuprequests",
   RestoreRequest: "/apis/outlast.dev/v1alpha1 restorerequests",
   RestartRequest: "/apis/outlast.dev/v1alpha1 restartrequests",
@@ -33,6 +34,8 @@ const RESOURCES = {
   DaemonSet: "/apis/apps/v1 daemonsets",
   PodDisruptionBudget: "/apis/policy/v1 poddisruptionbudgets",
   ClusterRole: "/apis/rbac.authorization.k8s.io/v1 clusterroles",
+  ValidatingAdmissionPolicy: "/apis/admissionregistration.k8s.io/v1 validatingadmissionpolicies",
+  ValidatingAdmissionPolicyBinding: "/apis/admissionregistration.k8s.io/v1 validatingadmissionpolicybindings",
   Namespace: "/api/v1 namespaces",
   Secret: "/api/v1 secrets",
   ConfigMap: "/api/v1 configmaps",

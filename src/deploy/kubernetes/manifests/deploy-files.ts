@@ -3,6 +3,7 @@
 import { clusterSetCrds } from "../multicluster/crds.ts";
 import { clusterSetManifests } from "../multicluster/manifests.ts";
 import { SITE_NAMESPACE } from "../teams/placement.ts";
+import { confirmationPolicy } from "./confirmation-policy.ts";
 import { recoveryPlanCrd } from "./crd.ts";
 import { helmChartFiles } from "./helm-chart.ts";
 import { OPERATOR_NAMESPACE, plainOperatorManifests, siteNamespaceManifests } from "./operator-manifests.ts";
@@ -23,6 +24,7 @@ export function deployFiles(version: string): Readonly<Record<string, string>> {
     "deploy/operator.yaml": toYaml(plainOperatorManifests(version)),
     "deploy/site-namespace.yaml": toYaml(siteNamespaceManifests(SITE_NAMESPACE, OPERATOR_NAMESPACE)),
     "deploy/self-service.yaml": toYaml(aggregatedRoles()),
+    "deploy/confirmation-policy.yaml": toYaml(confirmationPolicy()),
     "deploy/cluster-set-crds.yaml": toYaml(clusterSetCrds()),
     "deploy/cluster-set.yaml": toYaml(clusterSetManifests(`outlast:${version}`)),
     ...Object.fromEntries(Object.entries(chart).map(([path, text]) => [`deploy/chart/${path}`, text])),

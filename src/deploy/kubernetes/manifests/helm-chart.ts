@@ -3,6 +3,7 @@
 import { stringify } from "yaml";
 import { PLAN_PERMISSIONS } from "../teams/permissions.ts";
 import { SITE_NAMESPACE } from "../teams/placement.ts";
+import { ADMISSION_API, confirmationPolicy } from "./confirmation-policy.ts";
 import { OPERATOR_DEFAULTS, operatorManifests, siteNamespaceManifests } from "./operator-manifests.ts";
 import { aggregatedRoles } from "./request-crds.ts";
 import { GENERATED_HEAD, toYaml } from "./yaml-files.ts";
@@ -209,6 +210,10 @@ export function helmChartFiles(version: string): Readonly<Record<string, string>
       namespace,
     ]),
     "templates/site-permissions.yaml": onlyIf(".Values.siteNamespace", grants),
+    "templates/confirmation-policy.yaml": onlyIf(
+      `.Capabilities.APIVersions.Has "${ADMISSION_API}/ValidatingAdmissionPolicy"`,
+      confirmationPolicy(),
+    ),
     "templates/team-roles.yaml": onlyIf(".Values.selfService", aggregatedRoles()),
   };
 }

@@ -1,6 +1,7 @@
 // Lists the operator's RBAC permissions with their reasons, for the roles in deploy/ and the tables in
 // docs/reference/kubernetes.md.
 import { TEAM_ROLE } from "../teams/permissions.ts";
+import { CONFIRMATION_POLICY } from "../teams/requests/confirmation.ts";
 import { REQUEST_KIND_NAMES, requestPlural } from "../teams/requests/request-kinds.ts";
 import { CRD_GROUP, CRD_PLURAL } from "./crd.ts";
 
@@ -85,6 +86,15 @@ const REQUEST_RBAC_RULES: readonly RbacRule[] = [
     rule(CRD_GROUP, plural, ["list", "watch"], "watches requests"),
     rule(CRD_GROUP, `${plural}/status`, ["patch"], "reports their progress"),
   ]),
+  ...["validatingadmissionpolicies", "validatingadmissionpolicybindings"].map((resource) => ({
+    ...rule(
+      "admissionregistration.k8s.io",
+      resource,
+      ["get"],
+      `checks whether \`${CONFIRMATION_POLICY}\` verifies who confirms a failover; it can read no other`,
+    ),
+    name: CONFIRMATION_POLICY,
+  })),
   rule("batch", "jobs", ["get", "create"], "runs restores in the team's namespace"),
 ];
 
