@@ -87,8 +87,22 @@ const REQUESTS: ConditionReasons = {
       "PlanChanged PlanNotApplied NotHealthy",
       "Pending: a restart waits until the current plan is applied and the workload is healthy",
     ],
+    [
+      "Estimating AwaitsConfirmation",
+      "Pending: a failover's data loss is being estimated, or is in `status.expectedLoss` and must be confirmed",
+    ],
     ["Starting Running Stopping Recovering", "Running"],
     ["Succeeded", "Succeeded"],
+    ["Estimated", "Succeeded: a failover's dry run, which changed nothing"],
+    [
+      "NotAcknowledged WrongSite",
+      "Failed without any effect: a failover lacks `reason` or `allowDataLoss`, or cannot run in this cluster",
+    ],
+    ["Restored", "Failed without any effect: the request is a copy of an earlier one"],
+    [
+      "NotReached",
+      "Unknown: a failover has finished, but no gateway of this cluster was seen to reach the primary",
+    ],
     ["CommandFailed", "Failed: the message has the error code and its remedy"],
     [
       "Expired NoBackups HostNetwork",

@@ -68,7 +68,7 @@ function secrets(): string[] {
         [
           code(names.certificates),
           "`certificates: required`",
-          "The site's [certificate files](../how-to/security.md#certificate-files). With a user CA, switchover requests also need `user.crt` and `user.key` of a user with the role `operate`",
+          "The site's [certificate files](../how-to/security.md#certificate-files). With a user CA, switchover and failover requests also need `user.crt` and `user.key` of a user with the role `operate`, and `accept-loss` to declare sites lost or accept data loss",
         ],
         [
           code(names.backup),
@@ -258,9 +258,10 @@ const requests = (): string[] => [
   [
     "- Each cluster in which a request is created carries it out, at most once. Create it in one cluster, and keep it out of Git.",
     "- A request that is restored from a backup of the cluster looks new. The operator refuses those that Velero restores; exclude requests from the backups of other tools.",
-    `- Requests of one kind for one plan run in order. One that has not started after ${START_DEADLINE_MS / 60_000} minutes fails.`,
+    `- Requests of one kind for one plan run in order, except failovers. One that has not started after ${START_DEADLINE_MS / 60_000} minutes fails.`,
+    "- A failover starts only once it has been [confirmed with its own UID](../how-to/kubernetes-failover.md#without-the-plugin), so a copy of it has no effect.",
     "- A finished request has the conditions `Finished` and `Succeeded`, for `kubectl wait`, and stays until it is deleted.",
-    "- Deleting a request cancels a restore. A switchover, backup or restart that has started continues.",
+    "- Deleting a request cancels a restore. A switchover, failover, backup or restart that has started continues.",
     "- Only restores are available for a plan on the host network. Use `kubectl exec` in its pod for the others.",
     "- A restore runs as a Job in the plan's namespace, under the restricted Pod Security level. Whoever may request one can read the backups, and can use any Secret of the namespace as its password.",
     "- The Job uses the plan's `spec.kubernetes.resources.backup`, and the pull secrets of the namespace's default service account. It gets no Istio or Linkerd sidecar.",

@@ -85,6 +85,10 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   kubectl: ["outlast kubectl status shop"],
   "kubectl status": ["outlast kubectl status shop -n sales"],
   "kubectl switchover": ["outlast kubectl switchover shop --to paris"],
+  "kubectl failover": [
+    "outlast kubectl failover shop --dry-run",
+    "outlast kubectl failover shop --lost paris --allow-data-loss --reason 'fire in paris'",
+  ],
   "kubectl backup": ["outlast kubectl backup shop --name before-migration"],
   "kubectl restore": [
     "outlast kubectl restore shop --target-time '10 minutes ago' --rows-into shop --user app --password-secret app --dry-run",

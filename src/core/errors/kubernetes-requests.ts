@@ -11,7 +11,7 @@ export const KUBERNETES_REQUEST_ERRORS = {
   REQUEST_FAILED: {
     exitCodes: [1],
     meaning:
-      "The Kubernetes operator could not carry out a switchover, backup, restore or restart that was requested.",
+      "The Kubernetes operator could not carry out a switchover, failover, backup, restore or restart that was requested.",
     remedy:
       "The message has the cause. Correct it and create another request; a finished request is never retried.",
   },

@@ -51,6 +51,7 @@ export function startOperator(
     readonly askTunnel?: OperatorOptions["queryTunnel"];
     readonly askBackups?: OperatorOptions["queryBackups"];
     readonly askBalancers?: OperatorOptions["queryBalancers"];
+    readonly exec?: KubernetesClient["exec"];
     readonly endsAfter?: (written: KubernetesObject) => boolean;
   } = {},
 ): RunningOperator {
@@ -58,6 +59,7 @@ export function startOperator(
   const stop = new AbortController();
   const api: KubernetesClient = {
     ...connected,
+    exec: more.exec ?? connected.exec,
     async apply(object, ...rest) {
       const answer = await connected.apply(object, ...rest);
       if (more.endsAfter?.(object) === true) stop.abort();

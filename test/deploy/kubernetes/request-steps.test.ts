@@ -93,6 +93,7 @@ function taskOf<Spec>(
     runningStatus: state,
     isLate: false,
     runningMs: 0,
+    now: "2026-01-01T12:00:00Z",
     plan,
     placement: sitePlacement(plan, SITE_NAMESPACE),
     signal: new AbortController().signal,

@@ -1,6 +1,8 @@
 // `kubectl outlast`: shows and operates a plan with rights in its namespace alone; docs/how-to/kubernetes.md.
+import { userInfo } from "node:os";
 import { Command, Option } from "commander";
 import { usageError } from "../../../core/outcome.ts";
+import { hasSingleVoter, type Plan } from "../../../core/plan/plan.ts";
 import {
   type KubectlOptions,
   kubectlWith,
@@ -8,12 +10,19 @@ import {
   readPlanResource,
 } from "../../../deploy/kubernetes/teams/plugin/kubectl.ts";
 import { planReport } from "../../../deploy/kubernetes/teams/plugin/plan-report.ts";
+import { requestFailover } from "../../../deploy/kubernetes/teams/plugin/request-failover.ts";
 import { submitRequest } from "../../../deploy/kubernetes/teams/plugin/submit-request.ts";
 import type { RequestKind } from "../../../deploy/kubernetes/teams/requests/request-kinds.ts";
 import { systemClock } from "../../../platform/runtime/clock.ts";
 import { printJson, printLines } from "../../../platform/runtime/print.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
-import { confirmChange } from "../../confirm.ts";
+import { confirmChange, confirmWorkloadName, requireWorkloadName } from "../../confirm.ts";
+import {
+  type FailoverAcknowledgements,
+  lostSitesOf,
+  requireFailoverReason,
+  withAcknowledgementOptions,
+} from "../../options/failover.ts";
 import { outputOption } from "../../options/shared.ts";
 import { parseTimeOption } from "../../options/time.ts";
 
@@ -39,6 +48,30 @@ function submit(
   const { namespace: _namespace, context: _context, kubeconfig: _kubeconfig, wait, ...fields } = options;
   const request = { kind, spec: { plan: planNameFrom(plan), ...fields }, wait: wait === true };
   return submitRequest(kubectlWith(options, signal), request, signal);
+}
+
+async function failover(
+  argument: string,
+  options: KubectlOptions & FailoverAcknowledgements & { readonly to?: string },
+): Promise<void> {
+  const signal = interruptSignal();
+  const plan = planNameFrom(argument);
+  const { to, reason, allowDataLoss, dryRun, workload } = options;
+  const lost = lostSitesOf(options);
+  requireFailoverReason(options);
+  const kubectl = kubectlWith(options, signal);
+  const { sites } = (await readPlanResource(kubectl, plan))["spec"] as Pick<Plan, "sites">;
+  const isForced = lost !== undefined && !hasSingleVoter({ sites });
+  if (isForced && allowDataLoss === true && dryRun !== true)
+    requireWorkloadName(plan, workload, "kubectl failover");
+  const submission = {
+    spec: { plan, to, lost, reason, allowDataLoss, dryRun },
+    localUserName: () => userInfo().username,
+    async agree() {
+      if (isForced && workload === undefined) await confirmWorkloadName(plan, signal);
+    },
+  };
+  await requestFailover(kubectl, submission, signal);
 }
 
 async function restore(plan: string, options: Options): Promise<void> {
@@ -114,6 +147,11 @@ export function build(): Command {
     .option("--to <site>", "the new primary (default: the eligible standby with the least lag)")
     .option("--reason <text>", "reason to record in the history")
     .action((plan: string, options: Options) => submit("SwitchoverRequest", plan, options));
+  withAcknowledgementOptions(
+    add("failover", "Promote a standby after the primary has failed; run it in a surviving cluster")
+      .option("--to <site>", "refuse unless this is the cluster's site")
+      .option("--reason <text>", "reason to record in the history; also permits leaving a serving primary"),
+  ).action(failover);
   request("backup", "Take a full backup now")
     .option("--name <name>", "label for this backup, such as before-migration")
     .action((plan: string, options: Options) => submit("BackupRequest", plan, options));

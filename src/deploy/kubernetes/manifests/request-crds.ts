@@ -34,6 +34,15 @@ const EXHAUSTIVE_SEARCH: CelRule = {
   message: "exhaustive applies only to a search: add targetQuery, or remove exhaustive",
 };
 
+const REASON_GIVEN: CelRule = {
+  rule: "has(self.reason) || !(has(self.lost) || (has(self.allowDataLoss) && self.allowDataLoss))",
+  message: "lost and allowDataLoss require a reason, which is recorded in the history",
+};
+const SPEC_RULES: Partial<Record<RequestKind, readonly CelRule[]>> = {
+  FailoverRequest: [REASON_GIVEN],
+  RestoreRequest: [ONE_TARGET, EXHAUSTIVE_SEARCH],
+};
+
 const COLUMNS = [
   { name: "Plan", type: "string", jsonPath: ".spec.plan" },
   { name: "Phase", type: "string", jsonPath: ".status.phase" },
@@ -46,7 +55,7 @@ function requestCrd(kind: RequestKind): object {
   const { spec, description } = REQUEST_KINDS[kind];
   const plural = requestPlural(kind);
   const status = structural(requestStatusSchema);
-  const rules = kind === "RestoreRequest" ? [IMMUTABLE, ONE_TARGET, EXHAUSTIVE_SEARCH] : [IMMUTABLE];
+  const rules = [IMMUTABLE, ...(SPEC_RULES[kind] ?? [])];
   const openAPIV3Schema = {
     type: "object",
     description: `${description} A request is carried out once by each cluster in which it is created.`,

@@ -1,18 +1,14 @@
 // A team with the role outlast-edit in one restricted namespace, on a real API server with only the operator's own
 // permissions. There is no kubelet, so no pod runs.
 import assert from "node:assert/strict";
-import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import type { KubernetesConnection } from "../../../../src/deploy/kubernetes/api-client.ts";
 import { siteNamespaceName } from "../../../../src/deploy/kubernetes/teams/placement.ts";
-import { defaultCacheDirectory } from "../../../../src/platform/runtime/directories.ts";
-import { runCommand } from "../../../../src/platform/runtime/process.ts";
-import { provisionKubernetes } from "../../../../src/verify/sites/kubernetes/provision.ts";
-import { orThrow } from "../../../../src/core/outcome.ts";
 import { parseArguments } from "../../../cli/parse.ts";
 import { until } from "../../../support/until.ts";
 import { planResourceNamed, startOperator } from "../operator-scenarios.ts";
+import { installPlugin } from "../plugin-runner.ts";
 import { type RealApiServer, startRealApiServer } from "../real-api-server.ts";
 
 let cluster: RealApiServer;
@@ -199,30 +195,7 @@ test("without self-service, an administrator's plan needs no permission and a te
 });
 
 test("kubectl outlast shows a plan, and follows a request to its result", async ({ signal }) => {
-  const { bin } = orThrow(
-    await provisionKubernetes({ cacheDirectory: defaultCacheDirectory(), signal, progress: () => undefined }),
-  );
-  symlinkSync(resolve("bin/outlast"), join(cluster.directory, "kubectl-outlast"));
-  const KUBECONFIG = join(cluster.directory, "team.conf");
-  const config = {
-    clusters: [
-      { name: "own", cluster: { server: cluster.server, "certificate-authority": cluster.authorityFile } },
-    ],
-    users: [{ name: "ada", user: { token: cluster.token, as: "ada" } }],
-    contexts: [{ name: "own", context: { cluster: "own", user: "ada", namespace: "shop" } }],
-    "current-context": "own",
-  };
-  writeFileSync(KUBECONFIG, JSON.stringify(config));
-  const env = {
-    KUBECONFIG,
-    KUBECACHEDIR: join(cluster.directory, "cache"),
-    PATH: `${cluster.directory}:${bin}:${process.env["PATH"]}`,
-  };
-  async function plugin(line: string, code: number, output: RegExp): Promise<void> {
-    const result = await runCommand([join(bin, "kubectl"), "outlast", ...line.split(" ")], { env });
-    assert.match(result.stdout + result.stderr, output);
-    assert.equal(result.code, code, line);
-  }
+  const plugin = await installPlugin(cluster, signal);
   await using _operator = startOperator(connection, { site: "paris", allow: [] });
   await plugin("status host", 1, /Applied +False +PodRejected: /);
   await plugin("status host -n default", 3, /KUBECTL_FAILED .*Forbidden/);

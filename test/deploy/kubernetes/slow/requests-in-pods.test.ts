@@ -40,15 +40,17 @@ const manifests = (image: string): readonly object[] => [
   },
 ];
 
-test("a switchover runs in the site's pod and reports the command's error", async ({ signal }) => {
+test("a switchover and a failover's estimate run in the site's pod, and report the command's error", async ({
+  signal,
+}) => {
   await using lab = await startBareClusters({
     signal,
     sites: ["paris"],
     manifests: (_, image) => manifests(image),
   });
-  async function request(kind: string) {
+  async function request(kind: string, fields: object = {}) {
     await lab.apply("paris", [
-      { apiVersion: "outlast.dev/v1alpha1", kind, metadata: { name: "first" }, spec: { plan } },
+      { apiVersion: "outlast.dev/v1alpha1", kind, metadata: { name: "first" }, spec: { plan, ...fields } },
     ]);
     let last = "";
     return await until(`${kind} finishes`, 150_000, async () => {
@@ -63,5 +65,11 @@ test("a switchover runs in the site's pod and reports the command's error", asyn
   const switchover = await request("SwitchoverRequest");
   assert.deepEqual([switchover.phase, switchover.reason], ["Failed", "CommandFailed"]);
   assert.match(switchover.message, /^outlast switchover exited with code [34]: outlast: [A-Z_]+ /);
+  const failover = await request("FailoverRequest", { lost: ["frankfurt", "london"], reason: "flood" });
+  assert.equal(failover.phase, "Failed");
+  assert.match(
+    failover.message,
+    /^nothing was changed: .* code 4: outlast: STORE_NOT_FOUNDED paris has no data/,
+  );
   assert.equal((await request("BackupRequest")).reason, "NoBackups");
 });

@@ -28,6 +28,10 @@ function staleness({ metadata }: KubernetesObject, status: PlanResourceStatus, n
     : "the operator has not seen the latest change yet";
 }
 
+/** The agents' advice names the command of a server, which a team cannot run. */
+export const withPluginCommands = (text: string, plan: string): string =>
+  text.replaceAll("'outlast failover", `'kubectl outlast failover ${plan}`);
+
 export function planReport(plan: KubernetesObject, now: string): PlanReport {
   const name = `${plan.metadata.namespace}/${plan.metadata.name}`;
   const status = plan["status"] as PlanResourceStatus | undefined;
@@ -50,7 +54,8 @@ export function planReport(plan: KubernetesObject, now: string): PlanReport {
     "",
     ...conditions.map(({ type, status: state, reason, message }) => {
       const first = conditions.find((each) => each.message === message)?.type;
-      const text = first === type || state === "True" ? message : `see ${first}`;
+      const text =
+        first === type || state === "True" ? withPluginCommands(message, plan.metadata.name) : `see ${first}`;
       return `${type.padEnd(width)}  ${state.padEnd(7)}  ${state === "True" ? "" : `${reason}: `}${text}`;
     }),
     ...(status.lastProof === undefined ? [] : ["", `last proof: ${status.lastProof}`]),

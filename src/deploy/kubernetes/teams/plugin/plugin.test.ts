@@ -8,6 +8,7 @@ test("commands of earlier releases keep their meaning under the name kubectl out
   const argsOf = (line: string) => line.split(" ").filter((word) => word !== "");
   for (const line of [
     "status shop",
+    "failover shop --lost paris",
     "backup shop",
     "backup rplan/now",
     "status -n team shop",
@@ -19,6 +20,7 @@ test("commands of earlier releases keep their meaning under the name kubectl out
   for (const line of [
     "status -f a.yaml",
     "status --file=a.yaml",
+    "failover -f a.yaml --to paris",
     "backup list",
     "restore --repository /r --to /d",
     "check",

@@ -3,7 +3,6 @@ import { OutlastError } from "../../../../core/outcome.ts";
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
 import { errorMessage } from "../../../../platform/runtime/error-message.ts";
 import { printLine, printProgress } from "../../../../platform/runtime/print.ts";
-import type { KubernetesObject } from "../../kubernetes-object.ts";
 import { type RequestKind, requestPlural } from "../requests/request-kinds.ts";
 import {
   isFinished,
@@ -33,16 +32,31 @@ const unknownOutcome = (request: string, what: string, exitCode: 5 | 130 = 5): O
   );
 
 /** Pure. A running operator ends every request within a time limit. Returns why none can be running, or null. */
-export function whyAbandoned(status: RequestStatus | null, waitedMs: number): string | null {
+export function whyAbandoned(
+  status: RequestStatus | null,
+  waitedMs: number,
+  consequence = "one that starts within 10 minutes will carry it out",
+): string | null {
   if (status === null)
-    return waitedMs > UNANSWERED_MS
-      ? "no operator has seen the request; one that starts within 10 minutes will carry it out"
-      : null;
+    return waitedMs > UNANSWERED_MS ? `no operator has seen the request; ${consequence}` : null;
   const limitMs = UNANSWERED_MS + START_DEADLINE_MS + (status.phase === "Pending" ? 0 : RUNNING_MAX_MS);
   return waitedMs > limitMs ? `the operator has stopped reporting on the request: ${status.message}` : null;
 }
 
-async function follow(kubectl: Kubectl, request: string, signal: AbortSignal): Promise<RequestStatus> {
+interface FollowOptions {
+  /** Ends the wait before the request has finished. */
+  readonly hasArrived?: (status: RequestStatus) => boolean;
+  /** What becomes of the request if the wait ends early. By default, the operator carries it out. */
+  readonly consequence?: string;
+}
+
+/** Throws REQUEST_OUTCOME_UNKNOWN (exit 5) or INTERRUPTED (exit 130). */
+export async function followRequest(
+  kubectl: Kubectl,
+  request: string,
+  signal: AbortSignal,
+  { hasArrived = () => false, consequence }: FollowOptions = {},
+): Promise<RequestStatus> {
   const startedMs = clock.nowMs();
   let readMs = startedMs;
   let printed = "";
@@ -50,7 +64,11 @@ async function follow(kubectl: Kubectl, request: string, signal: AbortSignal): P
     await clock.sleep(Math.min(POLL_MS.max, Math.max(POLL_MS.min, (clock.nowMs() - startedMs) / 10)), signal);
     const resource = await kubectl.object(["get", request]).catch((cause: unknown) => {
       if (signal.aborted)
-        throw unknownOutcome(request, "interrupted; the operator continues the request", 130);
+        throw unknownOutcome(
+          request,
+          `interrupted; ${consequence ?? "the operator continues the request"}`,
+          130,
+        );
       if (!(cause instanceof OutlastError)) throw cause;
       const { what } = cause.failure;
       if (/\bNotFound\b/.test(what) || clock.nowMs() - readMs > UNREACHABLE_MS)
@@ -60,38 +78,37 @@ async function follow(kubectl: Kubectl, request: string, signal: AbortSignal): P
     if (resource === null) continue;
     readMs = clock.nowMs();
     const status = requestStatusOf(resource);
-    if (status !== null && isFinished(status.phase)) return status;
-    const abandoned = whyAbandoned(status, readMs - startedMs);
+    if (status !== null && (isFinished(status.phase) || hasArrived(status))) return status;
+    const abandoned = whyAbandoned(status, readMs - startedMs, consequence);
     if (abandoned !== null) throw unknownOutcome(request, abandoned);
-    if (status !== null && status.message !== printed) {
+    // The plugin gives the confirmation itself.
+    if (status !== null && status.message !== printed && status.reason !== "AwaitsConfirmation") {
       printed = status.message;
       printProgress(`${status.phase.toLowerCase()}: ${printed}`);
     }
   }
 }
 
-/** Throws REQUEST_FAILED (exit 1), REQUEST_OUTCOME_UNKNOWN (exit 5) or KUBECTL_FAILED (exit 3). */
-export async function submitRequest(
+/** Returns the new request's name as kubectl takes it, and its UID. Throws KUBECTL_FAILED (exit 3). */
+export async function createRequest(
   kubectl: Kubectl,
-  {
-    kind,
-    spec,
-    wait,
-  }: { readonly kind: RequestKind; readonly spec: { readonly plan: string }; readonly wait: boolean },
-  signal: AbortSignal,
-): Promise<void> {
+  kind: RequestKind,
+  spec: { readonly plan: string },
+): Promise<{ readonly request: string; readonly uid: string }> {
   // Without this, a mistyped name would leave a request that waits for its plan.
   await readPlanResource(kubectl, spec.plan);
   const generateName = `${spec.plan}-${kind.replace("Request", "").toLowerCase()}-`;
   const manifest = { apiVersion: "outlast.dev/v1alpha1", kind, metadata: { generateName }, spec };
-  const created: KubernetesObject = await kubectl.object(
-    ["create", "--filename=-"],
-    JSON.stringify(manifest),
-  );
-  const request = `${requestPlural(kind)}.outlast.dev/${created.metadata.name}`;
-  if (!wait) return printLine(request);
-  printProgress(`created ${request}`);
-  const { phase, message, output, jobName } = await follow(kubectl, request, signal);
+  const { metadata } = await kubectl.object(["create", "--filename=-"], JSON.stringify(manifest));
+  return { request: `${requestPlural(kind)}.outlast.dev/${metadata.name}`, uid: metadata.uid ?? "" };
+}
+
+/** Prints a finished request's result. Throws REQUEST_FAILED (exit 1) or REQUEST_OUTCOME_UNKNOWN (exit 5). */
+export async function reportResult(
+  kubectl: Kubectl,
+  request: string,
+  { phase, message, output, jobName }: RequestStatus,
+): Promise<void> {
   const log =
     jobName === undefined || phase !== "Succeeded"
       ? output
@@ -113,4 +130,20 @@ export async function submitRequest(
     );
   if (log !== undefined) printLine(log.trimEnd());
   printProgress(message);
+}
+
+/** Throws REQUEST_FAILED (exit 1), REQUEST_OUTCOME_UNKNOWN (exit 5) or KUBECTL_FAILED (exit 3). */
+export async function submitRequest(
+  kubectl: Kubectl,
+  {
+    kind,
+    spec,
+    wait,
+  }: { readonly kind: RequestKind; readonly spec: { readonly plan: string }; readonly wait: boolean },
+  signal: AbortSignal,
+): Promise<void> {
+  const { request } = await createRequest(kubectl, kind, spec);
+  if (!wait) return printLine(request);
+  printProgress(`created ${request}`);
+  await reportResult(kubectl, request, await followRequest(kubectl, request, signal));
 }

@@ -4,17 +4,24 @@ import * as z from "zod";
 import { CERTIFICATES_DIRECTORY, CERTIFICATES_VARIABLE } from "../../../../platform/runtime/directories.ts";
 import { apiErrorCondition } from "../../api-errors.ts";
 import type { KubernetesObject } from "../../kubernetes-object.ts";
-import { type DetachedState, detachedArgv, parseDetachedState } from "./detached-command.ts";
+import {
+  type DetachedCommand,
+  type DetachedState,
+  detachedArgv,
+  parseDetachedState,
+} from "./detached-command.ts";
 import type { RequestSpec } from "./request-kinds.ts";
 import { expired, progress, type RequestProgress } from "./request-status.ts";
 import { blocked, readSitePod, type RequestTask } from "./request-task.ts";
 
-interface PodCommand {
+export interface PodCommand {
   readonly container: "agent" | "backup";
   /** The words after `outlast` that name the command. */
   readonly verb: string;
   readonly argv: readonly string[];
   readonly timeoutS: number;
+  /** The exit codes that show that the operation did not take place. Any other leaves the outcome open. */
+  readonly failureCodes: readonly number[];
   /** How to find out what happened if the outcome is unknown. */
   readonly checkAdvice: string;
 }
@@ -36,6 +43,15 @@ if [ -e "$from/user.crt" ]; then
 fi
 exec "$@"`;
 
+export const outlastAsUser = (...args: readonly string[]): readonly string[] => [
+  ...["sh", "-c", AS_USER, "sh", CERTIFICATES_DIRECTORY],
+  "outlast",
+  ...args,
+];
+
+/** Outlast's exit codes for "no", "usage", "could not run" and "refused". */
+const FAILURE_CODES = [1, 2, 3, 4];
+
 export function stepSwitchover(
   task: RequestTask<RequestSpec<"SwitchoverRequest">>,
 ): Promise<RequestProgress> {
@@ -49,8 +65,9 @@ export function stepSwitchover(
   return stepPodCommand(task, {
     container: "agent",
     verb: "switchover",
-    argv: ["sh", "-c", AS_USER, "sh", CERTIFICATES_DIRECTORY, "outlast", "switchover", ...options],
+    argv: outlastAsUser("switchover", ...options),
     timeoutS: 3_600,
+    failureCodes: FAILURE_CODES,
     checkAdvice: "The agents complete or cancel a switchover by themselves: check which site is the primary",
   });
 }
@@ -61,6 +78,7 @@ export const stepBackup = (task: RequestTask<RequestSpec<"BackupRequest">>): Pro
     verb: "backup now",
     argv: ["outlast", "backup", "now", ...flag("name", task.spec.name)],
     timeoutS: 72 * 3_600,
+    failureCodes: FAILURE_CODES,
     checkAdvice: "Do not rely on this backup: request another",
   });
 
@@ -80,9 +98,9 @@ const containers = z.object({
 const withBackups = z.object({ spec: z.object({ backup: z.object({}) }) });
 
 /** Pure. Chooses the pod for a pending request. */
-function choosePod(
+export function choosePod(
   pod: KubernetesObject | null,
-  { container }: PodCommand,
+  container: PodCommand["container"],
   resource: KubernetesObject,
 ): RequestProgress {
   const plan = resource.metadata.name;
@@ -108,50 +126,60 @@ function choosePod(
   };
 }
 
-/** Outlast's exit codes for "no", "usage", "could not run" and "refused". Any other leaves the outcome open. */
-const FAILURE_CODES = [1, 2, 3, 4];
+type ExitedState = Extract<DetachedState, { kind: "exited" }>;
 
 /** Pure. */
-function exitProgress(
-  { code, output }: Extract<DetachedState, { kind: "exited" }>,
-  { verb, checkAdvice }: PodCommand,
-): RequestProgress {
-  if (code === 0) return { ...progress("Succeeded", "Succeeded", `outlast ${verb} succeeded`), output };
+export function exitMessage({ code, output }: ExitedState, { verb }: PodCommand): string {
   const error = output.slice(Math.max(0, output.lastIndexOf("outlast: "))).replaceAll("\n", "; ");
-  const message = `outlast ${verb} exited with code ${code}: ${error}`;
-  return FAILURE_CODES.includes(code)
+  return `outlast ${verb} exited with code ${code}: ${error}`;
+}
+
+/** Pure. */
+function exitProgress(state: ExitedState, command: PodCommand): RequestProgress {
+  const { code, output } = state;
+  const { verb, failureCodes, checkAdvice } = command;
+  if (code === 0) return { ...progress("Succeeded", "Succeeded", `outlast ${verb} succeeded`), output };
+  const message = exitMessage(state, command);
+  return failureCodes.includes(code)
     ? { ...progress("Failed", "CommandFailed", message), output }
     : { ...progress("Unknown", "Interrupted", `${message}. ${checkAdvice}`), output };
 }
 
-async function stepPodCommand(task: RequestTask<unknown>, command: PodCommand): Promise<RequestProgress> {
-  const { api, request, runningStatus, plan, placement, isLate, signal } = task;
-  const { container, verb, argv, timeoutS, checkAdvice } = command;
-  const lookup = await readSitePod(
-    task,
-    `kubectl exec ${placement.name}-0 -c ${container} -- outlast ${verb}`,
-  );
-  if ("phase" in lookup) return lookup;
-  const { pod } = lookup;
-  if (runningStatus === null) return choosePod(pod, command, plan);
+/** Returns the command's state, or the request's progress if the pod is out of reach. */
+export async function runDetached(
+  task: RequestTask<unknown>,
+  { metadata: { name } }: KubernetesObject,
+  { container, argv, timeoutS }: PodCommand,
+  start: Pick<DetachedCommand, "id" | "mayStart">,
+): Promise<DetachedState | RequestProgress> {
+  const target = { namespace: task.placement.namespace, pod: name, container };
+  const result = await task.api.exec(target, detachedArgv({ ...start, argv, timeoutS }), task.signal);
+  if ("status" in result) return blocked(task, apiErrorCondition(`running a command in pod ${name}`, result));
+  const state = result.failure === null ? parseDetachedState(result.stdout) : null;
+  if (state !== null) return state;
+  const message = `cannot run a command in pod ${name}: ${result.failure ?? result.stdout} ${result.stderr}`;
+  return blocked(task, { reason: "PodNotRunning", message: message.trim() });
+}
+
+export async function advancePodCommand(
+  task: RequestTask<unknown>,
+  pod: KubernetesObject | null,
+  command: PodCommand,
+): Promise<RequestProgress> {
+  const { request, runningStatus, plan, isLate } = task;
+  const { container, verb, checkAdvice } = command;
+  if (runningStatus === null) return choosePod(pod, container, plan);
   const interrupted = (cause: string) =>
     progress("Unknown", "Interrupted", `${cause} before outlast ${verb} reported a result. ${checkAdvice}`);
   if (pod === null || pod.metadata.uid !== runningStatus.podUid)
     return interrupted("the site's pod was replaced");
   const isStarting = runningStatus.reason === "Starting";
-  const detached = { id: request.metadata.uid ?? "", argv, timeoutS, mayStart: isStarting && !isLate };
-  const target = { namespace: placement.namespace, pod: pod.metadata.name, container };
-  const result = await api.exec(target, detachedArgv(detached), signal);
-  if ("status" in result)
-    return blocked(task, apiErrorCondition(`running a command in pod ${target.pod}`, result));
-  const state = result.failure === null ? parseDetachedState(result.stdout) : null;
-  if (state === null) {
-    const message = `cannot run a command in pod ${target.pod}: ${result.failure ?? result.stdout} ${result.stderr}`;
-    return blocked(task, { reason: "PodNotRunning", message: message.trim() });
-  }
+  const start = { id: request.metadata.uid ?? "", mayStart: isStarting && !isLate };
+  const state = await runDetached(task, pod, command, start);
+  if ("phase" in state) return state;
   switch (state.kind) {
     case "running":
-      return progress("Running", "Running", `outlast ${verb} is running in pod ${target.pod}`);
+      return progress("Running", "Running", `outlast ${verb} is running in pod ${pod.metadata.name}`);
     case "absent":
       return isStarting ? expired(runningStatus.message) : interrupted("the pod's node restarted");
     case "killed":
@@ -161,4 +189,12 @@ async function stepPodCommand(task: RequestTask<unknown>, command: PodCommand): 
     default:
       return state satisfies never;
   }
+}
+
+async function stepPodCommand(task: RequestTask<unknown>, command: PodCommand): Promise<RequestProgress> {
+  const lookup = await readSitePod(
+    task,
+    `kubectl exec ${task.placement.name}-0 -c ${command.container} -- outlast ${command.verb}`,
+  );
+  return "phase" in lookup ? lookup : await advancePodCommand(task, lookup.pod, command);
 }

@@ -1,5 +1,5 @@
 // Watches the requests of all teams, and advances each one step at a time. Requests of one kind for one plan run in the
-// order of their creation. A request names a plan in its own namespace, and can reach no other.
+// order of their creation, except for failovers. A request names a plan in its own namespace, and can reach no other.
 import { canonicalJson } from "../../../../core/text/canonical-json.ts";
 import type { Clock } from "../../../../platform/runtime/clock.ts";
 import { errorMessage } from "../../../../platform/runtime/error-message.ts";
@@ -9,6 +9,7 @@ import { type Informer, objectKey, startInformer } from "../../informer.ts";
 import type { KubernetesObject } from "../../kubernetes-object.ts";
 import { passScheduler } from "../../traffic/pass-scheduler.ts";
 import { sitePlacement } from "../placement.ts";
+import { stepFailover } from "./failover.ts";
 import { stepBackup, stepSwitchover } from "./pod-command.ts";
 import { REQUEST_KIND_NAMES, REQUEST_KINDS, type RequestKind, type RequestSpec } from "./request-kinds.ts";
 import {
@@ -38,6 +39,7 @@ const STEPS: {
   readonly [Kind in RequestKind]: (task: RequestTask<RequestSpec<Kind>>) => Promise<RequestProgress>;
 } = {
   SwitchoverRequest: stepSwitchover,
+  FailoverRequest: stepFailover,
   BackupRequest: stepBackup,
   RestoreRequest: stepRestore,
   RestartRequest: stepRestart,
@@ -58,6 +60,13 @@ const planNameOf = ({ spec }: KubernetesObject): string =>
 /** A running request comes first, whatever its age. */
 const rankOf = (request: KubernetesObject): string =>
   `${requestStatusOf(request)?.phase === "Running" ? 0 : 1} ${request.metadata.creationTimestamp} ${request.metadata.name}`;
+
+/**
+ * A failover must not wait behind one that nobody confirms. The agents run one at a time, and refuse one whose estimate is
+ * out of date.
+ */
+const blocksQueue = (request: KubernetesObject): boolean =>
+  request.kind !== "FailoverRequest" && !isOnlyWatching(request);
 
 export function startRequestController(options: RequestControllerOptions): AsyncDisposable {
   const { api, clock, log, namespace, plans } = options;
@@ -129,6 +138,7 @@ export function startRequestController(options: RequestControllerOptions): Async
       runningStatus,
       isLate,
       runningMs,
+      now: clock.wall(),
       plan,
       placement,
       signal,
@@ -192,7 +202,7 @@ export function startRequestController(options: RequestControllerOptions): Async
     for (const queue of queues.values()) {
       const ranked = queue.map((request) => ({ request, rank: rankOf(request) }));
       ranked.sort((a, b) => (a.rank < b.rank ? -1 : 1));
-      const first = ranked.find(({ request }) => !isOnlyWatching(request))?.request ?? null;
+      const first = ranked.find(({ request }) => blocksQueue(request))?.request ?? null;
       for (const { request } of ranked) {
         const { uid = "", namespace } = request.metadata;
         const waitMs = (dueMs.get(uid) ?? 0) - clock.nowMs();

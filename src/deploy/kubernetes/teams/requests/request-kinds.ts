@@ -18,6 +18,29 @@ const switchover = z.object({
   reason: text("The reason to record in the history.").optional(),
 });
 
+const failover = z.object({
+  plan,
+  to: planName
+    .describe("This cluster's site. If it is set, the request fails in any other cluster.")
+    .optional(),
+  lost: z
+    .array(planName)
+    .min(1)
+    .max(50)
+    .describe("Confirms that these sites are shut down: one of two, or a majority. Requires reason.")
+    .optional(),
+  allowDataLoss: z
+    .boolean()
+    .describe("Proceed even if the data loss may exceed the RPO objective. Requires reason.")
+    .optional(),
+  // An agent accepts requests of up to 1 KiB.
+  reason: text(
+    "The reason to record in the history. It also permits a failover from a primary that is still serving.",
+    256,
+  ).optional(),
+  dryRun: z.boolean().describe("Only report the expected data loss.").optional(),
+});
+
 const backup = z.object({
   plan,
   name: text("A label for the backup, such as before-migration.", 63).optional(),
@@ -87,6 +110,11 @@ export const REQUEST_KINDS = {
   SwitchoverRequest: {
     spec: switchover,
     description: "Moves the primary to another site without data loss.",
+  },
+  FailoverRequest: {
+    spec: failover,
+    description:
+      "Promotes a standby after the primary has failed, through this cluster's site. It reports the expected data loss in its status, and then waits to be confirmed with its own UID.",
   },
   BackupRequest: { spec: backup, description: "Takes a full backup now." },
   RestoreRequest: {

@@ -2,7 +2,7 @@
 //
 //    Pending ─► Running ─► Succeeded | Failed | Unknown
 //
-// The operator acts only on a request whose stored status is Running, and never changes a finished one. A request is
+// The operator changes something only for a request whose stored status is Running, and never changes a finished one. A request is
 // therefore carried out at most once, even if the operator restarts.
 import * as z from "zod";
 import type { KubernetesObject } from "../../kubernetes-object.ts";
@@ -24,6 +24,19 @@ export const requestStatusSchema = z.object({
     .string()
     .describe("The Job that performs a restore, and the claim that receives its data.")
     .optional(),
+  expectedLoss: z.string().describe("What a failover is expected to lose.").optional(),
+  estimatedState: z
+    .string()
+    .describe("The workload's state when the loss was estimated. The failover is refused in any other.")
+    .optional(),
+  confirmedBy: z
+    .object({
+      name: z.string(),
+      verified: z.boolean().describe("Whether the API server has checked the name."),
+    })
+    .describe("The user who confirmed a failover.")
+    .optional(),
+  promotionTime: z.string().describe("When the operator saw that a failover had finished.").optional(),
   startTime: z.string().optional(),
   completionTime: z.string().optional(),
 });

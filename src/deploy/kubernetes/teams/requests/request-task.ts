@@ -27,6 +27,8 @@ export interface RequestTask<Spec> extends RequestContext {
   /** Whether the deadline for starting has passed. */
   readonly isLate: boolean;
   readonly runningMs: number;
+  /** RFC 3339. */
+  readonly now: string;
   /** The RecoveryPlan. */
   readonly plan: KubernetesObject;
   readonly placement: SitePlacement;
