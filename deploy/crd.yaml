@@ -2021,6 +2021,208 @@ spec:
                 jobName:
                   type: string
                   description: The Job that performs a restore, and the claim that receives its data.
+                expectedLoss:
+                  type: string
+                  description: What a failover is expected to lose.
+                estimatedState:
+                  type: string
+                  description: The workload's state when the loss was estimated. The failover is refused in any other.
+                confirmedBy:
+                  type: object
+                  description: The user who confirmed a failover.
+                  properties:
+                    name:
+                      type: string
+                    verified:
+                      type: boolean
+                      description: Whether the API server has checked the name.
+                  required:
+                    - name
+                    - verified
+                promotionTime:
+                  type: string
+                  description: When the operator saw that a failover had finished.
+                startTime:
+                  type: string
+                completionTime:
+                  type: string
+                conditions:
+                  type: array
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - type
+                  items:
+                    type: object
+                    required:
+                      - type
+                      - status
+                      - reason
+                      - message
+                      - lastTransitionTime
+                    properties:
+                      type:
+                        type: string
+                      status:
+                        type: string
+                        enum:
+                          - "True"
+                          - "False"
+                          - Unknown
+                      reason:
+                        type: string
+                      message:
+                        type: string
+                      observedGeneration:
+                        type: integer
+                        format: int64
+                      lastTransitionTime:
+                        type: string
+                        format: date-time
+              required:
+                - phase
+                - reason
+                - message
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: failoverrequests.outlast.dev
+  labels:
+    app.kubernetes.io/name: outlast
+spec:
+  group: outlast.dev
+  scope: Namespaced
+  names:
+    kind: FailoverRequest
+    listKind: FailoverRequestList
+    plural: failoverrequests
+    singular: failoverrequest
+    categories:
+      - outlast
+  versions:
+    - name: v1alpha1
+      served: true
+      storage: true
+      subresources:
+        status: {}
+      additionalPrinterColumns:
+        - name: Plan
+          type: string
+          jsonPath: .spec.plan
+        - name: Phase
+          type: string
+          jsonPath: .status.phase
+        - name: Reason
+          type: string
+          jsonPath: .status.reason
+        - name: Message
+          type: string
+          jsonPath: .status.message
+          priority: 1
+        - name: Age
+          type: date
+          jsonPath: .metadata.creationTimestamp
+      schema:
+        openAPIV3Schema:
+          type: object
+          description: Promotes a standby after the primary has failed, through this cluster's site. It reports the expected data loss in its status, and then waits to be confirmed with its own UID. A request is carried out once by each cluster in which it is created.
+          required:
+            - spec
+          properties:
+            apiVersion:
+              type: string
+            kind:
+              type: string
+            metadata:
+              type: object
+            spec:
+              type: object
+              properties:
+                plan:
+                  type: string
+                  description: The RecoveryPlan, in the same namespace.
+                  maxLength: 32
+                  pattern: ^[a-z](?:[a-z0-9-]*[a-z0-9])?$
+                to:
+                  type: string
+                  description: This cluster's site. If it is set, the request fails in any other cluster.
+                  maxLength: 32
+                  pattern: ^[a-z](?:[a-z0-9-]*[a-z0-9])?$
+                lost:
+                  type: array
+                  description: "Confirms that these sites are shut down: one of two, or a majority. Requires reason."
+                  minItems: 1
+                  maxItems: 50
+                  items:
+                    type: string
+                    maxLength: 32
+                    pattern: ^[a-z](?:[a-z0-9-]*[a-z0-9])?$
+                allowDataLoss:
+                  type: boolean
+                  description: Proceed even if the data loss may exceed the RPO objective. Requires reason.
+                reason:
+                  type: string
+                  description: The reason to record in the history. It also permits a failover from a primary that is still serving.
+                  minLength: 1
+                  maxLength: 256
+                dryRun:
+                  type: boolean
+                  description: Only report the expected data loss.
+              required:
+                - plan
+              x-kubernetes-validations:
+                - rule: self == oldSelf
+                  message: "a request cannot be changed: create another"
+                - rule: has(self.reason) || !(has(self.lost) || (has(self.allowDataLoss) && self.allowDataLoss))
+                  message: lost and allowDataLoss require a reason, which is recorded in the history
+            status:
+              type: object
+              properties:
+                phase:
+                  type: string
+                  description: Succeeded, Failed and Unknown are final. Unknown means that the operation may have had an effect.
+                  enum:
+                    - Pending
+                    - Running
+                    - Succeeded
+                    - Failed
+                    - Unknown
+                reason:
+                  type: string
+                  description: A machine-readable word.
+                message:
+                  type: string
+                  description: What is happening or has happened, and what to do.
+                output:
+                  type: string
+                  description: The end of the command's output.
+                podUid:
+                  type: string
+                  description: The site's pod on which the request acts.
+                jobName:
+                  type: string
+                  description: The Job that performs a restore, and the claim that receives its data.
+                expectedLoss:
+                  type: string
+                  description: What a failover is expected to lose.
+                estimatedState:
+                  type: string
+                  description: The workload's state when the loss was estimated. The failover is refused in any other.
+                confirmedBy:
+                  type: object
+                  description: The user who confirmed a failover.
+                  properties:
+                    name:
+                      type: string
+                    verified:
+                      type: boolean
+                      description: Whether the API server has checked the name.
+                  required:
+                    - name
+                    - verified
+                promotionTime:
+                  type: string
+                  description: When the operator saw that a failover had finished.
                 startTime:
                   type: string
                 completionTime:
@@ -2159,6 +2361,27 @@ spec:
                 jobName:
                   type: string
                   description: The Job that performs a restore, and the claim that receives its data.
+                expectedLoss:
+                  type: string
+                  description: What a failover is expected to lose.
+                estimatedState:
+                  type: string
+                  description: The workload's state when the loss was estimated. The failover is refused in any other.
+                confirmedBy:
+                  type: object
+                  description: The user who confirmed a failover.
+                  properties:
+                    name:
+                      type: string
+                    verified:
+                      type: boolean
+                      description: Whether the API server has checked the name.
+                  required:
+                    - name
+                    - verified
+                promotionTime:
+                  type: string
+                  description: When the operator saw that a failover had finished.
                 startTime:
                   type: string
                 completionTime:
@@ -2401,6 +2624,27 @@ spec:
                 jobName:
                   type: string
                   description: The Job that performs a restore, and the claim that receives its data.
+                expectedLoss:
+                  type: string
+                  description: What a failover is expected to lose.
+                estimatedState:
+                  type: string
+                  description: The workload's state when the loss was estimated. The failover is refused in any other.
+                confirmedBy:
+                  type: object
+                  description: The user who confirmed a failover.
+                  properties:
+                    name:
+                      type: string
+                    verified:
+                      type: boolean
+                      description: Whether the API server has checked the name.
+                  required:
+                    - name
+                    - verified
+                promotionTime:
+                  type: string
+                  description: When the operator saw that a failover had finished.
                 startTime:
                   type: string
                 completionTime:
@@ -2537,6 +2781,27 @@ spec:
                 jobName:
                   type: string
                   description: The Job that performs a restore, and the claim that receives its data.
+                expectedLoss:
+                  type: string
+                  description: What a failover is expected to lose.
+                estimatedState:
+                  type: string
+                  description: The workload's state when the loss was estimated. The failover is refused in any other.
+                confirmedBy:
+                  type: object
+                  description: The user who confirmed a failover.
+                  properties:
+                    name:
+                      type: string
+                    verified:
+                      type: boolean
+                      description: Whether the API server has checked the name.
+                  required:
+                    - name
+                    - verified
+                promotionTime:
+                  type: string
+                  description: When the operator saw that a failover had finished.
                 startTime:
                   type: string
                 completionTime:

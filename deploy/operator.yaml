@@ -177,6 +177,19 @@ rules:
   - apiGroups:
       - outlast.dev
     resources:
+      - failoverrequests
+    verbs:
+      - list
+      - watch
+  - apiGroups:
+      - outlast.dev
+    resources:
+      - failoverrequests/status
+    verbs:
+      - patch
+  - apiGroups:
+      - outlast.dev
+    resources:
       - backuprequests
     verbs:
       - list
@@ -213,6 +226,22 @@ rules:
       - restartrequests/status
     verbs:
       - patch
+  - apiGroups:
+      - admissionregistration.k8s.io
+    resources:
+      - validatingadmissionpolicies
+    resourceNames:
+      - outlast-failover-confirmation
+    verbs:
+      - get
+  - apiGroups:
+      - admissionregistration.k8s.io
+    resources:
+      - validatingadmissionpolicybindings
+    resourceNames:
+      - outlast-failover-confirmation
+    verbs:
+      - get
   - apiGroups:
       - batch
     resources:

@@ -12,6 +12,7 @@ rules:
     resources:
       - recoveryplans
       - switchoverrequests
+      - failoverrequests
       - backuprequests
       - restorerequests
       - restartrequests
@@ -34,6 +35,7 @@ rules:
     resources:
       - recoveryplans
       - switchoverrequests
+      - failoverrequests
       - backuprequests
       - restorerequests
       - restartrequests

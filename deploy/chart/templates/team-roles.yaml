@@ -13,6 +13,7 @@ rules:
     resources:
       - recoveryplans
       - switchoverrequests
+      - failoverrequests
       - backuprequests
       - restorerequests
       - restartrequests
@@ -35,6 +36,7 @@ rules:
     resources:
       - recoveryplans
       - switchoverrequests
+      - failoverrequests
       - backuprequests
       - restorerequests
       - restartrequests
