@@ -120,8 +120,9 @@ async function createDatabase({ exec, untilReady }: Awaited<ReturnType<typeof st
 test("three clusters: a manual failover, a forced recovery in the last one, and the others' return", async (t) => {
   await using clusters = await startClusters(t, ["paris", "frankfurt", "london"]);
   const { kubectl, failover, write, retry, statusIn } = clusters;
-  for (const site of ["frankfurt", "london"]) await clusters.apply(site, confirmationPolicy());
   await createDatabase(clusters);
+  for (const site of ["frankfurt", "london"])
+    await retry(`${site} has the policy`, () => clusters.apply(site, confirmationPolicy()));
   assert.equal(await write("london", 1), "1");
   const unneeded = await failover("london");
   assert.match(unneeded.output, /paris is still serving.*NOT_AGREED .*requires --reason/s);
