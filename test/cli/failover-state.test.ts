@@ -21,12 +21,12 @@ test("a dry run sends no request, and a failover is sent only in the state that 
   await writeFile(join(directory, "plan.yaml"), plan);
   await writeFile(join(directory, "token"), "a token\n");
   let epoch = 7;
-  const requests: unknown[] = [];
-  const frankfurt = createServer(async (request, response) => {
+  const requests: Promise<unknown>[] = [];
+  const frankfurt = createServer((request, response) => {
     const { status } = siteResponse("frankfurt", { leaseAgeMs: 9_000, ...withEpochRecord({ epoch }) });
     if (request.method !== "POST")
       return response.end(JSON.stringify(status.kind === "known" && status.value));
-    requests.push(await json(request));
+    requests.push(json(request));
     const ended = { id: "7-a", kind: "failover", step: null, proofs: [], ended: "done", endedBecause: null };
     return response.writeHead(202).end(JSON.stringify(ended));
   });
@@ -48,5 +48,5 @@ test("a dry run sends no request, and a failover is sent only in the state that 
   assert.match(stale.stderr, /WORKFLOW_REFUSED .* to epoch-8\/down\/frankfurt/);
   assert.equal(stale.code, 4);
   assert.equal(requests.length, 1);
-  assert.partialDeepStrictEqual(requests[0], { kind: "failover", lastEpoch: 7 });
+  assert.partialDeepStrictEqual(await requests[0], { kind: "failover", lastEpoch: 7 });
 });

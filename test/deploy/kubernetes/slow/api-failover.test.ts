@@ -100,7 +100,11 @@ const waitFor = (name: string, expected: string) =>
   );
 const confirm = (name: string, uid: string, user = "ada") =>
   cluster.kubectl([
-    ...[...TEAM, "annotate", "--overwrite", "failoverrequest", name],
+    ...TEAM,
+    "annotate",
+    "--overwrite",
+    "failoverrequest",
+    name,
     `outlast.dev/confirmed=${uid}`,
     `outlast.dev/confirmed-by=${user}`,
   ]);
@@ -142,7 +146,9 @@ async function applyPlan(name: string, example: string): Promise<void> {
     WAIT_MS,
     () =>
       kubectl([
-        ...["patch", "--namespace=outlast-sites", `pod/${siteNamespaceName("shop", name)}-0`],
+        "patch",
+        "--namespace=outlast-sites",
+        `pod/${siteNamespaceName("shop", name)}-0`,
         "--subresource=status",
         `--patch=${JSON.stringify({ status: { containerStatuses: [agent] } })}`,
       ]),

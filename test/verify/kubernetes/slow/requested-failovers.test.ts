@@ -78,7 +78,10 @@ async function startClusters(t: TestContext, sites: readonly string[], strategy:
         const { code, stdout, stderr } = await run(
           `clients/${plan.sites.find(({ name }) => name === site)?.region}`,
           [
-            ...[psql, "postgres://shop:secret@shop-rw/shop?connect_timeout=5", "-XAtq", "-vON_ERROR_STOP=1"],
+            psql,
+            "postgres://shop:secret@shop-rw/shop?connect_timeout=5",
+            "-XAtq",
+            "-vON_ERROR_STOP=1",
             "-cCREATE TABLE IF NOT EXISTS orders (id int PRIMARY KEY)",
             `-cINSERT INTO orders VALUES (${id}) ON CONFLICT DO NOTHING`,
             "-cSELECT string_agg(id::text, ',' ORDER BY id) FROM orders",
@@ -111,7 +114,10 @@ async function createDatabase({ exec, untilReady }: Awaited<ReturnType<typeof st
   await untilReady();
   await exec(
     "paris",
-    ...["outlast-as-user", "psql", `--host=${installedDataDirectory("shop")}/member/socket`, "-Upostgres"],
+    "outlast-as-user",
+    "psql",
+    `--host=${installedDataDirectory("shop")}/member/socket`,
+    "-Upostgres",
     "-cCREATE ROLE shop LOGIN PASSWORD 'secret'",
     "-cCREATE DATABASE shop OWNER shop",
   );

@@ -44,7 +44,11 @@ fi
 exec "$@"`;
 
 export const outlastAsUser = (...args: readonly string[]): readonly string[] => [
-  ...["sh", "-c", AS_USER, "sh", CERTIFICATES_DIRECTORY],
+  "sh",
+  "-c",
+  AS_USER,
+  "sh",
+  CERTIFICATES_DIRECTORY,
   "outlast",
   ...args,
 ];
