@@ -54,6 +54,7 @@ export function startOperator(
     readonly askClocks?: OperatorOptions["queryClocks"];
     readonly clock?: OperatorOptions["clock"];
     readonly queryBalancerOnly?: OperatorOptions["queryBalancerOnly"];
+    readonly exec?: KubernetesClient["exec"];
     readonly endsAfter?: (written: KubernetesObject) => boolean;
   } = {},
 ): RunningOperator {
@@ -61,6 +62,7 @@ export function startOperator(
   const stop = new AbortController();
   const api: KubernetesClient = {
     ...connected,
+    exec: more.exec ?? connected.exec,
     async apply(object, ...rest) {
       const answer = await connected.apply(object, ...rest);
       if (more.endsAfter?.(object) === true) stop.abort();
