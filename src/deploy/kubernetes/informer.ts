@@ -23,17 +23,27 @@ export interface Informer<T = KubernetesObject> extends AsyncDisposable {
   staleReason(): ConditionState | null;
 }
 
+export interface NamespaceList {
+  readonly names: readonly string[];
+  /** A namespace that refuses the list and has no plans is ignored, so that deleting it does not stall the others. */
+  hasPlans(namespace: string): boolean;
+}
+
+/** One namespace, several, or null for all. */
+export type WatchScope = string | NamespaceList | null;
+
 export interface InformerOptions<T = KubernetesObject> {
   readonly api: KubernetesClient;
   readonly kind: ResourceKind;
-  /** Null means all namespaces. */
-  readonly namespace: string | null;
+  readonly namespace: WatchScope;
   /** A label selector. The empty string matches all objects. */
   readonly selector: string;
   readonly clock: Clock;
   readonly log: Log;
   /** The cluster need not have this kind. The cache is then empty, and no warning is logged. */
   readonly mayBeMissing?: true;
+  /** The right to list this kind belongs to an optional feature, so a refusal is not logged. */
+  readonly mayBeForbidden?: true;
   /** Replaces the remedies that are written for the operator. */
   readonly explain?: typeof apiErrorCondition;
   /** Extracts what to cache of an object, or returns null to skip it. By default, the whole object is cached. */
@@ -78,8 +88,15 @@ class ApiError extends Error {
   }
 }
 
-const isMissing = (cause: unknown): boolean =>
-  cause instanceof ApiError && cause.condition.reason === "KindMissing";
+function isExpected(
+  cause: unknown,
+  { mayBeMissing, mayBeForbidden }: Pick<InformerOptions, "mayBeMissing" | "mayBeForbidden">,
+): boolean {
+  const reason = cause instanceof ApiError ? cause.condition.reason : null;
+  return (
+    (reason === "KindMissing" && mayBeMissing === true) || (reason === "Forbidden" && mayBeForbidden === true)
+  );
+}
 
 const unknownCondition = (message: string): ConditionState => ({
   status: "Unknown",
@@ -88,11 +105,41 @@ const unknownCondition = (message: string): ConditionState => ({
 });
 
 export function startInformer<T = KubernetesObject>(options: InformerOptions<T>): Informer<T> {
+  const { namespace: scope } = options;
+  const objects = new Map<string, T>();
+  if (scope === null || typeof scope === "string")
+    return startWatch({ ...options, namespace: scope }, objects, "");
+  const watches = [...new Set(scope.names)].map((namespace) => ({
+    namespace,
+    informer: startWatch({ ...options, namespace }, objects, `${namespace}/`),
+  }));
+  const firstReason = (method: "unsyncedReason" | "staleReason") => () =>
+    watches.flatMap(({ namespace, informer }) => {
+      const reason = informer[method]();
+      return reason === null || (reason.reason === "Forbidden" && !scope.hasPlans(namespace)) ? [] : [reason];
+    })[0] ?? null;
+  return {
+    objects,
+    firstListSettled: Promise.all(watches.map(({ informer }) => informer.firstListSettled)).then(
+      () => undefined,
+    ),
+    unsyncedReason: firstReason("unsyncedReason"),
+    staleReason: firstReason("staleReason"),
+    [Symbol.asyncDispose]: async () =>
+      void (await Promise.all(watches.map(({ informer }) => informer[Symbol.asyncDispose]()))),
+  };
+}
+
+/** Maintains those entries of `objects` whose keys begin with `keyPrefix`. */
+function startWatch<T>(
+  options: Omit<InformerOptions<T>, "namespace"> & { readonly namespace: string | null },
+  objects: Map<string, T>,
+  keyPrefix: string,
+): Informer<T> {
   const { api, kind, clock, log, onChange, explain = apiErrorCondition } = options;
   const path = resourcePath(kind, options.namespace);
   const selector = options.selector === "" ? "" : `&labelSelector=${encodeURIComponent(options.selector)}`;
   const reduce = options.reduce ?? ((resource: KubernetesObject) => resource as T);
-  const objects = new Map<string, T>();
   const stop = new AbortController();
   const { signal } = stop;
   const firstListSettled = Promise.withResolvers<void>();
@@ -127,11 +174,11 @@ export function startInformer<T = KubernetesObject>(options: InformerOptions<T>)
       }
       if (listed.size > OBJECTS_MAX) throw new RangeError(`more than ${OBJECTS_MAX} ${kind}s`);
       if (metadata.continue === undefined || metadata.continue === "") {
-        const deleted = [...objects].filter(([key]) => !listed.has(key));
+        const deleted = [...objects].filter(([key]) => key.startsWith(keyPrefix) && !listed.has(key));
         const updated = [...listed].filter(
           ([key, resource]) => options.reduce === undefined || !isDeepStrictEqual(objects.get(key), resource),
         );
-        objects.clear();
+        for (const [key] of deleted) objects.delete(key);
         for (const [key, resource] of listed) objects.set(key, resource);
         for (const [, resource] of [...deleted, ...updated]) onChange(resource);
         noteRecovery();
@@ -187,8 +234,7 @@ export function startInformer<T = KubernetesObject>(options: InformerOptions<T>)
         const message = errorMessage(cause);
         if (clock.nowMs() - startedMs > BACKOFF_MS.max) failures = 0;
         // Every watch breaks occasionally, so the first failure is not logged.
-        const isUnexpected = options.mayBeMissing !== true || !isMissing(cause);
-        if (failures > 0 && message !== lastWarning && isUnexpected) {
+        if (failures > 0 && message !== lastWarning && !isExpected(cause, options)) {
           log.warning(`cannot watch ${kind}s, using cached data: ${message}`);
           lastWarning = message;
         }

@@ -23,7 +23,7 @@ const PAGES_MAX = 40;
 export type NodesByAddress = (signal: AbortSignal) => Promise<ReadonlyMap<string, string> | ConditionState>;
 
 export function nodesByAddress(api: KubernetesClient, clock: Clock): NodesByAddress {
-  let names: ReadonlyMap<string, string> = new Map();
+  let names: ReadonlyMap<string, string> | ConditionState = new Map();
   let readMs = Number.NEGATIVE_INFINITY;
 
   async function read(signal: AbortSignal): Promise<KubernetesResponse | null> {
@@ -46,7 +46,11 @@ export function nodesByAddress(api: KubernetesClient, clock: Clock): NodesByAddr
   return async (signal) => {
     if (clock.nowMs() - readMs > REFRESH_MS) {
       const errorResponse = await read(signal);
-      if (errorResponse !== null) return apiErrorCondition("listing the cluster's nodes", errorResponse);
+      if (errorResponse === null) return names;
+      const problem = apiErrorCondition("listing the cluster's nodes", errorResponse);
+      // Only the host network comes with this right, so a refusal is usual, and is kept like a list.
+      if (problem.reason === "Forbidden") [names, readMs] = [problem, clock.nowMs()];
+      return problem;
     }
     return names;
   };

@@ -30,7 +30,7 @@ export interface OperatorProcessOptions extends CertificatesOption, ApiServerAcc
   readonly siteNamespace: string;
   readonly allow?: readonly PlanPermission[];
   readonly image: string;
-  readonly namespace?: string;
+  readonly namespace?: readonly string[];
   readonly storage: string;
   readonly storageClass?: string;
 }

@@ -29,7 +29,7 @@ export interface OperatorOptions
   /** The permissions that the plans of all namespaces have. */
   readonly allow: readonly PlanPermission[];
   /** Null means all namespaces. */
-  readonly namespace: string | null;
+  readonly namespace: readonly string[] | null;
   readonly log: Log;
   /** Sends this cluster's applications to one site's DNS server. */
   readonly sendOffer: SendOffer;
@@ -67,7 +67,9 @@ const PER_PLAN_MS = 50;
 const CONCURRENCY = 32;
 
 /** Runs until the signal aborts, then waits for the turns in progress. */
-export async function runOperator(options: OperatorOptions, signal: AbortSignal): Promise<void> {
+export async function runOperator(given: OperatorOptions, signal: AbortSignal): Promise<void> {
+  const hasPlans = (name: string) => [...states.keys()].some((key) => key.startsWith(`${name}/`));
+  const options = { ...given, namespace: given.namespace && { names: given.namespace, hasPlans } };
   const { api, clock, log, namespace, siteNamespace, resyncMs = RESYNC_MS } = options;
   const states = new Map<string, ReconcileState>();
   const running = new Set<Promise<void>>();
@@ -93,10 +95,7 @@ export async function runOperator(options: OperatorOptions, signal: AbortSignal)
     onChange: (object: KubernetesObject) => markChanged(planKeyOf(object)),
   };
   await using ownObjects = startSiteObjectCache({ ...watchOptions, namespace });
-  await using siteObjects =
-    namespace === null || namespace === siteNamespace
-      ? null
-      : startSiteObjectCache({ ...watchOptions, namespace: siteNamespace });
+  await using siteObjects = startSiteObjectCache({ ...watchOptions, namespace: siteNamespace });
   /** The last seen UID, generation and Outlast annotations of each plan. */
   const seen = new Map<string, string>();
   let traffic: TrafficController | null = null;
@@ -133,7 +132,7 @@ export async function runOperator(options: OperatorOptions, signal: AbortSignal)
     onChange: planChanged,
   });
   const nodes = nodesByAddress(api, clock);
-  const checkPermission = permissionCheck(api, clock, options.allow);
+  const checkPermission = permissionCheck(api, clock, options);
   await using trafficController = startTrafficController({
     ...options,
     permitted: checkPermission,
@@ -150,7 +149,7 @@ export async function runOperator(options: OperatorOptions, signal: AbortSignal)
   traffic = trafficController;
   const cluster: ReconcileContext = {
     ...options,
-    objectsIn: (name) => (name === siteNamespace ? siteObjects : null) ?? ownObjects,
+    objectsIn: (name) => (name === siteNamespace ? siteObjects : ownObjects),
     nodes,
     checkPermission,
     trafficConditions: trafficController.conditions,
@@ -160,6 +159,7 @@ export async function runOperator(options: OperatorOptions, signal: AbortSignal)
   await using _requests = startRequestController({
     ...options,
     plans,
+    checkPermission,
     async queryWorkload(resource, requestSignal) {
       const parsed = parsePlanResource(resource);
       const memory = states.get(objectKey(resource))?.memory ?? newPlanMemory();
@@ -204,7 +204,7 @@ export async function runOperator(options: OperatorOptions, signal: AbortSignal)
   }
 
   await Promise.race([
-    Promise.all([ownObjects.firstListSettled, siteObjects?.firstListSettled]),
+    Promise.all([ownObjects.firstListSettled, siteObjects.firstListSettled]),
     whenAborted(signal),
   ]);
   while (!signal.aborted) {

@@ -35,7 +35,11 @@ export function build(): Command {
       "--site <site>",
       "this cluster's site (default: in each plan, the site whose address belongs to a node)",
     )
-    .option("--namespace <namespace>", "watch only this namespace (default: all)")
+    .option(
+      "--namespace <namespace>",
+      "watch only this namespace; repeatable (default: all)",
+      (name: string, earlier: readonly string[] = []) => [...earlier, name],
+    )
     .option(
       "--site-namespace <namespace>",
       "namespace for the pods of plans with spec.eastWest",

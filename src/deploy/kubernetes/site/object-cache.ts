@@ -1,8 +1,9 @@
-// Caches the claims, StatefulSets and pods that the operator has created in one namespace, or in all.
+// Caches the claims, StatefulSets and pods that the operator has created in some namespaces, or in all.
+// The rights to list them are optional. A plan that needs them reports a refusal in its conditions.
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import type { KubernetesClient, ResourceKind } from "../api-client.ts";
-import { startInformer } from "../informer.ts";
+import { startInformer, type WatchScope } from "../informer.ts";
 import {
   type ConditionState,
   FIELD_MANAGER,
@@ -21,8 +22,7 @@ export interface SiteObjectCache {
 
 export interface SiteObjectCacheOptions {
   readonly api: KubernetesClient;
-  /** Null means all namespaces. */
-  readonly namespace: string | null;
+  readonly namespace: WatchScope;
   readonly clock: Clock;
   readonly log: Log;
   readonly onChange: (object: KubernetesObject) => void;
@@ -33,7 +33,7 @@ export function startSiteObjectCache(
   options: SiteObjectCacheOptions,
 ): SiteObjectCache & AsyncDisposable & { readonly firstListSettled: Promise<unknown> } {
   const selector = `${OPERATOR_LABELS.manager}=${FIELD_MANAGER}`;
-  const watch = (kind: ResourceKind) => startInformer({ ...options, kind, selector });
+  const watch = (kind: ResourceKind) => startInformer({ ...options, kind, selector, mayBeForbidden: true });
   const informers = [watch("PersistentVolumeClaim"), watch("StatefulSet"), watch("Pod")] as const;
   const [claims, workloads, pods] = informers;
   return {

@@ -7,7 +7,7 @@ import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { type KubernetesClient, type ResourceKind, resourcePath } from "../api-client.ts";
 import { apiErrorCondition } from "../api-errors.ts";
-import type { Informer } from "../informer.ts";
+import type { Informer, NamespaceList } from "../informer.ts";
 import { FIELD_MANAGER, OPERATOR_LABELS } from "../kubernetes-object.ts";
 import { passScheduler } from "../traffic/pass-scheduler.ts";
 import { isConfirmedAbsent } from "./confirmed-absent.ts";
@@ -17,8 +17,8 @@ export interface OrphanCollectorOptions {
   readonly api: KubernetesClient;
   readonly clock: Clock;
   readonly log: Log;
-  /** The namespace whose plans this operator watches, or null for all. */
-  readonly namespace: string | null;
+  /** The namespaces whose plans this operator watches, or null for all. */
+  readonly namespace: NamespaceList | null;
   readonly siteNamespace: string;
   readonly plans: Informer;
 }
@@ -35,6 +35,7 @@ const KINDS: readonly ResourceKind[] = [
   "StatefulSet",
   "Service",
   "PodDisruptionBudget",
+  "NetworkPolicy",
   "ConfigMap",
   "Secret",
 ];
@@ -81,7 +82,8 @@ export function startOrphanCollector(options: OrphanCollectorOptions): OrphanCol
   }
 
   async function collect(): Promise<void> {
-    const watched = PLAN_NAMESPACE_LABEL + (options.namespace === null ? "" : `=${options.namespace}`);
+    const watched =
+      PLAN_NAMESPACE_LABEL + (options.namespace === null ? "" : ` in (${options.namespace.names.join()})`);
     const listed = await api.get(listPath("Secret", watched), signal);
     // Without deploy/site-namespace.yaml there are no such sites. A plan that needs one reports the permission.
     if (listed.status === 403) return;

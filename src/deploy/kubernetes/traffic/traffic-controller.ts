@@ -12,7 +12,7 @@ import type { Log } from "../../../platform/runtime/log.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { KubernetesClient, ResourceKind } from "../api-client.ts";
 import { findDeclaredSite, findLocalSite } from "../site/admission.ts";
-import { startInformer, type Informer } from "../informer.ts";
+import { startInformer, type Informer, type WatchScope } from "../informer.ts";
 import type { KubernetesObject, ConditionState } from "../kubernetes-object.ts";
 import type { NodesByAddress } from "../nodes.ts";
 import type { PermissionCheck } from "../teams/permission-check.ts";
@@ -28,8 +28,7 @@ import { offeredCondition } from "./offered-condition.ts";
 
 export interface TrafficControllerOptions {
   readonly api: KubernetesClient;
-  /** Null means all namespaces. */
-  readonly namespace: string | null;
+  readonly namespace: WatchScope;
   readonly clock: Clock;
   readonly log: Log;
   readonly sendOffer: SendOffer;

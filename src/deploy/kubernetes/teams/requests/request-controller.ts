@@ -5,7 +5,7 @@ import type { Clock } from "../../../../platform/runtime/clock.ts";
 import { errorMessage } from "../../../../platform/runtime/error-message.ts";
 import type { Log } from "../../../../platform/runtime/log.ts";
 import { apiErrorCondition } from "../../api-errors.ts";
-import { type Informer, objectKey, startInformer } from "../../informer.ts";
+import { type Informer, objectKey, startInformer, type WatchScope } from "../../informer.ts";
 import type { KubernetesObject } from "../../kubernetes-object.ts";
 import { passScheduler } from "../../traffic/pass-scheduler.ts";
 import { sitePlacement } from "../placement.ts";
@@ -28,8 +28,7 @@ import { stepRestore } from "./restore.ts";
 export interface RequestControllerOptions extends RequestContext {
   readonly clock: Clock;
   readonly log: Log;
-  /** Null means all namespaces. */
-  readonly namespace: string | null;
+  readonly namespace: WatchScope;
   readonly siteNamespace: string;
   readonly plans: Informer;
 }
@@ -76,6 +75,7 @@ export function startRequestController(options: RequestControllerOptions): Async
       clock,
       log,
       mayBeMissing: true,
+      mayBeForbidden: true,
       reduce: (request) => (isFinished(requestStatusOf(request)?.phase) ? null : request),
       onChange({ metadata }) {
         dueMs.delete(metadata.uid ?? "");
