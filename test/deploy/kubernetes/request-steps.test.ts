@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { parse } from "yaml";
 import type { KubernetesClient } from "../../../src/deploy/kubernetes/api-client.ts";
 import type { KubernetesObject } from "../../../src/deploy/kubernetes/kubernetes-object.ts";
+import { UNRESTRICTED } from "../../../src/deploy/kubernetes/teams/permissions.ts";
 import { SITE_NAMESPACE, sitePlacement } from "../../../src/deploy/kubernetes/teams/placement.ts";
 import { stepBackup, stepSwitchover } from "../../../src/deploy/kubernetes/teams/requests/pod-command.ts";
 import type { RequestProgress } from "../../../src/deploy/kubernetes/teams/requests/request-status.ts";
@@ -82,6 +83,8 @@ function taskOf<Spec>(
   return {
     api: api as KubernetesClient,
     image: "outlast",
+    site: "paris",
+    checkPermission: async () => UNRESTRICTED,
     storage: { size: "1Gi", className: null },
     queryWorkload: async () => ({
       status: "Unknown" as const,

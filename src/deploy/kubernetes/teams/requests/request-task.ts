@@ -5,6 +5,7 @@ import { apiErrorCondition } from "../../api-errors.ts";
 import type { ConditionState, KubernetesObject } from "../../kubernetes-object.ts";
 import type { SiteStorage } from "../../site/claim.ts";
 import { checkClaimOwner } from "../claim-owner.ts";
+import type { PermissionCheck } from "../permission-check.ts";
 import { type SitePlacement, usesPodNetwork } from "../placement.ts";
 import { progress, type RequestProgress, type RequestStatus } from "./request-status.ts";
 
@@ -12,6 +13,9 @@ export interface RequestContext {
   readonly api: KubernetesClient;
   readonly image: string;
   readonly storage: SiteStorage;
+  /** The operator's --site. */
+  readonly site: string | null;
+  readonly checkPermission: PermissionCheck;
   /** Queries the agents of a plan now. Returns why if that is impossible. */
   readonly queryWorkload: (
     plan: KubernetesObject,

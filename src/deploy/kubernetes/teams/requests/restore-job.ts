@@ -21,6 +21,7 @@ export interface RestoreJobOptions {
   readonly plan: Plan & { readonly backup: BackupSpec };
   readonly image: string;
   readonly storage: SiteStorage;
+  readonly serviceAccountName?: string | undefined;
 }
 
 const VOLUME = INSTALL_PATHS.state;
@@ -112,7 +113,7 @@ function buildContainers(options: RestoreJobOptions): object {
 
 /** Returns the claim and the Job, in the order in which to create them. */
 export function buildRestoreObjects(options: RestoreJobOptions): readonly KubernetesObject[] {
-  const { request, plan, storage } = options;
+  const { request, plan, storage, serviceAccountName } = options;
   const name = restoreJobName(request);
   const labels = {
     [OPERATOR_LABELS.name]: "outlast-restore",
@@ -123,6 +124,7 @@ export function buildRestoreObjects(options: RestoreJobOptions): readonly Kubern
   const metadata = { name, namespace, labels, ownerReferences: planOwnerReferences(request) };
   const pod = {
     restartPolicy: "Never",
+    ...(serviceAccountName === undefined ? {} : { serviceAccountName }),
     automountServiceAccountToken: false,
     enableServiceLinks: false,
     securityContext: {

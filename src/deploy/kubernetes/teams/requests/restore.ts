@@ -6,6 +6,7 @@ import { type KubernetesObject, OPERATOR_ANNOTATIONS } from "../../kubernetes-ob
 import { parsePlanResource } from "../../plan-cache.ts";
 import { invalidPlanCondition } from "../../site/admission.ts";
 import { latestWarning } from "../../site/warning-events.ts";
+import { localServiceAccount } from "../site-permissions.ts";
 import type { RequestSpec } from "./request-kinds.ts";
 import { expired, progress, type RequestProgress } from "./request-status.ts";
 import { blocked, type RequestTask } from "./request-task.ts";
@@ -50,12 +51,24 @@ function restoreObjects(task: RestoreTask): readonly KubernetesObject[] | Reques
     size: spec.storage ?? annotations[OPERATOR_ANNOTATIONS.storage] ?? task.storage.size,
     className: annotations[OPERATOR_ANNOTATIONS.storageClass] ?? task.storage.className,
   };
-  return buildRestoreObjects({ request, spec, plan: { ...plan, backup }, image, storage });
+  const serviceAccountName = localServiceAccount(task.plan, task.site);
+  return buildRestoreObjects({
+    request,
+    spec,
+    plan: { ...plan, backup },
+    image,
+    storage,
+    serviceAccountName,
+  });
 }
 
 async function createJob(task: RestoreTask, jobName: string): Promise<RequestProgress> {
   const objects = restoreObjects(task);
   if ("phase" in objects) return objects;
+  if (localServiceAccount(task.plan, task.site) !== undefined) {
+    const permitted = await task.checkPermission(task.plan, task.signal);
+    if (permitted.status !== "True") return blocked(task, permitted);
+  }
   if (task.runningStatus === null)
     return { ...progress("Running", "Starting", `creating Job ${jobName}`), jobName };
   for (const object of objects) {
