@@ -49,6 +49,8 @@ export interface SiteKubernetesSettings {
   readonly tolerations?: readonly PodToleration[] | undefined;
   readonly priorityClassName?: string | undefined;
   readonly imagePullSecrets?: readonly { readonly name: string }[] | undefined;
+  readonly serviceAccountName?: string | undefined;
+  readonly clientNamespaces?: readonly string[] | undefined;
   readonly disruptionBudget?: boolean | undefined;
   readonly endpointService?: ServiceSettings | undefined;
   readonly dnsService?: DnsServiceSettings | undefined;

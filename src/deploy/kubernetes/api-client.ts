@@ -34,6 +34,8 @@ const RESOURCES = {
   PodDisruptionBudget: "/apis/policy/v1 poddisruptionbudgets",
   ClusterRole: "/apis/rbac.authorization.k8s.io/v1 clusterroles",
   Namespace: "/api/v1 namespaces",
+  ServiceAccount: "/api/v1 serviceaccounts",
+  NetworkPolicy: "/apis/networking.k8s.io/v1 networkpolicies",
   Secret: "/api/v1 secrets",
   ConfigMap: "/api/v1 configmaps",
   PersistentVolume: "/api/v1 persistentvolumes",

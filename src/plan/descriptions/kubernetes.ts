@@ -74,6 +74,14 @@ export const KUBERNETES_KEYS: KeyDescriptions = {
   [`${BASE}.priorityClassName`]: keyDescription("The PriorityClass of the site's pod and gateway pods."),
   [`${BASE}.imagePullSecrets`]: keyDescription("The credentials for pulling the image."),
   [`${BASE}.imagePullSecrets[].name`]: keyDescription("A Secret in the namespace of the site's pod."),
+  [`${BASE}.serviceAccountName`]: keyDescription(
+    "The ServiceAccount of the site's pod, in that pod's namespace. Backups and DNS providers without a credentials file use its cloud identity. A restore uses the ServiceAccount of the same name in the plan's namespace. No pod gets a token for the Kubernetes API.",
+    "`default`",
+  ),
+  [`${BASE}.clientNamespaces`]: keyDescription(
+    "With `eastWest`: the namespaces whose pods may connect to `PLAN-rw` and `PLAN-ro`, besides the plan's own. The operator creates a NetworkPolicy at once, which has no effect unless the cluster's network plugin enforces policies.",
+    "every source",
+  ),
   [`${BASE}.disruptionBudget`]: keyDescription(
     "Whether PodDisruptionBudgets hold back a node drain until the workload can spare this site, and until another gateway pod is ready. The `Evictable` condition shows the reason for a wait. Set it to false in a cluster with one node, and if an outage is better than a blocked drain.",
     "true",

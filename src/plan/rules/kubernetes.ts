@@ -31,6 +31,11 @@ function settingRules(plan: Plan, settings: SiteKubernetesSettings, path: PlanPa
       .filter((key) => !AFFINITY_KEYS.includes(key))
       .map((key) => ruleError([...path, "affinity", key], `unknown key: use ${AFFINITY_KEYS.join(", ")}`)),
     ...errorIf(
+      settings.clientNamespaces !== undefined && plan.eastWest === undefined,
+      "clientNamespaces",
+      "only a plan with spec.eastWest has gateway pods, so no connection would be refused: remove this key",
+    ),
+    ...errorIf(
       endpointService !== undefined && plan.eastWest === undefined,
       "endpointService",
       "this Service belongs to the tunnel, but the plan has no spec.eastWest: remove this key",

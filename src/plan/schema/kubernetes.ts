@@ -9,6 +9,7 @@ import { text } from "./scalars.ts";
 const QUANTITY_PATTERN = /^(?:\d+(?:\.\d*)?|\.\d+)(?:[KMGTPE]i|[numkMGTPE]|[eE][+-]?\d+)?$/;
 const TOLERATIONS_MAX = 64;
 const PULL_SECRETS_MAX = 16;
+const CLIENT_NAMESPACES_MAX = 64;
 
 const isQuantity = (value: unknown): boolean =>
   (typeof value === "string" || typeof value === "number") && QUANTITY_PATTERN.test(String(value));
@@ -64,6 +65,11 @@ const siteKeys = {
   imagePullSecrets: z
     .array(z.strictObject({ name: objectName("a Secret") }))
     .max(PULL_SECRETS_MAX, { error: `expected at most ${PULL_SECRETS_MAX} secrets` })
+    .optional(),
+  serviceAccountName: objectName("a ServiceAccount").optional(),
+  clientNamespaces: z
+    .array(text("the name of a namespace", /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/))
+    .max(CLIENT_NAMESPACES_MAX, { error: `expected at most ${CLIENT_NAMESPACES_MAX} namespaces` })
     .optional(),
   disruptionBudget: z.boolean(expected("true or false")).optional(),
   endpointService: z.strictObject(serviceKeys).optional(),

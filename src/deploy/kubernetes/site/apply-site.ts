@@ -12,12 +12,14 @@ import { checkClaimOwner } from "../teams/claim-owner.ts";
 import { type SitePlacement, sitePlacement } from "../teams/placement.ts";
 import { copySecrets } from "../teams/secret-copies.ts";
 import { findDeclaredSite, findLocalSite, networkChangedCondition, ownershipConflict } from "./admission.ts";
+import { applyClientPolicy } from "./client-policy.ts";
 import { buildEndpointService, clusterAddressOf, lacksEndpoints } from "./endpoint-service.ts";
 import { buildGateways } from "./gateways.ts";
 import { buildSiteObjects, podPlanText, type SiteObjects, type SiteObjectsOptions } from "./objects.ts";
 import { podPlan, runningPlan } from "./observed-pod.ts";
 import { hasOverlayAnnotations, overlayAnnotations, overlayChangedCondition } from "./overlay-binding.ts";
 import { runningCondition } from "./running-condition.ts";
+import { checkServiceAccount } from "./service-account.ts";
 import { explainWithEvents } from "./warning-events.ts";
 
 export interface LocalSiteResult {
@@ -190,10 +192,15 @@ export async function applyLocalSite(turn: PlanTurn, plan: Plan): Promise<LocalS
   const refusal =
     (node === null
       ? await copySecrets(api, { resource, placement, workload: objects.workload }, signal)
-      : null) ?? (await applySiteObjects(turn, options, objects, endpoint === null ? [] : [endpoint]));
+      : null) ??
+    (await checkServiceAccount(turn.writer, options)) ??
+    (await applySiteObjects(turn, options, objects, endpoint === null ? [] : [endpoint]));
   if (refusal !== null) return { site, condition: refusal, isApplied: false };
   const gateways =
-    endpoint === null ? null : await applyGateways(turn, options, endpoint, objects.templateDigest);
+    endpoint === null
+      ? null
+      : ((await applyClientPolicy(turn.writer, options)) ??
+        (await applyGateways(turn, options, endpoint, objects.templateDigest)));
   const observed = { workload: cache.workloads.get(key) ?? null, pod: cache.pods.get(`${key}-0`) ?? null };
   const claim = cache.claims.get(key) ?? null;
   const condition =

@@ -19,6 +19,12 @@ export const lacksEndpoints = ({ sites }: Plan): boolean =>
 export const isSameEndpoint = (site: string, one: Plan, other: Plan): boolean =>
   isDeepStrictEqual(siteOf(one, site).endpoint, siteOf(other, site).endpoint);
 
+export const ENDPOINT_SERVICE_SUFFIX = "-endpoint";
+
+export const endpointServiceType = (plan: Plan, site: string) =>
+  siteKubernetes(plan, site).endpointService?.type ??
+  (siteOf(plan, site).endpoint !== undefined || lacksEndpoints(plan) ? "LoadBalancer" : "ClusterIP");
+
 function servicePort(plan: Plan, site: string): { readonly port: number; readonly nodePort?: number } {
   const { endpoint } = siteOf(plan, site);
   if (endpoint === undefined) return { port: EAST_WEST_PORT };
@@ -39,7 +45,7 @@ export function buildEndpointService(
   const { plan, site } = deployed;
   const { endpoint } = siteOf(plan, site);
   const settings = siteKubernetes(plan, site).endpointService ?? {};
-  const { type = endpoint !== undefined || lacksEndpoints(plan) ? "LoadBalancer" : "ClusterIP" } = settings;
+  const type = endpointServiceType(plan, site);
   const [desired, current] = [servicePort(plan, site), servicePort(runningPlan, site)];
   const ports =
     desired.port === current.port
@@ -56,7 +62,7 @@ export function buildEndpointService(
     ...plain
   } = settings;
   // The default traffic policy lets every node forward, so the load balancer need not notice that the pod has moved.
-  return buildSiteService(deployed, "-endpoint", type === "LoadBalancer" ? settings : plain, {
+  return buildSiteService(deployed, ENDPOINT_SERVICE_SUFFIX, type === "LoadBalancer" ? settings : plain, {
     type,
     ...(familyOf(endpoint?.host ?? "") === 6 ? { ipFamilies: ["IPv6"] } : {}),
     ports: ports.map((each) => ({ ...each, targetPort: current.port, protocol: "UDP" })),

@@ -176,10 +176,12 @@ function networkSpec(options: SitePodOptions): object {
 export function buildSitePod(options: SitePodOptions): PodTemplate {
   const { plan, placement, node } = options;
   const { secrets } = placement;
+  const { serviceAccountName } = siteKubernetes(plan, options.site);
   return {
     metadata: podMetadata(options),
     spec: {
       ...commonPodSpec(options),
+      ...(serviceAccountName === undefined ? {} : { serviceAccountName }),
       ...networkSpec(options),
       ...siteScheduling(options, node),
       terminationGracePeriodSeconds: TERMINATION_GRACE_S,

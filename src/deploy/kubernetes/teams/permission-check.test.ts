@@ -16,7 +16,11 @@ function checkWith(responses: Record<"role" | "namespace", { status: number; bod
     ...responses[path.includes("/clusterroles/") ? "role" : "namespace"],
     retryAfterMs: null,
   });
-  const check = permissionCheck({ get }, { nowMs: () => 0 }, []);
+  const check = permissionCheck(
+    { get },
+    { nowMs: () => 0 },
+    { allow: [], site: null, siteNamespace: "sites" },
+  );
   return async (resourceVersion = "1", earlierReason = "Unrestricted") => {
     const metadata = { name: "shop", namespace: "team", resourceVersion };
     const status = { conditions: [{ type: "Permitted", reason: earlierReason }] };

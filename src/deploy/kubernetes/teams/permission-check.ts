@@ -1,4 +1,5 @@
 // Reads what an administrator has decided: whether teams may write plans, and what each namespace is permitted.
+import * as z from "zod";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { type KubernetesClient, type KubernetesResponse, resourcePath } from "../api-client.ts";
 import { apiErrorCondition } from "../api-errors.ts";
@@ -8,11 +9,13 @@ import {
   ALLOW_ANNOTATION,
   type PlanPermission,
   permittedCondition,
+  type RequiredPermission,
   requiredPermissions,
   TEAM_ROLE,
   UNRESTRICTED,
   wasRefused,
 } from "./permissions.ts";
+import { localSitePermissions } from "./site-permissions.ts";
 
 /** Returns the plan's `Permitted` condition. The plan may be applied only if its status is "True". */
 export type PermissionCheck = (resource: KubernetesObject, signal: AbortSignal) => Promise<ConditionState>;
@@ -20,10 +23,20 @@ export type PermissionCheck = (resource: KubernetesObject, signal: AbortSignal) 
 /** An administrator's change takes effect within this time. */
 const CACHE_MS = 2_000;
 
+export interface PermissionOptions {
+  /** The permissions that the plans of all namespaces have. */
+  readonly allow: readonly PlanPermission[];
+  /** The operator's --site. */
+  readonly site: string | null;
+  readonly siteNamespace: string;
+}
+
+const loadBalancer = z.object({ spec: z.object({ type: z.literal("LoadBalancer") }) });
+
 export function permissionCheck(
   api: Pick<KubernetesClient, "get">,
   clock: Pick<Clock, "nowMs">,
-  granted: readonly PlanPermission[],
+  { allow: granted, site, siteNamespace }: PermissionOptions,
 ): PermissionCheck {
   const cache = new Map<string, { readonly atMs: number; readonly response: KubernetesResponse }>();
 
@@ -37,9 +50,27 @@ export function permissionCheck(
     return response;
   }
 
+  /** Earlier releases created load balancers without a permission. A team cannot create one in the site namespace. */
+  async function withoutExistingLoadBalancers(
+    required: readonly RequiredPermission[],
+    signal: AbortSignal,
+  ): Promise<readonly RequiredPermission[] | ConditionState> {
+    const remaining: RequiredPermission[] = [];
+    for (const each of required) {
+      if (each.service !== undefined) {
+        const response = await read(resourcePath("Service", siteNamespace, each.service), "", signal);
+        if (response.status !== 200 && response.status !== 404)
+          return apiErrorCondition(`Service ${each.service}`, response);
+        if (loadBalancer.safeParse(response.body).success) continue;
+      }
+      remaining.push(each);
+    }
+    return remaining;
+  }
+
   return async (resource, signal) => {
     const { namespace = "default", uid, resourceVersion } = resource.metadata;
-    const required = requiredPermissions(resource);
+    const required = [...requiredPermissions(resource), ...localSitePermissions(resource, site)];
     const globalCondition = permittedCondition(required, { namespace, granted, annotation: "" });
     if (globalCondition.status === "True") return globalCondition;
     // Otherwise removing the teams' role would start every plan that has been refused.
@@ -55,11 +86,14 @@ export function permissionCheck(
       if (role.status !== 200) return apiErrorCondition(`ClusterRole ${TEAM_ROLE}`, role);
     }
     const response = await read(resourcePath("Namespace", null, namespace), "", signal);
-    if (response.status !== 200) {
-      const problem = apiErrorCondition(`Namespace ${namespace}`, response);
-      return staysRefused ? { ...problem, reason: globalCondition.reason } : problem;
-    }
+    const undecided = (problem: ConditionState) =>
+      staysRefused ? { ...problem, reason: globalCondition.reason } : problem;
+    if (response.status !== 200) return undecided(apiErrorCondition(`Namespace ${namespace}`, response));
     const annotation = (response.body as KubernetesObject).metadata.annotations?.[ALLOW_ANNOTATION] ?? "";
-    return permittedCondition(required, { namespace, granted, annotation });
+    const grants = { namespace, granted, annotation };
+    const condition = permittedCondition(required, grants);
+    if (condition.status === "True") return condition;
+    const remaining = await withoutExistingLoadBalancers(required, signal);
+    return "reason" in remaining ? undecided(remaining) : permittedCondition(remaining, grants);
   };
 }

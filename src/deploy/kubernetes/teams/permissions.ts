@@ -28,12 +28,19 @@ export const PLAN_PERMISSIONS = {
   "service-settings": "The `annotations` and `loadBalancerIP` of Services, under `spec.kubernetes`",
   "shared-objects":
     "`imagePullSecrets` and `geographyClaim`, which can name any such object in the site namespace",
+  "load-balancer":
+    "Creating a Service of type `LoadBalancer`, which `endpointService` is by default. A load balancer that the site already has needs no permission",
+  "service-account:NAME":
+    "`serviceAccountName: NAME`, which gives the site's pod and its restores that account's cloud identity",
   "external-dns": "The annotation `outlast.dev/external-dns`, which can publish another team's DNS names",
 } as const;
-export type PlanPermission = keyof typeof PLAN_PERMISSIONS;
+export type PlanPermission = keyof typeof PLAN_PERMISSIONS | `service-account:${string}`;
+
+/** Each account is a permission of its own, because the site namespace holds those of all teams. */
+export const SERVICE_ACCOUNT_PERMISSION = /^service-account:[a-z0-9]([a-z0-9.-]*[a-z0-9])?$/;
 
 export const isPlanPermission = (name: string): name is PlanPermission =>
-  Object.hasOwn(PLAN_PERMISSIONS, name);
+  name.includes(":") ? SERVICE_ACCOUNT_PERMISSION.test(name) : Object.hasOwn(PLAN_PERMISSIONS, name);
 
 export const splitPermissions = (text: string): readonly string[] =>
   text.split(/[\s,]+/).filter((name) => name !== "");
@@ -42,6 +49,8 @@ export interface RequiredPermission {
   readonly permission: PlanPermission;
   /** The setting that requires it. */
   readonly setting: string;
+  /** A Service in the site namespace. If it is a load balancer already, the permission is not needed. */
+  readonly service?: string;
 }
 
 const KUBERNETES = String.raw`^spec\.kubernetes\.(?:sites\.[^.]+\.)?`;
