@@ -135,7 +135,16 @@ const kubectl = async (...args: string[]) => {
   assert.equal(code, 0, stderr);
   return stdout.trim();
 };
-await kubectl("apply", "--server-side", "-f", "deploy/crd.yaml", "-f", "deploy/operator.yaml");
+await kubectl(
+  "apply",
+  "--server-side",
+  "-f",
+  "deploy/crd.yaml",
+  "-f",
+  "deploy/operator.yaml",
+  "-f",
+  "deploy/host-network.yaml",
+);
 await kubectl("wait", "--for=condition=Established", "crd/recoveryplans.outlast.dev", "--timeout=30s");
 await kubectl("create", "namespace", NAMESPACE);
 const fillingFromMs = clock.nowMs();

@@ -1,6 +1,6 @@
 // Translates an API server error into a cause and a remedy. Pure.
 import * as z from "zod";
-import { type ConditionState, falseCondition } from "./kubernetes-object.ts";
+import { type ConditionState, FIELD_MANAGER, falseCondition } from "./kubernetes-object.ts";
 
 /** The Kubernetes `Status` object. All fields are optional, because some responses have only a status code. */
 const statusSchema = z.object({
@@ -32,6 +32,25 @@ export const restrictedEndpointsRemedy = (serverMessage: string): string | null 
     ? "OpenShift requires a further permission: an administrator must let this service account create endpointslices/restricted in the API group discovery.k8s.io"
     : null;
 
+/** The ClusterRole that an administrator binds to the operator in each namespace whose plans it may run. */
+export const PLAN_NAMESPACE_ROLE = `${FIELD_MANAGER}-plans`;
+
+const RBAC_REFUSAL =
+  /"system:serviceaccount:(?<account>[^"]+)" cannot \w+ resource "(?<resource>[^"]+)"(?:.* in the namespace "(?<namespace>[^"]+)")?/;
+
+function forbiddenRemedy(serverMessage: string): string {
+  if (/ValidatingAdmissionPolicy 'outlast-/.test(serverMessage))
+    return "An administrator must give the policy the operator's image: apply deploy/admission-policy.yaml with it, or upgrade the chart";
+  const { account, resource, namespace } = RBAC_REFUSAL.exec(serverMessage)?.groups ?? {};
+  if (resource === "nodes")
+    return "A site without spec.eastWest needs the host network, which an administrator enables with the Helm value hostNetwork, or with deploy/host-network.yaml";
+  const restore =
+    "the operator's RBAC permissions: enable the feature in the chart, or run kubectl apply -f deploy/operator.yaml, and -f deploy/site-namespace.yaml for a plan with spec.eastWest";
+  return namespace === undefined
+    ? `Restore ${restore}`
+    : `If ${namespace} is the plan's namespace, an administrator must add it to the Helm value namespaces, or run: kubectl create rolebinding ${FIELD_MANAGER} --clusterrole=${PLAN_NAMESPACE_ROLE} --serviceaccount=${account} --namespace=${namespace}. Otherwise, or if that is done, restore ${restore}`;
+}
+
 /** `objectName` names the object, such as "StatefulSet outlast-ledger". */
 export function apiErrorCondition(
   objectName: string,
@@ -58,10 +77,7 @@ export function apiErrorCondition(
   if (openShiftRemedy !== null)
     return falseCondition("Forbidden", `${objectName}: ${serverMessage}. ${openShiftRemedy}`);
   if (status === 403)
-    return falseCondition(
-      "Forbidden",
-      `${objectName}: ${serverMessage}. Restore the operator's RBAC permissions: kubectl apply -f deploy/operator.yaml, and -f deploy/site-namespace.yaml for a plan with spec.eastWest`,
-    );
+    return falseCondition("Forbidden", `${objectName}: ${serverMessage}. ${forbiddenRemedy(serverMessage)}`);
   const conflicts = causes.filter(({ reason }) => reason === "FieldManagerConflict");
   if (conflicts.length > 0)
     return falseCondition(

@@ -8,7 +8,7 @@ export const TUN_VOLUME = { name: "tun", emptyDir: { medium: "Memory", sizeLimit
 /** For the container that runs the tunnel. */
 export const TUN_MOUNT = { name: TUN_VOLUME.name, mountPath: "/dev/net" } as const;
 /** The init container has the node's /dev, so it mounts the volume elsewhere. */
-const TUN_DIRECTORY = "/run/outlast/tun";
+export const TUN_DIRECTORY = "/run/outlast/tun";
 
 export interface PodNeeds {
   /** The pod runs an agent. */
@@ -43,6 +43,7 @@ export function preparePodContainer(image: string, { fence, forwarding, tun }: P
 const confinedTo = (...add: readonly string[]) => ({
   allowPrivilegeEscalation: false,
   capabilities: { drop: ["ALL"], add },
+  seccompProfile: { type: "RuntimeDefault" },
 });
 
 /** The entrypoint needs these to switch to the image's user, and keeps only DAC_OVERRIDE. */
@@ -58,6 +59,15 @@ const CONTAINER_ROLES = {
   network: { runsDatabase: false, securityContext: confinedTo("NET_ADMIN") },
   dns: { runsDatabase: false, securityContext: confinedTo("NET_BIND_SERVICE", "DAC_OVERRIDE") },
 } as const;
+
+/** Every capability that a container has without being privileged. */
+export const CONTAINER_CAPABILITIES: readonly string[] = [
+  ...new Set(
+    Object.values(CONTAINER_ROLES).flatMap(({ securityContext }) =>
+      "capabilities" in securityContext ? securityContext.capabilities.add : [],
+    ),
+  ),
+];
 
 export type ContainerRole = keyof typeof CONTAINER_ROLES;
 

@@ -21,6 +21,7 @@ import { INSTALL_PATHS, installedDataDirectory } from "../../systemd/layout.ts";
 import type { KubernetesObject } from "../kubernetes-object.ts";
 import { allCrds } from "../manifests/deploy-files.ts";
 import { defaultOperatorManifests, OPERATOR_NAMESPACE } from "../manifests/operator-manifests.ts";
+import { hostNetworkRole } from "../manifests/operator-roles.ts";
 import { SITE_NAMESPACE, type SitePlacement, sitePlacement, teamSecretNames } from "../teams/placement.ts";
 
 /** The size that the claim requests. The site's disk determines the real capacity. */
@@ -135,7 +136,10 @@ export function labClusterManifests(
   return {
     manifests: {
       "crd.json": list(allCrds()),
-      "operator.json": list(operatorOf(cluster.name, plan.certificates !== undefined, image)),
+      "operator.json": list([
+        ...(isManaged ? [] : hostNetworkRole(OPERATOR_NAMESPACE)),
+        ...operatorOf(cluster.name, plan.certificates !== undefined, image),
+      ]),
       // kubectl reads YAML 1.1
       "plan.json": list([
         isManaged ? RESTRICTED_NAMESPACE : volumeOf(placement, cluster.name),

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { deployFiles } from "./deploy-files.ts";
-import { RBAC_GROUPS } from "./rbac.ts";
+import { COMMON_RBAC_RULES, featureRules, OPERATOR_FEATURES } from "./rbac.ts";
 
 const { version } = JSON.parse(readFileSync("package.json", "utf8")) as { version: string };
 const read = (path: string) => readFileSync(path, "utf8");
@@ -14,14 +14,24 @@ test("deploy/ is up to date with scripts/generate-deploy.ts", () => {
   for (const path of existing) assert.equal(read(path), files[path], path);
 });
 
-test("deploy/operator.yaml alone lets the operator neither read secrets nor delete workloads or volumes", () => {
-  const all = RBAC_GROUPS.flat();
-  assert.ok(all.every(({ resource }) => resource !== "secrets" && resource !== "pods/exec"));
-  const deletable = all.filter(({ verbs }) => verbs.some((verb) => /delete|\*/.test(verb)));
-  assert.deepEqual(
-    deletable.filter(({ resource }) => /statefulsets|pods|volume|\*/.test(resource)),
-    [],
-  );
+test("outside the plans' namespaces, no feature lets the operator read a Secret or write more than a status", () => {
+  const rules = (["cluster", "watch"] as const).flatMap((scope) => [
+    ...(COMMON_RBAC_RULES[scope] ?? []),
+    ...OPERATOR_FEATURES.flatMap((feature) => featureRules(feature, scope)),
+  ]);
+  for (const { group, resource, verbs } of rules) {
+    assert.doesNotMatch(resource, /secrets|configmaps|exec|proxy|\*/);
+    const isOwnStatus = group === "outlast.dev" && resource.endsWith("/status");
+    assert.ok(isOwnStatus || verbs.every((verb) => ["get", "list", "watch"].includes(verb)), resource);
+  }
+});
+
+test("in the plans' namespaces, no feature lets the operator list Secrets, run commands, or delete workloads or volumes", () => {
+  for (const { resource, verbs } of OPERATOR_FEATURES.flatMap((feature) => featureRules(feature, "plans"))) {
+    assert.doesNotMatch(resource, /role|exec|\*/);
+    if (resource === "secrets") assert.deepEqual(verbs, ["get"]);
+    if (resource !== "poddisruptionbudgets") assert.doesNotMatch(verbs.join(), /delete|\*/, resource);
+  }
 });
 
 test("only deploy/self-service.yaml and the chart's selfService give teams a role for plans", () => {

@@ -5,7 +5,14 @@ import { clusterSetManifests } from "../multicluster/manifests.ts";
 import { SITE_NAMESPACE } from "../teams/placement.ts";
 import { recoveryPlanCrd } from "./crd.ts";
 import { helmChartFiles } from "./helm-chart.ts";
-import { OPERATOR_NAMESPACE, plainOperatorManifests, siteNamespaceManifests } from "./operator-manifests.ts";
+import {
+  OPERATOR_NAMESPACE,
+  plainAdmissionPolicies,
+  plainNetworkPolicies,
+  plainOperatorManifests,
+  siteNamespaceManifests,
+} from "./operator-manifests.ts";
+import { hostNetworkRole } from "./operator-roles.ts";
 import { aggregatedRoles, requestCrds } from "./request-crds.ts";
 import { toYaml } from "./yaml-files.ts";
 
@@ -22,6 +29,9 @@ export function deployFiles(version: string): Readonly<Record<string, string>> {
     "deploy/crd.yaml": toYaml(allCrds()),
     "deploy/operator.yaml": toYaml(plainOperatorManifests(version)),
     "deploy/site-namespace.yaml": toYaml(siteNamespaceManifests(SITE_NAMESPACE, OPERATOR_NAMESPACE)),
+    "deploy/network-policies.yaml": toYaml(plainNetworkPolicies()),
+    "deploy/admission-policy.yaml": toYaml(plainAdmissionPolicies(version)),
+    "deploy/host-network.yaml": toYaml(hostNetworkRole(OPERATOR_NAMESPACE)),
     "deploy/self-service.yaml": toYaml(aggregatedRoles()),
     "deploy/cluster-set-crds.yaml": toYaml(clusterSetCrds()),
     "deploy/cluster-set.yaml": toYaml(clusterSetManifests(`outlast:${version}`)),

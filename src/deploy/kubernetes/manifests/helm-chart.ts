@@ -1,103 +1,17 @@
 // Generates the Helm chart from the objects of the plain manifests. Pure. With its default values, the chart renders
-// those of deploy/operator.yaml and deploy/site-namespace.yaml.
+// those of operator.yaml, site-namespace.yaml, network-policies.yaml and admission-policy.yaml in deploy/.
 import { stringify } from "yaml";
-import { PLAN_PERMISSIONS } from "../teams/permissions.ts";
 import { SITE_NAMESPACE } from "../teams/placement.ts";
+import { admissionPolicies } from "./admission-policy.ts";
+import { RIGHTS, rightsHelper, rolesTemplate, upgradeCheckTemplate } from "./chart-rights.ts";
+import { chartValues, OBJECT, valueOrDefault } from "./chart-values.ts";
+import { MONITORING_PORTS, operatorNetworkPolicy, siteNetworkPolicy } from "./network-policies.ts";
 import { OPERATOR_DEFAULTS, operatorManifests, siteNamespaceManifests } from "./operator-manifests.ts";
 import { aggregatedRoles } from "./request-crds.ts";
 import { GENERATED_HEAD, toYaml } from "./yaml-files.ts";
 
-interface ChartValue {
-  readonly description: string;
-  readonly default: unknown;
-  readonly schema: object;
-}
-
-const value = (description: string, initial: unknown, schema: object): ChartValue => ({
-  description,
-  default: initial,
-  schema,
-});
-const optionalName = (maxLength: number) => ({
-  type: "string",
-  maxLength,
-  pattern: "^([a-z0-9]([a-z0-9.-]*[a-z0-9])?)?$",
-});
-const listOf = (items: object) => ({ type: "array", items });
-const OBJECT = { type: "object" };
-
-export const chartValues = (version: string): Readonly<Record<string, ChartValue>> => ({
-  image: value("The image of the operator and of the site pods.", `outlast:${version}`, {
-    type: "string",
-    pattern: "^\\S+$",
-  }),
-  imagePullSecrets: value(
-    "Pull secrets for the operator's pod.",
-    [],
-    listOf({ ...OBJECT, required: ["name"], properties: { name: { type: "string" } } }),
-  ),
-  site: value(
-    "This cluster's site. Plans with spec.eastWest need this or the annotation outlast.dev/site.",
-    "",
-    optionalName(32),
-  ),
-  siteNamespace: value(
-    "The namespace for sites in pod networking. Never change it while sites run. If empty, the operator cannot run such sites or read Secrets.",
-    SITE_NAMESPACE,
-    optionalName(63),
-  ),
-  createSiteNamespace: value(
-    "Create that namespace. Uninstalling the chart keeps it, because it holds the sites' data.",
-    true,
-    { type: "boolean" },
-  ),
-  allow: value(
-    "With selfService: permissions that the plans of all namespaces have.",
-    [],
-    listOf({ enum: Object.keys(PLAN_PERMISSIONS) }),
-  ),
-  selfService: value(
-    "Add plans and requests to the roles view, edit and admin, and require permissions for settings that reach beyond a team.",
-    false,
-    {
-      type: "boolean",
-    },
-  ),
-  storage: value("The size of a site's volume, unless its plan sets one. If empty, 10Gi.", "", {
-    type: "string",
-    pattern: "^([0-9]+(\\.[0-9]+)?([KMGTPE]i|[kMGTPE])?)?$",
-  }),
-  storageClass: value(
-    "The storage class of that volume. If empty, the cluster's default.",
-    "",
-    optionalName(253),
-  ),
-  certificatesSecret: value(
-    "A Secret in the operator's namespace with its user certificate.",
-    "",
-    optionalName(253),
-  ),
-  arguments: value("Extra arguments for 'outlast operator'.", [], listOf({ type: "string" })),
-  runAsUser: value(
-    "The operator's user ID. Set it to null on OpenShift, which assigns one.",
-    OPERATOR_DEFAULTS.runAsUser,
-    {
-      type: ["integer", "null"],
-      minimum: 1,
-    },
-  ),
-  resources: value("Resources of the operator's container.", OPERATOR_DEFAULTS.resources, OBJECT),
-  tolerations: value("Tolerations of the operator's pod.", OPERATOR_DEFAULTS.tolerations, listOf(OBJECT)),
-  nodeSelector: value(
-    "Node selector of the operator's pod.",
-    {},
-    { ...OBJECT, additionalProperties: { type: "string" } },
-  ),
-  affinity: value("Affinity of the operator's pod.", {}, OBJECT),
-  priorityClassName: value("Priority class of the operator's pod.", "", optionalName(253)),
-});
-
 const RELEASE_NAMESPACE = "{{ .Release.Namespace }}";
+const SITES = "{{ .Values.siteNamespace }}";
 const IMAGE = "{{ .Values.image }}";
 /** After `helm upgrade --reuse-values` from the first chart, no newer value has its default. The pod needs this one to start. */
 const RUN_AS_USER = `ternary .Values.runAsUser ${OPERATOR_DEFAULTS.runAsUser} (hasKey .Values "createSiteNamespace")`;
@@ -133,6 +47,7 @@ const operatorTemplate = (): string =>
           `if and .Values.siteNamespace (ne .Values.siteNamespace "${SITE_NAMESPACE}")`,
           '"--site-namespace={{ .Values.siteNamespace }}"',
         ),
+        templated(`range without ${RIGHTS}.watch "*"`, '"--namespace={{ . }}"'),
         templated("with .Values.allow", '{{ print "--allow=" (join "," .) | quote }}'),
         option("storage", "storage"),
         option("storageClass", "storage-class"),
@@ -153,16 +68,33 @@ const operatorTemplate = (): string =>
     });
   });
 
+const templateIf = (condition: string, template: string): string =>
+  `{{- if ${condition} }}\n${template}{{- end }}\n`;
 const onlyIf = (condition: string, objects: readonly object[]): string =>
-  `{{- if ${condition} }}\n${toYaml(objects)}{{- end }}\n`;
+  templateIf(condition, toYaml(objects));
+
+/** A rule without peers would admit everybody, so the monitoring rule exists only if there are some. */
+const siteNetworkPolicyTemplate = (): string =>
+  templateOf((templated) => [
+    siteNetworkPolicy(SITES, RELEASE_NAMESPACE, [
+      templated(
+        "with .Values.monitoringPeers",
+        `{ from: {{ toJson . }}, ports: ${JSON.stringify(MONITORING_PORTS)} }`,
+      ),
+    ]),
+  ]);
 
 const NOTES = `The Outlast operator runs in namespace ${RELEASE_NAMESPACE}.
+It may run the plans of these namespaces: {{ join ", " ${RIGHTS}.plans | default "none" }}. The value "namespaces" lists them.
 {{- if .Release.IsUpgrade }}
 Helm does not upgrade CRDs. Apply them with: kubectl apply --server-side --force-conflicts -f deploy/crd.yaml
 Site pods keep their image until they are restarted.
 {{- end }}
 {{- with .Values.siteNamespace }}
 Namespace {{ . }} holds the sites' data. Give teams no rights there, and do not delete it.
+{{- end }}
+{{- if and .Values.siteNamespace ${valueOrDefault("networkPolicies")} (not .Values.monitoringPeers) }}
+A NetworkPolicy keeps other pods from the sites' metrics. To admit Prometheus, set monitoringPeers.
 {{- end }}
 `;
 
@@ -191,10 +123,7 @@ export function helmChartFiles(version: string): Readonly<Record<string, string>
       enabled: { type: "boolean" },
     },
   };
-  const [namespace = {}, ...grants] = siteNamespaceManifests(
-    "{{ .Values.siteNamespace }}",
-    RELEASE_NAMESPACE,
-  );
+  const [namespace = {}, ...grants] = siteNamespaceManifests(SITES, RELEASE_NAMESPACE);
   return {
     "Chart.yaml": toYaml([chart]),
     "values.yaml":
@@ -204,6 +133,20 @@ export function helmChartFiles(version: string): Readonly<Record<string, string>
         .join(""),
     "values.schema.json": `${JSON.stringify(schema, null, 2)}\n`,
     "templates/NOTES.txt": NOTES,
+    "templates/_rights.tpl": rightsHelper(),
+    "templates/roles.yaml": rolesTemplate(),
+    "templates/upgrade-check.yaml": upgradeCheckTemplate(),
+    "templates/admission-policy.yaml": onlyIf(
+      `and ${valueOrDefault("admissionPolicy")} (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version)`,
+      admissionPolicies({ image: IMAGE, siteNamespace: SITES, operatorNamespace: RELEASE_NAMESPACE }),
+    ),
+    "templates/operator-network-policy.yaml": onlyIf(valueOrDefault("networkPolicies"), [
+      operatorNetworkPolicy(RELEASE_NAMESPACE),
+    ]),
+    "templates/site-network-policy.yaml": templateIf(
+      `and .Values.siteNamespace ${valueOrDefault("networkPolicies")}`,
+      siteNetworkPolicyTemplate(),
+    ),
     "templates/operator.yaml": operatorTemplate(),
     "templates/site-namespace.yaml": onlyIf("and .Values.siteNamespace .Values.createSiteNamespace", [
       namespace,

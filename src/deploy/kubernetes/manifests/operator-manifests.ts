@@ -1,7 +1,9 @@
 // Defines the operator's manifests for deploy/operator.yaml and the Helm chart (scripts/generate-deploy.ts).
 import { FIELD_MANAGER } from "../kubernetes-object.ts";
 import { SITE_NAMESPACE } from "../teams/placement.ts";
-import { RBAC_GROUPS, type RbacRule, SITE_NAMESPACE_RBAC_RULES, TEAM_SECRET_RBAC_RULES } from "./rbac.ts";
+import { admissionPolicies } from "./admission-policy.ts";
+import { operatorNetworkPolicy, siteNetworkPolicy } from "./network-policies.ts";
+import { defaultRoles, OPERATOR_OBJECT_LABELS as LABELS, siteNamespaceRole } from "./operator-roles.ts";
 
 export interface OperatorManifestOptions {
   readonly image: string;
@@ -29,43 +31,11 @@ export const OPERATOR_DEFAULTS = {
   })),
 } as const;
 
-const LABELS = { "app.kubernetes.io/name": FIELD_MANAGER };
-
-const RBAC_GROUP = "rbac.authorization.k8s.io";
-
-const policyRules = (rules: readonly RbacRule[]): readonly object[] =>
-  rules.map(({ group, resource, name, verbs }) => ({
-    apiGroups: [group],
-    resources: [resource],
-    ...(name === undefined ? {} : { resourceNames: [name] }),
-    verbs,
-  }));
-
-/** Returns a role and its binding. They are cluster-wide unless `metadata` has a namespace. */
-function grantToOperator(
-  metadata: { readonly name: string; readonly namespace?: string; readonly labels: object },
-  rules: readonly RbacRule[],
-  operatorNamespace: string,
-): readonly object[] {
-  const kind = metadata.namespace === undefined ? "ClusterRole" : "Role";
-  return [
-    { apiVersion: `${RBAC_GROUP}/v1`, kind, metadata, rules: policyRules(rules) },
-    {
-      apiVersion: `${RBAC_GROUP}/v1`,
-      kind: `${kind}Binding`,
-      metadata,
-      roleRef: { apiGroup: RBAC_GROUP, kind, name: metadata.name },
-      subjects: [{ kind: "ServiceAccount", name: FIELD_MANAGER, namespace: operatorNamespace }],
-    },
-  ];
-}
-
 /**
  * Returns the namespace of the sites in pod networking, and the operator's permissions for them. They are apart from
  * the operator's own manifests, because deleting this namespace deletes the sites' data.
  */
 export function siteNamespaceManifests(namespace: string, operatorNamespace: string): readonly object[] {
-  const named = { name: `${FIELD_MANAGER}-sites`, labels: LABELS };
   return [
     {
       apiVersion: "v1",
@@ -79,21 +49,19 @@ export function siteNamespaceManifests(namespace: string, operatorNamespace: str
         },
       },
     },
-    ...grantToOperator({ ...named, namespace }, SITE_NAMESPACE_RBAC_RULES, operatorNamespace),
-    ...grantToOperator(named, TEAM_SECRET_RBAC_RULES, operatorNamespace),
+    ...siteNamespaceRole(namespace, operatorNamespace),
   ];
 }
 
+/** Returns the operator without its roles. */
 export function operatorManifests(options: OperatorManifestOptions): readonly object[] {
   const { image, namespace, extraArgs, pod, container, runAsUser, resources, tolerations } = {
     ...OPERATOR_DEFAULTS,
     ...options,
   };
-  const named = { name: FIELD_MANAGER, labels: LABELS };
-  const namespaced = { ...named, namespace };
+  const namespaced = { name: FIELD_MANAGER, labels: LABELS, namespace };
   return [
     { apiVersion: "v1", kind: "ServiceAccount", metadata: namespaced },
-    ...grantToOperator(named, RBAC_GROUPS.flat(), namespace),
     {
       apiVersion: "apps/v1",
       kind: "Deployment",
@@ -140,11 +108,28 @@ export const OPERATOR_NAMESPACE = "outlast-system";
 /** The contents of deploy/operator.yaml. */
 export const plainOperatorManifests = (version: string): readonly object[] => [
   { apiVersion: "v1", kind: "Namespace", metadata: { name: OPERATOR_NAMESPACE, labels: LABELS } },
+  ...defaultRoles(OPERATOR_NAMESPACE),
   ...operatorManifests({ image: `outlast:${version}`, namespace: OPERATOR_NAMESPACE, extraArgs: [] }),
 ];
 
-/** An installation without the CRDs and self-service: deploy/operator.yaml and deploy/site-namespace.yaml. */
+/** The contents of deploy/network-policies.yaml. */
+export const plainNetworkPolicies = (): readonly object[] => [
+  operatorNetworkPolicy(OPERATOR_NAMESPACE),
+  siteNetworkPolicy(SITE_NAMESPACE, OPERATOR_NAMESPACE),
+];
+
+/** The contents of deploy/admission-policy.yaml. */
+export const plainAdmissionPolicies = (version: string): readonly object[] =>
+  admissionPolicies({
+    image: `outlast:${version}`,
+    siteNamespace: SITE_NAMESPACE,
+    operatorNamespace: OPERATOR_NAMESPACE,
+  });
+
+/** What the chart installs by default, without the CRDs. */
 export const defaultOperatorManifests = (version: string): readonly object[] => [
   ...plainOperatorManifests(version),
   ...siteNamespaceManifests(SITE_NAMESPACE, OPERATOR_NAMESPACE),
+  ...plainNetworkPolicies(),
+  ...plainAdmissionPolicies(version),
 ];

@@ -1,5 +1,5 @@
-// Lists the operator's RBAC permissions with their reasons, for the roles in deploy/ and the tables in
-// docs/reference/kubernetes.md.
+// Lists the operator's RBAC permissions by feature and by scope, with their reasons, for the roles in deploy/ and the
+// tables in docs/reference/kubernetes-privileges.md.
 import { TEAM_ROLE } from "../teams/permissions.ts";
 import { REQUEST_KIND_NAMES, requestPlural } from "../teams/requests/request-kinds.ts";
 import { CRD_GROUP, CRD_PLURAL } from "./crd.ts";
@@ -20,87 +20,159 @@ const rule = (group: string, resource: string, verbs: readonly string[], purpose
   purpose,
 });
 
-export const OPERATOR_RBAC_RULES: readonly RbacRule[] = [
-  rule(
-    CRD_GROUP,
-    CRD_PLURAL,
-    ["get", "list", "watch"],
-    "watches recovery plans, and confirms that one was deleted",
-  ),
-  rule(CRD_GROUP, `${CRD_PLURAL}/status`, ["patch"], "reports each plan's status"),
-  rule("apps", "statefulsets", ["list", "watch", "create", "patch"], "runs the site's pod"),
-  rule(
-    "",
-    "persistentvolumeclaims",
-    ["get", "list", "watch", "create", "patch"],
-    "claims the site's volume, after checking whose data an existing claim holds",
-  ),
-  rule("", "services", ["get", "create", "patch"], "exposes the site's agent, DNS server and gateways"),
-  rule(
-    "discovery.k8s.io",
-    "endpointslices",
-    ["get", "create", "patch"],
-    "leads `PLAN-rw` and `PLAN-ro` to the gateways",
-  ),
-  rule(
-    "policy",
-    "poddisruptionbudgets",
-    ["create", "patch", "delete"],
-    "holds back a drain while the site is needed",
-  ),
-  rule("", "pods", ["list", "watch"], "reports why the site's pod is not running"),
-  rule("", "events", ["list"], "reports why a pod was rejected or cannot mount its volumes"),
-  rule("", "namespaces", ["get"], "reads what an administrator permits in a plan's namespace"),
-  {
-    ...rule(
-      "rbac.authorization.k8s.io",
-      "clusterroles",
-      ["get"],
-      `checks whether \`${TEAM_ROLE}\` exists; it can read no other`,
+/**
+ * Where a rule holds: on objects without a namespace, in the namespaces that the operator watches, or in those whose
+ * plans it may run. Only the last has rules that write anything but a status, or read a Secret.
+ */
+export const RBAC_SCOPES = ["cluster", "watch", "plans"] as const;
+export type RbacScope = (typeof RBAC_SCOPES)[number];
+export type ScopedRules = { readonly [Scope in RbacScope]?: readonly RbacRule[] };
+
+const READ = ["list", "watch"];
+const APPLY = ["get", "create", "patch"];
+const MANAGE = ["get", ...READ, "create", "patch", "delete"];
+
+export const COMMON_RBAC_RULES: ScopedRules = {
+  cluster: [
+    {
+      ...rule(
+        "rbac.authorization.k8s.io",
+        "clusterroles",
+        ["get"],
+        `checks whether \`${TEAM_ROLE}\` exists; it can read no other`,
+      ),
+      name: TEAM_ROLE,
+    },
+  ],
+  watch: [
+    rule(
+      CRD_GROUP,
+      CRD_PLURAL,
+      ["get", ...READ],
+      "watches recovery plans, and confirms that one was deleted",
     ),
-    name: TEAM_ROLE,
+    rule(CRD_GROUP, `${CRD_PLURAL}/status`, ["patch"], "reports each plan's status"),
+    rule("", "namespaces", ["get"], "reads what an administrator permits in a plan's namespace"),
+    rule("", "services", READ, "finds applications"),
+    rule("networking.k8s.io", "ingresses", READ, "finds applications"),
+    rule("gateway.networking.k8s.io", "httproutes", READ, "finds applications"),
+    rule("gateway.networking.k8s.io", "gateways", READ, "finds the addresses of routes"),
+    rule("discovery.k8s.io", "endpointslices", READ, "checks whether an application is ready"),
+  ],
+  plans: [
+    rule(
+      "",
+      "events",
+      ["list", "create", "patch"],
+      "reports why a pod does not start, and records an application's problems",
+    ),
+  ],
+};
+
+const REQUESTS = REQUEST_KIND_NAMES.map(requestPlural).flatMap((plural) => [
+  rule(CRD_GROUP, plural, READ, "watches requests"),
+  rule(CRD_GROUP, `${plural}/status`, ["patch"], "reports their progress"),
+]);
+
+/** The admission policy takes the right to list nodes for the host network, so no other feature may have it. */
+const DRAINS = rule("", "nodes", ["get"], "sees that the node of a site's pod is being drained");
+
+/** What site/object-cache.ts watches. */
+const OWN_OBJECTS = [
+  rule("apps", "statefulsets", READ, "finds those that it has created"),
+  rule("", "pods", READ, "reports why their pods are not running"),
+  rule("", "persistentvolumeclaims", READ, "reports a volume that is missing or lost"),
+];
+
+/** The rules of each optional feature. Its name is that of the Helm value that enables it. */
+export const FEATURE_RBAC_RULES = {
+  siteNamespace: {
+    cluster: [DRAINS],
+    watch: REQUESTS,
+    plans: [
+      rule("", "secrets", ["get"], "copies a plan's Secrets, `outlast-PLAN-*`, to the site namespace"),
+      rule("", "services", APPLY, "creates `PLAN-rw` and `PLAN-ro`"),
+      rule("discovery.k8s.io", "endpointslices", APPLY, "leads them to the gateways"),
+      rule("", "persistentvolumeclaims", ["get"], "checks that the plan has no data from the host network"),
+    ],
   },
-  rule("", "nodes", ["list", "watch"], "finds the node that has the site's address"),
-];
+  balancers: {
+    watch: OWN_OBJECTS,
+    plans: [
+      rule("apps", "statefulsets", ["create", "patch"], "runs the DNS server"),
+      rule("", "services", APPLY, "creates its load balancer"),
+    ],
+  },
+  hostNetwork: {
+    cluster: [rule("", "nodes", ["list"], "finds the node that has the site's address"), DRAINS],
+    watch: [...OWN_OBJECTS, ...REQUESTS],
+    plans: [
+      rule("apps", "statefulsets", ["create", "patch"], "runs the site's privileged pod"),
+      rule(
+        "",
+        "persistentvolumeclaims",
+        APPLY,
+        "claims the site's volume, after checking whose data an existing claim holds",
+      ),
+      rule("", "services", APPLY, "exposes the site's agent and DNS server"),
+      rule(
+        "policy",
+        "poddisruptionbudgets",
+        ["create", "patch", "delete"],
+        "holds back a drain while the site is needed",
+      ),
+      rule("", "serviceaccounts", ["get"], "checks that the plan's service account exists"),
+    ],
+  },
+  restores: {
+    plans: [
+      rule("batch", "jobs", ["get", "create"], "runs a restore"),
+      rule("", "persistentvolumeclaims", ["create"], "claims the restored volume"),
+      rule("", "pods", ["list"], "reports the restore's progress"),
+    ],
+  },
+  externalDns: {
+    plans: [
+      rule(
+        "externaldns.k8s.io",
+        "dnsendpoints",
+        ["create", "patch"],
+        "publishes a plan's DNS names, if requested",
+      ),
+    ],
+  },
+} as const satisfies Record<string, ScopedRules>;
+export type OperatorFeature = keyof typeof FEATURE_RBAC_RULES;
 
-/** Permissions for routing to the applications that depend on a plan's workload (docs/how-to/kubernetes.md). */
-export const TRAFFIC_RBAC_RULES: readonly RbacRule[] = [
-  rule("", "services", ["list", "watch"], "finds applications"),
-  rule("networking.k8s.io", "ingresses", ["list", "watch"], "finds applications"),
-  rule("gateway.networking.k8s.io", "httproutes", ["list", "watch"], "finds applications"),
-  rule("gateway.networking.k8s.io", "gateways", ["list", "watch"], "finds the addresses of routes"),
-  rule("discovery.k8s.io", "endpointslices", ["list", "watch"], "checks whether an application is ready"),
-  rule("", "events", ["create", "patch"], "records an application's problems as events"),
-  rule(
-    "externaldns.k8s.io",
-    "dnsendpoints",
-    ["create", "patch"],
-    "publishes a plan's DNS names through external-dns, if requested",
-  ),
-];
+export const OPERATOR_FEATURES = Object.keys(FEATURE_RBAC_RULES) as readonly OperatorFeature[];
+export const DEFAULT_FEATURES: readonly OperatorFeature[] = OPERATOR_FEATURES.filter(
+  (name) => name !== "hostNetwork",
+);
 
-/** Permissions for the teams' requests. */
-const REQUEST_RBAC_RULES: readonly RbacRule[] = [
-  ...REQUEST_KIND_NAMES.map(requestPlural).flatMap((plural) => [
-    rule(CRD_GROUP, plural, ["list", "watch"], "watches requests"),
-    rule(CRD_GROUP, `${plural}/status`, ["patch"], "reports their progress"),
-  ]),
-  rule("batch", "jobs", ["get", "create"], "runs restores in the team's namespace"),
-];
-
-const MANAGE = ["get", "list", "watch", "create", "patch", "delete"];
+export const featureRules = (feature: OperatorFeature, scope: RbacScope): readonly RbacRule[] =>
+  (FEATURE_RBAC_RULES[feature] as ScopedRules)[scope] ?? [];
 
 /** Permissions that hold only in the site namespace (src/deploy/kubernetes/teams/placement.ts). */
 export const SITE_NAMESPACE_RBAC_RULES: readonly RbacRule[] = [
   rule("apps", "statefulsets", MANAGE, "runs the site's pod and the gateways"),
+  rule("", "persistentvolumeclaims", [...APPLY, ...READ], "claims the site's volume, which it cannot delete"),
   rule("", "services", MANAGE, "exposes the tunnel's endpoint, the agent and the DNS server"),
   rule("", "secrets", MANAGE, "stores copies of the plans' Secrets"),
   rule("", "configmaps", MANAGE, "stores the pods' configuration"),
   rule("policy", "poddisruptionbudgets", MANAGE, "protects the primary from eviction"),
   rule(
+    "networking.k8s.io",
+    "networkpolicies",
+    ["list", "create", "patch", "delete"],
+    "enforces a plan's `clientNamespaces`",
+  ),
+  rule("", "serviceaccounts", ["get"], "checks that a plan's service account exists"),
+  rule("", "events", ["list"], "reports why a pod was rejected or cannot mount its volumes"),
+  // With `patch`, the operator could replace the image of a pod's privileged init container.
+  rule(
     "",
     "pods",
-    ["get", "list", "watch", "patch", "delete"],
+    ["get", ...READ, "delete"],
     "restarts the site's pod on request, and replaces a gateway that blocks an update",
   ),
   rule(
@@ -109,16 +181,4 @@ export const SITE_NAMESPACE_RBAC_RULES: readonly RbacRule[] = [
     ["get", "create"],
     "runs requested operations in the site's pod, creates roles and checks backups",
   ),
-];
-
-/** Cluster-wide permissions that only sites in the site namespace need. They are granted together with that namespace. */
-export const TEAM_SECRET_RBAC_RULES: readonly RbacRule[] = [
-  rule("", "secrets", ["get"], "copies a plan's Secrets, `outlast-PLAN-*`, to the site namespace"),
-];
-
-/** The rules of the ClusterRole outlast-operator. */
-export const RBAC_GROUPS: readonly (readonly RbacRule[])[] = [
-  OPERATOR_RBAC_RULES,
-  TRAFFIC_RBAC_RULES,
-  REQUEST_RBAC_RULES,
 ];
