@@ -45,6 +45,7 @@ export function startOperator(
   connection: KubernetesConnection,
   more: {
     readonly site?: string;
+    readonly namespaces?: readonly string[];
     readonly version?: string;
     readonly sendOffer?: SendOffer;
     readonly allow?: OperatorOptions["allow"];
@@ -72,7 +73,7 @@ export function startOperator(
       siteNamespace: SITE_NAMESPACE,
       allow: more.allow ?? ["host-network", "scheduling", "service-settings", "shared-objects"],
       image: "registry.test/outlast:1",
-      namespace: null,
+      namespace: more.namespaces ?? null,
       storage: { size: "1Gi", className: null },
       version: more.version ?? "0.2.0",
       clock,

@@ -42,6 +42,16 @@ export interface RealApiServer extends AsyncDisposable {
   startPart(program: "kube-controller-manager" | "kube-scheduler", flags: readonly string[]): Promise<void>;
 }
 
+/** The arguments of kubectl that let the operator run the plans of a namespace. */
+export const grantNamespace = (namespace: string): string[] => [
+  "create",
+  "rolebinding",
+  "outlast-operator",
+  "--clusterrole=outlast-operator-plans",
+  "--serviceaccount=outlast-system:outlast-operator",
+  `--namespace=${namespace}`,
+];
+
 /** `number` distinguishes clusters that run at the same time. `admission` is an AdmissionConfiguration. */
 export async function startRealApiServer(number = 1, admission?: object): Promise<RealApiServer> {
   const address = `127.${NET}.60.${number}`;
@@ -55,7 +65,6 @@ export async function startRealApiServer(number = 1, admission?: object): Promis
   const installed = orThrow(await engine.provision(null, signal));
   const root = await mkdtemp(join(tmpdir(), "outlast-kubernetes-"));
   const etcd = await startTestCluster(engine, installed, [address]);
-  await etcd.members[0]?.start("new");
   const token = randomUUID();
   const keys = generateKeyPairSync("ec", {
     namedCurve: "P-256",

@@ -1,5 +1,5 @@
-// Runs the operator against a real API server with only the permissions of deploy/operator.yaml: all shared scenarios,
-// and those that need a real server.
+// Runs the operator against a real API server with only the permissions of deploy/operator.yaml and
+// deploy/host-network.yaml: all shared scenarios, and those that need a real server.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -32,7 +32,7 @@ operatorScenarios(async () => {
   cluster = await startRealApiServer();
   await kubectl("apply", "--server-side", "-f", "deploy/crd.yaml");
   await kubectl("wait", "--for=condition=Established", "crd/recoveryplans.outlast.dev", "--timeout=30s");
-  await kubectl("apply", "-f", "deploy/operator.yaml");
+  await kubectl("apply", "-f", "deploy/operator.yaml", "-f", "deploy/host-network.yaml");
   await kubectl("create", "namespace", "shop");
   const token = await kubectl("create", "token", "outlast-operator", "--namespace=outlast-system");
   rig = {
@@ -112,14 +112,14 @@ test("a field that a user has set is not overwritten, and the plan's status repo
 test("the plan's status reports a missing permission, and a namespace that is being deleted", async () => {
   const rule = `[{"op":"replace","path":"/rules","value":[
     {"apiGroups":["outlast.dev"],"resources":["recoveryplans","recoveryplans/status"],"verbs":["list","watch","patch"]}]}]`;
-  await kubectl("patch", "clusterrole", "outlast-operator", "--type=json", `--patch=${rule}`);
+  await kubectl("patch", "clusterrole", "outlast-operator-host-network", "--type=json", `--patch=${rule}`);
   {
     await using _operator = startOperator(rig.connection);
     await applyObject(rig.admin, planResourceNamed("forbidden"));
     const { message } = await waitForCondition(rig.admin, "forbidden", "Applied", "Forbidden");
     assert.match(message, /outlast-operator.*cannot list resource "nodes"/);
   }
-  await kubectl("apply", "-f", "deploy/operator.yaml", "--server-side", "--force-conflicts");
+  await kubectl("apply", "-f", "deploy/host-network.yaml", "--server-side", "--force-conflicts");
   await applyObject(rig.admin, (await withNode(rig.admin, "ending"))());
   await kubectl("delete", "namespace", "shop", "--wait=false");
   await using _operator = startOperator(rig.connection);

@@ -11,7 +11,7 @@ import { newTunnelSecret } from "../../../../src/network/east-west/secret.ts";
 import { EXAMPLE_SITES, silentResponse } from "../../../failover/status/example-responses.ts";
 import { until } from "../../../support/until.ts";
 import { applyObject, startOperator, waitForCondition } from "../operator-scenarios.ts";
-import { startRealApiServer } from "../real-api-server.ts";
+import { grantNamespace, startRealApiServer } from "../real-api-server.ts";
 
 const example = parse(readFileSync("examples/east-west.yaml", "utf8")) as KubernetesObject & {
   spec: { sites: { endpoint: string }[] };
@@ -33,6 +33,7 @@ test("a plan with a tunnel gets valid pods, Services that follow the gateways, a
   await kubectl("wait --for=condition=Established crd/recoveryplans.outlast.dev --timeout=30s");
   await kubectl("apply -f deploy/operator.yaml -f deploy/site-namespace.yaml");
   await kubectl("create namespace shop");
+  await kubectl(grantNamespace("shop").join(" "));
   const token = await kubectl("create token outlast-operator --namespace=outlast-system");
   const access = { server: cluster.server, authority: readFileSync(cluster.authorityFile, "utf8") };
   const admin = kubernetesClient({ ...access, token: async () => cluster.token });

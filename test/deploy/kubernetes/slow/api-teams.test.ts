@@ -13,7 +13,7 @@ import { orThrow } from "../../../../src/core/outcome.ts";
 import { parseArguments } from "../../../cli/parse.ts";
 import { until } from "../../../support/until.ts";
 import { planResourceNamed, startOperator } from "../operator-scenarios.ts";
-import { type RealApiServer, startRealApiServer } from "../real-api-server.ts";
+import { grantNamespace, type RealApiServer, startRealApiServer } from "../real-api-server.ts";
 
 let cluster: RealApiServer;
 let connection: KubernetesConnection;
@@ -67,8 +67,9 @@ before(async () => {
   await kubectl(["apply", "--server-side", "-f", "deploy/crd.yaml"]);
   await kubectl(["wait", "--for=condition=Established", "crd", "--all", "--timeout=30s"]);
   await kubectl(["apply", "-f", "deploy/operator.yaml", "-f", "deploy/site-namespace.yaml"]);
-  await kubectl(["apply", "-f", "deploy/self-service.yaml"]);
+  await kubectl(["apply", "-f", "deploy/self-service.yaml", "-f", "deploy/host-network.yaml"]);
   await kubectl(["create", "namespace", "shop"]);
+  await kubectl(grantNamespace("shop"));
   await kubectl(["label", "namespace", "shop", "pod-security.kubernetes.io/enforce=restricted"]);
   await kubectl([
     "create",
@@ -89,7 +90,7 @@ before(async () => {
 after(() => cluster?.[Symbol.asyncDispose]());
 
 test("a team's plan runs in the site namespace with copies of its Secrets, and only its claim outlives it", async () => {
-  await using _operator = startOperator(connection, { site: "paris", allow: [] });
+  await using _operator = startOperator(connection, { site: "paris", allow: ["load-balancer"] });
   const name = siteNamespaceName("shop", "orders");
   await kubectl([...TEAM, "apply", "-f", "-"], tunnelled("orders"));
   await waitForReason("orders", "Applied", /^SecretMissing .*outlast-orders-east-west does not exist/);

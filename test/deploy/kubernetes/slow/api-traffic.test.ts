@@ -6,7 +6,7 @@ import { kubernetesClient } from "../../../../src/deploy/kubernetes/api-client.t
 import type { OperatorRig } from "../operator-scenarios.ts";
 import { trafficScenarios } from "../traffic-scenarios.ts";
 import { THIRD_PARTY_CRDS } from "../third-party-crds.ts";
-import { type RealApiServer, startRealApiServer } from "../real-api-server.ts";
+import { grantNamespace, type RealApiServer, startRealApiServer } from "../real-api-server.ts";
 
 interface Cluster extends OperatorRig {
   readonly server: RealApiServer;
@@ -26,8 +26,9 @@ async function startCluster(number: number): Promise<Cluster> {
     JSON.stringify({ apiVersion: "v1", kind: "List", items: THIRD_PARTY_CRDS }),
   );
   assert.equal(others.code, 0, others.stderr);
-  await kubectl("apply", "-f", "deploy/operator.yaml");
+  await kubectl("apply", "-f", "deploy/operator.yaml", "-f", "deploy/host-network.yaml");
   await kubectl("create", "namespace", "shop");
+  await kubectl(...grantNamespace("shop"));
   const token = await kubectl("create", "token", "outlast-operator", "--namespace=outlast-system");
   const authority = readFileSync(server.authorityFile, "utf8");
   const admin = kubernetesClient({ server: server.server, authority, token: async () => server.token });

@@ -1,51 +1,14 @@
 // Checks the chart with Helm from conda-forge, and installs, upgrades and removes it on a real API server.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { before, test } from "node:test";
 import { parseAllDocuments } from "yaml";
 import type { KubernetesObject } from "../../../../src/deploy/kubernetes/kubernetes-object.ts";
-import {
-  CONDA_FORGE,
-  CONDA_PREFIX,
-  installCondaPackages,
-} from "../../../../src/platform/provisioning/conda-forge.ts";
-import { requireFromSources, type SoftwareSource } from "../../../../src/platform/provisioning/sources.ts";
-import { defaultCacheDirectory } from "../../../../src/platform/runtime/directories.ts";
-import { runCommand } from "../../../../src/platform/runtime/process.ts";
 import { parseArguments } from "../../../cli/parse.ts";
-import { progress } from "../../../support/provisioning.ts";
+import { helm, helmConnection, helmOk, provisionHelm, RELEASE } from "../helm.ts";
 import { startRealApiServer } from "../real-api-server.ts";
 
-const directory = join(defaultCacheDirectory(), "helm");
-const source: SoftwareSource = {
-  name: CONDA_FORGE,
-  directory,
-  async install(staging) {
-    await installCondaPackages({ specs: ["kubernetes-helm=4"], withDependencies: false }, staging);
-    return "4";
-  },
-};
-before(() =>
-  requireFromSources(
-    "helm",
-    [source],
-    { signal: AbortSignal.timeout(600_000), progress },
-    "install micromamba",
-  ),
-);
-
-const RELEASE = ["outlast", "deploy/chart", "--namespace=outlast-system"];
-const helm = (...args: string[]) =>
-  runCommand([join(directory, CONDA_PREFIX, "bin/helm"), ...args], {
-    env: { KUBECONFIG: "/dev/null" },
-    timeoutMs: 120_000,
-  });
-async function helmOk(...args: string[]): Promise<string> {
-  const { code, stdout, stderr } = await helm(...args);
-  assert.equal(code, 0, stdout + stderr);
-  return stdout;
-}
+before(provisionHelm);
 
 const objectsIn = (text: string) =>
   new Map(
@@ -60,20 +23,21 @@ const EVERY_VALUE = [
   "site=no",
   "siteNamespace=databases",
   "selfService=true",
-  "allow={hooks,scheduling}",
+  "allow={hooks,service-account:backup}",
   "storage=100Gi",
   "storageClass=fast",
   "certificatesSecret=operator",
   "arguments={--namespace=shop}",
   "resources.limits.memory=1Gi",
   "nodeSelector.pool=system",
+  "monitoringPeers[0].podSelector.matchLabels.app=prometheus",
   "priorityClassName=system-cluster-critical",
 ].map((each) => `--set=${each}`);
 
 test("with its default values, the chart has the objects of the plain manifests", async () => {
   await helmOk("lint", "--strict", "deploy/chart");
   const plain = objectsIn(
-    ["crd", "operator", "site-namespace"]
+    ["crd", "operator", "site-namespace", "network-policies", "admission-policy"]
       .map((name) => readFileSync(`deploy/${name}.yaml`, "utf8"))
       .join("---\n"),
   );
@@ -93,12 +57,16 @@ test("the values become options that the operator accepts", async () => {
   assert.deepEqual(args.slice(2), [
     "--site=no",
     "--site-namespace=databases",
-    "--allow=hooks,scheduling",
+    "--allow=hooks,service-account:backup",
     "--storage=100Gi",
     "--storage-class=fast",
     "--namespace=shop",
   ]);
   assert.ok(objects.has("ClusterRole/outlast-edit"));
+  assert.match(
+    JSON.stringify(objects.get("NetworkPolicy/outlast-site")),
+    /"prometheus"}}}],"ports":\[[^\]]*7400/,
+  );
   assert.ok(!("runAsUser" in pod.securityContext));
   assert.equal(objects.get("Role/outlast-operator-sites")?.metadata.namespace, "databases");
   assert.doesNotMatch(await helmOk("template", ...RELEASE, "--set=siteNamespace="), /secrets|pods\/exec/);
@@ -111,10 +79,22 @@ test("with the values of the first chart, as after --reuse-values, the operator 
   assert.doesNotMatch(text, /aggregate-to/);
 });
 
+test("where it cannot read the cluster's plans, the chart refuses unless the check is switched off", async () => {
+  const rendered = ["template", ...RELEASE, "--api-versions=outlast.dev/v1alpha1"];
+  assert.match((await helm(...rendered)).stderr, /cannot read them.*checkExistingPlans=false/);
+  await helmOk(...rendered, "--set=checkExistingPlans=false");
+});
+
+test("Kubernetes 1.29 gets no admission policy, which it does not know", async () => {
+  assert.doesNotMatch(await helmOk("template", ...RELEASE, "--kube-version=1.29.8-eks-1"), /AdmissionPolicy/);
+});
+
 test("the schema rejects a misspelt or invalid value, and names it", async () => {
   for (const [value, named] of [
     ["imgae=x", /imgae/],
     ["allow={everything}", /allow/],
+    ["allow={service-account:NAME}", /allow/],
+    ["namespaces={Shop}", /namespaces/],
     ["storage=10GB", /storage/],
     ["runAsUser=0", /runAsUser/],
   ] as const) {
@@ -126,11 +106,7 @@ test("the schema rejects a misspelt or invalid value, and names it", async () =>
 
 test("the chart installs and upgrades, and uninstalling it keeps the site namespace", async () => {
   await using cluster = await startRealApiServer();
-  const connection = [
-    `--kube-apiserver=${cluster.server}`,
-    `--kube-token=${cluster.token}`,
-    `--kube-ca-file=${cluster.authorityFile}`,
-  ];
+  const connection = helmConnection(cluster);
   await helmOk("install", ...RELEASE, ...connection, "--create-namespace", "--set=siteNamespace=databases");
   assert.match(await helmOk("upgrade", ...RELEASE, ...connection, ...EVERY_VALUE), /does not upgrade CRDs/);
   await helmOk("uninstall", "outlast", "--namespace=outlast-system", ...connection);
