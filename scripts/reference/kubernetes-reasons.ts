@@ -29,6 +29,10 @@ const APPLIED: ConditionReasons = {
     ["PlanRefused AddressMissing", "The plan is invalid"],
     ["NotPermitted", "The plan needs an administrator's permission"],
     ["SecretMissing", "A Secret, or one of its keys, is missing from the plan's namespace"],
+    [
+      "ServiceAccountMissing",
+      "The plan's `serviceAccountName` does not exist in the namespace of the site's pod",
+    ],
     ["NotASite NoNodeWithAddress SeveralSites", "The cluster does not match exactly one site"],
     [
       "SiteNotNamed",

@@ -1,18 +1,8 @@
 // The reference page of the Kubernetes operator: its objects, annotations, condition reasons and permissions.
-import {
-  RBAC_GROUPS,
-  type RbacRule,
-  SITE_NAMESPACE_RBAC_RULES,
-  TEAM_SECRET_RBAC_RULES,
-} from "../../src/deploy/kubernetes/manifests/rbac.ts";
 import { OPERATOR_ANNOTATIONS } from "../../src/deploy/kubernetes/kubernetes-object.ts";
-import {
-  CLUSTER_SET_RBAC_RULES,
-  GATEWAY_WATCHDOG_RBAC_RULES,
-} from "../../src/deploy/kubernetes/multicluster/manifests.ts";
 import { teamSecretNames } from "../../src/deploy/kubernetes/teams/placement.ts";
 import { z } from "zod";
-import { chartValues } from "../../src/deploy/kubernetes/manifests/helm-chart.ts";
+import { chartValues } from "../../src/deploy/kubernetes/manifests/chart-values.ts";
 import type { JsonSchema } from "../../src/deploy/kubernetes/manifests/structural-schema.ts";
 import { ALLOW_ANNOTATION, PLAN_PERMISSIONS } from "../../src/deploy/kubernetes/teams/permissions.ts";
 import { REQUEST_KINDS } from "../../src/deploy/kubernetes/teams/requests/request-kinds.ts";
@@ -187,27 +177,10 @@ const conditions = (): string[] => [
   ]),
 ];
 
-const ruleTable = (rules: readonly RbacRule[]): string =>
-  table(
-    ["Resource", "Verbs", "Purpose"],
-    rules.map(({ resource, verbs, purpose }) => [code(resource), verbs.join(", "), purpose]),
-  );
-
 const permissions = (): string[] => [
   "## RBAC",
   "`deploy/self-service.yaml` has the ClusterRoles `outlast-view` and `outlast-edit`. They cover plans and requests, and are aggregated into `view`, `edit` and `admin`. Never let a team write a status, or give it rights in the site namespace. Site pods have no API credentials.",
-  "`deploy/operator.yaml` grants the operator these in all namespaces:",
-  ruleTable(RBAC_GROUPS.flat()),
-  "`deploy/site-namespace.yaml` adds this in all namespaces:",
-  ruleTable(TEAM_SECRET_RBAC_RULES),
-  "It also adds these in the site namespace only:",
-  ruleTable(SITE_NAMESPACE_RBAC_RULES),
-  ...Object.entries(CLUSTER_SET_RBAC_RULES).flatMap(([component, rules]) => [
-    `\`deploy/cluster-set.yaml\` grants the cluster set's ${code(component)} pods these in all namespaces:`,
-    ruleTable(rules),
-  ]),
-  "It also grants the `dns` pods this in the cluster set's namespace only:",
-  ruleTable(GATEWAY_WATCHDOG_RBAC_RULES),
+  "[Privileges on Kubernetes](kubernetes-privileges.md) lists the rights of the operator and of the cluster set.",
 ];
 
 const openShift = (): string[] => [
@@ -219,7 +192,7 @@ const openShift = (): string[] => [
       ["The operator's pod", "Set the Helm value `runAsUser` to null"],
       [
         "Site and gateway pods",
-        "`oc adm policy add-scc-to-user privileged -z default -n outlast-sites`; for the host network, in the plan's namespace",
+        "`oc adm policy add-scc-to-user privileged -z default -n outlast-sites`, and the same for each `serviceAccountName`; for the host network, in the plan's namespace",
       ],
       [
         "`PLAN-rw` and `PLAN-ro`",
@@ -227,7 +200,7 @@ const openShift = (): string[] => [
       ],
       [
         "Restores",
-        "`oc adm policy add-scc-to-user nonroot-v2 -z default -n NAMESPACE`, in each plan's namespace",
+        "`oc adm policy add-scc-to-user nonroot-v2 -z default -n NAMESPACE`, in each plan's namespace, or for its `serviceAccountName`",
       ],
     ],
   ),
@@ -263,7 +236,7 @@ const requests = (): string[] => [
     "- Deleting a request cancels a restore. A switchover, backup or restart that has started continues.",
     "- Only restores are available for a plan on the host network. Use `kubectl exec` in its pod for the others.",
     "- A restore runs as a Job in the plan's namespace, under the restricted Pod Security level. Whoever may request one can read the backups, and can use any Secret of the namespace as its password.",
-    "- The Job uses the plan's `spec.kubernetes.resources.backup`, and the pull secrets of the namespace's default service account. It gets no Istio or Linkerd sidecar.",
+    "- The Job uses the plan's `spec.kubernetes.resources.backup`, and the pull secrets of its service account: the plan's `serviceAccountName`, or `default`. It gets no Istio or Linkerd sidecar.",
   ].join("\n"),
   ...Object.entries(REQUEST_KINDS).flatMap(([kind, { spec, description }]) => [
     `### ${kind}`,

@@ -2,6 +2,7 @@
 import { commandsReference } from "./commands.ts";
 import { errorsReference } from "./errors.ts";
 import { kubernetesReference } from "./kubernetes.ts";
+import { kubernetesPrivilegesReference } from "./kubernetes-privileges.ts";
 import { metricsReference } from "./metrics.ts";
 import { planReference } from "./plan.ts";
 import { recipesReference } from "./recipes.ts";
@@ -16,6 +17,7 @@ export const referencePages = async (): Promise<Readonly<Record<string, string>>
   "docs/reference/commands.md": marked(await commandsReference()),
   "docs/reference/errors.md": marked(errorsReference()),
   "docs/reference/kubernetes.md": marked(kubernetesReference()),
+  "docs/reference/kubernetes-privileges.md": marked(kubernetesPrivilegesReference()),
   "docs/reference/metrics.md": marked(metricsReference()),
   "docs/reference/plan.md": marked(planReference()),
   "docs/reference/recipes.md": marked(await recipesReference()),
