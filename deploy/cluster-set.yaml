@@ -411,6 +411,8 @@ spec:
                 - ALL
               add:
                 - NET_ADMIN
+            seccompProfile:
+              type: RuntimeDefault
           ports:
             - name: tunnel
               protocol: UDP
@@ -502,6 +504,8 @@ spec:
                 - ALL
               add:
                 - NET_ADMIN
+            seccompProfile:
+              type: RuntimeDefault
             readOnlyRootFilesystem: true
 ---
 apiVersion: apps/v1

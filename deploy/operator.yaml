@@ -6,18 +6,47 @@ metadata:
   labels:
     app.kubernetes.io/name: outlast-operator
 ---
-apiVersion: v1
-kind: ServiceAccount
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
 metadata:
-  name: outlast-operator
+  name: outlast-operator-cluster
   labels:
     app.kubernetes.io/name: outlast-operator
-  namespace: outlast-system
+rules:
+  - apiGroups:
+      - rbac.authorization.k8s.io
+    resources:
+      - clusterroles
+    resourceNames:
+      - outlast-edit
+    verbs:
+      - get
+  - apiGroups:
+      - ""
+    resources:
+      - nodes
+    verbs:
+      - get
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: outlast-operator-cluster
+  labels:
+    app.kubernetes.io/name: outlast-operator
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: outlast-operator-cluster
+subjects:
+  - kind: ServiceAccount
+    name: outlast-operator
+    namespace: outlast-system
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
-  name: outlast-operator
+  name: outlast-operator-watch
   labels:
     app.kubernetes.io/name: outlast-operator
 rules:
@@ -36,82 +65,11 @@ rules:
     verbs:
       - patch
   - apiGroups:
-      - apps
-    resources:
-      - statefulsets
-    verbs:
-      - list
-      - watch
-      - create
-      - patch
-  - apiGroups:
-      - ""
-    resources:
-      - persistentvolumeclaims
-    verbs:
-      - get
-      - list
-      - watch
-      - create
-      - patch
-  - apiGroups:
-      - ""
-    resources:
-      - services
-    verbs:
-      - get
-      - create
-      - patch
-  - apiGroups:
-      - discovery.k8s.io
-    resources:
-      - endpointslices
-    verbs:
-      - get
-      - create
-      - patch
-  - apiGroups:
-      - policy
-    resources:
-      - poddisruptionbudgets
-    verbs:
-      - create
-      - patch
-      - delete
-  - apiGroups:
-      - ""
-    resources:
-      - pods
-    verbs:
-      - list
-      - watch
-  - apiGroups:
-      - ""
-    resources:
-      - events
-    verbs:
-      - list
-  - apiGroups:
       - ""
     resources:
       - namespaces
     verbs:
       - get
-  - apiGroups:
-      - rbac.authorization.k8s.io
-    resources:
-      - clusterroles
-    resourceNames:
-      - outlast-edit
-    verbs:
-      - get
-  - apiGroups:
-      - ""
-    resources:
-      - nodes
-    verbs:
-      - list
-      - watch
   - apiGroups:
       - ""
     resources:
@@ -147,20 +105,6 @@ rules:
     verbs:
       - list
       - watch
-  - apiGroups:
-      - ""
-    resources:
-      - events
-    verbs:
-      - create
-      - patch
-  - apiGroups:
-      - externaldns.k8s.io
-    resources:
-      - dnsendpoints
-    verbs:
-      - create
-      - patch
   - apiGroups:
       - outlast.dev
     resources:
@@ -214,27 +158,152 @@ rules:
     verbs:
       - patch
   - apiGroups:
+      - apps
+    resources:
+      - statefulsets
+    verbs:
+      - list
+      - watch
+  - apiGroups:
+      - ""
+    resources:
+      - pods
+    verbs:
+      - list
+      - watch
+  - apiGroups:
+      - ""
+    resources:
+      - persistentvolumeclaims
+    verbs:
+      - list
+      - watch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: outlast-operator-watch
+  labels:
+    app.kubernetes.io/name: outlast-operator
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: outlast-operator-watch
+subjects:
+  - kind: ServiceAccount
+    name: outlast-operator
+    namespace: outlast-system
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: outlast-operator-plans
+  labels:
+    app.kubernetes.io/name: outlast-operator
+  annotations:
+    outlast.dev/features: siteNamespace,balancers,restores,externalDns
+rules:
+  - apiGroups:
+      - ""
+    resources:
+      - events
+    verbs:
+      - list
+      - create
+      - patch
+  - apiGroups:
+      - ""
+    resources:
+      - secrets
+    verbs:
+      - get
+  - apiGroups:
+      - ""
+    resources:
+      - services
+    verbs:
+      - get
+      - create
+      - patch
+  - apiGroups:
+      - discovery.k8s.io
+    resources:
+      - endpointslices
+    verbs:
+      - get
+      - create
+      - patch
+  - apiGroups:
+      - ""
+    resources:
+      - persistentvolumeclaims
+    verbs:
+      - get
+  - apiGroups:
+      - apps
+    resources:
+      - statefulsets
+    verbs:
+      - create
+      - patch
+  - apiGroups:
+      - ""
+    resources:
+      - services
+    verbs:
+      - get
+      - create
+      - patch
+  - apiGroups:
       - batch
     resources:
       - jobs
     verbs:
       - get
       - create
+  - apiGroups:
+      - ""
+    resources:
+      - persistentvolumeclaims
+    verbs:
+      - create
+  - apiGroups:
+      - ""
+    resources:
+      - pods
+    verbs:
+      - list
+  - apiGroups:
+      - externaldns.k8s.io
+    resources:
+      - dnsendpoints
+    verbs:
+      - create
+      - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
+kind: RoleBinding
 metadata:
-  name: outlast-operator
+  name: outlast-operator-plans
   labels:
     app.kubernetes.io/name: outlast-operator
+  namespace: default
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: outlast-operator
+  name: outlast-operator-plans
 subjects:
   - kind: ServiceAccount
     name: outlast-operator
     namespace: outlast-system
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: outlast-operator
+  labels:
+    app.kubernetes.io/name: outlast-operator
+  namespace: outlast-system
 ---
 apiVersion: apps/v1
 kind: Deployment

@@ -32,6 +32,16 @@ rules:
   - apiGroups:
       - ""
     resources:
+      - persistentvolumeclaims
+    verbs:
+      - get
+      - create
+      - patch
+      - list
+      - watch
+  - apiGroups:
+      - ""
+    resources:
       - services
     verbs:
       - get
@@ -74,6 +84,27 @@ rules:
       - patch
       - delete
   - apiGroups:
+      - networking.k8s.io
+    resources:
+      - networkpolicies
+    verbs:
+      - list
+      - create
+      - patch
+      - delete
+  - apiGroups:
+      - ""
+    resources:
+      - serviceaccounts
+    verbs:
+      - get
+  - apiGroups:
+      - ""
+    resources:
+      - events
+    verbs:
+      - list
+  - apiGroups:
       - ""
     resources:
       - pods
@@ -81,7 +112,6 @@ rules:
       - get
       - list
       - watch
-      - patch
       - delete
   - apiGroups:
       - ""
@@ -101,35 +131,6 @@ metadata:
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: outlast-operator-sites
-subjects:
-  - kind: ServiceAccount
-    name: outlast-operator
-    namespace: outlast-system
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRole
-metadata:
-  name: outlast-operator-sites
-  labels:
-    app.kubernetes.io/name: outlast-operator
-rules:
-  - apiGroups:
-      - ""
-    resources:
-      - secrets
-    verbs:
-      - get
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: ClusterRoleBinding
-metadata:
-  name: outlast-operator-sites
-  labels:
-    app.kubernetes.io/name: outlast-operator
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: ClusterRole
   name: outlast-operator-sites
 subjects:
   - kind: ServiceAccount

@@ -9,6 +9,38 @@ imagePullSecrets: []
 # This cluster's site. Plans with spec.eastWest need this or the annotation outlast.dev/site.
 site: ""
 
+# The namespaces whose plans the operator may run, which must exist. It can create workloads and read Secrets there. "*" means all, including kube-system.
+namespaces:
+  - default
+
+# Further namespaces in which the operator only reads, such as those of shared Gateways. "*" means all, so that a plan in any other namespace reports the missing rights.
+watchNamespaces:
+  - "*"
+
+# Run plans with a workload and without spec.eastWest. Their pods are privileged, so the operator can then take over a node.
+hostNetwork: false
+
+# Run plans without a workload.
+balancers: true
+
+# Run restores as Jobs. This has no effect without siteNamespace or hostNetwork.
+restores: true
+
+# Publish DNSEndpoints for plans with the annotation outlast.dev/external-dns.
+externalDns: true
+
+# Refuse an upgrade that takes a right from a plan that uses it. Argo CD and other tools that only render the chart need false.
+checkExistingPlans: true
+
+# Limit the privileges of the pods that the operator can create. This has no effect before Kubernetes 1.30.
+admissionPolicy: true
+
+# Admit only the necessary connections to the operator's pod and the site pods.
+networkPolicies: true
+
+# NetworkPolicy peers, such as Prometheus, that may also connect to TCP ports 7400 and 7421 of the site pods.
+monitoringPeers: []
+
 # The namespace for sites in pod networking. Never change it while sites run. If empty, the operator cannot run such sites or read Secrets.
 siteNamespace: outlast-sites
 

@@ -1577,6 +1577,17 @@ spec:
                             pattern: ^[a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?$
                         required:
                           - name
+                    serviceAccountName:
+                      type: string
+                      description: "The ServiceAccount of the site's pod, in that pod's namespace. Backups and DNS providers without a credentials file use its cloud identity. A restore uses the ServiceAccount of the same name in the plan's namespace. No pod gets a token for the Kubernetes API. Default: `default`."
+                      pattern: ^[a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?$
+                    clientNamespaces:
+                      type: array
+                      description: "With `eastWest`: the namespaces whose pods may connect to `PLAN-rw` and `PLAN-ro`, besides the plan's own. The operator creates a NetworkPolicy at once, which has no effect unless the cluster's network plugin enforces policies. Default: every source."
+                      maxItems: 64
+                      items:
+                        type: string
+                        pattern: ^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$
                     disruptionBudget:
                       type: boolean
                       description: "Whether PodDisruptionBudgets hold back a node drain until the workload can spare this site, and until another gateway pod is ready. The `Evictable` condition shows the reason for a wait. Set it to false in a cluster with one node, and if an outage is better than a blocked drain. Default: true."
@@ -1771,6 +1782,15 @@ spec:
                                   pattern: ^[a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?$
                               required:
                                 - name
+                          serviceAccountName:
+                            type: string
+                            pattern: ^[a-z0-9](?:[a-z0-9.-]{0,251}[a-z0-9])?$
+                          clientNamespaces:
+                            type: array
+                            maxItems: 64
+                            items:
+                              type: string
+                              pattern: ^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$
                           disruptionBudget:
                             type: boolean
                           endpointService:
