@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { parse } from "yaml";
 import * as z from "zod";
-import type { KubernetesObject } from "../../src/deploy/kubernetes/kubernetes-object.ts";
+import { type KubernetesObject, POD_ROLES } from "../../src/deploy/kubernetes/kubernetes-object.ts";
 import { plainOperatorManifests } from "../../src/deploy/kubernetes/manifests/operator-manifests.ts";
 import { clusterSetManifests } from "../../src/deploy/kubernetes/multicluster/manifests.ts";
 import { parsePlanResource } from "../../src/deploy/kubernetes/plan-cache.ts";
@@ -63,7 +63,7 @@ function containerPrivileges(pod: Pod, own: Pod["securityContext"]): readonly st
 /** Container, or "" for the whole pod → its privileges, separated by commas → why it has them. */
 type Reasons = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
-export interface DescribedPod {
+interface DescribedPod {
   readonly title: string;
   readonly where: string;
   readonly workload: unknown;
@@ -193,7 +193,7 @@ function clusterSetPods(): readonly DescribedPod[] {
 }
 
 /** Throws unless the reasons cover exactly the privileges. */
-export function podSection({ title, where, workload, reasons }: DescribedPod): string[] {
+function podSection({ title, where, workload, reasons }: DescribedPod): string[] {
   const pod = workloadSchema.parse(workload).spec.template.spec;
   const privileges = new Map([
     ["", podPrivileges(pod)],
@@ -217,4 +217,11 @@ export function podSection({ title, where, workload, reasons }: DescribedPod): s
   return [`### ${title}`, where, table(["Container", "Privilege", "Why"], rows)];
 }
 
-export const podSections = (): string[] => [...operatorPods(), ...clusterSetPods()].flatMap(podSection);
+/** Throws if the operator has a kind of pod that the page leaves out. */
+export function podSections(): string[] {
+  const pods = [...operatorPods(), ...clusterSetPods()];
+  const described = JSON.stringify(pods.map(({ workload }) => workload));
+  const missing = Object.values(POD_ROLES).filter((role) => !described.includes(`"${role}"`));
+  if (missing.length > 0) throw new RangeError(`the page does not describe the pods ${missing.join(", ")}`);
+  return pods.flatMap(podSection);
+}

@@ -63,7 +63,7 @@ async function startCluster(allow: string) {
 }
 
 test("a namespace reaches its predecessor's site only after an administrator's approval", async () => {
-  await using cluster = await startCluster("");
+  await using cluster = await startCluster("load-balancer");
   const { admin, apply, read, connection } = cluster;
   const { uid = "" } = (await read("Namespace", null, "shop")).metadata;
   {
@@ -113,13 +113,13 @@ test("a StatefulSet that a team labels as a site does not take a node from anoth
 });
 
 test("publishing through external-dns needs a permission", async () => {
-  await using cluster = await startCluster("");
+  await using cluster = await startCluster("load-balancer");
   const { admin, connection } = cluster;
   await using _operator = startOperator(connection, { site: "paris", allow: [] });
   const annotations = { "outlast.dev/external-dns": "delegation" };
   await applyObject(admin, { ...plan, metadata: { ...plan.metadata, annotations } });
   const { message } = await waitForCondition(admin, "ledger", "Permitted", "NotPermitted");
-  assert.match(message, /allow=external-dns$/);
+  assert.match(message, /allow=load-balancer,external-dns$/);
   assert.equal(await readObject(admin, "DNSEndpoint", "outlast-ledger"), null);
 });
 

@@ -7,7 +7,7 @@ import { SECOND_RELEASE, THIRD_RELEASE } from "../../../released/earlier-release
 import { helm, helmConnection, helmOk, provisionHelm, RELEASE } from "../helm.ts";
 import { planResourceNamed, startOperator } from "../operator-scenarios.ts";
 import { grantNamespace, type RealApiServer, startRealApiServer } from "../real-api-server.ts";
-import { AS_OPERATOR, rightsRig, TEST_IMAGE, tunnelPlan } from "../rights-rig.ts";
+import { AS_OPERATOR, rightsRig, S3_BACKUP, TEST_IMAGE, tunnelPlan } from "../rights-rig.ts";
 
 before(provisionHelm);
 
@@ -102,14 +102,16 @@ for (const [release, flags] of [
 test("a later upgrade keeps the site namespace and bindings made by hand, and a plan without rights does not block it", async () => {
   await using cluster = await startRealApiServer(9);
   const { rig, upgrade } = await installChartOf(THIRD_RELEASE, cluster);
-  await rig.apply(tunnelPlan("shop", "orders"));
+  await rig.apply(tunnelPlan("shop", "orders", { backup: S3_BACKUP }));
+  await rig.kubectl("annotate rplan/orders -n shop outlast.dev/external-dns=answers");
   await report(rig, "orders -n shop");
   assert.match(
     (await upgrade("--set=namespaces={shop},siteNamespace=")).stderr,
-    /use: shop\/orders needs siteNamespace\./,
+    /use: shop\/orders needs siteNamespace; shop\/orders needs restores\./,
   );
   await rig.kubectl(grantNamespace("shop").join(" "));
   assert.equal((await upgrade()).stderr, "");
+  assert.match((await upgrade("--set=externalDns=false")).stderr, /use: shop\/orders needs externalDns\./);
   await rig.apply(tunnelPlan("billing", "bills"));
   await report(rig, "bills -n billing");
   assert.equal((await upgrade()).stderr, "");

@@ -69,7 +69,8 @@ test("the values become options that the operator accepts", async () => {
   );
   assert.ok(!("runAsUser" in pod.securityContext));
   assert.equal(objects.get("Role/outlast-operator-sites")?.metadata.namespace, "databases");
-  assert.doesNotMatch(await helmOk("template", ...RELEASE, "--set=siteNamespace="), /secrets|pods\/exec/);
+  const withoutSites = [...objectsIn(await helmOk("template", ...RELEASE, "--set=siteNamespace=")).values()];
+  assert.doesNotMatch(JSON.stringify(withoutSites.map(({ rules }) => rules)), /secrets|pods\/exec/);
 });
 
 test("with the values of the first chart, as after --reuse-values, the operator still has a user", async () => {
