@@ -37,6 +37,8 @@ const RESOURCES = {
   ValidatingAdmissionPolicy: "/apis/admissionregistration.k8s.io/v1 validatingadmissionpolicies",
   ValidatingAdmissionPolicyBinding: "/apis/admissionregistration.k8s.io/v1 validatingadmissionpolicybindings",
   Namespace: "/api/v1 namespaces",
+  ServiceAccount: "/api/v1 serviceaccounts",
+  NetworkPolicy: "/apis/networking.k8s.io/v1 networkpolicies",
   Secret: "/api/v1 secrets",
   ConfigMap: "/api/v1 configmaps",
   PersistentVolume: "/api/v1 persistentvolumes",

@@ -34,7 +34,7 @@ export interface OperatorOptions
   /** The permissions that the plans of all namespaces have. */
   readonly allow: readonly PlanPermission[];
   /** Null means all namespaces. */
-  readonly namespace: string | null;
+  readonly namespace: readonly string[] | null;
   readonly log: Log;
   /** Sends this cluster's applications to one site's DNS server. */
   readonly sendOffer: SendOffer;
@@ -74,7 +74,9 @@ const PER_PLAN_MS = 50;
 const CONCURRENCY = 32;
 
 /** Runs until the signal aborts, then waits for the turns in progress. */
-export async function runOperator(options: OperatorOptions, signal: AbortSignal): Promise<void> {
+export async function runOperator(given: OperatorOptions, signal: AbortSignal): Promise<void> {
+  const hasPlans = (name: string) => [...states.keys()].some((key) => key.startsWith(`${name}/`));
+  const options = { ...given, namespace: given.namespace && { names: given.namespace, hasPlans } };
   const { api, clock, log, namespace, siteNamespace, resyncMs = RESYNC_MS } = options;
   const states = new Map<string, ReconcileState>();
   const running = new Set<Promise<void>>();
@@ -100,10 +102,7 @@ export async function runOperator(options: OperatorOptions, signal: AbortSignal)
     onChange: (object: KubernetesObject) => markChanged(planKeyOf(object)),
   };
   await using ownObjects = startSiteObjectCache({ ...watchOptions, namespace });
-  await using siteObjects =
-    namespace === null || namespace === siteNamespace
-      ? null
-      : startSiteObjectCache({ ...watchOptions, namespace: siteNamespace });
+  await using siteObjects = startSiteObjectCache({ ...watchOptions, namespace: siteNamespace });
   /** The last seen UID, generation and Outlast annotations of each plan. */
   const seen = new Map<string, string>();
   let traffic: TrafficController | null = null;
@@ -142,7 +141,7 @@ export async function runOperator(options: OperatorOptions, signal: AbortSignal)
     onChange: planChanged,
   });
   const nodes = nodesByAddress(api, clock);
-  const checkPermission = withCertificateGrant(permissionCheck(api, clock, options.allow), options);
+  const checkPermission = withCertificateGrant(permissionCheck(api, clock, options), options);
   await using trafficController = startTrafficController({
     ...options,
     permitted: checkPermission,
@@ -160,7 +159,7 @@ export async function runOperator(options: OperatorOptions, signal: AbortSignal)
   await using budgets = startBudgetOpener(options);
   const cluster: ReconcileContext = {
     ...options,
-    objectsIn: (name) => (name === siteNamespace ? siteObjects : null) ?? ownObjects,
+    objectsIn: (name) => (name === siteNamespace ? siteObjects : ownObjects),
     nodes,
     checkPermission,
     trafficConditions: trafficController.conditions,
@@ -171,6 +170,7 @@ export async function runOperator(options: OperatorOptions, signal: AbortSignal)
   await using _requests = startRequestController({
     ...options,
     plans,
+    checkPermission,
     async queryWorkload(resource, requestSignal) {
       const parsed = parsePlanResource(resource);
       const memory = states.get(objectKey(resource))?.memory ?? newPlanMemory();
@@ -215,7 +215,7 @@ export async function runOperator(options: OperatorOptions, signal: AbortSignal)
   }
 
   await Promise.race([
-    Promise.all([ownObjects.firstListSettled, siteObjects?.firstListSettled]),
+    Promise.all([ownObjects.firstListSettled, siteObjects.firstListSettled]),
     whenAborted(signal),
   ]);
   while (!signal.aborted) {

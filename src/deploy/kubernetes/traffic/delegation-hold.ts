@@ -1,7 +1,7 @@
 // Holds back a zone's delegation while the load balancer of this site's DNS server is known not to serve it. Resolvers
 // would cache the NS records for an hour, and get no answer.
 import { siteKubernetes } from "../../../core/plan/kubernetes.ts";
-import type { Plan } from "../../../core/plan/plan.ts";
+import { hasWorkload, type RoutingPlan } from "../../../core/plan/plan.ts";
 import { type KubernetesClient, resourcePath } from "../api-client.ts";
 import { apiErrorCondition } from "../api-errors.ts";
 import { type ConditionState, falseCondition, type KubernetesObject } from "../kubernetes-object.ts";
@@ -16,10 +16,11 @@ export async function delegationHold(
     resource,
     plan,
     site,
-  }: { readonly resource: KubernetesObject; readonly plan: Plan; readonly site: string },
+  }: { readonly resource: KubernetesObject; readonly plan: RoutingPlan; readonly site: string },
   signal: AbortSignal,
 ): Promise<ConditionState | null> {
-  if (siteKubernetes(plan, site).dnsService?.type !== "LoadBalancer") return null;
+  const defaultType = hasWorkload(plan) ? "ClusterIP" : "LoadBalancer";
+  if ((siteKubernetes(plan, site).dnsService?.type ?? defaultType) !== "LoadBalancer") return null;
   const { name: prefix, namespace } = sitePlacement(resource, siteNamespace);
   const name = prefix + DNS_SERVICE_SUFFIX;
   const response = await api.get(resourcePath("Service", namespace, name), signal);

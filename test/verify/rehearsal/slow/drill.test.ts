@@ -1,7 +1,7 @@
 // Drills a plan whose sites start from the backup of a live server, with an application beside the measuring clients.
 import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
-import { mkdir, appendFile, readFile, writeFile } from "node:fs/promises";
+import { appendFile, mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { DrillResult } from "../../../../src/core/results/drill-result.ts";
@@ -18,6 +18,7 @@ import {
   startPostgresqlServer,
 } from "../../../engines/targets/servers/postgresql-server.ts";
 import { editedExample } from "../../../plan/analysis/plans.ts";
+import { readProofs } from "../../../../src/storage/proof/store.ts";
 import { NET } from "../../../support/loopback.ts";
 import { until } from "../../../support/until.ts";
 import { createRehearsalRig, type RehearsalRig } from "../rig.ts";
@@ -27,8 +28,6 @@ const PARIS = "192.0.2.10";
 /** Serves the number of customers. With "once", it keeps its first connection for ever. Only with "timeout" do its queries time out. */
 const APPLICATION = `import { createServer } from "node:http";
 import { createRequire } from "node:module";
-import { readProofs } from "../../../../src/storage/proof/store.ts";
-import { readProofs } from "../../../../src/storage/proof/store.ts";
 const pg = createRequire(${JSON.stringify(packageFile("package.json"))})("pg");
 const [port, host, mode] = process.argv.slice(2);
 const options = { host, user: "admin", password: process.env.PGPASSWORD, database: "shop", max: 1, connectionTimeoutMillis: 500,
