@@ -3,6 +3,8 @@
 import { readFileSync } from "node:fs";
 import { parse } from "yaml";
 import * as z from "zod";
+import { buildBalancerObjects } from "../../src/deploy/kubernetes/balancer-only/objects.ts";
+import { parseBalancerResource } from "../../src/deploy/kubernetes/balancer-only/parse-resource.ts";
 import { type KubernetesObject, POD_ROLES } from "../../src/deploy/kubernetes/kubernetes-object.ts";
 import { plainOperatorManifests } from "../../src/deploy/kubernetes/manifests/operator-manifests.ts";
 import { clusterSetManifests } from "../../src/deploy/kubernetes/multicluster/manifests.ts";
@@ -107,6 +109,16 @@ function exampleSite(file: string, node: string | null) {
   return { plan, resource, site: "paris", placement, version: "", image: "", storage, node };
 }
 
+function exampleBalancer(): KubernetesObject {
+  const resource = parse(readFileSync("examples/balancer-only.yaml", "utf8")) as KubernetesObject;
+  const parsed = parseBalancerResource(resource);
+  if ("reason" in parsed) throw new RangeError(parsed.message);
+  const placement = sitePlacement(resource, SITE_NAMESPACE);
+  const site = parsed.plan.sites[0]?.name ?? "";
+  const storage = { size: "1Gi", className: null };
+  return buildBalancerObjects({ ...parsed, resource, site, placement, image: "", storage, version: "" }, null).workload;
+}
+
 function operatorPods(): readonly DescribedPod[] {
   const tunnelled = exampleSite("east-west.yaml", null);
   const rows = { database: "shop", user: "shop", passwordSecret: { name: "shop", key: "password" } };
@@ -153,6 +165,12 @@ function operatorPods(): readonly DescribedPod[] {
         backup: SWITCH_USER,
         "backup-status": SWITCH_USER,
       },
+    },
+    {
+      title: "DNS server of a plan without a workload",
+      where: "In the plan's namespace.",
+      workload: exampleBalancer(),
+      reasons: {},
     },
     {
       title: "Restore",
