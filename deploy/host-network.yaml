@@ -19,6 +19,22 @@ rules:
     verbs:
       - get
   - apiGroups:
+      - admissionregistration.k8s.io
+    resources:
+      - validatingadmissionpolicies
+    resourceNames:
+      - outlast-failover-confirmation
+    verbs:
+      - get
+  - apiGroups:
+      - admissionregistration.k8s.io
+    resources:
+      - validatingadmissionpolicybindings
+    resourceNames:
+      - outlast-failover-confirmation
+    verbs:
+      - get
+  - apiGroups:
       - apps
     resources:
       - statefulsets
@@ -50,6 +66,19 @@ rules:
       - outlast.dev
     resources:
       - switchoverrequests/status
+    verbs:
+      - patch
+  - apiGroups:
+      - outlast.dev
+    resources:
+      - failoverrequests
+    verbs:
+      - list
+      - watch
+  - apiGroups:
+      - outlast.dev
+    resources:
+      - failoverrequests/status
     verbs:
       - patch
   - apiGroups:

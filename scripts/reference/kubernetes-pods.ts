@@ -110,13 +110,17 @@ function exampleSite(file: string, node: string | null) {
 }
 
 function exampleBalancer(): KubernetesObject {
-  const resource = parse(readFileSync("examples/balancer-only.yaml", "utf8")) as KubernetesObject;
+  const example = parse(readFileSync("examples/balancer/commit-check.yaml", "utf8")) as KubernetesObject & {
+    spec: object;
+  };
+  const resource = { ...example, spec: { ...example.spec, certificates: "required" } };
   const parsed = parseBalancerResource(resource);
   if ("reason" in parsed) throw new RangeError(parsed.message);
   const placement = sitePlacement(resource, SITE_NAMESPACE);
   const site = parsed.plan.sites[0]?.name ?? "";
   const storage = { size: "1Gi", className: null };
-  return buildBalancerObjects({ ...parsed, resource, site, placement, image: "", storage, version: "" }, null).workload;
+  return buildBalancerObjects({ ...parsed, resource, site, placement, image: "", storage, version: "" }, null)
+    .workload;
 }
 
 function operatorPods(): readonly DescribedPod[] {

@@ -10,7 +10,7 @@ export interface ConditionReasons {
 const READY: ConditionReasons = {
   title: "Ready",
   introduction: [
-    "Whether the workload meets all its objectives, and `Applied`, `Connected`, `Routed`, `RolesCreated` and `BackedUp` are true where the plan has them. Otherwise `Ready` repeats the reason of the first one that is false or, if none is, of the first that is unknown. A plan is therefore not ready while it is refused for any reason, while a newer operator's objects keep it from being applied, or while this cluster's pod or volume has a problem, even if the other sites serve the clients. `DnsExposed` counts only if it is false.",
+    "Whether the workload meets all its objectives, and `Applied`, `Connected`, `Routed`, `RolesCreated`, `BackedUp` and `Tested` are true where the plan has them. Otherwise `Ready` repeats the reason of the first one that is false or, if none is, of the first that is unknown. A plan is therefore not ready while it is refused for any reason, while a newer operator's objects keep it from being applied, or while this cluster's pod or volume has a problem, even if the other sites serve the clients. `DnsExposed` counts only if it is false.",
     "The one exception is `Applied` with the reason `RunsAsBefore`. The change has been accepted and the site works, so `Ready` stays true, and its message mentions the pending restart. A script can thus wait for `Ready` before each restart. To wait until a change is in effect, wait for `Applied` too. Restart requests and evictions depend on the workload's health, not on `Ready`.",
     "`Offered`, `ApplicationsReady` and `Published` are not part of `Ready`, because applications are often deployed only once their database is ready. `kubectl outlast status` exits with 0 only if these, `Ready` and `Applied` are all true and current.",
   ].join("\n\n"),
@@ -219,6 +219,20 @@ const ROLES_CREATED: ConditionReasons = {
   ],
 };
 
+const TESTED: ConditionReasons = {
+  title: "Tested",
+  introduction:
+    "With `proof` and `backup.restoreTest`: the result of `outlast status --tests-only` in the site's pod, which reads the [proof records](../how-to/schedule.md#on-kubernetes) about once a minute.",
+  rows: [
+    ["Tested", "The recorded tests have passed, and are up to date"],
+    ["TestProblem", "A test has failed or is overdue"],
+    [
+      "NotChecked CheckFailed",
+      "The pod or the bucket does not respond, or a test is missing, inconclusive or outdated",
+    ],
+  ],
+};
+
 const BACKED_UP: ConditionReasons = {
   title: "BackedUp",
   introduction:
@@ -402,6 +416,7 @@ export const CONDITION_REASONS: readonly ConditionReasons[] = [
   ROUTED,
   ROLES_CREATED,
   BACKED_UP,
+  TESTED,
   EVICTABLE,
   OFFERED,
   APPLICATIONS_READY,

@@ -1420,7 +1420,7 @@ spec:
                       message: '"proof" is an alias of "restoreTest", and both are set: remove one of them'
                 proof:
                   type: object
-                  description: "Keeps a record of every restore test, drill and failover, which `check` and `status` read. Not available in Kubernetes. Default: no records."
+                  description: "Keeps a record of every restore test, drill and failover, which `check` and `status` read. In Kubernetes, it needs `eastWest`, `backup` and S3. Default: no records."
                   properties:
                     records:
                       type: string
@@ -1452,6 +1452,10 @@ spec:
                           type: string
                           description: The scenario, as for `outlast drill run`.
                           pattern: ^[a-z][a-z-]{0,63}$
+                        fromBackup:
+                          type: string
+                          description: "Starts the lab from your data, as `--from-backup` does: `plan` for the plan's repository, or the absolute path of a rehearsal file or a repository. Default: the sample application."
+                          pattern: ^(?:plan|\/[^\r\n]+)$
                       required:
                         - cron
                   required:
@@ -1938,8 +1942,8 @@ spec:
                   message: a link must connect two different sites
                 - rule: "!has(self.strategy) || !has(self.strategy.candidates) || self.strategy.candidates.all(name, self.sites.exists(site, site.name == name))"
                   message: spec.strategy.candidates names a site that is not in spec.sites
-                - rule: "!has(self.proof)"
-                  message: spec.proof is not available in Kubernetes
+                - rule: '!has(self.proof) || (has(self.eastWest) && has(self.backup) && self.proof.records.startsWith("s3:") && !has(self.proof.schedule))'
+                  message: in Kubernetes, spec.proof needs spec.eastWest, spec.backup and records on S3, and has no schedule
             status:
               type: object
               description: The state of the workload, as 'outlast status' reports it and this cluster's operator last observed it. Read-only.

@@ -23,6 +23,22 @@ rules:
       - nodes
     verbs:
       - get
+  - apiGroups:
+      - admissionregistration.k8s.io
+    resources:
+      - validatingadmissionpolicies
+    resourceNames:
+      - outlast-failover-confirmation
+    verbs:
+      - get
+  - apiGroups:
+      - admissionregistration.k8s.io
+    resources:
+      - validatingadmissionpolicybindings
+    resourceNames:
+      - outlast-failover-confirmation
+    verbs:
+      - get
 {{- end }}
 {{- if has "hostNetwork" $rights.features }}
   - apiGroups:
@@ -35,6 +51,22 @@ rules:
       - ""
     resources:
       - nodes
+    verbs:
+      - get
+  - apiGroups:
+      - admissionregistration.k8s.io
+    resources:
+      - validatingadmissionpolicies
+    resourceNames:
+      - outlast-failover-confirmation
+    verbs:
+      - get
+  - apiGroups:
+      - admissionregistration.k8s.io
+    resources:
+      - validatingadmissionpolicybindings
+    resourceNames:
+      - outlast-failover-confirmation
     verbs:
       - get
 {{- end }}
@@ -153,6 +185,19 @@ rules:
   - apiGroups:
       - outlast.dev
     resources:
+      - failoverrequests
+    verbs:
+      - list
+      - watch
+  - apiGroups:
+      - outlast.dev
+    resources:
+      - failoverrequests/status
+    verbs:
+      - patch
+  - apiGroups:
+      - outlast.dev
+    resources:
       - backuprequests
     verbs:
       - list
@@ -246,6 +291,19 @@ rules:
       - outlast.dev
     resources:
       - switchoverrequests/status
+    verbs:
+      - patch
+  - apiGroups:
+      - outlast.dev
+    resources:
+      - failoverrequests
+    verbs:
+      - list
+      - watch
+  - apiGroups:
+      - outlast.dev
+    resources:
+      - failoverrequests/status
     verbs:
       - patch
   - apiGroups:

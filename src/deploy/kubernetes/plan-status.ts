@@ -47,7 +47,7 @@ const MIRRORED = ["Available", "Protected", "PeerReady"] as const;
 const MESSAGE_MAX = 32_768;
 
 /** The conditions of this cluster that Ready requires besides a healthy workload and Applied, if the plan has them. */
-export const REQUIRED_FOR_READY = ["Connected", "Routed", "RolesCreated", "BackedUp"] as const;
+export const REQUIRED_FOR_READY = ["Connected", "Routed", "RolesCreated", "BackedUp", "Tested"] as const;
 
 function workloadHealth(workload: WorkloadStatus): ConditionState {
   const { conditions, next } = workload;

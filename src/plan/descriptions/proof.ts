@@ -3,7 +3,7 @@ import { keyDescription, type KeyDescriptions } from "./key.ts";
 
 export const PROOF_KEYS: KeyDescriptions = {
   "spec.proof": keyDescription(
-    "Keeps a record of every restore test, drill and failover, which `check` and `status` read. Not available in Kubernetes.",
+    "Keeps a record of every restore test, drill and failover, which `check` and `status` read. In Kubernetes, it needs `eastWest`, `backup` and S3.",
     "no records",
   ),
   "spec.proof.records": keyDescription(

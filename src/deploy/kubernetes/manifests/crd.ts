@@ -121,7 +121,11 @@ const SPEC_RULES: readonly CelRule[] = [
     rule: "!has(self.strategy) || !has(self.strategy.candidates) || self.strategy.candidates.all(name, self.sites.exists(site, site.name == name))",
     message: "spec.strategy.candidates names a site that is not in spec.sites",
   },
-  { rule: "!has(self.proof)", message: "spec.proof is not available in Kubernetes" },
+  {
+    rule: '!has(self.proof) || (has(self.eastWest) && has(self.backup) && self.proof.records.startsWith("s3:") && !has(self.proof.schedule))',
+    message:
+      "in Kubernetes, spec.proof needs spec.eastWest, spec.backup and records on S3, and has no schedule",
+  },
 ];
 
 const namedList = (maxItems: number): StructuralSchema => ({

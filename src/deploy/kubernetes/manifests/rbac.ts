@@ -75,15 +75,17 @@ const REQUESTS = REQUEST_KIND_NAMES.map(requestPlural).flatMap((plural) => [
   rule(CRD_GROUP, `${plural}/status`, ["patch"], "reports their progress"),
 ]);
 
-const CONFIRMATIONS = ["validatingadmissionpolicies", "validatingadmissionpolicybindings"].map((resource) => ({
-  ...rule(
-    "admissionregistration.k8s.io",
-    resource,
-    ["get"],
-    `checks whether \`${CONFIRMATION_POLICY}\` verifies who confirms a failover; it can read no other`,
-  ),
-  name: CONFIRMATION_POLICY,
-}));
+const CONFIRMATIONS = ["validatingadmissionpolicies", "validatingadmissionpolicybindings"].map(
+  (resource) => ({
+    ...rule(
+      "admissionregistration.k8s.io",
+      resource,
+      ["get"],
+      `checks whether \`${CONFIRMATION_POLICY}\` verifies who confirms a failover; it can read no other`,
+    ),
+    name: CONFIRMATION_POLICY,
+  }),
+);
 
 /** The admission policy takes the right to list nodes for the host network, so no other feature may have it. */
 const DRAINS = rule("", "nodes", ["get"], "sees that the node of a site's pod is being drained");
@@ -115,7 +117,11 @@ export const FEATURE_RBAC_RULES = {
     ],
   },
   hostNetwork: {
-    cluster: [rule("", "nodes", ["list"], "finds the node that has the site's address"), DRAINS, ...CONFIRMATIONS],
+    cluster: [
+      rule("", "nodes", ["list"], "finds the node that has the site's address"),
+      DRAINS,
+      ...CONFIRMATIONS,
+    ],
     watch: [...OWN_OBJECTS, ...REQUESTS],
     plans: [
       rule("apps", "statefulsets", ["create", "patch"], "runs the site's privileged pod"),

@@ -81,6 +81,7 @@ export function withPodPaths(
 ): unknown {
   const moves: readonly (readonly [readonly string[], (map: Fields) => unknown])[] = [
     [["backup"], (backup) => moveFiles(backup, "backup")],
+    [["proof"], (proof) => moveFiles(proof, "backup")],
     [["balancer", "dns"], (dns) => moveFiles(dns, "dns")],
     [["balancer", "health"], (health) => moveFiles(health, "health")],
     [["balancer", "geography"], (map) => (hasGeographyClaim ? moveFiles(map, "geography") : map)],

@@ -134,12 +134,15 @@ function backupContainer(options: SitePodOptions): object {
   const { plan } = options;
   const directory = installedBackupDirectory(plan.name);
   const passwords = `${POD_DIRECTORIES.backup}/${baseName(INSTALL_PATHS.backupPasswords)}`;
+  // A proof record that the bucket does not accept must outlive the container.
+  const unsentRecords =
+    plan.proof === undefined ? [] : [{ name: "OUTLAST_STATE", value: `${directory}/state` }];
   return buildContainer(options, {
     name: "backup",
     role: "backup",
     args: ["backup", "run", "-f", POD_PLAN_FILE, "--folder", directory],
     settings: containerSettings("backup", directory),
-    env: [tokenVariable(plan), { name: "PGPASSFILE", value: passwords }],
+    env: [tokenVariable(plan), { name: "PGPASSFILE", value: passwords }, ...unsentRecords],
     mounts: [...certificateMounts(plan), ...backupMounts(plan)],
   });
 }

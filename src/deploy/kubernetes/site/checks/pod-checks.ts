@@ -1,5 +1,5 @@
 // Reports what only the site's pod can find out, because it has the repository's keys and the database's socket: the
-// conditions BackedUp and RolesCreated.
+// conditions BackedUp, Tested and RolesCreated.
 import { siteAddress } from "../../../../core/plan/site-address.ts";
 import { installedDataDirectory } from "../../../systemd/layout.ts";
 import { apiErrorCondition } from "../../api-errors.ts";
@@ -65,6 +65,23 @@ export function backupCheck({ plan }: Pick<DeployedSite, "plan">): PodCheck {
   };
   return { ...check, followUp: (code, output) => (needsLongSearch(code, output) ? longSearch : null) };
 }
+
+export const PROOF_CHECK: PodCheck = {
+  type: "Tested",
+  container: "backup",
+  name: "proof",
+  everyS: 60,
+  argv: ["outlast", "status", "--tests-only"],
+  condition(code, output) {
+    if (code === 0)
+      return {
+        status: "True",
+        reason: "Tested",
+        message: "the recorded tests have passed, and are up to date",
+      };
+    return code === 1 ? falseCondition("TestProblem", output) : unknownCondition("CheckFailed", output);
+  },
+};
 
 function rolesCheck({ plan }: DeployedSite): PodCheck {
   const secret = `Secret ${teamSecretNames(plan.name).roles}`;
@@ -166,6 +183,7 @@ export async function checkSitePod(turn: PlanTurn, deployed: DeployedSite): Prom
   const checks = [
     ...(hasRolesSecret(plan, site) ? [rolesCheck(deployed)] : []),
     ...(plan.backup === undefined ? [] : [backupCheck(deployed)]),
+    ...(plan.proof === undefined || plan.backup?.proof == null ? [] : [PROOF_CHECK]),
   ];
   const conditions = Object.fromEntries(
     await Promise.all(
