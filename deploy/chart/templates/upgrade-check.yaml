@@ -3,6 +3,9 @@
 {{- if not (lookup "v1" "Namespace" "" "kube-system") }}
 {{- fail "This cluster may have plans, but the chart cannot read them, as under Argo CD or a client-side dry run. Set namespaces and hostNetwork to cover the existing plans, and then set checkExistingPlans=false" }}
 {{- end }}
+{{- if not (.Capabilities.APIVersions.Has "outlast.dev/v1alpha1/FailoverRequest") }}
+{{- fail "Nothing was changed, because the cluster has the CRDs of an earlier release, and Helm does not upgrade them. First run: kubectl apply --server-side --force-conflicts -f deploy/crd.yaml" }}
+{{- end }}
 {{- $rights := (include "outlast.rights" . | fromJson) }}
 {{- $before := splitList "," (dig "metadata" "annotations" "outlast.dev/features" "" (lookup "rbac.authorization.k8s.io/v1" "ClusterRole" "" "outlast-operator-plans")) }}
 {{- $wasEverywhere := lookup "rbac.authorization.k8s.io/v1" "ClusterRoleBinding" "" "outlast-operator-plans" }}
@@ -41,6 +44,20 @@
 {{- end }}
 {{- if and (has "externalDns" $before) (not (has "externalDns" $rights.features)) (hasKey ($plan.metadata.annotations | default dict) "outlast.dev/external-dns") }}
 {{- $losses = append $losses (printf "%s needs externalDns" $key) }}{{ $remedies = append $remedies "--set externalDns=true" }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if and (not (has "*" $rights.watch)) (.Capabilities.APIVersions.Has "gateway.networking.k8s.io/v1/HTTPRoute") }}
+{{- range $namespace := $rights.plans }}
+{{- range $route := (lookup "gateway.networking.k8s.io/v1" "HTTPRoute" $namespace "").items }}
+{{- if regexMatch "(^| )outlast.dev/" (join " " (keys ($route.metadata.annotations | default dict))) }}
+{{- range $route.spec.parentRefs }}
+{{- if not (has (.namespace | default $namespace) $rights.watch) }}
+{{- $losses = append $losses (printf "HTTPRoute %s/%s needs its Gateway" $namespace $route.metadata.name) }}
+{{- $remedies = append $remedies (printf "add %s to watchNamespaces" .namespace) }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

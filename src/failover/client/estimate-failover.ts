@@ -100,6 +100,7 @@ export function previewTwoSiteFailover(
   if (recovery === undefined || record === null)
     return preview(
       `unknown, because ${survivor} has not read the consensus store since its agent started; any write that only ${lost} has is lost`,
+      strategy.whenReplicaLost === "continue" || strategy.acknowledgements === 0,
     );
   if (record.primary === survivor)
     return preview(`none, unless ${lost} has been promoted since: ${survivor} was the last primary`);

@@ -29,6 +29,9 @@ function balancerOnlyRules(settings: SiteKubernetesSettings, path: PlanPath): Ru
     ...Object.keys(resources).flatMap((role) => (role === "dns" ? [] : [["resources", role]])),
     ...(disruptionBudget === undefined ? [] : [["disruptionBudget"]]),
     ...(geographyClaim === undefined ? [] : [["geographyClaim"]]),
+    ...(["serviceAccountName", "clientNamespaces"] as const).flatMap((key) =>
+      settings[key] === undefined ? [] : [[key]],
+    ),
   ];
   return [
     ...unusedKeys.map((keys) => ruleError([...path, ...keys], "this key needs a workload: remove it")),

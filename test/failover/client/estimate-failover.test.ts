@@ -85,6 +85,7 @@ test("with two sites, no loss is expected only if every commit waited for the su
   assert.match(preview("block", withEpochRecord({ acknowledgements: 0 })), /^acceptance: unknown/);
   assert.match(preview("block", { logIncomplete: true }), /^acceptance: unknown/);
   assert.match(preview("block", { primaryship: null }), /^reason: unknown/);
+  assert.match(preview("continue", { primaryship: null }), /^acceptance: unknown/);
   assert.match(preview("continue", withEpochRecord({ primary: "frankfurt" })), /^reason: none, unless/);
   assert.match(preview("block", {}, siteResponse("paris")), /^refused: paris is not lost/);
 });

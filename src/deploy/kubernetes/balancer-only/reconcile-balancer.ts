@@ -45,8 +45,14 @@ async function checkPod(
       problem.reason,
       `PersistentVolumeClaim state-${name} is not bound yet. Its storage class or an administrator must provision a volume`,
     );
-  if (problem !== null) return await explainWithEvents(cluster.api, problem, observed, signal);
-  return observed.pod !== null && isOutdated(observed.pod, { ...observed, planText })
+  const isOld = observed.pod !== null && isOutdated(observed.pod, { ...observed, planText });
+  if (problem !== null) {
+    const explained = await explainWithEvents(cluster.api, problem, observed, signal);
+    // Some releases of Kubernetes do not replace a pod that is not ready (kubernetes/kubernetes#137409).
+    const remedy = isOld ? `. The pod has the previous configuration: if this lasts, delete it` : "";
+    return { ...explained, message: explained.message + remedy };
+  }
+  return isOld
     ? falseCondition("PodStopping", `pod ${name} runs the previous configuration, and is being replaced`)
     : { status: "True", reason: "Runs", message: `pod ${name} runs the current plan` };
 }

@@ -93,6 +93,24 @@ function featureCheck(name: OperatorFeature): string {
 {{- end }}`;
 }
 
+const ROUTE_API = "gateway.networking.k8s.io/v1";
+
+/** An application's address is in its Gateway, which is often in another namespace. */
+const GATEWAYS_CHECK = `{{- if and (not (has "*" $rights.watch)) (.Capabilities.APIVersions.Has "${ROUTE_API}/HTTPRoute") }}
+{{- range $namespace := $rights.plans }}
+{{- range $route := (lookup "${ROUTE_API}" "HTTPRoute" $namespace "").items }}
+{{- if regexMatch "(^| )${CRD_GROUP}/" (join " " (keys ($route.metadata.annotations | default dict))) }}
+{{- range $route.spec.parentRefs }}
+{{- if not (has (.namespace | default $namespace) $rights.watch) }}
+{{- $losses = append $losses (printf "HTTPRoute %s/%s needs its Gateway" $namespace $route.metadata.name) }}
+{{- $remedies = append $remedies (printf "add %s to watchNamespaces" .namespace) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}`;
+
 /**
  * Helm renders every template before it changes anything, so a failure here leaves the release as it was. A plan counts
  * if an operator has reported on it and has rights in its namespace, so that a team cannot block an upgrade with a new
@@ -102,6 +120,9 @@ export const upgradeCheckTemplate =
   (): string => `${GENERATED_HEAD}{{- if and ${valueOrDefault("checkExistingPlans")} (.Capabilities.APIVersions.Has ${PLAN_API}) }}
 {{- if not (lookup "v1" "Namespace" "" "kube-system") }}
 {{- fail "This cluster may have plans, but the chart cannot read them, as under Argo CD or a client-side dry run. Set namespaces and hostNetwork to cover the existing plans, and then set checkExistingPlans=false" }}
+{{- end }}
+{{- if not (.Capabilities.APIVersions.Has "${CRD_GROUP}/v1alpha1/FailoverRequest") }}
+{{- fail "Nothing was changed, because the cluster has the CRDs of an earlier release, and Helm does not upgrade them. First run: kubectl apply --server-side --force-conflicts -f deploy/crd.yaml" }}
 {{- end }}
 {{- $rights := ${RIGHTS} }}
 {{- $before := splitList "," (dig "metadata" "annotations" "${FEATURES_ANNOTATION}" "" (lookup ${RBAC} "ClusterRole" "" ${PLANS_ROLE})) }}
@@ -130,6 +151,7 @@ export const upgradeCheckTemplate =
 ${OPERATOR_FEATURES.map(featureCheck).join("\n")}
 {{- end }}
 {{- end }}
+${GATEWAYS_CHECK}
 {{- if $missing }}
 {{- $remedies = append $remedies (printf "--set 'namespaces={%s}'" (join "," (uniq (concat $rights.plans $missing)))) }}
 {{- end }}

@@ -47,11 +47,13 @@ export function dnsExposedCondition(
       `${name} has no address yet. If this lasts, the cluster has no load balancer that serves UDP and TCP on one port: set spec.kubernetes.dnsService to select one`,
     );
   const actual = `${name} has the address ${hosts.join(", ")}`;
+  const configured = configuredNameServerAddresses(plan, site);
   // Without a workload, the load balancer has the site's own address.
-  const remedy = hasWorkload(plan)
+  const own = hasWorkload(plan) ? [] : [siteAddress(plan, site)];
+  const published = [...new Set([...own, ...configured])];
+  const remedy = own.every((address) => addresses.includes(address))
     ? `set spec.balancer.dns.nameServers.${site} to ${addresses.length > 0 ? `[${addresses.join(", ")}]` : "the load balancer's static IP addresses"} in every cluster's plan`
     : `set the address of ${site} in spec.sites to ${addresses[0]} in every cluster's plan`;
-  const published = hasWorkload(plan) ? configuredNameServerAddresses(plan, site) : [siteAddress(plan, site)];
   // Resolvers that are configured to forward the zone to the load balancer do not need its NS records.
   if (published.length === 0 && plan.eastWest !== undefined)
     return unknownCondition(

@@ -6,6 +6,7 @@ import * as z from "zod";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { type KubernetesClient, resourcePath } from "../api-client.ts";
 import { apiErrorCondition } from "../api-errors.ts";
+import { isBalancerOnlyResource } from "../balancer-only/detect.ts";
 import { objectKey } from "../informer.ts";
 import { type ConditionState, falseCondition, type KubernetesObject } from "../kubernetes-object.ts";
 import { checkClaimOwner } from "./claim-owner.ts";
@@ -42,6 +43,8 @@ async function isDeployedWithCertificates(
   resource: KubernetesObject,
   signal: AbortSignal,
 ): Promise<boolean | ConditionState> {
+  // Its StatefulSet is in the team's namespace, where the team could create one of that name.
+  if (isBalancerOnlyResource(resource)) return false;
   const placement = sitePlacement(resource, siteNamespace);
   const { name, namespace } = placement;
   // On the host network, the operator may list StatefulSets, but not get one.

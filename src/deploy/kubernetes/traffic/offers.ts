@@ -235,7 +235,10 @@ function addressesOf(
     );
   if (targets.length > 0) return targets;
   return missing.length > 0
-    ? falseCondition("GatewayMissing", `Gateway ${missing.join(", ")} does not exist`)
+    ? falseCondition(
+        "GatewayMissing",
+        `Gateway ${missing.join(", ")} does not exist, or the operator does not watch its namespace`,
+      )
     : falseCondition(
         "NoAddressYet",
         `the application has no address yet: its ${kind === "Service" ? "type must be LoadBalancer, and a load balancer controller must assign one" : "controller must assign one"}. Alternatively, ${remedy}`,

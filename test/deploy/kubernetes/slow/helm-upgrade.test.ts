@@ -8,6 +8,8 @@ import { helm, helmConnection, helmOk, provisionHelm, RELEASE } from "../helm.ts
 import { planResourceNamed, startOperator } from "../operator-scenarios.ts";
 import { grantNamespace, type RealApiServer, startRealApiServer } from "../real-api-server.ts";
 import { AS_OPERATOR, rightsRig, S3_BACKUP, TEST_IMAGE, tunnelPlan } from "../rights-rig.ts";
+import { THIRD_PARTY_CRDS } from "../third-party-crds.ts";
+import { until } from "../../../support/until.ts";
 
 before(provisionHelm);
 
@@ -144,5 +146,31 @@ test("applying the plain manifests over an earlier release's keeps its rights, u
   assert.deepEqual(
     [await canCreateIn(cluster, "kube-system"), await canCreateIn(cluster, "default")],
     [false, true],
+  );
+});
+
+test("an upgrade is refused over the earlier CRDs, or if it would hide an application's Gateway", async () => {
+  await using cluster = await startRealApiServer(9);
+  const { rig, upgrade } = await installChartOf(THIRD_RELEASE, cluster);
+  await rig.apply(THIRD_PARTY_CRDS);
+  await rig.kubectl("wait --for=condition=Established crd --all");
+  await rig.apply([
+    {
+      apiVersion: "gateway.networking.k8s.io/v1",
+      kind: "HTTPRoute",
+      metadata: {
+        name: "web",
+        namespace: "shop",
+        annotations: { "outlast.dev/hostname": "web.example.test" },
+      },
+      spec: { parentRefs: [{ name: "edge", namespace: "billing" }] },
+    },
+  ]);
+  const watching = (namespace: string) => upgrade(`--set=namespaces={shop},watchNamespaces={${namespace}}`);
+  assert.match((await watching("shop")).stderr, /shop\/web needs its Gateway\. To keep them: add billing to/);
+  assert.equal((await watching("billing")).stderr, "");
+  await rig.kubectl("delete crd failoverrequests.outlast.dev");
+  await until("the upgrade is refused", 30_000, async () =>
+    /CRDs of an earlier/.test((await upgrade()).stderr),
   );
 });

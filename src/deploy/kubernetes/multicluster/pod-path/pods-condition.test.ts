@@ -14,8 +14,12 @@ function verdict(probeAddresses: readonly string[] | null, ...probes: readonly s
   return `${status} ${reason}: ${message}`;
 }
 
-test("every local pod that probes must reach one of the other cluster's pods", () => {
-  assert.match(verdict(["x", "y"], "a x unreachable", "a y reached", "b x untested"), /^True/);
+test("every local pod that probes must reach all of the other cluster's pods", () => {
+  assert.match(verdict(["x", "y"], "a x reached", "a y reached", "b x untested"), /^True/);
+  assert.match(
+    verdict(["x", "y"], "a x unreachable", "a y reached"),
+    /^False PodsUnreachable: pod dns-a .* x in/,
+  );
   assert.match(
     verdict(["x"], "a x reached", "b x unreachable"),
     /^False PodsUnreachable: pod dns-b .* x in london \(cause\).*OVN-Kubernetes/,

@@ -25,10 +25,7 @@ export interface ProbingPod {
 const DEPLOYMENT = `Deployment ${CLUSTER_SET_NAMESPACE}/${CLUSTER_SET_COMPONENTS.dns}`;
 const ALLOW_PORT = `allow TCP port ${CLUSTER_SET_PORTS.exchange} to the DNS pods`;
 
-/**
- * Returns null if a local pod has reached the peer, and none has failed to. One of the peer's pods is enough, because the
- * peer reports the failure of a node itself.
- */
+/** Returns null if a local pod has reached the peer, and no probe has failed. A node may drop packets in only one direction. */
 function peerProblem(
   { cluster, probeAddresses }: ProbedPeer,
   pods: readonly ProbingPod[],
@@ -44,12 +41,11 @@ function peerProblem(
       "NotProbed",
       `${cluster} has no ready DNS pod to probe. See the conditions of its ClusterSet`,
     );
-  const results = pods.flatMap((pod) => {
-    const own = probes.filter(({ from, to }) => from === pod.address && probeAddresses.includes(to));
-    const best =
-      own.find(({ kind }) => kind === "reached") ?? own.find(({ kind }) => kind === "untested") ?? own[0];
-    return best === undefined ? [] : [{ ...best, pod: pod.name }];
-  });
+  const results = pods.flatMap((pod) =>
+    probes
+      .filter(({ from, to }) => from === pod.address && probeAddresses.includes(to))
+      .map((probe) => ({ ...probe, pod: pod.name })),
+  );
   for (const result of results)
     if (result.kind === "unreachable")
       return falseCondition(

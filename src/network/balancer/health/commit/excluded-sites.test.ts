@@ -36,3 +36,9 @@ test("if no database passes, all sites are excluded only while the server has no
 test("without a commit check, no site is excluded", () => {
   assert.deepEqual(sitesWithoutCommit(example, [], false), []);
 });
+
+test("a site that is still up is not excluded for one failed probe", () => {
+  const { sites, ...rest } = row(...SITES);
+  const slowAtParis = sites.map((each) => (each.site === "paris" ? { ...each, commitFailure } : each));
+  assert.deepEqual(sitesWithoutCommit(plan, [{ ...rest, sites: slowAtParis }], true), []);
+});

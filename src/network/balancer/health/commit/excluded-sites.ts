@@ -17,7 +17,10 @@ export function sitesWithoutCommit(
   const committing = new Set(
     rows
       .flatMap(({ sites }) => sites)
-      .flatMap(({ site, commitFailure }) => (commitFailure === undefined ? site : [])),
+      // `commitFailure` is only the last result, and a site stays able to commit until `fall` probes have failed.
+      .flatMap(({ site, ableToCommit, commitFailure }) =>
+        ableToCommit || commitFailure === undefined ? site : [],
+      ),
   );
   return committing.size === 0 && hasRoute ? [] : eligibleSites(plan).filter((site) => !committing.has(site));
 }
