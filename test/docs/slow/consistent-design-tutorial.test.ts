@@ -142,11 +142,13 @@ async function furtherFaults(t: TestContext, name: string): Promise<void> {
           "outlast-shop-health",
           "--from-literal=password=unused",
         );
-      await everywhere(lab, "Ready", /^True/);
+      // This etcd has no users, so the password is the next mistake.
+      await everywhere(lab, "Committing", /^False .*has a password but no user/);
       await client.lostNothing();
       const restarts = "-o=jsonpath={..restartCount}";
       for (const site of SITES)
         assert.equal(await kubectl(lab, site, "get", "pod/outlast-shop-balancer-0", restarts), "0");
+      await changeCommitCheck(lab, { passwordFile: null });
     },
   );
   await t.test("clients leave a lost cluster and return", (step) => repeatFault(step, lab, LOSS, /by paris/));
