@@ -87,13 +87,18 @@ const create = (object: object) =>
   kubectl([...TEAM, "create", "-f", "-", "-o=jsonpath={.metadata.uid}"], object);
 const read = async (name: string) =>
   JSON.parse(await kubectl([...TEAM, "get", "failoverrequest", name, "-o=json"])) as KubernetesObject;
+function summaryOf(request: KubernetesObject): string {
+  const status = requestStatusOf(request);
+  return `${status?.phase} ${status?.reason}`;
+}
 const waitFor = (name: string, expected: string) =>
   eventually(
     `${name} is ${expected}`,
     WAIT_MS,
     async () => {
-      const status = requestStatusOf(await read(name));
-      assert.equal(`${status?.phase} ${status?.reason}`, expected, status?.message ?? "no status");
+      const request = await read(name);
+      const status = requestStatusOf(request);
+      assert.equal(summaryOf(request), expected, status?.message ?? "no status");
       return status;
     },
     300,
@@ -180,7 +185,7 @@ after(() => cluster?.[Symbol.asyncDispose]());
 test("a failover waits for its confirmation, and runs once although the operator stops after each step", async () => {
   const uid = await create(manifest("first", FORCED));
   const stopsAt = async (expected: string) => {
-    await using _operator = operator(({ kind }) => kind === "FailoverRequest");
+    await using _operator = operator((written) => summaryOf(written) === expected);
     return await waitFor("first", expected);
   };
   assert.equal((await stopsAt("Pending AwaitsConfirmation")).expectedLoss, "the last 3 s");
