@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { parse } from "yaml";
+import type { AgentHistoryEntry } from "../../../../src/core/api/agent-workflows.ts";
 import type { KubernetesObject } from "../../../../src/deploy/kubernetes/kubernetes-object.ts";
 import { confirmationPolicy } from "../../../../src/deploy/kubernetes/manifests/confirmation-policy.ts";
 import type { PlanResourceStatus } from "../../../../src/deploy/kubernetes/plan-status.ts";
@@ -67,11 +68,13 @@ async function startClusters(t: TestContext, sites: readonly string[], strategy:
     statusIn,
     exec: (site: string, ...argv: string[]) =>
       kubectl(site, "exec", `-n=${SITE_NAMESPACE}`, POD, "-c=agent", "--", ...argv),
-    async failover(site: string, ...args: string[]) {
-      const { code, stdout, stderr } = await run(site, ["kubectl", "outlast", "failover", "shop", ...args]);
-      log(`${site}: failover ${args.join(" ")}: exit code ${code}\n${stdout}${stderr}`);
-      return { code, output: stdout + stderr };
-    },
+    /** On a busy machine a site may answer too late for the estimate. The guide says to repeat the command then. */
+    failover: (site: string, ...args: string[]) =>
+      retry(`a failover in ${site}`, async () => {
+        const { code, stdout, stderr } = await run(site, ["kubectl", "outlast", "failover", "shop", ...args]);
+        log(`${site}: failover ${args.join(" ")}: exit code ${code}\n${stdout}${stderr}`);
+        return !/state has changed/.test(stderr) && { code, output: stdout + stderr };
+      }),
     /** Writes a row through the Service of this cluster, and returns all rows. */
     write: (site: string, id: number) =>
       retry(`a write in ${site}`, async () => {
@@ -158,9 +161,10 @@ test("three clusters: a manual failover, a forced recovery in the last one, and 
   assert.equal(forced.code, 0);
   assert.equal(await write(survivor, 3), "1,2,3");
   assert.equal(await podUid(), podBefore);
+  const history = JSON.parse(await clusters.exec(survivor, "outlast", "history", "-o", "json"));
   assert.match(
-    await clusters.exec(survivor, "outlast", "history"),
-    /FailoverRequest \S+, confirmed by \S+.*flood/s,
+    (history.status.items as AgentHistoryEntry[]).find(({ kind }) => kind === "forced-recovery")?.by ?? "",
+    /^FailoverRequest \S+, confirmed by admin$/,
   );
 
   await clusters.heal("paris");
