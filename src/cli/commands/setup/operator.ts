@@ -13,6 +13,7 @@ import {
 import { SITE_NAMESPACE } from "../../../deploy/kubernetes/teams/placement.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
 import { withApiServerOptions, withApiServerUrl } from "../../options/api-server.ts";
+import { collect } from "../../options/parsers.ts";
 import { certificatesOption } from "../../options/shared.ts";
 
 const PERMISSIONS = Object.keys(PLAN_PERMISSIONS).join(", ");
@@ -35,11 +36,7 @@ export function build(): Command {
       "--site <site>",
       "this cluster's site (default: in each plan, the site whose address belongs to a node)",
     )
-    .option(
-      "--namespace <namespace>",
-      "watch only this namespace; repeatable (default: all)",
-      (name: string, earlier: readonly string[] = []) => [...earlier, name],
-    )
+    .option("--namespace <namespace>", "watch only this namespace; repeatable (default: all)", collect)
     .option(
       "--site-namespace <namespace>",
       "namespace for the pods of plans with spec.eastWest",
