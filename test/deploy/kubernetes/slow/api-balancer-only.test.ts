@@ -19,7 +19,7 @@ import { WRONG_PASSWORD } from "../../../network/balancer/commit-check/probe-rig
 import { NET } from "../../../support/loopback.ts";
 import { eventually } from "../../../support/until.ts";
 import { startOperator } from "../operator-scenarios.ts";
-import { type RealApiServer, startRealApiServer } from "../real-api-server.ts";
+import { grantNamespace, type RealApiServer, startRealApiServer } from "../real-api-server.ts";
 
 const WITHIN_MS = 60_000;
 const POLL_MS = 300;
@@ -82,6 +82,7 @@ before(async () => {
   await kubectl(["wait", "--for=condition=Established", "crd", "--all", "--timeout=30s"]);
   await kubectl(["apply", "-f", "deploy/operator.yaml", "-f", "deploy/self-service.yaml"]);
   await kubectl(["create", "namespace", "shop"]);
+  await kubectl(grantNamespace("shop"));
   await kubectl(["label", "namespace", "shop", "pod-security.kubernetes.io/enforce=restricted"]);
   await inShop("create", "rolebinding", "ada", "--clusterrole=outlast-edit", "--user=ada");
   await cluster.startPart("kube-controller-manager", [

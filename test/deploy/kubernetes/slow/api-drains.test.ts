@@ -23,7 +23,7 @@ import {
 } from "../../../failover/status/example-responses.ts";
 import { until } from "../../../support/until.ts";
 import { addNode, applyObject, startOperator, waitForCondition } from "../operator-scenarios.ts";
-import { type RealApiServer, startRealApiServer } from "../real-api-server.ts";
+import { grantNamespace, type RealApiServer, startRealApiServer } from "../real-api-server.ts";
 
 const WITHIN_MS = 60_000;
 const NAME = siteNamespaceName("shop", "ledger");
@@ -94,6 +94,7 @@ before(async () => {
   await kubectl("wait --for=condition=Established crd/recoveryplans.outlast.dev --timeout=30s");
   await kubectl("apply -f deploy/operator.yaml -f deploy/site-namespace.yaml");
   await kubectl("create namespace shop");
+  await kubectl(grantNamespace("shop").join(" "));
   const token = await kubectl("create token outlast-operator --namespace=outlast-system");
   const access = { server: cluster.server, authority: readFileSync(cluster.authorityFile, "utf8") };
   admin = kubernetesClient({ ...access, token: async () => cluster.token });

@@ -15,7 +15,7 @@ import type { SiteResponse } from "../../../../src/failover/status/site-response
 import { eventually, until } from "../../../support/until.ts";
 import { startOperator } from "../operator-scenarios.ts";
 import { installPlugin } from "../plugin-runner.ts";
-import { type RealApiServer, startRealApiServer } from "../real-api-server.ts";
+import { grantNamespace, type RealApiServer, startRealApiServer } from "../real-api-server.ts";
 
 let cluster: RealApiServer;
 let connection: KubernetesConnection;
@@ -69,7 +69,7 @@ const reachedFrom = (...hosts: string[]): SiteResponse[] =>
 function operator(endsAfter?: (written: KubernetesObject) => boolean) {
   const running = startOperator(connection, {
     site: "paris",
-    allow: [],
+    allow: ["load-balancer"],
     exec,
     ...(endsAfter && { endsAfter }),
   });
@@ -168,6 +168,7 @@ before(async () => {
   const files = ["operator", "site-namespace", "self-service", "confirmation-policy"];
   await kubectl(["apply", ...files.map((name) => `--filename=deploy/${name}.yaml`)]);
   await kubectl(["create", "namespace", "shop"]);
+  await kubectl(grantNamespace("shop"));
   await kubectl(["create", "rolebinding", "ada", "-n=shop", "--clusterrole=outlast-edit", "--user=ada"]);
   await cluster.startPart("kube-controller-manager", ["--controllers=statefulset-controller"]);
   const token = await kubectl(["create", "token", "outlast-operator", "--namespace=outlast-system"]);
