@@ -10,7 +10,8 @@ function conditionWith(dns: object): string {
       hostname: "www.shop.example.test",
       dns: { zone: "shop.example.test", ...dns },
       targets: { paris: ["10.1.0.10"] },
-      health: { tcp: { port: 80 } },
+      port: 80,
+      health: { tcp: {} },
     },
   };
   const document = {
