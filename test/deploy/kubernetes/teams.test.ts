@@ -102,7 +102,7 @@ test("a namespace does not get its predecessor's gateways and Secrets when the c
     await apply("Namespace", { name: "shop", creationTimestamp: "2026-02-01T00:00:00Z" });
     const copy = { name: `${SITE.name}-east-west`, namespace: SITE.namespace };
     await apply("Secret", { ...copy, ...metadata }, { data: { "east-west.secret": "theirs" } });
-    await using _operator = startOperator(connection, { site: "paris", allow: [] });
+    await using _operator = startOperator(connection, { site: "paris", allow: ["load-balancer"] });
     await applyObject(admin, plan);
     const { message } = await waitForCondition(admin, "ledger", "Applied", "NamespaceRecreated");
     assert.match(message, /Delete the plan/);
@@ -124,7 +124,7 @@ test("the operator presents a certificate only for a plan that was granted one, 
   const start = () =>
     startOperator(connection, {
       site: "paris",
-      allow: [],
+      allow: ["load-balancer"],
       async askBalancers() {
         queries += 1;
         return { problems: [], warnings: [] };
