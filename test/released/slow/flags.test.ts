@@ -57,6 +57,9 @@ const withDescendants = (command: Command): Command[] => [
   ...command.commands.flatMap(withDescendants),
 ];
 
+/** The options that now collect their values in a list, by command. */
+const NOW_REPEATABLE: Readonly<Record<string, readonly string[]>> = { operator: ["namespace"] };
+
 /** Returns the options that the command's action would get, or the parser's error. No action runs. */
 async function parse(root: Command, args: readonly string[]): Promise<Options | string> {
   let options: Options | string = "no action was reached";
@@ -136,7 +139,8 @@ for (const release of RELEASES) {
         else
           for (const [key, value] of Object.entries(before)) {
             const current = now[RENAMED[command]?.[key] ?? key];
-            if (!isDeepStrictEqual(current, value))
+            const expected = NOW_REPEATABLE[command]?.includes(key) === true ? [value] : value;
+            if (!isDeepStrictEqual(current, expected))
               report(`${key} was ${JSON.stringify(value)}, is ${JSON.stringify(current)}`);
           }
       }
