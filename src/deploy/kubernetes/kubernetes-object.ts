@@ -34,6 +34,11 @@ export const falseCondition = (reason: string, message: string): ConditionState 
   message,
 });
 
+/** Returns the first condition that is false or, if there is none, the first that is unknown. */
+export const firstUnmet = (conditions: readonly ConditionState[]): ConditionState | undefined =>
+  conditions.find(({ status }) => status === "False") ??
+  conditions.find(({ status }) => status === "Unknown");
+
 /** Converts an error code to a Kubernetes reason: ADDRESS_MISSING → AddressMissing. */
 export const reasonFromCode = (code: string): string =>
   code.toLowerCase().replaceAll(/(?:^|_)([a-z0-9])/g, (_, letter: string) => letter.toUpperCase());

@@ -3,7 +3,7 @@
 import { isHealthy } from "../../core/problem.ts";
 import { workloadProblems } from "../../failover/status/problems.ts";
 import type { WorkloadStatus } from "../../failover/status/workload-status.ts";
-import type { ConditionState, KubernetesObject } from "./kubernetes-object.ts";
+import { type ConditionState, firstUnmet, type KubernetesObject } from "./kubernetes-object.ts";
 
 export interface PlanCondition extends ConditionState {
   readonly type: string;
@@ -84,8 +84,7 @@ function readyCondition({ workload, applied, localConditions }: PlanResourceStat
     ...labelled("DnsExposed", localConditions["DnsExposed"]).filter(({ status }) => status === "False"),
   ];
   return (
-    required.find(({ status }) => status === "False") ??
-    required.find(({ status }) => status === "Unknown") ??
+    firstUnmet(required) ??
     (awaitsRestart ? { ...health, message: `${health.message}, but ${applied.message}` } : health)
   );
 }

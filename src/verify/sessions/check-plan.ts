@@ -20,7 +20,7 @@ import { outlastVersion } from "../../platform/runtime/version.ts";
 import { readDrillEvidence } from "../evidence/drill-records.ts";
 import type { Plan } from "../../core/plan/plan.ts";
 import { planProofSubject } from "../../plan/analysis/proof.ts";
-import type { ProofStatus } from "../../storage/proof/assess.ts";
+import type { CurrentEngine, ProofStatus } from "../../storage/proof/assess.ts";
 import { formatProofStatus, proofStatusOf, readProofsOf } from "../../storage/proof/status.ts";
 import type { ProofSubject } from "../../storage/proof/subject.ts";
 
@@ -57,9 +57,13 @@ async function printDocument(
   printJson(sarifDocument(analysis, { path, text }, outlastVersion()));
 }
 
-async function readProofProblems(subject: ProofSubject | null): Promise<ProofStatus["problems"]> {
+/** Returns null if the plan keeps no records. */
+async function readProofStatus(
+  subject: ProofSubject | null,
+  engine: CurrentEngine | null,
+): Promise<ProofStatus | null> {
   const reading = await readProofsOf(() => subject, null);
-  return reading === null ? [] : proofStatusOf(reading, null, systemClock).problems;
+  return reading && proofStatusOf(reading, engine, systemClock);
 }
 
 async function checkRecipePlan(
@@ -71,6 +75,8 @@ async function checkRecipePlan(
   const { analyseRecipePlan, recipeExplanationLines, unusableRecipeAnalysis } = await import(
     "../../plan/recipe/analyse.ts"
   );
+  const readProofProblems = async (subject: ProofSubject | null) =>
+    (await readProofStatus(subject, null))?.problems ?? [];
   const analysis = await analyseRecipePlan(text, file, evidence, readProofProblems).catch(
     async (error: unknown) => {
       if (error instanceof OutlastError)
@@ -115,14 +121,11 @@ async function checkBalancerOnlyPlan(
   return passes;
 }
 
-/** Returns null if the plan keeps no records. The engine's version is known only if the plan gives it. */
-async function readProofStatus(plan: Plan): Promise<ProofStatus | null> {
-  const reading = await readProofsOf(() => planProofSubject(plan), null);
-  const { engine, version } = plan.workload;
-  return (
-    reading && proofStatusOf(reading, { engine, versions: version === null ? [] : [version] }, systemClock)
-  );
-}
+/** The engine's version is known only if the plan gives it. */
+const engineOf = ({ workload: { engine, version } }: Plan): CurrentEngine => ({
+  engine,
+  versions: version === null ? [] : [version],
+});
 
 /** An invalid plan is an error (exit 2) in every format. Returns false if `strict` and the plan has a warning. */
 export async function checkPlanFile(
@@ -137,7 +140,8 @@ export async function checkPlanFile(
   const source = parsePlanSource(text, file);
   const { parsed } = source;
   const hosts = "plan" in parsed ? await resolveHosts(parsed.plan, { addresses: {}, pinnedIn: null }) : [];
-  const proof = "plan" in parsed ? await readProofStatus(parsed.plan) : null;
+  const proof =
+    "plan" in parsed ? await readProofStatus(planProofSubject(parsed.plan), engineOf(parsed.plan)) : null;
   const analysis = await analysePlan(source, file, { hosts, evidence, proofProblems: proof?.problems ?? [] });
   await printDocument(analysis, text, { output, strict });
   if (analysis.plan === null) throw invalidPlanError(file, "errors" in parsed ? parsed.errors : []);

@@ -8,7 +8,6 @@
 import { siteKubernetes } from "../../../core/plan/kubernetes.ts";
 import { PORTS } from "../../../core/plan/plan.ts";
 import { planFamily } from "../../../core/plan/site-address.ts";
-import { IMAGE_USER } from "../../../verify/sites/kubernetes/images/outlast-image.ts";
 import { INSTALL_PATHS, installedBalancerDirectory } from "../../systemd/layout.ts";
 import { type KubernetesObject, OPERATOR_ANNOTATIONS } from "../kubernetes-object.ts";
 import type { SiteStorage } from "../site/claim.ts";
@@ -18,6 +17,7 @@ import { PLAN_VOLUME, POD_DIRECTORIES, POD_PLAN_FILE, readOnlyMount } from "../s
 import type { SitePlacement } from "../teams/placement.ts";
 import { POD_DNS_PORT } from "./dns-server.ts";
 import type { BalancerPlan } from "./parse-resource.ts";
+import { RESTRICTED_POD } from "../container/restricted-pod.ts";
 
 export interface BalancerSite extends BalancerPlan {
   /** The applied resource, which has the storage annotations. */
@@ -89,15 +89,7 @@ function podSpec(options: BalancerSite): object {
     ],
   };
   return {
-    automountServiceAccountToken: false,
-    enableServiceLinks: false,
-    securityContext: {
-      runAsNonRoot: true,
-      runAsUser: IMAGE_USER.id,
-      runAsGroup: IMAGE_USER.id,
-      fsGroup: IMAGE_USER.id,
-      seccompProfile: { type: "RuntimeDefault" },
-    },
+    ...RESTRICTED_POD,
     nodeSelector,
     affinity,
     tolerations,

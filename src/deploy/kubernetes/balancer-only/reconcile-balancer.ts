@@ -5,6 +5,7 @@ import { objectKey } from "../informer.ts";
 import {
   type ConditionState,
   falseCondition,
+  firstUnmet,
   type KubernetesObject,
   unknownCondition,
 } from "../kubernetes-object.ts";
@@ -132,8 +133,7 @@ function readyCondition(conditions: Conditions): ConditionState {
     .filter(([type, { status }]) => type !== "DnsExposed" || status === "False")
     .map(([type, condition]) => ({ ...condition, message: `${type}: ${condition.message}` }));
   return (
-    required.find(({ status }) => status === "False") ??
-    required.find(({ status }) => status === "Unknown") ?? {
+    firstUnmet(required) ?? {
       status: "True",
       reason: "AsPromised",
       message: "this cluster's DNS server runs the current plan, and all sites are healthy",

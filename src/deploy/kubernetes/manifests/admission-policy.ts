@@ -4,6 +4,7 @@
 // otherwise be worth root on every node.
 import { CONTAINER_CAPABILITIES, preparePodContainer, TUN_DIRECTORY } from "../container/pod-parts.ts";
 import { FIELD_MANAGER } from "../kubernetes-object.ts";
+import { ADMISSION_API } from "./confirmation-policy.ts";
 import { OPERATOR_OBJECT_LABELS } from "./operator-roles.ts";
 
 export interface AdmissionPolicyOptions {
@@ -11,8 +12,6 @@ export interface AdmissionPolicyOptions {
   readonly siteNamespace: string;
   readonly operatorNamespace: string;
 }
-
-const apiVersion = "admissionregistration.k8s.io/v1";
 
 const celList = (items: readonly string[]): string => `[${items.map((item) => `'${item}'`).join(", ")}]`;
 
@@ -74,7 +73,7 @@ function policy(
   ];
   return [
     {
-      apiVersion,
+      apiVersion: ADMISSION_API,
       kind: "ValidatingAdmissionPolicy",
       metadata,
       spec: {
@@ -86,7 +85,7 @@ function policy(
       },
     },
     {
-      apiVersion,
+      apiVersion: ADMISSION_API,
       kind: "ValidatingAdmissionPolicyBinding",
       metadata,
       spec: { policyName: metadata.name, validationActions: ["Deny"] },

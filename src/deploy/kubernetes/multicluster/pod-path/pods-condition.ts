@@ -1,5 +1,5 @@
 // Derives the condition PodsConnected: whether ordinary pods of this cluster reach those of every other cluster. Pure.
-import { type ConditionState, falseCondition } from "../../kubernetes-object.ts";
+import { type ConditionState, falseCondition, firstUnmet } from "../../kubernetes-object.ts";
 import { someOf, trueCondition, unknownCondition } from "../api-changes.ts";
 import { CLUSTER_SET_COMPONENTS, CLUSTER_SET_NAMESPACE, CLUSTER_SET_PORTS } from "../cluster-set.ts";
 
@@ -71,8 +71,7 @@ export function podsCondition(
   const problems = peers.flatMap((peer) => peerProblem(peer, pods, probes) ?? []);
   const clusters = someOf(peers.map(({ cluster }) => cluster));
   return (
-    problems.find(({ status }) => status === "False") ??
-    problems[0] ??
+    firstUnmet(problems) ??
     trueCondition(
       "PodsConnected",
       peers.length === 0 ? "there is no other cluster" : `ordinary pods reach those of ${clusters}`,

@@ -4,7 +4,6 @@
 // team's quota, cannot fill the live database's volume, and works when no site is running.
 import type { BackupSpec } from "../../../../core/backup.ts";
 import type { Plan } from "../../../../core/plan/plan.ts";
-import { IMAGE_USER } from "../../../../verify/sites/kubernetes/images/outlast-image.ts";
 import { INSTALL_PATHS } from "../../../systemd/layout.ts";
 import { FIELD_MANAGER, type KubernetesObject, OPERATOR_LABELS } from "../../kubernetes-object.ts";
 import type { SiteStorage } from "../../site/claim.ts";
@@ -12,6 +11,7 @@ import { baseName, POD_DIRECTORIES, readOnlyMount } from "../../site/pod-files.t
 import { planOwnerReferences, teamSecretNames } from "../placement.ts";
 import { flag } from "./pod-command.ts";
 import type { RequestSpec } from "./request-kinds.ts";
+import { RESTRICTED_POD } from "../../container/restricted-pod.ts";
 
 type RestoreSpec = RequestSpec<"RestoreRequest">;
 
@@ -125,15 +125,7 @@ export function buildRestoreObjects(options: RestoreJobOptions): readonly Kubern
   const pod = {
     restartPolicy: "Never",
     ...(serviceAccountName === undefined ? {} : { serviceAccountName }),
-    automountServiceAccountToken: false,
-    enableServiceLinks: false,
-    securityContext: {
-      runAsNonRoot: true,
-      runAsUser: IMAGE_USER.id,
-      runAsGroup: IMAGE_USER.id,
-      fsGroup: IMAGE_USER.id,
-      seccompProfile: { type: "RuntimeDefault" },
-    },
+    ...RESTRICTED_POD,
     ...buildContainers(options),
     volumes: [
       { name: "data", persistentVolumeClaim: { claimName: name } },
