@@ -104,6 +104,8 @@ export const proofRecordSchema = z.object({
   evidence: z.string().nullable(),
   /** Only a complete drill has them. */
   conditions: drillConditions.optional(),
+  /** "pending": the test has begun, and its record will replace this one. "withdrawn": the run was no test. The outcome is "interrupted". */
+  placeholder: z.enum(["pending", "withdrawn"]).optional(),
 });
 export type ProofRecord = Readonly<z.output<typeof proofRecordSchema>>;
 export type ProofOutcome = ProofRecord["result"]["outcome"];

@@ -43,7 +43,7 @@ export const PROOF_ERRORS = {
   PROOF_MISSING: {
     exitCodes: [5],
     meaning:
-      "The records have no attempt of a scheduled test, or none since it was last due, or no test at all.",
+      "The records have no attempt of a scheduled test, or none since it was last due, or no test at all; or a test began and has not stored its result.",
     remedy:
       "Run the test once. If it has run, read its log, and check that spec.proof.records is the location that it wrote to.",
   },

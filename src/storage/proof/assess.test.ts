@@ -307,3 +307,14 @@ test("only the timer's own file, or another installation, replaces an installed 
   assert.deepEqual(changesBy("/srv/shop.yaml", false, "edited"), ["/srv/shop.yaml"]);
   assert.deepEqual(changesBy("/srv/moved.yaml", true, "first"), ["/srv/moved.yaml"]);
 });
+
+test("a test that began and stored no result is unknown, even without a schedule, until a later one has a result", () => {
+  const pending = (time: string) => ({ ...drill(time, "interrupted"), placeholder: "pending" as const });
+  const records = [drill("2027-01-01", "passed"), pending("2027-02-01T03:00Z")];
+  const after = (...more: ProofRecord[]) => problems("2027-02-03", { records: [...records, ...more] }, PLAN);
+  assert.deepEqual(problems("2027-02-01T03:09Z", { records }, PLAN), []);
+  assert.deepEqual(after(), ["unknown PROOF_MISSING"]);
+  assert.deepEqual(after(pending("2027-02-03")), ["unknown PROOF_MISSING"]);
+  assert.deepEqual(after(drill("2027-02-02", "interrupted")), ["unknown PROOF_MISSING"]);
+  assert.deepEqual(after(drill("2027-02-02", "passed")), []);
+});

@@ -13,7 +13,7 @@ import {
 } from "../../core/api/proof-record.ts";
 import { failing, type Problem, unverified, warning, worstFirst } from "../../core/problem.ts";
 import { describeDrillRetest, findSetbacks, RETEST, retestKey } from "./retests.ts";
-import { scheduleProblems } from "./schedule-problems.ts";
+import { missingResultProblems, scheduleProblems } from "./schedule-problems.ts";
 import { activeSchedules } from "./schedules.ts";
 import type { ProofSubject } from "./subject.ts";
 import type { KnownProofs, UnsentRecord } from "./unsent.ts";
@@ -178,6 +178,7 @@ export function assessProofs(
     ...[...new Map(unsent.map((each) => [testKey(each.record), each])).values()]
       .filter(({ record }) => isJudged(record))
       .map(unsentProblem),
+    ...missingResultProblems(known.filter(isJudged), nowMs),
     ...scheduleProblems(subject, { ...proofs, records, schedules }, nowMs),
   ];
   for (const attempts of series.values()) {

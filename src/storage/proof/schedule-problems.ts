@@ -1,4 +1,4 @@
-// Decides whether scheduled tests have left their records in time. Pure.
+// Decides whether tests that were due, or have begun, have left their records in time. Pure.
 //
 //   due ──── twice the last run's duration + 1 h ────► unknown ──── the rest of the grace period ────► overdue
 //
@@ -16,12 +16,21 @@ import { failing, type Problem, unverified } from "../../core/problem.ts";
 import { canonicalJson } from "../../core/text/canonical-json.ts";
 import { deadlineMsOf, nextDueMs } from "./calendar.ts";
 import { type ScheduleTerm, scheduleTerms } from "./due-periods.ts";
-import { RETEST } from "./retests.ts";
+import { RETEST, retestKey } from "./retests.ts";
 import { activeSchedules } from "./schedules.ts";
 import type { ProofSubject } from "./subject.ts";
 
 /** A CI service can start a scheduled job this much later. */
 const START_DELAY_MS = 3_600_000;
+/** A run can take this much longer than usual, as when it must download a server first. */
+const SLOW_RUN_MS = 600_000;
+const FIND_RECORD =
+  "on the host that runs it, read its log and run 'outlast status': it may hang, or have failed without storing its record";
+
+function lastPassTookMs(attempts: readonly ProofRecord[]): number {
+  const pass = attempts.findLast(({ result }) => result.outcome === "passed");
+  return pass === undefined ? 0 : Date.parse(pass.end ?? pass.start) - Date.parse(pass.start);
+}
 
 const attemptsFor = ({ schedule }: ScheduleTerm, attempts: readonly ProofRecord[]): ProofRecord[] =>
   attempts.filter((record) => countsFor(schedule, record));
@@ -55,8 +64,7 @@ function silentSinceMs(term: ScheduleTerm, ofTest: readonly ProofRecord[], nowMs
   const dueMs = outstandingSinceMs(term, attempts);
   if (term.schedule.timing.kind !== "cron" || attempts.some(({ start }) => Date.parse(start) >= dueMs))
     return null;
-  const pass = attempts.findLast(({ result }) => result.outcome === "passed");
-  const tookMs = pass === undefined ? 0 : Date.parse(pass.end ?? pass.start) - Date.parse(pass.start);
+  const tookMs = lastPassTookMs(attempts);
   return dueMs < term.untilMs && dueMs + 2 * tookMs + START_DELAY_MS <= nowMs ? dueMs : null;
 }
 
@@ -78,12 +86,23 @@ function lateness(
   const silentMs = terms.map((term) => silentSinceMs(term, ofTest, nowMs)).find((ms) => ms !== null) ?? null;
   return silentMs === null
     ? null
-    : unverified(
-        "PROOF_MISSING",
-        `${dueAt(silentMs)}, and should have left a record by now`,
-        "on the host that runs it, read its log and run 'outlast status': it may hang, or have failed without storing its record",
-      );
+    : unverified("PROOF_MISSING", `${dueAt(silentMs)}, and should have left a record by now`, FIND_RECORD);
 }
+
+/** Reports each test that has begun since its last result, and is taking too long. `records` are ordered by their start. */
+export const missingResultProblems = (records: readonly ProofRecord[], nowMs: number): Problem[] =>
+  [...Map.groupBy(records, retestKey).values()].flatMap((attempts) => {
+    const lastResult = attempts.findLastIndex(({ result }) => ["passed", "failed"].includes(result.outcome));
+    const pending = attempts.slice(lastResult + 1).find(({ placeholder }) => placeholder === "pending");
+    if (
+      pending === undefined ||
+      nowMs < Date.parse(pending.start) + 2 * lastPassTookMs(attempts) + SLOW_RUN_MS
+    )
+      return [];
+    const cause = `it began at ${pending.start}, and has not stored a result`;
+    const remedy = `${FIND_RECORD}; if it was killed, ${RETEST[pending.type]}`;
+    return { ...unverified("PROOF_MISSING", cause, remedy), location: describeTest(pending) };
+  });
 
 export function scheduleProblems(
   subject: ProofSubject,

@@ -150,8 +150,8 @@ export async function readProofs(
     if (signal.aborted) refuse(signal.reason);
     if (typeof document === "string") damaged.push({ file, reason: document });
     else if (fileOf(document) !== file) damaged.push({ file, reason: `it is a copy of ${fileOf(document)}` });
-    else if (document.kind === "ProofRecord") records.push(document);
-    else schedules.push(document);
+    else if (document.kind === "ProofSchedule") schedules.push(document);
+    else if (document.placeholder !== "withdrawn") records.push(document);
   });
   return {
     records: records.sort(byTime(({ start }) => start)),

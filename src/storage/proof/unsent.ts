@@ -86,11 +86,13 @@ export async function readKnownProofs(
   // In this order, a record that is being delivered is found in at least one of the two.
   const local = await readUnsent(location, name);
   const proofs = await readProofs(location, signal, name);
-  const storedIds = new Set(proofs.records.map(({ id }) => id));
+  const storedIds = new Set(proofs.records.flatMap(({ id, placeholder }) => (placeholder ? [] : id)));
+  const localIds = new Set(local.unsent.map(({ record }) => record.id));
   return {
     ...proofs,
+    records: proofs.records.filter(({ id }) => storedIds.has(id) || !localIds.has(id)),
     damaged: [...proofs.damaged, ...local.damaged],
-    unsent: local.unsent.filter(({ record }) => !storedIds.has(record.id)),
+    unsent: local.unsent.filter(({ record }) => !storedIds.has(record.id) && !record.placeholder),
   };
 }
 

@@ -225,7 +225,7 @@ export function buildAuditReport(
     ({ record, passedRetest }) =>
       listed.has(record) ||
       (startMs(record) < fromMs &&
-        hasRun(record) &&
+        (hasRun(record) || record.placeholder === "pending") &&
         (passedRetest === null || startMs(passedRetest) >= fromMs)),
   );
   const cited = [

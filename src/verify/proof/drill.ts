@@ -7,13 +7,8 @@ import { maskPasswords } from "../../core/text/mask-passwords.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { evidenceDirectory } from "../../platform/runtime/directories.ts";
 import { printProgress } from "../../platform/runtime/print.ts";
-import {
-  type ProofFacts,
-  proofRecord,
-  resultOfError,
-  storeRecords,
-  warnIfNotStored,
-} from "../../storage/proof/record.ts";
+import { type ProofFacts, proofRecord, resultOfError, warnIfNotStored } from "../../storage/proof/record.ts";
+import { beginTest } from "../../storage/proof/pending.ts";
 import { passedOf } from "../evidence/drill-records.ts";
 import { listEvidence } from "../evidence/load-evidence.ts";
 import { lostWritesOf, rpoMsOf, runFigures } from "../evidence/run-figures.ts";
@@ -173,14 +168,18 @@ export async function withDrillProofs(
   if (subject === null) return report(await run());
   const { configuration } = subject;
   const start = clock.wall();
+  const pending = await beginTest(subject, request.file, scopeOf(request, null), {
+    clock,
+    progress: printProgress,
+  });
   const recordsOf = (results: readonly DrillResult[]) =>
     results
       .filter((result) => result.status.phase === "complete" && !isControl(result))
       .map((result) =>
         drillProof(request, configuration, result, results.length === 1 ? clock.wall() : null),
       );
-  const results = await run().catch(async (cause: unknown) => {
-    if (cause instanceof OutlastError && NOT_AN_ATTEMPT.includes(cause.failure.code)) throw cause;
+  async function recordsAfter(cause: unknown): Promise<ProofRecord[]> {
+    if (cause instanceof OutlastError && NOT_AN_ATTEMPT.includes(cause.failure.code)) return [];
     const runs = await runsSince(request, start);
     const aborted = runs.find(({ status }) => status.phase !== "complete");
     const facts: ProofFacts = {
@@ -192,14 +191,14 @@ export async function withDrillProofs(
       result: resultOfError(cause, aborted === undefined ? "not-started" : "inconclusive"),
       evidence: aborted?.metadata.id ?? null,
     };
-    if (!runs.some(isControl))
-      await storeRecords(subject, request.file, [...recordsOf(runs), proofRecord(facts)], clock).catch(
-        warnIfNotStored(printProgress),
-      );
+    return runs.some(isControl) ? [] : [...recordsOf(runs), proofRecord(facts)];
+  }
+  const results = await run().catch(async (cause: unknown) => {
+    await pending.finish(await recordsAfter(cause)).catch(warnIfNotStored(printProgress));
     throw cause;
   });
   try {
-    await storeRecords(subject, request.file, recordsOf(results), clock);
+    await pending.finish(recordsOf(results));
   } finally {
     report(results);
   }

@@ -4,7 +4,7 @@ import { type ProofFacts, proofRecord, reasonOfCode } from "../../storage/proof/
 import type { ProofSubject } from "../../storage/proof/subject.ts";
 import type { RehearsalResult } from "../rehearsal/result.ts";
 
-const scopeOf = ({ name }: ProofSubject): ProofRecord["scope"] => ({
+export const rehearsalScope = ({ name }: ProofSubject): ProofRecord["scope"] => ({
   name,
   subject: null,
   data: "user",
@@ -20,7 +20,7 @@ export const rehearsalProof = (
 ): ProofRecord =>
   proofRecord({
     type: "rehearsal",
-    scope: scopeOf(subject),
+    scope: rehearsalScope(subject),
     start: metadata.start,
     end,
     versions: {
@@ -72,6 +72,6 @@ export const unfinishedRehearsalProof = (
   proofRecord({
     ...facts,
     type: "rehearsal",
-    scope: scopeOf(subject),
+    scope: rehearsalScope(subject),
     versions: { engines: [], configuration: subject.configuration },
   });

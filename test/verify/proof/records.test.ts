@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { parse, stringify } from "yaml";
 import { outlastCommand, runCommand, startProcess } from "../../../src/platform/runtime/process.ts";
+import { missingResultProblems } from "../../../src/storage/proof/schedule-problems.ts";
 import { readProofs } from "../../../src/storage/proof/store.ts";
 import { until } from "../../support/until.ts";
 import { createRehearsalRig, type RehearsalRig } from "../rehearsal/rig.ts";
@@ -137,6 +138,42 @@ test("a failure whose record could not be stored is reported, and the next run d
     ["passed", "failed", "passed"],
   );
   assert.equal(await unsent(), kept - 1);
+});
+
+test("if the location fails during a run without a schedule, other hosts see that its result is missing", async () => {
+  const { path, read } = await newLocation("interrupted-records");
+  const gate = join(rig.root, "gate.conf");
+  const spec = {
+    ...rehearsalWith(path, `until [ -s ${gate} ]; do sleep 0.1; done; grep pass ${gate}`),
+    paths: [gate],
+    proof: { records: path },
+  };
+  const seenElsewhere = async (afterMs: number) =>
+    missingResultProblems((await read()).records, Date.now() + afterMs).map(({ code }) => code);
+  await writeFile(gate, "pass");
+  assert.equal((await rig.rehearse(spec)).code, 0);
+  await writeFile(gate, "");
+  const running = rig.rehearse(spec);
+  await until("the start is recorded", 60_000, async () => (await read()).records.length === 2);
+  assert.deepEqual(await seenElsewhere(0), []);
+  await rename(path, `${path}.away`);
+  await writeFile(gate, "fail");
+  assert.equal((await running).code, 3);
+  await rename(`${path}.away`, path);
+  assert.deepEqual(await seenElsewhere(3_600_000), ["PROOF_MISSING"]);
+  assert.deepEqual(await statusOf(join(rig.root, "rehearsal.yaml")), [
+    1,
+    "PROOF_FAILED",
+    "RECORD_NOT_STORED",
+  ]);
+
+  await writeFile(gate, "pass");
+  assert.equal((await rig.rehearse(spec)).code, 0);
+  assert.deepEqual(await seenElsewhere(3_600_000), []);
+  assert.deepEqual(
+    (await read()).records.map(({ result }) => result.outcome),
+    ["passed", "failed", "passed"],
+  );
 });
 
 test("the exporter serves a failed rehearsal as a problem", async () => {

@@ -1,6 +1,7 @@
 // `outlast rehearse`: restores backups into an isolated environment, starts the application and checks it; docs/how-to/rehearse.md.
 import { join, resolve } from "node:path";
 import { Command, Option } from "commander";
+import type { ProofRecord } from "../../../core/api/proof-record.ts";
 import { REPOSITORY_LOCATION_FORMS, parseRepositoryLocation } from "../../../core/backup.ts";
 import { usageError } from "../../../core/outcome.ts";
 import { shellQuote } from "../../../core/text/shell-quote.ts";
@@ -19,10 +20,11 @@ import { rehearsalOfRepository } from "../../../verify/rehearsal/single-backup.t
 import type { RehearsalSpec } from "../../../verify/rehearsal/spec.ts";
 import { invalidLocationError, repositoryOptions } from "../../options/repository.ts";
 import { durationUpToDays, givenOptions, outputOption } from "../../options/shared.ts";
+import { beginTest, type PendingTest } from "../../../storage/proof/pending.ts";
 import { resultOfError, storeRecords, warnIfNotStored } from "../../../storage/proof/record.ts";
 import type { ProofSubject } from "../../../storage/proof/subject.ts";
 import { rehearsalProofSubject } from "../../../verify/proof/load-subject.ts";
-import { rehearsalProof, unfinishedRehearsalProof } from "../../../verify/proof/rehearsal.ts";
+import { rehearsalProof, rehearsalScope, unfinishedRehearsalProof } from "../../../verify/proof/rehearsal.ts";
 import { schedulesOf, staleBackupProblems } from "../../../verify/proof/stale-backups.ts";
 import { type RehearsalResult, withDoubts } from "../../../verify/rehearsal/result.ts";
 
@@ -96,17 +98,19 @@ async function run(backup: string | undefined, options: Options, command: Comman
     progress: printProgress,
     directory: resolve(options.directory),
   };
+  let pending = null as PendingTest | null;
+  const store = (about: ProofSubject, record: ProofRecord) =>
+    pending?.finish([record]) ?? storeRecords(about, file, [record], clock);
   async function begin() {
     const spec = await selectRehearsal(backup, options, command, (loaded) => (subject = loaded));
     await prepareEvidenceRoot(options.reports, "--reports");
+    if (subject !== null) pending = await beginTest(subject, file, rehearsalScope(subject), context);
     return Object.assign(await rehearse(spec, context), { spec });
   }
   await using rehearsal = await begin().catch(async (cause: unknown) => {
     if (subject === null) throw cause;
     const facts = { start, end: clock.wall(), result: resultOfError(cause, "not-started") };
-    await storeRecords(subject, file, [unfinishedRehearsalProof(subject, facts)], clock).catch(
-      warnIfNotStored(printProgress),
-    );
+    await store(subject, unfinishedRehearsalProof(subject, facts)).catch(warnIfNotStored(printProgress));
     throw cause;
   });
   const { spec, enterCommand } = rehearsal;
@@ -117,8 +121,7 @@ async function run(backup: string | undefined, options: Options, command: Comman
   const stale = staleBackupProblems(status.sources, metadata.start, schedules, null);
   const result = withDoubts(rehearsal.result, stale);
   try {
-    if (subject !== null)
-      await storeRecords(subject, file, [rehearsalProof(subject, result, clock.wall())], clock);
+    if (subject !== null) await store(subject, rehearsalProof(subject, result, clock.wall()));
   } finally {
     await report(result, options);
   }
