@@ -47,6 +47,7 @@ export interface EnvironmentPlan {
   readonly addressPlan: AddressPlan;
   readonly workspace: string;
   readonly tools: SandboxTools;
+  readonly hiddenFiles: readonly Buffer[];
   /** If absent, the environment has only a loopback interface. */
   readonly network?: EnvironmentNetwork | undefined;
 }
@@ -120,6 +121,7 @@ export async function openEnvironment(plan: EnvironmentPlan, context: SourceCont
           ...paths,
         ],
         hidden: credentialPaths(spec, context),
+        absentFiles: plan.hiddenFiles,
         shared,
         joinNetworkCommand: network?.joinCommand,
       },

@@ -4,7 +4,7 @@
 //
 // The environment exists before any data is fetched. Repositories are read outside it, so their credentials never enter.
 import { OutlastError } from "../../core/outcome.ts";
-import { type Problem, problemFromFailure } from "../../core/problem.ts";
+import { problemFromFailure } from "../../core/problem.ts";
 import { newBackupId } from "../../engines/backup/backup-id.ts";
 import type { SandboxTools } from "../../platform/linux/sandbox/command.ts";
 import { provideSandboxTools } from "../../platform/linux/sandbox/sandbox.ts";
@@ -13,7 +13,7 @@ import { outlastVersion } from "../../platform/runtime/version.ts";
 import { removeAllLeftoverScans } from "../../storage/backup/external/scan-directory.ts";
 import { planAddresses } from "./addresses.ts";
 import { credentialPaths, type EnvironmentPlan, openEnvironment } from "./environment.ts";
-import { liveDataProblems } from "./live-files.ts";
+import { type HostData, searchHostData } from "./host-files/search.ts";
 import { concludeRehearsal, type RehearsalResult, withDoubts } from "./result.ts";
 import { secretMasker } from "./secrets.ts";
 import { type ResolvedSource, resolveSources, type SourceContext } from "./sources.ts";
@@ -85,12 +85,16 @@ export async function openWorkspace(context: RehearsalContext): Promise<Rehearsa
   return Object.assign(await createWorkspace(context.directory, cacheDirectory), { tools });
 }
 
-export const findLiveData = (
+export const findHostData = (
   spec: RehearsalSpec,
   { directory }: Workspace,
   context: RehearsalContext,
-): Promise<Problem[]> =>
-  liveDataProblems(spec, [directory, ...credentialPaths(spec, context)], context.signal);
+): Promise<HostData> =>
+  searchHostData(
+    spec,
+    [directory, context.cacheDirectory, ...credentialPaths(spec, context)],
+    context.signal,
+  );
 
 /** Throws DISK_FULL now, or aborts `stop` with it until the result is disposed of. */
 export async function reserveDiskSpace(
@@ -114,7 +118,10 @@ export async function openSteps(
     sources,
     workspace,
     network,
-  }: Pick<EnvironmentPlan, "spec" | "sources" | "network"> & { readonly workspace: RehearsalWorkspace },
+    hiddenFiles,
+  }: Pick<EnvironmentPlan, "hiddenFiles" | "spec" | "sources" | "network"> & {
+    readonly workspace: RehearsalWorkspace;
+  },
   journal: Journal,
   context: RehearsalContext,
 ): Promise<StepContext & AsyncDisposable> {
@@ -135,6 +142,7 @@ export async function openSteps(
     tools: workspace.tools,
     addressPlan,
     network,
+    hiddenFiles,
   };
   const environment = await openEnvironment(plan, context);
   journal.endPhase("prepare");
@@ -164,10 +172,10 @@ async function run(
   await using cleanup = new AsyncDisposableStack();
   const workspace = cleanup.use(await openWorkspace(context));
   // The search is no part of a recovery, so it comes before the start.
-  const liveData = await findLiveData(spec, workspace, context);
+  const { problems: liveData, hiddenFiles, hiddenPaths } = await findHostData(spec, workspace, context);
 
   const start = clock.wall();
-  const journal = newJournal(spec, clock);
+  const journal = newJournal(spec, hiddenPaths, clock);
   const recordFailure = recordingFailureIn(journal, signal);
   function finish(enterCommand: string | null): FinishedRehearsal {
     const { endPhase: _endPhase, ...observed } = journal;
@@ -196,7 +204,7 @@ async function run(
   const sources = await resolveSources(spec, context).catch(recordFailure);
   if (sources === null) return finish(null);
   cleanup.use(await reserveDiskSpace(workspace, sources, 0, context, stop));
-  const steps = cleanup.use(await openSteps({ spec, sources, workspace }, journal, context));
+  const steps = cleanup.use(await openSteps({ spec, sources, workspace, hiddenFiles }, journal, context));
   if (await startCopies(steps).catch(recordFailure)) await startApplication(steps).catch(recordFailure);
   if (journal.problems.some(({ code }) => code === "ENVIRONMENT_FAILED")) return finish(null);
   await recordAftermath(steps).catch(recordFailure);

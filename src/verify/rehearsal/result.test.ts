@@ -38,6 +38,7 @@ function problemCodes(...readyAfterMs: (number | null)[]): string[] {
       services,
       checks: [],
       unresolvedNames: [],
+      hiddenPaths: [],
       problems: [],
     },
   );

@@ -48,6 +48,12 @@ export interface ObjectiveResult {
   readonly met: boolean | null;
 }
 
+export interface FileCount {
+  /** A directory, or the file itself. */
+  readonly path: string;
+  readonly files: number;
+}
+
 /** What a rehearsal has observed, however far it got. */
 export interface Observations {
   readonly phasesMs: Readonly<Record<Phase, number>>;
@@ -56,6 +62,8 @@ export interface Observations {
   readonly services: readonly { readonly name: string; readonly readyAfterMs: number | null }[];
   readonly checks: readonly CheckResult[];
   readonly unresolvedNames: readonly string[];
+  /** The host's files that the application could not see, because they may be data. */
+  readonly hiddenPaths: readonly FileCount[];
   readonly problems: readonly Problem[];
 }
 

@@ -59,7 +59,11 @@ const notRun = ({ name, probe }: CheckSpec): CheckResult => ({
   output: null,
 });
 
-export function newJournal({ sources, services, checks }: RehearsalSpec, clock: Clock): Journal {
+export function newJournal(
+  { sources, services, checks }: RehearsalSpec,
+  hiddenPaths: Journal["hiddenPaths"],
+  clock: Clock,
+): Journal {
   let phaseStartMs = clock.nowMs();
   const phasesMs = Object.fromEntries(PHASES.map((phase) => [phase, 0])) as Record<Phase, number>;
   return {
@@ -76,6 +80,7 @@ export function newJournal({ sources, services, checks }: RehearsalSpec, clock: 
     services: services.map(({ name }) => ({ name, readyAfterMs: null })),
     checks: checks.map(notRun),
     unresolvedNames: [],
+    hiddenPaths,
     problems: [],
     endPhase(phase) {
       const tookMs = Math.round(clock.nowMs() - phaseStartMs);

@@ -10,13 +10,14 @@ import { labHostOf } from "../lab/topology.ts";
 import { runDrill } from "../drills/run-drill.ts";
 import { credentialPaths, type EnvironmentNetwork } from "../rehearsal/environment.ts";
 import {
-  findLiveData,
+  findHostData,
   openSteps,
   openWorkspace,
   type RehearsalContext,
   reserveDiskSpace,
   withRehearsalContext,
 } from "../rehearsal/rehearse.ts";
+import { hiddenPathsText } from "../rehearsal/report/wording.ts";
 import { resolveSources } from "../rehearsal/sources.ts";
 import type { RehearsalSpec } from "../rehearsal/spec.ts";
 import { newJournal } from "../rehearsal/steps.ts";
@@ -71,7 +72,8 @@ async function run(
   const { plan, request } = session;
   await using workspace = await openWorkspace(context);
   const start = context.clock.wall();
-  const liveData = await findLiveData(spec, workspace, context);
+  const { problems: liveData, hiddenFiles, hiddenPaths } = await findHostData(spec, workspace, context);
+  if (hiddenPaths.length > 0) context.progress(hiddenPathsText(hiddenPaths));
   for (const line of liveData.flatMap(problemLines)) context.progress(line);
   const { resolved, drilled } = await resolveForPlan(spec, plan, context);
   // The restored copy is not on a site's disk, so it stays when that disk is wiped.
@@ -108,8 +110,8 @@ async function run(
     source === drilled ? { ...source, spec: { ...source.spec, hosts: routes.virtualHosts } } : source,
   );
   await using steps = await openSteps(
-    { spec, sources, workspace, network },
-    newJournal(spec, context.clock),
+    { spec, sources, workspace, network, hiddenFiles },
+    newJournal(spec, hiddenPaths, context.clock),
     context,
   );
 

@@ -5,6 +5,8 @@ import { lstat, readdir } from "node:fs/promises";
 export interface DirectoryTreeEntry {
   /** The path relative to the root, for messages and pattern matching. */
   readonly name: string;
+  /** Begins with the root. */
+  readonly path: Buffer;
   readonly stats: Stats;
 }
 
@@ -40,7 +42,7 @@ export async function* walkDirectoryTree(
     });
     for (const { path, name, stats } of await Promise.all(batch)) {
       if (stats === null) continue;
-      if (withDirectories || !stats.isDirectory()) yield { name, stats };
+      if (withDirectories || !stats.isDirectory()) yield { name, path, stats };
       if (stats.isDirectory() && enters(name)) yield* walkDirectoryTree(path, options, `${name}/`);
     }
   }

@@ -21,6 +21,8 @@ export interface SandboxRoot {
   /** An empty directory, on which the overlays are assembled. */
   readonly scratchDirectory: string;
   readonly mounts: readonly SandboxMount[];
+  /** By the path of an overlay: a file with the relative paths that it must not show, each ended by a null byte. */
+  readonly whiteoutLists: ReadonlyMap<string, string>;
 }
 
 export interface SandboxLayout extends SandboxIdentity, SandboxRoot {
@@ -34,10 +36,16 @@ export const INFO_FD = 3;
 const SECOND_ADDRESS = "127.0.0.2";
 const SETUP_PATH = "/usr/sbin:/usr/bin:/sbin:/bin";
 
+/** In the upper layer, a character device 0:0 hides the file below it (Linux, filesystems/overlayfs.rst). One device can have many links. */
+const LINK_WHITEOUTS = `chomp; my $path = $_;
+while ($path =~ m{/}g) { mkdir "upper/" . substr($path, 0, pos $path) }
+link "whiteout", "upper/$path" or die "a file cannot be hidden: $!\\n"`;
+
 /** The lower layer is bound to a numbered directory first, because a path in an overlay's options cannot contain every character. */
 const MOUNT_OVERLAY = `overlay() {
   mkdir "$1" "$1/lower" "$1/upper" "$1/work" "$1/merged"
   mount --bind "$2" "$1/lower"
+  [ -z "$3" ] || (cd "$1" && mknod whiteout c 0 0 && perl -0ne ${shellQuote(LINK_WHITEOUTS)} <"$3")
   mount -t overlay -o "userxattr,lowerdir=$1/lower,upperdir=$1/upper,workdir=$1/work" overlay "$1/merged" ||
     { echo "$2 cannot be the lower layer of an overlay" >&2; exit 1; }
 }`;
@@ -69,7 +77,7 @@ function mountOptions(mount: SandboxMount, overlayDirectory: string): string[] {
 
 /** The lines that mount the overlays, and then run a command as PID 1's child in the new root. */
 function rootScript(
-  { scratchDirectory, mounts }: SandboxRoot,
+  { scratchDirectory, mounts, whiteoutLists }: SandboxRoot,
   bwrap: readonly string[],
   env: SandboxIdentity["env"],
   argv: readonly string[],
@@ -88,7 +96,9 @@ function rootScript(
     commandLine(["mount", "-t", "tmpfs", "tmpfs", scratchDirectory]),
     commandLine(["cd", scratchDirectory]),
     ...mounts.flatMap(({ kind, path }, index) =>
-      kind === "overlay" ? [commandLine(["overlay", String(index), path])] : [],
+      kind === "overlay"
+        ? [commandLine(["overlay", String(index), path, whiteoutLists.get(path) ?? ""])]
+        : [],
     ),
     `exec ${commandLine(command)}\n`,
   ];

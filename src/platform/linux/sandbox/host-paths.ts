@@ -21,6 +21,8 @@ export interface SandboxPaths {
   readonly allowed: readonly string[];
   /** Stay invisible even if an allowed directory contains them. */
   readonly hidden: readonly string[];
+  /** The real paths of files in allowed directories that do not exist in the sandbox. There can be more of them than of mounts. */
+  readonly absentFiles?: readonly Buffer[];
   readonly shared: readonly { readonly source: string; readonly path: string }[];
 }
 
@@ -67,7 +69,7 @@ async function mountsOfTree(path: string, mountPoints: readonly string[]): Promi
 
 /** Returns the mounts in the order in which to make them. Each is made at its real path, and a link leads there from the given one. */
 export async function planSandboxMounts(
-  { allowed, hidden, shared }: SandboxPaths,
+  { allowed, hidden, shared, absentFiles = [] }: SandboxPaths,
   mountPoints: readonly string[],
 ): Promise<SandboxMount[]> {
   const realPaths = new Map<string, string>();
@@ -80,6 +82,8 @@ export async function planSandboxMounts(
   let mounts: SandboxMount[] = [];
   for (const tree of trees.filter((path) => !isInTree(path)))
     mounts.push(...(await mountsOfTree(tree, mountPoints)));
+  const absentPaths = new Set(absentFiles.map(String));
+  mounts = mounts.filter(({ path }) => !absentPaths.has(path));
   for (const path of hidden.map(real).filter((each) => isInTree(each) || trees.includes(each))) {
     const stats = await lstat(path).catch(ifMissing(null));
     // A mount below a hidden directory would be made after the one that hides it.

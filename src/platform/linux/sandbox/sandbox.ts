@@ -1,5 +1,6 @@
 // Runs a command in a sandbox: it has no route out, sees only the allowed paths of the host, and inherits no environment variable.
 // All of its processes end when it is disposed of, or when this process dies.
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { text } from "node:stream/consumers";
@@ -21,7 +22,13 @@ import {
   setupScript,
   supervisorSetupScript,
 } from "./command.ts";
-import { planSandboxMounts, readMountPoints, type SandboxPaths, systemPaths } from "./host-paths.ts";
+import {
+  planSandboxMounts,
+  readMountPoints,
+  type SandboxMount,
+  type SandboxPaths,
+  systemPaths,
+} from "./host-paths.ts";
 
 export interface SandboxSpec extends SandboxIdentity, SandboxPaths {
   /** A private directory of the host, for the sandbox's scripts and mount points. */
@@ -62,6 +69,26 @@ export const isolationError = (stderr: string): OutlastError =>
     "use Linux 5.11 or later, and allow only paths that this user can read without root's privileges; nothing was restored or started",
   );
 
+async function writeWhiteoutLists(
+  { directory, absentFiles = [] }: SandboxPaths & Pick<SandboxSpec, "directory">,
+  mounts: readonly SandboxMount[],
+): Promise<SandboxRoot["whiteoutLists"]> {
+  // Latin-1 keeps every byte of a name.
+  const files = absentFiles.map((bytes) => bytes.toString("latin1"));
+  const lists = new Map<string, string>();
+  for (const { path } of mounts.filter(({ kind }) => kind === "overlay")) {
+    const prefix = Buffer.from(`${path}/`).toString("latin1");
+    const names = files
+      .filter((file) => file.startsWith(prefix))
+      .map((file) => `${file.slice(prefix.length)}\0`);
+    if (names.length === 0) continue;
+    const list = join(directory, `whiteouts-${lists.size}`);
+    await writeFile(list, names.join(""), "latin1");
+    lists.set(path, list);
+  }
+  return lists;
+}
+
 /** Writes the script that builds the root, and returns its path. */
 async function writeSetupScript(
   spec: SandboxPaths & Pick<SandboxSpec, "directory">,
@@ -71,7 +98,8 @@ async function writeSetupScript(
   const mounts = await planSandboxMounts({ ...spec, allowed }, await readMountPoints());
   const scratchDirectory = await makeDirectory(join(spec.directory, "overlays"));
   const scriptFile = join(spec.directory, "setup");
-  await writeFileAtomic(scriptFile, scriptOf({ mounts, scratchDirectory }));
+  const whiteoutLists = await writeWhiteoutLists(spec, mounts);
+  await writeFileAtomic(scriptFile, scriptOf({ mounts, scratchDirectory, whiteoutLists }));
   return scriptFile;
 }
 

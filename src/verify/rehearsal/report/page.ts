@@ -7,10 +7,12 @@ import { PHASES, type RehearsalResult } from "../result.ts";
 import {
   checkDetail,
   checkLabel,
+  describeFileCount,
   describeHostPaths,
   describeObjective,
   formatTime,
   headline,
+  HIDDEN_PATHS_MEANING,
   HOST_PATHS_MEANING,
   PHASE_MEANINGS,
   SOURCE_COLUMNS,
@@ -106,6 +108,7 @@ ${servicesSection(status)}
 ${phasesSection(status)}
 ${listSection("Unresolved names", UNRESOLVED_MEANING, status.unresolvedNames)}
 ${listSection("Not from a backup", HOST_PATHS_MEANING, describeHostPaths(status))}
+${listSection("Hidden files", HIDDEN_PATHS_MEANING, status.hiddenPaths.map(describeFileCount))}
 </main>
 <footer><p>Written by outlast ${metadata.outlastVersion}. The rehearsal ran on a copy in an isolated environment, and shows only what its checks test.</p></footer>
 </body></html>

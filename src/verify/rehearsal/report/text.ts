@@ -9,6 +9,7 @@ import {
   describeHostPaths,
   describeObjective,
   headline,
+  hiddenPathsText,
   SOURCE_COLUMNS,
   sourceCells,
   UNRESOLVED_MEANING,
@@ -47,6 +48,7 @@ export function rehearsalText(result: RehearsalResult): string {
     result.status.hostPaths.length === 0
       ? ""
       : `Not from a backup: ${describeHostPaths(result.status).join(", ")}\nThese came from this machine, so the rehearsal shows nothing about data in them.`,
+    hiddenPathsText(result.status.hiddenPaths),
     problems
       .filter(({ code }) => code !== "REHEARSAL_CHECK_FAILED")
       .flatMap((problem) => problemLines(problemFromJson(problem)))

@@ -1,7 +1,14 @@
 // The sentences and labels that the terminal and the HTML report of a rehearsal share. Pure.
-import { formatLongDuration } from "../../../core/text/quantities.ts";
+import { formatLongDuration, formatPlural } from "../../../core/text/quantities.ts";
 import { formatDurationMs } from "../../../core/text/units.ts";
-import type { CheckResult, ObjectiveResult, Phase, RehearsalResult, SourceResult } from "../result.ts";
+import type {
+  CheckResult,
+  FileCount,
+  ObjectiveResult,
+  Phase,
+  RehearsalResult,
+  SourceResult,
+} from "../result.ts";
 
 export const PHASE_MEANINGS: Readonly<Record<Phase, string>> = {
   prepare: "Reading the backup catalogues and creating the environment",
@@ -16,6 +23,21 @@ export const UNRESOLVED_MEANING =
   "Nothing in the rehearsal provides these names. Each may be a dependency that the recovery plan lacks.";
 export const HOST_PATHS_MEANING =
   "These paths came from this host, not from a backup. The rehearsal does not show that they can be recovered.";
+export const HIDDEN_PATHS_MEANING =
+  "These files of this host may be data, and no backup provided them, so the application could not see them. If it needs them, restore them with spec.directories, or list them in spec.replaceablePaths if you can recreate them.";
+
+const NAMED_MAX = 8;
+
+export const describeFileCount = ({ path, files }: FileCount): string =>
+  `${path} (${formatPlural(files, "file")})`;
+
+export const summariseFileCounts = (counts: readonly FileCount[]): string =>
+  counts.slice(0, NAMED_MAX).map(describeFileCount).join(", ") +
+  (counts.length > NAMED_MAX ? ` and ${counts.length - NAMED_MAX} more` : "");
+
+/** Empty if nothing was hidden. */
+export const hiddenPathsText = (counts: readonly FileCount[]): string =>
+  counts.length === 0 ? "" : `Hidden files: ${summariseFileCounts(counts)}\n${HIDDEN_PATHS_MEANING}`;
 
 const DOUBTS: Readonly<Record<string, string>> = {
   REHEARSAL_BACKUP_STALE: "the backup is stale",

@@ -1,0 +1,153 @@
+// Finds production's own data among the files that a rehearsal sees of this host. An application that can read its live uploads
+// passes its checks, although no backup has them.
+import type { Stats } from "node:fs";
+import { open, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { type Problem, unverified } from "../../../core/problem.ts";
+import { formatCount } from "../../../core/text/quantities.ts";
+import { walkDirectoryTree } from "../../../engines/files/backup/walk.ts";
+import { isBelow } from "../../../platform/linux/sandbox/host-paths.ts";
+import { errorMessage } from "../../../platform/runtime/error-message.ts";
+import { ifMissingOrForbidden } from "../../../platform/runtime/files/expected-errors.ts";
+import { realPathOf } from "../../../platform/runtime/files/real-path.ts";
+import { summariseFileCounts } from "../report/wording.ts";
+import type { FileCount } from "../result.ts";
+import type { CommandSpec, RehearsalSpec } from "../spec.ts";
+import {
+  classifyPaths,
+  type FileGroups,
+  type HostEntry,
+  mayHoldData,
+  systemFilesToHide,
+} from "./classify.ts";
+import { systemDataDirectories } from "./system-directories.ts";
+
+const ENTRIES_MAX = 500_000;
+const ANY_EXECUTE_BIT = 0o111;
+
+export interface HostData {
+  readonly problems: readonly Problem[];
+  /** Real paths that the environment must not have. */
+  readonly hiddenFiles: readonly Buffer[];
+  readonly hiddenPaths: readonly FileCount[];
+}
+
+const NO_HOST_DATA: HostData = { problems: [], hiddenFiles: [], hiddenPaths: [] };
+
+interface FoundEntry extends HostEntry {
+  /** Only if the name is not valid UTF-8. */
+  readonly pathBytes: Buffer | null;
+}
+
+/** Returns none for what cannot hold data. On some network file systems, every file has its execute bits set. */
+async function entriesFor(root: string, bytes: Buffer, stats: Stats): Promise<FoundEntry[]> {
+  const isDirectory = stats.isDirectory();
+  if (!isDirectory && (!stats.isFile() || stats.size === 0)) return [];
+  const path = bytes.toString();
+  const mayBeCommand = stats.isFile() && (stats.mode & ANY_EXECUTE_BIT) !== 0;
+  await using file = mayBeCommand ? await open(bytes, "r").catch(ifMissingOrForbidden(null)) : null;
+  const head = (await file?.read(Buffer.alloc(4), 0, 4, 0))?.buffer.toString("latin1") ?? "";
+  const isCommand = head === "\u007fELF" || head.startsWith("#!");
+  return [
+    {
+      root,
+      path,
+      ctimeMs: stats.ctimeMs,
+      isDirectory,
+      isCommand,
+      pathBytes: path.includes("\ufffd") ? bytes : null,
+    },
+  ];
+}
+
+async function listEntries(
+  paths: readonly string[],
+  excluded: readonly string[],
+  signal: AbortSignal,
+): Promise<FoundEntry[]> {
+  const isExcluded = (path: string) => excluded.some((each) => each === path || isBelow(each, path));
+  const entries: FoundEntry[] = [];
+  for (const root of paths.filter(
+    (path) => !isExcluded(path) && !paths.some((each) => isBelow(each, path)),
+  )) {
+    const rootStats = await stat(root);
+    entries.push(...(await entriesFor(root, Buffer.from(root), rootStats)));
+    const enters = (name: string) => !isExcluded(join(root, name)) && mayHoldData(root, name);
+    if (!rootStats.isDirectory() || !enters("")) continue;
+    const options = { withDirectories: true, enters, skipsForbidden: true };
+    for await (const { name, path, stats } of walkDirectoryTree(root, options)) {
+      signal.throwIfAborted();
+      if (entries.length > ENTRIES_MAX)
+        throw new RangeError(`they have more than ${formatCount(ENTRIES_MAX)} entries, the last in ${root}`);
+      if (!isExcluded(join(root, name))) entries.push(...(await entriesFor(root, path, stats)));
+    }
+  }
+  return entries;
+}
+
+const liveDataProblem = (cause: string): Problem => ({
+  ...unverified(
+    "LIVE_DATA_EXPOSED",
+    cause,
+    "restore such a directory from a backup with spec.directories, hide it with spec.emptyDirectories, or list it in spec.replaceablePaths if you can recreate it after a disaster",
+  ),
+  location: "spec.paths",
+});
+
+const countsOf = (groups: FileGroups<FoundEntry>): FileCount[] =>
+  groups.map(([path, { length }]) => ({ path, files: length }));
+
+const realPaths = async (paths: readonly string[]): Promise<string[]> => [
+  ...new Set(await Promise.all(paths.map(realPathOf))),
+];
+
+const commandsOf = ({ services, checks }: RehearsalSpec): CommandSpec[] => [
+  ...services.map(({ command }) => command),
+  ...checks.flatMap(({ probe }) => (probe.kind === "command" ? [probe.command] : [])),
+];
+
+async function search(
+  spec: RehearsalSpec,
+  excluded: readonly string[],
+  signal: AbortSignal,
+): Promise<HostData> {
+  const { live, hidden } = classifyPaths(await listEntries(await realPaths(spec.paths), excluded, signal));
+  const systemEntries = await listEntries(
+    await systemDataDirectories(commandsOf(spec), signal),
+    [...excluded, ...[...live, ...hidden].map(([path]) => path).filter((path) => isBelow("/usr", path))],
+    signal,
+  );
+  const groups = [...hidden, ...systemFilesToHide(systemEntries)];
+  const cause = `the application could read files of this host that look like its data, and that no backup provided: ${summariseFileCounts(countsOf(live))}`;
+  return {
+    problems: live.length === 0 ? [] : [liveDataProblem(cause)],
+    hiddenFiles: groups.flatMap(([, files]) =>
+      files.map(({ path, pathBytes }) => pathBytes ?? Buffer.from(path)),
+    ),
+    hiddenPaths: countsOf(groups),
+  };
+}
+
+/** `ownPaths` hold files of the rehearsal itself, such as its credentials. */
+export async function searchHostData(
+  spec: RehearsalSpec,
+  ownPaths: readonly string[],
+  signal: AbortSignal,
+): Promise<HostData> {
+  if (commandsOf(spec).length === 0) return NO_HOST_DATA;
+  const covered = spec.sources.flatMap(({ path, repository: { storage } }) => [
+    ...(path === null ? [] : [path]),
+    ...(storage.kind === "folder" ? [storage.path] : []),
+  ]);
+  const excluded = await realPaths([
+    ...ownPaths,
+    ...covered,
+    ...spec.emptyDirectories,
+    ...spec.replaceablePaths,
+  ]);
+  return await search(spec, excluded, signal).catch((cause: unknown) => {
+    signal.throwIfAborted();
+    const problem = liveDataProblem(`the paths could not be searched for live data: ${errorMessage(cause)}`);
+    return { ...NO_HOST_DATA, problems: [problem] };
+  });
+}

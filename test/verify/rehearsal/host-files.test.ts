@@ -1,0 +1,76 @@
+// Checks that a rehearsal cannot pass because of data that only the host has.
+import assert from "node:assert/strict";
+import { chmod, mkdir, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { after, before, test } from "node:test";
+import { outlastCommand, runCommand } from "../../../src/platform/runtime/process.ts";
+import type { RehearsalResult } from "../../../src/verify/rehearsal/result.ts";
+import { createRehearsalRig, type RehearsalRig } from "./rig.ts";
+
+let rig: RehearsalRig;
+before(async () => {
+  rig = await createRehearsalRig();
+  await rig.backUp(`file://${await writeTree("media", ["invoice"])}`, "media");
+});
+after(() => rig[Symbol.asyncDispose]());
+
+async function writeTree(name: string, files: readonly string[]): Promise<string> {
+  for (const file of files.map((each) => join(rig.root, name, each))) {
+    await mkdir(dirname(file), { recursive: true });
+    await writeFile(file, "contents");
+  }
+  return join(rig.root, name);
+}
+
+const listing = (directory: string) => ({
+  directories: [{ name: "media", from: rig.repository, path: "/srv/media" }],
+  checks: [{ name: "list", command: `find ${directory} -type f -printf '%P\\n' | sort | xargs`, show: true }],
+});
+
+test("data that was copied together with the programs does not exist in the environment, and stays on the host", async () => {
+  const shop = await writeTree("boutique-é", [
+    "manage.py",
+    "db.sqlite3",
+    "documents/a\n'$(b).pdf",
+    "static/logo.png",
+  ]);
+  await writeFile(Buffer.concat([Buffer.from(`${shop}/documents/caf`), Buffer.of(0xe9)]), "Latin-1");
+  const digest = await rig.digest(shop);
+  const { status, page, stderr } = await rig.rehearse({
+    ...listing(shop),
+    paths: [shop],
+    replaceablePaths: [`${shop}/static`],
+  });
+  assert.equal(status?.checks[0]?.output?.trim(), "manage.py static/logo.png", stderr);
+  assert.deepEqual(
+    status.hiddenPaths.filter(({ path }) => path.startsWith(shop)),
+    [
+      { path: `${shop}/documents`, files: 2 },
+      { path: `${shop}/db.sqlite3`, files: 1 },
+    ],
+  );
+  assert.ok(page.includes(`${shop}/documents (2 files)`));
+  assert.equal(await rig.digest(shop), digest);
+});
+
+test("data below /usr is hidden, and installed software is not", async () => {
+  const software = ["nginx/bin/run.sh", "share/app/words.txt", "www/index.php"];
+  const data = ["nginx/html/a.pdf", "share/app/spool/b.pdf", "share/app/uploads/c.pdf", "www/d.pdf"];
+  const local = await writeTree("local", [...software, ...data]);
+  await chmod(join(local, "share/app/spool"), 0o777);
+  const file = await rig.writeRehearsal(listing("/usr/local"));
+  const withLocal = ["sh", "-c", 'mount --bind "$0" /usr/local && exec "$@"', local];
+  const { code, stdout, stderr } = await runCommand(
+    [
+      "unshare",
+      "--user",
+      "--map-root-user",
+      "--mount",
+      ...withLocal,
+      ...outlastCommand("rehearse", "-f", file, "--directory", rig.copies, "-o", "json"),
+    ],
+    { cwd: rig.root, timeoutMs: 200_000 },
+  );
+  assert.equal(code, 0, stderr);
+  assert.equal((JSON.parse(stdout) as RehearsalResult).status.checks[0]?.output?.trim(), software.join(" "));
+});
