@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { blockingProblem, type SiteProblem, warningProblem } from "../core/failover/site-problem.ts";
 import {
+  EXAMPLE_SITES,
   examplePostgresPlan,
   silentResponse,
   siteResponse,
@@ -87,4 +88,35 @@ test("an agent of an earlier release keeps the exit code, and is not said to be 
     joined(...responses).conditions[2]?.message ?? "",
     /^frankfurt can be promoted; london: .* too old/,
   );
+});
+
+test("a site whose plan differs in acknowledgeFrom fails the status, whichever plan the status has", () => {
+  const sites = examplePostgresPlan().sites.map((site) =>
+    site.name === "paris" ? site : { ...site, region: "east" },
+  );
+  const peerReady = (strategy: Parameters<typeof examplePostgresPlan>[1], enforcing: readonly string[]) => {
+    const responses = EXAMPLE_SITES.map((site) =>
+      siteResponse(site, enforcing.includes(site) ? { neighbours: [] } : {}),
+    );
+    const status = aggregateStatus(examplePostgresPlan({ sites }, strategy), responses, {
+      wall: "2026-11-22T10:00:00Z",
+    });
+    return `${status.asPromised} ${status.conditions[2]?.message}`;
+  };
+  const enforced = { acknowledgeFrom: "other-regions", whenReplicaLost: "continue" } as const;
+  assert.match(peerReady(enforced, EXAMPLE_SITES), /^true/);
+  assert.match(peerReady({}, []), /^true/);
+  assert.match(peerReady(enforced, ["paris", "frankfurt"]), /^false .* on london lacks/);
+  assert.match(peerReady({}, ["paris", "frankfurt"]), /^false .* on frankfurt has/);
+});
+
+test("a forced recovery is suggested if the lost majority has been reinstalled, but not before the first start", () => {
+  const store = { because: "", readAgeMs: null, complaint: null };
+  const empty = (["paris", "frankfurt"] as const).map((site) =>
+    siteResponse(site, { store: { ...store, data: "empty" } }),
+  );
+  const advice = (id: string | null) =>
+    joined(...empty, siteResponse("london", { store: { ...store, data: "present", id } })).next.join();
+  assert.match(advice("1"), /--lost paris,frankfurt/);
+  assert.doesNotMatch(advice(null), /--lost/);
 });

@@ -320,6 +320,13 @@ export const FAILOVER_ERRORS = {
     remedy:
       "If the request was refused, follow the message. Otherwise, check store/member.log in the agent's data directory and restart the agent, which retries.",
   },
+  DIVERGENT_WRITES_UNREVIEWED: {
+    exitCodes: [],
+    meaning:
+      "A site may have acknowledged writes that the primary lacks, because it had diverged from a forced recovery, or because it was promoted outside Outlast, as with pg_promote().",
+    remedy:
+      "Look for writes that you need under divergent/ and member-before-* in the agent's data directory, then remove unreviewed-writes.txt there.",
+  },
   UNPROTECTED_AFTER_RECOVERY: {
     exitCodes: [],
     meaning:

@@ -162,7 +162,9 @@ function nextCommands({ plan, estimate }: ChosenPlan, file: string): string[] {
   const path = /^[\w./][\w./-]*$/.test(file) ? file : shellQuote(file);
   // A drill acts as the operator only to restore a backup.
   const recovers = estimate.decision === "automatic" || plan.backup !== undefined;
-  return [`outlast check -f ${path}`, ...(recovers ? [`outlast drill run lose-site -f ${path}`] : [])];
+  const scenarios = ["lose-site", ...(plan.strategy.acknowledgeFrom === undefined ? [] : ["lose-region"])];
+  const drills = scenarios.map((scenario) => `outlast drill run ${scenario} -f ${path}`);
+  return [`outlast check -f ${path}`, ...(recovers ? drills : [])];
 }
 
 export function reportLines(report: InitReport): string[] {

@@ -61,6 +61,8 @@ function asynchronousRpo({ plan, responses }: FailoverFacts, primary: string | n
     })
     .toSorted((a, b) => a.lagMs - b.lagMs);
   return best === undefined
-    ? unknownRpo("asynchronous replication, and no replication lag is known for a promotable standby")
+    ? unknownRpo(
+        `${plan.strategy.acknowledgements === 0 ? "asynchronous replication" : "no standby is synchronous"}, and no replication lag is known for a promotable standby`,
+      )
     : { ms: best.lagMs, basis: `asynchronous replication: the lag of ${best.site}` };
 }

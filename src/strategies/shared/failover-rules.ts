@@ -119,6 +119,21 @@ function survivors(domain: FailureDomain, plan: Plan) {
   };
 }
 
+/** A quorum survives every region only if each has fewer than half of the sites. */
+function regionQuorumRemedy({ sites }: Plan): string {
+  const regions = [...Map.groupBy(sites, ({ region }) => region)].sort(([, a], [, b]) => b.length - a.length);
+  const [region = "", largest = []] = regions[0] ?? [];
+  const witness = largest.find((site) => site.witness === true);
+  if (witness !== undefined && 2 * Math.max(largest.length - 1, regions[1]?.[1].length ?? 1) < sites.length)
+    return `move the witness ${witness.name} from ${region} to a region of its own`;
+  const missing = 2 * largest.length + 1 - sites.length;
+  const sitesToAdd =
+    missing === 1
+      ? "a witness (witness: true) or a data site"
+      : `${missing} witnesses (witness: true) or data sites`;
+  return `add ${sitesToAdd}, so that no region has more sites than the ${largest.length} of ${region}`;
+}
+
 /**
  * An agent may promote any promotable site, so `candidates` must list them all and only sets their order. Invalid names
  * are reported by other rules.
@@ -242,7 +257,7 @@ function replicationRules(
       violations.push(
         ruleError(
           pathOf("survive"),
-          `after the loss of one ${objective.survive} ${surviving.voters} of ${countSites(plan.sites.length)} ${surviving.voters === 1 ? "is" : "are"} left, and ${trigger === "automatic" ? `automatic failover needs a quorum of ${majority}` : `without a quorum of the consensus store (${majority}) no site can serve, even after a manual failover`}: add a witness (witness: true) or a data site${hasSingleVoter(plan) ? ", or use manual failover (trigger: human)" : ""}`,
+          `after the loss of one ${objective.survive} ${surviving.voters} of ${countSites(plan.sites.length)} ${surviving.voters === 1 ? "is" : "are"} left, and ${trigger === "automatic" ? `automatic failover needs a quorum of ${majority}` : `without a quorum of the consensus store (${majority}) no site can serve, even after a manual failover`}: ${objective.survive === "region" ? regionQuorumRemedy(plan) : "add a witness (witness: true) or a data site"}${hasSingleVoter(plan) ? ", or use manual failover (trigger: human)" : ""}`,
         ),
       );
     if (trigger === "human" && objective.recoveryTimeMs < OPERATOR_RESPONSE_MS)

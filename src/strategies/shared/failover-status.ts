@@ -2,6 +2,7 @@
 // confirmation: from the primary for a standby's stream, and from the site's own agent for its vote. Without a
 // response, the state is unknown.
 import {
+  dataSites,
   hasSingleVoter,
   isPromotable,
   siteOf,
@@ -205,7 +206,7 @@ function protection(
     );
   }
   const lackingSites = sitesWith("no");
-  const regionRisk = describeRegionRisk(plan, quorum);
+  const regionRisk = describeRegionRisk(plan, responses, quorum);
   if (regionRisk !== null && lackingSites.length === 0)
     return conditionVerdict("no", "RegionAtRisk", regionRisk);
   return lackingSites.length === 0 &&
@@ -227,6 +228,7 @@ function protection(
 /** Returns null unless the plan must survive a region, and the voters in the primary's region can complete a commit. */
 function describeRegionRisk(
   plan: Plan<FailoverStrategy>,
+  responses: readonly SiteResponse[],
   { primary, voters, acknowledgements }: PrimaryQuorum,
 ): string | null {
   if (primary === null || voters === null || acknowledgements === 0) return null;
@@ -237,8 +239,27 @@ function describeRegionRisk(
   const remedy =
     plan.strategy.acknowledgeFrom === undefined
       ? "set spec.strategy.acknowledgeFrom: other-regions"
-      : "that ends when a standby in another region has caught up";
+      : (describeEnforcementMismatch(plan, responses) ??
+        "that ends when a standby in another region has caught up");
   return `the objective for a region is at risk, because ${listSites(neighbours)} can acknowledge commits that exist only in ${regionOf(primary)}; ${remedy}`;
+}
+
+/** Returns null if every agent that could become the primary beside a neighbour has this plan's `acknowledgeFrom`. */
+function describeEnforcementMismatch(
+  plan: Plan<FailoverStrategy>,
+  responses: readonly SiteResponse[],
+): string | null {
+  const isEnforced = plan.strategy.acknowledgeFrom !== undefined;
+  const promotable = dataSites(plan).filter(isPromotable);
+  const sites = promotable
+    .filter(({ name, region }) => promotable.some((other) => other.name !== name && other.region === region))
+    .flatMap(({ name }) => {
+      const recovery = agentStatusOf(responses, name)?.recovery;
+      return recovery === undefined || (recovery.neighbours !== undefined) === isEnforced ? [] : [name];
+    });
+  return sites.length === 0
+    ? null
+    : `unlike this plan, the one that runs on ${listSites(sites)} ${isEnforced ? "lacks" : "has"} acknowledgeFrom: other-regions; install the same plan at every site, and reload the agents`;
 }
 
 function peerReady({
@@ -258,6 +279,8 @@ function peerReady({
     .map(({ site }) => site);
   if (paused && isAutomatic)
     return conditionVerdict("no", "Paused", "automatic failover is paused until you run 'outlast resume'");
+  const mismatch = describeEnforcementMismatch(plan, responses);
+  if (mismatch !== null) return conditionVerdict("no", "PlansDiffer", mismatch);
   const survivesPrimaryLoss = survivesWithout(primary, siteRedundancy, primaryRule(quorum));
   if (survivesPrimaryLoss === "no" || (survivesPrimaryLoss === "yes" && readySites.length === 0)) {
     const votes = siteRedundancy.filter(({ site, vote }) => site !== primary && vote !== "no").length;

@@ -60,7 +60,18 @@ async function drill(agents: RigAgents): Promise<unknown> {
     (await agents.status(standby))?.recovery?.role === "standby" ? true : null,
   );
   const after = await agents.untilHealthy(60_000);
+  const warnedSites = async () =>
+    (await Promise.all(RIG_SITES.map(agents.status))).flatMap((status) =>
+      status?.recovery?.readiness?.problems.some(({ code }) => code === "DIVERGENT_WRITES_UNREVIEWED")
+        ? [status.site]
+        : [],
+    );
+  await until("the promotion is reported", 30_000, async () => (await warnedSites()).length > 0);
+  const warned = await warnedSites();
+  await removeTree(join(directory, standby, "unreviewed-writes.txt"));
+  await until("the warning ends", 30_000, async () => (await warnedSites()).length === 0);
   const promoted = {
+    warned,
     ...after,
     standby,
     tookMs: Math.round(clock.nowMs() - fromMs),

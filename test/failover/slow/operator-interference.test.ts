@@ -13,7 +13,7 @@ interface Serving {
 interface RigReport {
   readonly first: { readonly epoch: number };
   readonly blackStart: Serving;
-  readonly promoted: Serving & { readonly standby: string };
+  readonly promoted: Serving & { readonly standby: string; readonly warned: readonly string[] };
   readonly restored: Serving & { readonly served: number; readonly codes: readonly (number | null)[] };
   readonly acknowledged: number;
 }
@@ -34,7 +34,8 @@ describe("operator interference", () => {
   });
 
   test("a standby that is promoted without the agent serves no client, and becomes a standby again", () => {
-    const { primary, epoch, missing, standby } = report.promoted;
+    const { primary, epoch, missing, standby, warned } = report.promoted;
+    assert.deepEqual(warned, [standby]);
     assert.deepEqual([primary, epoch, missing], [report.blackStart.primary, report.blackStart.epoch, 0]);
     assert.notEqual(standby, primary);
   });

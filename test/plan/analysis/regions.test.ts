@@ -33,7 +33,16 @@ test("a layout that cannot meet the objective for a region is refused, with the 
       /add a data site in another region/,
       { "sites.2.region": "eu-central", "sites.3.region": "eu-central" },
     ],
-    [{ "sites.4.region": "eu-west" }, /needs a quorum of 3/, { "sites.4.region": "eu-north" }],
+    [
+      { "sites.4.region": "eu-west" },
+      /needs a quorum of 3: move the witness london from eu-west/,
+      { "sites.4.region": "eu-north" },
+    ],
+    [
+      { "sites.2.region": "eu-west" },
+      /add 2 witnesses .* than the 3 of eu-west/,
+      { "sites.2.region": "eu-central" },
+    ],
   ];
   for (const [mistake, message, remedy] of cases) {
     assert.match(errorsOf(mistake), message);

@@ -36,6 +36,7 @@ import type { DataMember } from "./data-member.ts";
 import { discardMemberData } from "./discard-data.ts";
 import type { AgentMetadataFile } from "./metadata.ts";
 import { type Rejoin, type RejoinOptions, startRejoin } from "../standby/rejoin.ts";
+import { noteUnreviewedWrites } from "../standby/unreviewed-writes.ts";
 import { type Reinitialiser, startReinitialiser } from "../standby/reinitialise.ts";
 import { startActionQueue } from "./action-queue.ts";
 import type { FailoverPolicy } from "../loop/policy.ts";
@@ -57,6 +58,7 @@ export interface MemberActionsOptions
   readonly spec: MemberSpec;
   readonly acknowledgements: number;
   readonly divergentDirectory: string;
+  readonly dataDirectory: string;
   readonly policy: FailoverPolicy;
   /** Absent if the plan has no backups. */
   readonly restoreBackup?: RestoreInto | undefined;
@@ -144,8 +146,20 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
     return count === 0 || members.length < count ? { count: 0, members: [] } : { count, members };
   }
 
+  /** The agent clears `following` before it promotes a member, so a primary that has it was promoted by somebody else. */
+  async function noteManualPromotion(): Promise<void> {
+    const { following } = metadataFile.current();
+    if (following === null || options.state().member.role !== "primary") return;
+    if (!(await requests.awaitReplay()).inRecovery)
+      await noteUnreviewedWrites(
+        options,
+        `this standby was promoted outside Outlast in epoch ${following.epoch}, and the primary lacks whatever was then written to it`,
+      );
+  }
+
   async function seal(epoch: number): Promise<string> {
     isSealing = true; // set before persisting: a seal reported too early would miss WAL received later
+    await noteManualPromotion();
     const [{ inRecovery }] = await Promise.all([
       requests.awaitReplay(),
       metadataFile.current().sealedEpoch < epoch &&
@@ -194,7 +208,16 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
   async function follow(primary: string, epoch: number, isPrefixOfPrimary: boolean): Promise<string> {
     if (options.engine.replication?.withoutStandbys === true) return await coldSite.goCold();
     await options.logIntegrity.beforeFollowing();
-    return await attacher.follow(primary, epoch, isPrefixOfPrimary);
+    await noteManualPromotion();
+    const joinsForcedRecovery = metadataFile.current().mayHaveDivergentData && (await member.hasData());
+    const what = await attacher.follow(primary, epoch, isPrefixOfPrimary);
+    const { attached } = metadataFile.current();
+    if (joinsForcedRecovery && attached?.epoch === epoch && attached.how !== "follow")
+      await noteUnreviewedWrites(
+        options,
+        `this site had diverged from the forced recovery of epoch ${epoch}: ${what}`,
+      );
+    return what;
   }
 
   async function bootstrap(): Promise<string> {

@@ -4,6 +4,7 @@ import { ownTlsIdentity } from "../../../platform/certificates/tls-identity.ts";
 import type { AgentContext } from "../loop/site-resources.ts";
 import { type FailoverAgentOptions, requireReplication } from "../loop/options.ts";
 import type { MemberPoller } from "../member/poller.ts";
+import { unreviewedWriteProblems } from "../standby/unreviewed-writes.ts";
 import { syncEnginePassword } from "../store/engine-password.ts";
 import { certificateProblems } from "./certificate.ts";
 import { newDatabaseCheck } from "./databases.ts";
@@ -111,6 +112,7 @@ export function startReadinessChecks(context: ReadinessChecksOptions): Readiness
         return isSkipped ? [] : await standbyChecks.restartProblems(signal);
       },
     },
+    { name: "divergent writes", run: () => unreviewedWriteProblems(options.dataDirectory) },
     { name: "the password file", run: syncPassword },
     ...peers.map((peer) => ({
       name: `site ${peer.name}`,

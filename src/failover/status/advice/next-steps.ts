@@ -56,18 +56,21 @@ function certificateAdvice(responses: readonly SiteResponse[], wall: string): st
 const QUORUM_LOST_MS = 10_000;
 
 function lostMajorityAdvice(responses: readonly SiteResponse[]): string[] {
-  const silent = responses.filter(({ status }) => status.kind !== "known").map(({ site }) => site);
-  const survivors = responses.flatMap(({ status }) =>
-    status.kind === "known" ? (status.value.recovery ?? []) : [],
-  );
+  // A reinstalled site answers, but has no vote in the store.
+  const hasStore = ({ status }: SiteResponse) =>
+    status.kind === "known" && status.value.recovery?.store.data !== "empty";
+  const lost = responses.filter((response) => !hasStore(response)).map(({ site }) => site);
+  const survivors = responses
+    .filter(hasStore)
+    .flatMap(({ status }) => (status.kind === "known" ? (status.value.recovery ?? []) : []));
   const isQuorumLost =
     responses.length > 2 &&
-    2 * silent.length >= responses.length &&
-    survivors.some(({ role }) => role !== "witness") &&
+    2 * lost.length >= responses.length &&
+    survivors.some(({ role, store }) => role !== "witness" && store.id !== null) &&
     survivors.every(({ store }) => (store.readAgeMs ?? QUORUM_LOST_MS) >= QUORUM_LOST_MS);
   return isQuorumLost
     ? [
-        `bring ${silent.join(" or ")} back to restore the quorum; if they are lost for good, 'outlast failover --lost ${silent.join(",")} --reason TEXT' shows what a forced recovery would lose`,
+        `bring ${lost.join(" or ")} back to restore the quorum; if they are lost for good, 'outlast failover --lost ${lost.join(",")} --reason TEXT' shows what a forced recovery would lose`,
       ]
     : [];
 }
