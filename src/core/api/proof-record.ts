@@ -106,6 +106,8 @@ export const proofRecordSchema = z.object({
   conditions: drillConditions.optional(),
   /** "pending": the test has begun, and its record will replace this one. "withdrawn": the run was no test. The outcome is "interrupted". */
   placeholder: z.enum(["pending", "withdrawn"]).optional(),
+  /** The ID of a placeholder, which no longer counts. Its file stays, because a location may forbid changes. */
+  replaces: fileName.optional(),
 });
 export type ProofRecord = Readonly<z.output<typeof proofRecordSchema>>;
 export type ProofOutcome = ProofRecord["result"]["outcome"];
@@ -194,6 +196,17 @@ export interface Proofs {
   readonly schedules: readonly ScheduleEntry[];
   /** Any of these may have been a failed test or a schedule. */
   readonly damaged: readonly DamagedRecord[];
+}
+
+/** Leaves out the placeholders that were withdrawn, or that one of `records` or `others` replaces. */
+export function withoutEndedPlaceholders(
+  records: readonly ProofRecord[],
+  others: readonly ProofRecord[] = [],
+): ProofRecord[] {
+  const replaced = new Set([...records, ...others].map(({ replaces }) => replaces));
+  return records.filter(
+    ({ id, placeholder }) => placeholder === undefined || (placeholder === "pending" && !replaced.has(id)),
+  );
 }
 
 /** The hosts that write records have clocks of their own. */

@@ -315,6 +315,20 @@ test("a test that began and stored no result is unknown, even without a schedule
   assert.deepEqual(problems("2027-02-01T03:09Z", { records }, PLAN), []);
   assert.deepEqual(after(), ["unknown PROOF_MISSING"]);
   assert.deepEqual(after(pending("2027-02-03")), ["unknown PROOF_MISSING"]);
-  assert.deepEqual(after(drill("2027-02-02", "interrupted")), ["unknown PROOF_MISSING"]);
+  assert.deepEqual(after(drill("2027-02-02", "interrupted")), [
+    "unknown PROOF_MISSING",
+    "warning PROOF_INCONCLUSIVE",
+  ]);
+  const pass = drill("2027-02-02", "passed");
+  assert.ok(
+    after({ ...pass, versions: { ...pass.versions, configuration: "sha256:edited" } }).includes(
+      "unknown PROOF_MISSING",
+    ),
+  );
   assert.deepEqual(after(drill("2027-02-02", "passed")), []);
+});
+
+test("a rehearsal that a time limit has interrupted does not leave the previous pass standing", () => {
+  const records = [exampleProof("2027-01-02"), exampleProof("2027-01-03", "interrupted")];
+  assert.deepEqual(problems("2027-01-04", { records }), ["unknown PROOF_INCONCLUSIVE"]);
 });

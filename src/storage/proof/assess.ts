@@ -4,7 +4,6 @@
 import {
   countsFor,
   describeTest,
-  hasRun,
   isDatedInFuture,
   type ProofRecord,
   type Proofs,
@@ -113,7 +112,7 @@ function doubtsAbout(latest: ProofRecord, expectation: Expectation): Problem[] {
     return [
       doubt(
         "PROOF_INCONCLUSIVE",
-        `the attempt at ${latest.start} ${hasRun(latest) ? "was inconclusive" : "could not begin"}${codesOf(latest)}`,
+        `the attempt at ${latest.start} ${latest.result.outcome === "not-started" ? "could not begin" : `was ${latest.result.outcome}`}${codesOf(latest)}`,
         `remove the cause, then ${retest}`,
       ),
     ];
@@ -162,8 +161,7 @@ export function assessProofs(
     (a, b) => Date.parse(a.start) - Date.parse(b.start),
   );
   const records = known.filter(
-    (record) =>
-      isJudged(record) && record.result.outcome !== "interrupted" && !isDatedInFuture(record, nowMs),
+    (record) => isJudged(record) && record.placeholder === undefined && !isDatedInFuture(record, nowMs),
   );
   const schedules = proofs.schedules.filter(isJudged);
   const future = [...known, ...proofs.schedules]
@@ -178,7 +176,7 @@ export function assessProofs(
     ...[...new Map(unsent.map((each) => [testKey(each.record), each])).values()]
       .filter(({ record }) => isJudged(record))
       .map(unsentProblem),
-    ...missingResultProblems(known.filter(isJudged), nowMs),
+    ...missingResultProblems(known.filter(isJudged), nowMs, subject.configuration),
     ...scheduleProblems(subject, { ...proofs, records, schedules }, nowMs),
   ];
   for (const attempts of series.values()) {

@@ -6,7 +6,6 @@ import { withTimeout } from "../../platform/runtime/with-timeout.ts";
 import { proofRecord, STORE_TIMEOUT_MS, storeRecords, warnIfNotStored } from "./record.ts";
 import { writeProof } from "./store.ts";
 import type { ProofSubject } from "./subject.ts";
-import { deliverRecords } from "./unsent.ts";
 
 export interface PendingTest {
   /** Stores the records, which are none if the run was no test after all. Throws like `storeRecords`. */
@@ -26,29 +25,29 @@ export async function beginTest(
   { clock, progress }: { readonly clock: Pick<Clock, "wall">; readonly progress: (line: string) => void },
 ): Promise<PendingTest> {
   const { type, location, configuration } = subject;
-  const placeholder: ProofRecord = {
-    ...proofRecord({
-      type,
-      scope,
-      start: clock.wall(),
-      end: null,
-      versions: { engines: [], configuration },
-      result: { outcome: "interrupted", reasons: [NO_RESULT] },
-    }),
-    placeholder: "pending",
-  };
-  await withTimeout(STORE_TIMEOUT_MS, null, (signal) => writeProof(location, placeholder, signal)).catch(
-    warnIfNotStored(progress),
-  );
+  const facts = proofRecord({
+    type,
+    scope,
+    start: clock.wall(),
+    end: null,
+    versions: { engines: [], configuration },
+    result: { outcome: "interrupted", reasons: [NO_RESULT] },
+  });
+  const placeholder = (state: "pending" | "withdrawn"): ProofRecord => ({
+    ...facts,
+    id: `${facts.id}-${state}`,
+    placeholder: state,
+  });
+  const pending = placeholder("pending");
+  // The schedule is stored now too, in case this first run is killed.
+  await withTimeout(STORE_TIMEOUT_MS, null, (signal) => writeProof(location, pending, signal))
+    .then(() => storeRecords(subject, file, [], clock))
+    .catch(warnIfNotStored(progress));
   return {
     finish(records) {
-      const last = records.at(-1);
-      if (last === undefined)
-        return withTimeout(STORE_TIMEOUT_MS, null, (signal) =>
-          deliverRecords(subject, [{ ...placeholder, placeholder: "withdrawn" }], signal),
-        );
-      // The records are stored in order, so the placeholder remains until all of them are.
-      return storeRecords(subject, file, [...records.slice(0, -1), { ...last, id: placeholder.id }], clock);
+      // The records are stored in order, so the placeholder counts until all of them are.
+      const last = { ...(records.at(-1) ?? placeholder("withdrawn")), replaces: pending.id };
+      return storeRecords(subject, file, [...records.slice(0, -1), last], clock);
     },
   };
 }

@@ -89,11 +89,24 @@ function lateness(
     : unverified("PROOF_MISSING", `${dueAt(silentMs)}, and should have left a record by now`, FIND_RECORD);
 }
 
-/** Reports each test that has begun since its last result, and is taking too long. `records` are ordered by their start. */
-export const missingResultProblems = (records: readonly ProofRecord[], nowMs: number): Problem[] =>
+/**
+ * Reports each test that has begun since its last result, and is taking too long. `records` are ordered by their start. The result of
+ * an edited copy of the file does not count for a run with the current `configuration`.
+ */
+export const missingResultProblems = (
+  records: readonly ProofRecord[],
+  nowMs: number,
+  configuration?: string,
+): Problem[] =>
   [...Map.groupBy(records, retestKey).values()].flatMap((attempts) => {
-    const lastResult = attempts.findLastIndex(({ result }) => ["passed", "failed"].includes(result.outcome));
-    const pending = attempts.slice(lastResult + 1).find(({ placeholder }) => placeholder === "pending");
+    const isCurrent = ({ versions }: ProofRecord) => versions.configuration === configuration;
+    const isResult = ({ result }: ProofRecord) => ["passed", "failed"].includes(result.outcome);
+    const lastResult = attempts.findLastIndex(isResult);
+    const lastCurrentResult = attempts.findLastIndex((each) => isResult(each) && isCurrent(each));
+    const pending = attempts.find(
+      (each, index) =>
+        each.placeholder === "pending" && index > (isCurrent(each) ? lastCurrentResult : lastResult),
+    );
     if (
       pending === undefined ||
       nowMs < Date.parse(pending.start) + 2 * lastPassTookMs(attempts) + SLOW_RUN_MS

@@ -4,12 +4,13 @@ import { chmod, chown, readdir, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { formatRepositoryLocation } from "../../core/backup.ts";
 import { OutlastError } from "../../core/outcome.ts";
-import type {
-  DamagedRecord,
-  ProofRecord,
-  Proofs,
-  RecordsLocation,
-  ScheduleEntry,
+import {
+  type DamagedRecord,
+  type ProofRecord,
+  type Proofs,
+  type RecordsLocation,
+  type ScheduleEntry,
+  withoutEndedPlaceholders,
 } from "../../core/api/proof-record.ts";
 import { driverEnvironment } from "../../platform/runtime/directories.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
@@ -151,10 +152,10 @@ export async function readProofs(
     if (typeof document === "string") damaged.push({ file, reason: document });
     else if (fileOf(document) !== file) damaged.push({ file, reason: `it is a copy of ${fileOf(document)}` });
     else if (document.kind === "ProofSchedule") schedules.push(document);
-    else if (document.placeholder !== "withdrawn") records.push(document);
+    else records.push(document);
   });
   return {
-    records: records.sort(byTime(({ start }) => start)),
+    records: withoutEndedPlaceholders(records).sort(byTime(({ start }) => start)),
     schedules: schedules.sort(byTime(({ since }) => since)),
     damaged: damaged.sort((a, b) => a.file.localeCompare(b.file)),
   };

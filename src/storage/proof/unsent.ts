@@ -2,7 +2,13 @@
 // passed would hide a failure.
 import { chmod, readdir, stat, unlink } from "node:fs/promises";
 import { join, resolve } from "node:path";
-import type { DamagedRecord, ProofRecord, Proofs, RecordsLocation } from "../../core/api/proof-record.ts";
+import {
+  type DamagedRecord,
+  type ProofRecord,
+  type Proofs,
+  type RecordsLocation,
+  withoutEndedPlaceholders,
+} from "../../core/api/proof-record.ts";
 import { formatRepositoryLocation } from "../../core/backup.ts";
 import { OutlastError } from "../../core/outcome.ts";
 import { stateDirectory } from "../../platform/runtime/directories.ts";
@@ -86,11 +92,13 @@ export async function readKnownProofs(
   // In this order, a record that is being delivered is found in at least one of the two.
   const local = await readUnsent(location, name);
   const proofs = await readProofs(location, signal, name);
-  const storedIds = new Set(proofs.records.flatMap(({ id, placeholder }) => (placeholder ? [] : id)));
-  const localIds = new Set(local.unsent.map(({ record }) => record.id));
+  const storedIds = new Set(proofs.records.map(({ id }) => id));
   return {
     ...proofs,
-    records: proofs.records.filter(({ id }) => storedIds.has(id) || !localIds.has(id)),
+    records: withoutEndedPlaceholders(
+      proofs.records,
+      local.unsent.map(({ record }) => record),
+    ),
     damaged: [...proofs.damaged, ...local.damaged],
     unsent: local.unsent.filter(({ record }) => !storedIds.has(record.id) && !record.placeholder),
   };

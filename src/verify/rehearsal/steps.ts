@@ -171,12 +171,15 @@ async function restoreSource(
 async function readDataTime({ spec: { name, dump } }: ResolvedSource, context: StepContext): Promise<void> {
   if (dump.timeQuery === undefined) return;
   const probe = { kind: "sql", server: name, query: dump.timeQuery } as const;
-  const askedMs = Math.floor(Date.parse(context.clock.wall()) / 1_000) * 1_000;
+  const askedMs = Date.parse(context.clock.wall());
   const { reason, output } = await context.environment.request("probe", { probe, timeoutMs: TIME_QUERY_MS });
   const nowMs = Date.parse(context.clock.wall());
   const dataMs = /^\d{9,10}(?:\.\d+)?$/.test(output) ? Number(output) * 1_000 : Number.NaN;
-  // A query of the server's clock would make every dump look new.
-  const isClockTime = askedMs <= dataMs && dataMs <= nowMs + 1_000;
+  // A query of the server's clock would make every dump look new. So would a materialized view, which the load refreshes.
+  const { fetch, restore, replay, start } = context.journal.phasesMs;
+  const isClockTime =
+    Math.min(Math.floor(askedMs / 1_000) * 1_000, askedMs - fetch - restore - replay - start) <= dataMs &&
+    dataMs <= nowMs + 1_000;
   if (reason === null && !isClockTime && dataMs <= nowMs + CLOCK_SKEW_MS)
     return updateSource(context.journal, name, { dataTime: new Date(dataMs).toISOString() });
   context.showOutput(`the result of the time query of ${name}`, output);

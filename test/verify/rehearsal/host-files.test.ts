@@ -30,7 +30,7 @@ const listing = (directory: string) => ({
 test("data that was copied together with the programs does not exist in the environment, and stays on the host", async () => {
   const shop = await writeTree("boutique-é", [
     "manage.py",
-    "db.sqlite3",
+    "orders.json",
     "documents/a\n'$(b).pdf",
     "static/logo.png",
   ]);
@@ -46,7 +46,7 @@ test("data that was copied together with the programs does not exist in the envi
     status.hiddenPaths.filter(({ path }) => path.startsWith(shop)),
     [
       { path: `${shop}/documents`, files: 2 },
-      { path: `${shop}/db.sqlite3`, files: 1 },
+      { path: `${shop}/orders.json`, files: 1 },
     ],
   );
   assert.ok(page.includes(`${shop}/documents (2 files)`));
@@ -73,4 +73,14 @@ test("data below /usr is hidden, and installed software is not", async () => {
   );
   assert.equal(code, 0, stderr);
   assert.equal((JSON.parse(stdout) as RehearsalResult).status.checks[0]?.output?.trim(), software.join(" "));
+});
+
+test("a check cannot pass because its input was hidden", async () => {
+  const directory = await writeTree("checked", ["app.py", "expected.txt"]);
+  const checks = [{ name: "all files are there", command: `cat ${directory}/expected.txt | xargs -r ls` }];
+  const { status } = await rig.rehearse({ ...listing(directory), checks, paths: [directory] });
+  assert.deepEqual(
+    status.problems.map(({ code }) => code),
+    ["REHEARSAL_CHECK_FAILED", "LIVE_DATA_EXPOSED"],
+  );
 });

@@ -34,11 +34,19 @@ export interface SandboxLayout extends SandboxIdentity, SandboxRoot {
 export const INFO_FD = 3;
 /** With 127.0.0.1 alone, glibc takes IPv4 for unconfigured, and a lookup with AI_ADDRCONFIG fails. */
 const SECOND_ADDRESS = "127.0.0.2";
+/** tmpfs counts each whiteout as an inode, and by default has few on a small machine. */
+const SCRATCH_INODES = 4_000_000;
 const SETUP_PATH = "/usr/sbin:/usr/bin:/sbin:/bin";
 
-/** In the upper layer, a character device 0:0 hides the file below it (Linux, filesystems/overlayfs.rst). One device can have many links. */
-const LINK_WHITEOUTS = `chomp; my $path = $_;
-while ($path =~ m{/}g) { mkdir "upper/" . substr($path, 0, pos $path) }
+/**
+ * In the upper layer, a character device 0:0 hides the file below it (Linux, filesystems/overlayfs.rst). One device can have many links.
+ * Its directories belong to this user and decide the permissions, so they are writable only if the host's are.
+ */
+const LINK_WHITEOUTS = `use POSIX qw(access W_OK); chomp; my $path = $_;
+while ($path =~ m{/}g) {
+  my $parent = substr($path, 0, pos $path);
+  -d "upper/$parent" or mkdir "upper/$parent", access("lower/$parent", W_OK) ? 0755 : 0555;
+}
 link "whiteout", "upper/$path" or die "a file cannot be hidden: $!\\n"`;
 
 /** The lower layer is bound to a numbered directory first, because a path in an overlay's options cannot contain every character. */
@@ -93,7 +101,7 @@ function rootScript(
   ].flat();
   return [
     MOUNT_OVERLAY,
-    commandLine(["mount", "-t", "tmpfs", "tmpfs", scratchDirectory]),
+    commandLine(["mount", "-t", "tmpfs", "-o", `nr_inodes=${SCRATCH_INODES}`, "tmpfs", scratchDirectory]),
     commandLine(["cd", scratchDirectory]),
     ...mounts.flatMap(({ kind, path }, index) =>
       kind === "overlay"

@@ -67,17 +67,26 @@ test("of the files that were copied with the programs, those that may be data ar
     "jdk/lib/modules",
   ];
   const data = [
-    "config/app.db",
-    "db.sqlite3",
-    "media/config/a.pdf",
-    "media/page.html",
+    "data/vendor/a.csv",
+    "kafka/00000000.log",
     "orders.json",
     "share/a.pdf",
+    "static/media/logo.svg",
+    "templates/a.docx",
   ];
   const { live, hidden } = classify("/app", ...[...needed, ...data].map((name) => `${name} 7`));
   assert.deepEqual(live, []);
   assert.deepEqual(
     hidden.flatMap(([, files]) => files.map(({ path }) => path.slice("/app/".length))).sort(),
     data,
+  );
+});
+
+test("uploads and databases are live data even if they changed together with the programs", () => {
+  const files = ["app.py", "data/logo.png", "data/media/film.ts", "tmp/app.sqlite3", "tmp/scratch"];
+  const { live, hidden } = classify("/app", ...files.map((name) => `${name} 7`));
+  assert.deepEqual(
+    [live, hidden].map((groups) => groups.map(([path]) => path)),
+    [["/app/data/media", "/app/tmp"], ["/app/data/logo.png"]],
   );
 });

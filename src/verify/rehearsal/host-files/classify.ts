@@ -9,6 +9,7 @@ import { isBelow } from "../../../platform/linux/sandbox/host-paths.ts";
 const MINUTE_MS = 60_000;
 /** Deeper directories are often named after users or their documents. */
 const NAMED_DEPTH_MAX = 2;
+const NAMED_FILES_MAX = 5;
 
 const PROGRAM =
   /\.(?:py|[cm]?js|[jt]sx|php|rb|p[lm]|lua|sh|go|rs|java|class|[jwe]ar|dll|beam|exs?|wasm|node|so(?:\.\d+)*)$/;
@@ -16,20 +17,24 @@ const PROGRAM =
 const NOT_DATA = [
   /^\.|\.(?:ini|conf|cfg|cnf|env|toml|ya?ml(?:\.enc)?|properties|pem|key|crt|service)$|(?:config|settings).*\.(?:json|xml)$/i,
   /\.(?:html|s?css|map|tm?pl|twig|erb|j2|jinja2?|[mp]o)$|^(?:README|LICEN[CS]E|CHANGELOG|requirements)/,
-  /[._]log(?:[.-][\w.-]+)?$|\.(?:pid|lock|pyc|tmp)$|~$|^(?:nohup\.out$|celerybeat-)/,
+  /(?<!^\d{6,})[._]log(?:[.-][\w.-]+)?$|\.(?:pid|lock|pyc|tmp)$|~$|^(?:nohup\.out$|celerybeat-)/,
 ];
 /** Files that belong to the programs, if they were deployed with them. */
 const SHIPPED_FILE =
-  /^(?:(?:package(?:-lock)?|composer|staticfiles|.*manifest.*|.*\.deps)\.json|(?:Gem|Rake|Proc|Make|Pip)file|VERSION|version(?:\.txt)?)$|\.(?:ru|rake|gemspec|inc|phtml|phar|jsp|wsgi|f?cgi|[cm]?ts|vue|ejs|pug|hbs|haml|slim|mustache|proto|graphql|xsd)$/;
+  /^(?:(?:package(?:-lock)?|composer|staticfiles|.*manifest|.*\.deps)\.json|(?:Gem|Rake|Proc|Make|Pip)file|VERSION|version(?:\.txt)?)$|\.(?:ru|rake|gemspec|inc|phtml|phar|jsp|wsgi|f?cgi|[cm]?ts|vue|ejs|pug|hbs|haml|slim|mustache|proto|graphql|xsd)$/;
 const IN_SHIPPED_DIRECTORY =
-  /\/(?:conf|config|templates|views|locales?|i18n|l10n|migrations|vendor|(?:WEB|META)-INF|\.next|[^/]+\.(?:egg|dist)-info)\//;
+  /\/(?:conf|config|templates|views|lang(?:uages?)?|locales?|i18n|l10n|migrations|vendor|(?:WEB|META)-INF|\.next|[^/]+\.(?:egg|dist)-info)\//;
 const DATABASE_FILE = /\.(?:db|sqlite3?|[mr]db|aof)(?:-wal)?$/;
+const DOCUMENT = /\.(?:pdf|docx?|xlsx?|pptx?|od[tsp]|eml)$/i;
+const IN_DATA = /.\/(?:data|var|storage)\//;
+const IN_ASSETS = /.\/(?:static\w*|assets|build|dist|lib|share|vendor)\/(?:.*\/)?media\//;
+const IN_TEMPORARY = /.\/te?mp\//;
 /** Whatever is below such a directory may have come from a user, whatever its name is. */
 const IN_UPLOADS = /(?:^|\/)(?:media|uploads?|attachments?|storage\/app)\//;
 const INSTALLED_DIRECTORY = /^(?:node_modules|site-packages|dist-packages)$/;
 /** The last alternative is the report of an earlier rehearsal. */
 const IGNORED_DIRECTORY =
-  /^(?:\.git|__pycache__|\.?cache|\.\w+_cache|te?mp|\d{8}-\d{6}-[\da-f]{4}-[a-z][a-z\d-]*)$/;
+  /^(?:\.git|__pycache__|\.?cache|\.\w+_cache|\d{8}-\d{6}-[\da-f]{4}-[a-z][a-z\d-]*)$/;
 /** Beside a directory `bin`, these hold installed software, such as a JDK or a conda environment. */
 const PREFIX_DIRECTORY = /\/(?:lib(?:64|exec)?|share|include|etc|man|ssl|conda-meta|jmods|legal)(?=\/)/g;
 
@@ -63,6 +68,7 @@ function kindOf(entry: HostEntry): "program" | "data" | "other" {
   const name = basename(path);
   if (isDirectory) return INSTALLED_DIRECTORY.test(name) ? "program" : "other";
   if (IN_UPLOADS.test(fromRoot(entry))) return name.startsWith(".") ? "other" : "data";
+  if (IN_TEMPORARY.test(fromRoot(entry)) && !DATABASE_FILE.test(name)) return "other";
   if (isProgram(entry)) return "program";
   return NOT_DATA.some((pattern) => pattern.test(name)) || isBelow("/etc", path) ? "other" : "data";
 }
@@ -71,11 +77,12 @@ function kindOf(entry: HostEntry): "program" | "data" | "other" {
 function isShipped(entry: HostEntry, prefixes: ReadonlySet<string>): boolean {
   const { path } = entry;
   if (DATABASE_FILE.test(path)) return false;
-  if (isProgram(entry) || SHIPPED_FILE.test(basename(path))) return true;
+  if (isProgram(entry) || path.endsWith(".pyc")) return true;
   if (IN_UPLOADS.test(fromRoot(entry)))
     return /\/(?:templates|views)\/.*\.(?:html|erb|twig|tm?pl)$/.test(path);
   return (
-    IN_SHIPPED_DIRECTORY.test(fromRoot(entry)) ||
+    SHIPPED_FILE.test(basename(path)) ||
+    (IN_SHIPPED_DIRECTORY.test(fromRoot(entry)) && !IN_DATA.test(fromRoot(entry)) && !DOCUMENT.test(path)) ||
     [...path.matchAll(PREFIX_DIRECTORY)].some(({ index }) => prefixes.has(path.slice(0, index)))
   );
 }
@@ -98,20 +105,39 @@ const grouped = <Entry extends HostEntry>(files: readonly Entry[]): FileGroups<E
 const prefixesAmong = (entries: readonly HostEntry[]): Set<string> =>
   new Set(entries.filter(({ path }) => basename(path) === "bin").map(({ path }) => dirname(path)));
 
-/** For the rehearsal's own paths. A directory with live files stays whole, so that the checks can run. */
+const looksLikeData = (entry: HostEntry): boolean =>
+  DATABASE_FILE.test(entry.path) || (IN_UPLOADS.test(fromRoot(entry)) && !IN_ASSETS.test(fromRoot(entry)));
+
+/**
+ * For the rehearsal's own paths. A directory with live files stays whole, so that the checks can run. What `commandText` names is
+ * reported instead of hidden, because a check can also pass for lack of its input.
+ */
 export function classifyPaths<Entry extends HostEntry>(
   entries: readonly Entry[],
+  commandText = "",
 ): { readonly live: FileGroups<Entry>; readonly hidden: FileGroups<Entry> } {
   const { program = [], data = [] } = Object.groupBy(entries, kindOf);
   const deploymentMinutes = new Set(program.map(minuteOf));
   const prefixes = prefixesAmong(entries).add("/usr");
+  const words = new Set(commandText.split(/[^\p{L}\p{N}_.-]/u));
+  const isNamed = (file: Entry) =>
+    file.path === file.root || [file.path, groupOf(file)].some((path) => words.has(basename(path)));
   const isLive = (file: Entry) =>
     ![-1, 0, 1].some((offset) => deploymentMinutes.has(minuteOf(file) + offset)) ||
-    (file.path === file.root && !isShipped(file, prefixes));
+    (!isShipped(file, prefixes) && (looksLikeData(file) || isNamed(file)));
   const live = grouped(data.filter(isLive));
   const livePaths = new Set(live.map(([path]) => path));
   const uncertain = grouped(data.filter((file) => !isShipped(file, prefixes)));
-  return { live, hidden: uncertain.filter(([path]) => !livePaths.has(path)) };
+  // A user who declared the parent of another group replaceable would expose that group too.
+  const parents = new Set(uncertain.map(([path]) => dirname(path)));
+  const apart = (groups: FileGroups<Entry>) =>
+    groups.flatMap(
+      ([path, files]): FileGroups<Entry> =>
+        parents.has(path) && files.length <= NAMED_FILES_MAX
+          ? files.map((file) => [file.path, [file]])
+          : [[path, files]],
+    );
+  return { live: apart(live), hidden: apart(uncertain.filter(([path]) => !livePaths.has(path))) };
 }
 
 /** For directories below /usr. Their data may be another application's, so it is only hidden. */

@@ -1,7 +1,7 @@
 // Finds production's own data among the files that a rehearsal sees of this host. An application that can read its live uploads
 // passes its checks, although no backup has them.
 import type { Stats } from "node:fs";
-import { open, stat } from "node:fs/promises";
+import { access, constants, open, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { type Problem, unverified } from "../../../core/problem.ts";
 import { formatCount } from "../../../core/text/quantities.ts";
@@ -39,11 +39,20 @@ interface FoundEntry extends HostEntry {
   readonly pathBytes: Buffer | null;
 }
 
+const isPermitted = (path: Buffer, mode: number): Promise<boolean> =>
+  access(path, mode).then(() => true, ifMissingOrForbidden(false));
+
 /** Returns none for what cannot hold data. On some network file systems, every file has its execute bits set. */
 async function entriesFor(root: string, bytes: Buffer, stats: Stats): Promise<FoundEntry[]> {
   const isDirectory = stats.isDirectory();
   if (!isDirectory && (!stats.isFile() || stats.size === 0)) return [];
   const path = bytes.toString();
+  if (
+    isDirectory &&
+    !(await isPermitted(bytes, constants.R_OK)) &&
+    (await isPermitted(bytes, constants.X_OK))
+  )
+    throw new RangeError(`${path} can be entered, but not listed`);
   const mayBeCommand = stats.isFile() && (stats.mode & ANY_EXECUTE_BIT) !== 0;
   await using file = mayBeCommand ? await open(bytes, "r").catch(ifMissingOrForbidden(null)) : null;
   const head = (await file?.read(Buffer.alloc(4), 0, 4, 0))?.buffer.toString("latin1") ?? "";
@@ -111,9 +120,13 @@ async function search(
   excluded: readonly string[],
   signal: AbortSignal,
 ): Promise<HostData> {
-  const { live, hidden } = classifyPaths(await listEntries(await realPaths(spec.paths), excluded, signal));
+  const commands = commandsOf(spec);
+  const { live, hidden } = classifyPaths(
+    await listEntries(await realPaths(spec.paths), excluded, signal),
+    commands.flatMap(({ argv }) => argv).join(" "),
+  );
   const systemEntries = await listEntries(
-    await systemDataDirectories(commandsOf(spec), signal),
+    await systemDataDirectories(commands, signal),
     [...excluded, ...[...live, ...hidden].map(([path]) => path).filter((path) => isBelow("/usr", path))],
     signal,
   );

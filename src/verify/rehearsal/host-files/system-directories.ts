@@ -13,6 +13,7 @@ const STANDARD = /^(?:s?bin|lib\w*|share|include|src|etc|games|man|ssl|local|.*-
 /** Large trees that only a package manager writes. */
 const PACKAGED =
   /^\/usr\/(?:local\/)?(?:s?bin|include|src\/(?:linux-.*|kernels)|share\/(?:doc|man|locale|icons|fonts|zoneinfo|perl5?)|lib(?:64)?\/(?:modules|firmware|debug|locale|gcc|jvm|python.*|.*-linux-.*)|go)$/;
+const SQLITE = /\.sqlite3?$/;
 const UPLOADS = /^(?:uploads|attachments)$/;
 /** As in /usr/local/nginx/html. */
 const DATA_IN_PREFIX = /^\/usr\/local\/(?!lib|share)[^/]+\/(?:data|var|html|htdocs|www|media|files|storage)$/;
@@ -48,7 +49,11 @@ export async function systemDataDirectories(
     const mayBeData = isTopLevel
       ? !STANDARD.test(name) &&
         (isWritable || named.has(path) || entries.every((each) => each.name !== "bin"))
-      : isWritable || named.has(path) || UPLOADS.test(name) || DATA_IN_PREFIX.test(path);
+      : isWritable ||
+        named.has(path) ||
+        UPLOADS.test(name) ||
+        DATA_IN_PREFIX.test(path) ||
+        entries.some((each) => SQLITE.test(each.name));
     if (mayBeData && depth > 0) return [path];
     const directories = entries.filter((entry) => entry.isDirectory());
     return (await Promise.all(directories.map((each) => search(join(path, each.name), depth + 1)))).flat();
