@@ -43,6 +43,11 @@ test("a weekly rehearsal passes on old data only if an RPO objective allows it",
     const timeQuery = `shop: select extract(epoch from max(created) + interval '${90 - days} days') from orders`;
     return [{ name: "shop", from, dump: { timeQuery } }];
   };
+  assert.deepEqual(
+    await rehearse({ databases: agedDays(0) }),
+    [1, "DATA_AGE_UNKNOWN"],
+    "the load computed this time",
+  );
   assert.deepEqual(await rehearse({ databases: agedDays(7.5) }), [0]);
   assert.deepEqual(await rehearse({ databases: agedDays(8.5) }), [5, "REHEARSAL_BACKUP_STALE"]);
   assert.deepEqual(await rehearse({ databases: agedDays(90), objectives: { rpo: "100d" } }), [0]);
