@@ -178,8 +178,17 @@ function restartFailover(context: SwapContext): ProposedSwap | null {
   const { state, view, epochRecord } = context;
   if (epochRecord.primary !== null && state.member.cloneSource === epochRecord.primary) return null;
   if (view.control?.value.paused === true && (epochRecord.givenUp ?? 0) > 0) return null;
-  return hasLeaseTimedOut(context) ? nextEpoch(context, "restart-failover") : null;
+  if (!hasLeaseTimedOut(context)) return null;
+  if (!isForcedRecovery(context)) return nextEpoch(context, "restart-failover");
+  // The coordinator resumes a sealing epoch when it is back. Until then, an operator can start another failover.
+  return epochRecord.phase === "named"
+    ? nextEpoch(context, "restart-failover", epochRecord.coordinator)
+    : null;
 }
+
+/** The loss of a forced recovery was accepted for its coordinator's log. Another site may have less, or no data at all. */
+const isForcedRecovery = ({ synchronousSet, epochRecord: { acceptedLoss } }: SwapContext): boolean =>
+  synchronousSet.degraded === true && acceptedLoss !== null && acceptedLoss.upTo === undefined;
 
 /** Returns when the lease holder will time out unless it renews, or null if no lease has been seen. */
 export function leaseTimeoutAtMs({
@@ -205,21 +214,25 @@ function hasLeaseTimedOut({ state, nowMs, isFreshRead }: SwapContext): boolean {
 }
 
 /** Starts the next epoch. This is the point of no return: the old holder's renewals fail from here on. */
-function nextEpoch({ rules, state, epochRecord, lease }: SwapContext, purpose: SwapPurpose): ProposedSwap {
+function nextEpoch(
+  { rules, state, epochRecord, lease }: SwapContext,
+  purpose: SwapPurpose,
+  coordinator = state.site,
+): ProposedSwap {
   const nextRecord: EpochRecord = {
     epoch: epochRecord.epoch + 1,
     phase: "sealing",
-    coordinator: state.site,
+    coordinator,
     primary: null,
-    after: rules.leaseToExpire(epochRecord, lease, state.site),
+    after: rules.leaseToExpire(epochRecord, lease, coordinator),
     acceptedLoss: epochRecord.phase === "opened" ? null : epochRecord.acceptedLoss,
-    ...handoverPosition(epochRecord, lease.value, state.site),
+    ...handoverPosition(epochRecord, lease.value, coordinator),
     ...(epochRecord.phase === "opened" ? {} : { givenUp: (epochRecord.givenUp ?? 0) + 1 }),
     ...(epochRecord.falseAlarms === undefined ? {} : { falseAlarms: epochRecord.falseAlarms }),
   };
   return {
     purpose,
-    write: { epoch: nextRecord, lease: newLease(nextRecord.epoch, state.site, state.settings.timings) },
+    write: { epoch: nextRecord, lease: newLease(nextRecord.epoch, coordinator, state.settings.timings) },
   };
 }
 
@@ -346,8 +359,7 @@ function namePrimary(context: SwapContext): ProposedSwap | null {
   const willSeal =
     state.member.role !== "down" || (state.member.isAliveButSlow === true && switchoverTarget === state.site);
   if (epochRecord.after === null && !hasOwnSeal && willSeal) return null;
-  // A forced recovery was checked for its coordinator's log, and another survivor may have less.
-  if (synchronousSet.degraded === true && epochRecord.acceptedLoss !== null && !hasOwnSeal) return null;
+  if (isForcedRecovery(context) && !hasOwnSeal) return null;
   const neighbours = neighboursOfOldPrimary(context);
   // Ties go to the switchover's target, whichever site coordinates, and then to the site that received the lease.
   const preferredSites = [
