@@ -77,7 +77,7 @@ export const OPERATION_ERRORS = {
   SITE_NOT_BACK: {
     exitCodes: [5],
     meaning:
-      "After 'outlast failover --lost', the surviving site was not ready within 60 seconds. Its agent may still be recovering.",
+      "After 'outlast failover --lost', the surviving site was not ready within 60 seconds. Its agent may still be recovering, or another site has become the primary.",
     remedy: "Check 'outlast status' and the agent's log.",
   },
   SWITCHOVER_INCOMPLETE: {

@@ -94,7 +94,16 @@ async function declareLost(lost: readonly string[], options: Options): Promise<b
     );
   requireWorkloadName(plan.name, options.workload, "failover");
   if (options.workload === undefined) await confirmWorkloadName(plan.name, session.signal);
-  return await declareSitesLost(session, survivor, { ...request, workload: plan.name });
+  const isServing = await declareSitesLost(session, survivor, { ...request, workload: plan.name });
+  if (isServing || plan.strategy.kind === "backup-restore") return isServing;
+  // The loss was accepted for the lost sites, and not for a failover from a primary of the new store.
+  throw agentClientError(
+    "SITE_NOT_BACK",
+    `the consensus store has been rebuilt, but another site than ${survivor[0]} is its primary`,
+    `site ${survivor[0]}`,
+    `see 'outlast status'; to move the primary, run 'outlast switchover --to ${survivor[0]}'`,
+    5,
+  );
 }
 
 /** Throws NO_AGENT_ANSWERS (exit 3) unless an agent that the request could go to responds. */
