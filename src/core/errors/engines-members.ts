@@ -137,7 +137,7 @@ export const ENGINES_MEMBERS_ERRORS = {
   HISTORIES_ALIKE: {
     exitCodes: [],
     meaning:
-      "A member's WAL has diverged from the primary's on the same timeline ID, which pg_rewind cannot detect.",
+      "A member's WAL has diverged from the primary's on the same timeline ID, which pg_rewind cannot detect. After a forced recovery, it can also mean that the member has divergent writes that cannot be listed or undone.",
     remedy:
       "The member must be reseeded. If the agent does not do so, `outlast status` shows why; use `outlast reinitialise`.",
   },

@@ -183,7 +183,10 @@ export type ReplicationAction =
       readonly kind: "rewind";
       readonly source: MemberAddress;
       readonly divergentFile: string;
-      /** An engine that would reseed the member instead refuses with HISTORIES_ALIKE, so that its data can be set aside. */
+      /**
+       * An engine that would reseed the member, or cannot list all divergent writes, instead refuses with HISTORIES_ALIKE, so
+       * that its data can be set aside.
+       */
       readonly keepsData?: boolean;
       readonly onProgress?: TransferProgress;
     };

@@ -1,4 +1,4 @@
-// Ends a clone that has stopped making progress. Some phases are silent although they work, such as the source's
+// Ends a clone or rewind that has stopped making progress. Some phases are silent although they work, such as the source's
 // checkpoint, so the limit doubles after each stall: a clone that can finish eventually gets the time to do so.
 import type { Outcome } from "../../core/outcome.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
@@ -16,13 +16,17 @@ export type CloneStallGuard = <T>(
 const FIRST_LIMIT_MS = 300_000;
 /** A complete transfer is still synced to disk without any report, and is the most expensive to repeat. */
 const COMPLETE_FACTOR = 12;
+/** A rewind reads the WAL without any report, and has no second attempt: the member is then reseeded. */
+const REWIND_LIMIT_MS = 3_600_000;
 const POLL_MS = 1_000;
 
 export function guardCloneStalls(
   member: Pick<MemberSpec, "name" | "memberDirectory">,
   clock: Clock,
+  kind: "clone" | "rewind" = "clone",
 ): CloneStallGuard {
-  let limitMs = FIRST_LIMIT_MS;
+  const firstLimitMs = kind === "clone" ? FIRST_LIMIT_MS : REWIND_LIMIT_MS;
+  let limitMs = firstLimitMs;
   return async (onProgress, signal, clone) => {
     const [stalled, finished] = [new AbortController(), new AbortController()];
     let lastProgress = { bytes: 0, atMs: clock.nowMs(), limitMs };
@@ -41,14 +45,14 @@ export function guardCloneStalls(
       finished.abort(),
     );
     await watching;
-    if (outcome.kind === "done") limitMs = FIRST_LIMIT_MS;
+    if (outcome.kind === "done") limitMs = firstLimitMs;
     if (outcome.kind === "done" || !stalled.signal.aborted) return outcome;
     limitMs *= 2;
     return definiteFailure(
       "TOOL_FAILED",
-      `the clone made no progress for ${lastProgress.limitMs / 60_000} minutes, after ${lastProgress.bytes} bytes`,
+      `the ${kind} made no progress for ${lastProgress.limitMs / 60_000} minutes, after ${lastProgress.bytes} bytes`,
       describeMemberData(member),
-      "check the network, this site's disk and the locks on the primary, then try again; the next attempt waits twice as long",
+      `check the network, this site's disk and the locks on the primary, then ${kind === "clone" ? "try again; the next attempt waits twice as long" : "reseed this member"}`,
     );
   };
 }

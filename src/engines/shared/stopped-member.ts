@@ -9,6 +9,7 @@ import { definiteFailure } from "./failures.ts";
 
 /** Effectively no limit, because cloning a large database can take very long. The caller's signal is the timeout. */
 const TOOL_MAX_MS = 7 * 24 * 3_600_000;
+const STDERR_TAIL_LENGTH = 65_536;
 
 export const describeMemberData = (member: Pick<MemberSpec, "name" | "memberDirectory">): string =>
   `site ${member.name}, ${member.memberDirectory}`;
@@ -36,18 +37,24 @@ export async function runEngineTool(
   member: Pick<MemberSpec, "name" | "memberDirectory" | "lockFd">,
   env: Readonly<Record<string, string>>,
   signal: AbortSignal,
-  { input = "", onStderr }: Pick<RunCommandOptions, "input" | "onStderr"> = {},
+  { onStderr, ...toolOptions }: Pick<RunCommandOptions, "input" | "onStderr" | "killsChildren"> = {},
 ): Promise<Outcome<CommandResult>> {
   try {
     const inherit = member.lockFd === undefined ? [] : [member.lockFd];
-    const outputOptions = onStderr === undefined ? {} : { onStderr };
-    const options = { signal, env, timeoutMs: TOOL_MAX_MS, input, inherit, ...outputOptions };
+    // A day of progress reports exceeds the limit of the captured output, and the error comes last.
+    let stderrTail = "";
+    const keepTail = (text: string) => {
+      stderrTail = (stderrTail + text).slice(-STDERR_TAIL_LENGTH);
+      onStderr?.(text);
+    };
+    const options = { ...toolOptions, signal, env, timeoutMs: TOOL_MAX_MS, inherit, onStderr: keepTail };
     const finished = await runCommand(
       asUnprivilegedUser(argv, engineOwnedDirectory(member.memberDirectory)),
       options,
     );
-    if (finished.code === 0) return done(finished);
-    const output = (finished.stderr.trim() || finished.stdout.trim()).split("\n").slice(-6).join("; ");
+    if (finished.code === 0)
+      return done(onStderr === undefined ? finished : { ...finished, stderr: stderrTail });
+    const output = (stderrTail.trim() || finished.stdout.trim()).split("\n").slice(-6).join("; ");
     // With a shell wrapper, the tool is not the first argument.
     const tool = argv.find((word) => /\/s?bin\/[^/]+$/.test(word)) ?? argv[0] ?? "";
     return definiteFailure(

@@ -51,6 +51,8 @@ export interface RunCommandOptions extends EnvironmentOptions {
   readonly onSpawn?: (child: ChildProcess) => void;
   /** If set, the process is stopped with SIGINT and killed after this long. Otherwise it is killed immediately. */
   readonly graceMs?: number;
+  /** Runs the process in a group of its own, which is killed when it exits. A surviving child would keep the output open. */
+  readonly killsChildren?: boolean;
   /** File descriptors that the process inherits as 3, 4, …. Locks on them are held until it exits. */
   readonly inherit?: readonly number[];
 }
@@ -66,7 +68,11 @@ export function runCommand(argv: readonly string[], options: RunCommandOptions =
       stdio: ["pipe", "pipe", "pipe", ...(options.inherit ?? [])],
       ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
       env: childEnvironment(argv, options),
+      detached: options.killsChildren === true,
     }) as ChildProcessWithoutNullStreams; // the first three descriptors are pipes
+    const { pid } = child;
+    if (options.killsChildren === true && pid !== undefined)
+      child.on("exit", () => signalProcess(-pid, "SIGKILL"));
     options.onSpawn?.(child);
     const chunks = { stdout: [] as Buffer[], stderr: [] as Buffer[] };
     const size = { stdout: 0, stderr: 0 };

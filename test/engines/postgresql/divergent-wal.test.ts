@@ -85,3 +85,18 @@ test("writes on a timeline ID that the source also uses are saved before the res
   assert.ok((await readdir(raw)).includes(segment));
   assert.match(await readFile(divergentFile, "utf8"), /public\.added: INSERT|cannot be listed/);
 });
+
+test("after a forced recovery, data whose divergent writes cannot be listed is not rewound", async () => {
+  const { cluster, old, next, base, divergentFile } = await startMembers(155);
+  await using _cluster = cluster;
+  expectDone(await next.perform({ kind: "follow", source: null }));
+  // The lost primary's standby acknowledges these writes, and is the only lost site to return.
+  const { expected } = await writeAlone(old);
+  await old.kill();
+  await base.stop();
+  await promoteAndWait(next, ASYNCHRONOUS);
+  const refused = await base.perform({ kind: "rewind", source: next.spec, divergentFile, keepsData: true });
+  assert.ok(refused.kind === "failed" && refused.failure.code === "HISTORIES_ALIKE", JSON.stringify(refused));
+  await startAndReplay(base);
+  assert.deepEqual(await sql(base, CONTENTS), expected);
+});

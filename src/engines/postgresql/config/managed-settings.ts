@@ -17,16 +17,17 @@ export interface ReplicationSettings {
   readonly keepsUpstream?: boolean;
 }
 
-/** Connection parameters for the agent's role. The connection is dropped if data stays unacknowledged for 5 s. */
+/** Connection parameters for the agent's role. The connection is dropped if data stays unacknowledged for `silenceMaxMs`. */
 const agentParameters = (
   source: string,
   { replicationPort, passwordFile }: PeerAccess,
+  silenceMaxMs = 5_000,
 ): readonly string[] => [
   `host=${source}`,
   `port=${replicationPort ?? POSTGRESQL_PORTS.readWrite}`,
   `user=${AGENT_ROLE}`,
   "dbname=postgres",
-  "tcp_user_timeout=5000",
+  `tcp_user_timeout=${silenceMaxMs}`,
   ...(passwordFile === undefined
     ? []
     : [
@@ -42,13 +43,23 @@ type PeerAccess = Pick<MemberSpec, "replicationPort" | "passwordFile">;
 const primaryConninfo = (name: string, source: string, peerAccess: PeerAccess): string =>
   [...agentParameters(source, peerAccess), `application_name=${name}`, "connect_timeout=2"].join(" ");
 
-/** The connection string for tools that copy from the source. They fail within seconds if the source goes silent. */
+/** A clone or rewind cannot resume, so it must outlast a brief network outage. The agent cancels it after a failover. */
+export const TRANSFER_SILENCE_MAX_MS = 60_000;
+
+/**
+ * A clone saturates its disk, and does not answer the WAL sender while a write blocks; standbys get only 5 s. pg_rewind is
+ * idle while it reads the local WAL, and disables only the other timeouts itself.
+ */
+const TRANSFER_SESSION = "options='-c wal_sender_timeout=5min -c idle_session_timeout=0'";
+
+/** The connection string for tools that copy from the source. */
 export const cloneConninfo = (source: string, peerAccess: PeerAccess): string =>
   [
-    ...agentParameters(source, peerAccess),
+    ...agentParameters(source, peerAccess, TRANSFER_SILENCE_MAX_MS),
     "keepalives_idle=2",
     "keepalives_interval=1",
-    "keepalives_count=5",
+    `keepalives_count=${TRANSFER_SILENCE_MAX_MS / 1_000}`,
+    TRANSFER_SESSION,
   ].join(" ");
 
 /** No site can have this name, so a clone never counts as a synchronous standby. PostgreSQL keeps 63 bytes of it. */

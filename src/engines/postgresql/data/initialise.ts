@@ -20,7 +20,7 @@ import type {
   ReplicationAction,
 } from "../../contracts/engine.ts";
 import { definiteFailure } from "../../shared/failures.ts";
-import { requireCloneSpace } from "../../shared/clone-space.ts";
+import { listKeptDirectories, requireCloneSpace } from "../../shared/clone-space.ts";
 import { bytesToLsn, postmasterPid, readControlData } from "./control-data.ts";
 import { postgresqlBinary } from "../launch.ts";
 import { AGENT_ROLE, LEDGER_DATABASE, postgresqlLayout, MAINTENANCE_DATABASE } from "../layout.ts";
@@ -223,9 +223,6 @@ export async function restorePostgresqlMember(
   return await stoppedProof(`restored from ${restored.value}${settings}`, installed, member, signal);
 }
 
-/** A clone saturates its disk, and does not answer the WAL sender while a write blocks. Standbys get only 5 s. */
-const PATIENT_SENDER = "options='-c wal_sender_timeout=5min'";
-
 export async function reseedPostgresql(
   installed: EngineInstallation,
   member: MemberSpec,
@@ -245,9 +242,11 @@ export async function reseedPostgresql(
     member.hasUserDatabases === true ? await readSourceUserConfig(member, source, signal) : null;
   if (userConfig !== null && userConfig.kind !== "done") return userConfig;
   const staging = await createStagingDirectory(member);
-  const spaceCheck = (await hasOldData(member.memberDirectory))
-    ? await checkCloneSpace(member, source, signal)
-    : null;
+  const keptDirectories = await listKeptDirectories(member.memberDirectory);
+  const spaceCheck =
+    keptDirectories.length > 0 || (await hasOldData(member.memberDirectory))
+      ? await checkCloneSpace(member, source, signal)
+      : null;
   if (spaceCheck !== null && spaceCheck.kind !== "done") return spaceCheck;
   const occupiedLocations =
     keepsLocations === true ? await userTablespaceLocations(member.memberDirectory) : [];
@@ -265,7 +264,7 @@ export async function reseedPostgresql(
   const argv = [
     postgresqlBinary(installed, "pg_basebackup"),
     `--pgdata=${staging}`,
-    `--dbname=${cloneConninfo(source.address, member)} application_name=${cloneApplicationName(member.name)} ${PATIENT_SENDER}`,
+    `--dbname=${cloneConninfo(source.address, member)} application_name=${cloneApplicationName(member.name)}`,
     "--no-password",
     ...mappings.value,
     ...(walDirectory === null ? [] : [`--waldir=${walDirectory}`]),
@@ -274,7 +273,10 @@ export async function reseedPostgresql(
     "--progress",
     ...(member.unsafeNoFsync === true ? ["--no-sync"] : []),
   ];
-  const copied = await runPostgresTool(argv, member, signal, { onStderr: forwardToolProgress(onProgress) });
+  const copied = await runPostgresTool(argv, member, signal, {
+    onStderr: forwardToolProgress(onProgress),
+    killsChildren: true, // the process that streams WAL does not notice its parent's death
+  });
   if (copied.kind !== "done") {
     await removeDataDirectory(staging, member.memberDirectory);
     if (walDirectory !== null) await removeTree(walDirectory);

@@ -17,6 +17,7 @@ import type {
   ReplicationAction,
   MemberAddress,
 } from "../../contracts/engine.ts";
+import { guardCloneStalls } from "../../shared/clone-stall.ts";
 import { rawLogDirectory, saveDivergentWrites } from "../../shared/divergent-writes.ts";
 import { definiteFailure } from "../../shared/failures.ts";
 import { refuseIfRunning, describeMemberData } from "../../shared/stopped-member.ts";
@@ -195,6 +196,14 @@ export async function rewindPostgresql(
     );
   if (forkLsn < sourceStatus.value.wal.oldestLsn)
     return walRemovedFailure(member, source.name, forkLsn, sourceStatus.value.wal.oldestLsn);
+  // The saved WAL is of use only with a base backup from before the fork, which may have been lost with the other sites.
+  if (action.keepsData === true && remark !== null)
+    return definiteFailure(
+      "HISTORIES_ALIKE" satisfies RecoverableReplicationError,
+      `it may have acknowledged writes that ${divergentFile} does not list`,
+      where,
+      "keep this member's data directory, and reseed the member",
+    );
 
   await using commonSegments = await keepCommonSegments(walDirectory, forkLsn, segmentBytes);
   await writeFileAtomic(rewindMarker, "");
@@ -207,9 +216,10 @@ export async function rewindPostgresql(
     "--progress",
     ...(member.unsafeNoFsync === true ? ["--no-sync"] : []),
   ];
-  const rewound = await runPostgresTool(argv, member, signal, {
-    onStderr: forwardToolProgress(action.onProgress),
-  });
+  const unlessStalled = guardCloneStalls(member, clock, "rewind");
+  const rewound = await unlessStalled(action.onProgress, signal, (onProgress, bounded) =>
+    runPostgresTool(argv, member, bounded, { onStderr: forwardToolProgress(onProgress) }),
+  );
   if (rewound.kind !== "done") return rewound;
   await removeDivergenceSlots(data);
   await writeSiteLocalFiles(localFiles, data);

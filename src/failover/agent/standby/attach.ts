@@ -276,7 +276,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
       transfer = null;
     }
   };
-  const reseed = async (source: Source, epoch: number, cancel = signal) => {
+  const reseed = async (source: Source, epoch: number, cancel: AbortSignal) => {
     await member.stop(DEMOTE_GRACE_MS);
     // What an interrupted rewind has left is unusable as a database, but may still hold the only copy of a write.
     const keepsData = metadataFile.current().mayHaveDivergentData
@@ -361,8 +361,15 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
       });
     },
     seed: async (source, epoch, method) => {
+      // The next primary may need this standby before it can commit, so the clone must not wait for a failed source.
+      const isSourceReplaced = () =>
+        (options.state().view?.epoch?.value.primary ?? source.name) !== source.name;
       if (((await engine.dataSeries?.(spec.memberDirectory)) ?? null) === null)
-        return await reseed(source, epoch);
+        return await runUntilObsolete(
+          isSourceReplaced,
+          { clock, intervalMs: REPEAT_PAUSE_MS, signal },
+          (cancel) => reseed(source, epoch, cancel),
+        );
       const cause = (await member.hasData())
         ? reasonOf(method)
         : "a rewind or reseed of its data did not complete";
