@@ -1,7 +1,7 @@
 // Runs inside the namespaces of test/support/rig/run-rig.ts: three sites lose their majority while a client writes to whichever
 // site acknowledges. The operator's commands are those of docs/how-to/forced-recovery.md.
 // Arguments: the example plan, then scenarios from SCENARIOS. Prints one JSON line for each.
-import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { EngineKind, Plan } from "../../../src/core/plan/plan.ts";
@@ -279,12 +279,76 @@ async function forceTwice(cast: Cast) {
   return { codes, staysPrimary: serving.primary === survivor, ...(await auditWrites(cast, sinceMs)) };
 }
 
+/** The lost sites are only cut off, and their primary serves on in its epoch, so that it could be rewound. */
+async function returnUnchanged(cast: Cast) {
+  const { survivor, lost, primary } = cast;
+  const sinceMs = clock.nowMs();
+  await setRigPartition([survivor], lost, true);
+  const { code } = await failover(cast);
+  await Promise.all([nextWriteAt(survivor), nextWriteAt(primary)]);
+  await setRigPartition([survivor], lost, false);
+  await untilRejoined(cast);
+  return { code, ...(await auditWrites(cast, sinceMs)) };
+}
+
+/** Repeats the preview until the survivor's database has started, and then forces the recovery. */
+async function forceWhenPossible(cast: Cast): Promise<number | null> {
+  await until("the recovery can be forced", 60_000, async () =>
+    (await failover(cast, runbookCommands(cast)[0])).output.includes("will continue"),
+  );
+  const { code } = await failover(cast);
+  await nextWriteAt(cast.survivor);
+  return code;
+}
+
+/**
+ * All sites fail while automatic failover is paused, and only the former primary starts again. The first site to join then
+ * fails too, which takes the new store's quorum with it.
+ */
+async function rebootPrimary(original: Cast) {
+  const { agents, primary, survivor: standby } = original;
+  const cast: Cast = { ...original, survivor: primary, lost: [standby, original.lost[1]] };
+  const sinceMs = clock.nowMs();
+  const codes = [(await agents.runCli(null, "pause", "--reason", "maintenance")).code];
+  await Promise.all(RIG_SITES.map((site) => agents.lose(site)));
+  await agents.comeBack(primary);
+  codes.push(await forceWhenPossible(cast));
+  await agents.comeBack(standby);
+  await until("the standby follows in the new store", 120_000, async () => {
+    const [own, other] = await Promise.all([primary, standby].map(agents.status));
+    const epoch = own?.recovery?.fenceOpenFor;
+    return epoch != null && other?.recovery?.logEpoch === epoch && other.recovery.store.inContact;
+  });
+  await agents.lose(standby);
+  codes.push(await forceWhenPossible(cast));
+  await Promise.all(cast.lost.map((site) => agents.comeBack(site)));
+  await untilRejoined(cast);
+  codes.push((await agents.runCli(null, "resume")).code);
+  return { codes, ...(await auditWrites(cast, sinceMs)) };
+}
+
+/** The survivor's copy of the store's keys is damaged. */
+async function damageStoreCopy(cast: Cast) {
+  const { agents, survivor, lost } = cast;
+  const sinceMs = clock.nowMs();
+  await Promise.all(RIG_SITES.map((site) => agents.lose(site)));
+  writeFileSync(join(directory, survivor, "store", "copy.json"), '[{"key":');
+  await agents.comeBack(survivor);
+  const code = await forceWhenPossible(cast);
+  await Promise.all(lost.map((site) => agents.comeBack(site)));
+  await untilRejoined(cast);
+  return { code, ...(await auditWrites(cast, sinceMs)) };
+}
+
 const SCENARIOS: Readonly<Record<string, (cast: Cast) => Promise<object>>> = {
   singly: returnSingly,
   together: returnTogether,
   killed: killAtEachStep,
   reinstalled: reinstallFirst,
   rivals: forceTwice,
+  unchanged: returnUnchanged,
+  rebooted: rebootPrimary,
+  damaged: damageStoreCopy,
 };
 
 async function drill(agents: RigAgents, report: (line: unknown) => void): Promise<unknown> {

@@ -120,3 +120,18 @@ test("the drill lose-majority forces the recovery of one site in five, and the o
   assert.ok(status.recoveryTimeMs.worst !== null && status.recoveryTimeMs.onlyOnceHealed !== true);
   assert.notEqual(status.timeToFullRedundancyMs, null);
 });
+
+test("a recovery is forced beside a serving primary, after a reboot, twice in a row, and without a copy of the store", async (t) => {
+  const [unchanged, rebooted, damaged] = await runRig<Report>(
+    "test/failover/rigs/forced-recovery-rig.ts",
+    ["postgresql-synchronous", "unchanged", "rebooted", "damaged"],
+    800_000,
+    "postgresql",
+  );
+  assert.ok(unchanged !== undefined && rebooted !== undefined && damaged !== undefined);
+  t.diagnostic(JSON.stringify({ unchanged, rebooted, damaged }));
+  assertFields(unchanged, { code: 0, lostBySurvivor: 0, unsaved: 0 });
+  assert.ok(unchanged.divergent > 0, "the lost sites acknowledged writes of their own");
+  assertFields(rebooted, { codes: [0, 0, 0, 0], divergent: 0 });
+  assertFields(damaged, { code: 0, lostBySurvivor: 0, unsaved: 0 });
+});

@@ -1,5 +1,6 @@
 // Handles `outlast failover --lost` for plans with three or more sites (docs/how-to/forced-recovery.md). The only change that
 // it makes is one file, which tells the restarted agent to replace the store (../store/replacement.ts).
+import * as z from "zod";
 import type { AgentStatus } from "../../../core/api/agent.ts";
 import type { ForcedRecovery } from "../../../core/api/agent-workflows.ts";
 import { firstEpochOfGeneration } from "../../../core/failover/epoch-generations.ts";
@@ -98,6 +99,20 @@ export function forcedRecoveryHandler(
     });
   }
 
+  /** A damaged copy counts as none, which the description of the loss reports. Nothing could repair it without a quorum. */
+  async function readCopiedEntries(): Promise<readonly SeedEntry[]> {
+    const { view, distrustReason } = decisions.state();
+    const file = storeCopyFile(options.storeDirectory);
+    try {
+      return (await readStoreCopy(file, distrustReason === null ? view : null)) ?? [];
+    } catch (cause) {
+      if (!(cause instanceof SyntaxError || cause instanceof z.ZodError)) throw cause;
+      // The parser's message may quote the file, which holds the engine's password.
+      log.warning(`${file} is damaged, and is ignored`);
+      return [];
+    }
+  }
+
   return async ({ lost, by, reason, workload }) => {
     if (typeof lost === "string")
       return { refused: "this plan has more than two sites: give the lost ones as a list" };
@@ -108,9 +123,7 @@ export function forcedRecoveryHandler(
       Promise.all(peers.map(async (peer) => [peer.name, await probeSite(peer, signal)] as const)),
       awaitStoreVerdict(),
     ]);
-    const { view, distrustReason } = decisions.state();
-    const trustedView = distrustReason === null ? view : null;
-    const copiedEntries = (await readStoreCopy(storeCopyFile(options.storeDirectory), trustedView)) ?? [];
+    const copiedEntries = await readCopiedEntries();
     const lastContact = lastContactIn(copiedEntries);
     const own = siteFactsOf(options.ownStatus());
     if (own === "unreadable") throw new RangeError("a failover agent reported no recovery status");
