@@ -16,6 +16,7 @@ import { syncFileSystem } from "../../../platform/runtime/files/syncfs.ts";
 import { newId } from "../../../platform/runtime/random.ts";
 import type { TransferProgress, MemberSpec, ActionProof, MemberAddress } from "../../contracts/engine.ts";
 import { definiteFailure } from "../../shared/failures.ts";
+import { listKeptDirectories } from "../../shared/clone-space.ts";
 import { pollUntilObserved } from "../../shared/running-member.ts";
 import { refuseIfRunning, runEngineTool, describeMemberData } from "../../shared/stopped-member.ts";
 import { startMariadbAgentPool, mariadbPeerOptions } from "../connection/agent-pool.ts";
@@ -229,7 +230,9 @@ async function clone(
   const stagingDirectory = `${mariadbLayout(member.memberDirectory).datadir}.new`;
   const dumpDirectory = join(member.memberDirectory, "clone");
   const dump = cloneDumpFile(dumpDirectory);
-  const hasOldData = (await readMariadbDataVersion(member.memberDirectory)) !== null;
+  const hasOldData =
+    (await readMariadbDataVersion(member.memberDirectory)) !== null ||
+    (await listKeptDirectories(member.memberDirectory)).length > 0;
   try {
     if (member.hasUserDatabases === true) {
       const sourceSettings = await readSourceSettings(member, source, signal);
