@@ -7,13 +7,18 @@ export interface ProgressRate {
   readonly atMs: number;
   /** Units per ms, or null if no window has been measured. */
   readonly perMs: number | null;
+  /** The latest windows since the work began, oldest first. `perMs` is their mean, or an earlier one while there is none. */
+  readonly windows: readonly { readonly units: number; readonly lengthMs: number }[];
   /** The last window had work, and made no progress. That is an obstacle, so it does not lower the rate. */
   readonly isStalled?: true;
 }
 
 const WINDOW_MS = 1_000;
-/** The weight of the newest window. Checkpoints and caches make single windows differ widely. */
-const SMOOTHING = 0.3;
+/**
+ * The rate is extrapolated over minutes, and checkpoints, caches and other processes make single windows differ widely. The
+ * newest ones therefore weigh no more than the others.
+ */
+const WINDOWS_MAX = 30;
 
 /** `isBusy` means that there was work all the time since the previous sample. Idle time says nothing about the rate. */
 export function trackRate(
@@ -22,18 +27,18 @@ export function trackRate(
   nowMs: number,
 ): ProgressRate {
   const { perMs = null } = previous ?? {};
-  if (previous === undefined || !isBusy) return { position, atMs: nowMs, perMs };
+  if (previous === undefined || !isBusy) return { position, atMs: nowMs, perMs, windows: [] };
   // The next window begins when the stall ends, or it would measure part of the stall.
   if (previous.isStalled === true && position <= previous.position)
     return { ...previous, position, atMs: nowMs };
   if (nowMs - previous.atMs < WINDOW_MS) return previous;
-  if (position <= previous.position) return { position, atMs: nowMs, perMs, isStalled: true };
-  const windowPerMs = (position - previous.position) / (nowMs - previous.atMs);
-  return {
-    position,
-    atMs: nowMs,
-    perMs: perMs === null ? windowPerMs : perMs + SMOOTHING * (windowPerMs - perMs),
-  };
+  // The stall began at some point in the previous window, so that one is discarded too.
+  if (position <= previous.position)
+    return { position, atMs: nowMs, perMs, windows: previous.windows.slice(0, -1), isStalled: true };
+  const newest = { units: position - previous.position, lengthMs: nowMs - previous.atMs };
+  const windows = [...previous.windows, newest].slice(-WINDOWS_MAX);
+  const total = (field: keyof typeof newest) => windows.reduce((sum, each) => sum + each[field], 0);
+  return { position, atMs: nowMs, perMs: total("units") / total("lengthMs"), windows };
 }
 
 /** Returns null if the rate is unknown, or if the work does not advance. */
