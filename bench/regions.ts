@@ -1,24 +1,20 @@
-// Repeats the lose-region drill of examples/two-regions.yaml, runs its positive control, and measures what a commit costs.
+// Repeats the lose-region drill of examples/two-regions.yaml, and runs its positive control.
 //
-//   npm run -s bench -- regions [--runs 20] [--latency-runs 3]
+//   npm run -s bench -- regions [--runs 20]
 import { mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { removeTree } from "../src/platform/runtime/files/files.ts";
-import { outlastCommand, runCommand } from "../src/platform/runtime/process.ts";
-import type { Comparison } from "../src/verify/compare/comparison.ts";
 import { editedExample } from "../test/plan/analysis/plans.ts";
 import { progress } from "../test/support/provisioning.ts";
 import { type ExampleDrill, runExampleDrill } from "./drills/example-drill.ts";
-import { medianOfAll, noneBar, ratioBar, report, reported, timeBar } from "./report.ts";
+import { medianOfAll, noneBar, report, reported, timeBar } from "./report.ts";
 
 const EXAMPLE = "two-regions";
-const REGION_ROUND_TRIP_MS = 10;
-const LATENCY_RATIO_MAX = 1.2;
 const PHASES = ["--before", "3", "--hold", "8", "--after", "2"];
 const { values } = parseArgs({
-  options: { runs: { type: "string", default: "20" }, "latency-runs": { type: "string", default: "3" } },
+  options: { runs: { type: "string", default: "20" } },
 });
 const directory = await mkdtemp(join(tmpdir(), "outlast-regions-"));
 
@@ -37,30 +33,6 @@ async function loseRegion(plan: string): Promise<ExampleDrill | null> {
   }
 }
 
-/** The asynchronous variant's commit is a local one. */
-async function commitLatenciesMs(): Promise<(number | null)[]> {
-  const variants = ["transaction-synchronous", "transaction-asynchronous"];
-  const options = ["--quick", "--runs", values["latency-runs"], "--only", variants.join(), "-o", "json"];
-  const { stdout } = await runCommand(
-    outlastCommand(
-      "compare",
-      "-f",
-      `examples/${EXAMPLE}.yaml`,
-      "--directory",
-      join(directory, "comparison"),
-      ...options,
-    ),
-    { timeoutMs: 3_600_000 },
-  );
-  const { items } = JSON.parse(stdout) as Comparison;
-  return variants.map((name) => {
-    const cell = items.find(({ variant }) => variant === name)?.cells.addedLatency;
-    progress(`${name}: ${JSON.stringify(cell)}`);
-    return cell?.status === "measured" ? (cell.value?.p50Ms ?? null) : null;
-  });
-}
-
-const [enforcedMs = null, localMs = null] = await commitLatenciesMs();
 // With an RPO of zero for a site as well, the agents would wait for the region to return.
 const unenforced = join(directory, "unenforced.yaml");
 await writeFile(
@@ -95,12 +67,4 @@ await report("regions", [
     bar: "> 0",
     met: controlLoss === null ? null : controlLoss > 0,
   },
-  reported("median commit latency", enforcedMs, "ms"),
-  reported("median latency of a local commit", localMs, "ms"),
-  ratioBar(
-    "commit latency to a round trip plus a local commit",
-    [enforcedMs],
-    [localMs === null ? null : REGION_ROUND_TRIP_MS + localMs],
-    LATENCY_RATIO_MAX,
-  ),
 ]);

@@ -1,7 +1,7 @@
 // Runs inside the namespaces of test/support/rig/run-rig.ts: fails the primary of a pgbench database of several sizes under
-// load, and then while the standbys have a backlog to replay.
-// Arguments: pgbench's scale factors, the failovers for each, the backlog in MB, and the failovers with a backlog.
-// Prints one JSON line for each failover.
+// load, or while the standbys have a backlog to replay.
+// Arguments: pgbench's scale factors, the failovers for each, and optionally the backlog in MB.
+// Prints the failovers as one JSON line.
 import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import { orThrow } from "../../../src/core/outcome.ts";
@@ -42,7 +42,7 @@ export interface LargeFailover {
   readonly remarks: readonly string[];
 }
 
-const [, directory = "", scales = "", runs = "", backlogMb = "", backlogRuns = ""] = process.argv.slice(2);
+const [, directory = "", scales = "", runs = "", backlogMb] = process.argv.slice(2);
 const WAIT_MS = 1_200_000;
 const LOAD_MS = 8_000;
 const writes: ApplicationWrite[] = [];
@@ -161,11 +161,19 @@ async function buildBacklog(agents: RigAgents, primary: RigSiteName, scale: numb
   await clock.sleep(6_000); // the agents average the rate of replay over several seconds
 }
 
-async function drill(agents: RigAgents, report: (line: LargeFailover) => void): Promise<LargeFailover> {
+async function startLoad(primary: RigSiteName) {
+  const load = await startProcess(pgbench(primary, "-n", "-c", "4", "-R", "100", "-T", "600"), {
+    stdio: "ignore",
+  });
+  await clock.sleep(LOAD_MS);
+  return load;
+}
+
+async function drill(agents: RigAgents): Promise<LargeFailover[]> {
   await createUserDatabases(directory, (await agents.untilHealthy(WAIT_MS)).primary);
   await startApplication((write) => void writes.push(write), "writeAtEachSite");
-  let scale = 0;
-  for (scale of scales.split(",").map(Number)) {
+  const failovers: LargeFailover[] = [];
+  for (const scale of scales.split(",").map(Number)) {
     logProgress(`loading scale ${scale}`);
     await withFailoverPaused(agents, async () => {
       await loadTables(await untilSettled(agents), scale);
@@ -173,21 +181,13 @@ async function drill(agents: RigAgents, report: (line: LargeFailover) => void): 
     });
     for (let run = 0; run < Number(runs); run += 1) {
       const primary = await untilSettled(agents);
-      const load = await startProcess(pgbench(primary, "-n", "-c", "4", "-R", "100", "-T", "600"), {
-        stdio: "ignore",
-      });
-      await clock.sleep(LOAD_MS);
-      report(await failOver(agents, primary, scale));
-      load.process.kill("SIGKILL");
+      if (backlogMb !== undefined) await buildBacklog(agents, primary, scale);
+      const load = backlogMb === undefined ? await startLoad(primary) : null;
+      failovers.push(await failOver(agents, primary, scale));
+      load?.process.kill("SIGKILL");
     }
   }
-  for (let run = 1; ; run += 1) {
-    const primary = await untilSettled(agents);
-    await buildBacklog(agents, primary, scale);
-    const failover = await failOver(agents, primary, scale);
-    if (run >= Number(backlogRuns)) return failover;
-    report(failover);
-  }
+  return failovers;
 }
 
 await runRigDrill(directory, USER_DATABASE_AGENTS, drill);
