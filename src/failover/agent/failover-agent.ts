@@ -138,6 +138,7 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     nonces,
     maxHealthyLag: requireReplication(engine).maxHealthyLag,
     reloadsAtOnce: requireReplication(engine).reloadsAtOnce === true,
+    discardsUnappliedLog: requireReplication(engine).discardsUnappliedLog === true,
     onOpened: () => {
       if (frontend === null) void statusProvider.announce(); // a front-end announces itself
     },

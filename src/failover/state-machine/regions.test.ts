@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { subsetsOf } from "../../../test/plan/analysis/availability-oracle.ts";
 import type { EpochRecord } from "../../core/failover/epoch-records.ts";
 import { DEFAULT_LEASE_TIMINGS, STANDBY_STALLED_MS } from "../../core/failover/lease-timings.ts";
-import { desiredVoters } from "../agent/lease/synchronous-set-decision.ts";
+import { desiredVoters, type SynchronousSetState } from "../agent/lease/synchronous-set-decision.ts";
 import { decideFailover } from "./decide.ts";
 import { nextTickAtMs } from "./next-tick.ts";
 import { SAFETY_RULES } from "./safety-rules.ts";
@@ -86,7 +86,7 @@ test("whatever the layout and the standbys' health, the other regions' seals fin
 });
 
 test("the neighbour remains a voter until the returning standby acknowledges commits", () => {
-  const votersIf = (synchronous: boolean) =>
+  const votersIf = (synchronous: boolean, change: Partial<SynchronousSetState> = {}) =>
     desiredVoters({
       synchronousSet: { epoch: 1, primary: "paris", standbys: ["orly"], acknowledgements: 1 },
       replication: testReplication(9, {
@@ -105,9 +105,12 @@ test("the neighbour remains a voter until the returning standby acknowledges com
       reloadPosition: null,
       isStoreUpdatePending: false,
       nowMs: 0,
+      ...change,
     }).voters;
-  assert.deepEqual(votersIf(false), ["orly", "hanau"]);
-  assert.deepEqual(votersIf(true), ["hanau"]);
+  for (const change of [{}, { slowToReplay: ["hanau"] }, { impaired: ["hanau"] }, { impaired: ["orly"] }]) {
+    assert.deepEqual(votersIf(false, change), ["orly", "hanau"]);
+    assert.deepEqual(votersIf(true, change), ["hanau"]);
+  }
 });
 
 const { renewalMs } = DEFAULT_LEASE_TIMINGS;

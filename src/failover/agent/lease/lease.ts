@@ -28,6 +28,7 @@ export interface LeaseServicesOptions extends AgentContext {
   /** A standby that lags by more than this is not added to the synchronous set. */
   readonly maxHealthyLag: number;
   readonly reloadsAtOnce?: boolean;
+  readonly discardsUnappliedLog?: boolean;
   readonly onOpened: () => void;
   readonly onFenceGone: (error: OutlastError) => void;
 }

@@ -10,6 +10,7 @@ import {
   isBecomingSynchronous,
   desiredVoters,
 } from "./synchronous-set-decision.ts";
+import { RECONNECT_MAX_MS, recordAdmissions, withoutReconnected } from "./reconnecting-voters.ts";
 import { testReplication } from "../../state-machine/test-records.ts";
 
 const standby = (name: string, flushed: number, synchronous = true) => ({
@@ -175,6 +176,27 @@ test("a standby that is slow to replay counts only if it is needed", () => {
   assert.deepEqual(wanted(["b", "c"]), ["b", "c"]);
 });
 
+test("a slow voter that would stop receiving is removed only if a failover can do without it", () => {
+  const voters = (standbys: string[], change: Partial<SynchronousSetState> = {}) =>
+    desiredVoters(
+      state({
+        synchronousSet: { epoch: 2, primary: "a", standbys, acknowledgements: 1 },
+        replication: view(
+          ["b", "c", "d"].map((name) => standby(name, 1_000)),
+          standbys,
+        ),
+        slowToReplay: ["c"],
+        discardsUnappliedLog: true,
+        ...change,
+      }),
+    ).voters;
+  assert.deepEqual(voters(["b", "c"]), ["b", "c"]);
+  assert.deepEqual(voters(["b"]), ["b"]);
+  assert.deepEqual(voters(["b", "c"], { discardsUnappliedLog: false }), ["b"]);
+  assert.deepEqual(voters(["b", "c"], { whenReplicaLost: "continue" }), ["b"]);
+  assert.deepEqual(voters(["b", "c", "d"], { promotableSites: [...sites, "d"] }), ["b", "d"]);
+});
+
 test("an impaired standby is synchronous only if commits would otherwise block or become asynchronous", () => {
   const synchronousSet = { epoch: 2, primary: "a", standbys: ["b", "c"], acknowledgements: 1 };
   const both = view([standby("b", 1_000), standby("c", 1_000)], ["b", "c"]);
@@ -186,4 +208,35 @@ test("an impaired standby is synchronous only if commits would otherwise block o
   assert.deepEqual(voters({ impaired: ["b", "c"] }), ["b", "c"]);
   const stalled = { c: { flushed: 0, sinceMs: -STANDBY_STALLED_MS } };
   assert.deepEqual(voters({ impaired: ["b"], progress: stalled }), ["b"]);
+});
+
+test("a voter that was removed before it had reconnected gets more time at its next admission", () => {
+  const admittedOnce = recordAdmissions(new Map(), ["c"], 0);
+  const admittedTwice = recordAdmissions(admittedOnce, ["c"], 0);
+  const stalled = { flushed: -1, sinceMs: 0 };
+  const step = (change: Partial<SynchronousSetState>) =>
+    plan({
+      synchronousSet: { epoch: 2, primary: "a", standbys: ["b", "c"], acknowledgements: 1 },
+      replication: view([standby("b", 1_000)], ["b", "c"]),
+      progress: { c: stalled },
+      reconnectDeadlines: admittedTwice,
+      nowMs: RECONNECT_MAX_MS - 1,
+      ...change,
+    });
+  const afterStreaming = (synchronous: boolean) => ({
+    reconnectDeadlines: withoutReconnected(admittedTwice, { standbys: [standby("c", 1_000, synchronous)] }),
+  });
+  assert.deepEqual(step(afterStreaming(false)), { do: "nothing" });
+  for (const change of [
+    afterStreaming(true),
+    { reconnectDeadlines: admittedOnce },
+    { nowMs: RECONNECT_MAX_MS },
+    { promotableSites: ["a", "b"] },
+    { regions: { a: "west", b: "east", c: "west" } },
+  ])
+    assert.deepEqual(step(change), setEngine(["b"], 1));
+  assert.deepEqual(
+    step({ whenReplicaLost: "continue", progress: { b: stalled, c: stalled } }),
+    setStore(["b", "c"], 0),
+  );
 });

@@ -6,7 +6,8 @@ import type { WhenReplicaLost } from "../../../core/plan/plan.ts";
 import type { SynchronousSet } from "../../../core/failover/epoch-records.ts";
 import type { ReplicationView } from "../../../engines/contracts/engine.ts";
 import { nextQuorumStep, type QuorumPlan, type QuorumVoters } from "../../state-machine/quorum.ts";
-import { eligibleVoters, type EnforcedRegions } from "../../state-machine/regions.ts";
+import { eligibleVoters, type EnforcedRegions, neighboursOf } from "../../state-machine/regions.ts";
+import { acknowledgesCommits, type ReconnectDeadlines } from "./reconnecting-voters.ts";
 
 /** A standby's flushed position, and since when it has been unchanged while the primary is ahead. */
 export interface FlushProgress {
@@ -49,6 +50,9 @@ export interface SynchronousSetState {
   readonly promotableSites: readonly string[];
   /** Standbys whose replay is far behind the WAL that they have received. A failover would have to wait for such a voter. */
   readonly slowToReplay: readonly string[];
+  /** A removed voter has to reconnect, and receives nothing until it has replayed its backlog, which it would otherwise lose. */
+  readonly discardsUnappliedLog?: boolean;
+  readonly reconnectDeadlines?: ReconnectDeadlines;
   /** Standbys that are promoted only as a last resort. Such a voter could hold the only copy of a commit. */
   readonly impaired?: readonly string[];
   /** A standby that lags by more than this is not added, because commits would wait for it to catch up. */
@@ -75,6 +79,7 @@ export function desiredVoters({
   regions,
   promotableSites,
   slowToReplay,
+  discardsUnappliedLog = false,
   impaired = [],
   maxHealthyLag,
   nowMs,
@@ -91,29 +96,46 @@ export function desiredVoters({
   });
   const eligible = (sites: readonly string[]) => eligibleVoters(regions, synchronousSet.primary, sites);
   const healthyEligible = eligible(healthyStandbys);
-  const acknowledges = (site: string) =>
-    replication.standbys.some(
-      ({ name, state, synchronous }) => name === site && state === "streaming" && synchronous,
+  // Without a successor and k standbys that are quick, a failover waits for a slow standby whether it is a voter or not.
+  const quickCount = healthyStandbys.filter((site) => !slowToReplay.includes(site)).length;
+  const keepsSlowVoters =
+    discardsUnappliedLog && whenReplicaLost === "block" && quickCount <= acknowledgements;
+  const avoidedAsSlow = slowToReplay.filter(
+    (site) => !(keepsSlowVoters && synchronousSet.standbys.includes(site)),
+  );
+  const preferredAmong = (sites: readonly string[]) => {
+    const unimpaired = sites.filter((site) => !impaired.includes(site));
+    const quickToReplay = unimpaired.filter((site) => !avoidedAsSlow.includes(site));
+    return [quickToReplay, unimpaired].find(({ length }) => length >= acknowledgements) ?? sites;
+  };
+  if (whenReplicaLost === "continue") {
+    const preferred = preferredAmong(healthyEligible.length > 0 ? healthyEligible : healthyStandbys);
+    // A neighbour stays until its successor acknowledges commits, for which a MariaDB replica first has to reconnect.
+    const keptNeighbours =
+      healthyEligible.length === 0 || healthyEligible.some((site) => acknowledgesCommits(replication, site))
+        ? []
+        : neighboursOf(regions, synchronousSet.primary, synchronousSet.standbys);
+    const voters = healthyStandbys.filter(
+      (site) => preferred.includes(site) || keptNeighbours.includes(site),
     );
-  // A neighbour stays until its successor acknowledges commits, for which a MariaDB replica first has to reconnect.
-  const keptNeighbours = healthyEligible.some(acknowledges)
-    ? []
-    : healthyStandbys.filter(
-        (site) => healthyEligible.length === 0 || synchronousSet.standbys.includes(site),
-      );
-  const available =
-    whenReplicaLost === "continue"
-      ? healthyStandbys.filter((site) => healthyEligible.includes(site) || keptNeighbours.includes(site))
-      : healthyEligible;
-  const unimpaired = available.filter((site) => !impaired.includes(site));
-  const quickToReplay = unimpaired.filter((site) => !slowToReplay.includes(site));
-  const voters = [quickToReplay, unimpaired, available].find(({ length }) => length >= acknowledgements);
-  if (voters !== undefined) return { voters, acknowledgements };
-  if (whenReplicaLost === "continue") return { voters: available, acknowledgements: available.length };
-  const keptVoters = eligible([...new Set([...synchronousSet.standbys, ...available])]);
+    return { voters, acknowledgements: Math.min(acknowledgements, voters.length) };
+  }
+  if (healthyEligible.length >= acknowledgements)
+    return { voters: preferredAmong(healthyEligible), acknowledgements };
+  const keptVoters = eligible([...new Set([...synchronousSet.standbys, ...healthyEligible])]);
   // The current voters are not eligible if the regions have only just begun to be enforced.
   const replacesVoters = regions !== undefined && keptVoters.length < acknowledgements;
   return { voters: replacesVoters ? eligible(standbySites) : keptVoters, acknowledgements };
+}
+
+/** Keeps the voters that still have time to reconnect. They replace no healthy standby, so commits do not wait for them. */
+function withReconnectingVoters(target: QuorumVoters, state: SynchronousSetState): QuorumVoters {
+  const { synchronousSet, regions, promotableSites, reconnectDeadlines, nowMs } = state;
+  if (target.acknowledgements === 0) return target;
+  const reconnecting = eligibleVoters(regions, synchronousSet.primary, synchronousSet.standbys).filter(
+    (site) => promotableSites.includes(site) && nowMs < (reconnectDeadlines?.get(site) ?? nowMs),
+  );
+  return { ...target, voters: [...new Set([...target.voters, ...reconnecting])] };
 }
 
 /** Whether the plan's standbys are back after a forced recovery, so that its rules for a missing standby apply again. */
@@ -154,7 +176,7 @@ export function planSynchronousSet(state: SynchronousSetState): QuorumPlan {
   const { synchronousSet, replication, acknowledgements, reloadPosition } = state;
   // Do nothing if the setting was not written by Outlast, or if the plan is asynchronous.
   if (replication.acknowledgement === null || acknowledgements === 0) return { do: "nothing" };
-  const target = desiredVoters(state);
+  const target = withReconnectingVoters(desiredVoters(state), state);
   if (target.voters.length < target.acknowledgements) return { do: "nothing" };
   const configuredStandbys =
     replication.acknowledgement.count === 0 ? [] : replication.acknowledgement.members;

@@ -5,6 +5,7 @@ import type { ClusterView } from "../../state-machine/cluster-view.ts";
 import { whenReplicaLostNow } from "../../state-machine/site-state.ts";
 import type { ProblemBoard } from "../readiness/problem-board.ts";
 import { type BypassedCommits, bypassProblems, trackBypassedCommits } from "./bypassed-commits.ts";
+import { type ReconnectDeadlines, recordAdmissions, withoutReconnected } from "./reconnecting-voters.ts";
 import { isImpaired, promotableSites } from "../../state-machine/promotable.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
@@ -41,6 +42,7 @@ export interface SynchronousSetOptions {
   /** A standby that lags by more than this is not added to the synchronous set (src/engines/contracts/engine.ts). */
   readonly maxHealthyLag: number;
   readonly reloadsAtOnce?: boolean;
+  readonly discardsUnappliedLog?: boolean;
   /** During a lapse of the lease, standbys make no progress through no fault of their own. */
   readonly isLapsed: () => boolean;
   readonly problems: Pick<ProblemBoard, "report">;
@@ -66,6 +68,7 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
   const { plan, member, poller, storeClient, decisions, author, clock, log, signal } = options;
   let progress: ProgressByStandby = {};
   let backlogs = new Map<string, ReplayBacklog>();
+  let reconnectDeadlines: ReconnectDeadlines = new Map();
   /** The engine's synchronous set as text, and the primary's position when all WAL senders were first seen using it. */
   let loadedConfig: { readonly config: string; readonly position: number } | null = null;
   /** The set that all WAL senders used at the previous observation, or null if they disagreed. */
@@ -99,6 +102,7 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
     if (!isServing || storedSet == null || storedSet.value.epoch !== epochRecord.epoch) {
       progress = {};
       backlogs.clear();
+      reconnectDeadlines = new Map();
       loadedConfig = null;
       senderConfig = null;
       backendConfig = null;
@@ -133,6 +137,7 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
     backlogs = new Map(
       replication.standbys.map((each) => [each.name, trackReplay(backlogs.get(each.name), each, nowMs)]),
     );
+    reconnectDeadlines = withoutReconnected(reconnectDeadlines, replication);
     const engineConfig = JSON.stringify(replication.acknowledgement);
     const previousSenderConfig = senderConfig;
     senderConfig = sendersUseConfiguredNames(replication) ? engineConfig : null;
@@ -161,6 +166,8 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
       slowToReplay: plan.candidates.filter(
         (name) => replayBacklogMs(backlogs.get(name), nowMs) > REPLAY_BACKLOG_MAX_MS,
       ),
+      discardsUnappliedLog: options.discardsUnappliedLog === true,
+      reconnectDeadlines,
       impaired: plan.candidates.filter((name) => isImpaired(name, storeView)),
       maxHealthyLag: options.maxHealthyLag,
       reloadPosition: loadedConfig?.position ?? null,
@@ -189,6 +196,8 @@ export async function maintainSynchronousSet(options: SynchronousSetOptions): Pr
       // A newly added standby may have to reconnect, so restart its progress timer.
       const previousMembers = replication.acknowledgement?.members ?? [];
       const added = members.filter((name) => !previousMembers.includes(name));
+      if (options.discardsUnappliedLog === true)
+        reconnectDeadlines = recordAdmissions(reconnectDeadlines, added, decidedAtMs);
       const resetProgress = { flushed: -1, sinceMs: clock.nowMs() };
       progress = { ...progress, ...Object.fromEntries(added.map((name) => [name, resetProgress])) };
       log.info(
