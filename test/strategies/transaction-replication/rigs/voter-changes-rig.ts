@@ -99,6 +99,7 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<void>>> 
   async continue(agents) {
     await enforceRegions(agents, "continue");
     for (const hasNeighbourAnAgent of [true, false]) {
+      await untilAllRowsAt("london"); // it has changed to the account that only catches up
       // Without its agent, a MariaDB replica cannot change to the account that acknowledges commits.
       if (!hasNeighbourAnAgent) await stopAgent(agents, "london");
       await isolateRigSite("frankfurt");
