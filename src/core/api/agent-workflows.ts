@@ -53,10 +53,14 @@ export const siteCheckResponseSchema = z.object({ failure: z.string().nullable()
 
 /** The operator's declaration that sites are down, and with them the store's quorum. */
 export const storeRebuildRequestSchema = z.object({
-  /** The other of two sites. With more sites, a list. */
+  /** With more than two sites, a list. With two, the other site; given as a list, the loss is only described. */
   lost: z.union([z.string(), z.array(z.string()).min(1)]),
   /** With more than two sites, the workload's name accepts the data loss. Without it, the loss is only described. */
   workload: z.string().optional(),
+  /** With two sites, false refuses the rebuild if the failover after it would be refused for its data loss. */
+  allowDataLoss: z.boolean().optional(),
+  /** Refuses the rebuild if the site knows of a primary with a higher epoch. */
+  lastEpoch: z.int().optional(),
   by: z.string().min(1),
   reason: z.string().min(1),
 });
@@ -67,6 +71,12 @@ export const storeRebuildResponseSchema = z.object({
   site: z.string(),
   generation: z.int(),
   what: z.string(),
+  /** With two sites: the store was left as it is. */
+  unchanged: z.boolean().optional(),
+  /** With two sites: the last opened epoch in the rebuilt store. */
+  lastEpoch: z.int().optional(),
+  /** With two sites, if the loss is only described. */
+  needsLossAccepted: z.boolean().optional(),
 });
 export type StoreRebuildResponse = z.infer<typeof storeRebuildResponseSchema>;
 

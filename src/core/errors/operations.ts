@@ -77,8 +77,9 @@ export const OPERATION_ERRORS = {
   SITE_NOT_BACK: {
     exitCodes: [5],
     meaning:
-      "After 'outlast failover --lost', the surviving site was not ready within 60 seconds. Its agent may still be recovering.",
-    remedy: "Check 'outlast status' and the agent's log.",
+      "After 'outlast failover --lost', the surviving site was not ready within 60 seconds, or the failover did not complete although the consensus store was rebuilt. The agent may still be recovering.",
+    remedy:
+      "Keep clients away from the lost sites. Check 'outlast status' and the agent's log, and run the command again if there is no primary.",
   },
   SWITCHOVER_INCOMPLETE: {
     exitCodes: [1],

@@ -7,6 +7,7 @@ import {
   reportedEpochOf,
   reportedProblemOf,
 } from "../../core/api/agent.ts";
+import { OutlastError } from "../../core/outcome.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { agentClientError, agentRefusalError, type AgentSession, callAgent } from "./call-agent.ts";
 import { AGENT_ROUTES } from "../../core/api/agent-routes.ts";
@@ -20,6 +21,7 @@ const POLL_MS = 200;
 const RECOVERY_TIMEOUT_MS = 60_000;
 const FAILOVER_WAIT_MS = 15_000;
 const FAILOVER_IN_PROGRESS = "a failover is in progress";
+const DATABASE_STARTING = "the database is not running or is still replaying its log";
 
 type Session = Pick<AgentSession, "token" | "signal" | "print">;
 
@@ -41,10 +43,14 @@ export async function requestStoreRebuild(
       "check that the agent is running, and run the command again",
       3,
     );
-  if (response.status === 400 && Array.isArray(request.lost))
+  const { error, code } = (response.body ?? {}) as { error?: string; code?: string };
+  // This is how an earlier release with two sites refuses a list.
+  const rejectsList =
+    response.status === 400 || error === `the other site is ${request.lost}, not ${request.lost}`;
+  if (rejectsList && Array.isArray(request.lost))
     throw agentClientError(
       "AGENT_TOO_OLD",
-      `the agent of ${site} is too old to force a recovery`,
+      `the agent of ${site} is too old to force a recovery or to estimate its data loss`,
       `agent of ${site}`,
       "upgrade Outlast on the surviving sites, and restart their agents",
       4,
@@ -57,28 +63,15 @@ export async function requestStoreRebuild(
       "check the disk of the agent's data directory, and run the command again",
       3,
     );
-  if (response.status !== 202) throw agentRefusalError(site, response, "STORE_NOT_FOUNDED");
+  if (response.status !== 202)
+    throw agentRefusalError(site, response, code === "WORKFLOW_REFUSED" ? code : "STORE_NOT_FOUNDED");
   return storeRebuildResponseSchema.parse(response.body);
 }
 
-/**
- * Returns true if the surviving site serves without a further failover, as when it was the primary. Throws like
- * `requestStoreRebuild`, and for an unknown outcome (exit 5).
- */
-export async function declareSitesLost(
-  session: Session,
-  survivorAgent: readonly [string, string],
-  request: StoreRebuildRequest,
-): Promise<boolean> {
-  const { signal, print } = session;
-  const [site, baseUrl] = survivorAgent;
-  const { generation, what } = await requestStoreRebuild(session, survivorAgent, request);
-  print(`${site}: ${what}`);
-
-  const startedAtMs = clock.nowMs();
-  let deadlineMs = startedAtMs + RECOVERY_TIMEOUT_MS;
+/** Yields the agent's status, or null without a response, until the signal aborts or the site has made no progress for too long. */
+async function* pollSurvivor(baseUrl: string, signal: AbortSignal): AsyncGenerator<AgentStatus | null> {
+  let deadlineMs = clock.nowMs() + RECOVERY_TIMEOUT_MS;
   let lastPosition: number | null = null;
-  let waitReason = "the agent does not respond";
   while (clock.nowMs() < deadlineMs && !signal.aborted) {
     const statusResponse = await callAgent(baseUrl, AGENT_ROUTES.status.path, signal);
     const status = statusResponse?.status === 200 ? agentStatusSchema.parse(statusResponse.body) : null;
@@ -87,17 +80,111 @@ export async function declareSitesLost(
     if (role === "down" && position !== null && position > (lastPosition ?? position))
       deadlineMs = clock.nowMs() + RECOVERY_TIMEOUT_MS;
     lastPosition = position ?? lastPosition;
-    const state = survivorState(status, site, generation);
-    const survivor =
-      state.kind === "serves" && Array.isArray(request.lost) ? await commitAbility(baseUrl, signal) : state;
+    yield status;
+    await clock.sleep(POLL_MS, signal);
+  }
+}
+
+/** Such a site's log does not count, so any data loss would be judged as unknown. */
+const isDatabaseStarting = (status: AgentStatus | null): boolean =>
+  status?.recovery?.role === "down" && status.member.data !== "empty";
+
+/** Gives a starting database time to report the end of its log. If it does not, the agent judges the loss without it. */
+export async function awaitDatabase(
+  { signal, print }: Session,
+  [site, baseUrl]: readonly [string, string],
+): Promise<void> {
+  let isReported = false;
+  for await (const status of pollSurvivor(baseUrl, signal)) {
+    if (!isDatabaseStarting(status)) return;
+    if (!isReported) print(`${site}: waiting, because ${DATABASE_STARTING}`);
+    isReported = true;
+  }
+  if (signal.aborted)
+    throw agentClientError(
+      "INTERRUPTED",
+      "interrupted; nothing was changed",
+      site,
+      "run the command again",
+      130,
+    );
+}
+
+export interface FollowingFailover {
+  /** The failover promotes the survivor's own database, instead of restoring a backup. */
+  readonly needsDatabase: boolean;
+  run(guard: { readonly lastEpoch?: number }): Promise<void>;
+}
+
+/**
+ * Runs the failover unless the surviving site serves without one, as when it was the primary. Throws like
+ * `requestStoreRebuild`, and SITE_NOT_BACK (exit 5) if the store has changed but the site is not known to serve.
+ */
+export async function declareSitesLost(
+  session: Session,
+  survivorAgent: readonly [string, string],
+  request: StoreRebuildRequest,
+  failover: FollowingFailover,
+): Promise<void> {
+  const [site] = survivorAgent;
+  const {
+    generation,
+    what,
+    unchanged,
+    lastEpoch = 0,
+  } = await requestStoreRebuild(session, survivorAgent, request);
+  session.print(`${site}: ${what}`);
+  const { needsDatabase } = failover;
+  if (
+    await awaitSurvivor(session, survivorAgent, {
+      generation,
+      needsDatabase,
+      isForced: Array.isArray(request.lost),
+    })
+  )
+    return;
+  // The copy of the store can have an epoch that a restarted agent's status did not show.
+  const guard = request.lastEpoch === undefined ? {} : { lastEpoch: Math.max(request.lastEpoch, lastEpoch) };
+  await failover.run(guard).catch((cause: unknown) => {
+    // These exit codes would tell the caller that nothing has changed.
+    if (unchanged === true || !(cause instanceof OutlastError) || ![2, 3, 4].includes(cause.exitCode))
+      throw cause;
+    throw agentClientError(
+      "SITE_NOT_BACK",
+      `the consensus store was rebuilt without ${request.lost}, but the failover did not complete: ${cause.message}`,
+      site,
+      `keep clients away from ${request.lost}, see 'outlast status', and run the command again if there is no primary`,
+      5,
+    );
+  });
+}
+
+/** Returns true once the site serves, and false once it is ready for a failover. */
+async function awaitSurvivor(
+  { signal, print }: Session,
+  [site, baseUrl]: readonly [string, string],
+  {
+    generation,
+    needsDatabase,
+    isForced,
+  }: { readonly generation: number; readonly needsDatabase: boolean; readonly isForced: boolean },
+): Promise<boolean> {
+  let startedAtMs = clock.nowMs();
+  let waitReason = "the agent does not respond";
+  for await (const status of pollSurvivor(baseUrl, signal)) {
+    const state =
+      needsDatabase && isDatabaseStarting(status)
+        ? waiting(DATABASE_STARTING)
+        : survivorState(status, site, generation);
+    const survivor = state.kind === "serves" && isForced ? await commitAbility(baseUrl, signal) : state;
     if (survivor.kind === "serves") print(`${site}: serving again`);
     if (survivor.kind !== "waits") return survivor.kind === "serves";
+    if (survivor.reason === DATABASE_STARTING) startedAtMs = clock.nowMs();
     // A failover that can finish by itself has done so by now. Any other must be continued by a requested failover. That of
     // a forced recovery has accepted the loss already, and is only slow.
-    const isOverdue = typeof request.lost === "string" && clock.nowMs() - startedAtMs > FAILOVER_WAIT_MS;
+    const isOverdue = !isForced && clock.nowMs() - startedAtMs > FAILOVER_WAIT_MS;
     if (survivor.reason === FAILOVER_IN_PROGRESS && isOverdue) return false;
     waitReason = survivor.reason;
-    await clock.sleep(POLL_MS, signal);
   }
   if (signal.aborted)
     throw agentClientError(

@@ -1,9 +1,7 @@
 // Estimates what a requested failover would lose, from the agents' status alone, and names the state on which the estimate
 // rests. Pure. The agents repeat every check when the failover runs.
-import { reportedEpochOf } from "../../core/api/agent.ts";
 import type { FailoverEstimate } from "../../core/api/failover-estimate.ts";
-import type { FailoverStrategy, Plan } from "../../core/plan/plan.ts";
-import { currentEpochOf, isEpochFresh } from "../status/current-epoch.ts";
+import { currentEpochOf, isEpochFresh, lastOpenedEpochAt } from "../status/current-epoch.ts";
 import { agentStatusOf, type SiteResponse } from "../status/site-response.ts";
 import type { WorkloadStatus } from "../status/workload-status.ts";
 
@@ -37,11 +35,11 @@ export function failoverStateOf(responses: readonly SiteResponse[]): string {
 }
 
 /** Returns a bound such that any primary that is promoted after these responses has a higher epoch. */
-export function lastOpenedEpoch(responses: readonly SiteResponse[]): number {
-  const record = currentEpochOf(responses)?.record;
-  const epoch = record === undefined ? 0 : record.phase === "opened" ? record.epoch : record.epoch - 1;
-  return Math.max(newestLogEpoch(responses), epoch);
-}
+export const lastOpenedEpoch = (responses: readonly SiteResponse[]): number =>
+  Math.max(
+    0,
+    ...responses.map(({ status }) => (status.kind === "known" ? lastOpenedEpochAt(status.value) : 0)),
+  );
 
 /** Previews a failover for which no site is declared lost. */
 export function previewFailover(
@@ -74,46 +72,4 @@ export function previewFailover(
     needsReason: needsLossAccepted,
     needsLossAccepted,
   };
-}
-
-/** Previews `--lost` in a plan with two sites. It mirrors ../agent/store/two-sites.ts and ../agent/store/generations.ts. */
-export function previewTwoSiteFailover(
-  { strategy }: Pick<Plan<FailoverStrategy>, "strategy">,
-  responses: readonly SiteResponse[],
-  { survivor, lost }: { readonly survivor: string; readonly lost: string },
-): LossPreview {
-  const other = agentStatusOf(responses, lost)?.recovery;
-  if (other?.distrust === null && (other.store.inContact === true || other.fenceOpenFor !== null))
-    return {
-      refused: `${lost} is not lost: its agent and the consensus store both answer. Run the command without --lost`,
-    };
-  const status = agentStatusOf(responses, survivor);
-  const recovery = status?.recovery;
-  const record = reportedEpochOf(status);
-  const preview = (expectedLoss: string, needsLossAccepted = false): LossPreview => ({
-    expectedLoss,
-    needsReason: true,
-    needsLossAccepted,
-  });
-  if (recovery?.loss != null && status?.member.data !== "empty")
-    return preview(recovery.loss.words, !recovery.loss.within);
-  if (recovery === undefined || record === null)
-    return preview(
-      `unknown, because ${survivor} has not read the consensus store since its agent started; any write that only ${lost} has is lost`,
-      strategy.whenReplicaLost === "continue" || strategy.acknowledgements === 0,
-    );
-  if (record.primary === survivor)
-    return preview(`none, unless ${lost} has been promoted since: ${survivor} was the last primary`);
-  const hadEveryCommit =
-    record.acknowledgements > 0 &&
-    strategy.whenReplicaLost !== "continue" &&
-    [recovery.logIncomplete, recovery.logReverted, recovery.logShortened].every((each) => each !== true);
-  if (hadEveryCommit) return preview(`none, because every commit waited for ${survivor}`);
-  const start =
-    recovery.position === null ? "its replica or the newest backup" : `log position ${recovery.position}`;
-  const contactS = Math.round((recovery.store.readAgeMs ?? 0) / 1_000);
-  return preview(
-    `unknown: ${survivor} will continue from ${start}; it lost contact ${contactS} s ago, and any write that ${lost} has acknowledged alone is lost`,
-    true,
-  );
 }

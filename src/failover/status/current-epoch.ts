@@ -34,6 +34,13 @@ export function currentEpochOf(responses: readonly SiteResponse[]): CurrentEpoch
   );
 }
 
+/** Returns a bound such that any primary that is promoted after this status has a higher epoch. */
+export function lastOpenedEpochAt(status: AgentStatus): number {
+  const record = reportedEpochOf(status);
+  const epoch = record === null ? 0 : record.phase === "opened" ? record.epoch : record.epoch - 1;
+  return Math.max(status.recovery?.logEpoch ?? 0, epoch);
+}
+
 export const isEpochFresh = ({ readAgeMs }: CurrentEpoch): boolean =>
   readAgeMs !== null && readAgeMs <= STORE_FRESH_MS;
 

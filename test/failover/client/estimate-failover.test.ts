@@ -1,13 +1,11 @@
 // The estimate of `outlast failover --dry-run`, and the state that `--if-state` compares.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { FailoverStrategy, Plan } from "../../../src/core/plan/plan.ts";
 import {
   failoverStateOf,
   lastOpenedEpoch,
   type LossPreview,
   previewFailover,
-  previewTwoSiteFailover,
 } from "../../../src/failover/client/estimate-failover.ts";
 import type { SiteResponse } from "../../../src/failover/status/site-response.ts";
 import { aggregateStatus } from "../../../src/strategies/status.ts";
@@ -69,23 +67,4 @@ test("with a quorum, the agents' estimate decides which acknowledgements are nee
   assert.match(preview(withoutParis(EXPIRED)), /^nothing: unknown/);
   assert.match(preview(withoutParis({})), /^reason: paris is still serving/);
   assert.match(preview(withoutParis(NO_QUORUM)), /^refused: .* add --lost paris /);
-});
-
-test("with two sites, no loss is expected only if every commit waited for the survivor", () => {
-  const preview = (whenReplicaLost: "block" | "continue", change: Change, paris = silentResponse("paris")) =>
-    summary(
-      previewTwoSiteFailover(
-        examplePostgresPlan({}, { whenReplicaLost }) as Plan<FailoverStrategy>,
-        [paris, siteResponse("frankfurt", { ...NO_QUORUM, ...change })],
-        { survivor: "frankfurt", lost: "paris" },
-      ),
-    );
-  assert.match(preview("block", {}), /^reason: none, because/);
-  assert.match(preview("continue", {}), /^acceptance: unknown: .* log position 900; .* 9 s ago/);
-  assert.match(preview("block", withEpochRecord({ acknowledgements: 0 })), /^acceptance: unknown/);
-  assert.match(preview("block", { logIncomplete: true }), /^acceptance: unknown/);
-  assert.match(preview("block", { primaryship: null }), /^reason: unknown/);
-  assert.match(preview("continue", { primaryship: null }), /^acceptance: unknown/);
-  assert.match(preview("continue", withEpochRecord({ primary: "frankfurt" })), /^reason: none, unless/);
-  assert.match(preview("block", {}, siteResponse("paris")), /^refused: paris is not lost/);
 });

@@ -84,6 +84,7 @@ async function drill(agents: RigAgents): Promise<unknown> {
   const recovery = (await agents.status("frankfurt"))?.recovery;
   const refused = await agents.runCli("frankfurt", "failover", ...lost);
   logProgress(`refused: ${refused.code} ${refused.stdout} ${refused.stderr}`);
+  const storeAfterRefusal = (await agents.status("frankfurt"))?.recovery?.store;
   fromMs = clock.nowMs();
   const accepted = await agents.runCli("frankfurt", "failover", ...lost, "--allow-data-loss");
   logProgress(`accepted: ${accepted.code} ${accepted.stdout} ${accepted.stderr}`);
@@ -92,6 +93,7 @@ async function drill(agents: RigAgents): Promise<unknown> {
   const back = await together(agents);
   const primaryLost = {
     byItself,
+    isStoreKept: storeAfterRefusal?.id === recovery?.store.id,
     because: recovery?.store.complaint,
     codes: [refused.code, accepted.code],
     takenMs: Math.round(taken.atMs - fromMs),

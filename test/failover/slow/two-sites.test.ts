@@ -10,6 +10,7 @@ interface RigReport {
   readonly standbyLost: { readonly goesOnMs: number };
   readonly primaryLost: {
     readonly byItself: number;
+    readonly isStoreKept: boolean;
     readonly codes: readonly (number | null)[];
     readonly primary: string;
     readonly missing: number;
@@ -52,6 +53,7 @@ describe("two sites without a witness", () => {
 
   test("the primary fails: there is no failover until an operator confirms it and accepts the possible data loss", () => {
     assert.deepEqual([report.primaryLost.byItself, ...report.primaryLost.codes], [0, 4, 0]);
+    assert.ok(report.primaryLost.isStoreKept, "a refusal leaves the store as it is");
   });
 
   test("the lost site returns and discards its store, and no acknowledged write is missing", () => {

@@ -1,24 +1,28 @@
 // `outlast failover`: promotes a standby after the primary has failed; docs/how-to/failover.md.
 import type { Command } from "commander";
+import type { StoreRebuildRequest } from "../../../core/api/agent-workflows.ts";
 import type { FailoverEstimate } from "../../../core/api/failover-estimate.ts";
 import { usageError } from "../../../core/outcome.ts";
 import { rejectUnknownSites } from "../../../core/plan/known-sites.ts";
 import { type FailoverStrategy, hasSingleVoter, type Plan } from "../../../core/plan/plan.ts";
 import { agentClientError, agentsToContact } from "../../../failover/client/call-agent.ts";
-import { declareSitesLost, requestStoreRebuild } from "../../../failover/client/declare-site-lost.ts";
+import {
+  awaitDatabase,
+  declareSitesLost,
+  requestStoreRebuild,
+} from "../../../failover/client/declare-site-lost.ts";
 import {
   failoverStateOf,
   lastOpenedEpoch,
   type LossPreview,
   previewFailover,
-  previewTwoSiteFailover,
 } from "../../../failover/client/estimate-failover.ts";
 import { querySites } from "../../../failover/client/query-sites.ts";
 import type { SiteResponse } from "../../../failover/status/site-response.ts";
 import { loadPlan } from "../../../plan/load.ts";
 import { loadTlsIdentity } from "../../../platform/certificates/load-identity.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
-import { printJson, printLine, printLines } from "../../../platform/runtime/print.ts";
+import { printJson, printLine, printLines, printProgress } from "../../../platform/runtime/print.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
 import { aggregateStatus } from "../../../strategies/status.ts";
 import {
@@ -75,12 +79,44 @@ async function prepareDeclaration(plan: Plan, lost: readonly string[], options: 
   };
 }
 
-/** Returns true if the surviving site serves without a further failover. */
-async function declareLost(lost: readonly string[], options: Options): Promise<boolean> {
+interface EpochGuard {
+  readonly lastEpoch?: number;
+}
+
+function requestFailover(options: Options, guard: EpochGuard): Promise<void> {
+  const { to, allowDataLoss } = options;
+  const request = {
+    kind: "failover" as const,
+    ...guard,
+    ...(to === undefined ? {} : { to }),
+    ...(allowDataLoss === true ? { allowDataLoss } : {}),
+  };
+  return runWorkflowRequest(options, request, to);
+}
+
+/** With more sites, the agent refuses while its database starts. */
+const waitsForDatabase = (plan: Plan): boolean =>
+  hasSingleVoter(plan) && plan.strategy.kind !== "backup-restore";
+
+async function awaitSurvivingDatabase(lost: readonly string[], options: Options): Promise<void> {
+  const plan = await loadPlan(options.file);
+  if (!waitsForDatabase(plan)) return;
+  const { survivor, session } = await prepareDeclaration(plan, lost, options);
+  await awaitDatabase({ ...session, print: printProgress }, survivor);
+}
+
+async function declareLost(lost: readonly string[], options: Options, guard: EpochGuard): Promise<void> {
   const plan = await loadPlan(options.file);
   const { survivor, session, request } = await prepareDeclaration(plan, lost, options);
+  const declare = (fields: Partial<StoreRebuildRequest>) =>
+    declareSitesLost(
+      session,
+      survivor,
+      { ...request, ...guard, ...fields },
+      { needsDatabase: waitsForDatabase(plan), run: (next) => requestFailover(options, next) },
+    );
   if (hasSingleVoter(plan))
-    return await declareSitesLost(session, survivor, { ...request, lost: lost[0] ?? "" });
+    return await declare({ lost: lost[0] ?? "", allowDataLoss: options.allowDataLoss === true });
 
   const { what: possibleLoss } = await requestStoreRebuild(session, survivor, request);
   printLine(possibleLoss);
@@ -94,7 +130,7 @@ async function declareLost(lost: readonly string[], options: Options): Promise<b
     );
   requireWorkloadName(plan.name, options.workload, "failover");
   if (options.workload === undefined) await confirmWorkloadName(plan.name, session.signal);
-  return await declareSitesLost(session, survivor, { ...request, workload: plan.name });
+  await declare({ workload: plan.name });
 }
 
 /** Throws NO_AGENT_ANSWERS (exit 3) unless an agent that the request could go to responds. */
@@ -130,10 +166,8 @@ async function previewLoss(
   if (lost === undefined)
     return previewFailover(responses, aggregateStatus(plan, responses, { wall: clock.wall() }));
   const { survivor, session, request } = await prepareDeclaration(plan, lost, options);
-  if (hasSingleVoter(plan))
-    return previewTwoSiteFailover(plan, responses, { survivor: survivor[0], lost: lost[0] ?? "" });
-  const { what } = await requestStoreRebuild(session, survivor, request);
-  return { expectedLoss: what, needsReason: true, needsLossAccepted: true };
+  const { what, needsLossAccepted = true } = await requestStoreRebuild(session, survivor, request);
+  return { expectedLoss: what, needsReason: true, needsLossAccepted };
 }
 
 async function printEstimate(options: Options): Promise<void> {
@@ -166,19 +200,13 @@ async function requireState(expectedState: string, options: Options): Promise<nu
 }
 
 async function failover(options: Options): Promise<void> {
-  const { to, ifState, allowDataLoss } = options;
+  const { ifState } = options;
   const lost = lostSitesOf(options);
   requireFailoverReason(options);
+  if (lost !== undefined) await awaitSurvivingDatabase(lost, options);
   if (options.dryRun === true) return await printEstimate(options);
   const guard = ifState === undefined ? {} : { lastEpoch: await requireState(ifState, options) };
-  if (lost !== undefined && (await declareLost(lost, options))) return;
-  const request = {
-    kind: "failover" as const,
-    ...guard,
-    ...(to === undefined ? {} : { to }),
-    ...(allowDataLoss === true ? { allowDataLoss } : {}),
-  };
-  await runWorkflowRequest(options, request, to);
+  await (lost === undefined ? requestFailover(options, guard) : declareLost(lost, options, guard));
 }
 
 export function build(): Command {

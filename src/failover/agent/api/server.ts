@@ -81,11 +81,16 @@ export interface WorkflowHandlers {
   rebuildStore?(
     request: StoreRebuildRequest,
   ): Promise<
-    | { readonly refused: string }
-    | { readonly response: StoreRebuildResponse; readonly onResponseSent: () => void }
+    RebuildRefusal | { readonly response: StoreRebuildResponse; readonly onResponseSent: () => void }
   >;
   /** Returns null if the store does not respond. */
   history(): Promise<readonly AgentHistoryEntry[] | null>;
+}
+
+export interface RebuildRefusal {
+  readonly refused: string;
+  /** Set if it is the failover that is refused, rather than the declaration of lost sites. */
+  readonly code?: "WORKFLOW_REFUSED";
 }
 
 export interface OperationHandlers {
@@ -270,7 +275,7 @@ export async function startAgentServer(address: string, handlers: AgentHandlers)
       if (!parsed.success) return send(reply, 400, { error: parsed.error.message });
       const by = formatRequester(requestPrincipal(request.raw), parsed.data.by);
       const started = (await workflows.rebuildStore?.({ ...parsed.data, by })) ?? { refused: ONLY_A_WITNESS };
-      if ("refused" in started) return send(reply, 409, { error: started.refused });
+      if ("refused" in started) return send(reply, 409, { error: started.refused, code: started.code });
       // The client may have gone while the request was checked, and the rebuild must start all the same.
       if (reply.raw.closed) started.onResponseSent();
       else reply.raw.once("close", started.onResponseSent);

@@ -11,10 +11,10 @@ import type { WorkflowHandlers } from "../api/server.ts";
 import { LOG_POSITIONS_KEY, parseLogPositions } from "../lease/log-publisher.ts";
 import { fetchPeerStatus, type PeerAgent } from "../loop/peer-status.ts";
 import type { AgentContext } from "../loop/site-resources.ts";
-import type { SeedEntry } from "../store/generations.ts";
+import { type SeedEntry, synchronousSetIn } from "../store/generations.ts";
 import { readStoreCopy, storeCopyFile } from "../store/local-copy.ts";
+import { newerEpochRefusal } from "../store/rebuild-checks.ts";
 import { writeStoreReplacement } from "../store/replacement.ts";
-import { parseClusterView } from "../store/state-records.ts";
 import { generationOf } from "./record.ts";
 import {
   describePossibleLoss,
@@ -57,12 +57,7 @@ async function probeSite(peer: PeerAgent, signal: AbortSignal): Promise<SiteFact
 }
 
 function lastContactIn(entries: readonly SeedEntry[]): LastContact {
-  const storeView = {
-    storeId: "",
-    revision: 0,
-    entries: entries.map((entry) => ({ ...entry, revision: 0 })),
-  };
-  const synchronousSet = parseClusterView(storeView).opened?.value ?? null;
+  const synchronousSet = synchronousSetIn(entries);
   const published = parseLogPositions(entries.find(({ key }) => key === LOG_POSITIONS_KEY)?.value);
   const isCurrent = published !== null && published.epoch === synchronousSet?.epoch;
   return { synchronousSet, primaryPosition: isCurrent ? (published.samples.at(-1)?.position ?? null) : null };
@@ -98,7 +93,7 @@ export function forcedRecoveryHandler(
     });
   }
 
-  return async ({ lost, by, reason, workload }) => {
+  return async ({ lost, by, reason, workload, lastEpoch }) => {
     if (typeof lost === "string")
       return { refused: "this plan has more than two sites: give the lost ones as a list" };
     if (workload !== undefined && workload !== options.workload)
@@ -112,6 +107,8 @@ export function forcedRecoveryHandler(
     const trustedView = distrustReason === null ? view : null;
     const copiedEntries = (await readStoreCopy(storeCopyFile(options.storeDirectory), trustedView)) ?? [];
     const lastContact = lastContactIn(copiedEntries);
+    const outdated = newerEpochRefusal(lastEpoch, options.ownStatus());
+    if (outdated !== null) return outdated;
     const own = siteFactsOf(options.ownStatus());
     if (own === "unreadable") throw new RangeError("a failover agent reported no recovery status");
     const hasStandbys = plan.policy.hasColdSites !== true;

@@ -2,10 +2,16 @@
 // the surviving site. Each rebuild is a new generation, and a site that finds a newer generation abandons its own
 // store.
 import * as z from "zod";
+import type { SynchronousSet } from "../../../core/failover/epoch-records.ts";
 import type { Reading } from "../../../core/outcome.ts";
 import { LOG_POSITIONS_KEY } from "../lease/log-publisher.ts";
 import { cancelIfPending } from "../operations/store.ts";
-import { ENDED_WORKFLOWS_PREFIX, RUNNING_WORKFLOW_KEY, STATE_PREFIX } from "./state-records.ts";
+import {
+  ENDED_WORKFLOWS_PREFIX,
+  parseClusterView,
+  RUNNING_WORKFLOW_KEY,
+  STATE_PREFIX,
+} from "./state-records.ts";
 
 /** The store that a site uses. `id` is null if the site has never read one. */
 export interface StoreIdentity {
@@ -62,6 +68,11 @@ export function epochInEntries(entries: readonly SeedEntry[]): number | null {
   const entry = entries.find(({ key }) => key === `${STATE_PREFIX}epoch`);
   return entry === undefined ? null : epochSchema.parse(JSON.parse(entry.value)).epoch;
 }
+
+/** Returns null if no site has served yet. */
+export const synchronousSetIn = (entries: readonly SeedEntry[]): SynchronousSet | null =>
+  parseClusterView({ storeId: "", revision: 0, entries: entries.map((entry) => ({ ...entry, revision: 0 })) })
+    .opened?.value ?? null;
 
 export interface SurvivingState {
   readonly copiedEntries: readonly SeedEntry[];

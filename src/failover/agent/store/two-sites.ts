@@ -2,6 +2,7 @@
 // losing the other site stops nothing. If the voter fails, an operator declares it lost, and the store is rebuilt from
 // the surviving copy. A site whose store may have been replaced trusts it only after the other site has responded or
 // has been declared down.
+import type { AgentStatus } from "../../../core/api/agent.ts";
 import type { Reading } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
@@ -19,12 +20,14 @@ import { readStoreCopy, storeCopyFile } from "./local-copy.ts";
 import {
   epochInEntries,
   seedEntriesFrom,
+  synchronousSetIn,
   decideStoreGeneration,
   type StoreGenerationDecision,
   type StoreIdentity,
 } from "./generations.ts";
 import type { StoreClient } from "./client.ts";
 import type { StoreMember } from "./local-member.ts";
+import { newerEpochRefusal, twoSiteLoss } from "./rebuild-checks.ts";
 import { writeStoreReplacement } from "./replacement.ts";
 import type { StoreRebuildRequest } from "../../../core/api/agent-workflows.ts";
 
@@ -36,6 +39,7 @@ export interface TwoSiteStoreOptions {
   readonly storeMember: Pick<StoreMember, "status" | "voteAlone">;
   readonly storeDirectory: string;
   readonly storeReadAtMs: () => number | null;
+  readonly ownStatus: () => AgentStatus;
   readonly decisions: DecisionLoop;
   /** Closes the fence and stops all cluster actions. */
   readonly suspend: (reason: string) => void;
@@ -141,26 +145,38 @@ export function startTwoSiteStore(options: TwoSiteStoreOptions): TwoSiteStore {
     }
   }
 
-  async function rebuildStore({ lost: lostSite, by, reason }: StoreRebuildRequest) {
-    if (lostSite !== other.name)
-      return { refused: `the other site is ${other.name}, not ${String(lostSite)}` };
+  async function rebuildStore(request: StoreRebuildRequest): ReturnType<TwoSiteStore["rebuildStore"]> {
+    const { lost, by, reason, lastEpoch, allowDataLoss } = request;
+    // Earlier releases refuse a list, whereas they would ignore a new field and rebuild the store.
+    const isPreview = Array.isArray(lost);
+    const lostSite = String(lost);
+    if (lostSite !== other.name) return { refused: `the other site is ${other.name}, not ${lostSite}` };
     const otherReading = await otherStore();
     if (otherReading.isServing)
       return {
         refused: `${lostSite} is not lost: its agent and the consensus store both answer. Run the command without --lost`,
       };
     const { generation: currentGeneration = 1 } = metadataFile.current().store ?? {};
-    if (isTrusted() && (await withTimeout(READ_MAX_MS, signal, storeClient.read)).kind === "done")
-      return {
-        response: {
-          site,
-          generation: currentGeneration,
-          what: "the consensus store is available on this site",
-        },
-        onResponseSent: () => {},
-      };
-    const { leaseSighting, view, member } = decisions.state();
-    const copiedEntries = await readStoreCopy(copyFile, view);
+    const withoutChange = (result: { readonly what: string; readonly needsLossAccepted?: boolean }) => ({
+      response: { site, generation: currentGeneration, unchanged: true, ...result },
+      onResponseSent: () => {},
+    });
+    const isAvailable =
+      isTrusted() && (await withTimeout(READ_MAX_MS, signal, storeClient.read)).kind === "done";
+    const { leaseSighting, view } = decisions.state();
+    const copiedEntries = isAvailable ? null : await readStoreCopy(copyFile, view);
+    const status = options.ownStatus();
+    const outdated = newerEpochRefusal(lastEpoch, status);
+    if (outdated !== null) return outdated;
+    if (isAvailable) {
+      if (!isPreview) return withoutChange({ what: "the consensus store is available on this site" });
+      const estimate = status.member.data === "empty" ? null : status.recovery?.loss;
+      return withoutChange(
+        estimate == null
+          ? twoSiteLoss(status, view?.opened?.value ?? null, lostSite)
+          : { what: estimate.words, needsLossAccepted: !estimate.within },
+      );
+    }
     if (copiedEntries === null)
       return { refused: "this site has no replica of the consensus store: it has never read the store" };
     const otherGeneration = otherReading.kind === "known" ? otherReading.value.generation : 1;
@@ -171,11 +187,19 @@ export function startTwoSiteStore(options: TwoSiteStoreOptions): TwoSiteStore {
       at: clock.wall(),
       lost: lostSite,
     };
-    const logEpoch = member.logHistory.at(-1)?.branch ?? 0;
+    const logEpoch = status.recovery?.logEpoch ?? 0;
     const entries = seedEntriesFrom(
       { copiedEntries, logEpoch, commitsWithoutStandby: plan.whenReplicaLost === "continue" },
       rebuild,
     );
+    const synchronousSet = synchronousSetIn(entries);
+    const loss = twoSiteLoss(status, synchronousSet, lostSite);
+    if (isPreview) return withoutChange(loss);
+    if (loss.needsLossAccepted && allowDataLoss === false)
+      return {
+        code: "WORKFLOW_REFUSED",
+        refused: `the data loss is ${loss.what}; nothing was changed; to accept the data loss, run the command again with --allow-data-loss`,
+      };
     await writeStoreReplacement(options.storeDirectory, {
       kind: "found",
       generation: rebuild.generation,
@@ -188,7 +212,7 @@ export function startTwoSiteStore(options: TwoSiteStoreOptions): TwoSiteStore {
     const what = `bootstrapping the consensus store from this site's replica, at epoch ${epochInEntries(entries)}; ${lostSite} was ${lastSeen}`;
     log.warning(`${by} declared ${lostSite} lost (${reason}): ${what}`);
     return {
-      response: { site, generation: rebuild.generation, what },
+      response: { site, generation: rebuild.generation, what, lastEpoch: synchronousSet?.epoch ?? 0 },
       onResponseSent: options.restartRequested,
     };
   }

@@ -1,0 +1,52 @@
+// Judges a request to rebuild the consensus store before anything has changed. Pure.
+import type { AgentStatus } from "../../../core/api/agent.ts";
+import type { SynchronousSet } from "../../../core/failover/epoch-records.ts";
+import { assessFailoverLoss } from "../../state-machine/data-loss/failover-loss.ts";
+import { lastOpenedEpochAt } from "../../status/current-epoch.ts";
+import type { RebuildRefusal } from "../api/server.ts";
+
+/** Compares only what the status shows, because the client took `lastEpoch` from there. */
+export function newerEpochRefusal(lastEpoch: number | undefined, status: AgentStatus): RebuildRefusal | null {
+  const epoch = lastOpenedEpochAt(status);
+  if (lastEpoch === undefined || epoch <= lastEpoch) return null;
+  return {
+    code: "WORKFLOW_REFUSED",
+    refused: `the workload's state has changed since the data loss was estimated: ${status.site} is at epoch ${epoch}, not ${lastEpoch}; nothing was changed`,
+  };
+}
+
+export interface TwoSiteLoss {
+  readonly what: string;
+  readonly needsLossAccepted: boolean;
+}
+
+/** Applies the failover's own rule to the synchronous set that the rebuilt store will have. */
+export function twoSiteLoss(
+  { site, member, recovery }: AgentStatus,
+  synchronousSet: SynchronousSet | null,
+  lost: string,
+): TwoSiteLoss {
+  if (recovery === undefined || recovery.role === "witness") throw new RangeError(`${site} is no data site`);
+  const none = (why: string) => ({ what: `none, ${why}`, needsLossAccepted: false });
+  const unknown = (why: string) => ({ what: `unknown: ${why}`, needsLossAccepted: true });
+  if (synchronousSet === null) return none(`unless ${lost} has been promoted since: no site had served yet`);
+  const { role, logEpoch: lastEpoch, position, store } = recovery;
+  const reverted = recovery.logReverted === true;
+  const shortened = recovery.logShortened === true;
+  if (synchronousSet.primary === site && member.data !== "empty" && !reverted && !shortened)
+    return none(`unless ${lost} has been promoted since: ${site} was the last primary`);
+  if (role === "down" && member.data !== "empty")
+    return unknown(`the database of ${site} is not running or is still replaying its log`);
+  const logs = [
+    { site, role, lastEpoch, position, incomplete: recovery.logIncomplete === true, reverted, shortened },
+  ];
+  // A rebuilt store has no published log positions, so the loss is either none or unknown, whatever the RPO objective.
+  const inputs = { synchronousSet, logs, leaseRevision: null, publishedPositions: null, leaseSeenAtMs: 0 };
+  if (assessFailoverLoss(inputs, 0, 0).complete) return none(`because every commit waited for ${site}`);
+  const start = position === null ? "its replica or the newest backup" : `log position ${position}`;
+  const contact =
+    store.readAgeMs === null ? "before its agent started" : `${Math.round(store.readAgeMs / 1_000)} s ago`;
+  return unknown(
+    `${site} will continue from ${start}; it lost contact ${contact}, and any write that ${lost} has acknowledged alone is lost`,
+  );
+}

@@ -1,0 +1,113 @@
+// Tests what the surviving agent of two sites checks before it replaces its consensus store. The other site is silent.
+import assert from "node:assert/strict";
+import { mkdtempDisposable, readdir, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { StoreRebuildRequest } from "../../src/core/api/agent-workflows.ts";
+import {
+  forcedRecoveryHandler,
+  type ForcedRecoveryOptions,
+} from "../../src/failover/agent/forced-recovery/request.ts";
+import { storeCopyFile } from "../../src/failover/agent/store/local-copy.ts";
+import { serialiseStateWrites } from "../../src/failover/agent/store/state-records.ts";
+import { startTwoSiteStore, type TwoSiteStoreOptions } from "../../src/failover/agent/store/two-sites.ts";
+import { systemClock } from "../../src/platform/runtime/clock.ts";
+import { NET } from "../support/loopback.ts";
+import { siteResponse } from "./status/example-responses.ts";
+
+interface Situation {
+  readonly whenReplicaLost?: "block" | "continue";
+  readonly recovery?: Parameters<typeof siteResponse>[1];
+  readonly opened?: object;
+  readonly isForced?: boolean;
+}
+
+async function rebuild(request: Partial<StoreRebuildRequest>, situation: Situation = {}) {
+  await using directory = await mkdtempDisposable(join(tmpdir(), "outlast-rebuild-"));
+  const opened = {
+    epoch: 7,
+    primary: "paris",
+    standbys: ["frankfurt"],
+    acknowledgements: 1,
+    ...situation.opened,
+  };
+  await writeFile(storeCopyFile(directory.path), JSON.stringify(serialiseStateWrites({ opened })));
+  const { status } = siteResponse("frankfurt", { logEpoch: 7, ...situation.recovery });
+  const options = {
+    site: "frankfurt",
+    workload: "shop",
+    plan: {
+      voters: [{ name: "paris", address: `127.${NET}.53.9` }],
+      whenReplicaLost: situation.whenReplicaLost ?? "block",
+    },
+    metadataFile: { current: () => ({}) },
+    storeMember: { status: () => ({ attached: false }) },
+    storeDirectory: directory.path,
+    storeReadAtMs: () => systemClock.nowMs() - 9_000,
+    decisions: { state: () => ({ leaseSighting: null, view: null }) },
+    ownStatus: () => status.kind === "known" && status.value,
+    clock: systemClock,
+    log: { warning: () => {} },
+    signal: new AbortController().signal,
+  } as unknown as TwoSiteStoreOptions & ForcedRecoveryOptions;
+  const handle =
+    situation.isForced === true ? forcedRecoveryHandler(options) : startTwoSiteStore(options).rebuildStore;
+  const result = await handle({ lost: "paris", by: "ada", reason: "fire", ...request });
+  return {
+    ...("refused" in result ? result : result.response),
+    isChanged: (await readdir(directory.path)).length > 1,
+  };
+}
+
+const REFUSED = { code: "WORKFLOW_REFUSED", isChanged: false };
+
+test("the store is not rebuilt once the site knows of a later epoch than the request does", async () => {
+  assert.partialDeepStrictEqual(await rebuild({ lastEpoch: 6 }), REFUSED);
+  assert.partialDeepStrictEqual(
+    await rebuild({ lastEpoch: 6 }, { recovery: { primaryship: null } }),
+    REFUSED,
+  );
+  assert.partialDeepStrictEqual(
+    await rebuild({ lastEpoch: 6, lost: ["paris"], workload: "shop" }, { isForced: true }),
+    REFUSED,
+  );
+  assert.partialDeepStrictEqual(await rebuild({ lastEpoch: 7 }), { isChanged: true });
+});
+
+test("an epoch that only the copy of the store shows is returned, and prevents nothing", async () => {
+  const recovery = { primaryship: null, logEpoch: 6 };
+  assert.partialDeepStrictEqual(await rebuild({ lastEpoch: 6 }, { recovery }), {
+    isChanged: true,
+    lastEpoch: 7,
+  });
+});
+
+test("a request that an earlier release sends leaves the data loss to the failover", async () => {
+  assert.partialDeepStrictEqual(await rebuild({}, { whenReplicaLost: "continue" }), { isChanged: true });
+});
+
+const CASES: Record<string, readonly [Situation, RegExp]> = {
+  "a synchronous standby": [{}, /^none, because/],
+  "a restarted synchronous standby": [{ recovery: { primaryship: null } }, /^none, because/],
+  "the last primary": [{ whenReplicaLost: "continue", opened: { primary: "frankfurt" } }, /^none, unless/],
+  "a primary that may continue alone": [{ whenReplicaLost: "continue" }, /^unknown: .* log position 900/],
+  "an asynchronous standby": [{ opened: { acknowledgements: 0 } }, /^unknown/],
+  "commits that bypassed the standby": [{ opened: { bypassed: true } }, /^unknown/],
+  "an incomplete log": [{ recovery: { logIncomplete: true } }, /^unknown/],
+  "a log of an earlier epoch": [{ recovery: { logEpoch: 6 } }, /^unknown/],
+  "a database that is down": [{ recovery: { role: "down", logEpoch: null } }, /^unknown: .*not running/],
+};
+
+for (const [name, [situation, expected]] of Object.entries(CASES))
+  test(`the estimate changes nothing, and agrees with the rebuild: ${name}`, async () => {
+    const preview = await rebuild({ lost: ["paris"] }, situation);
+    assert.ok("what" in preview && !preview.isChanged);
+    assert.match(preview.what, expected);
+    assert.equal(preview.needsLossAccepted, preview.what.startsWith("unknown"));
+    assert.partialDeepStrictEqual(
+      await rebuild({ allowDataLoss: false }, situation),
+      preview.needsLossAccepted ? REFUSED : { isChanged: true },
+    );
+    assert.partialDeepStrictEqual(await rebuild({ allowDataLoss: true }, situation), { isChanged: true });
+  });
