@@ -139,7 +139,10 @@ const REQUESTS: ConditionReasons = {
       "Failed without any effect: it could not start in time, or does not apply to this plan",
     ],
     ["NotRecovered", "Failed: the pod was deleted, but the site did not become healthy"],
-    ["Interrupted", "Unknown: the pod, Job or plan disappeared, and the operation may have had an effect"],
+    [
+      "Interrupted",
+      "Unknown: the pod, Job or plan disappeared, or the command stopped partway, and the operation may have had an effect",
+    ],
   ],
 };
 
@@ -226,6 +229,10 @@ const TESTED: ConditionReasons = {
   rows: [
     ["Tested", "The recorded tests have passed, and are up to date"],
     ["TestProblem", "A test has failed or is overdue"],
+    [
+      "RunsAsBefore",
+      "Unknown: the restore test or `proof.records` has changed, and the pod has not been restarted. `Ready` stays true",
+    ],
     [
       "NotChecked CheckFailed",
       "The pod or the bucket does not respond, or a test is missing, inconclusive or outdated",

@@ -74,12 +74,15 @@ function readyCondition({ workload, applied, localConditions }: PlanResourceStat
   const health = "conditions" in workload ? workloadHealth(workload) : workload;
   // Users restart a site once the plan is ready, so a change that only waits for that restart must leave it ready.
   const awaitsRestart = applied.reason === "RunsAsBefore";
+  const testAwaitsRestart = awaitsRestart && localConditions["Tested"]?.reason === "RunsAsBefore";
   const labelled = (type: string, condition: ConditionState | undefined): ConditionState[] =>
     condition === undefined ? [] : [{ ...condition, message: `${type}: ${condition.message}` }];
   const required = [
     health,
     ...(awaitsRestart ? [] : labelled("Applied", applied)),
-    ...REQUIRED_FOR_READY.flatMap((type) => labelled(type, localConditions[type])),
+    ...REQUIRED_FOR_READY.filter((type) => !(type === "Tested" && testAwaitsRestart)).flatMap((type) =>
+      labelled(type, localConditions[type]),
+    ),
     // It stays unknown behind some load balancers that work, so only a failure counts.
     ...labelled("DnsExposed", localConditions["DnsExposed"]).filter(({ status }) => status === "False"),
   ];

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { parse } from "yaml";
 import { parsePlanResource } from "../../../src/deploy/kubernetes/plan-cache.ts";
-import { PROOF_CHECK } from "../../../src/deploy/kubernetes/site/checks/pod-checks.ts";
+import { proofCheck } from "../../../src/deploy/kubernetes/site/checks/proof-check.ts";
 import { podPlanText } from "../../../src/deploy/kubernetes/site/objects.ts";
 import { POD_DIRECTORIES } from "../../../src/deploy/kubernetes/site/pod-files.ts";
 import { planProofSubject } from "../../../src/plan/analysis/proof.ts";
@@ -40,10 +40,11 @@ test("Tested follows the records, which the pod reads with the key in its backup
     credentialsFile,
     `[default]\naws_access_key_id = ${MINIO_KEYS.AWS_ACCESS_KEY_ID}\naws_secret_access_key = ${MINIO_KEYS.AWS_SECRET_ACCESS_KEY}\n`,
   );
+  const check = proofCheck(parsed.plan, parsed.plan);
   async function condition(): Promise<string> {
     const env = { OUTLAST_PLAN: planFile, OUTLAST_STATE: directory.path };
-    const { code, stdout, stderr } = await runCommand(outlastCommand(...PROOF_CHECK.argv.slice(1)), { env });
-    const { status, message } = PROOF_CHECK.condition(code ?? -1, stdout + stderr);
+    const { code, stdout, stderr } = await runCommand(outlastCommand(...check.argv.slice(1)), { env });
+    const { status, message } = check.condition(code ?? -1, stdout + stderr);
     return `${status}: ${message}`;
   }
   assert.match(await condition(), /^Unknown.*SCHEDULE_NOT_INSTALLED/s);

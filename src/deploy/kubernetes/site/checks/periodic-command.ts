@@ -2,6 +2,7 @@
 //
 // The command may take longer than a request to the API server, so each exec only starts it if it is due, and prints
 // the last result in the format of ../../teams/requests/detached-command.ts.
+import type { ConditionState } from "../../kubernetes-object.ts";
 
 const OUTPUT_MAX_BYTES = 2_000;
 const TIMEOUT_S = 120;
@@ -29,6 +30,16 @@ export interface PeriodicCommand {
   readonly timeoutS?: number;
   /** Runs in a directory of its own, which only root can enter. */
   readonly argv: readonly string[];
+}
+
+/** A command whose result is a condition of the plan. */
+export interface PodCheck extends PeriodicCommand {
+  readonly type: string;
+  readonly container: string;
+  /** `output` is on one line. */
+  condition(code: number, output: string): ConditionState;
+  /** Returns a slower check whose result replaces this one, or null if this one stands. */
+  followUp?(code: number, output: string): PodCheck | null;
 }
 
 /** Returns the arguments to execute in the container. */

@@ -9,25 +9,17 @@ import { teamSecretNames } from "../../teams/placement.ts";
 import { parseDetachedState } from "../../teams/requests/detached-command.ts";
 import { placementKey } from "../apply-site.ts";
 import type { DeployedSite } from "../objects.ts";
-import { observePod } from "../observed-pod.ts";
+import { observePod, runningPlan } from "../observed-pod.ts";
 import { POD_DIRECTORIES } from "../pod-files.ts";
 import { hasRolesSecret } from "../pod.ts";
 import type { Conditions } from "../serve-site.ts";
 import { BACKED_UP, BACKUP_EXPORTER } from "./backup-exporter.ts";
 import { createRolesArgv } from "./create-roles.ts";
-import { periodicArgv, type PeriodicCommand } from "./periodic-command.ts";
+import { periodicArgv, type PodCheck } from "./periodic-command.ts";
+import { proofCheck, recordedTestsOf } from "./proof-check.ts";
 
 /** While every check passes, the pod is asked this often. Otherwise it is asked in every turn. */
 const HEALTHY_INTERVAL_MS = 30_000;
-
-interface PodCheck extends PeriodicCommand {
-  readonly type: string;
-  readonly container: string;
-  /** `output` is on one line. */
-  condition(code: number, output: string): ConditionState;
-  /** Returns a slower check whose result replaces this one, or null if this one stands. */
-  followUp?(code: number, output: string): PodCheck | null;
-}
 
 /** As long as the background search of `outlast backup status --listen`. */
 const LONG_SEARCH_S = 1_800;
@@ -66,23 +58,6 @@ export function backupCheck({ plan }: Pick<DeployedSite, "plan">): PodCheck {
   return { ...check, followUp: (code, output) => (needsLongSearch(code, output) ? longSearch : null) };
 }
 
-export const PROOF_CHECK: PodCheck = {
-  type: "Tested",
-  container: "backup",
-  name: "proof",
-  everyS: 60,
-  argv: ["outlast", "status", "--tests-only"],
-  condition(code, output) {
-    if (code === 0)
-      return {
-        status: "True",
-        reason: "Tested",
-        message: "the recorded tests have passed, and are up to date",
-      };
-    return code === 1 ? falseCondition("TestProblem", output) : unknownCondition("CheckFailed", output);
-  },
-};
-
 function rolesCheck({ plan }: DeployedSite): PodCheck {
   const secret = `Secret ${teamSecretNames(plan.name).roles}`;
   return {
@@ -110,13 +85,12 @@ const CHECK_RUNNING = unknownCondition("NotChecked", "the check is running");
 const notRunning = (container: string): ConditionState =>
   unknownCondition("NotChecked", `the ${container} container is not running; see the condition Applied`);
 
+const sitePod = (cluster: PlanTurn["cluster"], { placement }: DeployedSite) =>
+  cluster.objectsIn(placement.namespace).pods.get(`${placementKey(placement)}-0`);
+
 /** Returns the name of the site's pod, or null unless this container of it is running. */
-function podRunning(
-  cluster: PlanTurn["cluster"],
-  { placement }: DeployedSite,
-  container: string,
-): string | null {
-  const pod = cluster.objectsIn(placement.namespace).pods.get(`${placementKey(placement)}-0`);
+function podRunning(cluster: PlanTurn["cluster"], deployed: DeployedSite, container: string): string | null {
+  const pod = sitePod(cluster, deployed);
   return pod !== undefined && observePod(pod, 4).running.includes(container) ? pod.metadata.name : null;
 }
 
@@ -183,7 +157,9 @@ export async function checkSitePod(turn: PlanTurn, deployed: DeployedSite): Prom
   const checks = [
     ...(hasRolesSecret(plan, site) ? [rolesCheck(deployed)] : []),
     ...(plan.backup === undefined ? [] : [backupCheck(deployed)]),
-    ...(plan.proof === undefined || plan.backup?.proof == null ? [] : [PROOF_CHECK]),
+    ...(recordedTestsOf(plan) === null
+      ? []
+      : [proofCheck(plan, runningPlan(undefined, sitePod(cluster, deployed)) ?? plan)]),
   ];
   const conditions = Object.fromEntries(
     await Promise.all(
