@@ -44,9 +44,9 @@ export async function requestStoreRebuild(
       3,
     );
   const { error, code } = (response.body ?? {}) as { error?: string; code?: string };
+  const lost = String(request.lost);
   // This is how an earlier release with two sites refuses a list.
-  const rejectsList =
-    response.status === 400 || error === `the other site is ${request.lost}, not ${request.lost}`;
+  const rejectsList = response.status === 400 || error === `the other site is ${lost}, not ${lost}`;
   if (rejectsList && Array.isArray(request.lost))
     throw agentClientError(
       "AGENT_TOO_OLD",
@@ -127,6 +127,7 @@ export async function declareSitesLost(
   failover: FollowingFailover,
 ): Promise<void> {
   const [site] = survivorAgent;
+  const lost = String(request.lost);
   const {
     generation,
     what,
@@ -151,9 +152,9 @@ export async function declareSitesLost(
       throw cause;
     throw agentClientError(
       "SITE_NOT_BACK",
-      `the consensus store was rebuilt without ${request.lost}, but the failover did not complete: ${cause.message}`,
+      `the consensus store was rebuilt without ${lost}, but the failover did not complete: ${cause.message}`,
       site,
-      `keep clients away from ${request.lost}, see 'outlast status', and run the command again if there is no primary`,
+      `keep clients away from ${lost}, see 'outlast status', and run the command again if there is no primary`,
       5,
     );
   });
