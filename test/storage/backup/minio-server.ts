@@ -28,13 +28,18 @@ export async function provideMinio(signal: AbortSignal): Promise<string> {
   return join(directory, CONDA_PREFIX, "bin");
 }
 
-/** Keeps its files in `root`. `mc` knows the server as "m". */
-export async function startMinio(address: string, root: string, signal: AbortSignal) {
+/** Keeps its files in `root`. `mc` knows the server as "m". Both run under `wrapper`, which may enter a network namespace. */
+export async function startMinio(
+  address: string,
+  root: string,
+  signal: AbortSignal,
+  wrapper: readonly string[] = [],
+) {
   const bin = await provideMinio(signal);
   await using started = new AsyncDisposableStack();
   const options = ["--quiet", "--certs-dir", join(root, "certs"), "--address", address];
   const server = started.use(
-    await startProcess([join(bin, "minio"), "server", ...options, join(root, "objects")], {
+    await startProcess([...wrapper, join(bin, "minio"), "server", ...options, join(root, "objects")], {
       env: {
         MINIO_ROOT_USER: "admin",
         MINIO_ROOT_PASSWORD: "admin-secret",
@@ -51,11 +56,11 @@ export async function startMinio(address: string, root: string, signal: AbortSig
     signal,
     env: { MC_CONFIG_DIR: join(root, "mc"), MC_HOST_m: `http://admin:admin-secret@${address}` },
   };
-  const mc = (...args: string[]) => runCommandOk([join(bin, "mc"), ...args], admin);
+  const mc = (...args: string[]) => runCommandOk([...wrapper, join(bin, "mc"), ...args], admin);
   await until(
     "MinIO answers",
     120_000,
-    async () => (await runCommand([join(bin, "mc"), "ls", "m"], admin)).code === 0,
+    async () => (await runCommand([...wrapper, join(bin, "mc"), "ls", "m"], admin)).code === 0,
   );
   await mc("mb", "--with-lock", "--region", "eu-west-1", "m/backups");
   await writeFile(join(root, "policy.json"), guidePolicy());
