@@ -1,6 +1,6 @@
 // Decides at which addresses the zone publishes the sites' DNS servers.
 import { siteKubernetes } from "./kubernetes.ts";
-import { type RoutingPlan, siteOf } from "./plan.ts";
+import { hasWorkload, type RoutingPlan, siteOf } from "./plan.ts";
 
 /** Returns the addresses that the plan gives a site's DNS server, apart from the site's own address. */
 export function configuredNameServerAddresses(plan: RoutingPlan, site: string): readonly string[] {
@@ -37,3 +37,7 @@ export function publishedNameServers(plan: RoutingPlan): readonly NameServer[] {
   const outsideTunnel = plan.eastWest === undefined ? [] : servers(configuredNameServerAddresses);
   return outsideTunnel.length > 0 ? outsideTunnel : servers(nameServerAddresses);
 }
+
+/** Without a workload, the other clusters reach a site only at its DNS server's load balancer. */
+export const defaultDnsServiceType = (plan: RoutingPlan): "ClusterIP" | "LoadBalancer" =>
+  hasWorkload(plan) ? "ClusterIP" : "LoadBalancer";

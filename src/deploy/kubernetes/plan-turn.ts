@@ -39,11 +39,10 @@ export interface ReconcileContext {
   readonly queryAgents: (plan: Plan, signal: AbortSignal) => Promise<readonly SiteResponse[]>;
   /** Queries the DNS servers and gateways. Returns an error message if no query can even be attempted. */
   readonly queryBalancers: (plan: Plan, signal: AbortSignal) => Promise<ExternalFindings | string>;
-  /** Like `queryBalancers`, for a plan without a workload. `key` identifies the plan's resource. */
+  /** Like `queryBalancers`, for a plan without a workload. */
   readonly queryBalancerOnly: (
     plan: RoutingPlan,
     signal: AbortSignal,
-    key: string,
   ) => Promise<BalancerOnlyStatus | string>;
   /** Returns the condition BackedUp according to a pod's backup exporter, or an error message if no query can even be attempted. */
   readonly queryBackups: (

@@ -1,5 +1,6 @@
 // Checks `spec.kubernetes` for settings that would have no effect, or that would leave a site unreachable.
 import type { ServiceSettings, SiteKubernetesSettings } from "../../core/plan/kubernetes.ts";
+import { defaultDnsServiceType } from "../../core/plan/name-servers.ts";
 import { hasWorkload, type RoutingPlan } from "../../core/plan/plan.ts";
 import { type PlanPath, type RuleViolation, ruleError } from "../../core/plan/violation.ts";
 import { podMetadataRules } from "./pod-metadata.ts";
@@ -48,7 +49,7 @@ function balancerOnlyRules(settings: SiteKubernetesSettings, path: PlanPath): Ru
 
 function settingRules(plan: RoutingPlan, settings: SiteKubernetesSettings, path: PlanPath): RuleViolation[] {
   const { affinity = {}, endpointService, dnsService, geographyClaim } = settings;
-  const dnsServiceType = hasWorkload(plan) ? "ClusterIP" : "LoadBalancer";
+  const dnsServiceType = defaultDnsServiceType(plan);
   const errorIf = (isWrong: boolean, key: string, message: string) =>
     isWrong ? [ruleError([...path, key], message)] : [];
   return [

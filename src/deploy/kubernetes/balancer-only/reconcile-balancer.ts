@@ -96,10 +96,10 @@ async function applyBalancer(turn: PlanTurn, options: BalancerSite): Promise<Con
 }
 
 async function queryDnsServers(
-  { cluster, resource, signal }: PlanTurn,
+  { cluster, signal }: PlanTurn,
   plan: RoutingPlan,
 ): Promise<BalancerOnlyStatus | ConditionState> {
-  const status = await cluster.queryBalancerOnly(plan, signal, objectKey(resource));
+  const status = await cluster.queryBalancerOnly(plan, signal);
   return typeof status === "string"
     ? unknownCondition("CheckFailed", `cannot query the DNS servers: ${status}`)
     : status;

@@ -1,8 +1,8 @@
 // Generates the Helm chart from the objects of the plain manifests. Pure. With its default values, the chart renders
-// those of operator.yaml, site-namespace.yaml, network-policies.yaml and admission-policy.yaml in deploy/.
+// those of operator.yaml, site-namespace.yaml, network-policies.yaml, admission-policy.yaml and confirmation-policy.yaml in deploy/.
 import { stringify } from "yaml";
 import { SITE_NAMESPACE } from "../teams/placement.ts";
-import { ADMISSION_API, confirmationPolicy } from "./confirmation-policy.ts";
+import { confirmationPolicy } from "./confirmation-policy.ts";
 import { admissionPolicies } from "./admission-policy.ts";
 import { RIGHTS, rightsHelper, rolesTemplate, upgradeCheckTemplate } from "./chart-rights.ts";
 import { chartValues, OBJECT, valueOrDefault } from "./chart-values.ts";
@@ -14,6 +14,8 @@ import { GENERATED_HEAD, toYaml } from "./yaml-files.ts";
 const RELEASE_NAMESPACE = "{{ .Release.Namespace }}";
 const SITES = "{{ .Values.siteNamespace }}";
 const IMAGE = "{{ .Values.image }}";
+/** By version, because `helm template` knows no cluster's resource types, and would leave the policies out. */
+const HAS_ADMISSION_POLICIES = 'semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version';
 /** After `helm upgrade --reuse-values` from the first chart, no newer value has its default. The pod needs this one to start. */
 const RUN_AS_USER = `ternary .Values.runAsUser ${OPERATOR_DEFAULTS.runAsUser} (hasKey .Values "createSiteNamespace")`;
 
@@ -138,7 +140,7 @@ export function helmChartFiles(version: string): Readonly<Record<string, string>
     "templates/roles.yaml": rolesTemplate(),
     "templates/upgrade-check.yaml": upgradeCheckTemplate(),
     "templates/admission-policy.yaml": onlyIf(
-      `and ${valueOrDefault("admissionPolicy")} (semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version)`,
+      `and ${valueOrDefault("admissionPolicy")} (${HAS_ADMISSION_POLICIES})`,
       admissionPolicies({ image: IMAGE, siteNamespace: SITES, operatorNamespace: RELEASE_NAMESPACE }),
     ),
     "templates/operator-network-policy.yaml": onlyIf(valueOrDefault("networkPolicies"), [
@@ -153,10 +155,7 @@ export function helmChartFiles(version: string): Readonly<Record<string, string>
       namespace,
     ]),
     "templates/site-permissions.yaml": onlyIf(".Values.siteNamespace", grants),
-    "templates/confirmation-policy.yaml": onlyIf(
-      `.Capabilities.APIVersions.Has "${ADMISSION_API}/ValidatingAdmissionPolicy"`,
-      confirmationPolicy(),
-    ),
+    "templates/confirmation-policy.yaml": onlyIf(HAS_ADMISSION_POLICIES, confirmationPolicy()),
     "templates/team-roles.yaml": onlyIf(".Values.selfService", aggregatedRoles()),
   };
 }

@@ -1,7 +1,8 @@
 // Holds back a zone's delegation while the load balancer of this site's DNS server is known not to serve it. Resolvers
 // would cache the NS records for an hour, and get no answer.
 import { siteKubernetes } from "../../../core/plan/kubernetes.ts";
-import { hasWorkload, type RoutingPlan } from "../../../core/plan/plan.ts";
+import { defaultDnsServiceType } from "../../../core/plan/name-servers.ts";
+import type { RoutingPlan } from "../../../core/plan/plan.ts";
 import { type KubernetesClient, resourcePath } from "../api-client.ts";
 import { apiErrorCondition } from "../api-errors.ts";
 import { type ConditionState, falseCondition, type KubernetesObject } from "../kubernetes-object.ts";
@@ -19,8 +20,8 @@ export async function delegationHold(
   }: { readonly resource: KubernetesObject; readonly plan: RoutingPlan; readonly site: string },
   signal: AbortSignal,
 ): Promise<ConditionState | null> {
-  const defaultType = hasWorkload(plan) ? "ClusterIP" : "LoadBalancer";
-  if ((siteKubernetes(plan, site).dnsService?.type ?? defaultType) !== "LoadBalancer") return null;
+  if ((siteKubernetes(plan, site).dnsService?.type ?? defaultDnsServiceType(plan)) !== "LoadBalancer")
+    return null;
   const { name: prefix, namespace } = sitePlacement(resource, siteNamespace);
   const name = prefix + DNS_SERVICE_SUFFIX;
   const response = await api.get(resourcePath("Service", namespace, name), signal);

@@ -37,7 +37,7 @@ const EVERY_VALUE = [
 test("with its default values, the chart has the objects of the plain manifests", async () => {
   await helmOk("lint", "--strict", "deploy/chart");
   const plain = objectsIn(
-    ["crd", "operator", "site-namespace", "network-policies", "admission-policy"]
+    ["crd", "operator", "site-namespace", "network-policies", "admission-policy", "confirmation-policy"]
       .map((name) => readFileSync(`deploy/${name}.yaml`, "utf8"))
       .join("---\n"),
   );
