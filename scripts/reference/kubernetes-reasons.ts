@@ -259,6 +259,10 @@ const EVICTABLE: ConditionReasons = {
       "ClocksDiffer",
       "The node is cordoned, but the operator's clock is not within 5 s of those of most sites",
     ],
+    [
+      "PermitPending",
+      "It is the site's turn, but the Job that opens its budget has no pod yet. If this lasts, a quota or an admission policy rejects the pod",
+    ],
     ["NoRedundancy", "The workload would not survive the loss of a site now"],
     ["NoStandbyReady", "The site is the primary, and no standby can take over"],
     ["OperationRunning", "A failover, switchover or other operation is running"],

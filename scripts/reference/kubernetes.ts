@@ -28,6 +28,7 @@ const objects = (): string[] => [
       ["`Service/outlast-PLAN`", "Headless service for the agent"],
       ["`Service/outlast-PLAN-names`", "The DNS server, to which cluster DNS can forward the plan's zone"],
       ["`PodDisruptionBudget/outlast-PLAN`", "Holds back a node drain while the workload needs the site"],
+      ["`Job/outlast-PLAN-turn-TIME`", "During a drain: opens that budget for one turn. Its pod never runs"],
     ],
   ),
   "With `eastWest`, these objects are named `PLAN-HASH` and are in the site namespace. The operator adds the following; the last two are in the plan's namespace:",

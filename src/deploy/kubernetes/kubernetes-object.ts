@@ -56,6 +56,7 @@ export const POD_ROLES = {
   site: "outlast-site",
   gateway: "outlast-gateway",
   balancer: "outlast-balancer",
+  permit: "outlast-drain-permit",
 } as const;
 
 export const FIELD_MANAGER = "outlast-operator";

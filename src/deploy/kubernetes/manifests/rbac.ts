@@ -90,6 +90,11 @@ const CONFIRMATIONS = ["validatingadmissionpolicies", "validatingadmissionpolicy
 /** The admission policy takes the right to list nodes for the host network, so no other feature may have it. */
 const DRAINS = rule("", "nodes", ["get"], "sees that the node of a site's pod is being drained");
 
+const DRAIN_PERMITS = [
+  rule("batch", "jobs", ["create"], "creates the permit that opens a disruption budget for one turn"),
+  rule("", "pods/status", ["patch"], "marks the permit's pod as ready"),
+];
+
 /** What site/object-cache.ts watches. */
 const OWN_OBJECTS = [
   rule("apps", "statefulsets", READ, "finds those that it has created"),
@@ -138,6 +143,7 @@ export const FEATURE_RBAC_RULES = {
         ["create", "patch", "delete"],
         "holds back a drain while the site is needed",
       ),
+      ...DRAIN_PERMITS,
       rule("", "serviceaccounts", ["get"], "checks that the plan's service account exists"),
     ],
   },
@@ -177,6 +183,7 @@ export const SITE_NAMESPACE_RBAC_RULES: readonly RbacRule[] = [
   rule("", "secrets", MANAGE, "stores copies of the plans' Secrets"),
   rule("", "configmaps", MANAGE, "stores the pods' configuration"),
   rule("policy", "poddisruptionbudgets", MANAGE, "protects the primary from eviction"),
+  ...DRAIN_PERMITS,
   rule(
     "networking.k8s.io",
     "networkpolicies",

@@ -2,7 +2,7 @@
 // permissions maintains the budget. The evictions are dry runs, and the test sets the operator's wall clock.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { after, before, test } from "node:test";
+import { after, before, beforeEach, test } from "node:test";
 import { parse } from "yaml";
 import {
   type KubernetesClient,
@@ -29,7 +29,10 @@ const WITHIN_MS = 60_000;
 const NAME = siteNamespaceName("shop", "ledger");
 const POD = `${NAME}-0`;
 const example = parse(readFileSync("examples/east-west.yaml", "utf8")) as KubernetesObject;
-const turnOf = (site: string) => evictionTurn(examplePostgresPlan(), site, Date.UTC(2026, 0));
+/** Each test has a day of its own, because a turn has only one permit. */
+let day = 0;
+beforeEach(() => void (day += 1));
+const turnOf = (site: string) => evictionTurn(examplePostgresPlan(), site, Date.UTC(2026, 0, day));
 
 let cluster: RealApiServer;
 let admin: KubernetesClient;
@@ -54,7 +57,11 @@ async function isEvictable(): Promise<boolean> {
   await until("the budget's status is current", WITHIN_MS, async () => {
     const budget = await read("PodDisruptionBudget", NAME);
     const status = budget?.["status"] as { observedGeneration?: number; currentHealthy: number } | undefined;
-    return status?.currentHealthy === 1 && status.observedGeneration === budget?.metadata.generation;
+    return (
+      status !== undefined &&
+      status.currentHealthy >= 1 &&
+      status.observedGeneration === budget?.metadata.generation
+    );
   });
   const { code, stderr } = await cluster.kubectl(
     ["create", "--raw", `${resourcePath("Pod", SITE_NAMESPACE, POD, "eviction")}?dryRun=All`, "-f", "-"],
@@ -76,13 +83,17 @@ async function applyPlan(name: string, annotations: Record<string, string> = {})
 
 /** The wall clock stands still at `state.wallMs`. */
 function startParis(wallMs: number, more: Parameters<typeof startOperator>[1] = {}) {
-  const state = { wallMs, offsetMs: 0 };
-  const operator = startOperator(connection, {
-    site: "paris",
-    clock: { ...systemClock, wall: () => new Date(state.wallMs).toISOString() },
-    askClocks: async () => EXAMPLE_SITES.map((site) => ({ site, offsetMs: state.offsetMs })),
-    ...more,
-  });
+  const state = { wallMs, offsetMs: 0, isDisconnected: false };
+  const token = async () => (state.isDisconnected ? "revoked" : await connection.token());
+  const operator = startOperator(
+    { ...connection, token },
+    {
+      site: "paris",
+      clock: { ...systemClock, wall: () => new Date(state.wallMs).toISOString() },
+      askClocks: async () => EXAMPLE_SITES.map((site) => ({ site, offsetMs: state.offsetMs })),
+      ...more,
+    },
+  );
   return { ...operator, state };
 }
 const becomes = (reason: string) => waitForCondition(admin, "ledger", "Evictable", reason);
@@ -100,7 +111,7 @@ before(async () => {
   admin = kubernetesClient({ ...access, token: async () => cluster.token });
   connection = { ...access, token: async () => token };
   await cluster.startPart("kube-controller-manager", [
-    "--controllers=statefulset-controller,disruption-controller",
+    "--controllers=statefulset-controller,disruption-controller,job-controller",
   ]);
   await addNode(admin, "node-1", "192.0.2.10");
   await using _operator = startParis(turnOf("paris").fromMs);
@@ -135,7 +146,7 @@ test("a drain evicts the site only in its turn, with agreeing clocks, and while 
 
   operator.state.wallMs = turnOf("paris").fromMs;
   await becomes("Spare");
-  assert.equal(await isEvictable(), true);
+  await opens();
 
   operator.state.offsetMs = 60_000;
   await becomes("ClocksDiffer");
@@ -161,16 +172,25 @@ test("the budget closes at the end of the turn, although the plan's reconciliati
   const generation = async () => (await read("PodDisruptionBudget", NAME))?.metadata.generation ?? 0;
   const closedGeneration = await generation();
   const released = Promise.withResolvers<void>();
-  let queries = 0;
-  await using _operator = startParis(turnOf("paris").untilMs - 500, {
+  await using _operator = startParis(turnOf("paris").untilMs - 8_000, {
     async askClocks() {
-      if ((queries += 1) > 1) await released.promise;
+      if ((await generation()) > closedGeneration) await released.promise;
       return EXAMPLE_SITES.map((site) => ({ site, offsetMs: 0 }));
     },
   });
   using _release = { [Symbol.dispose]: () => released.resolve() };
   await until("it opens and closes", WITHIN_MS, async () => (await generation()) === closedGeneration + 2);
   assert.equal(await isEvictable(), false);
+});
+
+test("the budget closes at the end of the turn, although the operator never writes again", async () => {
+  await using operator = startParis(turnOf("paris").untilMs - 15_000);
+  await opens();
+  operator.state.isDisconnected = true;
+  const generation = async () => (await read("PodDisruptionBudget", NAME))?.metadata.generation;
+  const openGeneration = await generation();
+  await until("the budget closes", WITHIN_MS, async () => !(await isEvictable()));
+  assert.equal(await generation(), openGeneration);
 });
 
 test("on OpenShift, a site that exists stays, and a new one needs an annotation", async () => {

@@ -31,7 +31,7 @@ export function startBudgetOpener({ api, clock, log }: BudgetOpenerOptions): Bud
   /** Each call has its own, so that the last write is never one that opens. */
   const closings = new Set<Promise<void>>();
 
-  /** If this fails, the plan's next reconciliation closes the budget. */
+  /** If this fails, the budget closes when its permit expires (turn-permit.ts). */
   async function closeAt(closed: KubernetesObject, atMs: number): Promise<void> {
     await clock.sleep(atMs - clock.nowMs(), stop.signal);
     // The request must outlive the operator's signal. The client bounds it.
@@ -43,7 +43,7 @@ export function startBudgetOpener({ api, clock, log }: BudgetOpenerOptions): Bud
       (cause: unknown) => `${describe(closed)}: ${errorMessage(cause)}`,
     );
     if (problem !== null)
-      log.warning(`cannot close a disruption budget, so a drain may evict its site: ${problem}`);
+      log.warning(`cannot close a disruption budget, so it stays open until its permit expires: ${problem}`);
   }
 
   return {

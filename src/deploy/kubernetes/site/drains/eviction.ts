@@ -4,7 +4,13 @@
 // A budget counts only one cluster's pods, but a quorum spans clusters. An evicted primary switches over before it stops.
 import * as z from "zod";
 import type { WorkloadStatus } from "../../../../failover/status/workload-status.ts";
-import { type ConditionState, falseCondition, type KubernetesObject } from "../../kubernetes-object.ts";
+import {
+  type ConditionState,
+  falseCondition,
+  type KubernetesObject,
+  OPERATOR_LABELS,
+  POD_ROLES,
+} from "../../kubernetes-object.ts";
 import { type DeployedSite, type PodRole, podSelector, siteMetadata } from "../objects.ts";
 import { GATEWAY_SUFFIX } from "../gateways.ts";
 
@@ -85,4 +91,19 @@ export const buildDisruptionBudget = (
   kind: "PodDisruptionBudget",
   metadata: siteMetadata(deployed, role, role === "gateway" ? GATEWAY_SUFFIX : ""),
   spec: { selector: { matchLabels: podSelector(deployed.placement, role) }, ...budget },
+});
+
+/** The site's budget in its turn. It equals `closed` in effect unless a permit is ready (turn-permit.ts). */
+export const buildTurnBudget = (deployed: DeployedSite, closed: DisruptionBudget): KubernetesObject => ({
+  ...buildDisruptionBudget(deployed, "site", closed),
+  spec: {
+    selector: {
+      matchLabels: deployed.placement.selector,
+      matchExpressions: [
+        { key: OPERATOR_LABELS.name, operator: "In", values: [POD_ROLES.site, POD_ROLES.permit] },
+      ],
+    },
+    minAvailable: 1,
+    unhealthyPodEvictionPolicy: closed.unhealthyPodEvictionPolicy,
+  },
 });

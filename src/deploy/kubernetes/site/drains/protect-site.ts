@@ -18,11 +18,13 @@ import { gatewayCount } from "../gateways.ts";
 import type { DeployedSite } from "../objects.ts";
 import {
   buildDisruptionBudget,
+  buildTurnBudget,
   closedBudget,
   isBeingDrained,
   OPEN_BUDGET,
   whySiteIsNeeded,
 } from "./eviction.ts";
+import { issueTurnPermit } from "./turn-permit.ts";
 import { type ClockOffset, clockProblem, evictionTurn } from "./turns.ts";
 
 export interface WorkloadObservation {
@@ -86,8 +88,11 @@ async function decideEviction(
   if (problem !== null) return { condition: problem };
   const { fromMs, untilMs } = evictionTurn(plan, site, Date.parse(turn.cluster.clock.wall()));
   // A status from before the turn may not show the previous site's eviction yet.
-  if (Date.parse(queriedAt) >= fromMs)
+  if (Date.parse(queriedAt) >= fromMs) {
+    const refusal = await issueTurnPermit(turn, deployed, untilMs);
+    if (refusal !== null) return { condition: refusal };
     return { condition: spare(`the workload can spare ${site}, and it is its turn`), openUntilMs: untilMs };
+  }
   return {
     condition: falseCondition(
       "AwaitsTurn",
@@ -104,7 +109,8 @@ export async function protectSite(
 ): Promise<ConditionState> {
   const { cluster, writer, signal } = turn;
   const { plan, site } = deployed;
-  const closed = buildDisruptionBudget(deployed, "site", closedBudget(site, observation.status));
+  const atRest = closedBudget(site, observation.status);
+  const closed = buildDisruptionBudget(deployed, "site", atRest);
   const gateways =
     gatewayCount(plan, site) === 0 ? [] : [buildDisruptionBudget(deployed, "gateway", OPEN_BUDGET)];
   if (siteKubernetes(plan, site).disruptionBudget === false) {
@@ -115,7 +121,7 @@ export async function protectSite(
     return { status: "True", reason: "NoBudget", message: "spec.kubernetes.disruptionBudget is false" };
   }
   const { condition, openUntilMs } = await decideEviction(turn, deployed, observation);
-  const open = buildDisruptionBudget(deployed, "site", OPEN_BUDGET);
+  const open = buildTurnBudget(deployed, atRest);
   // The writer must send the closed budget again, although it is the last one that it wrote.
   if (openUntilMs !== undefined) writer.markMissing(closed);
   const refusal =
