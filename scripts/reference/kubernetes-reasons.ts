@@ -76,6 +76,10 @@ const PERMITTED: ConditionReasons = {
     ["Permitted", "The plan needs no permission, or has all that it needs"],
     ["Unrestricted", "Self-service is not installed, so the plan needs no permission"],
     ["NotPermitted", "The message names the settings, and the command that an administrator must run"],
+    [
+      "RecheckFailed",
+      "This version of the plan was permitted, but the API server fails or refuses a request of the check",
+    ],
   ],
 };
 

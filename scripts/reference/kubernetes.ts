@@ -5,8 +5,11 @@ import { z } from "zod";
 import { chartValues } from "../../src/deploy/kubernetes/manifests/chart-values.ts";
 import type { JsonSchema } from "../../src/deploy/kubernetes/manifests/structural-schema.ts";
 import { OPENSHIFT_ANNOTATION } from "../../src/deploy/kubernetes/site/openshift.ts";
-import { CERTIFICATES_ANNOTATION } from "../../src/deploy/kubernetes/teams/certificate-grant.ts";
-import { ALLOW_ANNOTATION, PLAN_PERMISSIONS } from "../../src/deploy/kubernetes/teams/permissions.ts";
+import {
+  ALLOW_ANNOTATION,
+  CERTIFICATES_ANNOTATION,
+  PLAN_PERMISSIONS,
+} from "../../src/deploy/kubernetes/teams/permissions.ts";
 import { REQUEST_KINDS } from "../../src/deploy/kubernetes/teams/requests/request-kinds.ts";
 import { START_DEADLINE_MS } from "../../src/deploy/kubernetes/teams/requests/request-status.ts";
 import { CONDITION_REASONS } from "./kubernetes-reasons.ts";
@@ -240,7 +243,7 @@ const planPermissions = (): string[] => [
     ["Permission", "Required by"],
     Object.entries(PLAN_PERMISSIONS).map(([name, settings]) => [code(name), settings]),
   ),
-  `A plan with \`certificates\` also needs its name in the namespace's annotation ${code(CERTIFICATES_ANNOTATION)}, unless its site already runs with certificates. See [Use certificates](../how-to/kubernetes.md#use-certificates).`,
+  `A plan with \`certificates\` also needs its name in the namespace's annotation ${code(CERTIFICATES_ANNOTATION)}, unless its site already runs with certificates. On the host network, that exception ends when the plan's \`spec\` changes, as does the one from \`node-identity\` for a plan without a workload. See [Use certificates](../how-to/kubernetes.md#use-certificates).`,
 ];
 
 function fieldRows({ properties = {}, required = [] }: JsonSchema, prefix = ""): string[][] {

@@ -19,7 +19,6 @@ import { newPlanMemory, queryWorkloadStatus, reachSites, reconcilePlan } from ".
 import { startBudgetOpener } from "./site/drains/budget-opener.ts";
 import { startSiteObjectCache } from "./site/object-cache.ts";
 import { invalidPlanCondition } from "./site/admission.ts";
-import { withCertificateGrant } from "./teams/certificate-grant.ts";
 import { type OrphanCollector, startOrphanCollector } from "./teams/orphans.ts";
 import { permissionCheck } from "./teams/permission-check.ts";
 import type { PlanPermission } from "./teams/permissions.ts";
@@ -141,7 +140,7 @@ export async function runOperator(given: OperatorOptions, signal: AbortSignal): 
     onChange: planChanged,
   });
   const nodes = nodesByAddress(api, clock);
-  const checkPermission = withCertificateGrant(permissionCheck(api, clock, options), options);
+  const checkPermission = permissionCheck(api, clock, options);
   await using trafficController = startTrafficController({
     ...options,
     permitted: checkPermission,

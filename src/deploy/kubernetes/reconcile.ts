@@ -4,7 +4,7 @@ import { canonicalJson } from "../../core/text/canonical-json.ts";
 import { OutlastError } from "../../core/outcome.ts";
 import { withConnector } from "../../platform/protocols/http/client.ts";
 import type { WorkloadStatus } from "../../failover/status/workload-status.ts";
-import type { KubernetesResponse } from "./api-client.ts";
+import { type KubernetesResponse, resourcePath } from "./api-client.ts";
 import { isBalancerOnlyResource } from "./balancer-only/detect.ts";
 import { reconcileBalancer } from "./balancer-only/reconcile-balancer.ts";
 import { invalidPlanCondition } from "./site/admission.ts";
@@ -33,6 +33,7 @@ import { parsePlanResource } from "./plan-cache.ts";
 import type { PlanMemory, PlanTurn, ReconcileContext } from "./plan-turn.ts";
 import { failingConnector } from "./relay/client.ts";
 import { checkClaimOwner } from "./teams/claim-owner.ts";
+import { certificatePermission } from "./teams/permissions.ts";
 import { sitePlacement } from "./teams/placement.ts";
 import { aggregateStatus } from "../../strategies/status.ts";
 import { type ExternalFindings, withExternalProblems } from "../../failover/status/external-problems.ts";
@@ -64,13 +65,30 @@ export async function reconcilePlan(
   const turn = { cluster, resource, memory, writer: objectWriter(cluster, memory.writes, signal), signal };
   const status = await (isBalancerOnlyResource(resource) ? reconcileBalancer(turn) : reconcileWorkload(turn));
   if (canonicalJson(resource["status"]) === canonicalJson(status)) return turn.writer.overload();
-  const { name, namespace = "default" } = resource.metadata;
-  const response = await cluster.api.apply(
-    { apiVersion: resource.apiVersion, kind: resource.kind, metadata: { name, namespace }, status },
-    signal,
-    { subresource: "status", force: true },
-  );
+  const response = await writeStatus(turn, status);
   return turn.writer.overload() ?? (isSuccess(response) || response.status === 404 ? null : response);
+}
+
+/** A status is evidence of a permission (teams/prior-use.ts), so it must not land on a later plan of the same name. */
+async function writeStatus(
+  { cluster: { api }, resource, signal }: PlanTurn,
+  status: PlanResourceStatus,
+): Promise<KubernetesResponse> {
+  const {
+    apiVersion,
+    kind,
+    metadata: { name, namespace = "default", uid },
+  } = resource;
+  const applyTo = ({ metadata: { resourceVersion = "" } }: KubernetesObject) =>
+    api.apply({ apiVersion, kind, metadata: { name, namespace, resourceVersion }, status }, signal, {
+      subresource: "status",
+      force: true,
+    });
+  const response = await applyTo(resource);
+  if (response.status !== 409) return response;
+  const current = await api.get(resourcePath("RecoveryPlan", namespace, name), signal);
+  const stored = current.body as KubernetesObject;
+  return current.status === 200 && stored.metadata.uid === uid ? await applyTo(stored) : current;
 }
 
 async function reconcileWorkload(turn: PlanTurn): Promise<PlanResourceStatus> {
@@ -170,14 +188,16 @@ async function earlierSite(turn: PlanTurn): Promise<DeployedSite | null> {
     const workload = workloads.get(placementKey(placement));
     const site = workload?.metadata.labels?.[OPERATOR_LABELS.site];
     if (site === undefined) continue;
-    // A team can create such a StatefulSet in its own namespace, so it is trusted only if the host network is permitted.
-    const isOwn = placement.namespace !== cluster.siteNamespace;
-    if (isOwn && (await cluster.checkPermission({ ...resource, spec: {} }, turn.signal)).status !== "True")
-      continue;
-    if ("reason" in (await checkClaimOwner(cluster.api, placement, turn.signal))) continue;
     const plan = runningPlan(workload, pods.get(`${placementKey(placement)}-0`));
-    if (plan?.sites.some(({ name }) => name === site) === true)
-      return { plan, resource, site, placement, version: cluster.version };
+    if (plan?.sites.some(({ name }) => name === site) !== true) continue;
+    // A team can create such a StatefulSet in its own namespace, so the plan in it needs permissions of its own.
+    if (placement.namespace !== cluster.siteNamespace) {
+      const certificate = plan.certificates === undefined ? [] : [certificatePermission(plan.name)];
+      const permitted = await cluster.checkPermission({ ...resource, spec: {} }, turn.signal, certificate);
+      if (permitted.status !== "True") continue;
+    }
+    if ("reason" in (await checkClaimOwner(cluster.api, placement, turn.signal))) continue;
+    return { plan, resource, site, placement, version: cluster.version };
   }
   return null;
 }

@@ -152,6 +152,26 @@ test("the operator presents a certificate only for a plan that was granted one, 
   await waitForCondition(admin, "ledger", "Permitted", "NotPermitted");
 });
 
+test("a StatefulSet in a team's namespace does not make the operator present a certificate", async () => {
+  await using cluster = await startCluster("host-network");
+  const { admin, apply, connection } = cluster;
+  const secured = planResourceNamed("ledger", (spec) => void (spec["certificates"] = "required"));
+  const labels = { "app.kubernetes.io/managed-by": "outlast-operator", "outlast.dev/site": "paris" };
+  const template = {
+    metadata: { annotations: { "outlast.dev/plan": JSON.stringify(secured) } },
+    spec: { volumes: [{ name: "certificates" }] },
+  };
+  await apply("StatefulSet", { name: "outlast-ledger", namespace: "shop", labels }, { spec: { template } });
+  let queries = 0;
+  await using _operator = startOperator(connection, {
+    allow: [],
+    askBalancers: async () => `query ${(queries += 1)}`,
+  });
+  await applyObject(admin, secured);
+  await waitForCondition(admin, "ledger", "Permitted", "NotPermitted");
+  assert.equal(queries, 0);
+});
+
 test("a StatefulSet that a team labels as a site does not take a node from another namespace", async () => {
   await using cluster = await startCluster("host-network");
   const { admin, apply, connection } = cluster;

@@ -9,6 +9,7 @@ import {
 } from "../kubernetes-object.ts";
 import type { PlanTurn } from "../plan-turn.ts";
 import { checkClaimOwner } from "../teams/claim-owner.ts";
+import { keylessFilePermissions } from "../teams/node-identity.ts";
 import { type SitePlacement, sitePlacement } from "../teams/placement.ts";
 import { copySecrets } from "../teams/secret-copies.ts";
 import { findDeclaredSite, findLocalSite, networkChangedCondition, ownershipConflict } from "./admission.ts";
@@ -189,11 +190,23 @@ export async function applyLocalSite(turn: PlanTurn, plan: Plan): Promise<LocalS
   const { metadata } = built.claim;
   const annotations = { ...metadata.annotations, ...owner.annotations, ...overlayAnnotations(plan, site) };
   const objects = { ...built, claim: { ...built.claim, metadata: { ...metadata, annotations } } };
-  const endpoint =
-    node === null ? buildEndpointService(options, podPlan(options, cache.pods.get(`${key}-0`))) : null;
+  const startedPlan = podPlan(options, cache.pods.get(`${key}-0`));
+  const endpoint = node === null ? buildEndpointService(options, startedPlan) : null;
+  async function checkBackupSecret(data: Readonly<Record<string, string>>): Promise<ConditionState | null> {
+    // The running pod gets the new content too.
+    const required = [...new Set([plan, startedPlan])].flatMap((each) =>
+      keylessFilePermissions(each, site, data),
+    );
+    const permitted = await turn.cluster.checkPermission(resource, signal, required);
+    return permitted.status === "True" ? null : permitted;
+  }
   const refusal =
     (node === null
-      ? await copySecrets(api, { resource, placement, workload: objects.workload, ...owner }, signal)
+      ? await copySecrets(
+          api,
+          { resource, placement, workload: objects.workload, checkBackupSecret, ...owner },
+          signal,
+        )
       : null) ??
     (await checkServiceAccount(turn.writer, options)) ??
     (await applySiteObjects(turn, options, objects, endpoint === null ? [] : [endpoint]));

@@ -58,3 +58,31 @@ test("a refused plan stays refused when the teams' role is removed, until it is 
   ] as const)
     assert.equal(await checkWith({ role: ABSENT, namespace })("1", "NotPermitted"), expected);
 });
+
+test("on the host network, only the status of an unchanged plan stands in for the grant of a certificate", async ({
+  signal,
+}) => {
+  async function reasonAfter(last: object, namespace: typeof INSTALLED = allowing("host-network")) {
+    const get = async (path: string) => {
+      assert.doesNotMatch(path, /statefulsets/, "a team can write the StatefulSets of its namespace");
+      return { ...(path.includes("/clusterroles/") ? INSTALLED : namespace), retryAfterMs: null };
+    };
+    const check = permissionCheck(
+      { get },
+      { nowMs: () => 0 },
+      { allow: [], site: null, siteNamespace: "sites" },
+    );
+    const metadata = { name: "shop", namespace: "team", generation: 2 };
+    const status = { conditions: [{ type: "Permitted", observedGeneration: 2, ...last }] };
+    return (
+      await check({ apiVersion: "", kind: "", metadata, spec: { certificates: "required" }, status }, signal)
+    ).reason;
+  }
+  assert.equal(await reasonAfter({}), "NotPermitted");
+  assert.equal(await reasonAfter({}, allowing("host-network,shop,certificate:shop")), "NotPermitted");
+  assert.equal(await reasonAfter({ status: "True", observedGeneration: 1 }), "NotPermitted");
+  assert.equal(await reasonAfter({ status: "True" }), "Permitted");
+  assert.equal(await reasonAfter({ status: "True" }, FAILING), "RecheckFailed");
+  assert.equal(await reasonAfter({ status: "True", observedGeneration: 1 }, FAILING), "NotApplied");
+  assert.equal(await reasonAfter({ status: "Unknown", reason: "RecheckFailed" }), "Permitted");
+});

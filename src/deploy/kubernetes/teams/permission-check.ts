@@ -1,24 +1,31 @@
 // Reads what an administrator has decided: whether teams may write plans, and what each namespace is permitted.
-import * as z from "zod";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { type KubernetesClient, type KubernetesResponse, resourcePath } from "../api-client.ts";
 import { apiErrorCondition } from "../api-errors.ts";
 import type { ConditionState, KubernetesObject } from "../kubernetes-object.ts";
 import { isConfirmedAbsent } from "./confirmed-absent.ts";
 import {
-  ALLOW_ANNOTATION,
+  isGranted,
+  lastPermitted,
   type PlanPermission,
   permittedCondition,
   type RequiredPermission,
   requiredPermissions,
   TEAM_ROLE,
   UNRESTRICTED,
-  wasRefused,
 } from "./permissions.ts";
+import { hasPriorUse, RECHECK_FAILED, wasPermitted } from "./prior-use.ts";
 import { localSitePermissions } from "./site-permissions.ts";
 
-/** Returns the plan's `Permitted` condition. The plan may be applied only if its status is "True". */
-export type PermissionCheck = (resource: KubernetesObject, signal: AbortSignal) => Promise<ConditionState>;
+/**
+ * Returns the plan's `Permitted` condition. The plan may be applied only if its status is "True". `further` lists
+ * permissions that the plan's spec does not show.
+ */
+export type PermissionCheck = (
+  resource: KubernetesObject,
+  signal: AbortSignal,
+  further?: readonly RequiredPermission[],
+) => Promise<ConditionState>;
 
 /** An administrator's change takes effect within this time. */
 const CACHE_MS = 2_000;
@@ -30,8 +37,6 @@ export interface PermissionOptions {
   readonly site: string | null;
   readonly siteNamespace: string;
 }
-
-const loadBalancer = z.object({ spec: z.object({ type: z.literal("LoadBalancer") }) });
 
 export function permissionCheck(
   api: Pick<KubernetesClient, "get">,
@@ -50,31 +55,18 @@ export function permissionCheck(
     return response;
   }
 
-  /** Earlier releases created load balancers without a permission. A team cannot create one in the site namespace. */
-  async function withoutExistingLoadBalancers(
-    required: readonly RequiredPermission[],
-    signal: AbortSignal,
-  ): Promise<readonly RequiredPermission[] | ConditionState> {
-    const remaining: RequiredPermission[] = [];
-    for (const each of required) {
-      if (each.service !== undefined) {
-        const response = await read(resourcePath("Service", siteNamespace, each.service), "", signal);
-        if (response.status !== 200 && response.status !== 404)
-          return apiErrorCondition(`Service ${each.service}`, response);
-        if (loadBalancer.safeParse(response.body).success) continue;
-      }
-      remaining.push(each);
-    }
-    return remaining;
-  }
-
-  return async (resource, signal) => {
+  return async (resource, signal, further = []) => {
     const { namespace = "default", uid, resourceVersion } = resource.metadata;
-    const required = [...requiredPermissions(resource), ...localSitePermissions(resource, site)];
-    const globalCondition = permittedCondition(required, { namespace, granted, annotation: "" });
+    const required = [...requiredPermissions(resource), ...localSitePermissions(resource, site), ...further];
+    const globalCondition = permittedCondition(required, { namespace, granted, annotations: {} });
     if (globalCondition.status === "True") return globalCondition;
     // Otherwise removing the teams' role would start every plan that has been refused.
-    const staysRefused = wasRefused(resource);
+    const staysRefused = lastPermitted(resource)?.reason === "NotPermitted";
+    /** An error of the API server must not erase the last verdict from the status. */
+    const undecided = (problem: ConditionState): ConditionState => ({
+      ...problem,
+      reason: staysRefused ? "NotPermitted" : wasPermitted(resource) ? RECHECK_FAILED : problem.reason,
+    });
     if (!staysRefused) {
       // The role is read after this version of the plan was written, so its absence shows that no team wrote it.
       const role = await read(
@@ -83,17 +75,23 @@ export function permissionCheck(
         signal,
       );
       if (isConfirmedAbsent(role, TEAM_ROLE)) return UNRESTRICTED;
-      if (role.status !== 200) return apiErrorCondition(`ClusterRole ${TEAM_ROLE}`, role);
+      if (role.status !== 200) return undecided(apiErrorCondition(`ClusterRole ${TEAM_ROLE}`, role));
     }
-    const response = await read(resourcePath("Namespace", null, namespace), "", signal);
-    const undecided = (problem: ConditionState) =>
-      staysRefused ? { ...problem, reason: globalCondition.reason } : problem;
+    // A plan in a recreated namespace must not see the grants of its predecessor.
+    const cachedApi = { get: (path: string) => read(path, `${uid}`, signal) };
+    const response = await cachedApi.get(resourcePath("Namespace", null, namespace));
     if (response.status !== 200) return undecided(apiErrorCondition(`Namespace ${namespace}`, response));
-    const annotation = (response.body as KubernetesObject).metadata.annotations?.[ALLOW_ANNOTATION] ?? "";
-    const grants = { namespace, granted, annotation };
-    const condition = permittedCondition(required, grants);
-    if (condition.status === "True") return condition;
-    const remaining = await withoutExistingLoadBalancers(required, signal);
-    return "reason" in remaining ? undecided(remaining) : permittedCondition(remaining, grants);
+    const { annotations = {} } = (response.body as KubernetesObject).metadata;
+    const grants = { namespace, granted, annotations };
+    const remaining: RequiredPermission[] = [];
+    for (const each of required) {
+      const isExempt =
+        each.priorUse !== undefined &&
+        !isGranted(each, grants) &&
+        (await hasPriorUse({ api: cachedApi, siteNamespace }, resource, each.priorUse, signal));
+      if (typeof isExempt !== "boolean") return undecided(isExempt);
+      if (!isExempt) remaining.push(each);
+    }
+    return permittedCondition(remaining, grants);
   };
 }

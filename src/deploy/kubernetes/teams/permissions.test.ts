@@ -52,7 +52,11 @@ test("each setting that reaches beyond the team needs its permission, for all si
 test("the remedy keeps the namespace's other permissions, and names a misspelt one", () => {
   const required = requiredPermissions(resource({}));
   const verdict = (granted: string[], annotation: string) =>
-    permittedCondition(required, { namespace: "team", granted, annotation });
+    permittedCondition(required, {
+      namespace: "team",
+      granted,
+      annotations: { "outlast.dev/allow": annotation },
+    });
   assert.equal(verdict(["host-network"], "").status, "True");
   assert.equal(verdict([], "hooks, host-network").status, "True");
   const { status, message } = verdict([], "hooks,hostNetwork");

@@ -2,6 +2,7 @@
 //
 // A team writes the plan, but the operator runs it with rights that the team lacks. Every setting that could reach the
 // node, or the objects of another team, is therefore listed here.
+import type { Plan } from "../../../core/plan/plan.ts";
 import { isBalancerOnlyResource } from "../balancer-only/detect.ts";
 import {
   type ConditionState,
@@ -9,10 +10,17 @@ import {
   type KubernetesObject,
   OPERATOR_ANNOTATIONS,
 } from "../kubernetes-object.ts";
+import { type PlanCondition, storedConditions } from "../plan-status.ts";
 import { usesPodNetwork } from "./placement.ts";
 
 /** On a Namespace, which a team cannot edit: permissions, separated by commas. */
 export const ALLOW_ANNOTATION = "outlast.dev/allow";
+
+/**
+ * On a Namespace: the names of the plans for which the operator may present its certificate, separated by commas. The
+ * operator chooses the certificate by the plan's name, which any team can take, so --allow cannot grant this.
+ */
+export const CERTIFICATES_ANNOTATION = "outlast.dev/certificates";
 
 /** The ClusterRole that lets teams write plans. Permissions are enforced while it exists, so it cannot be had without them. */
 export const TEAM_ROLE = "outlast-edit";
@@ -33,6 +41,10 @@ export const PLAN_PERMISSIONS = {
     "`imagePullSecrets` and `geographyClaim`, which can name any such object in the site namespace",
   "load-balancer":
     "Creating a Service of type `LoadBalancer`, which `endpointService` is by default. A load balancer that the site already has needs no permission",
+  "node-port":
+    "Creating a Service of type `NodePort`, which opens a port on every node. One that the site already has needs no permission",
+  "node-identity":
+    "An S3 location or a Route 53 provider with neither access keys in a `credentialsFile` nor a `serviceAccountName`, because its client would use the node's cloud identity. A site keeps the destinations with which it is already deployed",
   "service-account:NAME":
     "`serviceAccountName: NAME`, which gives the site's pod and its restores that account's cloud identity",
   "external-dns": "The annotation `outlast.dev/external-dns`, which can publish another team's DNS names",
@@ -48,12 +60,19 @@ export const isPlanPermission = (name: string): name is PlanPermission =>
 export const splitPermissions = (text: string): readonly string[] =>
   text.split(/[\s,]+/).filter((name) => name !== "");
 
+const CERTIFICATE_PREFIX = "certificate:";
+
+/** What shows that a site already uses a setting (prior-use.ts). */
+export type PriorUse =
+  | { readonly kind: "service"; readonly name: string; readonly type: string }
+  | { readonly kind: "plan"; readonly isUsedBy: (deployed: Plan) => boolean };
+
 export interface RequiredPermission {
-  readonly permission: PlanPermission;
+  readonly permission: PlanPermission | `${typeof CERTIFICATE_PREFIX}${string}`;
   /** The setting that requires it. */
   readonly setting: string;
-  /** A Service in the site namespace. If it is a load balancer already, the permission is not needed. */
-  readonly service?: string;
+  /** Present if an earlier release allowed the setting without a permission. */
+  readonly priorUse?: PriorUse;
 }
 
 const KUBERNETES = String.raw`^spec\.kubernetes\.(?:sites\.[^.]+\.)?`;
@@ -76,12 +95,27 @@ function* restrictedSettings(value: unknown, path: string): Generator<RequiredPe
     for (const [key, item] of Object.entries(value)) yield* restrictedSettings(item, `${path}.${key}`);
 }
 
+export const certificatePermission = (plan: string): RequiredPermission => ({
+  permission: `${CERTIFICATE_PREFIX}${plan}`,
+  setting: `spec.certificates, with which the operator presents its certificate for the name ${plan}`,
+});
+
+function certificatePermissions(resource: KubernetesObject): readonly RequiredPermission[] {
+  const { spec, metadata } = resource;
+  if (typeof spec !== "object" || spec === null || !("certificates" in spec)) return [];
+  const required = certificatePermission(metadata.name);
+  // A plan without a workload has always needed the grant.
+  if (isBalancerOnlyResource(resource)) return [required];
+  return [{ ...required, priorUse: { kind: "plan", isUsedBy: (plan) => plan.certificates !== undefined } }];
+}
+
 /** Reads the resource as it was applied, so that an invalid plan has a verdict too. */
 export function requiredPermissions(resource: KubernetesObject): readonly RequiredPermission[] {
   const isBalancerOnly = isBalancerOnlyResource(resource);
+  const certificate = certificatePermissions(resource);
   if (!isBalancerOnly && !usesPodNetwork(resource))
-    return [{ permission: "host-network", setting: "a plan without spec.eastWest" }];
-  const required = [...restrictedSettings(resource["spec"], "spec")];
+    return [{ permission: "host-network", setting: "a plan without spec.eastWest" }, ...certificate];
+  const required = [...restrictedSettings(resource["spec"], "spec"), ...certificate];
   if (isBalancerOnly) required.push({ permission: "balancer", setting: "a plan without spec.workload" });
   const { externalDns } = OPERATOR_ANNOTATIONS;
   if (resource.metadata.annotations?.[externalDns] !== undefined)
@@ -90,12 +124,8 @@ export function requiredPermissions(resource: KubernetesObject): readonly Requir
 }
 
 /** Reads the plan's status, which a team cannot write. */
-export function wasRefused(resource: KubernetesObject): boolean {
-  const { conditions = [] } = (resource["status"] ?? {}) as {
-    readonly conditions?: readonly { readonly type?: string; readonly reason?: string }[];
-  };
-  return conditions.some(({ type, reason }) => type === "Permitted" && reason === "NotPermitted");
-}
+export const lastPermitted = (resource: KubernetesObject): Partial<PlanCondition> | undefined =>
+  storedConditions(resource).find(({ type }) => type === "Permitted");
 
 export const UNRESTRICTED: ConditionState = {
   status: "True",
@@ -103,16 +133,47 @@ export const UNRESTRICTED: ConditionState = {
   message: "self-service for teams is not installed, so whoever may create a plan may use every setting",
 };
 
-/** `granted` has the operator's --allow. `annotation` is that of the plan's namespace. */
+export interface PermissionGrants {
+  readonly namespace: string;
+  /** The operator's --allow. */
+  readonly granted: readonly string[];
+  /** Those of the plan's namespace. */
+  readonly annotations: Readonly<Record<string, string>>;
+}
+
+/** Returns the annotation that grants a permission, and the name to list in it. */
+const grantOf = ({ permission }: RequiredPermission): readonly [annotation: string, name: string] =>
+  permission.startsWith(CERTIFICATE_PREFIX)
+    ? [CERTIFICATES_ANNOTATION, permission.slice(CERTIFICATE_PREFIX.length)]
+    : [ALLOW_ANNOTATION, permission];
+
+export function isGranted(required: RequiredPermission, { granted, annotations }: PermissionGrants): boolean {
+  const [annotation, name] = grantOf(required);
+  return (
+    granted.includes(required.permission) || splitPermissions(annotations[annotation] ?? "").includes(name)
+  );
+}
+
+/** Returns the arguments of `kubectl annotate` that add the missing permissions to the valid ones. */
+const suggestedAnnotations = (
+  missing: readonly RequiredPermission[],
+  { annotations }: PermissionGrants,
+): string =>
+  [...Map.groupBy(missing.map(grantOf), ([annotation]) => annotation)]
+    .map(([annotation, added]) => {
+      const kept = splitPermissions(annotations[annotation] ?? "").filter(
+        (name) => annotation !== ALLOW_ANNOTATION || isPlanPermission(name),
+      );
+      return `${annotation}=${[...new Set([...kept, ...added.map(([, name]) => name)])].join(",")}`;
+    })
+    .join(" ");
+
 export function permittedCondition(
   required: readonly RequiredPermission[],
-  { namespace, granted, annotation }: { namespace: string; granted: readonly string[]; annotation: string },
+  grants: PermissionGrants,
 ): ConditionState {
-  const annotated = splitPermissions(annotation);
-  const names = (list: readonly RequiredPermission[]) => [
-    ...new Set(list.map(({ permission }) => permission)),
-  ];
-  const missing = required.filter(({ permission }) => ![...granted, ...annotated].includes(permission));
+  const annotated = splitPermissions(grants.annotations[ALLOW_ANNOTATION] ?? "");
+  const missing = required.filter((each) => !isGranted(each, grants));
   if (missing.length === 0)
     return {
       status: "True",
@@ -120,10 +181,9 @@ export function permittedCondition(
       message:
         required.length === 0
           ? "the plan needs no permission"
-          : `an administrator permits ${names(required).join(", ")}`,
+          : `an administrator permits ${[...new Set(required.map(({ permission }) => permission))].join(", ")}`,
     };
   const unknownNames = annotated.filter((name) => !isPlanPermission(name));
-  const suggestedAnnotation = [...annotated.filter(isPlanPermission), ...names(missing)].join(",");
   return falseCondition(
     "NotPermitted",
     [
@@ -131,8 +191,11 @@ export function permittedCondition(
       ...(unknownNames.length === 0
         ? []
         : [`The namespace allows ${unknownNames.join(", ")}, which is not a permission`]),
+      ...(missing.some(({ permission }) => permission.startsWith(CERTIFICATE_PREFIX))
+        ? ["A certificate must not be granted if another team's plan has that name"]
+        : []),
       "Running pods are left unchanged",
-      `Change the plan, or ask an administrator to run: kubectl annotate --overwrite namespace ${namespace} ${ALLOW_ANNOTATION}=${suggestedAnnotation}`,
+      `Change the plan, or ask an administrator to run: kubectl annotate --overwrite namespace ${grants.namespace} ${suggestedAnnotations(missing, grants)}`,
     ].join(". "),
   );
 }

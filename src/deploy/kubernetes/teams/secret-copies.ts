@@ -54,12 +54,14 @@ export interface SecretCopyOptions {
   readonly workload: KubernetesObject;
   /** They record whose copies these are (claim-owner.ts). */
   readonly annotations?: Readonly<Record<string, string>>;
+  /** Returns why the pods may not have this content of the backup Secret, or null. */
+  readonly checkBackupSecret: (data: Readonly<Record<string, string>>) => Promise<ConditionState | null>;
 }
 
 /** Returns null if every copy is current. */
 export async function copySecrets(
   api: KubernetesClient,
-  { resource, placement, workload, annotations = {} }: SecretCopyOptions,
+  { resource, placement, workload, annotations = {}, checkBackupSecret }: SecretCopyOptions,
   signal: AbortSignal,
 ): Promise<ConditionState | null> {
   const { name: plan, namespace = "default" } = resource.metadata;
@@ -80,6 +82,8 @@ export async function copySecrets(
       );
     else if (missing.length > 0) problems.push(`Secret ${name} lacks the keys ${missing.join(", ")}`);
     if (problems.length > 0) continue;
+    const refusal = purpose === "backup" ? await checkBackupSecret(data ?? {}) : null;
+    if (refusal !== null) return refusal;
     const current = await api.get(resourcePath("Secret", placement.namespace, copyName), signal);
     const stored = current.status === 200 ? secret.parse(current.body) : null;
     const isAnnotated = Object.entries(annotations).every(

@@ -1,18 +1,23 @@
-// Decides which permissions a plan needs for what it creates in this cluster alone: an identity and load balancers. Pure.
+// Decides which permissions a plan needs for what it creates in this cluster alone: identities and exposed Services. Pure.
 //
 // The other sites' settings do not count, because the same name can be another team's account in this cluster.
 import { siteKubernetes } from "../../../core/plan/kubernetes.ts";
+import { isBalancerOnlyResource } from "../balancer-only/detect.ts";
 import { type KubernetesObject, OPERATOR_ANNOTATIONS } from "../kubernetes-object.ts";
-import { parsePlanResource } from "../plan-cache.ts";
+import { parsePlanResource, parseRoutingResource } from "../plan-cache.ts";
 import { ENDPOINT_SERVICE_SUFFIX, endpointServiceType } from "../site/endpoint-service.ts";
 import { DNS_SERVICE_SUFFIX } from "../site/objects.ts";
+import { nodeIdentityPermissions } from "./node-identity.ts";
 import type { RequiredPermission } from "./permissions.ts";
 import { siteNamespaceName, usesPodNetwork } from "./placement.ts";
+
+const usesHostNetwork = (resource: KubernetesObject): boolean =>
+  !usesPodNetwork(resource) && !isBalancerOnlyResource(resource);
 
 /** On the host network, only the plan's status records which site's address a node has. A team cannot write it. */
 function localSiteName(resource: KubernetesObject, configuredSite: string | null): string {
   const { site } = (resource["status"] ?? {}) as { readonly site?: string };
-  const named = usesPodNetwork(resource) ? resource.metadata.annotations?.[OPERATOR_ANNOTATIONS.site] : site;
+  const named = usesHostNetwork(resource) ? site : resource.metadata.annotations?.[OPERATOR_ANNOTATIONS.site];
   return named ?? configuredSite ?? "";
 }
 
@@ -26,7 +31,9 @@ export function localServiceAccount(
   return siteKubernetes(parsed.plan, localSiteName(resource, configuredSite)).serviceAccountName;
 }
 
-function loadBalancerPermissions(resource: KubernetesObject, site: string): readonly RequiredPermission[] {
+const SERVICE_PERMISSIONS = { LoadBalancer: "load-balancer", NodePort: "node-port" } as const;
+
+function servicePermissions(resource: KubernetesObject, site: string): readonly RequiredPermission[] {
   const parsed = parsePlanResource(resource);
   if (!("plan" in parsed) || !parsed.plan.sites.some(({ name }) => name === site)) return [];
   const { name, namespace = "default" } = resource.metadata;
@@ -34,13 +41,15 @@ function loadBalancerPermissions(resource: KubernetesObject, site: string): read
     ["endpointService", ENDPOINT_SERVICE_SUFFIX, endpointServiceType(parsed.plan, site)],
     ["dnsService", DNS_SERVICE_SUFFIX, siteKubernetes(parsed.plan, site).dnsService?.type],
   ] as const;
-  return services
-    .filter(([, , type]) => type === "LoadBalancer")
-    .map(([key, suffix]) => ({
-      permission: "load-balancer",
-      setting: `the load balancer of spec.kubernetes.${key}`,
-      service: siteNamespaceName(namespace, name) + suffix,
-    }));
+  return services.flatMap(([key, suffix, type]) => {
+    if (type === undefined || type === "ClusterIP") return [];
+    const permission = SERVICE_PERMISSIONS[type];
+    return {
+      permission,
+      setting: `the ${permission.replace("-", " ")} of spec.kubernetes.${key}`,
+      priorUse: { kind: "service", name: siteNamespaceName(namespace, name) + suffix, type },
+    };
+  });
 }
 
 /** A plan on the host network needs none of these, because its pod is privileged. */
@@ -48,7 +57,11 @@ export function localSitePermissions(
   resource: KubernetesObject,
   configuredSite: string | null,
 ): readonly RequiredPermission[] {
-  if (!usesPodNetwork(resource)) return [];
+  if (usesHostNetwork(resource)) return [];
+  const site = localSiteName(resource, configuredSite);
+  const parsed = parseRoutingResource(resource);
+  const nodeIdentity = "plan" in parsed ? nodeIdentityPermissions(parsed.plan, site) : [];
+  if (isBalancerOnlyResource(resource)) return nodeIdentity;
   const account = localServiceAccount(resource, configuredSite);
   const identity = {
     permission: `service-account:${account}`,
@@ -56,6 +69,7 @@ export function localSitePermissions(
   } as const;
   return [
     ...(account === undefined ? [] : [identity]),
-    ...loadBalancerPermissions(resource, localSiteName(resource, configuredSite)),
+    ...nodeIdentity,
+    ...servicePermissions(resource, site),
   ];
 }

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { KubernetesConnection } from "../../../../src/deploy/kubernetes/api-client.ts";
 import { siteNamespaceName } from "../../../../src/deploy/kubernetes/teams/placement.ts";
+import { until } from "../../../support/until.ts";
 import { startOperator } from "../operator-scenarios.ts";
 import { grantNamespace, type RealApiServer, startRealApiServer } from "../real-api-server.ts";
 import { rightsRig, S3_BACKUP, tunnelPlan } from "../rights-rig.ts";
@@ -102,4 +103,75 @@ test("the gateways' NetworkPolicy follows clientNamespaces, and is removed with 
   await admitted(/^\["shop"\]$/);
   await rig.kubectl("delete rplan/closed -n shop");
   await admitted(/^$/);
+});
+
+test("a node port and the node's identity need permissions, but a site keeps what it is deployed with", async () => {
+  const settings = { backup: S3_BACKUP, kubernetes: { dnsService: { type: "NodePort" } } };
+  await allow("load-balancer");
+  {
+    await using _earlier = startOperator(connection, {
+      site: "paris",
+      allow: ["node-port", "node-identity"],
+    });
+    await rig.apply(tunnelPlan("shop", "kept", settings));
+    await applied("kept", /^NoPodYet /);
+  }
+  await using _operator = startOperator(connection, { site: "paris", allow: [], version: "0.3.0" });
+  await rig.waitFor(siteObject("statefulset", "kept"), "{.metadata.annotations}", /0\.3\.0/);
+  const backup = { ...S3_BACKUP, repository: "s3:https://s3.example.test/others" };
+  await rig.apply([
+    ...tunnelPlan("shop", "kept", { ...settings, backup }),
+    ...tunnelPlan("shop", "added", settings),
+  ]);
+  await applied("kept", /^NotPermitted .*others has no credentialsFile.*allow=load-balancer,node-identity$/);
+  await applied("added", /^NotPermitted .*allow=load-balancer,node-identity,node-port$/);
+  await allow("load-balancer,node-identity,node-port");
+  await applied("added", /^NoPodYet /);
+});
+
+test("a credentials file without keys does not get round the permission for the node's identity", async () => {
+  await allow("load-balancer");
+  await using _operator = startOperator(connection, { site: "paris", allow: [] });
+  const secret = (keys: string) => ({
+    apiVersion: "v1",
+    kind: "Secret",
+    metadata: { name: "outlast-keyed-backup", namespace: "shop" },
+    stringData: { password: "secret", keys },
+  });
+  await rig.apply(
+    tunnelPlan("shop", "keyed", { backup: { ...S3_BACKUP, credentialsFile: "/etc/outlast/keys" } }),
+  );
+  await rig.apply([secret("[default]\n")]);
+  await applied("keyed", /^NotPermitted .*keys in the backup Secret has no access keys/);
+  await rig.apply([secret("[default]\naws_access_key_id = id\naws_secret_access_key = key\n")]);
+  await applied("keyed", /^NoPodYet /);
+});
+
+test("a plan does not get the status of a deleted plan of its name", async () => {
+  const [queried, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const verdicts: string[] = [];
+  await using _operator = startOperator(connection, {
+    site: "paris",
+    allow: ["load-balancer"],
+    async askBalancers({ name }) {
+      if (name === "twice") {
+        queried.resolve();
+        await released.promise;
+      }
+      return { problems: [], warnings: [] };
+    },
+    endsAfter: ({ metadata, status }) =>
+      metadata.name === "twice" &&
+      JSON.stringify(status).includes('"reason":"Permitted"') &&
+      verdicts.push(metadata.name) > 0,
+  });
+  using _release = { [Symbol.dispose]: () => released.resolve() };
+  await rig.apply(tunnelPlan("shop", "twice"));
+  await queried.promise;
+  await rig.kubectl("delete rplan/twice -n shop");
+  await rig.apply(tunnelPlan("shop", "twice", { certificates: "required" }));
+  await applied("twice", /^NotPermitted /);
+  released.resolve();
+  await until("the first plan's status is sent", 60_000, async () => verdicts.length > 0);
+  await applied("twice", /^NotPermitted /);
 });
