@@ -9,6 +9,7 @@ import { type KubernetesObject, POD_ROLES } from "../../src/deploy/kubernetes/ku
 import { plainOperatorManifests } from "../../src/deploy/kubernetes/manifests/operator-manifests.ts";
 import { clusterSetManifests } from "../../src/deploy/kubernetes/multicluster/manifests.ts";
 import { parsePlanResource } from "../../src/deploy/kubernetes/plan-cache.ts";
+import { buildTurnPermit } from "../../src/deploy/kubernetes/site/drains/turn-permit.ts";
 import { buildGateways } from "../../src/deploy/kubernetes/site/gateways.ts";
 import { buildSiteObjects } from "../../src/deploy/kubernetes/site/objects.ts";
 import { SITE_NAMESPACE, sitePlacement } from "../../src/deploy/kubernetes/teams/placement.ts";
@@ -174,6 +175,12 @@ function operatorPods(): readonly DescribedPod[] {
       title: "DNS server of a plan without a workload",
       where: "In the plan's namespace.",
       workload: exampleBalancer(),
+      reasons: {},
+    },
+    {
+      title: "Drain permit",
+      where: "A Job beside the site's pod, during a drain. Its pod is never scheduled.",
+      workload: buildTurnPermit(tunnelled, { image: "", nowMs: 0, untilMs: 0 }),
       reasons: {},
     },
     {
