@@ -283,7 +283,10 @@ const OFFERED: ConditionReasons = {
     ["NoAddressYet GatewayMissing AddressRefused", "No usable address; set `outlast.dev/addresses`"],
     ["NameMissing NameRefused OutsideZone", "The name is missing, invalid or outside the zone"],
     ["NameOfPlan NameTaken", "The plan or an older object uses the name"],
-    ["BackendMissing", "None of the backend Services exists, so the application is not ready"],
+    ["BackendMissing", "A backend Service does not exist, so the application is not ready"],
+    ["AddressUnreachable", "No other site can connect to the application's probe port, so it is not ready"],
+    ["AddressNotProbed", "Unknown: no other site has reported a probe, or one round of probes has failed"],
+    ["ProbePortRefused", "`outlast.dev/probe-port` is not a port number"],
     ["RouteNotAccepted", "A Gateway rejects the HTTPRoute; the message has the Gateway's reason"],
     [
       "RefsNotResolved GatewayNotProgrammed",
@@ -302,7 +305,7 @@ const OFFERED: ConditionReasons = {
 const APPLICATIONS_READY: ConditionReasons = {
   title: "ApplicationsReady",
   introduction:
-    "In a cluster that advertises an application: whether the names of the plan's applications lead only to clusters where they are ready. The operator queries the DNS servers of all sites. An application is ready if it has an address and one of its backend Services has a ready endpoint. An HTTPRoute also needs a Gateway that serves it.",
+    "In a cluster that advertises an application: whether the names of the plan's applications lead only to clusters where they are ready. The operator queries the DNS servers of all sites. An application is ready if it has an address and each Service behind its name has a ready endpoint. An HTTPRoute also needs a Gateway that serves it.",
   rows: [
     [
       "ApplicationsReady",

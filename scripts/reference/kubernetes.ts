@@ -154,13 +154,20 @@ const annotations = (): string[] => [
         "IP addresses, or one host name (CNAME)",
         "Those in the object's status, or its Gateways'",
       ],
+      [
+        code(OPERATOR_ANNOTATIONS.probePort),
+        "The TCP port on which the other sites probe those addresses",
+        "No probes",
+      ],
     ],
   ),
 ];
 
 const routing = (): string[] => [
   "## Application routing",
-  "The DNS servers prefer clusters that can commit, then those that are reachable, then those where the application has a ready endpoint. `spec.balancer.policy` breaks ties. The first two criteria come from [Outlast gateways](../how-to/route-clients.md); without a gateway, the policy alone decides and answers have TTL 0. In a plan without a workload, they come from the DNS servers' own checks, and a cluster that fails a [commit check](../how-to/kubernetes-balancer.md#add-the-commit-check) is left out.",
+  "The DNS servers prefer clusters that can commit, then those that are reachable, then those where the application is ready, then those where some of its Services are. `spec.balancer.policy` breaks ties. The first two criteria come from [Outlast gateways](../how-to/route-clients.md); without a gateway, the policy alone decides and answers have TTL 0. In a plan without a workload, they come from the DNS servers' own checks, and a cluster that fails a [commit check](../how-to/kubernetes-balancer.md#add-the-commit-check) is left out.",
+  "A name is ready if every Service that gets some of its requests has a ready endpoint. In an Ingress, those are the backends of the name's rules, or of all rules if none has the name, and the default backend unless one of these rules has the prefix `/`. In an HTTPRoute, they are all backends whose weight is not 0.",
+  "With `outlast.dev/probe-port`, the operator has the other sites' DNS servers connect to the application's addresses, with 3 s between rounds. If none of them reaches any address in two rounds, the application is not ready until one does, or the operator restarts. The probe is a TCP handshake, and covers up to 256 addresses of a cluster.",
   "A cluster's last published addresses stay in effect while its operator is down. `outlast route -f plan.yaml` shows their age, and `GET /v1/names` on port 7500 explains each answer. An application that loses its address keeps the previous one, marked not ready, until the operator restarts. To withdraw a name, remove the annotations.",
   "An HTTPRoute is advertised once a Gateway reports it as `Accepted`, and only at the Gateways that do. It is not ready while its `ResolvedRefs` or the Gateway's `Programmed` is false; with `outlast.dev/addresses`, the reason `AddressNotAssigned` is ignored. A route that is rejected later is treated like an application that loses its address. An edit that the controller has not confirmed yet moves no clients.",
   "Problems appear as events on the object and in the plan's `Offered` condition. If a name leads to a cluster where its application is not ready, the condition `ApplicationsReady` is false.",

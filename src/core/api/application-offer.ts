@@ -20,6 +20,8 @@ const applicationList = (addresses: z.ZodArray<z.ZodString>) =>
         hostname: z.string().refine(isValidDnsName, { error: "not a valid host name" }),
         addresses: addresses.min(1).max(OFFER_ADDRESSES_MAX),
         ready: z.boolean(),
+        partlyReady: z.boolean().optional(),
+        probePort: z.int().min(1).max(65_535).optional(),
       }),
     )
     .max(OFFER_APPLICATIONS_MAX);
@@ -38,6 +40,12 @@ export const applicationOfferSchema = z.object({
   ).optional(),
 });
 export type EncodedOffer = z.infer<typeof applicationOfferSchema>;
+
+/** A DNS server's probes of one site's applications. `problem` is null if one of the addresses accepts a connection. */
+export const applicationProbesSchema = z.object({
+  probes: z.array(z.object({ hostname: z.string(), problem: z.string().nullable() })),
+});
+export type ApplicationProbes = z.infer<typeof applicationProbesSchema>;
 
 export function encodeOffer({ applications, ...sender }: ApplicationOffer): EncodedOffer {
   const extendedApplications = applications

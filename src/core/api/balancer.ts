@@ -181,6 +181,11 @@ export const BALANCER_ROUTES = {
     path: "/v1/offers",
     summary: "Submit the applications and host names that a site's cluster serves",
   },
+  offerProbes: {
+    method: "GET",
+    path: "/v1/offers/probes",
+    summary: "Probe the addresses of the applications that one site's cluster has submitted",
+  },
   names: {
     method: "GET",
     path: "/v1/names",

@@ -10,6 +10,10 @@ export interface OfferedApplication {
   readonly addresses: readonly string[];
   /** As reported by the application's cluster. */
   readonly ready: boolean;
+  /** Set if it is not ready, but some of its backends are. */
+  readonly partlyReady?: boolean | undefined;
+  /** The TCP port on which the other sites' DNS servers probe the addresses. */
+  readonly probePort?: number | undefined;
 }
 
 /** All applications of one site. Each offer replaces the previous one entirely. */

@@ -6,7 +6,11 @@ import {
   type DnsNamesResponse,
   dnsNamesResponseSchema,
 } from "../../core/api/balancer.ts";
-import { encodeOffer } from "../../core/api/application-offer.ts";
+import {
+  type ApplicationProbes,
+  applicationProbesSchema,
+  encodeOffer,
+} from "../../core/api/application-offer.ts";
 import { siteAddress } from "../../core/plan/site-address.ts";
 import type { ApplicationOffer } from "../../core/routing/application-offer.ts";
 import { type RoutingPlan, PORTS } from "../../core/plan/plan.ts";
@@ -26,6 +30,22 @@ export async function fetchDnsAnswers(
     const { status, body } = await requestJson(urlOf(plan, site, BALANCER_ROUTES.names.path), signal);
     const { data } = dnsNamesResponseSchema.safeParse(body);
     return data?.names ?? `HTTP ${status}`;
+  } catch (cause) {
+    return signal.aborted ? "timed out" : requestErrorMessage(cause);
+  }
+}
+
+/** Has the DNS server of `prober` probe the applications of `site`. Returns its results, or an error message. */
+export async function fetchApplicationProbes(
+  plan: RoutingPlan,
+  { prober, site }: { readonly prober: string; readonly site: string },
+  signal: AbortSignal,
+): Promise<ApplicationProbes | string> {
+  try {
+    const path = `${BALANCER_ROUTES.offerProbes.path}?site=${encodeURIComponent(site)}`;
+    const { status, body } = await requestJson(urlOf(plan, prober, path), signal);
+    if (status === 404) return "it runs an earlier release";
+    return applicationProbesSchema.safeParse(body).data ?? `HTTP ${status}`;
   } catch (cause) {
     return signal.aborted ? "timed out" : requestErrorMessage(cause);
   }

@@ -86,6 +86,8 @@ export const OPERATOR_ANNOTATIONS = {
   dependsOn: "outlast.dev/depends-on",
   /** On the same kinds: the addresses that clients connect to, overriding those in the status. */
   addresses: "outlast.dev/addresses",
+  /** On the same kinds: the TCP port on which the other sites probe those addresses. */
+  probePort: "outlast.dev/probe-port",
 } as const;
 
 export const unknownCondition = (reason: string, message: string): ConditionState => ({

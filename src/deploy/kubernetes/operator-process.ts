@@ -18,7 +18,7 @@ import { logStarted, startLog } from "../../platform/runtime/log.ts";
 import { outlastVersion } from "../../platform/runtime/version.ts";
 import { withTimeout } from "../../platform/runtime/with-timeout.ts";
 import { type ApiServerAccess, connectToApiServer } from "./api-access.ts";
-import { fetchDnsAnswers, sendOffer } from "./dns-server-client.ts";
+import { fetchApplicationProbes, fetchDnsAnswers, sendOffer } from "./dns-server-client.ts";
 import { runOperator } from "./operator.ts";
 import { queryBackupExporter } from "./site/checks/backup-exporter.ts";
 import { queryClockOffsets } from "./site/drains/clock-offsets.ts";
@@ -107,6 +107,8 @@ export async function runOperatorProcess(
           ),
         sendOffer: (plan, targetSite, offer, requestSignal) =>
           asPlan(plan, () => sendOffer(plan, targetSite, offer, requestSignal)),
+        queryProbes: (plan, sites, requestSignal) =>
+          asPlan(plan, () => fetchApplicationProbes(plan, sites, requestSignal)),
         queryNames: (plan, targetSite, requestSignal) =>
           asPlan(plan, () => fetchDnsAnswers(plan, targetSite, requestSignal)),
       },

@@ -14,6 +14,7 @@ import { CRD_GROUP } from "./manifests/crd.ts";
 import { type TrafficController, startTrafficController } from "./traffic/traffic-controller.ts";
 import type { QueryRoutedNames } from "./traffic/dns-publisher.ts";
 import type { SendOffer } from "./traffic/offer-sender.ts";
+import type { QueryApplicationProbes } from "./traffic/reachability-monitor.ts";
 import type { PlanMemory, ReconcileContext } from "./plan-turn.ts";
 import { newPlanMemory, queryWorkloadStatus, reachSites, reconcilePlan } from "./reconcile.ts";
 import { startBudgetOpener } from "./site/drains/budget-opener.ts";
@@ -39,6 +40,8 @@ export interface OperatorOptions
   readonly sendOffer: SendOffer;
   /** Fetches the current answers of one site's DNS server. */
   readonly queryNames: QueryRoutedNames;
+  /** Has one site's DNS server probe this cluster's applications. */
+  readonly queryProbes: QueryApplicationProbes;
   readonly clock: Clock;
   /**
    * The interval between turns of an unchanged plan. The default is 10 s. It is lengthened for many plans (by default,
@@ -151,6 +154,8 @@ export async function runOperator(given: OperatorOptions, signal: AbortSignal): 
       reachSites(plan, states.get(key)?.memory, () =>
         options.sendOffer(plan, site, offer, requestSignal, key),
       ),
+    queryProbes: (plan, sites, requestSignal, key) =>
+      reachSites(plan, states.get(key)?.memory, () => options.queryProbes(plan, sites, requestSignal, key)),
     queryNames: (plan, site, requestSignal, key) =>
       reachSites(plan, states.get(key)?.memory, () => options.queryNames(plan, site, requestSignal, key)),
   });

@@ -9,7 +9,11 @@ import {
   reachabilityRowSchema,
 } from "../../core/api/balancer.ts";
 import { formatMetrics, METRICS_CONTENT_TYPE, type MetricSample } from "../../core/api/metrics-text.ts";
-import { applicationOfferSchema as offerSchema, decodeOffer } from "../../core/api/application-offer.ts";
+import {
+  type ApplicationProbes,
+  applicationOfferSchema as offerSchema,
+  decodeOffer,
+} from "../../core/api/application-offer.ts";
 import {
   type ExplainQuery,
   explainQuerySchema,
@@ -49,6 +53,7 @@ export interface BalancerApiOptions {
   readonly names: {
     /** Returns whether the offer was accepted. */
     readonly onOffer: (offer: ApplicationOffer) => boolean;
+    readonly probe: (site: string) => Promise<ApplicationProbes>;
     readonly list: () => DnsNamesResponse;
     /** Returns a message instead if the query cannot be explained. */
     readonly explain: (query: ExplainQuery) => RouteExplanation | string;
@@ -140,6 +145,16 @@ export async function startBalancerApi(options: BalancerApiOptions): Promise<Bal
             "the list of applications is older than the last one, or its site is not in the plan",
             "if this persists, check that all sites use the same plan",
           );
+    },
+  });
+  server.route({
+    ...routeOptionsOf(BALANCER_ROUTES.offerProbes),
+    handler: (request, reply) => {
+      if (names === null) return notDnsServer(reply);
+      const { data, error } = probeRequestSchema.safeParse(request.query);
+      return error === undefined
+        ? names.probe(data.site)
+        : refuseBody(reply, "BAD_REQUEST", error, "send ?site=NAME");
     },
   });
   server.route({

@@ -30,6 +30,7 @@ import {
 } from "./dns/uncacheable-regions.ts";
 import { routeStore } from "./routing/route-store.ts";
 import { listRoutedNames } from "./dns/list-names.ts";
+import { applicationProber } from "./health/application-prober.ts";
 import { openOfferStore } from "./offer-store.ts";
 import { eligibleSites } from "./routing/policy.ts";
 import { startRouteTracker } from "./routing/route-tracker.ts";
@@ -265,6 +266,7 @@ export async function startDnsBalancer(options: DnsBalancerOptions): Promise<Dns
         void offers.save();
         return true;
       },
+      probe: applicationProber(() => offers.applications()),
       list: () => listRoutedNames(zone),
       explain: (query) => {
         decide(); // A report may have gone stale since the last decision.

@@ -11,7 +11,7 @@ import {
   type ResourceKind,
   resourcePath,
 } from "../../../src/deploy/kubernetes/api-client.ts";
-import { fetchDnsAnswers } from "../../../src/deploy/kubernetes/dns-server-client.ts";
+import { fetchApplicationProbes, fetchDnsAnswers } from "../../../src/deploy/kubernetes/dns-server-client.ts";
 import type { KubernetesObject } from "../../../src/deploy/kubernetes/kubernetes-object.ts";
 import { type OperatorOptions, runOperator } from "../../../src/deploy/kubernetes/operator.ts";
 import { SITE_NAMESPACE } from "../../../src/deploy/kubernetes/teams/placement.ts";
@@ -90,6 +90,7 @@ export function startOperator(
       queryBalancers: more.askBalancers ?? (async () => ({ problems: [], warnings: [] })),
       queryBalancerOnly: more.queryBalancerOnly ?? (async () => "no DNS server runs in this test"),
       sendOffer: more.sendOffer ?? (async () => null),
+      queryProbes: fetchApplicationProbes,
       queryNames: fetchDnsAnswers,
       resyncMs: 200,
     },

@@ -187,3 +187,41 @@ test("external-dns gets no delegation until the DNS server's load balancer has t
   await assign("192.0.2.53");
   await waitForCondition(admin, "ledger", "Published", "NotReadYet");
 });
+
+test("clients leave an application whose own address no other site reaches, and return with it", async () => {
+  await using cluster = await startCluster();
+  const { admin } = cluster;
+  const [hostname, address, port] = [hostnameInZone("probed"), siteAddress(trafficPlan, "paris"), 18_080];
+  await using names = await startTestDnsBalancer("frankfurt");
+  names.able("paris", "frankfurt");
+  const other = { hostname, addresses: [siteAddress(trafficPlan, "frankfurt")], ready: true };
+  await sendOffer(
+    trafficPlan,
+    "frankfurt",
+    { ...offerOf(), site: "frankfurt", applications: [other] },
+    AbortSignal.timeout(10_000),
+  );
+  await addNode(admin, "node-1", address);
+  await applyObject(admin, ledgerPlanResource());
+  const annotations = {
+    "outlast.dev/hostname": hostname,
+    "outlast.dev/addresses": address,
+    "outlast.dev/probe-port": String(port),
+  };
+  await applyObject(admin, {
+    apiVersion: "v1",
+    kind: "Service",
+    metadata: { name: "probed", namespace: "shop", annotations },
+  });
+  await using _operator = startOperator(cluster.connection, {
+    sendOffer: async (plan, site, offer, signal) =>
+      site === "frankfurt" ? await sendOffer(plan, site, offer, signal) : null,
+  });
+  const { message } = await waitForCondition(admin, "ledger", "Offered", "AddressUnreachable");
+  assert.match(message, /frankfurt: connection refused/);
+  await waitForDnsAnswers(names, hostname, other.addresses);
+  await using application = createServer();
+  await once(application.listen(port, address), "listening");
+  await waitForCondition(admin, "ledger", "Offered", "Offered");
+  await until("clients return", 10_000, async () => (await names.addresses(hostname)).includes(address));
+});

@@ -21,8 +21,18 @@ export interface AnnotatedObject {
   readonly addresses: readonly string[];
   /** Empty unless the object is an HTTPRoute. */
   readonly parents: readonly RouteParent[];
-  /** The "namespace/name" of each backend Service. */
-  readonly backends: readonly string[];
+  readonly backends: readonly Backend[];
+  /** The annotation's text, or null if the addresses are not probed. */
+  readonly probePort: string | null;
+}
+
+export interface Backend {
+  /** The "namespace/name" of a Service, or null for a backend whose readiness is not known, such as a redirect. */
+  readonly service: string | null;
+  /** The host of an Ingress's rule, which may be a wildcard. */
+  readonly host?: string | undefined;
+  /** In an Ingress: "root" has the prefix "/", and "default" gets the requests that no rule matches. */
+  readonly kind?: "root" | "default";
 }
 
 /** A condition that a Gateway's controller has written. */
@@ -77,11 +87,15 @@ type KindFields = Pick<AnnotatedObject, "addresses" | "parents" | "backends"> & 
 };
 
 function serviceFields(object: KubernetesObject, namespace: string): KindFields {
-  const backends = [`${namespace}/${object.metadata.name}`];
+  const backends = [{ service: `${namespace}/${object.metadata.name}` }];
   return { hosts: [], addresses: addressesOf(object), parents: [], backends };
 }
 
-const backend = z.object({ service: z.object({ name: z.string() }).optional() });
+const backend = z.object({
+  service: z
+    .object({ name: z.string(), port: z.object({ name: z.string().optional() }).optional() })
+    .optional(),
+});
 const ingress = z.object({
   spec: z.object({
     defaultBackend: backend.optional(),
@@ -89,7 +103,13 @@ const ingress = z.object({
       .array(
         z.object({
           host: z.string().optional(),
-          http: z.object({ paths: z.array(z.object({ backend })) }).optional(),
+          http: z
+            .object({
+              paths: z.array(
+                z.object({ backend, path: z.string().default("/"), pathType: z.string().optional() }),
+              ),
+            })
+            .optional(),
         }),
       )
       .default([]),
@@ -98,17 +118,24 @@ const ingress = z.object({
 
 function ingressFields(object: KubernetesObject, namespace: string): KindFields {
   const { rules, defaultBackend } = ingress.parse(object).spec;
-  const backends = [
-    defaultBackend,
-    ...rules.flatMap(({ http }) => http?.paths.map((path) => path.backend) ?? []),
-  ];
+  // The AWS Load Balancer Controller writes its actions as Services that do not exist.
+  const serviceOf = ({ service }: z.infer<typeof backend>) =>
+    service === undefined || service.port?.name === "use-annotation" ? null : `${namespace}/${service.name}`;
+  const backends = rules.flatMap(({ host, http }) =>
+    (http?.paths ?? []).map(
+      (each): Backend => ({
+        service: serviceOf(each.backend),
+        host,
+        ...(["/", "/*"].includes(each.path) && each.pathType !== "Exact" && { kind: "root" }),
+      }),
+    ),
+  );
+  if (defaultBackend !== undefined) backends.push({ service: serviceOf(defaultBackend), kind: "default" });
   return {
     hosts: rules.flatMap(({ host }) => host ?? []),
     addresses: addressesOf(object),
     parents: [],
-    backends: backends.flatMap((each) =>
-      each?.service === undefined ? [] : `${namespace}/${each.service.name}`,
-    ),
+    backends,
   };
 }
 
@@ -118,6 +145,7 @@ const reference = z.object({
   name: z.string(),
   sectionName: z.string().optional(),
   port: z.number().optional(),
+  weight: z.number().optional(),
 });
 type Reference = z.infer<typeof reference>;
 
@@ -191,8 +219,8 @@ function routeFields(object: KubernetesObject, namespace: string): KindFields {
     }),
     backends: spec.rules
       .flatMap(({ backendRefs }) => backendRefs)
-      .filter(({ kind = "Service" }) => kind === "Service")
-      .map(keyOf),
+      .filter(({ kind = "Service", weight }) => kind === "Service" && weight !== 0)
+      .map((each) => ({ service: keyOf(each) })),
   };
 }
 
@@ -221,6 +249,7 @@ export function summarizeAnnotatedObject(object: KubernetesObject): AnnotatedObj
     hostnames: [...new Set((names ?? hosts).map((each) => each.toLowerCase().replace(/\.$/, "")))],
     dependsOn,
     annotatedAddresses: splitList(annotations[OPERATOR_ANNOTATIONS.addresses]),
+    probePort: annotations[OPERATOR_ANNOTATIONS.probePort] ?? null,
     ...kindFields,
   };
 }

@@ -53,6 +53,7 @@ const offersFor = (specs: readonly ObjectSpec[], more: Partial<ClusterTrafficSta
     services: new Set(["web", "young", "old"].map((name) => `shop/${name}`)),
     plans: new Map([["shop/ledger", localPlan]]),
     addresses: new Map(),
+    reachability: () => assert.fail("nothing is probed"),
     ...more,
   });
 const reasons = (...of: Parameters<typeof offersFor>) =>
@@ -277,4 +278,38 @@ test("an object in another namespace cannot take a host name away", () => {
   ]);
   const { offers } = offersFor([], { objects: [own, older], plans });
   assert.deepEqual(offers.get("shop/ledger"), [{ hostname: WEB, addresses: ["192.0.2.80"], ready: true }]);
+});
+
+test("a name is ready only if every Service that gets some of its requests is", () => {
+  const to = (name: string, path = "/", port = {}) => ({ path, backend: { service: { name, port } } });
+  const rule = (host: string, ...paths: readonly object[]) => ({ host, http: { paths } });
+  const defaultBackend = to("old").backend;
+  for (const [spec, expected] of [
+    [{ rules: [rule(WEB, to("web"), to("old", "/api"))] }, "partly"],
+    [{ rules: [rule(WEB, to("web"), to("absent", "/api"))] }, "partly"],
+    [{ rules: [rule(WEB, to("old")), rule(`blog.${ZONE}`, to("web"))] }, false],
+    [{ rules: [rule(WEB, to("web")), rule(`*.${ZONE}`, to("old"))] }, true],
+    [{ rules: [rule(`blog.${ZONE}`, to("web")), rule(`*.${ZONE}`, to("old"))] }, false],
+    [{ rules: [rule("www.example.org", to("old"))] }, false],
+    [{ defaultBackend, rules: [rule(WEB, to("web"))] }, true],
+    [{ defaultBackend, rules: [rule(WEB, to("web", "/api"))] }, "partly"],
+    [{ rules: [rule(WEB, to("web"), to("redirect", "/old", { name: "use-annotation" }))] }, true],
+  ] as const) {
+    const slices = [{ service: "shop/old", ready: false }];
+    const { offers } = offersFor([{ kind: "Ingress", hostname: WEB, ip: "192.0.2.80", spec }], { slices });
+    const offered = offers.get("shop/ledger")?.[0];
+    assert.equal(offered?.partlyReady === true ? "partly" : offered?.ready, expected, JSON.stringify(spec));
+  }
+  const spec = { rules: [{ backendRefs: [{ name: "web" }, { name: "old", weight: 0 }] }] };
+  assert.deepEqual(object({ kind: "HTTPRoute", hostname: WEB, spec }).backends, [{ service: "shop/web" }]);
+});
+
+test("an invalid probe port is reported, and moves no clients", () => {
+  for (const probePort of ["", "0", "https", "65536"]) {
+    const { offers, conditions } = offersFor([], {
+      objects: [{ ...object({ hostname: WEB, ip: "192.0.2.80" }), probePort }],
+    });
+    assert.equal(conditions[0]?.condition.reason, "ProbePortRefused");
+    assert.deepEqual(offers.get("shop/ledger"), [{ hostname: WEB, addresses: ["192.0.2.80"], ready: true }]);
+  }
 });

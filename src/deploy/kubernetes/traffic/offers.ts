@@ -13,6 +13,8 @@ import { canonicalAddress } from "../../../platform/protocols/ip-address.ts";
 import type { RoutingPlan } from "../../../core/plan/plan.ts";
 import { OPERATOR_ANNOTATIONS, type ConditionState, falseCondition } from "../kubernetes-object.ts";
 import { type AnnotatedObject, type GatewaySummary, type EndpointSliceSummary } from "./object-summaries.ts";
+import { assessBackends, type ServiceState } from "./backend-readiness.ts";
+import type { Reachability } from "./reachability.ts";
 import { assessRoute, combineProblems } from "./route-acceptance.ts";
 
 /** A plan and this cluster's site in it. `site` is null if the cluster is not a site, or if that is unknown. */
@@ -31,6 +33,7 @@ export interface ClusterTrafficState {
   readonly plans: ReadonlyMap<string, LocalPlan | null>;
   /** The addresses from the previous `ClusterOffers`. */
   readonly addresses: ClusterOffers["addresses"];
+  readonly reachability: (plan: string, hostname: string) => Reachability;
 }
 
 export interface ObjectCondition {
@@ -56,6 +59,9 @@ export function computeOffers(cluster: ClusterTrafficState): ClusterOffers {
   const { objects, gateways, slices, services, plans, addresses: lastAddresses } = cluster;
   const ready = new Map<string, boolean>();
   for (const each of slices) ready.set(each.service, each.ready || ready.get(each.service) === true);
+  // A Service without a selector has no managed endpoints, so it counts as ready.
+  const stateOf = (service: string): ServiceState =>
+    !services.has(service) ? "missing" : ready.get(service) === false ? "unready" : "ready";
   const plansIn = Map.groupBy(plans.keys(), (key) => key.slice(0, key.indexOf("/")));
   /** Keyed by "namespace/hostname", so that no namespace can take a name away from another. */
   const holders = new Map<string, AnnotatedObject>();
@@ -100,21 +106,14 @@ export function computeOffers(cluster: ClusterTrafficState): ClusterOffers {
         ),
       );
     if ("reason" in currentAddresses) problems.push(currentAddresses);
-    const backends = object.backends.filter((each) => services.has(each));
-    if (object.backends.length > 0 && backends.length === 0)
-      problems.push(
-        falseCondition(
-          "BackendMissing",
-          `Service ${[...new Set(object.backends)].join(", ")} does not exist, so the application is advertised as not ready`,
-        ),
-      );
-    problems.push(...route.problems);
-    // A Service without a selector has no managed endpoints, so it counts as ready.
-    const isReady =
-      !isGone &&
-      route.isServing &&
-      (object.backends.length === 0 || backends.some((each) => ready.get(each) !== false));
-    for (const hostname of object.hostnames) {
+    const probePort = parseProbePort(object.probePort);
+    if (typeof probePort === "object") problems.push(probePort);
+    const byHostname = object.hostnames.map((hostname) => ({
+      hostname,
+      ...assessBackends(hostname, object.backends, stateOf),
+    }));
+    problems.push(...byHostname.flatMap(({ problem }) => problem ?? []), ...route.problems);
+    for (const { hostname, ready: readyBackends } of byHostname) {
       const nameKey = `${object.namespace}/${hostname}`;
       const nameProblem = hostnameProblem(object, plan, hostname, rule(hostname), holders.get(nameKey));
       if (nameProblem !== null) problems.push(nameProblem);
@@ -130,7 +129,19 @@ export function computeOffers(cluster: ClusterTrafficState): ClusterOffers {
         );
         break;
       }
-      applications.push({ hostname, addresses, ready: isReady });
+      const isProbed = typeof probePort === "number";
+      // A load balancer without pods refuses connections, which is no fault in an idle standby cluster.
+      const unreached =
+        isProbed && readyBackends !== "none" ? cluster.reachability(key, hostname).problem : null;
+      if (unreached !== null) problems.push(unreached);
+      const isServing = !isGone && route.isServing && unreached?.status !== "False";
+      applications.push({
+        hostname,
+        addresses,
+        ready: isServing && readyBackends === "all",
+        ...(isServing && readyBackends === "some" && { partlyReady: true }),
+        ...(isProbed && { probePort }),
+      });
     }
     const condition: ConditionState = combineProblems(problems) ?? {
       status: "True",
@@ -144,6 +155,16 @@ export function computeOffers(cluster: ClusterTrafficState): ClusterOffers {
     conditions: objects.flatMap((object) => conditions.get(object) ?? []),
     addresses: addressesNow,
   };
+}
+
+function parseProbePort(text: string | null): number | undefined | ConditionState {
+  if (text === null) return undefined;
+  return /^[1-9]\d*$/.test(text) && Number(text) <= 65_535
+    ? Number(text)
+    : falseCondition(
+        "ProbePortRefused",
+        `${OPERATOR_ANNOTATIONS.probePort} must be a TCP port from 1 to 65535`,
+      );
 }
 
 const compare = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);

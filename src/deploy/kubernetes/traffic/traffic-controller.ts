@@ -26,6 +26,7 @@ import { passScheduler } from "./pass-scheduler.ts";
 import { type QueryRoutedNames, type DnsPublication, startDnsEndpointPublisher } from "./dns-publisher.ts";
 import { startOfferSender, type SendOffer } from "./offer-sender.ts";
 import { offeredCondition } from "./offered-condition.ts";
+import { type QueryApplicationProbes, startReachabilityMonitor } from "./reachability-monitor.ts";
 
 export interface TrafficControllerOptions {
   readonly api: KubernetesClient;
@@ -35,6 +36,7 @@ export interface TrafficControllerOptions {
   readonly siteNamespace: string;
   readonly sendOffer: SendOffer;
   readonly queryNames: QueryRoutedNames;
+  readonly queryProbes: QueryApplicationProbes;
   readonly plans: Informer;
   readonly nodes: NodesByAddress;
   readonly permitted: PermissionCheck;
@@ -101,6 +103,14 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
   let unsyncedReason: ConditionState | null = null;
   /** The last addresses of each application, keyed by UID. */
   let addresses: ClusterOffers["addresses"] = new Map();
+  const monitor = startReachabilityMonitor({
+    ...options,
+    offers: () =>
+      [...lastGoodPlans].flatMap(([key, { plan, site }]) =>
+        site === null ? [] : { key, plan, site, applications: offers.get(key) ?? [] },
+      ),
+    onChange: schedulePass,
+  });
 
   function forgetPlan(key: string): void {
     lastGoodPlans.delete(key);
@@ -167,6 +177,7 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
       slices: [...slices.objects.values()],
       plans: localPlans,
       addresses,
+      reachability: monitor.reachability,
     });
     ({ addresses, offers } = computed);
     events.record(computed.conditions);
@@ -237,7 +248,7 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
         [services, ...routes, gateways, slices].map((informer) => informer[Symbol.asyncDispose]()),
       );
       await running;
-      await Promise.all([offerSender, publisher, events].map((each) => each[Symbol.asyncDispose]()));
+      await Promise.all([monitor, offerSender, publisher, events].map((each) => each[Symbol.asyncDispose]()));
     },
   };
 }

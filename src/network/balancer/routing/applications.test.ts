@@ -47,6 +47,13 @@ const cases: readonly [
     false,
   ],
   [
+    "one with some ready backends is better than one with none",
+    region(["paris", "london"]),
+    { paris: at("a", false), london: at("b", false).map((each) => ({ ...each, partlyReady: true })) },
+    "london",
+    false,
+  ],
+  [
     "readiness alone takes no site out",
     region(["paris"]),
     { paris: at("a", false), london: at("b") },

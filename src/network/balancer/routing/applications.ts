@@ -131,12 +131,14 @@ function routeApplication(
   offered: ReadonlyMap<string, OfferedApplication>,
   drained: ReadonlySet<string>,
 ): ApplicationRoute {
-  const scoreOf = ([site, { ready }]: readonly [string, OfferedApplication]): number =>
-    (committingSites.includes(site) ? 4 : 0) + (reachableSites.includes(site) ? 2 : 0) + (ready ? 1 : 0);
+  const scoreOf = ([site, { ready, partlyReady }]: readonly [string, OfferedApplication]): number =>
+    (committingSites.includes(site) ? 4 : 0) +
+    (reachableSites.includes(site) ? 2 : 0) +
+    (ready ? 1 : partlyReady === true ? 0.5 : 0);
   const allowed = [...offered].filter(([site]) => !excludedSites.includes(site));
   if (allowed.length === 0) return { weights: {}, because: `unavailable: ${NO_COMMIT}`, isUncacheable: true };
   // A wrong password must not move an application to a site of the last route where it is not ready.
-  const readySites = allowed.filter(([, { ready }]) => ready);
+  const readySites = allowed.filter(([, { ready, partlyReady }]) => ready || partlyReady === true);
   const ranked =
     isHeld && plan.balancer.commitCheck !== undefined && readySites.length > 0 ? readySites : allowed;
   const bestScore = Math.max(...ranked.map(scoreOf));

@@ -1,0 +1,51 @@
+// Decides from the other sites' probes whether clients can reach an application's address. Pure.
+import type { ApplicationProbes } from "../../../core/api/application-offer.ts";
+import { type ConditionState, falseCondition, unknownCondition } from "../kubernetes-object.ts";
+
+export interface ProberResponse {
+  readonly prober: string;
+  /** A string explains why the site's DNS server did not probe. */
+  readonly response: ApplicationProbes | string;
+}
+
+export interface Reachability {
+  /** The rounds of probes that have failed since the last success, up to FAILURES_MAX. */
+  readonly failures: number;
+  readonly problem: ConditionState | null;
+}
+
+/** One lost probe moves no clients. */
+const FAILURES_MAX = 2;
+
+const notProbed = (detail: string): ConditionState =>
+  unknownCondition(
+    "AddressNotProbed",
+    `no other site has confirmed that the address is reachable (${detail})`,
+  );
+
+export const NOT_PROBED_YET: Reachability = { failures: 0, problem: notProbed("no probe yet") };
+
+/** One site that connects is enough, because the others may be partitioned. Only a success ends a failure. */
+export function nextReachability(
+  previous: Reachability,
+  hostname: string,
+  responses: readonly ProberResponse[],
+): Reachability {
+  const results = responses.map(({ prober, response }) => {
+    if (typeof response === "string") return { probe: undefined, text: `${prober}: ${response}` };
+    const probe = response.probes.find((each) => each.hostname === hostname);
+    return { probe, text: `${prober}: ${probe?.problem ?? "no result"}` };
+  });
+  if (results.some(({ probe }) => probe?.problem === null)) return { failures: 0, problem: null };
+  const hasFailed = results.some(({ probe }) => probe !== undefined);
+  const failures = Math.min(FAILURES_MAX, previous.failures + (hasFailed ? 1 : 0));
+  const detail = results.map(({ text }) => text).join("; ");
+  if (failures < FAILURES_MAX) return { failures, problem: notProbed(detail) };
+  return {
+    failures,
+    problem: falseCondition(
+      "AddressUnreachable",
+      `no other site can connect to the address (${detail}), so the application is advertised as not ready: check its load balancer, and that its firewall admits the other clusters`,
+    ),
+  };
+}
