@@ -218,6 +218,7 @@ function clusterSetPods(): readonly DescribedPod[] {
       node: { "root, NET_ADMIN": "Adds a VXLAN device, routes and nftables rules to the node" },
     }),
     pod("dns", {}),
+    pod("probe", {}),
   ];
 }
 

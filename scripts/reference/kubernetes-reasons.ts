@@ -369,7 +369,7 @@ const CLUSTER_SET: ConditionReasons = {
     ["PodsUnreachable", "A DNS pod, which is an ordinary pod, reaches no DNS pod of another cluster"],
     [
       "NotProbed",
-      "Unknown: that probe has not run. The other cluster has no ready DNS pod or runs an earlier release, or the local DNS pods do not respond to the gateway",
+      "Unknown: that probe has not run. The other cluster has no ready DNS pod or runs an earlier release, or a ready node has no DNS or probe pod that responds to the gateway",
     ],
     ["ExportConflict", "The clusters' exports of a Service differ"],
   ],

@@ -6,6 +6,7 @@ import {
   runDnsProcess,
   runGatewayProcess,
   runNodeProcess,
+  runProbeProcess,
 } from "../../../deploy/kubernetes/multicluster/processes.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
 import { withApiServerOptions, withApiServerUrl } from "../../options/api-server.ts";
@@ -49,4 +50,11 @@ export const build = (): Command =>
         runNodeProcess,
       ).addOption(nodeAddress()),
     )
-    .addCommand(subcommand("dns", "Serve the zone clusterset.local", runDnsProcess).addOption(podAddress()));
+    .addCommand(subcommand("dns", "Serve the zone clusterset.local", runDnsProcess).addOption(podAddress()))
+    .addCommand(
+      subcommand(
+        "probe",
+        "Test the path from this node's pods to the other clusters",
+        runProbeProcess,
+      ).addOption(podAddress()),
+    );

@@ -17,12 +17,13 @@ export const CLUSTER_SET_COMPONENTS = {
   gateway: "outlast-clusterset-gateway",
   node: "outlast-clusterset-node",
   dns: "outlast-clusterset-dns",
+  probe: "outlast-clusterset-probe",
 } as const;
 
 export const CLUSTER_SET_PORTS = {
   /** UDP, between clusters. It differs from a plan's default, so that both can share a load balancer's address. */
   tunnel: 7430,
-  /** TCP, on the DNS pods, on a gateway's overlay address and, within a routing domain, on its pod's address. */
+  /** TCP, on the DNS and probe pods, on a gateway's overlay address and, within a routing domain, on its pod's address. */
   exchange: 7431,
   /** UDP, between the nodes and the gateway of one cluster. */
   vxlan: 7432,

@@ -35,6 +35,7 @@ export const CLUSTER_SET_RBAC_RULES: Readonly<Record<Component, readonly RbacRul
     rule(MCS, "serviceimports/status", ["patch"], "lists the exporting clusters"),
   ],
   node: [rule("outlast.dev", "clustersets", READ, "finds the gateway and the other clusters' ranges")],
+  probe: [rule("outlast.dev", "clustersets", READ, "finds the ranges that it may probe")],
   dns: [
     rule(MCS, "serviceimports", READ, "serves the names of Services"),
     rule("discovery.k8s.io", "endpointslices", READ, "serves the names of pods"),
@@ -259,6 +260,31 @@ const node = (image: string): KubernetesObject =>
     },
   );
 
+/** Such a pod has no privileges, and its packets take the same path as an application's. */
+const ordinaryPod = (component: Component, image: string, port: number) => ({
+  securityContext: { runAsNonRoot: true, runAsUser: 65_532, seccompProfile: { type: "RuntimeDefault" } },
+  containers: [
+    {
+      ...container(component, image, ["address"]),
+      securityContext: {
+        allowPrivilegeEscalation: false,
+        readOnlyRootFilesystem: true,
+        capabilities: { drop: ["ALL"] },
+      },
+      readinessProbe: { tcpSocket: { port }, periodSeconds: 5 },
+    },
+  ],
+});
+
+/** It has no priority class, because a probe must not preempt an application. */
+const probe = (image: string): KubernetesObject =>
+  workload(
+    "DaemonSet",
+    "probe",
+    {},
+    { tolerations: [{ operator: "Exists" }], ...ordinaryPod("probe", image, CLUSTER_SET_PORTS.exchange) },
+  );
+
 function dns(image: string): readonly KubernetesObject[] {
   const port = CLUSTER_SET_PORTS.dns;
   const selector = { matchLabels: labelsOf("dns") };
@@ -273,18 +299,7 @@ function dns(image: string): readonly KubernetesObject[] {
         labelSelector: selector,
       },
     ],
-    securityContext: { runAsNonRoot: true, runAsUser: 65_532, seccompProfile: { type: "RuntimeDefault" } },
-    containers: [
-      {
-        ...container("dns", image, ["address"]),
-        securityContext: {
-          allowPrivilegeEscalation: false,
-          readOnlyRootFilesystem: true,
-          capabilities: { drop: ["ALL"] },
-        },
-        readinessProbe: { tcpSocket: { port }, periodSeconds: 5 },
-      },
-    ],
+    ...ordinaryPod("dns", image, port),
   };
   return [
     workload("Deployment", "dns", { replicas: 2 }, pod),
@@ -312,10 +327,11 @@ export const clusterSetManifests = (image: string): readonly KubernetesObject[] 
     metadata: { name: CLUSTER_SET_NAMESPACE, labels: { "pod-security.kubernetes.io/enforce": "privileged" } },
   },
   priorityQuota(),
-  ...(["gateway", "node", "dns"] as const).flatMap(account),
+  ...(["gateway", "node", "dns", "probe"] as const).flatMap(account),
   ...watchdogRole(),
   ...teamRoles(),
   ...gateway(image),
   node(image),
   ...dns(image),
+  probe(image),
 ];

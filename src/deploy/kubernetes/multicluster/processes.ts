@@ -1,6 +1,7 @@
-// Connects each of the cluster set's three processes to the system that it runs on, and runs it until the signal aborts.
+// Connects each of the cluster set's processes to the system that it runs on, and runs it until the signal aborts.
 import { Resolver } from "node:dns/promises";
 import { TOOLS_ON_PATH } from "../../../platform/linux/network-tools.ts";
+import { whenAborted } from "../../../platform/runtime/aborted.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { type Log, logStarted, startLog } from "../../../platform/runtime/log.ts";
 import type { KubernetesClient } from "../api-client.ts";
@@ -83,4 +84,13 @@ export const runDnsProcess = (
     await using _watchdog = startGatewayWatchdog(context);
     await using _probes = await startPodProbeServer({ ...context, host: options.address });
     await runClusterSetDns({ ...context, host: options.address, port: CLUSTER_SET_PORTS.dns }, signal);
+  });
+
+export const runProbeProcess = (
+  options: ApiServerAccess & { readonly address: string },
+  signal: AbortSignal,
+): Promise<void> =>
+  runProcess("clusterset-probe", options, signal, async (context) => {
+    await using _probes = await startPodProbeServer({ ...context, host: options.address });
+    await whenAborted(signal);
   });

@@ -1,4 +1,4 @@
-// Reduces the pods in the cluster set's namespace to the DNS pods and node agents that are ready. Pure.
+// Reduces the pods in the cluster set's namespace to the DNS pods, probe pods and node agents that are ready. Pure.
 import { isIPv4 } from "node:net";
 import { type KubernetesObject, OPERATOR_LABELS } from "../../kubernetes-object.ts";
 import { CLUSTER_SET_COMPONENTS } from "../cluster-set.ts";
@@ -6,7 +6,7 @@ import type { PodObject } from "../network/summaries.ts";
 import { isReadyPod } from "../watchdog/gateway-absence.ts";
 
 export interface ComponentPod {
-  readonly component: "dns" | "node";
+  readonly component: "dns" | "node" | "probe";
   readonly name: string;
   readonly address: string;
   readonly node: string;
@@ -16,7 +16,9 @@ export interface ComponentPod {
 export function summariseComponentPod(object: KubernetesObject): ComponentPod | null {
   const { metadata, spec, status } = object as PodObject;
   const label = metadata.labels?.[OPERATOR_LABELS.name];
-  const component = (["dns", "node"] as const).find((each) => CLUSTER_SET_COMPONENTS[each] === label);
+  const component = (["dns", "node", "probe"] as const).find(
+    (each) => CLUSTER_SET_COMPONENTS[each] === label,
+  );
   const address = status?.podIPs?.find(({ ip }) => isIPv4(ip))?.ip;
   return component === undefined || address === undefined || !isReadyPod(object)
     ? null

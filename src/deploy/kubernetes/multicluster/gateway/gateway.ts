@@ -34,7 +34,7 @@ import type { LocalAddress } from "./check-local-addresses.ts";
 import { type ClusterCache, startClusterCache } from "./cluster-cache.ts";
 import { withReadyCondition } from "./conditions.ts";
 import type { GatewayDataPath } from "./data-path.ts";
-import { type GatewayView, nothingObserved, observedConditions } from "./observations.ts";
+import { type GatewayView, nothingObserved, observedConditions, probeSources } from "./observations.ts";
 import { writeChanges, writeServiceChanges } from "./write-changes.ts";
 
 export interface GatewayOptions {
@@ -94,13 +94,16 @@ export async function runGateway(options: GatewayOptions, signal: AbortSignal): 
   async function watchPods(): Promise<void> {
     while (!signal.aborted) {
       const peers = observed.dataPath.kind === "running" ? exchange.peers(observed.dataPath.spec) : null;
-      const pods = cache.readyPods("dns");
+      const sources = probeSources(cache);
       observed.podProbes = await probePods(
-        pods.map(({ address }) => address),
+        sources.pods.map(({ address }) => address),
         peers ?? [],
         signal,
       );
-      const isWorking = peers !== null && podsCondition(peers, pods, observed.podProbes).status === "True";
+      // A node that has no pod to probe from is no reason to probe from all the others more often.
+      const isWorking =
+        peers !== null &&
+        podsCondition(peers, { ...sources, nodes: [] }, observed.podProbes).status === "True";
       await clock.sleep(isWorking ? POD_CHECK_MS.working : POD_CHECK_MS.failing, signal);
     }
   }

@@ -3,7 +3,7 @@ import type { Clock } from "../../../../platform/runtime/clock.ts";
 import type { ConditionState } from "../../kubernetes-object.ts";
 import { CLUSTER_SET_COMPONENTS, CLUSTER_SET_NAMESPACE, type ClusterSetSpec } from "../cluster-set.ts";
 import { NODE_PROBE_INTERVAL_MS } from "../network/node-agent.ts";
-import { type PodProbe, podsCondition } from "../pod-path/pods-condition.ts";
+import { type PodProbe, podsCondition, type ProbeSources } from "../pod-path/pods-condition.ts";
 import type { Exchange } from "../services/exchange.ts";
 import type { ClusterCache } from "./cluster-cache.ts";
 import {
@@ -43,6 +43,11 @@ export interface GatewayView {
   readonly observed: Observed;
 }
 
+export const probeSources = (cache: ClusterCache): ProbeSources => ({
+  pods: [...cache.readyPods("dns"), ...cache.readyPods("probe")],
+  nodes: [...cache.nodes.objects.values()].flatMap(({ name, isReady }) => (isReady ? name : [])),
+});
+
 /** The order decides which problem `Ready` repeats, so causes come before their effects. */
 export function observedConditions(
   { cache, clock, exchange, observed }: GatewayView,
@@ -63,7 +68,7 @@ export function observedConditions(
     ),
     NodesConnected: nodesCondition([...cache.nodes.objects.values()], cache.readyPods("node"), hasProbed),
     DNSForwarded: dnsCondition(observed.dnsProblem, service("dns")?.spec.clusterIP ?? null, dnsPods.length),
-    PodsConnected: podsCondition(peers, dnsPods, observed.podProbes),
+    PodsConnected: podsCondition(peers, probeSources(cache), observed.podProbes),
     ExportsAgree: exportsCondition(observed.conflicts),
   };
 }

@@ -5,10 +5,10 @@ import { CLUSTER_SET_COMPONENTS, CLUSTER_SET_NAMESPACE, CLUSTER_SET_PORTS } from
 
 export type ProbeOutcome =
   | { readonly kind: "reached" }
-  /** "untested": the local DNS pod did not carry out the probe. */
+  /** "untested": the local pod did not carry out the probe. */
   | { readonly kind: "unreachable" | "untested"; readonly problem: string };
 
-/** A probe from a DNS pod of this cluster to one of another, by their addresses. */
+/** A probe from a pod of this cluster to a DNS pod of another, by their addresses. */
 export type PodProbe = ProbeOutcome & { readonly from: string; readonly to: string };
 
 export interface ProbedPeer {
@@ -20,15 +20,23 @@ export interface ProbedPeer {
 export interface ProbingPod {
   readonly name: string;
   readonly address: string;
+  readonly node: string;
+}
+
+export interface ProbeSources {
+  /** The ready DNS and probe pods. */
+  readonly pods: readonly ProbingPod[];
+  /** The names of the ready nodes. */
+  readonly nodes: readonly string[];
 }
 
 const DEPLOYMENT = `Deployment ${CLUSTER_SET_NAMESPACE}/${CLUSTER_SET_COMPONENTS.dns}`;
 const ALLOW_PORT = `allow TCP port ${CLUSTER_SET_PORTS.exchange} to the DNS pods`;
 
-/** Returns null if a local pod has reached the peer, and no probe has failed. A node may drop packets in only one direction. */
+/** Returns null if a pod of every node has reached the peer, and no probe has failed. A node may drop packets in only one direction. */
 function peerProblem(
   { cluster, probeAddresses }: ProbedPeer,
-  pods: readonly ProbingPod[],
+  { pods, nodes }: ProbeSources,
   probes: readonly PodProbe[],
 ): ConditionState | null {
   if (probeAddresses === null)
@@ -41,18 +49,28 @@ function peerProblem(
       "NotProbed",
       `${cluster} has no ready DNS pod to probe. See the conditions of its ClusterSet`,
     );
+  const bySource = Map.groupBy(probes, ({ from }) => from);
   const results = pods.flatMap((pod) =>
-    probes
-      .filter(({ from, to }) => from === pod.address && probeAddresses.includes(to))
-      .map((probe) => ({ ...probe, pod: pod.name })),
+    (bySource.get(pod.address) ?? [])
+      .filter(({ to }) => probeAddresses.includes(to))
+      .map((probe) => ({ ...probe, pod: pod.name, node: pod.node })),
   );
   for (const result of results)
     if (result.kind === "unreachable")
       return falseCondition(
         "PodsUnreachable",
-        `pod ${result.pod} cannot reach the pod at ${result.to} in ${cluster} (${result.problem}). In both clusters, the network plugin must send pods' packets through the node's routing table, which OVN-Kubernetes (OpenShift) and Cilium's eBPF host routing do not by default. Also ${ALLOW_PORT}, and check that spec.mtu is at least 60 less than the pods' MTU`,
+        `pod ${result.pod} on node ${result.node} cannot reach the pod at ${result.to} in ${cluster} (${result.problem}). In both clusters, the network plugin must send pods' packets through the node's routing table, which OVN-Kubernetes (OpenShift) and Cilium's eBPF host routing do not by default. Also ${ALLOW_PORT}, and check that spec.mtu is at least 60 less than the pods' MTU`,
       );
-  if (results.some(({ kind }) => kind === "reached")) return null;
+  const verified = new Set(results.flatMap(({ kind, node }) => (kind === "reached" ? node : [])));
+  if (verified.size > 0) {
+    const others = nodes.filter((node) => !verified.has(node)).toSorted();
+    return others.length === 0
+      ? null
+      : unknownCondition(
+          "NotProbed",
+          `no pod on these nodes has probed ${cluster}: ${someOf(others)}. If this lasts, check their pods of DaemonSet ${CLUSTER_SET_NAMESPACE}/${CLUSTER_SET_COMPONENTS.probe}, which deploy/cluster-set.yaml creates, and allow TCP port ${CLUSTER_SET_PORTS.exchange} to them`,
+        );
+  }
   const [first] = results;
   return unknownCondition(
     "NotProbed",
@@ -62,13 +80,13 @@ function peerProblem(
   );
 }
 
-/** `pods` are the ready DNS pods. Probes from or to a pod that has gone do not count. */
+/** Probes from or to a pod that has gone do not count. */
 export function podsCondition(
   peers: readonly ProbedPeer[],
-  pods: readonly ProbingPod[],
+  sources: ProbeSources,
   probes: readonly PodProbe[],
 ): ConditionState {
-  const problems = peers.flatMap((peer) => peerProblem(peer, pods, probes) ?? []);
+  const problems = peers.flatMap((peer) => peerProblem(peer, sources, probes) ?? []);
   const clusters = someOf(peers.map(({ cluster }) => cluster));
   return (
     firstUnmet(problems) ??

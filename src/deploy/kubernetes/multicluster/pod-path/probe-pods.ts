@@ -1,12 +1,13 @@
-// Asks each DNS pod of this cluster to reach the DNS pods of the other clusters (probe-server.ts).
+// Asks each DNS and probe pod of this cluster to reach the DNS pods of the other clusters (probe-server.ts).
 import { describeError } from "../problem-log.ts";
 import { getFromPeer } from "../services/exchange-client.ts";
 import type { PodProbe, ProbedPeer, ProbeOutcome } from "./pods-condition.ts";
 import { POD_PROBE_PATHS } from "./probe-server.ts";
 
-/** Longer than the DNS pod waits for the other cluster. */
+/** Longer than the pod waits for the other cluster. */
 const IDLE_TIMEOUT = { ms: 5_000, message: "no response within 5 s" } as const;
 const PROBLEM_LENGTH_MAX = 200;
+const CONCURRENT_PODS_MAX = 32;
 
 const probe = (from: string, to: string, signal: AbortSignal): Promise<ProbeOutcome> =>
   getFromPeer(from, `${POD_PROBE_PATHS.reach}?address=${to}`, { idleTimeout: IDLE_TIMEOUT }, signal).then(
@@ -20,16 +21,21 @@ const probe = (from: string, to: string, signal: AbortSignal): Promise<ProbeOutc
     (cause: unknown) => ({ kind: "untested", problem: describeError(cause) }),
   );
 
-/** `sources` are the addresses of this cluster's DNS pods. Never rejects. */
-export const probePods = (
+/** `sources` are the addresses of this cluster's pods. Never rejects. */
+export async function probePods(
   sources: readonly string[],
   peers: readonly ProbedPeer[],
   signal: AbortSignal,
-): Promise<readonly PodProbe[]> =>
-  Promise.all(
-    sources.flatMap((from) =>
-      peers
-        .flatMap(({ probeAddresses }) => probeAddresses ?? [])
-        .map(async (to) => ({ from, to, ...(await probe(from, to, signal)) })),
-    ),
-  );
+): Promise<readonly PodProbe[]> {
+  const targets = peers.flatMap(({ probeAddresses }) => probeAddresses ?? []);
+  const probes: PodProbe[] = [];
+  for (let first = 0; first < sources.length && !signal.aborted; first += CONCURRENT_PODS_MAX) {
+    const batch = sources
+      .slice(first, first + CONCURRENT_PODS_MAX)
+      .flatMap((from) => targets.map(async (to) => ({ from, to, ...(await probe(from, to, signal)) })));
+    probes.push(...(await Promise.all(batch)));
+    // One failure decides the condition, and each further batch could wait for its timeouts.
+    if (probes.some(({ kind }) => kind === "unreachable")) break;
+  }
+  return probes;
+}

@@ -1,7 +1,7 @@
-// Lets a DNS pod test the path that applications take to other clusters. The gateway and the node agents cannot, because
+// Lets a DNS or probe pod test the path that applications take to other clusters. The gateway and the node agents cannot, because
 // some network plugins send an ordinary pod's packets past the node's routing table.
 //
-//    gateway ─ /v1/reach?address=A ─► DNS pod ─ /v1/payload ─► the DNS pod at A, in another cluster
+//    gateway ─ /v1/reach?address=A ─► this pod ─ /v1/payload ─► the DNS pod at A, in another cluster
 import { isIPv4 } from "node:net";
 import type { Clock } from "../../../../platform/runtime/clock.ts";
 import type { Log } from "../../../../platform/runtime/log.ts";
