@@ -251,6 +251,23 @@ const BACKED_UP: ConditionReasons = {
   ],
 };
 
+const ISOLATED: ConditionReasons = {
+  title: "Isolated",
+  introduction:
+    "For a site with a tunnel and a NetworkPolicy, while its pod is ready: whether the network plugin enforces policies on that pod. The operator tries port 7400, to which it is not admitted, and repeats a passed test every 5 minutes. `Ready` does not depend on this condition.",
+  rows: [
+    ["PolicyEnforced", "The connection fails, while one to an admitted port succeeds"],
+    [
+      "PolicyNotEnforced",
+      "The connection succeeds. The plugin enforces no policies, unless `monitoringPeers` or another policy admits the operator",
+    ],
+    [
+      "PolicyNotTested",
+      "Unknown: the pod does not respond, or the policy of `deploy/network-policies.yaml` is missing",
+    ],
+  ],
+};
+
 const EVICTABLE: ConditionReasons = {
   title: "Evictable",
   introduction:
@@ -425,6 +442,7 @@ export const CONDITION_REASONS: readonly ConditionReasons[] = [
   EXPOSED,
   DNS_EXPOSED,
   ROUTED,
+  ISOLATED,
   ROLES_CREATED,
   BACKED_UP,
   TESTED,

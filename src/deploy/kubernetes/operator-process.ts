@@ -11,6 +11,7 @@ import {
   type TlsIdentity,
   withClientIdentity,
 } from "../../platform/certificates/tls-identity.ts";
+import { probeConnection } from "../../platform/protocols/tcp/port-probe.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
 import { listDirectory } from "../../platform/runtime/files/files.ts";
@@ -93,6 +94,7 @@ export async function runOperatorProcess(
         log,
         queryAgents,
         queryTunnel,
+        probePort: probeConnection,
         queryClocks: (plan, requestSignal) =>
           asPlan(plan, () => queryClockOffsets(plan, clock, requestSignal)),
         queryBackups: (plan, address, pod, requestSignal) =>

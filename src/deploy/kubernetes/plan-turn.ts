@@ -3,6 +3,7 @@ import type { Plan, RoutingPlan } from "../../core/plan/plan.ts";
 import type { SiteResponse } from "../../failover/status/site-response.ts";
 import type { BalancerOnlyStatus } from "../../network/balancer/status/assess.ts";
 import type { Connector } from "../../platform/protocols/http/client.ts";
+import type { PortProbe } from "../../platform/protocols/tcp/port-probe.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import type { KubernetesClient } from "./api-client.ts";
 import type { ConditionState, KubernetesObject } from "./kubernetes-object.ts";
@@ -53,6 +54,7 @@ export interface ReconcileContext {
   ) => Promise<ConditionState | string>;
   /** Compares the operator's clock with each agent's. Returns an error message if no query can even be attempted. */
   readonly queryClocks: (plan: Plan, signal: AbortSignal) => Promise<readonly ClockOffset[] | string>;
+  readonly probePort: PortProbe;
   /** Queries the tunnel of the pod at this address. Never rejects. */
   readonly queryTunnel: (address: string, signal: AbortSignal) => Promise<TunnelReading>;
 }
@@ -66,6 +68,12 @@ export interface PlanMemory {
     readonly generation: number;
     readonly untilMs: number;
     readonly conditions: Readonly<Record<string, ConditionState>>;
+  } | null;
+  /** The last test of the site's NetworkPolicy, if it passed, and the address of the pod that was tested. */
+  enforcedPolicy: {
+    readonly address: string;
+    readonly untilMs: number;
+    readonly condition: ConditionState;
   } | null;
   /** The last result of the backup exporter. `dueMs` is infinite while a request is in progress. */
   backupScrape: { dueMs: number; condition: ConditionState } | null;

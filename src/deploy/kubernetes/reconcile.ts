@@ -44,6 +44,7 @@ export const newPlanMemory = (): PlanMemory => ({
   writes: new Map(),
   connector: NOT_DEPLOYED,
   podChecks: null,
+  enforcedPolicy: null,
   backupScrape: null,
 });
 

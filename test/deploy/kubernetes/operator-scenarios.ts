@@ -83,6 +83,7 @@ export function startOperator(
       version: more.version ?? "0.2.0",
       clock: more.clock ?? clock,
       log: startLog("operator", "test", clock, () => undefined),
+      probePort: async () => ({ kind: "inconclusive", error: "no pod runs in this test" }),
       queryAgents: async () => answers,
       queryClocks: more.askClocks ?? (async () => "no agent runs in this test"),
       queryTunnel: more.askTunnel ?? (async () => "no pod runs in this test"),

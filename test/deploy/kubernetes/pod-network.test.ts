@@ -47,6 +47,8 @@ function newCluster() {
     );
   const settings = {
     nowMs: 0,
+    policies: [] as object[],
+    openPorts: [] as number[],
     silent: [] as string[],
     unsyncedReason: null as ConditionState | null,
     /** What a check prints, by container, or "search" for the long search of the repository. */
@@ -60,7 +62,9 @@ function newCluster() {
         get: async (path: string) =>
           path.includes("/events?")
             ? { status: 200, body: { items: settings.warnings } }
-            : { status: objects.has(path) ? 200 : 404, body: objects.get(path) },
+            : path.includes("/networkpolicies?")
+              ? { status: 200, body: { items: settings.policies } }
+              : { status: objects.has(path) ? 200 : 404, body: objects.get(path) },
         exec: async ({ container }: { container: string }, argv: readonly string[]) => ({
           stdout: settings.printed[argv.includes("--search-timeout") ? "search" : container],
           stderr: "",
@@ -85,6 +89,9 @@ function newCluster() {
         workloads: cached("StatefulSet"),
         pods: cached("Pod"),
         unsyncedReason: () => settings.unsyncedReason,
+      }),
+      probePort: async (_: string, port: number) => ({
+        kind: settings.openPorts.includes(port) ? "connected" : "unreachable",
       }),
       trafficConditions: async () => ({}),
       queryAgents: async () =>
@@ -551,5 +558,21 @@ test("the plan is ready only while its backups are known to meet their objective
     cluster.settings.nowMs += 60_000;
     await cluster.turn();
     assert.deepEqual(ready(), expected);
+  }
+});
+
+test("a NetworkPolicy counts as enforced only if its admitted port is open and its denied port is not", async () => {
+  const cluster = await runningCluster({ kubernetes: { clientNamespaces: [] } });
+  assert.match(cluster.condition("Isolated").message, /apply deploy\/network-policies.yaml/);
+  cluster.settings.policies = [{}];
+  for (const [openPorts, reason] of [
+    [[], "PolicyNotTested"],
+    [[7501], "PolicyEnforced"],
+    [[7501, 7400], "PolicyNotEnforced"],
+  ] as const) {
+    cluster.settings.openPorts = [...openPorts];
+    cluster.settings.nowMs += 300_000;
+    await cluster.turn();
+    assert.equal(cluster.condition("Isolated").reason, reason);
   }
 });

@@ -31,6 +31,7 @@ import {
 import { buildSiteService, type DeployedSite, DNS_SERVICE_SUFFIX } from "./objects.ts";
 import { type ObservedPod, observePod, podPlan } from "./observed-pod.ts";
 import { baseName } from "./pod-files.ts";
+import { checkPolicyEnforcement } from "./policy-enforcement.ts";
 import { podProblem } from "./running-condition.ts";
 import { explainWithEvents, withLatestWarning } from "./warning-events.ts";
 
@@ -221,16 +222,18 @@ export async function checkDnsService(
   };
 }
 
-/** For a site in pod networking. Returns the conditions Connected, Exposed and, unless it is a witness, Routed. */
+/** For a site in pod networking. Returns the conditions Connected, Exposed, Isolated and, unless it is a witness, Routed. */
 export async function serveTunnelSite(turn: PlanTurn, deployed: DeployedSite): Promise<Conditions> {
   const pods = sitePods(turn, deployed);
-  const [tunnel, routed] = await Promise.all([
+  const [tunnel, routed, isolated] = await Promise.all([
     queryTunnel(turn, pods.site),
     pods.gateways.length === 0 ? null : routeClients(turn, deployed, pods),
+    checkPolicyEnforcement(turn, deployed, pods.site),
   ]);
   return {
     Connected: connectedCondition(deployed.plan, deployed.site, tunnel),
     ...(await checkEndpoint(turn, deployed, tunnel)),
     ...(routed === null ? {} : { Routed: routed }),
+    ...(isolated === null ? {} : { Isolated: isolated }),
   };
 }
