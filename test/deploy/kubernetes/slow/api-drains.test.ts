@@ -11,6 +11,7 @@ import {
   resourcePath,
 } from "../../../../src/deploy/kubernetes/api-client.ts";
 import type { KubernetesObject } from "../../../../src/deploy/kubernetes/kubernetes-object.ts";
+import { admissionPolicies } from "../../../../src/deploy/kubernetes/manifests/admission-policy.ts";
 import { evictionTurn } from "../../../../src/deploy/kubernetes/site/drains/turns.ts";
 import { SITE_NAMESPACE, siteNamespaceName } from "../../../../src/deploy/kubernetes/teams/placement.ts";
 import { newTunnelSecret } from "../../../../src/network/east-west/secret.ts";
@@ -104,6 +105,12 @@ before(async () => {
   await kubectl("apply --server-side -f deploy/crd.yaml");
   await kubectl("wait --for=condition=Established crd/recoveryplans.outlast.dev --timeout=30s");
   await kubectl("apply -f deploy/operator.yaml -f deploy/site-namespace.yaml");
+  const items = admissionPolicies({
+    image: "registry.test/outlast:1",
+    siteNamespace: SITE_NAMESPACE,
+    operatorNamespace: "outlast-system",
+  });
+  await kubectl("apply -f -", { apiVersion: "v1", kind: "List", items });
   await kubectl("create namespace shop");
   await kubectl(grantNamespace("shop").join(" "));
   const token = await kubectl("create token outlast-operator --namespace=outlast-system");
