@@ -251,6 +251,44 @@ subjects:
     name: outlast-clusterset-dns
     namespace: outlast-clusterset
 ---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: outlast-clusterset-probe
+  namespace: outlast-clusterset
+  labels:
+    app.kubernetes.io/name: outlast-clusterset-probe
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: outlast-clusterset-probe
+  labels:
+    app.kubernetes.io/name: outlast-clusterset-probe
+rules:
+  - apiGroups:
+      - outlast.dev
+    resources:
+      - clustersets
+    verbs:
+      - list
+      - watch
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: outlast-clusterset-probe
+  labels:
+    app.kubernetes.io/name: outlast-clusterset-probe
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: outlast-clusterset-probe
+subjects:
+  - kind: ServiceAccount
+    name: outlast-clusterset-probe
+    namespace: outlast-clusterset
+---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -612,3 +650,57 @@ spec:
   selector:
     matchLabels:
       app.kubernetes.io/name: outlast-clusterset-dns
+---
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: outlast-clusterset-probe
+  namespace: outlast-clusterset
+  labels:
+    app.kubernetes.io/name: outlast-clusterset-probe
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: outlast-clusterset-probe
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: outlast-clusterset-probe
+    spec:
+      serviceAccountName: outlast-clusterset-probe
+      nodeSelector:
+        kubernetes.io/os: linux
+      tolerations:
+        - operator: Exists
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: probe
+          image: outlast:0.1.0
+          args:
+            - clusterset
+            - probe
+            - --address=$(ADDRESS)
+          env:
+            - name: ADDRESS
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.podIP
+          resources:
+            requests:
+              cpu: 20m
+              memory: 128Mi
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop:
+                - ALL
+          readinessProbe:
+            tcpSocket:
+              port: 7431
+            periodSeconds: 5

@@ -479,6 +479,18 @@ rules:
       - patch
       - delete
   - apiGroups:
+      - batch
+    resources:
+      - jobs
+    verbs:
+      - create
+  - apiGroups:
+      - ""
+    resources:
+      - pods/status
+    verbs:
+      - patch
+  - apiGroups:
       - ""
     resources:
       - serviceaccounts

@@ -74,6 +74,18 @@ rules:
       - patch
       - delete
   - apiGroups:
+      - batch
+    resources:
+      - jobs
+    verbs:
+      - create
+  - apiGroups:
+      - ""
+    resources:
+      - pods/status
+    verbs:
+      - patch
+  - apiGroups:
       - networking.k8s.io
     resources:
       - networkpolicies
