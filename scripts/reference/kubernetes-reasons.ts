@@ -76,6 +76,10 @@ const PERMITTED: ConditionReasons = {
     ["Permitted", "The plan needs no permission, or has all that it needs"],
     ["Unrestricted", "Self-service is not installed, so the plan needs no permission"],
     ["NotPermitted", "The message names the settings, and the command that an administrator must run"],
+    [
+      "RecheckFailed",
+      "This version of the plan was permitted, but the API server fails or refuses a request of the check",
+    ],
   ],
 };
 
@@ -254,6 +258,23 @@ const BACKED_UP: ConditionReasons = {
   ],
 };
 
+const ISOLATED: ConditionReasons = {
+  title: "Isolated",
+  introduction:
+    "For a site with a tunnel and a NetworkPolicy, while its pod is ready: whether the network plugin enforces policies on that pod. The operator tries port 7400, to which it is not admitted, and repeats a passed test every 5 minutes. `Ready` does not depend on this condition.",
+  rows: [
+    ["PolicyEnforced", "The connection fails, while one to an admitted port succeeds"],
+    [
+      "PolicyNotEnforced",
+      "The connection succeeds. The plugin enforces no policies, unless `monitoringPeers` or another policy admits the operator",
+    ],
+    [
+      "PolicyNotTested",
+      "Unknown: the pod does not respond, or the policy of `deploy/network-policies.yaml` is missing",
+    ],
+  ],
+};
+
 const EVICTABLE: ConditionReasons = {
   title: "Evictable",
   introduction:
@@ -265,6 +286,10 @@ const EVICTABLE: ConditionReasons = {
     [
       "ClocksDiffer",
       "The node is cordoned, but the operator's clock is not within 5 s of those of most sites",
+    ],
+    [
+      "PermitPending",
+      "It is the site's turn, but the Job that opens its budget has no pod yet. If this lasts, a quota or an admission policy rejects the pod",
     ],
     ["NoRedundancy", "The workload would not survive the loss of a site now"],
     ["NoStandbyReady", "The site is the primary, and no standby can take over"],
@@ -282,7 +307,10 @@ const OFFERED: ConditionReasons = {
     ["NoAddressYet GatewayMissing AddressRefused", "No usable address; set `outlast.dev/addresses`"],
     ["NameMissing NameRefused OutsideZone", "The name is missing, invalid or outside the zone"],
     ["NameOfPlan NameTaken", "The plan or an older object uses the name"],
-    ["BackendMissing", "None of the backend Services exists, so the application is not ready"],
+    ["BackendMissing", "A backend Service does not exist, so the application is not ready"],
+    ["AddressUnreachable", "No other site can connect to the application's probe port, so it is not ready"],
+    ["AddressNotProbed", "Unknown: no other site has reported a probe, or one round of probes has failed"],
+    ["ProbePortRefused", "`outlast.dev/probe-port` is not a port number"],
     ["RouteNotAccepted", "A Gateway rejects the HTTPRoute; the message has the Gateway's reason"],
     [
       "RefsNotResolved GatewayNotProgrammed",
@@ -301,7 +329,7 @@ const OFFERED: ConditionReasons = {
 const APPLICATIONS_READY: ConditionReasons = {
   title: "ApplicationsReady",
   introduction:
-    "In a cluster that advertises an application: whether the names of the plan's applications lead only to clusters where they are ready. The operator queries the DNS servers of all sites. An application is ready if it has an address and one of its backend Services has a ready endpoint. An HTTPRoute also needs a Gateway that serves it.",
+    "In a cluster that advertises an application: whether the names of the plan's applications lead only to clusters where they are ready. The operator queries the DNS servers of all sites. An application is ready if it has an address and each Service behind its name has a ready endpoint. An HTTPRoute also needs a Gateway that serves it.",
   rows: [
     [
       "ApplicationsReady",
@@ -365,7 +393,7 @@ const CLUSTER_SET: ConditionReasons = {
     ["PodsUnreachable", "A DNS pod, which is an ordinary pod, reaches no DNS pod of another cluster"],
     [
       "NotProbed",
-      "Unknown: that probe has not run. The other cluster has no ready DNS pod or runs an earlier release, or the local DNS pods do not respond to the gateway",
+      "Unknown: that probe has not run. The other cluster has no ready DNS pod or runs an earlier release, or a ready node has no DNS or probe pod that responds to the gateway",
     ],
     ["ExportConflict", "The clusters' exports of a Service differ"],
   ],
@@ -421,6 +449,7 @@ export const CONDITION_REASONS: readonly ConditionReasons[] = [
   EXPOSED,
   DNS_EXPOSED,
   ROUTED,
+  ISOLATED,
   ROLES_CREATED,
   BACKED_UP,
   TESTED,

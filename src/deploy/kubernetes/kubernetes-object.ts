@@ -56,6 +56,7 @@ export const POD_ROLES = {
   site: "outlast-site",
   gateway: "outlast-gateway",
   balancer: "outlast-balancer",
+  permit: "outlast-drain-permit",
 } as const;
 
 export const FIELD_MANAGER = "outlast-operator";
@@ -85,6 +86,8 @@ export const OPERATOR_ANNOTATIONS = {
   dependsOn: "outlast.dev/depends-on",
   /** On the same kinds: the addresses that clients connect to, overriding those in the status. */
   addresses: "outlast.dev/addresses",
+  /** On the same kinds: the TCP port on which the other sites probe those addresses. */
+  probePort: "outlast.dev/probe-port",
 } as const;
 
 export const unknownCondition = (reason: string, message: string): ConditionState => ({

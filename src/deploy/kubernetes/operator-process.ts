@@ -11,6 +11,7 @@ import {
   type TlsIdentity,
   withClientIdentity,
 } from "../../platform/certificates/tls-identity.ts";
+import { probeConnection } from "../../platform/protocols/tcp/port-probe.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
 import { listDirectory } from "../../platform/runtime/files/files.ts";
@@ -18,7 +19,7 @@ import { logStarted, startLog } from "../../platform/runtime/log.ts";
 import { outlastVersion } from "../../platform/runtime/version.ts";
 import { withTimeout } from "../../platform/runtime/with-timeout.ts";
 import { type ApiServerAccess, connectToApiServer } from "./api-access.ts";
-import { fetchDnsAnswers, sendOffer } from "./dns-server-client.ts";
+import { fetchApplicationProbes, fetchDnsAnswers, sendOffer } from "./dns-server-client.ts";
 import { runOperator } from "./operator.ts";
 import { queryBackupExporter } from "./site/checks/backup-exporter.ts";
 import { queryClockOffsets } from "./site/drains/clock-offsets.ts";
@@ -93,6 +94,7 @@ export async function runOperatorProcess(
         log,
         queryAgents,
         queryTunnel,
+        probePort: probeConnection,
         queryClocks: (plan, requestSignal) =>
           asPlan(plan, () => queryClockOffsets(plan, clock, requestSignal)),
         queryBackups: (plan, address, pod, requestSignal) =>
@@ -107,6 +109,8 @@ export async function runOperatorProcess(
           ),
         sendOffer: (plan, targetSite, offer, requestSignal) =>
           asPlan(plan, () => sendOffer(plan, targetSite, offer, requestSignal)),
+        queryProbes: (plan, sites, requestSignal) =>
+          asPlan(plan, () => fetchApplicationProbes(plan, sites, requestSignal)),
         queryNames: (plan, targetSite, requestSignal) =>
           asPlan(plan, () => fetchDnsAnswers(plan, targetSite, requestSignal)),
       },

@@ -14,12 +14,12 @@ import { CRD_GROUP } from "./manifests/crd.ts";
 import { type TrafficController, startTrafficController } from "./traffic/traffic-controller.ts";
 import type { QueryRoutedNames } from "./traffic/dns-publisher.ts";
 import type { SendOffer } from "./traffic/offer-sender.ts";
+import type { QueryApplicationProbes } from "./traffic/reachability-monitor.ts";
 import type { PlanMemory, ReconcileContext } from "./plan-turn.ts";
 import { newPlanMemory, queryWorkloadStatus, reachSites, reconcilePlan } from "./reconcile.ts";
 import { startBudgetOpener } from "./site/drains/budget-opener.ts";
 import { startSiteObjectCache } from "./site/object-cache.ts";
 import { invalidPlanCondition } from "./site/admission.ts";
-import { withCertificateGrant } from "./teams/certificate-grant.ts";
 import { type OrphanCollector, startOrphanCollector } from "./teams/orphans.ts";
 import { permissionCheck } from "./teams/permission-check.ts";
 import type { PlanPermission } from "./teams/permissions.ts";
@@ -40,6 +40,8 @@ export interface OperatorOptions
   readonly sendOffer: SendOffer;
   /** Fetches the current answers of one site's DNS server. */
   readonly queryNames: QueryRoutedNames;
+  /** Has one site's DNS server probe this cluster's applications. */
+  readonly queryProbes: QueryApplicationProbes;
   readonly clock: Clock;
   /**
    * The interval between turns of an unchanged plan. The default is 10 s. It is lengthened for many plans (by default,
@@ -141,7 +143,7 @@ export async function runOperator(given: OperatorOptions, signal: AbortSignal): 
     onChange: planChanged,
   });
   const nodes = nodesByAddress(api, clock);
-  const checkPermission = withCertificateGrant(permissionCheck(api, clock, options), options);
+  const checkPermission = permissionCheck(api, clock, options);
   await using trafficController = startTrafficController({
     ...options,
     permitted: checkPermission,
@@ -152,6 +154,8 @@ export async function runOperator(given: OperatorOptions, signal: AbortSignal): 
       reachSites(plan, states.get(key)?.memory, () =>
         options.sendOffer(plan, site, offer, requestSignal, key),
       ),
+    queryProbes: (plan, sites, requestSignal, key) =>
+      reachSites(plan, states.get(key)?.memory, () => options.queryProbes(plan, sites, requestSignal, key)),
     queryNames: (plan, site, requestSignal, key) =>
       reachSites(plan, states.get(key)?.memory, () => options.queryNames(plan, site, requestSignal, key)),
   });
