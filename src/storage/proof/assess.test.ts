@@ -332,3 +332,11 @@ test("a rehearsal that a time limit has interrupted does not leave the previous 
   const records = [exampleProof("2027-01-02"), exampleProof("2027-01-03", "interrupted")];
   assert.deepEqual(problems("2027-01-04", { records }), ["unknown PROOF_INCONCLUSIVE"]);
 });
+
+test("the record of a test that runs at an interval is late before the test is overdue", () => {
+  const schedules = [
+    { ...SCHEDULE, schedule: { timing: { kind: "every", ms: 7 * DAY_MS }, graceMs: DAY_MS } } as const,
+  ];
+  const at = (time: string) => problems(time, { records: [exampleProof("2027-01-01")], schedules }, PLAN);
+  assert.deepEqual([at("2027-01-08T00:30Z"), at("2027-01-08T12:00Z")], [[], ["unknown PROOF_MISSING"]]);
+});

@@ -58,12 +58,10 @@ function overdueSinceMs(
   return null;
 }
 
-/** A restore test waits for a running backup, and its failure is also in the repository. So only a cron schedule can be silent. */
 function silentSinceMs(term: ScheduleTerm, ofTest: readonly ProofRecord[], nowMs: number): number | null {
   const attempts = attemptsFor(term, ofTest);
   const dueMs = outstandingSinceMs(term, attempts);
-  if (term.schedule.timing.kind !== "cron" || attempts.some(({ start }) => Date.parse(start) >= dueMs))
-    return null;
+  if (attempts.some(({ start }) => Date.parse(start) >= dueMs)) return null;
   const tookMs = lastPassTookMs(attempts);
   return dueMs < term.untilMs && dueMs + 2 * tookMs + START_DELAY_MS <= nowMs ? dueMs : null;
 }
