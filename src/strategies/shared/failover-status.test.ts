@@ -47,7 +47,10 @@ test("the objective for a region is at risk while a standby in the primary's reg
     const sites = base.sites.map((site) => (site.name === "frankfurt" ? { ...site, region } : site));
     const objectives = [{ survive: "region" as const, recoveryTimeMs: 5_000, recoveryPointMs: 0 }];
     const plan = examplePostgresPlan({ sites, objectives }, { whenReplicaLost: "continue", ...strategy });
-    const responses = EXAMPLE_SITES.map((name) => siteResponse(name, withEpochRecord({ standbys })));
+    const enforcement = strategy.acknowledgeFrom === undefined ? {} : { neighbours: [] };
+    const responses = EXAMPLE_SITES.map((name) =>
+      siteResponse(name, { ...withEpochRecord({ standbys }), ...enforcement }),
+    );
     const { conditions } = aggregateStatus(plan, responses, { wall: "2026-11-22T10:00:00.000Z" });
     const { status, message } = conditions.find(({ type }) => type === "Protected") ?? assert.fail();
     return `${status}: ${message}`;

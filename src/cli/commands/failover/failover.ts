@@ -25,6 +25,7 @@ import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { printJson, printLine, printLines, printProgress } from "../../../platform/runtime/print.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
 import { aggregateStatus } from "../../../strategies/status.ts";
+import { strategyOf } from "../../../strategies/table.ts";
 import {
   type AgentCommandOptions,
   loadOperatedPlan,
@@ -94,7 +95,8 @@ function requestFailover(options: Options, guard: EpochGuard): Promise<void> {
   return runWorkflowRequest(options, request, to);
 }
 
-const hasReplicas = (plan: Plan): boolean => plan.strategy.kind !== "backup-restore";
+const hasReplicas = (plan: Plan): boolean =>
+  plan.sites.some(({ name }) => strategyOf(plan).drillRules.replicaSites(name).length > 0);
 
 /** With more sites, the agent refuses while its database starts. */
 const waitsForDatabase = (plan: Plan): boolean => hasSingleVoter(plan) && hasReplicas(plan);
