@@ -179,6 +179,9 @@ export async function runOperator(given: OperatorOptions, signal: AbortSignal): 
       const parsed = parsePlanResource(resource);
       const memory = states.get(objectKey(resource))?.memory ?? newPlanMemory();
       if (!("plan" in parsed)) return invalidPlanCondition(parsed.errors);
+      // The query presents the operator's certificate.
+      const permitted = await checkPermission(resource, requestSignal);
+      if (permitted.status !== "True") return permitted;
       return await queryWorkloadStatus({ cluster, memory, signal: requestSignal }, parsed.plan);
     },
   });

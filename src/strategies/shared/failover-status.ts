@@ -279,8 +279,6 @@ function peerReady({
     .map(({ site }) => site);
   if (paused && isAutomatic)
     return conditionVerdict("no", "Paused", "automatic failover is paused until you run 'outlast resume'");
-  const mismatch = describeEnforcementMismatch(plan, responses);
-  if (mismatch !== null) return conditionVerdict("no", "PlansDiffer", mismatch);
   const survivesPrimaryLoss = survivesWithout(primary, siteRedundancy, primaryRule(quorum));
   if (survivesPrimaryLoss === "no" || (survivesPrimaryLoss === "yes" && readySites.length === 0)) {
     const votes = siteRedundancy.filter(({ site, vote }) => site !== primary && vote !== "no").length;
@@ -319,6 +317,9 @@ function peerReady({
       NOT_VERIFIED,
       `the readiness of ${listSites(unverified)} has not been verified recently`,
     );
+  // This check comes last, so that its reason implies that a failover would otherwise work.
+  const mismatch = describeEnforcementMismatch(plan, responses);
+  if (mismatch !== null) return conditionVerdict("no", "PlansDiffer", mismatch);
   const verified = readySites.filter((site) => canTakeOver(responses, site, "yes") === "yes");
   const oldAgentSites = readySites.filter((site) => !verified.includes(site));
   return conditionVerdict(

@@ -139,6 +139,18 @@ test("a restart neither begins nor succeeds while the workload's health is unkno
   assert.equal(summary(await stepRestart(taskOf({ force: true }, recovering))), "Succeeded Succeeded");
 });
 
+test("a restart does not wait for the plans to agree, but still for a missing standby", async () => {
+  const stepWith = async (...reasons: string[]) => {
+    const conditions = reasons.map((reason) => ({ type: "Protected", status: "False", reason }));
+    return summary(
+      await stepRestart({ ...taskOf({}, null), queryWorkload: async () => ({ conditions }) as never }),
+    );
+  };
+  assert.equal(await stepWith("RegionAtRisk", "PlansDiffer"), "Running Stopping");
+  assert.equal(await stepWith("RegionAtRisk"), "Pending NotHealthy");
+  assert.equal(await stepWith("StandbyMissing", "PlansDiffer"), "Pending NotHealthy");
+});
+
 test("a restart does not succeed before the cluster's Services lead to the workload again", async () => {
   for (const [status, expected] of [
     ["False", "Running Recovering"],

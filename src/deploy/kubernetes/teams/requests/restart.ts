@@ -47,7 +47,12 @@ const conditionOf = (object: KubernetesObject, type: string) =>
 /** Pure. Returns why the workload is not known to be healthy, or null if it is. */
 function healthProblem(workload: WorkloadStatus | ConditionState): string | null {
   if (!("conditions" in workload)) return workload.message;
-  const first = workload.conditions.find(({ status }) => status !== "True");
+  // Only restarts give the pods the same plan, so they cannot wait for that.
+  const isChangingPlans = workload.conditions.some(({ reason }) => reason === "PlansDiffer");
+  const expectedReasons = isChangingPlans ? ["PlansDiffer", "RegionAtRisk"] : [];
+  const first = workload.conditions.find(
+    ({ status, reason }) => status !== "True" && !expectedReasons.includes(reason),
+  );
   return first === undefined ? null : `${first.type}: ${first.message}`;
 }
 
