@@ -64,6 +64,7 @@ test("of the files that were copied with the programs, those that may be data ar
     "templates/attachments/list.html",
     "config/routes.xml",
     "jdk/bin/",
+    "venv/bin/activate",
     "jdk/lib/modules",
   ];
   const data = [

@@ -82,6 +82,7 @@ function isShipped(entry: HostEntry, prefixes: ReadonlySet<string>): boolean {
     return /\/(?:templates|views)\/.*\.(?:html|erb|twig|tm?pl)$/.test(path);
   return (
     SHIPPED_FILE.test(basename(path)) ||
+    basename(dirname(path)) === "bin" ||
     (IN_SHIPPED_DIRECTORY.test(fromRoot(entry)) && !IN_DATA.test(fromRoot(entry)) && !DOCUMENT.test(path)) ||
     [...path.matchAll(PREFIX_DIRECTORY)].some(({ index }) => prefixes.has(path.slice(0, index)))
   );

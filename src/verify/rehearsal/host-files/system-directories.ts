@@ -12,7 +12,7 @@ const [GROUP_WRITABLE, WORLD_WRITABLE] = [0o020, 0o002];
 const STANDARD = /^(?:s?bin|lib\w*|share|include|src|etc|games|man|ssl|local|.*-linux-.*)$/;
 /** Large trees that only a package manager writes. */
 const PACKAGED =
-  /^\/usr\/(?:local\/)?(?:s?bin|include|src\/(?:linux-.*|kernels)|share\/(?:doc|man|locale|icons|fonts|zoneinfo|perl5?)|lib(?:64)?\/(?:modules|firmware|debug|locale|gcc|jvm|python.*|.*-linux-.*)|go)$/;
+  /^\/usr\/(?:local\/)?(?:s?bin|include|src\/(?:linux-.*|kernels)|share\/(?:doc|man|locale|icons|fonts|zoneinfo|polkit-1|perl5?)|lib(?:64)?\/(?:modules|firmware|debug|locale|gcc|jvm|python.*|.*-linux-.*)|go)$/;
 const SQLITE = /\.sqlite3?$/;
 const UPLOADS = /^(?:uploads|attachments)$/;
 /** As in /usr/local/nginx/html. */
