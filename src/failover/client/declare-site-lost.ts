@@ -110,10 +110,14 @@ export async function awaitDatabase(
     );
 }
 
+export interface EpochGuard {
+  readonly lastEpoch?: number;
+}
+
 export interface FollowingFailover {
   /** The failover promotes the survivor's own database, instead of restoring a backup. */
   readonly needsDatabase: boolean;
-  run(guard: { readonly lastEpoch?: number }): Promise<void>;
+  run(guard: EpochGuard): Promise<void>;
 }
 
 /**

@@ -9,6 +9,7 @@ import { agentClientError, agentsToContact } from "../../../failover/client/call
 import {
   awaitDatabase,
   declareSitesLost,
+  type EpochGuard,
   requestStoreRebuild,
 } from "../../../failover/client/declare-site-lost.ts";
 import {
@@ -78,10 +79,6 @@ async function prepareDeclaration(plan: Plan, lost: readonly string[], options: 
     session: { token, signal: interruptSignal(), print: printLine },
     request: { by: operatorName(options.by), reason, lost: [...lost] },
   };
-}
-
-interface EpochGuard {
-  readonly lastEpoch?: number;
 }
 
 function requestFailover(options: Options, guard: EpochGuard): Promise<void> {

@@ -9,6 +9,7 @@
 //   restore  restore the newest backup at a site without data (cold-site.ts)
 //   empty    discard the data at an operator's request (discard-data.ts), before a reseed
 //   reseed   replace the data at an operator's request, keeping it meanwhile (src/failover/agent/standby/reinitialise.ts)
+import { join } from "node:path";
 import type {
   SyncStandbyConfig,
   RestoreInto,
@@ -57,7 +58,6 @@ export interface MemberActionsOptions
   readonly fence: Pick<Fence, "endReads">;
   readonly spec: MemberSpec;
   readonly acknowledgements: number;
-  readonly divergentDirectory: string;
   readonly dataDirectory: string;
   readonly policy: FailoverPolicy;
   /** Absent if the plan has no backups. */
@@ -124,6 +124,7 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
     requests,
     rejoin,
     isSuperseded,
+    divergentDirectory: join(options.dataDirectory, "divergent"),
     setAside: coldSite.setAside,
     alwaysSetsAside: options.policy.hasColdSites === true,
     onFollows(rejoinResult) {
@@ -146,7 +147,7 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
     return count === 0 || members.length < count ? { count: 0, members: [] } : { count, members };
   }
 
-  /** The agent clears `following` before it promotes a member, so a primary that has it was promoted by somebody else. */
+  /** The agent clears `following` before it promotes a member, so a primary that has it was promoted outside Outlast. */
   async function noteManualPromotion(): Promise<void> {
     const { following } = metadataFile.current();
     if (following === null || options.state().member.role !== "primary") return;

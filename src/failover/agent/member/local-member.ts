@@ -1,5 +1,4 @@
 // Wires together the local member's startup, polling, actions and upkeep.
-import { join } from "node:path";
 import type { Plan } from "../../../core/plan/plan.ts";
 import type { Engine } from "../../../engines/contracts/engine.ts";
 import { coalescedSleep } from "../../../platform/runtime/coalesced-sleep.ts";
@@ -79,7 +78,6 @@ export function startLocalMember(options: LocalMemberOptions): LocalMember {
     fence: { endReads: options.endReads },
     acknowledgements,
     policy: plan.policy,
-    divergentDirectory: join(options.dataDirectory, "divergent"),
     state: decisions.state,
     onDone: poller.pollNow,
   });

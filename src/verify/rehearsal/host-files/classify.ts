@@ -120,15 +120,16 @@ export function classifyPaths<Entry extends HostEntry>(
   const { program = [], data = [] } = Object.groupBy(entries, kindOf);
   const deploymentMinutes = new Set(program.map(minuteOf));
   const prefixes = prefixesAmong(entries).add("/usr");
-  const words = new Set(commandText.split(/[^\p{L}\p{N}_.-]/u));
+  const commandTokens = new Set(commandText.split(/[^\p{L}\p{N}_.-]/u));
   const isNamed = (file: Entry) =>
-    file.path === file.root || [file.path, groupOf(file)].some((path) => words.has(basename(path)));
+    file.path === file.root || [file.path, groupOf(file)].some((path) => commandTokens.has(basename(path)));
+  const unshipped = new Set(data.filter((file) => !isShipped(file, prefixes)));
   const isLive = (file: Entry) =>
     ![-1, 0, 1].some((offset) => deploymentMinutes.has(minuteOf(file) + offset)) ||
-    (!isShipped(file, prefixes) && (looksLikeData(file) || isNamed(file)));
+    (unshipped.has(file) && (looksLikeData(file) || isNamed(file)));
   const live = grouped(data.filter(isLive));
   const livePaths = new Set(live.map(([path]) => path));
-  const uncertain = grouped(data.filter((file) => !isShipped(file, prefixes)));
+  const uncertain = grouped([...unshipped]);
   // A user who declared the parent of another group replaceable would expose that group too.
   const parents = new Set(uncertain.map(([path]) => dirname(path)));
   const apart = (groups: FileGroups<Entry>) =>
