@@ -288,6 +288,10 @@ async function returnUnchanged(cast: Cast) {
   await Promise.all([nextWriteAt(survivor), nextWriteAt(primary)]);
   await setRigPartition([survivor], lost, false);
   await untilRejoined(cast);
+  await until("the former primary warns of its writes", 30_000, async () => {
+    const problems = (await cast.agents.status(primary))?.recovery?.readiness?.problems ?? [];
+    return problems.some((problem) => problem.code === "DIVERGENT_WRITES_UNREVIEWED");
+  });
   return { code, ...(await auditWrites(cast, sinceMs)) };
 }
 

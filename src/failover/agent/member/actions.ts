@@ -127,6 +127,8 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
     divergentDirectory: join(options.dataDirectory, "divergent"),
     setAside: coldSite.setAside,
     alwaysSetsAside: options.policy.hasColdSites === true,
+    noteDivergence: () =>
+      noteUnreviewedWrites(options, "this site may have had writes that a forced recovery left behind"),
     onFollows(rejoinResult) {
       isSealing = false;
       options.onFollows({
@@ -210,15 +212,7 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
     if (options.engine.replication?.withoutStandbys === true) return await coldSite.goCold();
     await options.logIntegrity.beforeFollowing();
     await noteManualPromotion();
-    const joinsForcedRecovery = metadataFile.current().mayHaveDivergentData && (await member.hasData());
-    const what = await attacher.follow(primary, epoch, isPrefixOfPrimary);
-    const { attached } = metadataFile.current();
-    if (joinsForcedRecovery && attached?.epoch === epoch && attached.how !== "follow")
-      await noteUnreviewedWrites(
-        options,
-        `this site had diverged from the forced recovery of epoch ${epoch}: ${what}`,
-      );
-    return what;
+    return await attacher.follow(primary, epoch, isPrefixOfPrimary);
   }
 
   async function bootstrap(): Promise<string> {

@@ -51,6 +51,8 @@ export interface StandbyAttacherOptions {
   readonly setAside: () => Promise<string>;
   /** Otherwise only data that may have diverged in a forced recovery is set aside. */
   readonly alwaysSetsAside: boolean;
+  /** Called before data from before a forced recovery is rewound or set aside, because a later attempt finds no trace of it. */
+  readonly noteDivergence: () => Promise<void>;
   readonly clock: Clock;
   readonly signal: AbortSignal;
   /** Called when the member follows again. `divergent` is the number of divergent transactions, or null if unknown. */
@@ -278,10 +280,12 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
   };
   const reseed = async (source: Source, epoch: number, cancel: AbortSignal) => {
     await member.stop(DEMOTE_GRACE_MS);
+    const { mayHaveDivergentData } = metadataFile.current();
     // What an interrupted rewind has left is unusable as a database, but may still hold the only copy of a write.
-    const keepsData = metadataFile.current().mayHaveDivergentData
+    const keepsData = mayHaveDivergentData
       ? (await member.hasData()) || (await engine.dataSeries?.(spec.memberDirectory)) != null
       : options.alwaysSetsAside && (await member.hasData());
+    if (keepsData && mayHaveDivergentData) await options.noteDivergence();
     if (keepsData) setAsideNote = await options.setAside();
     const cloned = await clone({ source }, epoch, cancel);
     const what = setAsideNote === null ? cloned.what : `${cloned.what}; ${setAsideNote}`;
@@ -329,6 +333,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     const name = `${clock.wall().replaceAll(":", "-")}-before-epoch-${epoch}.txt`;
     const divergentFile = join(options.divergentDirectory, name);
     const { mayHaveDivergentData: keepsData } = metadataFile.current();
+    if (keepsData) await options.noteDivergence();
     // A source that hangs causes a failover, which must not wait for this rewind.
     const hasNewerEpoch = () => (options.state().view?.epoch?.value.epoch ?? epoch) > epoch;
     const rewindResult = await runUntilObsolete(
