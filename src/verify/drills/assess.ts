@@ -31,7 +31,7 @@ import {
 } from "./objectives.ts";
 import { shardObjectives } from "./shards.ts";
 import { imprecisionOf, instrumentFaults } from "./instruments.ts";
-import { doubtAboutRto, marginOfErrorMs } from "./margin-of-error.ts";
+import { doubtAboutBaseline, doubtAboutRto, marginOfErrorMs } from "./margin-of-error.ts";
 import { type ClientStream, roundedMs, recoveryByRegion, worstRecovery } from "./clients/requests.ts";
 import { applicationRecovery, judgeApplication } from "./application.ts";
 
@@ -107,8 +107,14 @@ export function assessDrill(input: AssessInput): DrillStatus {
     ...(applicationVerdict?.objectives ?? []),
   ];
   const { faults, imprecision } = checkInstruments(input, countedStreams, countedClients);
-  const doubtAbout = (clients: readonly ClientImpact[], limitMs: number | null = null) =>
-    limitMs === null ? [] : (doubtAboutRto(clients, relayLateness, limitMs, criteria.load.deadlineMs) ?? []);
+  const labFaultAtMs = input.environment.linkDriver === null ? undefined : faultsAtMs[0];
+  const doubtAbout = (clients: readonly ClientImpact[], limitMs: number | null = null) => {
+    if (limitMs === null) return [];
+    const { deadlineMs } = criteria.load;
+    const baselineDoubt =
+      labFaultAtMs === undefined ? null : doubtAboutBaseline(clients, labFaultAtMs, limitMs, deadlineMs);
+    return doubtAboutRto(clients, relayLateness, limitMs, deadlineMs) ?? baselineDoubt ?? [];
+  };
   // Delay may also have caused the miss of another time, such as a shard's outage.
   const isOtherTimeMissed = objectiveOutcomes.some(
     (result) => isMissedTime(result) && !(result.name.endsWith("recovery time") && result.asked !== "any"),

@@ -31,6 +31,12 @@ export function marginOfErrorMs(clients: readonly MeasuredClient[], relay: Relay
   return Math.ceil(marginMs);
 }
 
+/** An outage that has not ended misses any objective. */
+const missesOf = (clients: readonly MeasuredClient[], limitMs: number): MeasuredClient["outages"] =>
+  clients
+    .flatMap(({ outages }) => outages)
+    .filter(({ lengthMs, toAtMs }) => lengthMs > limitMs || toAtMs === null);
+
 /** Returns why delay leaves the result against `limitMs` in doubt, or null if it does not. */
 export function doubtAboutRto(
   clients: readonly MeasuredClient[],
@@ -42,10 +48,7 @@ export function doubtAboutRto(
   const marginMs = marginOfErrorMs(clients, relay);
   const longestMs = longestOutage(clients)?.lengthMs ?? 0;
   const couldChangeVerdict = `the load generator or the relay was late by ${formatDuration(marginMs)}, and the longest outage, ${formatDuration(longestMs)}, is within that margin of the objective, ${formatDuration(limitMs)}; ${advice}`;
-  // An outage that has not ended misses any objective.
-  const misses = clients
-    .flatMap(({ outages }) => outages)
-    .filter(({ lengthMs, toAtMs }) => lengthMs > limitMs || toAtMs === null);
+  const misses = missesOf(clients, limitMs);
   if (misses.length === 0) return longestMs + marginMs <= limitMs ? null : couldChangeVerdict;
   const hasClearMiss = misses.some(
     ({ lengthMs, toAtMs, stallMs = 0 }) => toAtMs === null || lengthMs - stallMs - relay.max > limitMs,
@@ -56,4 +59,21 @@ export function doubtAboutRto(
   return longestStallMs < deadlineMs * TIMEOUT_SHARE
     ? null
     : `the load generator or the relay was late by ${formatDuration(longestStallMs)}, which could have caused the outage that misses the objective; ${advice}`;
+}
+
+/**
+ * For labs. Returns why a miss of `limitMs` says nothing about the fault, or null. A machine can be too slow for the
+ * sites although the instruments are on time, and requests then time out before any fault.
+ */
+export function doubtAboutBaseline(
+  clients: readonly MeasuredClient[],
+  faultAtMs: number,
+  limitMs: number,
+  deadlineMs: number,
+): string | null {
+  const earlyMs = Math.max(0, ...missesOf(clients, limitMs).map(({ fromAtMs }) => faultAtMs - fromAtMs));
+  // The fault also fails the requests that are in flight.
+  return earlyMs <= deadlineMs
+    ? null
+    : `the outage that misses the objective began ${formatDuration(earlyMs)} before the fault; if this machine is too slow for the load, lower --rate`;
 }

@@ -8,7 +8,7 @@ import fc from "fast-check";
 import type { Operation } from "../../../src/core/history.ts";
 import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
 import { markOf } from "../../../src/verify/compare/cells.ts";
-import { doubtAboutRto } from "../../../src/verify/drills/margin-of-error.ts";
+import { doubtAboutBaseline, doubtAboutRto } from "../../../src/verify/drills/margin-of-error.ts";
 import type { ClientProfile } from "../../../src/verify/load/client-profile.ts";
 import { runLoad } from "../../../src/verify/load/run-load.ts";
 import { DEADLINE_MS, scriptedRun } from "./scripted-run.ts";
@@ -96,6 +96,18 @@ test("a miss is in doubt if any client that missed the objective was stalled, be
     doubtAboutRto(stallsMs.map(client), { p999: 5, max: 10 }, OBJECTIVE_MS, DEADLINE_MS);
   assert.equal(doubt(200, 400), null);
   assert.match(doubt(200, 2_000) ?? "", /late by 2.*could have caused/);
+});
+
+test("a miss is in doubt if its outage began before any request could have met the fault", () => {
+  const doubt = (earlyMs: number, lengthMs: number) => {
+    const fromAtMs = FAULT_AT_MS - earlyMs;
+    const outage = { fromAtMs, toAtMs: fromAtMs + lengthMs, lengthMs };
+    const outages = [{ ...outage, failedRequests: 1, requests: 1, untilHealed: false, error: null }];
+    return doubtAboutBaseline([{ outages }], FAULT_AT_MS, OBJECTIVE_MS, DEADLINE_MS);
+  };
+  assert.match(doubt(3_000, 5_500) ?? "", /began 3.* before the fault.*--rate/);
+  assert.equal(doubt(DEADLINE_MS, 5_500), null);
+  assert.equal(doubt(3_000, 4_500), null);
 });
 
 test("whatever the stalls, the range covers the true outage, and a missed objective is never met", async () => {
