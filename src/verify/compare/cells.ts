@@ -155,7 +155,7 @@ const failedWrites = ({ failed }: WriteBenchmarkPhase): Mark =>
   inconclusiveMark(`${formatPlural(failed, "write")} of the benchmark failed before the fault`);
 
 /** A drill's own checks cover only the fault, and tolerate delays that would swamp a commit's latency. */
-export const BENCHMARK_DELAY_MAX_MS = 20;
+const BENCHMARK_DELAY_MAX_MS = 20;
 
 const benchmarkDoubts = (outcomes: readonly DrillOutcome[]): Mark[] =>
   outcomes.flatMap((outcome) => {

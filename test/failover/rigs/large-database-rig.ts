@@ -45,6 +45,8 @@ export interface LargeFailover {
 const [, directory = "", scales = "", runs = "", backlogMb] = process.argv.slice(2);
 const WAIT_MS = 1_200_000;
 const LOAD_MS = 8_000;
+/** Long enough that the start of `outlast status`, which takes a core from replay, is a small part of the measured rate. */
+const REPLAY_OBSERVED_MS = 15_000;
 const writes: ApplicationWrite[] = [];
 
 const engine = await createEngine("postgresql", {
@@ -147,6 +149,13 @@ async function buildBacklog(agents: RigAgents, primary: RigSiteName, scale: numb
   signalAll("STOP");
   const target = (await walPosition(primary)) + Number(backlogMb) * 1e6;
   await withFailoverPaused(agents, async () => {
+    // The sites share the cores and the disk, so the failure of a primary with work in the background would speed up replay.
+    await administer(
+      directory,
+      primary,
+      "shop",
+      "ALTER TABLE pgbench_accounts SET (autovacuum_enabled = off)",
+    );
     for (let step = 0; (await walPosition(primary)) < target; step += 1) {
       const from = (step % scale) * 100_000;
       await administer(
@@ -156,9 +165,10 @@ async function buildBacklog(agents: RigAgents, primary: RigSiteName, scale: numb
         `UPDATE pgbench_accounts SET abalance = abalance + 1 WHERE aid BETWEEN ${from} AND ${from + 100_000}`,
       );
     }
+    await administer(directory, primary, "shop", "CHECKPOINT");
   });
   signalAll("CONT");
-  await clock.sleep(6_000); // the agents average the rate of replay over several seconds
+  await clock.sleep(REPLAY_OBSERVED_MS);
 }
 
 async function startLoad(primary: RigSiteName) {
