@@ -229,17 +229,19 @@ const ROLES_CREATED: ConditionReasons = {
 const TESTED: ConditionReasons = {
   title: "Tested",
   introduction:
-    "With `proof` and `backup.restoreTest`: the result of `outlast status --tests-only` in the site's pod, which reads the [proof records](../how-to/schedule.md#on-kubernetes) about once a minute.",
+    "With `proof`: the result of `outlast status --tests-only` in the site's pod, which reads the [proof records](../how-to/schedule.md#on-kubernetes) about once a minute.",
   rows: [
     ["Tested", "The recorded tests have passed, and are up to date"],
-    ["TestProblem", "A test has failed or is overdue"],
+    ["TestProblem", "A test has failed or is overdue, or a failover has missed an RPO objective of 0s"],
+    ["NoTests", "Unknown: the plan has no `restoreTest`, and no test is recorded. `Ready` stays true"],
+    ["RecordNotStored", "Unknown: an agent cannot store the record of a failover"],
     [
       "RunsAsBefore",
       "Unknown: the restore test or `proof.records` has changed, and the pod has not been restarted. `Ready` stays true",
     ],
     [
       "NotChecked CheckFailed",
-      "The pod or the bucket does not respond, or a test is missing, inconclusive or outdated",
+      "The pod, the agents or the bucket do not respond, or a test is missing, inconclusive or outdated",
     ],
   ],
 };

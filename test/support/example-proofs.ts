@@ -93,3 +93,10 @@ export function exampleDrill(
     },
   });
 }
+
+export const exampleFailover = (time: string, subject: string, lostWrites: number | null): ProofRecord =>
+  exampleProof(time, "completed", {
+    type: "failover",
+    scope: { name: "shop", subject, data: "user", environment: "production", site: "paris" },
+    result: { outcome: "completed", rtoMs: null, rpoMs: null, lostWrites, reasons: [] },
+  });

@@ -13,13 +13,14 @@ export const PROOF_ERRORS = {
     meaning:
       "A proof record or a schedule could not be written. A test's record is kept on the host that ran it, and other hosts do not know its result.",
     remedy:
-      "Make the location writable for the user who runs the test. The next run on that host delivers the record.",
+      "Make the location writable for the user who runs the test, or allow its S3 credentials s3:PutObject. The next run on that host delivers the record.",
   },
   PROOF_FAILED: {
     exitCodes: [1],
-    meaning: "A restore test, rehearsal or drill failed, and no comparable retest has passed since.",
+    meaning:
+      "A restore test, rehearsal or drill failed, and no comparable retest has passed since; or a real failover lost transactions despite an RPO objective of 0s.",
     remedy:
-      "Read the test's report or log, remove the cause, and run the test again. For a drill, 'outlast status' prints the retest that is needed.",
+      "Read the test's report or log, remove the cause, and run the test again. For a drill, 'outlast status' prints the retest that is needed. After a failover, complete a switchover.",
   },
   PROOF_OVERDUE: {
     exitCodes: [1],
@@ -64,6 +65,6 @@ export const PROOF_ERRORS = {
     exitCodes: [5],
     meaning: "The schedule in the plan or rehearsal file is not the one that is stored with the records.",
     remedy:
-      "Run 'outlast install --schedule -f FILE'. For restore tests, restart 'outlast backup run' with the plan.",
+      "Run 'outlast install --schedule -f FILE'. For restore tests, restart 'outlast backup run' with the plan or, on Kubernetes, run 'kubectl outlast restart'.",
   },
 } as const satisfies ErrorEntries;

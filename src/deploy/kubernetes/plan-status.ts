@@ -4,6 +4,7 @@ import { isHealthy } from "../../core/problem.ts";
 import { workloadProblems } from "../../failover/status/problems.ts";
 import type { WorkloadStatus } from "../../failover/status/workload-status.ts";
 import { type ConditionState, firstUnmet, type KubernetesObject } from "./kubernetes-object.ts";
+import { hasNoTests, withUnstoredFailovers } from "./site/checks/proof-check.ts";
 
 export interface PlanCondition extends ConditionState {
   readonly type: string;
@@ -74,13 +75,14 @@ function readyCondition({ workload, applied, localConditions }: PlanResourceStat
   const health = "conditions" in workload ? workloadHealth(workload) : workload;
   // Users restart a site once the plan is ready, so a change that only waits for that restart must leave it ready.
   const awaitsRestart = applied.reason === "RunsAsBefore";
-  const testAwaitsRestart = awaitsRestart && localConditions["Tested"]?.reason === "RunsAsBefore";
+  const tested = localConditions["Tested"];
+  const ignoresTested = hasNoTests(tested) || (awaitsRestart && tested?.reason === "RunsAsBefore");
   const labelled = (type: string, condition: ConditionState | undefined): ConditionState[] =>
     condition === undefined ? [] : [{ ...condition, message: `${type}: ${condition.message}` }];
   const required = [
     health,
     ...(awaitsRestart ? [] : labelled("Applied", applied)),
-    ...REQUIRED_FOR_READY.filter((type) => !(type === "Tested" && testAwaitsRestart)).flatMap((type) =>
+    ...REQUIRED_FOR_READY.filter((type) => !(type === "Tested" && ignoresTested)).flatMap((type) =>
       labelled(type, localConditions[type]),
     ),
     // It stays unknown behind some load balancers that work, so only a failure counts.
@@ -140,8 +142,11 @@ export function commonStatus(
 
 export function buildPlanResourceStatus(options: PlanResourceStatusOptions): PlanResourceStatus {
   const { workload } = options;
-  const byType: Record<string, ConditionState> = { Applied: options.applied, ...options.localConditions };
-  byType["Ready"] = readyCondition(options);
+  const localConditions = { ...options.localConditions };
+  const tested = localConditions["Tested"];
+  if (tested !== undefined) localConditions["Tested"] = withUnstoredFailovers(tested, workload);
+  const byType: Record<string, ConditionState> = { Applied: options.applied, ...localConditions };
+  byType["Ready"] = readyCondition({ ...options, localConditions });
   if ("conditions" in workload) {
     for (const { type, status, reason, message } of workload.conditions)
       byType[type] = { status, reason, message };

@@ -124,7 +124,9 @@ export async function installTimer(
   if (subject === null || test === undefined) {
     if (previous !== null) return await removeTimer(previous, options, print);
     const ended =
-      subject === null || options.dryRun === true ? [] : await storeSchedule(subject.location, timer, []);
+      subject === null || options.dryRun === true
+        ? []
+        : (await storeSchedule(subject.location, timer, [])).changes;
     if (ended.length > 0) return print(`The ${type} of ${name} is no longer scheduled.`);
     throw usageError(
       "the file has no schedule",

@@ -16,7 +16,8 @@ export function planProofSubject(plan: Plan): ProofSubject | null {
       ? []
       : [scheduledRestoreTest(name, member.name, member.backup, member.backup.proof)],
   );
-  return { ...subject, scheduled: [...restoreTests, ...subject.scheduled] };
+  const hasZeroRpo = plan.objectives.some(({ recoveryPointMs }) => recoveryPointMs === 0);
+  return { ...subject, hasZeroRpo, scheduled: [...restoreTests, ...subject.scheduled] };
 }
 
 const KNOWN_CODES = ["PROOF_FAILED", "PROOF_OVERDUE", "PROOF_OUTDATED"];
@@ -42,7 +43,7 @@ const proofRule = (
 export const PROOF_RULES = [
   proofRule(
     "proof-failed",
-    "A restore test, rehearsal or drill failed, and no comparable retest has passed since.",
+    "A test failed or a real failover missed an RPO objective of 0s, and no comparable retest has passed since.",
     (code) => code === "PROOF_FAILED",
   ),
   proofRule(

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import {
   DAY_MS,
   exampleDrill,
+  exampleFailover,
   exampleProof,
   exampleSchedule,
   MONTHLY,
@@ -339,4 +340,18 @@ test("the record of a test that runs at an interval is late before the test is o
   ];
   const at = (time: string) => problems(time, { records: [exampleProof("2027-01-01")], schedules }, PLAN);
   assert.deepEqual([at("2027-01-08T00:30Z"), at("2027-01-08T12:00Z")], [[], ["unknown PROOF_MISSING"]]);
+});
+
+test("a failover that lost writes despite an RPO of zero stands until a switchover", () => {
+  const lossy = [exampleDrill("2027-01-01", "passed"), exampleFailover("2027-01-02", "failover", 3)];
+  const after = (changes: Partial<ProofSubject>, ...later: ProofRecord[]) =>
+    problems("2027-02-01", { records: [...lossy, ...later], schedules: [] }, { ...PLAN, ...changes });
+  const strict = { hasZeroRpo: true, isOnlyEvidence: true };
+  assert.deepEqual(after(strict), ["failing PROOF_FAILED"]);
+  assert.deepEqual(after({ hasZeroRpo: true }), ["warning PROOF_FAILED"]);
+  assert.deepEqual(after({ isOnlyEvidence: true }), []);
+  assert.deepEqual(after(strict, exampleFailover("2027-01-03", "automatic failover", 0)), [
+    "failing PROOF_FAILED",
+  ]);
+  assert.deepEqual(after(strict, exampleFailover("2027-01-03", "switchover", null)), []);
 });

@@ -1,6 +1,6 @@
 // Decides from the records whether a plan's or a rehearsal's tests have passed, are up to date, and still apply. Pure.
 //
-// A failure stands until a comparable retest passes (retests.ts). Real failovers are not judged, because they cannot be repeated.
+// A failure stands until a comparable retest passes (retests.ts).
 import {
   countsFor,
   describeTest,
@@ -11,6 +11,8 @@ import {
   testKey,
 } from "../../core/api/proof-record.ts";
 import { failing, type Problem, unverified, warning, worstFirst } from "../../core/problem.ts";
+import { failoverProblems } from "./failover-problems.ts";
+import { writeRemedy } from "./remedies.ts";
 import { describeDrillRetest, findSetbacks, RETEST, retestKey } from "./retests.ts";
 import { missingResultProblems, scheduleProblems } from "./schedule-problems.ts";
 import { activeSchedules } from "./schedules.ts";
@@ -40,6 +42,8 @@ export interface ProofStatus {
 }
 
 const NAMED_MAX = 3;
+/** The operator recognises this cause in the output of pods, including those of earlier releases. */
+export const NO_TESTS = "no test has been recorded, and none is scheduled";
 
 /** PostgreSQL's major version is one number. The other engines' is two. */
 const majorOf = (engine: string, version: string): string[] =>
@@ -138,11 +142,11 @@ function integrityProblems(damaged: Proofs["damaged"], future: readonly string[]
   ];
 }
 
-const unsentProblem = ({ path, record }: UnsentRecord): Problem => ({
+const unsentProblem = ({ path, record }: UnsentRecord, { location }: ProofSubject): Problem => ({
   ...unverified(
     "RECORD_NOT_STORED",
     `the record of the attempt at ${record.start} is only on this host, in ${path}`,
-    "make spec.proof.records writable for the user who runs the test; the next run delivers the record",
+    `${writeRemedy(location)}; ${record.type === "restore-test" ? "the backup scheduler then" : "the next run"} delivers the record`,
   ),
   location: labelOf(record),
 });
@@ -175,7 +179,8 @@ export function assessProofs(
     ...integrityProblems(proofs.damaged, future),
     ...[...new Map(unsent.map((each) => [testKey(each.record), each])).values()]
       .filter(({ record }) => isJudged(record))
-      .map(unsentProblem),
+      .map((each) => unsentProblem(each, subject)),
+    ...failoverProblems(subject, known),
     ...missingResultProblems(known.filter(isJudged), nowMs, subject.configuration),
     ...scheduleProblems(subject, { ...proofs, records, schedules }, nowMs),
   ];
@@ -222,12 +227,6 @@ export function assessProofs(
     });
   }
   if (tests.length === 0 && scheduled.length === 0)
-    problems.push(
-      (isOnlyEvidence ? unverified : warning)(
-        "PROOF_MISSING",
-        "no test has been recorded, and none is scheduled",
-        RETEST[subject.type],
-      ),
-    );
+    problems.push((isOnlyEvidence ? unverified : warning)("PROOF_MISSING", NO_TESTS, RETEST[subject.type]));
   return { tests, problems: worstFirst(problems) };
 }

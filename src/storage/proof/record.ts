@@ -1,6 +1,6 @@
 // Builds the parts of a proof record that all kinds share, and stores the records of a rehearsal or a drill.
 import { resolve } from "node:path";
-import type { ProofRecord } from "../../core/api/proof-record.ts";
+import type { ProofRecord, ScheduleEntry } from "../../core/api/proof-record.ts";
 import { findErrorEntry } from "../../core/errors/catalogue.ts";
 import { OutlastError } from "../../core/outcome.ts";
 import { API_VERSION } from "../../core/results/drill-result.ts";
@@ -50,29 +50,22 @@ export function resultOfError(cause: unknown, outcome: Result["outcome"]): Proof
 
 /**
  * Also stores the file's schedule, so that a test that cron or CI starts needs no `outlast install`. An interrupted run is recorded too, so
- * only a timeout ends this. Throws RECORD_NOT_STORED or RECORDS_UNREADABLE.
+ * only a timeout ends this. Returns the stored schedules, or null if the file has none, so that they were not read.
+ * Throws RECORD_NOT_STORED or RECORDS_UNREADABLE.
  */
 export const storeRecords = (
   { name, location, type, scheduled }: ProofSubject,
   file: string,
   records: readonly ProofRecord[],
   clock: Pick<Clock, "wall">,
-): Promise<void> =>
+): Promise<readonly ScheduleEntry[] | null> =>
   withTimeout(STORE_TIMEOUT_MS, null, async (signal) => {
     await deliverRecords({ location, name }, records, signal);
     const owns = (test: { readonly type: string }) => test.type === type;
-    if (scheduled.some(owns))
-      await updateSchedules(
-        location,
-        {
-          name,
-          owns,
-          scheduled: scheduled.filter(owns),
-          source: { file: resolve(file), isInstalling: false },
-        },
-        clock.wall(),
-        signal,
-      );
+    if (!scheduled.some(owns)) return null;
+    const source = { file: resolve(file), isInstalling: false };
+    const update = { name, owns, scheduled: scheduled.filter(owns), source };
+    return (await updateSchedules(location, update, clock.wall(), signal)).entries;
   });
 
 /** For a failure to store a record, where another error or the work itself matters more. */

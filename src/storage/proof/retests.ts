@@ -15,10 +15,11 @@ export interface Setback {
 
 /** How to run each kind of test again. */
 export const RETEST: Readonly<Record<ProofRecord["type"], string>> = {
-  "restore-test": "check that 'outlast backup run' is running with this plan, and read its log",
+  "restore-test":
+    "check that the backup scheduler ('outlast backup run', or a pod's backup container) is running with this plan, and read its log",
   rehearsal: "run 'outlast rehearse -f FILE'",
   drill: "run the scenario with 'outlast drill run'",
-  failover: "",
+  failover: "complete a switchover ('outlast switchover' or 'kubectl outlast switchover')",
 };
 
 /** A pass with the sample application or in a lab shows nothing about a failure with real data or in production. */

@@ -25,7 +25,7 @@ const START_DELAY_MS = 3_600_000;
 /** A run can take this much longer than usual, as when it must download a server first. */
 const SLOW_RUN_MS = 600_000;
 const FIND_RECORD =
-  "on the host that runs it, read its log and run 'outlast status': it may hang, or have failed without storing its record";
+  "on the host or in the pod that runs it, read its log and run 'outlast status': it may hang, or have failed without storing its record";
 
 function lastPassTookMs(attempts: readonly ProofRecord[]): number {
   const pass = attempts.findLast(({ result }) => result.outcome === "passed");
@@ -136,7 +136,7 @@ export function scheduleProblems(
           "SCHEDULE_NOT_INSTALLED",
           "its schedule is not stored with the records, so it may never run",
           test.type === "restore-test"
-            ? "restart 'outlast backup run' with this plan"
+            ? `restart 'outlast backup run' with this plan or, on Kubernetes, run 'kubectl outlast restart ${subject.name}'`
             : "run 'outlast install --schedule -f FILE' on the host that runs it",
         ),
       ),

@@ -68,15 +68,15 @@ export function scheduleChanges(
   }));
 }
 
-/** Throws RECORDS_UNREADABLE or RECORD_NOT_STORED. */
+/** Returns the entries that it added, and all entries of the name. Throws RECORDS_UNREADABLE or RECORD_NOT_STORED. */
 export async function updateSchedules(
   location: RecordsLocation,
   update: ScheduleUpdate,
   now: string,
   signal: AbortSignal,
-): Promise<readonly ScheduleEntry[]> {
+): Promise<Readonly<Record<"changes" | "entries", readonly ScheduleEntry[]>>> {
   const { schedules } = await readProofs(location, signal, update.name);
   const changes = scheduleChanges(schedules, update, now);
   for (const entry of changes) await writeProof(location, entry, signal);
-  return changes;
+  return { changes, entries: [...schedules, ...changes] };
 }

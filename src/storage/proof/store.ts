@@ -23,6 +23,7 @@ import {
 import { type BucketLocation, openBucket } from "../backup/s3/bucket.ts";
 import { forEachConcurrently } from "../backup/s3/lock-search.ts";
 import { decodeProof, encodeProof, fileOf, type ProofDocument } from "./encoding.ts";
+import { readRemedy, writeRemedy } from "./remedies.ts";
 import { whenAborted } from "../../platform/runtime/aborted.ts";
 import { foreignOwner } from "../../platform/runtime/files/file-owner.ts";
 import { ifMissingOrForbidden } from "../../platform/runtime/files/expected-errors.ts";
@@ -120,7 +121,7 @@ const unreadableError = (location: RecordsLocation, reason: string): OutlastErro
     definite: true,
     what: `the proof records cannot be read: ${reason}`,
     where: formatRepositoryLocation(location),
-    next: "check that the directory exists and is mounted, or that the bucket and its credentials are correct",
+    next: readRemedy(location),
   });
 
 const byTime =
@@ -176,7 +177,7 @@ export async function writeProof(
       definite: false,
       what: `the ${document.kind === "ProofRecord" ? "proof record" : "schedule"} could not be stored: ${reasonOf(cause, signal)}`,
       where: formatRepositoryLocation(location),
-      next: "check that the location exists and that this user may write to it",
+      next: writeRemedy(location),
       cause,
     });
   }

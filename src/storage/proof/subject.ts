@@ -28,6 +28,8 @@ export interface ProofSubject {
   readonly scheduled: readonly ScheduledTest[];
   /** The status consists of the tests alone, so it is not healthy unless they have passed. */
   readonly isOnlyEvidence?: boolean;
+  /** An objective of the plan allows no data loss. */
+  readonly hasZeroRpo?: boolean;
   /** The sites of a plan. */
   readonly sites?: readonly string[];
 }

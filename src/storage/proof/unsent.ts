@@ -4,6 +4,7 @@ import { chmod, readdir, stat, unlink } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import {
   type DamagedRecord,
+  describeTest,
   type ProofRecord,
   type Proofs,
   type RecordsLocation,
@@ -83,6 +84,16 @@ async function readUnsent(location: RecordsLocation, name: string | null) {
   return { unsent, damaged };
 }
 
+/** Adds the results that only this host has to the error of a location that cannot be read. */
+function withWaitingResults(cause: unknown, records: readonly ProofRecord[]): unknown {
+  if (!(cause instanceof OutlastError) || records.length === 0) return cause;
+  const results = new Set(
+    records.map((each) => `${describeTest(each)}: ${each.placeholder ? "no result" : each.result.outcome}`),
+  );
+  const what = `${cause.failure.what}; records that are only on this host: ${[...results].join(", ")}`;
+  return new OutlastError({ ...cause.failure, what });
+}
+
 /** Like `readProofs`, with what this host has not delivered yet. */
 export async function readKnownProofs(
   location: RecordsLocation,
@@ -91,13 +102,16 @@ export async function readKnownProofs(
 ): Promise<Required<KnownProofs>> {
   // In this order, a record that is being delivered is found in at least one of the two.
   const local = await readUnsent(location, name);
-  const proofs = await readProofs(location, signal, name);
+  const kept = local.unsent.map(({ record }) => record);
+  const proofs = await readProofs(location, signal, name).catch((cause: unknown) => {
+    throw withWaitingResults(cause, withoutEndedPlaceholders(kept));
+  });
   const storedIds = new Set(proofs.records.map(({ id }) => id));
+  const placeholders = kept.filter(({ id, placeholder }) => placeholder && !storedIds.has(id));
   return {
     ...proofs,
-    records: withoutEndedPlaceholders(
-      proofs.records,
-      local.unsent.map(({ record }) => record),
+    records: withoutEndedPlaceholders([...proofs.records, ...placeholders], kept).sort(
+      (a, b) => Date.parse(a.start) - Date.parse(b.start),
     ),
     damaged: [...proofs.damaged, ...local.damaged],
     unsent: local.unsent.filter(({ record }) => !storedIds.has(record.id) && !record.placeholder),

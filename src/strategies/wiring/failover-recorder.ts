@@ -43,7 +43,7 @@ export function startFailoverRecorder({
     if (signal.aborted) return 0;
     const cause = `a failover is missing from the proof records: ${reason}`;
     const remedy =
-      "make spec.proof.records writable for the agent's user; the agent tries again every minute";
+      "let the agent's user or S3 credentials read and write spec.proof.records; the agent tries again every minute";
     problems.report(
       "proof records",
       reason === null ? [] : [{ code: "RECORD_NOT_STORED", severity: "warning", cause, remedy }],

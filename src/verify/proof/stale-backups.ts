@@ -1,7 +1,7 @@
 // Keeps a scheduled rehearsal or drill from passing on the same old backup after the backups have stopped.
 //
 // Without an RPO objective, it passes only if, for every source, age of the data <= longest interval of the schedule + grace period.
-import type { ProofSchedule } from "../../core/api/proof-record.ts";
+import type { ProofSchedule, ScheduleEntry } from "../../core/api/proof-record.ts";
 import { type Problem, unverified } from "../../core/problem.ts";
 import { formatLongDuration } from "../../core/text/quantities.ts";
 import { longestIntervalMs } from "../../storage/proof/calendar.ts";
@@ -23,14 +23,25 @@ const staleProblem = (ageMs: number, limitMs: number): Problem =>
     "check that backups are still being taken; if this age is acceptable, set spec.objectives.rpo in the rehearsal file",
   );
 
-/** The schedules for which a run of this file would count. A copy of the file without its schedule counts for the stored one too. */
+async function readSchedules(
+  subject: ProofSubject | null,
+  signal: AbortSignal,
+): Promise<readonly ScheduleEntry[]> {
+  const reading = await readProofsOf(() => subject, signal);
+  // A location that cannot be read is reported when the record is stored.
+  return reading === null || "code" in reading ? [] : reading.proofs.schedules;
+}
+
+/**
+ * The schedules for which a run of this file would count. A copy of the file without its schedule counts for the stored one too.
+ * `entries` are the stored ones, if the caller has read them.
+ */
 export async function schedulesOf(
   subject: ProofSubject | null,
   signal: AbortSignal,
+  entries: readonly ScheduleEntry[] | null = null,
 ): Promise<ProofSchedule[]> {
-  const reading = await readProofsOf(() => subject, signal);
-  // A location that cannot be read is reported when the record is stored.
-  const stored = reading === null || "code" in reading ? [] : activeSchedules(reading.proofs.schedules);
+  const stored = activeSchedules(entries ?? (await readSchedules(subject, signal)));
   return [...(subject?.scheduled ?? []), ...stored].flatMap(({ type, schedule }) =>
     type === subject?.type && schedule !== null ? [schedule] : [],
   );

@@ -14,7 +14,7 @@ import { outlastCommand, runCommand } from "../../../src/platform/runtime/proces
 import { updateSchedules } from "../../../src/storage/proof/schedules.ts";
 import { writeProof } from "../../../src/storage/proof/store.ts";
 import { MINIO_KEYS, startMinio } from "../../storage/backup/minio-server.ts";
-import { exampleProof } from "../../support/example-proofs.ts";
+import { exampleFailover, exampleProof } from "../../support/example-proofs.ts";
 import { NET } from "../../support/loopback.ts";
 
 test("Tested follows the records, which the pod reads with the key in its backup Secret", async ({
@@ -29,28 +29,39 @@ test("Tested follows the records, which the pod reads with the key in its backup
     ...site,
     endpoint: `192.0.2.${at + 1}:7420`,
   }));
-  const resource = { ...example, spec: { ...example.spec, sites, proof } };
-  const parsed = parsePlanResource(resource);
-  assert.ok("plan" in parsed, JSON.stringify(parsed));
-  const planFile = join(directory.path, "plan.yaml");
-  const podPlan = podPlanText({ plan: parsed.plan, resource, site: "paris" });
-  await writeFile(planFile, podPlan.replaceAll(POD_DIRECTORIES.backup, directory.path));
   const credentialsFile = join(directory.path, "records.keys");
   await writeFile(
     credentialsFile,
     `[default]\naws_access_key_id = ${MINIO_KEYS.AWS_ACCESS_KEY_ID}\naws_secret_access_key = ${MINIO_KEYS.AWS_SECRET_ACCESS_KEY}\n`,
   );
-  const check = proofCheck(parsed.plan, parsed.plan);
+  const planFile = join(directory.path, "plan.yaml");
+  async function deploy(changes: object) {
+    const resource = { ...example, spec: { ...example.spec, sites, proof, ...changes } };
+    const parsed = parsePlanResource(resource);
+    assert.ok("plan" in parsed, JSON.stringify(parsed));
+    const podPlan = podPlanText({ plan: parsed.plan, resource, site: "paris" });
+    await writeFile(planFile, podPlan.replaceAll(POD_DIRECTORIES.backup, directory.path));
+    return parsed.plan;
+  }
+  const { proof: _proof, restoreTest: _restoreTest, ...backup } = example.spec.backup;
+  let plan = await deploy({ backup });
   async function condition(): Promise<string> {
+    const check = proofCheck(plan, plan);
     const env = { OUTLAST_PLAN: planFile, OUTLAST_STATE: directory.path };
     const { code, stdout, stderr } = await runCommand(outlastCommand(...check.argv.slice(1)), { env });
-    const { status, message } = check.condition(code ?? -1, stdout + stderr);
-    return `${status}: ${message}`;
+    const { status, reason, message } = check.condition(code ?? -1, stdout + stderr);
+    return `${status} ${reason}: ${message}`;
   }
-  assert.match(await condition(), /^Unknown.*SCHEDULE_NOT_INSTALLED/s);
+  assert.match(await condition(), /^Unknown NoTests/);
 
   const location = { kind: "s3", address: `http://${address}/backups/proof`, credentialsFile } as const;
-  const { scheduled } = planProofSubject(parsed.plan) ?? assert.fail();
+  await writeProof(location, exampleFailover("2025-01-01", "failover", 3), signal);
+  assert.match(await condition(), /^False.*lost 3 transactions/s);
+  await writeProof(location, exampleFailover("2025-01-02", "switchover", null), signal);
+
+  plan = await deploy({});
+  assert.match(await condition(), /^Unknown.*SCHEDULE_NOT_INSTALLED.*kubectl outlast restart shop/s);
+  const { scheduled } = planProofSubject(plan) ?? assert.fail();
   const { type, scope, configuration } = scheduled[0] ?? assert.fail();
   await updateSchedules(
     location,

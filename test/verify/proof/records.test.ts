@@ -101,11 +101,18 @@ test("a check that reads live files of the host does not pass the rehearsal, unl
   );
 });
 
-test("a location that is missing fails the rehearsal after its report, and makes the status unknown", async () => {
-  const { code, status, stderr } = await rig.rehearse(rehearsalWith(join(rig.root, "unmounted"), "true"));
+test("a run without a schedule that never reaches the location fails, shows on its host, and is delivered later", async () => {
+  const [records, file] = [join(rig.root, "unmounted"), join(rig.root, "rehearsal.yaml")];
+  const spec = { ...rehearsalWith(records, "true"), proof: { records } };
+  const { code, status, stderr } = await rig.rehearse(spec);
   assert.deepEqual([code, status.outcome], [3, "passed"]);
   assert.match(stderr, /RECORD_NOT_STORED/);
-  assert.deepEqual(await statusOf(join(rig.root, "rehearsal.yaml")), [5, "RECORDS_UNREADABLE"]);
+  assert.deepEqual(await statusOf(file), [5, "RECORDS_UNREADABLE"]);
+  assert.match((await outlast("status", "-f", file)).stdout, /only on this host: rehearsal of shop: passed/);
+  const { read } = await newLocation("unmounted");
+  assert.deepEqual(await statusOf(file), [5, "RECORD_NOT_STORED"]);
+  assert.equal((await rig.rehearse(spec)).code, 0);
+  assert.deepEqual((await read()).records.map(({ result }) => result.outcome), ["passed", "passed"]);
 });
 
 test("a failure whose record could not be stored is reported, and the next run delivers it", async () => {
@@ -137,7 +144,7 @@ test("a failure whose record could not be stored is reported, and the next run d
     (await read()).records.map(({ result }) => result.outcome),
     ["passed", "failed", "passed"],
   );
-  assert.equal(await unsent(), kept - 1);
+  assert.equal(await unsent(), kept - 2, "the record and its placeholder are gone");
 });
 
 test("if the location fails during a run without a schedule, other hosts see that its result is missing", async () => {

@@ -117,7 +117,7 @@ async function run(backup: string | undefined, options: Options, command: Comman
   const { metadata, status } = rehearsal.result;
   // An RPO objective has already judged the age of the data.
   const needsAgeLimit = spec.objectives.rpoMs === null && status.outcome !== "failed";
-  const schedules = needsAgeLimit ? await schedulesOf(subject, signal) : [];
+  const schedules = needsAgeLimit ? await schedulesOf(subject, signal, pending?.schedules) : [];
   const stale = staleBackupProblems(status.sources, metadata.start, schedules, null);
   const result = withDoubts(rehearsal.result, stale);
   try {

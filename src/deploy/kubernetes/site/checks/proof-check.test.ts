@@ -1,6 +1,13 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import {
+  EXAMPLE_SITES,
+  examplePostgresPlan,
+  silentResponse,
+} from "../../../../../test/failover/status/example-responses.ts";
+import { type SiteProblem, warningProblem } from "../../../../core/failover/site-problem.ts";
+import { aggregateStatus } from "../../../../strategies/status.ts";
 import { parsePlan } from "../../../../plan/parse.ts";
 import { buildPlanResourceStatus } from "../../plan-status.ts";
 import { proofCheck } from "./proof-check.ts";
@@ -47,4 +54,38 @@ test("a plan stays ready while added records only wait for the restart", () => {
     }).conditions.find(({ type }) => type === "Ready")?.status;
   assert.equal(ready(tested(2, PROOF, "")), "True");
   assert.equal(ready(tested(5, "select true", "select 1")), "Unknown");
+});
+
+test("Tested is unknown while a failover may be missing from the records, and a plan without tests can be ready", () => {
+  const now = "2026-01-01T10:00:00Z";
+  const silent = aggregateStatus(examplePostgresPlan(), EXAMPLE_SITES.map(silentResponse), { wall: now });
+  const healthy = (...problems: SiteProblem[]) => ({
+    ...silent,
+    asPromised: true,
+    conditions: [],
+    survives: [],
+    sites: silent.sites.map((site) => ({ ...site, problems })),
+  });
+  const states = (Tested: ReturnType<typeof tested>, workload: typeof silent) => {
+    const { conditions } = buildPlanResourceStatus({
+      generation: 2,
+      site: "paris",
+      version: "0.1.0",
+      applied: { status: "True", reason: "Runs", message: "" },
+      localConditions: { Tested },
+      workload,
+      previousConditions: [],
+      now,
+    });
+    const ofType = (wanted: string) => conditions.find(({ type }) => type === wanted);
+    return [ofType("Tested")?.reason, ofType("Ready")?.status];
+  };
+  const unstored = healthy(warningProblem("RECORD_NOT_STORED", "", ""));
+  const noTests = { status: "Unknown", reason: "NoTests", message: "" } as const;
+  assert.deepEqual(states(tested(0, "", ""), healthy()), ["Tested", "True"]);
+  assert.deepEqual(states(tested(0, "", ""), unstored), ["RecordNotStored", "Unknown"]);
+  assert.deepEqual(states(tested(0, "", ""), silent), ["NotChecked", "Unknown"]);
+  assert.deepEqual(states(tested(1, "", ""), unstored), ["TestProblem", "False"]);
+  assert.deepEqual(states(noTests, healthy()), ["NoTests", "True"]);
+  assert.deepEqual(states(noTests, unstored), ["RecordNotStored", "Unknown"]);
 });

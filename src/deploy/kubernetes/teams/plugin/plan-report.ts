@@ -1,6 +1,7 @@
 // Formats a plan's status for `kubectl outlast status`, and decides its exit code. Pure.
 import type { KubernetesObject } from "../../kubernetes-object.ts";
 import { HEARTBEAT_MS, type PlanResourceStatus, REQUIRED_FOR_READY } from "../../plan-status.ts";
+import { hasNoTests } from "../../site/checks/proof-check.ts";
 
 export interface PlanReport {
   readonly lines: readonly string[];
@@ -60,7 +61,8 @@ export function planReport(plan: KubernetesObject, now: string): PlanReport {
     }),
     ...(status.lastProof === undefined ? [] : ["", `last proof: ${status.lastProof}`]),
   ];
-  const stateOf = (type: string) => conditions.find((each) => each.type === type)?.status;
+  const stateOf = (type: string) =>
+    conditions.find((each) => each.type === type && !hasNoTests(each))?.status;
   const states = [...DECISIVE.map(stateOf), ...DECISIVE_IF_PRESENT.flatMap((type) => stateOf(type) ?? [])];
   if (stale !== null) return { lines, exitCode: 5 };
   return {
