@@ -100,6 +100,8 @@ export const proofRecordSchema = z.object({
   }),
   /** What was checked. `passed` is null if the check did not run or was inconclusive. */
   checks: z.array(z.object({ name: z.string(), passed: z.boolean().nullable() })).readonly(),
+  /** What a rehearsal or a drill from a backup does not show, in sentences. */
+  limitations: z.array(z.string()).readonly().optional(),
   /** The ID of the drill, the rehearsal's report or the restored backup, or a failover's epoch. */
   evidence: z.string().nullable(),
   /** Only a complete drill has them. */

@@ -14,6 +14,8 @@ export interface DrilledUserData {
     /** Everything up to this time is in the backup. Null if it is unknown. */
     readonly dataTime: string | null;
   }[];
+  /** What the drill does not show, because the application ran with files of the host. */
+  readonly limitations?: readonly string[];
 }
 
 /** How one of the user's checks fared from the fault on. It is repeated throughout the drill. */

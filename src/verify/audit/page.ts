@@ -128,9 +128,12 @@ function checks(record: ProofRecord): Html[] {
   });
 }
 
+const limitations = (record: ProofRecord): Html[] =>
+  (record.limitations ?? []).map((each) => label([each, "open"]));
+
 function runCells(report: AuditReport, file: RecordFile): Html {
   const record = recordOf(report, file);
-  return html`<td>${time(report, record.start)}${label(OUTCOMES[record.result.outcome])}</td>${scopeCell(record)}<td class="prose">${reasons(record)}${record.objectives.length === 0 ? minor("No objectives") : null}${measurements(record)}${checks(record)}${provenance(record, file)}</td>`;
+  return html`<td>${time(report, record.start)}${label(OUTCOMES[record.result.outcome])}</td>${scopeCell(record)}<td class="prose">${reasons(record)}${record.objectives.length === 0 ? minor("No objectives") : null}${measurements(record)}${checks(record)}${limitations(record)}${provenance(record, file)}</td>`;
 }
 
 function testSection(report: AuditReport, test: AuditedTest): Html {

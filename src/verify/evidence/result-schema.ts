@@ -158,6 +158,7 @@ const application = z.looseObject({
 const userData = z.looseObject({
   name: z.string(),
   database: z.string(),
+  limitations: z.array(z.string()).optional(),
   sources: z.array(
     z.looseObject({
       name: z.string(),

@@ -133,6 +133,7 @@ export function drillProof(
         passed: passedAfterMs !== null,
       })),
     ],
+    ...(spec.userData?.limitations === undefined ? {} : { limitations: spec.userData.limitations }),
     evidence: metadata.id,
     conditions: conditionsOf(request, result),
   });

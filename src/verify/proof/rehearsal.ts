@@ -2,7 +2,6 @@
 import type { ProofRecord } from "../../core/api/proof-record.ts";
 import { type ProofFacts, proofRecord, reasonOfCode } from "../../storage/proof/record.ts";
 import type { ProofSubject } from "../../storage/proof/subject.ts";
-import { summariseFileCounts } from "../rehearsal/report/wording.ts";
 import type { RehearsalResult } from "../rehearsal/result.ts";
 
 export const rehearsalScope = ({ name }: ProofSubject): ProofRecord["scope"] => ({
@@ -53,23 +52,8 @@ export const rehearsalProof = (
         passed: readyAfterMs !== null || null,
       })),
       ...status.checks.map(({ name, passed }) => ({ name, passed })),
-      ...(status.hiddenPaths.length === 0
-        ? []
-        : [
-            {
-              name: `no backup provided these files of the host, which were hidden: ${summariseFileCounts(status.hiddenPaths)}`,
-              passed: null,
-            },
-          ]),
-      ...status.hostPaths.map((path) => ({
-        name: `${path} came from the host, not from a backup`,
-        passed: null,
-      })),
-      ...status.replaceablePaths.map((path) => ({
-        name: `${path} was declared replaceable without a backup`,
-        passed: null,
-      })),
     ],
+    limitations: status.limitations,
     evidence: metadata.id,
   });
 

@@ -13,6 +13,7 @@ import { outlastVersion } from "../../platform/runtime/version.ts";
 import { removeAllLeftoverScans } from "../../storage/backup/external/scan-directory.ts";
 import { planAddresses } from "./addresses.ts";
 import { credentialPaths, type EnvironmentPlan, openEnvironment } from "./environment.ts";
+import { hostFileLimitations } from "./host-files/limitations.ts";
 import { type HostData, searchHostData } from "./host-files/search.ts";
 import { concludeRehearsal, type RehearsalResult, withDoubts } from "./result.ts";
 import { secretMasker } from "./secrets.ts";
@@ -172,7 +173,8 @@ async function run(
   await using cleanup = new AsyncDisposableStack();
   const workspace = cleanup.use(await openWorkspace(context));
   // The search is no part of a recovery, so it comes before the start.
-  const { problems: liveData, hiddenFiles, hiddenPaths } = await findHostData(spec, workspace, context);
+  const hostData = await findHostData(spec, workspace, context);
+  const { problems: liveData, hiddenFiles, hiddenPaths } = hostData;
 
   const start = clock.wall();
   const journal = newJournal(spec, hiddenPaths, clock);
@@ -197,7 +199,8 @@ async function run(
         location: each.location && mask(each.location),
       })),
     };
-    const result = withDoubts(concludeRehearsal(spec, metadata, masked), liveData);
+    const limitations = hostFileLimitations(spec, hostData, observed.sources);
+    const result = withDoubts(concludeRehearsal(spec, metadata, masked, limitations), liveData);
     return Object.assign(cleanup.move(), { result, enterCommand });
   }
 

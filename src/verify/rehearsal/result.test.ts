@@ -41,6 +41,7 @@ function problemCodes(...readyAfterMs: (number | null)[]): string[] {
       hiddenPaths: [],
       problems: [],
     },
+    [],
   );
   return status.problems.map(({ code }) => code);
 }

@@ -87,6 +87,8 @@ export interface RehearsalResult {
     readonly hostPaths: readonly string[];
     /** The user has stated that these need no backup. */
     readonly replaceablePaths: readonly string[];
+    /** What the result does not show, in sentences. */
+    readonly limitations: readonly string[];
     readonly problems: readonly ProblemJson[];
   };
 }
@@ -145,6 +147,7 @@ export function concludeRehearsal(
   spec: RehearsalSpec,
   metadata: RehearsalResult["metadata"],
   observed: Observations,
+  limitations: readonly string[],
 ): RehearsalResult {
   const { sources, services, checks, phasesMs } = observed;
   const hasRecovered =
@@ -194,6 +197,7 @@ export function concludeRehearsal(
       ...observed,
       hostPaths: spec.paths,
       replaceablePaths: spec.replaceablePaths,
+      limitations,
       problems: problems.map(problemJson),
     },
   };

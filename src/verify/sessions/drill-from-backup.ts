@@ -17,7 +17,8 @@ import {
   reserveDiskSpace,
   withRehearsalContext,
 } from "../rehearsal/rehearse.ts";
-import { hiddenPathsText } from "../rehearsal/report/wording.ts";
+import { hostFileLimitations } from "../rehearsal/host-files/limitations.ts";
+import { HIDDEN_PATHS_REMEDY, summariseFileCounts } from "../rehearsal/report/wording.ts";
 import { resolveSources } from "../rehearsal/sources.ts";
 import type { RehearsalSpec } from "../rehearsal/spec.ts";
 import { newJournal } from "../rehearsal/steps.ts";
@@ -72,8 +73,10 @@ async function run(
   const { plan, request } = session;
   await using workspace = await openWorkspace(context);
   const start = context.clock.wall();
-  const { problems: liveData, hiddenFiles, hiddenPaths } = await findHostData(spec, workspace, context);
-  if (hiddenPaths.length > 0) context.progress(hiddenPathsText(hiddenPaths));
+  const hostData = await findHostData(spec, workspace, context);
+  const { problems: liveData, hiddenFiles, hiddenPaths } = hostData;
+  if (hiddenPaths.length > 0)
+    context.progress(`Hidden files: ${summariseFileCounts(hiddenPaths)}\n${HIDDEN_PATHS_REMEDY}`);
   for (const line of liveData.flatMap(problemLines)) context.progress(line);
   const { resolved, drilled } = await resolveForPlan(spec, plan, context);
   // The restored copy is not on a site's disk, so it stays when that disk is wiped.
@@ -132,7 +135,11 @@ async function run(
   const workload = withUserApplication(
     engineWorkload(request, drill, runbookOf),
     application,
-    { extendsHold, doubts: () => [...liveData, ...staleBackups()] },
+    {
+      extendsHold,
+      doubts: () => [...liveData, ...staleBackups()],
+      limitations: () => hostFileLimitations(spec, hostData, steps.journal.sources),
+    },
     drill,
   );
   return await runDrill(labSites(request, drill, workload), { ...drill, series: request.series });

@@ -89,16 +89,12 @@ test("a check that reads live files of the host does not pass the rehearsal, unl
     [1, "REHEARSAL_CHECK_FAILED"],
   );
   assert.equal((await rig.rehearse({ ...spec, replaceablePaths: [uploads] })).code, 0);
-  assert.deepEqual(
-    (await location.read()).records
-      .at(-1)
-      ?.checks.slice(-2)
-      .map(({ name }) => name),
-    [
-      `${rig.root}/application came from the host, not from a backup`,
-      `${uploads} was declared replaceable without a backup`,
-    ],
-  );
+  const limitations = (await location.read()).records.at(-1)?.limitations ?? [];
+  assert.ok(limitations[0]?.startsWith(`Not from a backup: ${rig.root}/application, /usr.`));
+  assert.ok(limitations[1]?.startsWith(`Declared replaceable without a backup: ${uploads}.`));
+  await outlast("report", "--records", location.path, "--from=2025-01-01", "--to=2099-12-31", "--out=audit");
+  const audit = await readFile(join(rig.root, "audit", "report.html"), "utf8");
+  for (const limitation of limitations) assert.ok(audit.includes(limitation), limitation);
 });
 
 test("a run without a schedule that never reaches the location fails, shows on its host, and is delivered later", async () => {
@@ -112,7 +108,10 @@ test("a run without a schedule that never reaches the location fails, shows on i
   const { read } = await newLocation("unmounted");
   assert.deepEqual(await statusOf(file), [5, "RECORD_NOT_STORED"]);
   assert.equal((await rig.rehearse(spec)).code, 0);
-  assert.deepEqual((await read()).records.map(({ result }) => result.outcome), ["passed", "passed"]);
+  assert.deepEqual(
+    (await read()).records.map(({ result }) => result.outcome),
+    ["passed", "passed"],
+  );
 });
 
 test("a failure whose record could not be stored is reported, and the next run delivers it", async () => {

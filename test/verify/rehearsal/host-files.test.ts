@@ -4,6 +4,8 @@ import { chmod, mkdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { outlastCommand, runCommand } from "../../../src/platform/runtime/process.ts";
+import { searchHostData } from "../../../src/verify/rehearsal/host-files/search.ts";
+import { loadRehearsal } from "../../../src/verify/rehearsal/load.ts";
 import type { RehearsalResult } from "../../../src/verify/rehearsal/result.ts";
 import { createRehearsalRig, type RehearsalRig } from "./rig.ts";
 
@@ -50,6 +52,12 @@ test("data that was copied together with the programs does not exist in the envi
     ],
   );
   assert.ok(page.includes(`${shop}/documents (2 files)`));
+  assert.equal(status.outcome, "passed");
+  assert.ok(
+    status.limitations[1]?.startsWith(`Changed on the host since the backup: ${shop}/manage.py (1 file).`),
+  );
+  assert.match(status.limitations.at(-1) ?? "", /^Hidden files: .*may have passed because they were absent/);
+  for (const limitation of status.limitations) assert.ok(page.includes(limitation), limitation);
   assert.equal(await rig.digest(shop), digest);
 });
 
@@ -83,4 +91,32 @@ test("a check cannot pass because its input was hidden", async () => {
     status.problems.map(({ code }) => code),
     ["REHEARSAL_CHECK_FAILED", "LIVE_DATA_EXPOSED"],
   );
+});
+
+test("the input of a check's script is reported instead of hidden, and the application's assets are not", async ({
+  signal,
+}) => {
+  const directory = await writeTree("scripted", [
+    "qa/verify.sh",
+    "qa/lists/ids.csv",
+    "shop/app.py",
+    "shop/static/admin/logo.png",
+  ]);
+  async function isReported(script: string, environment = {}): Promise<boolean> {
+    await writeFile(join(directory, "qa/verify.sh"), script);
+    const checks = [{ name: "verify", command: "sh qa/verify.sh", directory }];
+    const file = await rig.writeRehearsal({ ...listing(directory), checks, environment, paths: [directory] });
+    const { problems } = await searchHostData(await loadRehearsal(file), [], signal);
+    for (const { cause } of problems) assert.ok(cause.endsWith(`: ${directory}/qa/lists (1 file)`), cause);
+    return problems.length > 0;
+  }
+  for (const script of [
+    'cat "$LISTS/ids.csv" | xargs -r ls',
+    'for list in "$(dirname "$0")"/lists/*.csv; do :; done',
+    `find ${directory}/qa/lists/ -type f`,
+  ])
+    assert.equal(await isReported(script), true, script);
+  assert.equal(await isReported('cat "$LIST"', { LIST: "qa/lists/ids.csv" }), true);
+  const ordinary = `# See ids.csv\ncd ${directory}/shop; psql shop; curl $BASE/admin/ http://localhost/static/admin/logo.png`;
+  assert.equal(await isReported(ordinary), false);
 });

@@ -66,6 +66,6 @@ export function outagesSection(result: DrillResult): Html {
   const note = incidents.length === 0 ? "No request failed." : `${clock} from ${describeTimeOrigin(status)}.`;
   return html`<section class="long" aria-labelledby="outages"><h2 id="outages">Outages and errors</h2>
 <p class="note">${note}</p>
-${[applicationTable(status) ?? [], shardTable(status) ?? [], clientTable(status) ?? [], incidents, latencyTable(result)].flat().map(table)}
+${[applicationTable(status) ?? [], shardTable(status) ?? [], clientTable(status) ?? [], incidents, latencyTable(result)].flat().map(table)}${(result.spec.userData?.limitations ?? []).map((line) => html`<p class="note">${line}</p>`)}
 </section>`;
 }

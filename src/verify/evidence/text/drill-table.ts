@@ -172,6 +172,7 @@ export function drillText(result: DrillResult): string {
     `Load        ${formatCount(ratePerSecond)} requests/s per client profile (${profiles.map(profileLabel).join(", ")}), deadline ${formatDuration(deadlineMs)}\n`,
     spec.durability === undefined ? "" : `Durability  ${spec.durability}\n`,
     ...describeUserData(result).map((line) => `Data        ${line}\n`),
+    ...(spec.userData?.limitations ?? []).map((line) => `Limit       ${line}\n`),
     ...(status.replicas ?? []).map(replicaLine),
     // An inconclusive run prints its reasons in the second line.
     ...(status.conclusive ? status.reasons : [])

@@ -91,3 +91,24 @@ test("uploads and databases are live data even if they changed together with the
     [["/app/data/media", "/app/tmp"], ["/app/data/logo.png"]],
   );
 });
+
+test("pages and accounts in a data directory are live data in any format, unless they came with the programs", () => {
+  const stored = ["data/pages/start.html", "data/pages/about.php", "user/data/orders.yaml"];
+  const others = ["data/.htaccess", "data/config.yaml", "conf/local.php", "src/data/menu.yaml"];
+  assert.deepEqual(
+    liveIn(
+      "/srv/wiki",
+      "index.php 1",
+      ...stored.map((name) => `${name} 500`),
+      ...others.map((name) => `${name} 900`),
+    ),
+    [
+      ["/srv/wiki/data/pages", 2],
+      ["/srv/wiki/user/data", 1],
+    ],
+  );
+  assert.deepEqual(classify("/srv/wiki", "index.php 1", ...stored.map((name) => `${name} 1`)), {
+    live: [],
+    hidden: [],
+  });
+});

@@ -13,26 +13,30 @@ import { realPathOf } from "../../../platform/runtime/files/real-path.ts";
 import { summariseFileCounts } from "../report/wording.ts";
 import type { FileCount } from "../result.ts";
 import type { CommandSpec, RehearsalSpec } from "../spec.ts";
+import { findCheckInputs } from "./check-inputs.ts";
 import {
   classifyPaths,
+  classifySystemFiles,
   type FileGroups,
   type HostEntry,
+  isProgram,
   mayHoldData,
-  systemFilesToHide,
+  remainingFiles,
 } from "./classify.ts";
+import type { HostFileSummary } from "./limitations.ts";
 import { systemDataDirectories } from "./system-directories.ts";
 
 const ENTRIES_MAX = 500_000;
+const LOCAL_COMMAND = /^\/usr\/local\/s?bin\//;
 const ANY_EXECUTE_BIT = 0o111;
 
-export interface HostData {
+export interface HostData extends HostFileSummary {
   readonly problems: readonly Problem[];
   /** Real paths that the environment must not have. */
   readonly hiddenFiles: readonly Buffer[];
-  readonly hiddenPaths: readonly FileCount[];
 }
 
-const NO_HOST_DATA: HostData = { problems: [], hiddenFiles: [], hiddenPaths: [] };
+const NO_HOST_DATA: HostData = { problems: [], hiddenFiles: [], hiddenPaths: [], visiblePaths: [] };
 
 interface FoundEntry extends HostEntry {
   /** Only if the name is not valid UTF-8. */
@@ -110,9 +114,14 @@ const realPaths = async (paths: readonly string[]): Promise<string[]> => [
   ...new Set(await Promise.all(paths.map(realPathOf))),
 ];
 
-const commandsOf = ({ services, checks }: RehearsalSpec): CommandSpec[] => [
-  ...services.map(({ command }) => command),
-  ...checks.flatMap(({ probe }) => (probe.kind === "command" ? [probe.command] : [])),
+const checkCommandsOf = ({ services, checks }: RehearsalSpec): CommandSpec[] =>
+  [...services.map(({ ready }) => ready), ...checks.map(({ probe }) => probe)].flatMap((probe) =>
+    probe.kind === "command" ? [probe.command] : [],
+  );
+
+const commandsOf = (spec: RehearsalSpec): CommandSpec[] => [
+  ...spec.services.map(({ command }) => command),
+  ...checkCommandsOf(spec),
 ];
 
 async function search(
@@ -121,23 +130,37 @@ async function search(
   signal: AbortSignal,
 ): Promise<HostData> {
   const commands = commandsOf(spec);
-  const { live, hidden } = classifyPaths(
-    await listEntries(await realPaths(spec.paths), excluded, signal),
-    commands.flatMap(({ argv }) => argv).join(" "),
+  const entries = await listEntries(await realPaths(spec.paths), excluded, signal);
+  const programs = new Set(
+    entries.filter((each) => !each.isDirectory && isProgram(each)).map(({ path }) => path),
   );
+  const inputs = await findCheckInputs(
+    checkCommandsOf(spec),
+    (path) => programs.has(path) || LOCAL_COMMAND.test(path),
+  );
+  const own = classifyPaths(entries, commands.flatMap(({ argv }) => argv).join(" "), inputs);
   const systemEntries = await listEntries(
     await systemDataDirectories(commands, signal),
-    [...excluded, ...[...live, ...hidden].map(([path]) => path).filter((path) => isBelow("/usr", path))],
+    [
+      ...excluded,
+      ...[...own.live, ...own.hidden].map(([path]) => path).filter((path) => isBelow("/usr", path)),
+    ],
     signal,
   );
-  const groups = [...hidden, ...systemFilesToHide(systemEntries)];
-  const cause = `the application could read files of this host that look like its data, and that no backup provided: ${summariseFileCounts(countsOf(live))}`;
+  const system = classifySystemFiles(systemEntries, inputs);
+  const live = [...own.live, ...system.live];
+  const hidden = [...own.hidden, ...system.hidden];
+  const cause = `the application could read files of this host that look like its data or that a check names, and that no backup provided: ${summariseFileCounts(countsOf(live))}`;
   return {
     problems: live.length === 0 ? [] : [liveDataProblem(cause)],
-    hiddenFiles: groups.flatMap(([, files]) =>
+    hiddenFiles: hidden.flatMap(([, files]) =>
       files.map(({ path, pathBytes }) => pathBytes ?? Buffer.from(path)),
     ),
-    hiddenPaths: countsOf(groups),
+    hiddenPaths: countsOf(hidden),
+    visiblePaths: remainingFiles(entries, [...live, ...hidden]).map(([path, files]) => ({
+      path,
+      ctimesMs: files.map(({ ctimeMs }) => ctimeMs),
+    })),
   };
 }
 

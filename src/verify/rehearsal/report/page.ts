@@ -8,12 +8,11 @@ import {
   checkDetail,
   checkLabel,
   describeFileCount,
-  describeHostPaths,
   describeObjective,
   formatTime,
   headline,
-  HIDDEN_PATHS_MEANING,
-  HOST_PATHS_MEANING,
+  HIDDEN_PATHS_REMEDY,
+  LIMITATIONS_TITLE,
   PHASE_MEANINGS,
   SOURCE_COLUMNS,
   sourceCells,
@@ -72,6 +71,15 @@ function checksSection({ checks }: Status): Html | null {
     : htmlSection("Checks", null, htmlTable("Checks", ["Check", "Kind", "Result", "Detail"], rows));
 }
 
+const limitationsSection = ({ limitations }: Status): Html | null =>
+  limitations.length === 0
+    ? null
+    : htmlSection(
+        LIMITATIONS_TITLE,
+        null,
+        html`<ul>${limitations.map((each) => html`<li>${each}</li>`)}</ul>`,
+      );
+
 function servicesSection({ services }: Status): Html | null {
   const rows = services.map(
     ({ name, readyAfterMs }) =>
@@ -103,12 +111,12 @@ ${problems.length === 0 ? null : html`<ul style="padding:0">${problems}</ul>`}
 <dl class="facts">${fact("Recovery time (RTO)", formatLongDuration(status.rtoMs), objective("rto"))}${fact("Age of the restored data (RPO)", formatLongDuration(status.rpoMs), objective("rpo"))}</dl></header>
 <main>
 ${checksSection(status)}
+${limitationsSection(status)}
 ${htmlSection("Backups", null, htmlTable("Backups", SOURCE_COLUMNS, sources))}
 ${servicesSection(status)}
 ${phasesSection(status)}
 ${listSection("Unresolved names", UNRESOLVED_MEANING, status.unresolvedNames)}
-${listSection("Not from a backup", HOST_PATHS_MEANING, describeHostPaths(status))}
-${listSection("Hidden files", HIDDEN_PATHS_MEANING, status.hiddenPaths.map(describeFileCount))}
+${listSection("Hidden files", HIDDEN_PATHS_REMEDY, status.hiddenPaths.map(describeFileCount))}
 </main>
 <footer><p>Written by outlast ${metadata.outlastVersion}. The rehearsal ran on a copy in an isolated environment, and shows only what its checks test.</p></footer>
 </body></html>

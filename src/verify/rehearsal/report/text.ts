@@ -6,10 +6,10 @@ import { PHASES, type RehearsalResult } from "../result.ts";
 import {
   checkDetail,
   checkLabel,
-  describeHostPaths,
   describeObjective,
   headline,
-  hiddenPathsText,
+  HIDDEN_PATHS_REMEDY,
+  LIMITATIONS_TITLE,
   SOURCE_COLUMNS,
   sourceCells,
   UNRESOLVED_MEANING,
@@ -26,6 +26,7 @@ const table = (titles: readonly string[], rows: readonly (readonly string[])[]):
 export function rehearsalText(result: RehearsalResult): string {
   const { outcome, rtoMs, rpoMs, objectives, phasesMs, sources, checks, unresolvedNames, problems } =
     result.status;
+  const { limitations, hiddenPaths } = result.status;
   const objective = (name: string) => describeObjective(objectives.find((each) => each.name === name));
   const phases = PHASES.filter((phase) => phasesMs[phase] > 0).map(
     (phase) => `${phase} ${formatLongDuration(phasesMs[phase])}`,
@@ -45,10 +46,8 @@ export function rehearsalText(result: RehearsalResult): string {
     unresolvedNames.length === 0
       ? ""
       : `Unresolved names: ${unresolvedNames.join(", ")}\n${UNRESOLVED_MEANING}`,
-    result.status.hostPaths.length === 0
-      ? ""
-      : `Not from a backup: ${describeHostPaths(result.status).join(", ")}\nThese came from this machine, so the rehearsal shows nothing about data in them.`,
-    hiddenPathsText(result.status.hiddenPaths),
+    limitations.length === 0 ? "" : [`${LIMITATIONS_TITLE}:`, ...limitations].join("\n- "),
+    hiddenPaths.length === 0 ? "" : HIDDEN_PATHS_REMEDY,
     problems
       .filter(({ code }) => code !== "REHEARSAL_CHECK_FAILED")
       .flatMap((problem) => problemLines(problemFromJson(problem)))

@@ -21,10 +21,9 @@ export const PHASE_MEANINGS: Readonly<Record<Phase, string>> = {
 
 export const UNRESOLVED_MEANING =
   "Nothing in the rehearsal provides these names. Each may be a dependency that the recovery plan lacks.";
-export const HOST_PATHS_MEANING =
-  "These paths came from this host, not from a backup. The rehearsal does not show that they can be recovered.";
-export const HIDDEN_PATHS_MEANING =
-  "These files of this host may be data, and no backup provided them, so the application could not see them. If it needs them, restore them with spec.directories, or list them in spec.replaceablePaths if you can recreate them.";
+export const LIMITATIONS_TITLE = "Limits of this result";
+export const HIDDEN_PATHS_REMEDY =
+  "If the application or a check needs hidden files, restore them with spec.directories, or list them in spec.replaceablePaths if you can recreate them.";
 
 const NAMED_MAX = 8;
 
@@ -35,20 +34,11 @@ export const summariseFileCounts = (counts: readonly FileCount[]): string =>
   counts.slice(0, NAMED_MAX).map(describeFileCount).join(", ") +
   (counts.length > NAMED_MAX ? ` and ${counts.length - NAMED_MAX} more` : "");
 
-/** Empty if nothing was hidden. */
-export const hiddenPathsText = (counts: readonly FileCount[]): string =>
-  counts.length === 0 ? "" : `Hidden files: ${summariseFileCounts(counts)}\n${HIDDEN_PATHS_MEANING}`;
-
 const DOUBTS: Readonly<Record<string, string>> = {
   REHEARSAL_BACKUP_STALE: "the backup is stale",
   DATA_AGE_UNKNOWN: "the age of its data is unknown",
   LIVE_DATA_EXPOSED: "it could read live files that no backup provided",
 };
-
-export const describeHostPaths = ({ hostPaths, replaceablePaths }: RehearsalResult["status"]): string[] => [
-  ...hostPaths,
-  ...replaceablePaths.map((path) => `${path} (declared replaceable)`),
-];
 
 export function headline({ status: { outcome, rtoMs, services, problems } }: RehearsalResult): string {
   const subject =

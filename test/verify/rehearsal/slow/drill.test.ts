@@ -177,6 +177,7 @@ test("the application recovers on the restored data, with its settings, and noth
   );
   assert.equal(objectives.find(({ name }) => name === "application's outage")?.met, true);
   assert.match(environment?.disks[0] ?? "", /directory on this machine's disk/);
+  assert.match(result.spec.userData?.limitations?.[0] ?? "", /^Not from a backup: .*application\.mjs/);
   assert.match(result.spec.userData?.sources[0]?.backup ?? "", /^\d{8}-/);
   assert.equal(await liveConnections(), connectionsBefore);
 

@@ -18,12 +18,19 @@ const AFTER_HEAL_MS = 20_000;
 const describeUncountedLoss = (reason: string): string =>
   `${reason}, so a failover can lose its acknowledged writes, which the drill does not count`;
 
-/** With `extendsHold`, the fault lasts until the application has recovered too. `doubts` about the data make the drill inconclusive. */
+interface ApplicationOptions {
+  /** The fault lasts until the application has recovered too. */
+  readonly extendsHold: boolean;
+  /** Doubts about the data, which make the drill inconclusive. */
+  readonly doubts: () => readonly Problem[];
+  readonly limitations: () => readonly string[];
+}
+
 export const withUserApplication =
   (
     openWorkload: OpenLabWorkload,
     application: UserApplication,
-    { extendsHold, doubts }: { readonly extendsHold: boolean; readonly doubts: () => readonly Problem[] },
+    { extendsHold, doubts, limitations }: ApplicationOptions,
     context: LabDrillContext,
   ): OpenLabWorkload =>
   (originNs, onEvent) => {
@@ -51,7 +58,10 @@ export const withUserApplication =
       get recoversWithinMs() {
         return servesWithinMs(context) + AFTER_HEAL_MS;
       },
-      spec: (target) => ({ ...workload.spec(target), userData: application.userData() }),
+      spec: (target) => ({
+        ...workload.spec(target),
+        userData: { ...application.userData(), limitations: limitations() },
+      }),
       async waitUntilReady() {
         await application.startSites();
         await workload.waitUntilReady();

@@ -1,0 +1,63 @@
+// Finds the files that checks name in their commands, variables and scripts. A check can pass for lack of its input, so these must not be
+// hidden. A name that a script computes, or that is in a module which it imports, is not found.
+import { readFile, stat } from "node:fs/promises";
+import { basename, dirname, join, resolve } from "node:path";
+import { ifMissingOrForbidden } from "../../../platform/runtime/files/expected-errors.ts";
+import { realPathOf } from "../../../platform/runtime/files/real-path.ts";
+import type { CommandSpec } from "../spec.ts";
+
+export interface CheckInputs {
+  /** The names of files in any directory. */
+  readonly names: ReadonlySet<string>;
+  /** Real paths, most of which do not exist. The last component can have the form "*.txt". */
+  readonly paths: ReadonlySet<string>;
+}
+
+const SCRIPT_MAX_BYTES = 65_536;
+const WORDS_MAX = 500;
+const NAME_MAX_BYTES = 255;
+/** Comment lines, URLs and shell variables. */
+const NO_PATH = /^[ \t]*(?:#|\/\/).*|\bhttps?:\/\/[^\s"';|]*|\$\w+/gm;
+
+/** A word without a dot or a slash is more often a variable, a table or a command. */
+const pathWordsOf = (text: string): string[] =>
+  [...new Set(text.replaceAll(NO_PATH, " ").split(/[^\p{L}\p{N}_./*-]+/u))]
+    .filter((word) => /[./]/.test(word) && Buffer.byteLength(word) <= NAME_MAX_BYTES)
+    .slice(0, WORDS_MAX);
+
+/** Empty unless the file is a short text. */
+async function scriptText(path: string): Promise<string> {
+  const stats = await stat(path).catch(ifMissingOrForbidden(null));
+  if (stats === null || !stats.isFile() || stats.size > SCRIPT_MAX_BYTES) return "";
+  const text = await readFile(path, "utf8").catch(ifMissingOrForbidden(""));
+  return text.includes("\0") ? "" : text;
+}
+
+/** Reads only the files whose real path `mayBeScript` accepts. */
+export async function findCheckInputs(
+  commands: readonly CommandSpec[],
+  mayBeScript: (path: string) => boolean,
+): Promise<CheckInputs> {
+  const [names, paths] = [new Set<string>(), new Set<string>()];
+  function addNames(words: readonly string[]): void {
+    for (const name of words.map((word) => basename(word))) if (name.includes(".")) names.add(name);
+  }
+  async function add(text: string, directories: readonly string[]): Promise<string[]> {
+    const words = pathWordsOf(text);
+    addNames(words);
+    // A leading slash may have followed a variable, as in "$(dirname "$0")/expected".
+    const candidates = words.flatMap((word) =>
+      directories.flatMap((each) => [resolve(each, word), resolve(join(each, word))]),
+    );
+    const found = await Promise.all([...new Set(candidates)].map(realPathOf));
+    for (const path of found) paths.add(path);
+    return found;
+  }
+  for (const { argv, directory, env } of commands) {
+    // The application shares these variables, and its directories of assets are no input of a check.
+    addNames(pathWordsOf(Object.values(env).join("\n")));
+    for (const path of await add(argv.join(" "), [directory]))
+      if (mayBeScript(path)) await add(await scriptText(path), [directory, dirname(path)]);
+  }
+  return { names, paths };
+}
