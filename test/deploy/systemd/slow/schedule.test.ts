@@ -41,7 +41,9 @@ async function documentsAt(page: ManualPageSession, server: string) {
   const text = await page.type(server, "find /mnt/records -name '[0-9]*.json' | sort | xargs -r cat");
   const documents = JSON.parse(`[${text.replaceAll("}\n{", "},{")}]`) as (ProofRecord | ScheduleEntry)[];
   return {
-    records: documents.filter((document) => document.kind === "ProofRecord"),
+    records: documents
+      .filter((document) => document.kind === "ProofRecord")
+      .filter(({ placeholder }) => placeholder === undefined),
     schedules: documents.filter((document) => document.kind === "ProofSchedule"),
   };
 }
