@@ -10,13 +10,13 @@ export interface KnownBalances {
 }
 
 /** Memory use is bounded by the number of accounts. */
-export function knownBalances(): KnownBalances {
+export function knownBalances(mayPurchase = () => true): KnownBalances {
   const balances = new Map<string, string>();
   const staleKeys = new Set<string>();
   return {
     request(key, buyer) {
       const from = balances.get(key) ?? OPENING_VALUE;
-      const to = staleKeys.has(key) ? null : afterPurchase(from, buyer);
+      const to = staleKeys.has(key) || !mayPurchase() ? null : afterPurchase(from, buyer);
       return to === null ? { op: "read", key } : { op: "cas", key, from, to };
     },
     record(request, output) {

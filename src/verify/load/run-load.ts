@@ -55,6 +55,8 @@ export interface LoadOptions {
   readonly workloads?: ReadonlyMap<string, ExtraWorkload>;
   /** Whether the target accepts deletes. The history records one as a compare-and-set to null. */
   readonly deletes?: boolean;
+  /** While this returns false, clients read an account instead of making a purchase. */
+  readonly mayPurchase?: () => boolean;
   readonly deadlineMs: number;
   readonly originNs: bigint;
   /** Counted from the start. If null, the load runs until the signal. */
@@ -118,7 +120,7 @@ export async function runLoad(options: LoadOptions, signal: AbortSignal): Promis
   const endNs =
     options.maxDurationMs === null ? Number.POSITIVE_INFINITY : startNs + options.maxDurationMs * 1e6;
   const recent = recentValues();
-  const balances = knownBalances();
+  const balances = knownBalances(options.mayPurchase);
   const prepareFor =
     (client: ClientProfile) =>
     ({ intent }: ScheduledOperation): PreparedRequest => {

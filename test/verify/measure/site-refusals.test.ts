@@ -45,6 +45,7 @@ test("wrong usage exits with code 2", async () => {
     [[...bothSites(), "--objective", "consistent"], /USAGE .*not linearizable/],
     [[...site("paris"), ...site("rome", `${HOST},${OTHER_ADDRESS}`)], /TARGET_OPTION .*must name one server/],
     [[...site("paris"), "--site", `rome=cassandra://app:horse@${HOST}`], /SITES_UNSUPPORTED .*cassandra:/],
+    [[...site("paris"), "--site", `rome=mysql://app:horse@${HOST}/shop`], /SITES_UNSUPPORTED .*mysql:/],
   ];
   for (const [args, message] of cases) await assertRefused(args, 2, message);
 });

@@ -174,15 +174,17 @@ test("without conflict resolution, the sites swap their values and the exit code
   t.after(() => pair.sqlAtBoth("ALTER TABLE outlast_measure.registers ENABLE REPLICA TRIGGER newest_wins"));
   await using running = await startMeasurement([...siteOptions(), "--settle", "20"]);
   await partition();
-  // The load ends first, because a later purchase would make an account equal again.
   await mark("heal");
-  await mark("end");
-  await running.waitForOutput(/waiting up to/);
   await pair.machines.heal(2);
   // New connections do not wait for TCP's retransmission timer.
   await pair.sqlAtBoth(
     "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE backend_type ~ 'walsender|logical replication.*worker'",
   );
+  await pair.waitForReplication();
+  // The load continues, but must not hide the swap by overwriting the accounts.
+  const [rowsAtHeal = 0] = await testRowCounts();
+  await until("further load", WAIT_MS, async () => ((await testRowCounts())[0] ?? 0) > rowsAtHeal + 200);
+  await mark("end");
   const { code, stdout } = await running.ended();
   const { divergence, lostAcknowledgedWrites } =
     (JSON.parse(stdout) as DrillResultList).items[0]?.status ?? {};

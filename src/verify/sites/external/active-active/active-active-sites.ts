@@ -179,11 +179,13 @@ function sitesOf(measurement: ActiveActiveMeasurement, originNs: bigint): DrillS
         history.append(operation);
         followClient(operation);
       };
+      // A purchase after the heal would make an account equal again, even if replication never resolves its conflict.
+      const mayPurchase = () => !isHealed;
       const clients = runTogether(
         sites.map((site, siteIndex) =>
           runSiteClients(
             measurement,
-            { site, siteIndex, originNs, logsDirectory, onOperation },
+            { site, siteIndex, originNs, logsDirectory, mayPurchase, onOperation },
             clientsSignal,
           ),
         ),

@@ -15,13 +15,14 @@ export interface SiteClientsOptions {
   readonly siteIndex: number;
   readonly originNs: bigint;
   readonly logsDirectory: string;
+  readonly mayPurchase: () => boolean;
   readonly onOperation: (operation: Operation) => void;
 }
 
 /** Runs until the signal, or until the sites together have reached the row limit. */
 export async function runSiteClients(
   { settings, sites, clock, onProgress }: ActiveActiveMeasurement,
-  { site, siteIndex, originNs, logsDirectory, onOperation }: SiteClientsOptions,
+  { site, siteIndex, originNs, logsDirectory, mayPurchase, onOperation }: SiteClientsOptions,
   signal: AbortSignal,
 ): Promise<void> {
   const { clients: kinds, ratePerSecond, deadlineMs, activeActive } = settings;
@@ -40,6 +41,7 @@ export async function runSiteClients(
         accounts: activeActive.accounts,
       },
       profiles,
+      mayPurchase,
       deadlineMs,
       originNs,
       maxDurationMs: longestRunMs(site.target, ratePerSecond * sites.length, kinds),

@@ -68,17 +68,18 @@ export function siteSession({ target }: Site, requestMs = SITE_REQUEST_MS): Site
     connection = null;
   };
   return {
-    run: (request, signal) =>
-      withTimeout(requestMs, signal, async (bounded) => {
-        if (connection === null) {
-          const opened = await target.connect(bounded);
-          if (opened.kind !== "done") return opened;
-          connection = opened.value;
-        }
-        const outcome = await request(connection, bounded);
-        if (outcome.kind !== "done") close();
-        return outcome;
-      }),
+    async run(request, signal) {
+      // A login may take longer than `requestMs`, and the site would then never be read.
+      const opened =
+        connection === null
+          ? await withTimeout(SITE_REQUEST_MS, signal, (bounded) => target.connect(bounded))
+          : done(connection);
+      if (opened.kind !== "done") return opened;
+      connection = opened.value;
+      const outcome = await withTimeout(requestMs, signal, (bounded) => request(opened.value, bounded));
+      if (outcome.kind !== "done") close();
+      return outcome;
+    },
     [Symbol.dispose]: close,
   };
 }
