@@ -366,7 +366,10 @@ const PRODUCTS = {
     measure: async () => (await import("./mongodb/target/target.ts")).openMongodbTarget,
     commit: {
       schemes: ["mongodb"],
-      urlProblem: needsDatabase,
+      urlProblem: (url) =>
+        url.path === "local"
+          ? "MongoDB does not replicate the database local, so every member would pass: name another database"
+          : needsDatabase(url),
       driver: async () => (await import("./mongodb/target/commit-check.ts")).mongodbCommitCheck,
     },
   },

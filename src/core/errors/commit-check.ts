@@ -5,7 +5,7 @@ export const COMMIT_CHECK_ERRORS = {
   COMMIT_CHECK_LOGIN_REFUSED: {
     exitCodes: [],
     meaning:
-      "A site's database refuses the commit check's login: the password is wrong or missing, or the account may not connect from the balancer's address.",
+      "A site's database refuses the commit check's login: the password is wrong, missing or expired, or the account has reached a limit or may not connect from the balancer's address.",
     remedy:
       "Correct the password in spec.balancer.health.commit.passwordFile, which needs no restart, or the account in the database.",
   },
@@ -34,6 +34,12 @@ export const COMMIT_CHECK_ERRORS = {
       "The commit check cannot use a site's URL: an option is invalid, a TLS file is unreadable, the server's certificate is not trusted, or the database does not exist.",
     remedy:
       "Correct the files that the URL names, or correct spec.balancer.health.commit.urls and install the plan again.",
+  },
+  COMMIT_CHECK_TABLE_UNUSABLE: {
+    exitCodes: [],
+    meaning:
+      "The commit check's table has other columns than the check writes, lacks its primary key, is unlogged, or uses a storage engine without transactions.",
+    remedy: "Drop the table outlast_health, and run the statements that the message shows.",
   },
   COMMIT_CHECK_UNREACHABLE: {
     exitCodes: [],

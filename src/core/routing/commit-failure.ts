@@ -9,6 +9,7 @@ export const COMMIT_FAILURES = {
     isConfiguration: true,
     summary: "the database does not allow the check's write",
   },
+  COMMIT_CHECK_TABLE_UNUSABLE: { isConfiguration: true, summary: "the check's table is not usable" },
   COMMIT_CHECK_UNREACHABLE: { isConfiguration: false, summary: "the database is unreachable" },
   COMMIT_CHECK_READ_ONLY: { isConfiguration: false, summary: "the database is read-only" },
   COMMIT_CHECK_NOT_ACKNOWLEDGED: {

@@ -16,9 +16,14 @@ export interface CommitSessionOptions {
   readonly serverWaitMs: number;
 }
 
+export interface CommitAcknowledgement {
+  /** The server is known to have waited for no replica, so it would also pass while it is isolated. */
+  readonly isLocalOnly: boolean;
+}
+
 export interface CommitSession {
   /** Writes the record once. `value` differs from call to call. Never rejects, and returns when the signal aborts. */
-  commit(value: string, signal: AbortSignal): Promise<Outcome>;
+  commit(value: string, signal: AbortSignal): Promise<Outcome<CommitAcknowledgement>>;
   isClosed(): boolean;
   /** Called only while no write is in flight. */
   end(): void;

@@ -51,11 +51,19 @@ export function commitCheckRules(plan: RoutingPlan): RuleViolation[] {
         ]),
     ...Object.entries(commitCheck.urls).flatMap(([site, text]) => {
       const problem = sites.includes(site)
-        ? urlTextProblem(text, commitCheck.passwordFile !== null, isOnOneMachine)
+        ? (urlTextProblem(text, commitCheck.passwordFile !== null, isOnOneMachine) ??
+          sharedUrlProblem(commitCheck, site))
         : `${site} is not a site that serves clients: use one of ${sites.join(", ")}`;
       return problem === null ? [] : [ruleError([...URLS, site], problem)];
     }),
   ];
+}
+
+function sharedUrlProblem({ urls }: CommitCheck, site: string): string | null {
+  const owner = Object.keys(urls).find((other) => urls[other] === urls[site]);
+  return owner === site
+    ? null
+    : `${owner} has the same URL, so the check could not tell which site has lost its quorum: use the address of each site's own instance`;
 }
 
 function urlTextProblem(text: string, hasPasswordFile: boolean, isOnOneMachine: boolean): string | null {

@@ -39,7 +39,8 @@ export const etcdCommitCheck: CommitCheckDriver = {
       async commit(value, commitSignal) {
         const put = { request: { case: "requestPut" as const, value: { key, value: encodeUtf8(value) } } };
         const transaction = { compare: [isAbsent], success: [put] };
-        return mapOutcome(await call(KV.method.txn, transaction, { signal: commitSignal }), () => undefined);
+        const written = await call(KV.method.txn, transaction, { signal: commitSignal });
+        return mapOutcome(written, () => ({ isLocalOnly: false }));
       },
       isClosed: ended,
       end,

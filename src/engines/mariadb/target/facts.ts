@@ -31,6 +31,11 @@ export const SERVER_VARIABLES_SQL = `SHOW GLOBAL VARIABLES WHERE Variable_name I
 export const GALERA_STATUS_SQL =
   "SHOW GLOBAL STATUS WHERE Variable_name IN ('wsrep_ready', 'wsrep_cluster_status', 'wsrep_local_state_comment')";
 
+/** These turn OFF when a wait times out, while the variables that enable semi-synchronous replication stay ON. */
+const SEMI_SYNC_STATUS = ["Rpl_semi_sync_master_status", "Rpl_semi_sync_source_status"];
+
+export const REPLICATION_STATUS_SQL = `SHOW GLOBAL STATUS WHERE Variable_name IN ('wsrep_connected', '${SEMI_SYNC_STATUS.join("', '")}')`;
+
 /** Rows of SHOW VARIABLES and SHOW STATUS. */
 export const parseVariableRows = (rows: readonly Readonly<Record<string, unknown>>[]): MysqlVariables =>
   new Map(rows.map((row) => Object.values(row).map(String) as [string, string]));
@@ -62,6 +67,16 @@ export function mysqlReadOnlyReason(variables: MysqlVariables, galera: MysqlVari
     ? null
     : `the server is a replica or is configured read-only (${readOnlyVariable})`;
 }
+
+/** Whether the server is a member of a Galera cluster, but keeps its own writes to itself. */
+export const isDetachedGaleraNode = (variables: MysqlVariables, status: MysqlVariables): boolean =>
+  variables.get("wsrep_on") === "OFF" && isOn(status.get("wsrep_connected"));
+
+/** Whether a commit currently waits for no other server. `status` is the result of REPLICATION_STATUS_SQL. */
+export const mysqlCommitsAlone = (variables: MysqlVariables, status: MysqlVariables): boolean =>
+  !/TiDB/i.test(variables.get("version") ?? "") &&
+  (variables.get("group_replication_group_name") ?? "") === "" &&
+  !["wsrep_connected", ...SEMI_SYNC_STATUS].some((name) => isOn(status.get(name)));
 
 function replicationWait(variables: MysqlVariables): string {
   if (isOn(variables.get("wsrep_on")))

@@ -32,7 +32,9 @@ export const mongodbCommitCheck: CommitCheckDriver = {
           writeConcern: { w: "majority", wtimeout: serverWaitMs },
           maxTimeMS: 2 * serverWaitMs,
         };
-        return mapOutcome(await client.command(config.database, command, commitSignal), () => undefined);
+        const written = await client.command(config.database, command, commitSignal);
+        // A standalone server is its own majority, and reports no operation time.
+        return mapOutcome(written, (reply) => ({ isLocalOnly: reply["operationTime"] === undefined }));
       },
       isClosed: () => false, // the driver reconnects to the same server
       end,

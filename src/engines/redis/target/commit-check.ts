@@ -1,6 +1,6 @@
 // Checks that one Redis or Valkey server accepts a write, and that as many replicas as the URL's `wait` receive it.
 import { done, mapOutcome, type Outcome } from "../../../core/outcome.ts";
-import type { CommitCheckDriver } from "../../contracts/commit-check.ts";
+import type { CommitAcknowledgement, CommitCheckDriver } from "../../contracts/commit-check.ts";
 import { definiteFailure, failureOutcome } from "../../shared/failures.ts";
 import { type RedisReply, redisErrorOutcome } from "./connection.ts";
 import { resolveRedisConnection } from "./connection-config.ts";
@@ -9,6 +9,8 @@ import { redisHandshake } from "./handshake.ts";
 const PREFIX = "outlast:health:";
 /** A replica with replica-read-only=no accepts the write, but never WAIT. */
 const WAIT_ON_REPLICA = /WAIT cannot be used with (?:replica|slave)/;
+/** Managed services and rename-command can remove WAIT. */
+const UNKNOWN_COMMAND = /^ERR unknown command/;
 
 export const redisCommitCheck: CommitCheckDriver = {
   async connect({ target, record, serverWaitMs }, signal) {
@@ -51,14 +53,20 @@ export const redisCommitCheck: CommitCheckDriver = {
 };
 
 /** `replies` are those of SET and WAIT. */
-function outcomeOf(replies: readonly RedisReply[], replicas: number, where: string): Outcome {
+function outcomeOf(
+  replies: readonly RedisReply[],
+  replicas: number,
+  where: string,
+): Outcome<CommitAcknowledgement> {
   const error = replies.find((reply) => reply instanceof Error);
+  if (error !== undefined && UNKNOWN_COMMAND.test(error.message))
+    return definiteFailure("COMMIT_CHECK_SETTINGS", error.message, where, "enable SET and WAIT");
   if (error !== undefined)
     return WAIT_ON_REPLICA.test(error.message)
       ? definiteFailure("READ_ONLY", "the server is a replica", where, "wait for a primary")
       : redisErrorOutcome(error, where);
   const acknowledgements = Number(replies[1]);
-  if (acknowledgements >= replicas) return done(undefined);
+  if (acknowledgements >= replicas) return done({ isLocalOnly: replicas === 0 });
   return failureOutcome({
     code: "COMMIT_CHECK_NOT_ACKNOWLEDGED",
     definite: false,

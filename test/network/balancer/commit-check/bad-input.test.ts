@@ -17,7 +17,7 @@ const urlsAt = (port: number) =>
 
 test("balancers start without their password file, say so, and read it once it exists", async () => {
   const url = `postgres://health@${HOST}:15432/shop`;
-  await using balancers = await startBalancers({ paris: url, frankfurt: url });
+  await using balancers = await startBalancers({ paris: url, frankfurt: url.replace("15432", "15434") });
   const atBoth = (code: string) => [`paris ${code}`, `frankfurt ${code}`];
   const { problems } = await balancers.settles(null, atBoth("COMMIT_CHECK_PASSWORD_FILE"));
   assert.match(problems[0]?.cause ?? "", /password cannot be read \(ENOENT\)/);
@@ -44,7 +44,8 @@ test("a closed port and a silent server are unreachable, and no connection stays
   await once(silent.listen(15_433, HOST), "listening");
   for (const url of [...urlsAt(15_432), ...urlsAt(15_433)]) {
     await using probe = await startProbe(url, "s3cr3tXq", { timeoutMs: 200 });
-    await probe.failsWith("COMMIT_CHECK_UNREACHABLE");
+    const { cause } = await probe.failsWith("COMMIT_CHECK_UNREACHABLE");
+    assert.doesNotMatch(cause, /terminated unexpectedly/);
     await until(`the connections to ${url} are closed`, 20_000, () => sockets.size === 0);
   }
 });

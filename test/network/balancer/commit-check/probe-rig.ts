@@ -4,6 +4,7 @@ import { mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { CommitFailureCode } from "../../../../src/core/routing/commit-failure.ts";
+import type { CommitAcknowledgement } from "../../../../src/engines/contracts/commit-check.ts";
 import { openDatabaseProbe } from "../../../../src/network/balancer/health/commit/database-probe.ts";
 import type { DatabaseFailure } from "../../../../src/network/balancer/health/commit/explain-failure.ts";
 import { type Clock, systemClock } from "../../../../src/platform/runtime/clock.ts";
@@ -29,7 +30,8 @@ export async function startProbe(
   const options = { site: "paris", url, passwordFile, record: RECORD, timeoutMs, clock };
   const probe = stack.use(await openDatabaseProbe(options));
   async function run(): Promise<DatabaseFailure | null> {
-    const failure = await probe.run(AbortSignal.timeout(timeoutMs));
+    const result = await probe.run(AbortSignal.timeout(timeoutMs));
+    const failure = "code" in result ? result : null;
     for (const secret of [password, WRONG_PASSWORD])
       if (secret !== null) assert.ok(!`${failure?.cause} ${failure?.remedy}`.includes(secret));
     return failure;
@@ -46,6 +48,8 @@ export async function startProbe(
   return {
     setPassword,
     passes,
+    acknowledges: async (expected: CommitAcknowledgement) =>
+      assert.deepEqual(await probe.run(AbortSignal.timeout(timeoutMs)), expected),
     failsWith,
     eventuallyPasses: () => eventually("the check passes", 120_000, () => passes()),
     eventuallyFailsWith: (code: CommitFailureCode, cause?: RegExp) =>

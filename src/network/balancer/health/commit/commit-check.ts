@@ -4,7 +4,7 @@ import { COMMIT_FAILURES } from "../../../../core/routing/commit-failure.ts";
 import type { Clock } from "../../../../platform/runtime/clock.ts";
 import type { Log } from "../../../../platform/runtime/log.ts";
 import type { ProbeResponse, SiteCheck } from "../prober.ts";
-import { type DatabaseProbe, openDatabaseProbe } from "./database-probe.ts";
+import { type DatabaseProbe, type DatabaseProbeResult, openDatabaseProbe } from "./database-probe.ts";
 import type { DatabaseFailure } from "./explain-failure.ts";
 
 export interface CommitCheckOptions {
@@ -43,9 +43,9 @@ export async function withCommitCheck(
     async run(site, signal) {
       const probe = probes.get(site);
       if (probe === undefined) throw new RangeError(`the commit check has no URL for ${site}`);
-      const [response, failure] = await Promise.all([frontEnd.run(site, signal), probe.run(signal)]);
-      logChange(site, failure);
-      return combineCommitResult(response, failure);
+      const [response, result] = await Promise.all([frontEnd.run(site, signal), probe.run(signal)]);
+      logChange(site, "code" in result ? result : null);
+      return combineCommitResult(response, result);
     },
     [Symbol.dispose]() {
       for (const probe of probes.values()) probe[Symbol.dispose]();
@@ -58,14 +58,17 @@ export async function withCommitCheck(
  * A database that cannot commit fails the whole probe. If the site merely reported that it cannot commit, an observer
  * would keep it until another site can, and an isolated observer never sees that. Pure.
  */
-function combineCommitResult(frontEnd: ProbeResponse, failure: DatabaseFailure | null): ProbeResponse {
-  if (failure === null) return { ...frontEnd, because: `${frontEnd.because}; the database commits` };
+function combineCommitResult(frontEnd: ProbeResponse, result: DatabaseProbeResult): ProbeResponse {
+  if (!("code" in result)) {
+    const caveat = result.isLocalOnly ? " without waiting for a replica" : "";
+    return { ...frontEnd, because: `${frontEnd.because}; the database commits${caveat}` };
+  }
   const frontEndPasses = frontEnd.canCommit && frontEnd.failedAddresses === undefined;
   return {
     ...frontEnd,
     hasResponded: false,
     canCommit: false,
-    because: `${frontEndPasses ? "" : `${frontEnd.because}; `}${COMMIT_FAILURES[failure.code].summary}`,
-    commitFailure: { ...failure, frontEndPasses },
+    because: `${frontEndPasses ? "" : `${frontEnd.because}; `}${COMMIT_FAILURES[result.code].summary}`,
+    commitFailure: { ...result, frontEndPasses },
   };
 }

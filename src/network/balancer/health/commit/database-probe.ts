@@ -3,7 +3,7 @@
 //    read the password ─► reuse the idle session, or connect ─► write ─► keep the session, or close it
 import { type Failure, OutlastError } from "../../../../core/outcome.ts";
 import { parseTargetUrl, redactedUrl } from "../../../../engines/connection-string/target-url.ts";
-import type { CommitSession } from "../../../../engines/contracts/commit-check.ts";
+import type { CommitAcknowledgement, CommitSession } from "../../../../engines/contracts/commit-check.ts";
 import { commitCheckFor } from "../../../../engines/table.ts";
 import type { Clock } from "../../../../platform/runtime/clock.ts";
 import { errorMessage } from "../../../../platform/runtime/error-message.ts";
@@ -25,9 +25,11 @@ export interface DatabaseProbeOptions {
   readonly clock: Clock;
 }
 
+export type DatabaseProbeResult = CommitAcknowledgement | DatabaseFailure;
+
 export interface DatabaseProbe extends Disposable {
-  /** Returns null if the write was acknowledged. Never rejects, and returns soon after the signal aborts. */
-  run(signal: AbortSignal): Promise<DatabaseFailure | null>;
+  /** Never rejects, and returns soon after the signal aborts. */
+  run(signal: AbortSignal): Promise<DatabaseProbeResult>;
 }
 
 interface OpenSession {
@@ -75,18 +77,19 @@ export async function openDatabaseProbe(options: DatabaseProbeOptions): Promise<
     }
   }
 
-  async function attempt(signal: AbortSignal): Promise<DatabaseFailure | null> {
+  async function attempt(signal: AbortSignal): Promise<DatabaseProbeResult> {
     const secret = await readPassword(passwordFile);
     if ("code" in secret) return explainCommitFailure(database, secret, false);
     const open = takeIdle(secret.password) ?? (await connect(secret.password, signal));
     if ("code" in open) return explainCommitFailure(database, open, false);
     const written = await open.session.commit(clock.wall(), signal);
-    const failure = written.kind === "done" ? null : explainCommitFailure(database, written.failure, true);
+    const result =
+      written.kind === "done" ? written.value : explainCommitFailure(database, written.failure, true);
     // A standby is read-only for months, and should not see a new login for every probe.
-    const isReusable = failure === null || failure.code === "COMMIT_CHECK_READ_ONLY";
+    const isReusable = !("code" in result) || result.code === "COMMIT_CHECK_READ_ONLY";
     if (isReusable && idle === null && !isDisposed) idle = open;
     else open.session.end();
-    return failure;
+    return result;
   }
 
   return {
@@ -102,9 +105,9 @@ export async function openDatabaseProbe(options: DatabaseProbeOptions): Promise<
       const onAbort = () => void giveUp();
       if (signal.aborted) onAbort();
       signal.addEventListener("abort", onAbort, { once: true });
-      const failure = await Promise.race([attempt(deadline.signal), overdue]);
+      const result = await Promise.race([attempt(deadline.signal), overdue]);
       signal.removeEventListener("abort", onAbort);
-      return failure;
+      return result;
     },
     [Symbol.dispose]() {
       isDisposed = true;

@@ -72,6 +72,8 @@ function remedyFor(code: CommitFailureCode, database: CheckedDatabase): string {
       return `${passwordFile === null ? `set ${KEY}.passwordFile` : `correct the password in ${passwordFile}`}, or let the user of ${displayUrl} connect from every DNS server and gateway`;
     case "COMMIT_CHECK_WRITE_DENIED":
       return `as an administrator of that database, run: ${driver.setUp(user ?? "USER")}`;
+    case "COMMIT_CHECK_TABLE_UNUSABLE":
+      return `as an administrator of that database, drop the check's table and run: ${driver.setUp(user ?? "USER")}`;
     case "COMMIT_CHECK_UNREACHABLE":
       return `check that the database runs at ${displayUrl}, that its TLS settings match, and that every DNS server and gateway may connect to it`;
     case "COMMIT_CHECK_READ_ONLY":

@@ -47,7 +47,43 @@ test("a primary without its semi-synchronous replica fails, and only one thread 
   await probe.eventuallyPasses();
 });
 
-test("a Galera node fails while it has no quorum, and the others pass", async () => {
+test("a table that is defined differently is a configuration error", async () => {
+  await using server = await startMysqlServer(HOST);
+  await server.sql("GRANT INSERT, UPDATE ON shop.* TO app");
+  await using probe = await startProbe(DATABASE_URL, MYSQL_PASSWORD);
+  for (const definition of [
+    "(name varchar(99), checked_at text)",
+    "(name varchar(99), checked_at varchar(64), PRIMARY KEY (name, checked_at))",
+    "(name varchar(99) PRIMARY KEY, checked_at text) ENGINE=MyISAM",
+    "(name varchar(99) PRIMARY KEY, checked_at datetime)",
+    "(name varchar(99) PRIMARY KEY, checked_at bigint)",
+    "(name varchar(99) PRIMARY KEY, checked_at text, id int NOT NULL)",
+    "(name varchar(5) PRIMARY KEY, checked_at text)",
+  ]) {
+    await server.sql(`CREATE OR REPLACE TABLE shop.outlast_health ${definition}`);
+    await probe.failsWith("COMMIT_CHECK_TABLE_UNUSABLE");
+  }
+});
+
+test("an account's hourly limit and an expired password are configuration errors", async () => {
+  await using server = await startMysqlServer(HOST);
+  await applyRemedy(DATABASE_URL, server.sql);
+  await using probe = await startProbe(DATABASE_URL, MYSQL_PASSWORD);
+  await server.sql("ALTER USER app WITH MAX_UPDATES_PER_HOUR 1");
+  await probe.eventuallyFailsWith("COMMIT_CHECK_LOGIN_REFUSED", /error 1226/);
+  await server.sql("ALTER USER app PASSWORD EXPIRE");
+  await probe.failsWith("COMMIT_CHECK_LOGIN_REFUSED", /error 1820/);
+});
+
+test("after semi-synchronous replication has timed out, the check reports that commits are local", async () => {
+  await using server = await startMysqlServer(HOST, ["log-bin=binlog", "rpl-semi-sync-master-timeout=1"]);
+  await server.sql("SET GLOBAL rpl_semi_sync_master_enabled = 1");
+  await applyRemedy(DATABASE_URL, server.sql);
+  await using probe = await startProbe(DATABASE_URL, MYSQL_PASSWORD);
+  await probe.acknowledges({ isLocalOnly: true });
+});
+
+test("a Galera node fails while it has no quorum or does not replicate, and the others pass", async () => {
   await using galera = await startGalera();
   await applyRemedy(galera.urlBeside(1), (...texts) => galera.sql(1, ...texts));
   await using isolated = await startProbe(galera.urlBeside(1), MYSQL_PASSWORD, IMPATIENT);
@@ -57,4 +93,8 @@ test("a Galera node fails while it has no quorum, and the others pass", async ()
   await other.eventuallyPasses();
   await galera.heal(1);
   await isolated.eventuallyPasses();
+  await galera.sql(2, "SET GLOBAL wsrep_on = OFF");
+  await other.failsWith("COMMIT_CHECK_NOT_ACKNOWLEDGED", /wsrep_on is OFF/);
+  await galera.sql(2, "SET GLOBAL wsrep_on = ON");
+  await other.eventuallyPasses();
 });

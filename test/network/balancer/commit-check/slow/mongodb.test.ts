@@ -28,6 +28,7 @@ test("the check needs its password, and the privileges to insert and update its 
   await shop.command({ createRole: "outlastHealth", privileges, roles: [] });
   await shop.command({ grantRolesToUser: "health", roles: ["outlastHealth"] });
   await probe.passes(20);
+  await probe.acknowledges({ isLocalOnly: true });
   assert.deepEqual(await shop.collection("outlast_health").distinct("_id"), [RECORD]);
   await probe.setPassword(WRONG_PASSWORD);
   await probe.failsWith("COMMIT_CHECK_LOGIN_REFUSED");

@@ -85,6 +85,7 @@ if (await rerunInPrivateNamespaces(import.meta.url, provideMysqld))
     await using probe = await startProbe(primary.url, MYSQL_PASSWORD);
     await primary.sql("USE shop", ...statementsOf(await probe.failsWith("COMMIT_CHECK_WRITE_DENIED")));
     await probe.passes(20);
+    await probe.acknowledges({ isLocalOnly: false });
     assert.equal((await primary.sql("SELECT name FROM shop.outlast_health")).length, 1);
     await probe.setPassword(WRONG_PASSWORD);
     await probe.failsWith("COMMIT_CHECK_LOGIN_REFUSED");

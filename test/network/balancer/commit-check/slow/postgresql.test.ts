@@ -44,6 +44,10 @@ async function startStandby({ programs, host }: PostgresqlServer) {
   });
   stack.defer(() => server.stop(10_000, "SIGINT"));
   return {
+    psql: (text: string) =>
+      runCommandOk([join(programs, "psql"), "-h", STANDBY, "-U", "admin", "-c", text, "postgres"], {
+        env: { PGPASSWORD: POSTGRESQL_PASSWORD },
+      }),
     promote: () => runCommandOk(command("pg_ctl", "promote")),
     [Symbol.asyncDispose]: () => stack.disposeAsync(),
   };
@@ -85,6 +89,35 @@ test("a primary without its synchronous standby fails, and only one backend keep
   await probe.eventuallyPasses();
 });
 
+test("a table that is defined differently is a configuration error", async () => {
+  await using server = await startPostgresqlServer(PRIMARY);
+  await using probe = await startProbe(urlOf(PRIMARY), POSTGRESQL_PASSWORD);
+  for (const setUp of [
+    SET_UP.replace("TABLE", "UNLOGGED TABLE"),
+    SET_UP.replace("PRIMARY KEY", ""),
+    SET_UP.replace("name text", "name varchar(5)"),
+    SET_UP.replace("checked_at text", "checked_at bigint"),
+    SET_UP.replace("NOT NULL", ", id int NOT NULL"),
+    `${SET_UP.replace("PRIMARY KEY", "UNIQUE")}; CREATE PUBLICATION everything FOR ALL TABLES`,
+  ]) {
+    await server.sql(`DROP TABLE IF EXISTS outlast_health; ${setUp}`, "shop");
+    await probe.failsWith("COMMIT_CHECK_TABLE_UNUSABLE");
+  }
+});
+
+test("with remote_apply, a primary fails while its standby's replay is paused", async () => {
+  await using primary = await startPostgresqlServer(PRIMARY, 5432, ["synchronous_commit=remote_apply"]);
+  await primary.sql(SET_UP, "shop");
+  await using standby = await startStandby(primary);
+  await configure(primary, "synchronous_standby_names", "*");
+  await using probe = await startProbe(urlOf(PRIMARY), POSTGRESQL_PASSWORD, IMPATIENT);
+  await probe.eventuallyPasses();
+  await standby.psql("SELECT pg_wal_replay_pause()");
+  await probe.eventuallyFailsWith("COMMIT_CHECK_NOT_ACKNOWLEDGED", /synchronous standby/);
+  await standby.psql("SELECT pg_wal_replay_resume()");
+  await probe.eventuallyPasses();
+});
+
 test("DNS follows the primary, keeps its route through a common mistake, and withdraws it without a primary", async () => {
   await using primary = await startPostgresqlServer(PRIMARY);
   await primary.sql(SET_UP, "shop");
@@ -94,6 +127,7 @@ test("DNS follows the primary, keeps its route through a common mistake, and wit
   await writeFile(passwordFile, POSTGRESQL_PASSWORD);
   const healthy = await settles("paris", []);
   assert.deepEqual([healthy.healthy, ...healthy.sites.map(({ state }) => state)], [true, "up", "read-only"]);
+  assert.match(healthy.sites[0]?.because ?? "", /commits without waiting for a replica/);
 
   await writeFile(passwordFile, WRONG_PASSWORD);
   const held = await settles("paris", [

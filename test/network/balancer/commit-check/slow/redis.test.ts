@@ -14,6 +14,7 @@ test("a primary passes only with as many replicas as the URL requires, and a rep
   const [grant = ""] = statementsOf(await alone.failsWith("COMMIT_CHECK_WRITE_DENIED"));
   for (const server of [primary, replica]) await server.call(...(grant.split(" ") as [string, ...string[]]));
   await alone.passes(20);
+  await alone.acknowledges({ isLocalOnly: true });
   assert.deepEqual(await primary.contents(), [`outlast:health:${RECORD}`]);
 
   await using probe = await startProbe(`redis://app@${PRIMARY}?wait=1`, REDIS_PASSWORD, IMPATIENT);
@@ -33,4 +34,10 @@ test("a Redis Cluster node is refused", async () => {
   await using _node = await startRedisServer(PRIMARY, 6379, ["--cluster-enabled", "yes"]);
   await using probe = await startProbe(`redis://${PRIMARY}?wait=0`, REDIS_PASSWORD);
   await probe.failsWith("COMMIT_CHECK_SETTINGS", /Redis Cluster/);
+});
+
+test("a server without WAIT is a configuration error", async () => {
+  await using _server = await startRedisServer(PRIMARY, 6379, ["--rename-command", "WAIT", "HIDDEN"]);
+  await using probe = await startProbe(`redis://${PRIMARY}?wait=1`, REDIS_PASSWORD);
+  await probe.failsWith("COMMIT_CHECK_SETTINGS", /unknown command/);
 });
