@@ -91,7 +91,7 @@ const HEALTHY: ConditionReasons = {
     ["Healthy", "Every site passes its checks, and every DNS server answers with the same route"],
     ["Commits", "Every DNS server that reports commits through every site, except read-only standbys"],
     [
-      "CommitCheckPasswordFile CommitCheckSettings CommitCheckLoginRefused CommitCheckWriteDenied",
+      "CommitCheckPasswordFile CommitCheckSettings CommitCheckLoginRefused CommitCheckWriteDenied CommitCheckTableUnusable",
       "A [configuration error](../how-to/commit-check.md#if-the-check-fails). If it affects all sites alike, the last route is kept",
     ],
     [
