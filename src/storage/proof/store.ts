@@ -21,7 +21,7 @@ import {
   writeFileAtomic,
 } from "../../platform/runtime/files/files.ts";
 import { type BucketLocation, openBucket } from "../backup/s3/bucket.ts";
-import { forEachConcurrently } from "../backup/s3/lock-search.ts";
+import { forEachConcurrently } from "../../platform/runtime/for-each-concurrently.ts";
 import { decodeProof, encodeProof, fileOf, type ProofDocument } from "./encoding.ts";
 import { readRemedy, writeRemedy } from "./remedies.ts";
 import { whenAborted } from "../../platform/runtime/aborted.ts";

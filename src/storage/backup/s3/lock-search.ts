@@ -5,6 +5,7 @@
 // that is spread over the times of writing, then every other date that no earlier search has read (lock-watermark.ts).
 // GOVERNANCE locks can be shortened, so each search also reads a further part of those again.
 import { definiteError } from "../../../core/outcome.ts";
+import { forEachConcurrently } from "../../../platform/runtime/for-each-concurrently.ts";
 import type { Bucket, CurrentObject } from "./contract.ts";
 import type { LockWatermark, LockWatermarkCache } from "./lock-watermark.ts";
 
@@ -14,26 +15,6 @@ const OBJECTS_PER_WATERMARK = 400;
 const REREAD_MAX = 2_000;
 /** An object may be listed this long after its time of writing, because of a slow upload or clock skew. */
 export const LISTED_WITHIN_MS = 1_800_000;
-const CONCURRENCY = 16;
-
-export async function forEachConcurrently<T>(
-  items: readonly T[],
-  action: (item: T) => Promise<void>,
-): Promise<void> {
-  const next = items.values();
-  let hasFailed = false;
-  const work = async (): Promise<void> => {
-    for (const item of next) {
-      if (hasFailed) return;
-      await action(item).catch((cause: unknown) => {
-        hasFailed = true;
-        throw cause;
-      });
-    }
-  };
-  for (const result of await Promise.allSettled(Array.from({ length: CONCURRENCY }, work)))
-    if (result.status === "rejected") throw result.reason;
-}
 
 export const configKey = ({ prefix }: Bucket): string => `${prefix}config`;
 

@@ -6,13 +6,13 @@ import { definiteError, OutlastError } from "../../../core/outcome.ts";
 import { failing, type Problem } from "../../../core/problem.ts";
 import type { RepositoryObjectLock } from "../../../engines/backup/repository-contract.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
+import { forEachConcurrently } from "../../../platform/runtime/for-each-concurrently.ts";
 import { type BucketLocation, type Environment, openBucket } from "./bucket.ts";
 import type { Bucket, ObjectLock } from "./contract.ts";
 import {
   configKey,
   type EarliestLock,
   findEarliestLock,
-  forEachConcurrently,
   LISTED_WITHIN_MS,
   type LockSearchTask,
   usedObjects,
