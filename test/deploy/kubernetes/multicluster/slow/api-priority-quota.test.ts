@@ -31,9 +31,9 @@ test("the cluster set's pods are admitted where the system priority classes need
   await cluster.startPart("kube-controller-manager", ["--controllers=resourcequota-controller"]);
   const applied = await cluster.kubectl(["apply", "-f", MANIFESTS]);
   assert.equal(applied.code, 0, applied.stderr);
-  const specs: object[] = parseAllDocuments(readFileSync(MANIFESTS, "utf8")).flatMap(
-    (document) => document.toJS().spec?.template?.spec ?? [],
-  );
+  const specs: object[] = parseAllDocuments(readFileSync(MANIFESTS, "utf8"))
+    .flatMap((document) => document.toJS().spec?.template?.spec ?? [])
+    .filter((spec) => "priorityClassName" in spec);
   assert.equal(specs.length, 3);
   for (const spec of specs) {
     const pod = JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name: "trial" }, spec });
