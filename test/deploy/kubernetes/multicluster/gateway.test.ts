@@ -16,6 +16,7 @@ import {
 import { runGateway } from "../../../../src/deploy/kubernetes/multicluster/gateway/gateway.ts";
 import { startPodProbeServer } from "../../../../src/deploy/kubernetes/multicluster/pod-path/probe-server.ts";
 import { getFromPeer } from "../../../../src/deploy/kubernetes/multicluster/services/exchange-client.ts";
+import { listenHttp } from "../../../../src/deploy/kubernetes/multicluster/services/http-listener.ts";
 import type { SliceObject } from "../../../../src/deploy/kubernetes/multicluster/services/summaries.ts";
 import { startGatewayWatchdog } from "../../../../src/deploy/kubernetes/multicluster/watchdog/gateway-watchdog.ts";
 import { type Clock, systemClock } from "../../../../src/platform/runtime/clock.ts";
@@ -222,6 +223,19 @@ test("a cluster is not ready while its pods do not reach the other's, although t
   const { signal } = new AbortController();
   const ownPod = await getFromPeer(paris.dnsAddress, `/v1/reach?address=${paris.dnsAddress}`, {}, signal);
   assert.equal(ownPod.status, 403, "a DNS pod probes only the other clusters' pods");
+});
+
+test("a cluster is not ready while the other's pods cannot open a connection to its own", async () => {
+  await using paris = await startCluster("paris", both());
+  await using london = await startCluster("london", both());
+  const { text } = await getFromPeer(london.dnsAddress, "/v1/payload", {}, AbortSignal.timeout(WITHIN_MS));
+  await london.probes[Symbol.asyncDispose]();
+  await using _oneWay = await listenHttp(london.dnsAddress, ({ url }, response) => {
+    if (url === "/v1/payload") response.end(text);
+    else response.writeHead(502).end("timed out");
+  });
+  for (const cluster of [paris, london]) cluster.start();
+  await paris.becomes(/^False PodsUnreachable: .*cannot connect back to .*: timed out/);
 });
 
 test("a cluster without a ready DNS pod is not ready, although cluster DNS still answers", async () => {

@@ -3,7 +3,7 @@
 //    data path   ClusterSet, nodes, pods ─► tunnel and routes; works from the cache if the API server is down
 //    services    exports, the peers' exports ─► imports, and the status of exports and of the ClusterSet
 //    DNS check   does cluster DNS resolve clusterset.local?
-//    pod check   do this cluster's DNS pods reach those of the others?
+//    pod check   do a pod of each node and the other clusters' DNS pods reach each other?
 //
 // Only the newest gateway pod acts. An older one that still runs takes its tunnel down and writes nothing.
 import type { Clock } from "../../../../platform/runtime/clock.ts";

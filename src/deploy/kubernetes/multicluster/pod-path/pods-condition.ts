@@ -31,7 +31,7 @@ export interface ProbeSources {
 }
 
 const DEPLOYMENT = `Deployment ${CLUSTER_SET_NAMESPACE}/${CLUSTER_SET_COMPONENTS.dns}`;
-const ALLOW_PORT = `allow TCP port ${CLUSTER_SET_PORTS.exchange} to the DNS pods`;
+const ALLOW_PORT = `allow TCP port ${CLUSTER_SET_PORTS.exchange} to the DNS and probe pods`;
 
 /** Returns null if a pod of every node has reached the peer, and no probe has failed. A node may drop packets in only one direction. */
 function peerProblem(

@@ -1,13 +1,13 @@
 // Asks each DNS and probe pod of this cluster to reach the DNS pods of the other clusters (probe-server.ts).
+import { forEachConcurrently } from "../../../../platform/runtime/for-each-concurrently.ts";
 import { describeError } from "../problem-log.ts";
 import { getFromPeer } from "../services/exchange-client.ts";
 import type { PodProbe, ProbedPeer, ProbeOutcome } from "./pods-condition.ts";
 import { POD_PROBE_PATHS } from "./probe-server.ts";
 
 /** Longer than the pod waits for the other cluster. */
-const IDLE_TIMEOUT = { ms: 5_000, message: "no response within 5 s" } as const;
+const IDLE_TIMEOUT = { ms: 7_000, message: "no response within 7 s" } as const;
 const PROBLEM_LENGTH_MAX = 200;
-const CONCURRENT_PODS_MAX = 32;
 
 const probe = (from: string, to: string, signal: AbortSignal): Promise<ProbeOutcome> =>
   getFromPeer(from, `${POD_PROBE_PATHS.reach}?address=${to}`, { idleTimeout: IDLE_TIMEOUT }, signal).then(
@@ -29,13 +29,15 @@ export async function probePods(
 ): Promise<readonly PodProbe[]> {
   const targets = peers.flatMap(({ probeAddresses }) => probeAddresses ?? []);
   const probes: PodProbe[] = [];
-  for (let first = 0; first < sources.length && !signal.aborted; first += CONCURRENT_PODS_MAX) {
-    const batch = sources
-      .slice(first, first + CONCURRENT_PODS_MAX)
-      .flatMap((from) => targets.map(async (to) => ({ from, to, ...(await probe(from, to, signal)) })));
-    probes.push(...(await Promise.all(batch)));
-    // One failure decides the condition, and each further batch could wait for its timeouts.
-    if (probes.some(({ kind }) => kind === "unreachable")) break;
-  }
+  let hasFailed = false;
+  await forEachConcurrently(sources, async (from) => {
+    // One failure decides the condition, and each further pod could wait for its timeouts.
+    if (hasFailed || signal.aborted) return;
+    const results = await Promise.all(
+      targets.map(async (to) => ({ from, to, ...(await probe(from, to, signal)) })),
+    );
+    probes.push(...results);
+    hasFailed ||= results.some(({ kind }) => kind === "unreachable");
+  });
   return probes;
 }

@@ -10,6 +10,7 @@ import {
   CLUSTER_SET_NAMESPACE,
 } from "../../../../../src/deploy/kubernetes/multicluster/cluster-set.ts";
 import { CLUSTER_SET_SECRET } from "../../../../../src/deploy/kubernetes/multicluster/manifests.ts";
+import { VXLAN_DEVICE } from "../../../../../src/deploy/kubernetes/multicluster/network/vxlan-layout.ts";
 import { newTunnelSecret } from "../../../../../src/network/east-west/secret.ts";
 import { systemClock as clock } from "../../../../../src/platform/runtime/clock.ts";
 import type { LabCluster } from "../../../../../src/verify/sites/kubernetes/cluster.ts";
@@ -208,6 +209,33 @@ test("a cluster whose pods' packets miss the nodes' routes is not ready, althoug
     await changeRule("del");
   }
   for (const site of SITES) await becomesReady(site);
+});
+
+test("a cluster is not ready while a node drops new connections to its probe pod", async () => {
+  const inLondon = (...args: readonly string[]) =>
+    lab.kubectl("london", `--namespace=${CLUSTER_SET_NAMESPACE}`, ...args);
+  const ofFirstNode = (component: string, field: string) =>
+    inLondon(
+      "get",
+      "pods",
+      `--selector=app.kubernetes.io/name=${component}`,
+      "--sort-by=.spec.nodeName",
+      `-o=jsonpath={.items[0].${field}}`,
+    );
+  const agent = await ofFirstNode(CLUSTER_SET_COMPONENTS.node, "metadata.name");
+  const address = await ofFirstNode(CLUSTER_SET_COMPONENTS.probe, "status.podIP");
+  const nft = (script: string) => inLondon("exec", agent, "--", "nft", script);
+  await nft(
+    `add table ip firewall; add chain ip firewall inbound { type filter hook forward priority 0; }; add rule ip firewall inbound iifname "${VXLAN_DEVICE}" ip daddr ${address} ct state new drop`,
+  );
+  try {
+    await waitFor("london reports it", async () =>
+      (await readiness("london")).includes(`cannot connect back to ${address}`),
+    );
+  } finally {
+    await nft("delete table ip firewall");
+  }
+  await becomesReady("london");
 });
 
 test("a cluster without a gateway pod is not ready", async () => {
