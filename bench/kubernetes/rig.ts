@@ -103,6 +103,7 @@ async function addApplication(admin: KubernetesClient, number: number): Promise<
       labels: { "kubernetes.io/service-name": `app-${number}` },
     },
     addressType: "IPv4",
+    ports: [{ port: 443 }],
     endpoints: [{ addresses: ["10.0.0.7"], conditions: { ready: true } }],
   });
 }

@@ -20,6 +20,8 @@ export interface FakeApiServer extends AsyncDisposable {
   refuse(end: string, answer: { readonly status: number; readonly body: object } | null): void;
   /** Closes all connections, including watches. */
   cut(): void;
+  /** Makes every watcher list its objects again. */
+  expireWatches(): void;
 }
 
 /** Parses a path such as "/apis/apps/v1/namespaces/shop/statefulsets/x/status". */
@@ -145,6 +147,11 @@ export async function startFakeApiServer(): Promise<FakeApiServer> {
     },
     refuse: (end, answer) => void (answer === null ? refused.delete(end) : refused.set(end, answer)),
     cut: () => server.closeAllConnections(),
+    expireWatches() {
+      for (const { answer } of watches)
+        answer.end(`${JSON.stringify({ type: "ERROR", object: { code: 410 } })}\n`);
+      watches.clear();
+    },
     async [Symbol.asyncDispose]() {
       server.closeAllConnections();
       await new Promise((resolve) => {

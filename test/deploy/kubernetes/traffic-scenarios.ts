@@ -162,6 +162,7 @@ export async function addEndpointSlice(
     kind: "EndpointSlice",
     metadata: { name: `${service}-1`, namespace: "shop", labels: { "kubernetes.io/service-name": service } },
     addressType: "IPv4",
+    ports: [{ port: 443 }],
     endpoints: [{ addresses: ["10.0.0.7"], conditions: { ready } }],
   };
   await applyObject(admin, slice);

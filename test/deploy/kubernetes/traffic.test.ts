@@ -16,7 +16,7 @@ import type { KubernetesObject } from "../../../src/deploy/kubernetes/kubernetes
 import { SITE_NAMESPACE, siteNamespaceName } from "../../../src/deploy/kubernetes/teams/placement.ts";
 import { removeTree } from "../../../src/platform/runtime/files/files.ts";
 import { until } from "../../support/until.ts";
-import { startFakeApiServer } from "./fake-api-server.ts";
+import { type FakeApiServer, startFakeApiServer } from "./fake-api-server.ts";
 import {
   addNode,
   applyObject,
@@ -26,6 +26,7 @@ import {
   startOperator,
 } from "./operator-scenarios.ts";
 import {
+  addService,
   waitForDnsAnswers,
   ledgerPlanResource,
   hostnameInZone,
@@ -34,11 +35,12 @@ import {
   trafficScenarios,
 } from "./traffic-scenarios.ts";
 
-async function startCluster(): Promise<OperatorRig> {
+async function startCluster(): Promise<OperatorRig & { readonly server: FakeApiServer }> {
   const server = await startFakeApiServer();
   const admin = kubernetesClient(server.connection);
   return {
     admin,
+    server,
     connection: server.connection,
     cut: async () => server.cut(),
     async [Symbol.asyncDispose]() {
@@ -224,4 +226,23 @@ test("clients leave an application whose own address no other site reaches, and 
   await once(application.listen(port, address), "listening");
   await waitForCondition(admin, "ledger", "Offered", "Offered");
   await until("clients return", 10_000, async () => (await names.addresses(hostname)).includes(address));
+});
+
+test("the applications' conditions are unknown once a running operator can no longer list their endpoints", async () => {
+  await using cluster = await startCluster();
+  const { admin, server } = cluster;
+  await addNode(admin, "node-1", siteAddress(trafficPlan, "paris"));
+  await applyObject(admin, ledgerPlanResource());
+  await addService(cluster, "web", { "outlast.dev/hostname": hostnameInZone("web") }, "192.0.2.80");
+  await using _operator = startOperator(cluster.connection);
+  await waitForCondition(admin, "ledger", "Offered", "Offered");
+  server.refuse("/endpointslices", {
+    status: 403,
+    body: { message: 'cannot list resource "endpointslices"' },
+  });
+  server.expireWatches();
+  for (const type of ["Offered", "ApplicationsReady"])
+    assert.equal((await waitForCondition(admin, "ledger", type, "Forbidden")).status, "Unknown");
+  server.refuse("/endpointslices", null);
+  await waitForCondition(admin, "ledger", "Offered", "Offered");
 });

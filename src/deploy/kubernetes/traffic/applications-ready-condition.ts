@@ -67,7 +67,7 @@ export function applicationsReadyCondition(
     });
     return falseCondition(
       "ApplicationNotReady",
-      `${listed(problems, "; ")}. Start or repair the application's pods in that cluster, for each of its Services, and check the condition Offered there. To move its clients instead, switch over to a site where it is ready`,
+      `${listed(problems, "; ")}. Start or repair the application's pods in that cluster, for each of its Services, and check those Services' targetPort and the condition Offered there. To move its clients instead, switch over to a site where it is ready`,
     );
   }
   const offered = new Set(local.applications.map(({ hostname }) => hostname));

@@ -29,6 +29,8 @@ export interface AnnotatedObject {
 export interface Backend {
   /** The "namespace/name" of a Service, or null for a backend whose readiness is not known, such as a redirect. */
   readonly service: string | null;
+  /** The number or name of the Service's port. Without it, any port counts. */
+  readonly port?: number | string | undefined;
   /** The host of an Ingress's rule, which may be a wildcard. */
   readonly host?: string | undefined;
   /** In an Ingress: "root" has the prefix "/", and "default" gets the requests that no rule matches. */
@@ -50,10 +52,18 @@ export interface RouteParent {
   readonly resolvedRefs: GatewayApiCondition | null;
 }
 
+export interface ServiceSummary {
+  /** The name of an unnamed port is "". */
+  readonly ports: readonly { readonly name: string; readonly port: number }[];
+  readonly isExternalName: boolean;
+}
+
 /** An EndpointSlice's Service, and whether any of its endpoints is ready. */
 export interface EndpointSliceSummary {
   readonly service: string;
   readonly ready: boolean;
+  /** The Service's ports that these endpoints serve. A pod that lacks a named `targetPort` is listed without that port. */
+  readonly portNames: readonly string[];
 }
 
 /** A Gateway. */
@@ -93,7 +103,10 @@ function serviceFields(object: KubernetesObject, namespace: string): KindFields 
 
 const backend = z.object({
   service: z
-    .object({ name: z.string(), port: z.object({ name: z.string().optional() }).optional() })
+    .object({
+      name: z.string(),
+      port: z.object({ name: z.string().optional(), number: z.number().optional() }).optional(),
+    })
     .optional(),
 });
 const ingress = z.object({
@@ -119,18 +132,20 @@ const ingress = z.object({
 function ingressFields(object: KubernetesObject, namespace: string): KindFields {
   const { rules, defaultBackend } = ingress.parse(object).spec;
   // The AWS Load Balancer Controller writes its actions as Services that do not exist.
-  const serviceOf = ({ service }: z.infer<typeof backend>) =>
-    service === undefined || service.port?.name === "use-annotation" ? null : `${namespace}/${service.name}`;
+  const backendOf = ({ service }: z.infer<typeof backend>): Backend =>
+    service === undefined || service.port?.name === "use-annotation"
+      ? { service: null }
+      : { service: `${namespace}/${service.name}`, port: service.port?.number ?? service.port?.name };
   const backends = rules.flatMap(({ host, http }) =>
     (http?.paths ?? []).map(
       (each): Backend => ({
-        service: serviceOf(each.backend),
+        ...backendOf(each.backend),
         host,
         ...(["/", "/*"].includes(each.path) && each.pathType !== "Exact" && { kind: "root" }),
       }),
     ),
   );
-  if (defaultBackend !== undefined) backends.push({ service: serviceOf(defaultBackend), kind: "default" });
+  if (defaultBackend !== undefined) backends.push({ ...backendOf(defaultBackend), kind: "default" });
   return {
     hosts: rules.flatMap(({ host }) => host ?? []),
     addresses: addressesOf(object),
@@ -220,7 +235,7 @@ function routeFields(object: KubernetesObject, namespace: string): KindFields {
     backends: spec.rules
       .flatMap(({ backendRefs }) => backendRefs)
       .filter(({ kind = "Service", weight }) => kind === "Service" && weight !== 0)
-      .map((each) => ({ service: keyOf(each) })),
+      .map((each) => ({ service: keyOf(each), port: each.port })),
   };
 }
 
@@ -267,17 +282,35 @@ export function summarizeGateway(object: KubernetesObject): GatewaySummary {
   };
 }
 
-const endpoints = z.object({
+const portName = z.string().default("");
+const serviceSpec = z.object({
+  type: z.string().optional(),
+  ports: z.array(z.object({ name: portName, port: z.number() })).default([]),
+});
+export function summarizeService({ spec = {} }: KubernetesObject): ServiceSummary {
+  const { type, ports } = serviceSpec.parse(spec);
+  return { ports, isExternalName: type === "ExternalName" };
+}
+
+const flag = z.boolean().nullish();
+const endpointSlice = z.object({
+  ports: z.array(z.object({ name: portName })).nullish(),
   endpoints: z
-    .array(z.object({ conditions: z.object({ ready: z.boolean().nullish() }).nullish() }))
+    .array(z.object({ conditions: z.object({ ready: flag, serving: flag, terminating: flag }).nullish() }))
     .nullish(),
 });
 export function summarizeEndpointSlice(object: KubernetesObject): EndpointSliceSummary | null {
   const service = object.metadata.labels?.["kubernetes.io/service-name"];
   if (service === undefined) return null;
-  // The API defines an unset condition as ready.
-  const ready = (endpoints.parse(object).endpoints ?? []).some(
-    ({ conditions }) => conditions?.ready !== false,
+  const { endpoints, ports } = endpointSlice.parse(object);
+  // The API defines an unset condition as ready. With `publishNotReadyAddresses`, `ready` is true of every pod.
+  const ready = (endpoints ?? []).some(
+    ({ conditions }) =>
+      conditions?.ready !== false && conditions?.serving !== false && conditions?.terminating !== true,
   );
-  return { service: `${object.metadata.namespace}/${service}`, ready };
+  return {
+    service: `${object.metadata.namespace}/${service}`,
+    ready,
+    portNames: (ports ?? []).map(({ name }) => name),
+  };
 }

@@ -3,7 +3,12 @@ import { test } from "node:test";
 import { examplePostgresPlan } from "../../../../test/failover/status/example-responses.ts";
 import { offeredCondition } from "./offered-condition.ts";
 import { type ClusterTrafficState, computeOffers, type LocalPlan } from "./offers.ts";
-import { summarizeAnnotatedObject, summarizeGateway, summarizeEndpointSlice } from "./object-summaries.ts";
+import {
+  summarizeAnnotatedObject,
+  summarizeGateway,
+  summarizeEndpointSlice,
+  summarizeService,
+} from "./object-summaries.ts";
 
 const plan = examplePostgresPlan();
 const ZONE = plan.balancer.hostname.replace(/^[^.]*\./, "");
@@ -50,7 +55,9 @@ const offersFor = (specs: readonly ObjectSpec[], more: Partial<ClusterTrafficSta
     objects: specs.map(object),
     gateways: new Map(),
     slices: [],
-    services: new Set(["web", "young", "old"].map((name) => `shop/${name}`)),
+    services: new Map(
+      ["web", "young", "old"].map((name) => [`shop/${name}`, { ports: [], isExternalName: false }]),
+    ),
     plans: new Map([["shop/ledger", localPlan]]),
     addresses: new Map(),
     reachability: () => assert.fail("nothing is probed"),
@@ -295,13 +302,24 @@ test("a name is ready only if every Service that gets some of its requests is", 
     [{ defaultBackend, rules: [rule(WEB, to("web", "/api"))] }, "partly"],
     [{ rules: [rule(WEB, to("web"), to("redirect", "/old", { name: "use-annotation" }))] }, true],
   ] as const) {
-    const slices = [{ service: "shop/old", ready: false }];
+    const slices = [{ service: "shop/old", ready: false, portNames: [] }];
     const { offers } = offersFor([{ kind: "Ingress", hostname: WEB, ip: "192.0.2.80", spec }], { slices });
     const offered = offers.get("shop/ledger")?.[0];
     assert.equal(offered?.partlyReady === true ? "partly" : offered?.ready, expected, JSON.stringify(spec));
   }
-  const spec = { rules: [{ backendRefs: [{ name: "web" }, { name: "old", weight: 0 }] }] };
-  assert.deepEqual(object({ kind: "HTTPRoute", hostname: WEB, spec }).backends, [{ service: "shop/web" }]);
+  const spec = {
+    rules: [
+      {
+        backendRefs: [
+          { name: "web", port: 80 },
+          { name: "old", weight: 0 },
+        ],
+      },
+    ],
+  };
+  assert.deepEqual(object({ kind: "HTTPRoute", hostname: WEB, spec }).backends, [
+    { service: "shop/web", port: 80 },
+  ]);
 });
 
 test("an invalid probe port is reported, and moves no clients", () => {
@@ -312,4 +330,44 @@ test("an invalid probe port is reported, and moves no clients", () => {
     assert.equal(conditions[0]?.condition.reason, "ProbePortRefused");
     assert.deepEqual(offers.get("shop/ledger"), [{ hostname: WEB, addresses: ["192.0.2.80"], ready: true }]);
   }
+});
+
+const HTTP = { name: "http", port: 80 };
+const METRICS = { name: "metrics", port: 9_090 };
+
+/** Returns the readiness and the condition of an Ingress that leads to this port of the Service web. */
+function ingressVerdict(
+  port: object,
+  slice: object | null,
+  serviceSpec: object = { ports: [HTTP, METRICS] },
+): string {
+  const metadata = { name: "web", namespace: "shop", labels: { "kubernetes.io/service-name": "web" } };
+  const common = { apiVersion: "", kind: "", metadata };
+  const spec = { defaultBackend: { service: { name: "web", port } } };
+  const { offers, conditions } = offersFor([{ kind: "Ingress", hostname: WEB, ip: "192.0.2.80", spec }], {
+    services: new Map([["shop/web", summarizeService({ ...common, spec: serviceSpec })]]),
+    slices:
+      slice === null
+        ? []
+        : [summarizeEndpointSlice({ ...common, ports: [HTTP], endpoints: [{}], ...slice }) ?? assert.fail()],
+  });
+  return `${offers.get("shop/ledger")?.[0]?.ready} ${conditions[0]?.condition.message}`;
+}
+
+test("a backend is ready only if an endpoint serves its port", () => {
+  for (const port of [{ number: 80 }, { name: "http" }]) {
+    assert.match(ingressVerdict(port, {}), /^true/);
+    for (const slice of [{ ports: null }, { ports: [METRICS] }, null])
+      assert.match(ingressVerdict(port, slice), /^false/);
+    assert.match(ingressVerdict(port, null, { type: "ExternalName" }), /^true/);
+  }
+  assert.match(ingressVerdict({ number: 8_080 }, {}), /^false Service shop\/web has no port 8080,/);
+});
+
+test("publishNotReadyAddresses does not make a failing or terminating pod count as ready", () => {
+  for (const state of [{ serving: false }, { terminating: true }])
+    assert.match(
+      ingressVerdict({ number: 80 }, { endpoints: [{ conditions: { ready: true, ...state } }] }),
+      /^false/,
+    );
 });

@@ -13,7 +13,7 @@ import { canonicalAddress } from "../../../platform/protocols/ip-address.ts";
 import type { RoutingPlan } from "../../../core/plan/plan.ts";
 import { OPERATOR_ANNOTATIONS, type ConditionState, falseCondition } from "../kubernetes-object.ts";
 import { type AnnotatedObject, type GatewaySummary, type EndpointSliceSummary } from "./object-summaries.ts";
-import { assessBackends, type ServiceState } from "./backend-readiness.ts";
+import { assessBackends, type ClusterServices } from "./backend-readiness.ts";
 import type { Reachability } from "./reachability.ts";
 import { assessRoute, combineProblems } from "./route-acceptance.ts";
 
@@ -27,8 +27,7 @@ export interface ClusterTrafficState {
   readonly objects: readonly AnnotatedObject[];
   readonly gateways: ReadonlyMap<string, GatewaySummary>;
   readonly slices: readonly EndpointSliceSummary[];
-  /** The "namespace/name" of every Service. */
-  readonly services: { has(key: string): boolean };
+  readonly services: ClusterServices["services"];
   /** Keyed by "namespace/name". Null marks a plan that exists but is invalid. */
   readonly plans: ReadonlyMap<string, LocalPlan | null>;
   /** The addresses from the previous `ClusterOffers`. */
@@ -57,11 +56,7 @@ const TRANSIENT_REASONS = new Set(["NoAddressYet", "GatewayMissing"]);
 
 export function computeOffers(cluster: ClusterTrafficState): ClusterOffers {
   const { objects, gateways, slices, services, plans, addresses: lastAddresses } = cluster;
-  const ready = new Map<string, boolean>();
-  for (const each of slices) ready.set(each.service, each.ready || ready.get(each.service) === true);
-  // A Service without a selector has no managed endpoints, so it counts as ready.
-  const stateOf = (service: string): ServiceState =>
-    !services.has(service) ? "missing" : ready.get(service) === false ? "unready" : "ready";
+  const clusterServices = { services, slices: Map.groupBy(slices, ({ service }) => service) };
   const plansIn = Map.groupBy(plans.keys(), (key) => key.slice(0, key.indexOf("/")));
   /** Keyed by "namespace/hostname", so that no namespace can take a name away from another. */
   const holders = new Map<string, AnnotatedObject>();
@@ -110,7 +105,7 @@ export function computeOffers(cluster: ClusterTrafficState): ClusterOffers {
     if (typeof probePort === "object") problems.push(probePort);
     const byHostname = object.hostnames.map((hostname) => ({
       hostname,
-      ...assessBackends(hostname, object.backends, stateOf),
+      ...assessBackends(hostname, object.backends, clusterServices),
     }));
     problems.push(...byHostname.flatMap(({ problem }) => problem ?? []), ...route.problems);
     for (const { hostname, ready: readyBackends } of byHostname) {

@@ -21,7 +21,12 @@ import { parseRoutingResource } from "../plan-cache.ts";
 import { applicationsReadyCondition } from "./applications-ready-condition.ts";
 import { type ClusterOffers, computeOffers, type LocalPlan, type ObjectCondition } from "./offers.ts";
 import { startKubernetesEventRecorder } from "./event-recorder.ts";
-import { summarizeAnnotatedObject, summarizeGateway, summarizeEndpointSlice } from "./object-summaries.ts";
+import {
+  summarizeAnnotatedObject,
+  summarizeGateway,
+  summarizeEndpointSlice,
+  summarizeService,
+} from "./object-summaries.ts";
 import { passScheduler } from "./pass-scheduler.ts";
 import { type QueryRoutedNames, type DnsPublication, startDnsEndpointPublisher } from "./dns-publisher.ts";
 import { startOfferSender, type SendOffer } from "./offer-sender.ts";
@@ -85,7 +90,10 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
       onChange: schedulePass,
     });
   // Services without annotations are cached too, because they can be backends.
-  const services = watch("Service", (object) => ({ annotated: summarizeAnnotatedObject(object) }));
+  const services = watch("Service", (object) => ({
+    ...summarizeService(object),
+    annotated: summarizeAnnotatedObject(object),
+  }));
   const routes = (["Ingress", "HTTPRoute"] as const).map((kind) => watch(kind, summarizeAnnotatedObject));
   const gateways = watch("Gateway", summarizeGateway);
   const slices = watch("EndpointSlice", summarizeEndpointSlice);
@@ -111,6 +119,11 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
       ),
     onChange: schedulePass,
   });
+
+  const firstProblem = (method: "unsyncedReason" | "staleReason"): ConditionState | null =>
+    informers
+      .map((informer) => informer[method]())
+      .find((reason) => reason !== null && reason.reason !== "KindMissing") ?? null;
 
   function forgetPlan(key: string): void {
     lastGoodPlans.delete(key);
@@ -152,10 +165,7 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
 
   async function offerAll(): Promise<void> {
     const localPlans = await readLocalPlans();
-    unsyncedReason =
-      informers
-        .map((informer) => informer.unsyncedReason())
-        .find((reason) => reason !== null && reason.reason !== "KindMissing") ?? null;
+    unsyncedReason = firstProblem("unsyncedReason");
     publisher.setPlans(
       new Map(
         [...localPlans].flatMap(([key, plan]): (readonly [string, DnsPublication])[] => {
@@ -194,6 +204,8 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
   async function checkApplications(key: string, turnSignal: AbortSignal): Promise<ConditionState | null> {
     const localPlan = lastGoodPlans.get(key);
     if (localPlan?.site == null || (offers.get(key) ?? []).length === 0) return null;
+    const staleReason = firstProblem("staleReason");
+    if (staleReason !== null) return { ...staleReason, status: "Unknown" };
     const { plan, site } = localPlan;
     const servers = await Promise.all(
       plan.sites.map(async ({ name }) => ({
@@ -232,7 +244,7 @@ export function startTrafficController(options: TrafficControllerOptions): Traff
       const offered = offeredCondition(
         conditions.get(plan) ?? [],
         offerSender.deliveries(plan),
-        unsyncedReason,
+        unsyncedReason ?? firstProblem("staleReason"),
       );
       const published = publisher.condition(plan);
       return {
