@@ -10,7 +10,7 @@ export interface ConditionReasons {
 const READY: ConditionReasons = {
   title: "Ready",
   introduction: [
-    "Whether the workload meets all its objectives, and `Applied`, `Connected`, `Routed`, `RolesCreated`, `BackedUp` and `Tested` are true where the plan has them. Otherwise `Ready` repeats the reason of the first one that is false or, if none is, of the first that is unknown. A plan is therefore not ready while it is refused for any reason, while a newer operator's objects keep it from being applied, or while this cluster's pod or volume has a problem, even if the other sites serve the clients. `DnsExposed` counts only if it is false.",
+    "Whether the workload meets all its objectives, and `Applied`, `Connected`, `Routed`, `RolesCreated`, `BackedUp` and `Tested` are true where the plan has them, and `Isolated` with `clientNamespaces`. Otherwise `Ready` repeats the reason of the first one that is false or, if none is, of the first that is unknown. A plan is therefore not ready while it is refused for any reason, while a newer operator's objects keep it from being applied, or while this cluster's pod or volume has a problem, even if the other sites serve the clients. `DnsExposed` counts only if it is false.",
     "The one exception is `Applied` with the reason `RunsAsBefore`. The change has been accepted and the site works, so `Ready` stays true, and its message mentions the pending restart. A script can thus wait for `Ready` before each restart. To wait until a change is in effect, wait for `Applied` too. Restart requests and evictions depend on the workload's health, not on `Ready`.",
     "`Offered`, `ApplicationsReady` and `Published` are not part of `Ready`, because applications are often deployed only once their database is ready. `kubectl outlast status` exits with 0 only if these, `Ready` and `Applied` are all true and current.",
   ].join("\n\n"),
@@ -263,9 +263,12 @@ const BACKED_UP: ConditionReasons = {
 const ISOLATED: ConditionReasons = {
   title: "Isolated",
   introduction:
-    "For a site with a tunnel and a NetworkPolicy, while its pod is ready: whether the network plugin enforces policies on that pod. The operator tries port 7400, to which it is not admitted, and repeats a passed test every 5 minutes. `Ready` does not depend on this condition.",
+    "For a site with a tunnel and a NetworkPolicy, while its pod is ready: whether the network plugin enforces policies on that pod. The operator tries port 7400, to which it is not admitted, and repeats a passed test every 5 minutes. `Ready` requires this condition if the plan has `clientNamespaces`. Without that key, every pod can connect to the gateways.",
   rows: [
-    ["PolicyEnforced", "The connection fails, while one to an admitted port succeeds"],
+    [
+      "PolicyEnforced",
+      "The connection fails twice, while one to an admitted port succeeds before and afterwards",
+    ],
     [
       "PolicyNotEnforced",
       "The connection succeeds. The plugin enforces no policies, unless `monitoringPeers` or another policy admits the operator",
@@ -309,7 +312,7 @@ const OFFERED: ConditionReasons = {
     ["NoAddressYet GatewayMissing AddressRefused", "No usable address; set `outlast.dev/addresses`"],
     ["NameMissing NameRefused OutsideZone", "The name is missing, invalid or outside the zone"],
     ["NameOfPlan NameTaken", "The plan or an older object uses the name"],
-    ["BackendMissing", "A backend Service does not exist, so the application is not ready"],
+    ["BackendMissing", "A backend Service or its port does not exist, so the application is not ready"],
     ["AddressUnreachable", "No other site can connect to the application's probe port, so it is not ready"],
     ["AddressNotProbed", "Unknown: no other site has reported a probe, or one round of probes has failed"],
     ["ProbePortRefused", "`outlast.dev/probe-port` is not a port number"],
@@ -392,7 +395,10 @@ const CLUSTER_SET: ConditionReasons = {
     ["NodesSilent", "A ready node does not reach the gateway through VXLAN"],
     ["DnsPodsMissing", "None of the cluster set's DNS pods is ready"],
     ["NotForwarded ServiceMissing", "Cluster DNS does not resolve `clusterset.local`"],
-    ["PodsUnreachable", "A DNS pod, which is an ordinary pod, reaches no DNS pod of another cluster"],
+    [
+      "PodsUnreachable",
+      "An ordinary pod cannot connect to another cluster's DNS pod, or that pod cannot connect back",
+    ],
     [
       "NotProbed",
       "Unknown: that probe has not run. The other cluster has no ready DNS pod or runs an earlier release, or a ready node has no DNS or probe pod that responds to the gateway",

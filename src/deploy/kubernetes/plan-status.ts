@@ -33,6 +33,8 @@ export interface PlanResourceStatusOptions {
   readonly applied: ConditionState;
   /** Additional conditions, by type, about this cluster's site and the applications that depend on the workload. */
   readonly localConditions: Readonly<Record<string, ConditionState>>;
+  /** The plan has `clientNamespaces`, so Ready requires Isolated. */
+  readonly limitsClients?: boolean;
   /** The workload's status, or the reason why the agents cannot be queried. */
   readonly workload: WorkloadStatus | ConditionState;
   readonly previousConditions: readonly Partial<PlanCondition>[];
@@ -71,7 +73,12 @@ function workloadHealth(workload: WorkloadStatus): ConditionState {
  * A summary condition for GitOps tools and `kubectl wait --for=condition=Ready`. It repeats the first failure or, if
  * there is none, the first unknown.
  */
-function readyCondition({ workload, applied, localConditions }: PlanResourceStatusOptions): ConditionState {
+function readyCondition({
+  workload,
+  applied,
+  localConditions,
+  limitsClients,
+}: PlanResourceStatusOptions): ConditionState {
   const health = "conditions" in workload ? workloadHealth(workload) : workload;
   // Users restart a site once the plan is ready, so a change that only waits for that restart must leave it ready.
   const awaitsRestart = applied.reason === "RunsAsBefore";
@@ -85,6 +92,7 @@ function readyCondition({ workload, applied, localConditions }: PlanResourceStat
     ...REQUIRED_FOR_READY.filter((type) => !(type === "Tested" && ignoresTested)).flatMap((type) =>
       labelled(type, localConditions[type]),
     ),
+    ...(limitsClients === true ? labelled("Isolated", localConditions["Isolated"]) : []),
     // It stays unknown behind some load balancers that work, so only a failure counts.
     ...labelled("DnsExposed", localConditions["DnsExposed"]).filter(({ status }) => status === "False"),
   ];

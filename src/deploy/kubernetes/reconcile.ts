@@ -1,4 +1,5 @@
 // Reconciles one plan: applies this cluster's objects if necessary, queries the agents, and writes the plan's status.
+import { siteKubernetes } from "../../core/plan/kubernetes.ts";
 import type { Plan, RoutingPlan } from "../../core/plan/plan.ts";
 import { canonicalJson } from "../../core/text/canonical-json.ts";
 import { OutlastError } from "../../core/outcome.ts";
@@ -113,6 +114,7 @@ async function reconcileWorkload(turn: PlanTurn): Promise<PlanResourceStatus> {
     version: cluster.version,
     applied: localSite.condition,
     localConditions: { Permitted, ...conditions },
+    limitsClients: plan !== null && siteKubernetes(plan, localSite.site ?? "").clientNamespaces !== undefined,
     workload,
     previousConditions: storedConditions(resource),
     now: cluster.clock.wall(),

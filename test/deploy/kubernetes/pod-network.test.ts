@@ -49,6 +49,8 @@ function newCluster() {
     nowMs: 0,
     policies: [] as object[],
     openPorts: [] as number[],
+    /** Whether each of the next probes is lost. */
+    lostProbes: [] as boolean[],
     silent: [] as string[],
     unsyncedReason: null as ConditionState | null,
     /** What a check prints, by container, or "search" for the long search of the repository. */
@@ -91,7 +93,10 @@ function newCluster() {
         unsyncedReason: () => settings.unsyncedReason,
       }),
       probePort: async (_: string, port: number) => ({
-        kind: settings.openPorts.includes(port) ? "connected" : "unreachable",
+        kind:
+          settings.lostProbes.shift() !== true && settings.openPorts.includes(port)
+            ? "connected"
+            : "unreachable",
       }),
       trafficConditions: async () => ({}),
       queryAgents: async () =>
@@ -574,5 +579,19 @@ test("a NetworkPolicy counts as enforced only if its admitted port is open and i
     cluster.settings.nowMs += 300_000;
     await cluster.turn();
     assert.equal(cluster.condition("Isolated").reason, reason);
+    assert.equal(cluster.condition("Ready").status, cluster.condition("Isolated").status);
+  }
+});
+
+test("a lost packet or a pod that stops during the test does not pass for an enforced NetworkPolicy", async () => {
+  const cluster = await runningCluster();
+  for (const [lostProbes, reason] of [
+    [[false, true], "PolicyNotEnforced"],
+    [[false, true, true, true], "PolicyNotTested"],
+  ] as const) {
+    Object.assign(cluster.settings, { policies: [{}], openPorts: [7501, 7400], lostProbes });
+    await cluster.turn();
+    assert.equal(cluster.condition("Isolated").reason, reason);
+    assert.equal(cluster.condition("Ready").status, "True", "the plan has no clientNamespaces");
   }
 });

@@ -17,6 +17,8 @@ import type { ObservedPod } from "./observed-pod.ts";
 /** A network plugin may log each connection that it denies. */
 const RECHECK_MS = 300_000;
 const PROBE_TIMEOUT_MS = 1_000;
+/** One process opens both ports, the relay's last. Neither a lost packet nor that process's exit must pass for a denial. */
+const PROBED_PORTS = [RELAY_PORT, PORTS.agent, PORTS.agent, RELAY_PORT];
 
 const policyList = z.object({ items: z.array(z.unknown()) });
 const untested = (why: string) =>
@@ -41,17 +43,18 @@ async function testEnforcement(
       : untested(`${policy} does not exist. Ask an administrator to apply deploy/network-policies.yaml`);
   const probe = (port: number) =>
     withTimeout(PROBE_TIMEOUT_MS, signal, (bounded) => cluster.probePort(address, port, bounded));
-  // One process opens both ports, the relay's last.
-  if ((await probe(RELAY_PORT)).kind !== "connected")
-    return untested(`the site's pod accepts no connection on port ${RELAY_PORT}`);
-  const denied = await probe(PORTS.agent);
-  if (denied.kind === "inconclusive") return untested(denied.error ?? "the probe failed");
-  return denied.kind === "unreachable"
-    ? { status: "True", reason: "PolicyEnforced", message: `the network plugin enforces ${policy}` }
-    : falseCondition(
+  for (const port of PROBED_PORTS) {
+    const result = await probe(port);
+    if (result.kind === "inconclusive") return untested(result.error ?? "the probe failed");
+    if (port === RELAY_PORT && result.kind === "unreachable")
+      return untested(`the site's pod accepts no connection on port ${RELAY_PORT}`);
+    if (port === PORTS.agent && result.kind !== "unreachable")
+      return falseCondition(
         "PolicyNotEnforced",
         `the operator can connect to port ${PORTS.agent} of the site's pod despite ${policy}. Unless monitoringPeers or another policy admits the operator, the network plugin enforces no policies, and every pod can reach the site and its gateways. Ask an administrator to enable their enforcement`,
       );
+  }
+  return { status: "True", reason: "PolicyEnforced", message: `the network plugin enforces ${policy}` };
 }
 
 /** Returns null while the site's pod is not ready, or if no policy applies to the site. */
