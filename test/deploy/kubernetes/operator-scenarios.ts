@@ -49,6 +49,7 @@ export function startOperator(
     readonly version?: string;
     readonly sendOffer?: SendOffer;
     readonly allow?: OperatorOptions["allow"];
+    readonly queryAgents?: OperatorOptions["queryAgents"];
     readonly askTunnel?: OperatorOptions["queryTunnel"];
     readonly askBackups?: OperatorOptions["queryBackups"];
     readonly askBalancers?: OperatorOptions["queryBalancers"];
@@ -84,7 +85,7 @@ export function startOperator(
       clock: more.clock ?? clock,
       log: startLog("operator", "test", clock, () => undefined),
       probePort: async () => ({ kind: "inconclusive", error: "no pod runs in this test" }),
-      queryAgents: async () => answers,
+      queryAgents: more.queryAgents ?? (async () => answers),
       queryClocks: more.askClocks ?? (async () => "no agent runs in this test"),
       queryTunnel: more.askTunnel ?? (async () => "no pod runs in this test"),
       queryBackups: more.askBackups ?? (async () => assert.fail("no backup exporter runs in this test")),

@@ -45,6 +45,7 @@ async function startCluster(allow: string) {
     admin,
     apply,
     setSecret,
+    server,
     connection: server.connection,
     read: async (kind: ResourceKind, namespace: string | null, name: string) =>
       (await admin.get(resourcePath(kind, namespace, name), AbortSignal.timeout(10_000)))
@@ -150,6 +151,31 @@ test("the operator presents a certificate only for a plan that was granted one, 
   await waitForCondition(admin, "ledger", "Permitted", "Permitted");
   await apply("PersistentVolumeClaim", { ...SITE, annotations: { [UID]: "earlier" } });
   await waitForCondition(admin, "ledger", "Permitted", "NotPermitted");
+});
+
+test("a running request does not make the operator present a certificate that the plan was not granted", async () => {
+  await using cluster = await startCluster("load-balancer");
+  const { admin, apply, server } = cluster;
+  // The plan keeps the status that it had before the team added `certificates`.
+  server.refuse("/recoveryplans/ledger/status", { status: 503, body: {} });
+  const statusWith = (type: string) => ({ conditions: [{ type, status: "True" }] });
+  const spec = { ...(example["spec"] as object), certificates: "required" };
+  await applyObject(admin, { ...plan, spec, status: statusWith("Applied") });
+  await apply("Pod", { ...SITE, name: `${SITE.name}-0` }, { status: statusWith("Ready") });
+  const status = { phase: "Running", reason: "Stopping", message: "", podUid: "earlier" };
+  await apply("RestartRequest", { name: "now", namespace: "shop" }, { spec: { plan: "ledger" }, status });
+  let queries = 0;
+  await using _operator = startOperator(cluster.connection, {
+    site: "paris",
+    allow: [],
+    async queryAgents() {
+      queries += 1;
+      return [];
+    },
+  });
+  const { message } = await cluster.waitForRequest("now", "Recovering");
+  assert.equal(queries, 0);
+  assert.match(message, /outlast.dev\/certificates=ledger$/);
 });
 
 test("a StatefulSet in a team's namespace does not make the operator present a certificate", async () => {
