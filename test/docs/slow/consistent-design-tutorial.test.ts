@@ -119,6 +119,22 @@ async function repeatFault(t: TestContext, lab: LabSupervisorClient, change: Lab
   await client.lostNothing();
 }
 
+/** The plan's own check of london still passes, so only the application's probe can move the client. */
+async function probeClosedPort(lab: LabSupervisorClient): Promise<void> {
+  await using client = await startClient(lab);
+  const annotate = (port: number) =>
+    kubectl(lab, "london", "annotate", "--overwrite", "service/front-end", `outlast.dev/probe-port=${port}`);
+  await client.settles(/by london/, 2_000);
+  await annotate(81);
+  await client.settles(/by paris/, 2_000);
+  const unreachable = '--for=jsonpath={.status.conditions[?(@.type=="Offered")].reason}=AddressUnreachable';
+  await kubectl(lab, "london", "wait", "rplan/shop", unreachable, "--timeout=2m");
+  await annotate(80);
+  await everywhere(lab, "Offered", /^True/);
+  await client.settles(/by london/, 2_000);
+  await client.lostNothing();
+}
+
 async function furtherFaults(t: TestContext, name: string): Promise<void> {
   const lab = connectLab(name);
   await t.test("with the commit check, clients leave a partitioned cluster and return", (step) =>
@@ -158,6 +174,9 @@ async function furtherFaults(t: TestContext, name: string): Promise<void> {
       await changeCommitCheck(lab, null);
       await repeatFault(step, lab, PARTITION, /^failed/);
     },
+  );
+  await t.test("clients leave a front-end whose probe port the other clusters cannot reach", () =>
+    probeClosedPort(lab),
   );
 }
 

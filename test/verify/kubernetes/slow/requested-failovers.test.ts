@@ -180,6 +180,9 @@ test("two clusters: a stopped primary hands over, and a lost one is replaced on 
   const { kubectl, failover, write, retry, statusIn } = clusters;
   await createDatabase(clusters);
   assert.equal(await write("frankfurt", 1), "1");
+  await retry("the operator notices that the lab enforces no NetworkPolicies", async () =>
+    (await statusIn("paris")).conditions.some(({ reason }) => reason === "PolicyNotEnforced"),
+  );
 
   const plan = JSON.parse(await kubectl("paris", "get", "rplan/shop", "-o=json")) as KubernetesObject;
   await kubectl("paris", "delete", "rplan/shop");
