@@ -156,6 +156,8 @@ export async function startLab(config: LabConfig, options: StartLabOptions): Pro
     disks: config.disks,
     links: config.links,
     async [Symbol.asyncDispose]() {
+      // The processes of a detached lab would not keep this one alive until they have exited.
+      for (const each of [child, disks, cleaner]) each?.process.ref();
       stdin.end(); // closing the lifeline stops the supervisor
       const timer = setTimeout(() => child.process.kill("SIGKILL"), DOWN_GRACE_MS);
       await child.exited;
