@@ -11,7 +11,7 @@ import { loadPlan } from "../../../src/plan/load.ts";
 import { onLabHost } from "../../../src/verify/lab/apply-network.ts";
 import type { LabConfig } from "../../../src/verify/lab/supervisor/supervisor.ts";
 import type { LabProcessSpec } from "../../../src/verify/lab/supervisor/host.ts";
-import { type Lab, startLab } from "../../../src/verify/lab/start-lab.ts";
+import { type Lab, startLab, type StartLabOptions } from "../../../src/verify/lab/start-lab.ts";
 import { topologyOf } from "../../../src/verify/lab/topology.ts";
 import { newId } from "../../../src/platform/runtime/random.ts";
 import { type CommandResult, runCommand } from "../../../src/platform/runtime/process.ts";
@@ -39,7 +39,7 @@ export async function labTools(): Promise<SystemTools> {
   return orThrow(await provideSystemTools(names, defaultCacheDirectory(), AbortSignal.timeout(120_000)));
 }
 
-export async function startBareLab(config: LabConfig): Promise<Lab> {
+export async function startBareLab(config: LabConfig, options: Partial<StartLabOptions> = {}): Promise<Lab> {
   const toolPaths = toolDirectories(await labTools());
   const signal = AbortSignal.timeout(120_000);
   return startLab(config, {
@@ -47,6 +47,7 @@ export async function startBareLab(config: LabConfig): Promise<Lab> {
     toolDirectories: toolPaths,
     path: process.env.PATH ?? "",
     signal,
+    ...options,
   });
 }
 

@@ -274,3 +274,14 @@ test("a site has no access to the lab's control socket, logs or processes", asyn
   assert.ok(readdirSync(lab.pathOf("/run/outlast/keeper")).includes("control.sock")); // the socket exists in the supervisor's namespace
   assert.ok(outlastCommand("agent").every((argument) => !argument.includes("keeper")));
 });
+
+test("the process that stops its own detached lab runs until the clean-up has finished", async () => {
+  const script = `
+    import { bareConfig, startBareLab } from "${new URL("./bare-lab.ts", import.meta.url).href}";
+    const lab = await startBareLab(await bareConfig(), { detached: true, cleanupCommand: ["sh", "-c", "cat; sleep 1"] });
+    await lab[Symbol.asyncDispose]();`;
+  const { code, stderr } = await runCommand([process.execPath, "--input-type=module", "-e", script], {
+    timeoutMs: 120_000,
+  });
+  assert.equal(code, 0, stderr);
+});
