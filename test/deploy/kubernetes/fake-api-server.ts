@@ -98,7 +98,8 @@ export async function startFakeApiServer(): Promise<FakeApiServer> {
     const respond = ({ status, body }: { status: number; body: object }) =>
       void answer.writeHead(status, { "content-type": "application/json" }).end(JSON.stringify(body));
     const selector = url.searchParams.get("labelSelector") ?? "";
-    if (url.searchParams.has("watch")) {
+    const no = [...refused].find(([end]) => url.pathname.endsWith(end))?.[1];
+    if (url.searchParams.has("watch") && no === undefined) {
       answer.writeHead(200);
       answer.flushHeaders();
       const from = Number(url.searchParams.get("resourceVersion"));
@@ -110,7 +111,6 @@ export async function startFakeApiServer(): Promise<FakeApiServer> {
       answer.on("close", () => watches.delete(watch));
       return;
     }
-    const no = [...refused].find(([end]) => url.pathname.endsWith(end))?.[1];
     if (request.method === "PATCH") {
       const submitted = JSON.parse(await text(request)) as StoredObject;
       return respond(no ?? write(path, collection, submitted));
