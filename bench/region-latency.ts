@@ -2,11 +2,10 @@
 // pgbench makes both, in alternating runs.
 //
 //   npm run -s bench -- region-latency [--runs 7]
-import { mkdtemp, readFile, writeFile } from "node:fs/promises";
+import { mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
-import { parseDocument } from "yaml";
 import { orThrow } from "../src/core/outcome.ts";
 import { FENCED_ENGINE_ADDRESSES } from "../src/core/plan/plan.ts";
 import { defaultCacheDirectory } from "../src/platform/runtime/directories.ts";
@@ -14,6 +13,7 @@ import { removeTree } from "../src/platform/runtime/files/files.ts";
 import { outlastCommand, runCommand, runCommandOk } from "../src/platform/runtime/process.ts";
 import { createEngine } from "../src/strategies/wiring/engine-drivers.ts";
 import { DISKS_DIRECTORY } from "../src/verify/lab/disks/disks.ts";
+import { editedExample } from "../test/plan/analysis/plans.ts";
 import { progress } from "../test/support/provisioning.ts";
 import { until } from "../test/support/until.ts";
 import { medianOfAll, ratioBar, report, reported } from "./report.ts";
@@ -58,12 +58,13 @@ async function medianLatencyMs(synchronousCommit: "on" | "local"): Promise<numbe
 }
 
 // Leases and health checks are no part of a commit. At their default rates, five sites make it queue for two cores.
-const plan = parseDocument(await readFile("examples/two-regions.yaml", "utf8"));
-plan.setIn(["spec", "strategy", "tolerance"], "3s");
-plan.setIn(["spec", "balancer", "health"], { interval: "1s" });
+const plan = editedExample("two-regions", {
+  "strategy.tolerance": "3s",
+  "balancer.health": { interval: "1s" },
+});
 const directory = await mkdtemp(join(tmpdir(), "outlast-region-latency-"));
 const planFile = join(directory, "plan.yaml");
-await writeFile(planFile, String(plan));
+await writeFile(planFile, plan);
 
 const [enforcedMs, localMs]: [(number | null)[], (number | null)[]] = [[], []];
 await runCommandOk(outlastCommand("lab", "up", "-f", planFile, "--lab", LAB), { timeoutMs: WAIT_MS });

@@ -14,16 +14,16 @@ export interface CheckInputs {
 }
 
 const SCRIPT_MAX_BYTES = 65_536;
-const WORDS_MAX = 500;
+const TOKENS_MAX = 500;
 const NAME_MAX_BYTES = 255;
 /** Comment lines, URLs and shell variables. */
 const NO_PATH = /^[ \t]*(?:#|\/\/).*|\bhttps?:\/\/[^\s"';|]*|\$\w+/gm;
 
-/** A word without a dot or a slash is more often a variable, a table or a command. */
-const pathWordsOf = (text: string): string[] =>
+/** A token without a dot or a slash is more often a variable, a table or a command. */
+const pathTokensOf = (text: string): string[] =>
   [...new Set(text.replaceAll(NO_PATH, " ").split(/[^\p{L}\p{N}_./*-]+/u))]
-    .filter((word) => /[./]/.test(word) && Buffer.byteLength(word) <= NAME_MAX_BYTES)
-    .slice(0, WORDS_MAX);
+    .filter((token) => /[./]/.test(token) && Buffer.byteLength(token) <= NAME_MAX_BYTES)
+    .slice(0, TOKENS_MAX);
 
 /** Empty unless the file is a short text. */
 async function scriptText(path: string): Promise<string> {
@@ -39,15 +39,15 @@ export async function findCheckInputs(
   mayBeScript: (path: string) => boolean,
 ): Promise<CheckInputs> {
   const [names, paths] = [new Set<string>(), new Set<string>()];
-  function addNames(words: readonly string[]): void {
-    for (const name of words.map((word) => basename(word))) if (name.includes(".")) names.add(name);
+  function addNames(tokens: readonly string[]): void {
+    for (const name of tokens.map((token) => basename(token))) if (name.includes(".")) names.add(name);
   }
   async function add(text: string, directories: readonly string[]): Promise<string[]> {
-    const words = pathWordsOf(text);
-    addNames(words);
+    const tokens = pathTokensOf(text);
+    addNames(tokens);
     // A leading slash may have followed a variable, as in "$(dirname "$0")/expected".
-    const candidates = words.flatMap((word) =>
-      directories.flatMap((each) => [resolve(each, word), resolve(join(each, word))]),
+    const candidates = tokens.flatMap((token) =>
+      directories.flatMap((each) => [resolve(each, token), resolve(join(each, token))]),
     );
     const found = await Promise.all([...new Set(candidates)].map(realPathOf));
     for (const path of found) paths.add(path);
@@ -55,7 +55,7 @@ export async function findCheckInputs(
   }
   for (const { argv, directory, env } of commands) {
     // The application shares these variables, and its directories of assets are no input of a check.
-    addNames(pathWordsOf(Object.values(env).join("\n")));
+    addNames(pathTokensOf(Object.values(env).join("\n")));
     for (const path of await add(argv.join(" "), [directory]))
       if (mayBeScript(path)) await add(await scriptText(path), [directory, dirname(path)]);
   }
