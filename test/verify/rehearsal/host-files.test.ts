@@ -120,3 +120,24 @@ test("the input of a check's script is reported instead of hidden, and the appli
   const ordinary = `# See ids.csv\ncd ${directory}/shop; psql shop; curl $BASE/admin/ http://localhost/static/admin/logo.png`;
   assert.equal(await isReported(ordinary), false);
 });
+
+test("a script that is too long to search is reported if a hidden file could be its input", async ({
+  signal,
+}) => {
+  const directory = await writeTree("long", ["qa/verify.sh", "qa/lists/ids.csv"]);
+  async function causesWith(script: string, more = {}): Promise<string> {
+    await writeFile(join(directory, "qa/verify.sh"), script);
+    const checks = [{ name: "verify", command: "sh qa/verify.sh", directory }];
+    const file = await rig.writeRehearsal({ ...listing(directory), checks, paths: [directory], ...more });
+    const { problems } = await searchHostData(await loadRehearsal(file), [], signal);
+    return problems.map(({ cause }) => cause).join("\n");
+  }
+  const manyLines = "true\n".repeat(20_000);
+  const manyPaths = Array.from({ length: 600 }, (_, index) => `ls ${index}.txt\n`).join("");
+  for (const start of [manyLines, manyPaths]) {
+    const script = `${start}cat lists/ids.csv`;
+    assert.match(await causesWith(script), /qa\/verify\.sh is too long .*qa\/lists \(1 file\)/);
+    assert.equal(await causesWith(script, { replaceablePaths: [join(directory, "qa/lists")] }), "");
+  }
+  assert.equal(await causesWith(`\u007fELF\0${manyLines}`), "");
+});

@@ -150,9 +150,17 @@ async function search(
   const system = classifySystemFiles(systemEntries, inputs);
   const live = [...own.live, ...system.live];
   const hidden = [...own.hidden, ...system.hidden];
-  const cause = `the application could read files of this host that look like its data or that a check names, and that no backup provided: ${summariseFileCounts(countsOf(live))}`;
+  const causes: string[] = [];
+  if (live.length > 0)
+    causes.push(
+      `the application could read files of this host that look like its data or that a check names, and that no backup provided: ${summariseFileCounts(countsOf(live))}`,
+    );
+  if (hidden.length > 0 && inputs.truncated.length > 0)
+    causes.push(
+      `${inputs.truncated[0]} is too long to be searched for its inputs, so it may pass only because these files are hidden: ${summariseFileCounts(countsOf(hidden))}`,
+    );
   return {
-    problems: live.length === 0 ? [] : [liveDataProblem(cause)],
+    problems: causes.map(liveDataProblem),
     hiddenFiles: hidden.flatMap(([, files]) =>
       files.map(({ path, pathBytes }) => pathBytes ?? Buffer.from(path)),
     ),
