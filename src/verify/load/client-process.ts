@@ -1,5 +1,6 @@
 // What the client processes of a drill do: generate load, read it back, probe members and watch accounts. Each records
 // its own history.
+import { existsSync } from "node:fs";
 import { readHistory } from "../../checkers/history/read.ts";
 import { encodeLedgerValue, registerKey } from "../../core/api/ledger-keys.ts";
 import { DRILL_ACCOUNT_COUNT } from "../../core/drill-accounts.ts";
@@ -34,6 +35,7 @@ export interface ClientProcessOptions extends CertificatesOption {
   readonly originNs?: bigint;
   readonly maxDuration?: number;
   readonly ramp?: number;
+  readonly healMarker?: string;
   readonly resolver?: string;
   readonly service?: string;
 }
@@ -63,7 +65,7 @@ const destinationOf = ({ history, originNs = clock.nowNs() }: ClientProcessOptio
 });
 
 export async function generateLoad(plan: Plan, options: ClientProcessOptions, stop: AbortSignal) {
-  const { region, service } = options;
+  const { region, service, healMarker } = options;
   assertProfilesSupported(plan, options.profiles);
   const destination = destinationOf(options);
   const { program } = plan.workload;
@@ -87,9 +89,10 @@ export async function generateLoad(plan: Plan, options: ClientProcessOptions, st
         : { appendsOnly: true }),
   };
   const maxDurationMs = options.maxDuration === undefined ? null : options.maxDuration * 1000;
+  const mayPurchase = () => healMarker === undefined || !existsSync(healMarker);
   return await recordLoad(
     destination,
-    { settings, profiles, deadlineMs: options.deadline, maxDurationMs },
+    { settings, profiles, mayPurchase, deadlineMs: options.deadline, maxDurationMs },
     stop,
   );
 }

@@ -31,7 +31,8 @@ export async function recordHistory<Result>(
   return result;
 }
 
-interface RecordedLoad extends Pick<LoadOptions, "profiles" | "workloads" | "deadlineMs" | "maxDurationMs"> {
+interface RecordedLoad
+  extends Pick<LoadOptions, "profiles" | "workloads" | "mayPurchase" | "deadlineMs" | "maxDurationMs"> {
   readonly settings: Omit<LoadOptions["settings"], "tag" | "profiles">;
   /** Added to the history's header. */
   readonly meta?: object;

@@ -54,6 +54,7 @@ export function build(): Command {
     .requiredOption("--history <file>", "history file to write; must not exist")
     .option("--origin-ns <ns>", "CLOCK_MONOTONIC at time 0 of the history", nanoseconds)
     .option("--max-duration <seconds>", "stop after this time", parsePositiveNumber)
+    .option("--heal-marker <file>", "make no purchases once this file exists")
     .option("--resolver <address>", "the region's recursive resolver")
     .option("--service <name>", "in a Kubernetes cluster: the DNS name of the plan's Service")
     .addOption(certificatesOption())

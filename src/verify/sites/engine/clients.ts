@@ -1,4 +1,6 @@
 // Starts the client processes of an engine's drill on lab hosts (`outlast load`), and collects their results.
+import { writeFileAtomic } from "../../../platform/runtime/files/files.ts";
+import { LAB_DIRECTORY } from "../../lab/disks/disks.ts";
 import { resolverAddress } from "../../lab/lab-config.ts";
 import { LAB_PLAN_FILE } from "../../lab/supervisor/supervisor.ts";
 import type { LedgerReadBack } from "../../load/read-back/ledger.ts";
@@ -95,6 +97,10 @@ export async function deleteWrite(id: string, drill: EngineDrill): Promise<void>
 }
 
 export interface DrillAccounts {
+  /** The path in the lab of a file that `endPurchases` creates. */
+  readonly healMarker: string;
+  /** A purchase after the heal would make an account equal again, even if replication never resolves its conflict. */
+  endPurchases(): Promise<void>;
   /** Call this after the clients have stopped. */
   settled(): Promise<WorkloadReadBack>;
 }
@@ -113,7 +119,10 @@ export async function openDrillAccounts(drill: EngineDrill): Promise<DrillAccoun
     ["watch-accounts", "--settle", SETTLE_S],
     drill,
   );
+  const healMarker = `${LAB_DIRECTORY}/healed-${drill.originNs}`;
   return {
+    healMarker,
+    endPurchases: () => writeFileAtomic(drill.lab.pathOf(healMarker), ""),
     async settled() {
       await watcher.stop();
       const { silent } = await watcher.summary<WatchedAccounts>("accounts", ENDED_WITHIN_MS);

@@ -74,6 +74,7 @@ export const engineWorkload =
           "--deadline": load.deadlineMs,
           "--ramp": rampMs,
           "--seed": seed,
+          ...(accounts !== null && { "--heal-marker": accounts.healMarker }),
           "--max-duration": Math.ceil(maxDurationMs / 1_000),
         }).flat();
         hasWritten = true;
@@ -98,6 +99,7 @@ export const engineWorkload =
       },
       hold: (target) => runbook.duringFault(target),
       async waitUntilRedundant({ target, changes, healedNs }) {
+        await accounts?.endPurchases();
         await runbook.afterHeal();
         throwIfInterrupted(signal);
         const lost = lostSites(fault, target, topology);

@@ -46,7 +46,10 @@ test("without conflict resolution the sites never converge, and exactly the diff
       SITES.map((site) => holds[site]),
       contents.map((each) => each.get(account)),
     );
-  assert.ok(divergence.different.length > 0);
+  const { different, spentTwice } = divergence;
+  assert.ok(spentTwice.length > 0);
+  // Purchases after the heal would hide a third of the conflicts. A few conflicts precede the fault.
+  assert.ok(different.length >= 0.8 * spentTwice.length, `${different.length} of ${spentTwice.length}`);
   assert.equal(result.status.objectiveMet, false);
 });
 
