@@ -69,9 +69,10 @@ export interface PlanMemory {
     readonly untilMs: number;
     readonly conditions: Readonly<Record<string, ConditionState>>;
   } | null;
-  /** The last test of the site's NetworkPolicy, if it passed, and the address of the pod that was tested. */
+  /** The last test of the site's NetworkPolicy, if it passed. */
   enforcedPolicy: {
-    readonly address: string;
+    /** The pod's address, and whether the gateways' policies were read too. */
+    readonly subject: string;
     readonly untilMs: number;
     readonly condition: ConditionState;
   } | null;

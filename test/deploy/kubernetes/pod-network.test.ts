@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { siteNetworkPolicy } from "../../../src/deploy/kubernetes/manifests/network-policies.ts";
 import { parse } from "yaml";
 import type { TunnelStatus } from "../../../src/core/api/tunnel.ts";
 import { type ResourceKind, resourcePath } from "../../../src/deploy/kubernetes/api-client.ts";
@@ -64,8 +65,16 @@ function newCluster() {
         get: async (path: string) =>
           path.includes("/events?")
             ? { status: 200, body: { items: settings.warnings } }
-            : path.includes("/networkpolicies?")
-              ? { status: 200, body: { items: settings.policies } }
+            : path.endsWith("/networkpolicies")
+              ? {
+                  status: 200,
+                  body: {
+                    items: [
+                      ...settings.policies,
+                      ...[...objects.values()].filter(({ kind }) => kind === "NetworkPolicy"),
+                    ],
+                  },
+                }
               : { status: objects.has(path) ? 200 : 404, body: objects.get(path) },
         exec: async ({ container }: { container: string }, argv: readonly string[]) => ({
           stdout: settings.printed[argv.includes("--search-timeout") ? "search" : container],
@@ -566,10 +575,12 @@ test("the plan is ready only while its backups are known to meet their objective
   }
 });
 
+const SITE_POLICY = siteNetworkPolicy("shop", "outlast-system");
+
 test("a NetworkPolicy counts as enforced only if its admitted port is open and its denied port is not", async () => {
   const cluster = await runningCluster({ kubernetes: { clientNamespaces: [] } });
   assert.match(cluster.condition("Isolated").message, /apply deploy\/network-policies.yaml/);
-  cluster.settings.policies = [{}];
+  cluster.settings.policies = [SITE_POLICY];
   for (const [openPorts, reason] of [
     [[], "PolicyNotTested"],
     [[7501], "PolicyEnforced"],
@@ -589,9 +600,45 @@ test("a lost packet or a pod that stops during the test does not pass for an enf
     [[false, true], "PolicyNotEnforced"],
     [[false, true, true, true], "PolicyNotTested"],
   ] as const) {
-    Object.assign(cluster.settings, { policies: [{}], openPorts: [7501, 7400], lostProbes });
+    Object.assign(cluster.settings, { policies: [SITE_POLICY], openPorts: [7501, 7400], lostProbes });
     await cluster.turn();
     assert.equal(cluster.condition("Isolated").reason, reason);
     assert.equal(cluster.condition("Ready").status, "True", "the plan has no clientNamespaces");
   }
+});
+
+test("a plan is not isolated while another NetworkPolicy opens its gateways", async () => {
+  const cluster = await runningCluster({ ...USER_DATABASES, kubernetes: { clientNamespaces: [] } });
+  const onPort = (port: object) => ({ ingress: [{ ports: [port] }] });
+  const selecting = (operator: string, ...values: string[]) => ({
+    podSelector: { matchExpressions: [{ key: "app.kubernetes.io/name", operator, values }] },
+    ingress: [{}],
+  });
+  const specsByReason = {
+    OtherPolicyAdmits: [
+      { ingress: [{}] },
+      onPort({}),
+      onPort({ port: "rw" }),
+      onPort({ port: 1, endPort: 9_000 }),
+      selecting("NotIn", "web"),
+      selecting("Exists"),
+    ],
+    PolicyEnforced: [
+      {},
+      { policyTypes: ["Egress"], ingress: [{}] },
+      { podSelector: { matchLabels: { app: "web" } }, ingress: [{}] },
+      onPort({ port: 7_421 }),
+      onPort({ protocol: "UDP" }),
+      selecting("In", "web"),
+      selecting("DoesNotExist"),
+    ],
+  };
+  cluster.settings.openPorts = [7501];
+  for (const [reason, specs] of Object.entries(specsByReason))
+    for (const spec of specs) {
+      cluster.settings.policies = [SITE_POLICY, { metadata: { name: "other" }, spec }];
+      cluster.settings.nowMs += 300_000;
+      await cluster.turn();
+      assert.equal(cluster.condition("Isolated").reason, reason, JSON.stringify(spec));
+    }
 });

@@ -2,6 +2,7 @@
 //
 // The site's policy admits the operator to the relay's port, but not to the agent's port, so a connection to that
 // port must fail. The gateways' ports are not tried, because a database may block a host that connects without logging in.
+// Policies only ever add to each other, so it is enough that no other one opens those ports.
 import * as z from "zod";
 import { siteKubernetes } from "../../../core/plan/kubernetes.ts";
 import { PORTS } from "../../../core/plan/plan.ts";
@@ -11,8 +12,10 @@ import { apiErrorCondition } from "../api-errors.ts";
 import { type ConditionState, falseCondition, POD_ROLES, unknownCondition } from "../kubernetes-object.ts";
 import type { PlanTurn } from "../plan-turn.ts";
 import { RELAY_PORT } from "../relay/protocol.ts";
-import type { DeployedSite } from "./objects.ts";
+import { GATEWAY_SUFFIX, gatewayCount, readerPorts, writerPorts } from "./gateways.ts";
+import { type DeployedSite, siteMetadata } from "./objects.ts";
 import type { ObservedPod } from "./observed-pod.ts";
+import { admitsConnections, type NetworkPolicy, networkPolicySchema } from "./policy-matching.ts";
 
 /** A network plugin may log each connection that it denies. */
 const RECHECK_MS = 300_000;
@@ -20,27 +23,48 @@ const PROBE_TIMEOUT_MS = 1_000;
 /** One process opens both ports, the relay's last. Neither a lost packet nor that process's exit must pass for a denial. */
 const PROBED_PORTS = [RELAY_PORT, PORTS.agent, PORTS.agent, RELAY_PORT];
 
-const policyList = z.object({ items: z.array(z.unknown()) });
+const policyList = z.object({ items: z.array(networkPolicySchema) });
 const untested = (why: string) =>
   unknownCondition("PolicyNotTested", `cannot test whether NetworkPolicies are enforced: ${why}`);
 
+const limitsClients = ({ plan, site }: DeployedSite): boolean =>
+  siteKubernetes(plan, site).clientNamespaces !== undefined;
+
+/** Returns null if only the plan's own policy admits clients to its gateways. Pure. */
+function gatewayProblem(deployed: DeployedSite, policies: readonly NetworkPolicy[]): ConditionState | null {
+  const { plan, site } = deployed;
+  if (!limitsClients(deployed) || gatewayCount(plan, site) === 0) return null;
+  const { name, namespace, labels } = siteMetadata(deployed, "gateway", GATEWAY_SUFFIX);
+  const podLabels = { ...siteKubernetes(plan, site).podLabels, ...labels };
+  const ports = [...writerPorts(plan), ...readerPorts(plan)];
+  const names = policies
+    .filter((each) => admitsConnections(each, podLabels, ports))
+    .map(({ metadata }) => metadata.name);
+  const other = names.find((each) => each !== name);
+  if (other !== undefined)
+    return falseCondition(
+      "OtherPolicyAdmits",
+      `NetworkPolicy ${namespace}/${other} admits connections to the gateways, regardless of clientNamespaces. Limit its podSelector or its ports, and list its clients in the plan`,
+    );
+  return names.length === 0 ? untested(`NetworkPolicy ${namespace}/${name} has not been applied`) : null;
+}
+
 async function testEnforcement(
   { cluster, signal }: PlanTurn,
-  { plan, site, placement: { namespace } }: DeployedSite,
+  deployed: DeployedSite,
   address: string,
 ): Promise<ConditionState | null> {
+  const { namespace } = deployed.placement;
   const policy = `NetworkPolicy ${namespace}/${POD_ROLES.site}`;
-  // The operator may list policies, but not get one.
-  const selector = encodeURIComponent(`metadata.name=${POD_ROLES.site}`);
-  const listed = await cluster.api.get(
-    `${resourcePath("NetworkPolicy", namespace)}?fieldSelector=${selector}`,
-    signal,
-  );
+  const listed = await cluster.api.get(resourcePath("NetworkPolicy", namespace), signal);
   if (listed.status !== 200) return untested(apiErrorCondition(policy, listed).message);
-  if (policyList.parse(listed.body).items.length === 0)
-    return siteKubernetes(plan, site).clientNamespaces === undefined
-      ? null
-      : untested(`${policy} does not exist. Ask an administrator to apply deploy/network-policies.yaml`);
+  const { items: policies } = policyList.parse(listed.body);
+  if (!policies.some(({ metadata }) => metadata.name === POD_ROLES.site))
+    return limitsClients(deployed)
+      ? untested(`${policy} does not exist. Ask an administrator to apply deploy/network-policies.yaml`)
+      : null;
+  const problem = gatewayProblem(deployed, policies);
+  if (problem !== null) return problem;
   const probe = (port: number) =>
     withTimeout(PROBE_TIMEOUT_MS, signal, (bounded) => cluster.probePort(address, port, bounded));
   for (const port of PROBED_PORTS) {
@@ -69,10 +93,11 @@ export async function checkPolicyEnforcement(
   } = turn;
   if (pod?.address == null || !pod.isReady || pod.isTerminating) return null;
   const { address } = pod;
+  const subject = `${address} ${limitsClients(deployed)}`;
   const last = memory.enforcedPolicy;
-  if (last?.address === address && clock.nowMs() < last.untilMs) return last.condition;
+  if (last?.subject === subject && clock.nowMs() < last.untilMs) return last.condition;
   const condition = await testEnforcement(turn, deployed, address);
   memory.enforcedPolicy =
-    condition?.status === "True" ? { address, untilMs: clock.nowMs() + RECHECK_MS, condition } : null;
+    condition?.status === "True" ? { subject, untilMs: clock.nowMs() + RECHECK_MS, condition } : null;
   return condition;
 }
