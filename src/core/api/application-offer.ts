@@ -43,7 +43,14 @@ export type EncodedOffer = z.infer<typeof applicationOfferSchema>;
 
 /** A DNS server's probes of one site's applications. `problem` is null if one of the addresses accepts a connection. */
 export const applicationProbesSchema = z.object({
-  probes: z.array(z.object({ hostname: z.string(), problem: z.string().nullable() })),
+  probes: z.array(
+    z.object({
+      hostname: z.string(),
+      problem: z.string().nullable(),
+      /** Without a problem, the other addresses that accepted none. */
+      unreached: z.array(z.string()).optional(),
+    }),
+  ),
 });
 export type ApplicationProbes = z.infer<typeof applicationProbesSchema>;
 

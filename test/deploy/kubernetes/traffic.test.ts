@@ -194,6 +194,7 @@ test("clients leave an application whose own address no other site reaches, and 
   await using cluster = await startCluster();
   const { admin } = cluster;
   const [hostname, address, port] = [hostnameInZone("probed"), siteAddress(trafficPlan, "paris"), 18_080];
+  const secondAddress = siteAddress(trafficPlan, "london");
   await using names = await startTestDnsBalancer("frankfurt");
   names.able("paris", "frankfurt");
   const other = { hostname, addresses: [siteAddress(trafficPlan, "frankfurt")], ready: true };
@@ -207,7 +208,7 @@ test("clients leave an application whose own address no other site reaches, and 
   await applyObject(admin, ledgerPlanResource());
   const annotations = {
     "outlast.dev/hostname": hostname,
-    "outlast.dev/addresses": address,
+    "outlast.dev/addresses": `${address},${secondAddress}`,
     "outlast.dev/probe-port": String(port),
   };
   await applyObject(admin, {
@@ -224,6 +225,11 @@ test("clients leave an application whose own address no other site reaches, and 
   await waitForDnsAnswers(names, hostname, other.addresses);
   await using application = createServer();
   await once(application.listen(port, address), "listening");
+  const partly = await waitForCondition(admin, "ledger", "Offered", "AddressPartlyUnreachable");
+  assert.ok(partly.message.includes(`connect to ${secondAddress},`), partly.message);
+  await waitForDnsAnswers(names, hostname, other.addresses);
+  await using second = createServer();
+  await once(second.listen(port, secondAddress), "listening");
   await waitForCondition(admin, "ledger", "Offered", "Offered");
   await until("clients return", 10_000, async () => (await names.addresses(hostname)).includes(address));
 });

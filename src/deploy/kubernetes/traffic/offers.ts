@@ -126,15 +126,15 @@ export function computeOffers(cluster: ClusterTrafficState): ClusterOffers {
       }
       const isProbed = typeof probePort === "number";
       // A load balancer without pods refuses connections, which is no fault in an idle standby cluster.
-      const unreached =
-        isProbed && readyBackends !== "none" ? cluster.reachability(key, hostname).problem : null;
+      const { problem: unreached = null, isPartial = false } =
+        isProbed && readyBackends !== "none" ? cluster.reachability(key, hostname) : {};
       if (unreached !== null) problems.push(unreached);
-      const isServing = !isGone && route.isServing && unreached?.status !== "False";
+      const isServing = !isGone && route.isServing && (isPartial || unreached?.status !== "False");
       applications.push({
         hostname,
         addresses,
-        ready: isServing && readyBackends === "all",
-        ...(isServing && readyBackends === "some" && { partlyReady: true }),
+        ready: isServing && readyBackends === "all" && !isPartial,
+        ...(isServing && (readyBackends === "some" || isPartial) && { partlyReady: true }),
         ...(isProbed && { probePort }),
       });
     }

@@ -1,6 +1,11 @@
 // Decides from the other sites' probes whether clients can reach an application's address. Pure.
 import type { ApplicationProbes } from "../../../core/api/application-offer.ts";
-import { type ConditionState, falseCondition, unknownCondition } from "../kubernetes-object.ts";
+import {
+  type ConditionState,
+  falseCondition,
+  OPERATOR_ANNOTATIONS,
+  unknownCondition,
+} from "../kubernetes-object.ts";
 
 export interface ProberResponse {
   readonly prober: string;
@@ -12,6 +17,8 @@ export interface Reachability {
   /** The rounds of probes that have failed since the last success, up to FAILURES_MAX. */
   readonly failures: number;
   readonly problem: ConditionState | null;
+  /** The problem concerns only some of the addresses. */
+  readonly isPartial?: true;
 }
 
 /** One lost probe moves no clients. */
@@ -25,7 +32,7 @@ const notProbed = (detail: string): ConditionState =>
 
 export const NOT_PROBED_YET: Reachability = { failures: 0, problem: notProbed("no probe yet") };
 
-/** One site that connects is enough, because the others may be partitioned. Only a success ends a failure. */
+/** For each address, one site that connects is enough, because the others may be partitioned. Only a success ends a failure. */
 export function nextReachability(
   previous: Reachability,
   hostname: string,
@@ -36,11 +43,23 @@ export function nextReachability(
     const probe = response.probes.find((each) => each.hostname === hostname);
     return { probe, text: `${prober}: ${probe?.problem ?? "no result"}` };
   });
-  if (results.some(({ probe }) => probe?.problem === null)) return { failures: 0, problem: null };
+  const partial = results.flatMap(({ probe }) => (probe?.problem === null ? [probe.unreached ?? []] : []));
+  const unreached = partial[0]?.filter((address) => partial.every((each) => each.includes(address)));
+  if (unreached?.length === 0) return { failures: 0, problem: null };
   const hasFailed = results.some(({ probe }) => probe !== undefined);
+  if (!hasFailed && previous.failures === FAILURES_MAX) return previous;
   const failures = Math.min(FAILURES_MAX, previous.failures + (hasFailed ? 1 : 0));
-  const detail = results.map(({ text }) => text).join("; ");
+  const detail = unreached?.join(", ") ?? results.map(({ text }) => text).join("; ");
   if (failures < FAILURES_MAX) return { failures, problem: notProbed(detail) };
+  if (unreached !== undefined)
+    return {
+      failures,
+      isPartial: true,
+      problem: falseCondition(
+        "AddressPartlyUnreachable",
+        `no other site can connect to ${detail}, so clients prefer other clusters: check the load balancer and its firewall, or list the working addresses in ${OPERATOR_ANNOTATIONS.addresses}`,
+      ),
+    };
   return {
     failures,
     problem: falseCondition(

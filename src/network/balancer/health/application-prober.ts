@@ -26,9 +26,11 @@ async function probeApplications(applications: readonly OfferedApplication[]): P
     async ({ hostname, addresses, probePort }): Promise<ApplicationProbes["probes"]> => {
       if (probePort === undefined) return [];
       const results = await Promise.all(addresses.map((address) => probe(address, probePort)));
-      if (results.some(({ kind }) => kind === "connected")) return [{ hostname, problem: null }];
+      if (results.some(({ kind }) => kind === "inconclusive")) return [];
+      const unreached = addresses.filter((_, index) => results[index]?.kind === "unreachable");
+      if (unreached.length < addresses.length) return [{ hostname, problem: null, unreached }];
       const causes = results.flatMap((each) => (each.kind === "unreachable" ? each.cause : []));
-      return causes.length < results.length ? [] : [{ hostname, problem: [...new Set(causes)].join(", ") }];
+      return [{ hostname, problem: [...new Set(causes)].join(", ") }];
     },
   );
   return { probes: (await Promise.all(probes)).flat() };
