@@ -1052,6 +1052,9 @@ spec:
                               type: string
                               description: "The absolute path of a file that contains the password, on each DNS server and gateway. It is read for every check, so a new password needs no restart. Default: no password is sent."
                               pattern: ^\/.
+                            singlePrimary:
+                              type: boolean
+                              description: "Declares that only one site should accept writes. `status` then fails if several do, as after split brain or on a replica that is not read-only. Routing does not change. Default: false."
                           required:
                             - urls
                       x-kubernetes-validations:

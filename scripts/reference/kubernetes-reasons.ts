@@ -98,6 +98,7 @@ const HEALTHY: ConditionReasons = {
       "CommitCheckUnreachable CommitCheckReadOnly CommitCheckNotAcknowledged",
       "A site's database cannot commit",
     ],
+    ["CommitCheckSplitBrain", "Several sites commit, although the check has `singlePrimary`"],
     ["NotChecked", "Unknown: a site has no result, or its targets are down"],
     ["CheckFailed", "Unknown: the operator cannot read its certificate"],
   ],
@@ -274,8 +275,12 @@ const ISOLATED: ConditionReasons = {
       "The connection succeeds. The plugin enforces no policies, unless `monitoringPeers` or another policy admits the operator",
     ],
     [
+      "OtherPolicyAdmits",
+      "The plan has `clientNamespaces`, but another NetworkPolicy opens the gateways' ports too",
+    ],
+    [
       "PolicyNotTested",
-      "Unknown: the pod does not respond, or the policy of `deploy/network-policies.yaml` is missing",
+      "Unknown: the pod does not respond, or the gateways' policy or that of `deploy/network-policies.yaml` is missing",
     ],
   ],
 };
@@ -314,6 +319,10 @@ const OFFERED: ConditionReasons = {
     ["NameOfPlan NameTaken", "The plan or an older object uses the name"],
     ["BackendMissing", "A backend Service or its port does not exist, so the application is not ready"],
     ["AddressUnreachable", "No other site can connect to the application's probe port, so it is not ready"],
+    [
+      "AddressPartlyUnreachable",
+      "One of several addresses accepts no connection, so clients prefer other clusters",
+    ],
     ["AddressNotProbed", "Unknown: no other site has reported a probe, or one round of probes has failed"],
     ["ProbePortRefused", "`outlast.dev/probe-port` is not a port number"],
     ["RouteNotAccepted", "A Gateway rejects the HTTPRoute; the message has the Gateway's reason"],

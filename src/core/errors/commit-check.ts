@@ -35,6 +35,12 @@ export const COMMIT_CHECK_ERRORS = {
     remedy:
       "Correct the files that the URL names, or correct spec.balancer.health.commit.urls and install the plan again.",
   },
+  COMMIT_CHECK_SPLIT_BRAIN: {
+    exitCodes: [],
+    meaning: "The databases of several sites accept writes, although the commit check has singlePrimary.",
+    remedy:
+      "Stop all but the true primary, or make them read-only. Save the writes that only they have before they replicate again.",
+  },
   COMMIT_CHECK_TABLE_UNUSABLE: {
     exitCodes: [],
     meaning:

@@ -97,6 +97,7 @@ export interface CommitCheck {
   readonly urls: Readonly<Record<string, string>>;
   /** Null if the database needs no password. */
   readonly passwordFile: string | null;
+  readonly singlePrimary?: true;
 }
 
 export interface HealthTiming {

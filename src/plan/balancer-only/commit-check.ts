@@ -23,15 +23,21 @@ export const commitCheckSchema = z.strictObject(
       error: `expected a map of sites to database URLs, such as { paris: "${EXAMPLE}" }`,
     }),
     passwordFile: z.string({ error: PASSWORD_FILE }).regex(/^\/./, { error: PASSWORD_FILE }).optional(),
+    singlePrimary: z.boolean({ error: "expected true or false" }).optional(),
   },
   {
     error: ({ code }) => (code === "invalid_type" ? "expected a map with urls and passwordFile" : undefined),
   },
 );
 
-export const toCommitCheck = ({ urls, passwordFile }: z.output<typeof commitCheckSchema>): CommitCheck => ({
+export const toCommitCheck = ({
+  urls,
+  passwordFile,
+  singlePrimary,
+}: z.output<typeof commitCheckSchema>): CommitCheck => ({
   urls,
   passwordFile: passwordFile ?? null,
+  ...(singlePrimary === true && { singlePrimary }),
 });
 
 export function commitCheckRules(plan: RoutingPlan): RuleViolation[] {

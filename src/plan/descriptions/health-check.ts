@@ -42,4 +42,8 @@ export const TARGET_CHECK_KEYS: KeyDescriptions = {
     "The absolute path of a file that contains the password, on each DNS server and gateway. It is read for every check, so a new password needs no restart.",
     "no password is sent",
   ),
+  "spec.balancer.health.commit.singlePrimary": keyDescription(
+    "Declares that only one site should accept writes. `status` then fails if several do, as after split brain or on a replica that is not read-only. Routing does not change.",
+    "false",
+  ),
 };

@@ -29,7 +29,7 @@ function clusterRemedies(
         }),
     BALANCER_SILENT: `read the plan's conditions in that cluster, and check that this cluster reaches port ${PORTS.balancer} at that site's address`,
     BALANCER_PLAN_DIFFERS: "apply the same plan in every cluster",
-    DNS_ANSWER_WRONG: `read the log of ${pod} in that cluster, and check that its load balancer admits UDP port ${PORTS.dns}`,
+    DNS_ANSWER_WRONG: `read the log of ${pod} in that cluster; if there was no response, check that its load balancer admits UDP port ${PORTS.dns}`,
     NO_ROUTE: `read the log of ${pod} in that cluster`,
     ROUTES_DIFFER: `if this lasts, read the log of ${pod} in that cluster`,
     APPLICATION_NOT_READY: "see the condition ApplicationsReady",
@@ -58,7 +58,8 @@ function problemCondition(
   };
 }
 
-const isCommitProblem = ({ code }: BalancerProblem): boolean => Object.hasOwn(COMMIT_FAILURES, code);
+const isCommitProblem = ({ code }: BalancerProblem): boolean =>
+  Object.hasOwn(COMMIT_FAILURES, code) || code === "COMMIT_CHECK_SPLIT_BRAIN";
 
 export const sitesUp = ({ sites }: BalancerOnlyStatus): string[] =>
   sites.flatMap(({ site, state }) => (state === "up" ? site : []));

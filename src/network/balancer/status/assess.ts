@@ -21,7 +21,13 @@ import { eligibleSites } from "../routing/policy.ts";
 import { planDifference } from "./settings.ts";
 import type { SiteTunnelProblem } from "../../east-west/plan/query.ts";
 import { type BalancerProblem, balancerProblem } from "./balancer-problem.ts";
-import { commitProblems, failsOnlyCommitCheck, isReadOnlySite, type SiteView } from "./commit-problems.ts";
+import {
+  commitProblems,
+  failsOnlyCommitCheck,
+  isReadOnlySite,
+  type SiteView,
+  splitBrainProblems,
+} from "./commit-problems.ts";
 import {
   blockedPeerProblems,
   checkedOnlyLocallyProblem,
@@ -83,6 +89,10 @@ export function assessBalancers(
     rows.some(({ sites }) => sites.some((health) => health.site === site));
   const verdicts = siteVerdicts(eligibleSites(plan), rows);
   const problems = worstFirst([
+    ...splitBrainProblems(
+      plan,
+      rows.flatMap(({ sites }) => sites),
+    ),
     ...verdicts.filter(isProbed).flatMap((verdict) => siteProblems(verdict, rows, verdicts.some(isSiteUp))),
     ...sitesReportedDrained(servers).map((site) =>
       problem("SITE_DRAINED", site, drainWarning(site).cause, drainWarning(site).remedy),
@@ -135,6 +145,10 @@ export function localBalancerProblems(plan: RoutingPlan, status: BalancerStatus)
   const rows = hasWorkload(plan) ? [] : applicableResults(probeSubjects(plan), newestRows([status]));
   const verdicts = rows.length === 0 ? [] : siteVerdicts(eligibleSites(plan), rows);
   return [
+    ...splitBrainProblems(
+      plan,
+      rows.flatMap(({ sites }) => sites),
+    ),
     ...verdicts.flatMap((verdict) => siteProblems(verdict, rows, verdicts.some(isSiteUp))),
     ...ownBalancerProblems(plan, status),
     ...blockedPeerProblems(plan, [status]),
@@ -274,7 +288,7 @@ function balancerProblems(
             "DNS_ANSWER_WRONG",
             balancerName,
             `a DNS query for the host name failed: ${dns.because}`,
-            `see 'outlast route -f plan.yaml --from ${balancerName}', and check that UDP port ${PORTS.dns} is open`,
+            `see 'outlast route -f plan.yaml --from ${balancerName}'; if there was no response, check that UDP port ${PORTS.dns} is open`,
           ),
         ]),
     ...tcpProbeProblems(balancerName, tcp),

@@ -1,8 +1,9 @@
-// Lists the problems that the observers' commit checks have found at one site. Pure.
+// Lists the problems that the observers' commit checks have found. Pure.
+import type { RoutingPlan } from "../../../core/plan/plan.ts";
 import { hasCommitFailureCode } from "../../../core/routing/commit-failure.ts";
 import type { SiteHealth } from "../../../core/routing/health.ts";
 import { isSiteUp } from "../health/observers.ts";
-import { type BalancerProblem, balancerProblemFrom } from "./balancer-problem.ts";
+import { type BalancerProblem, balancerProblem, balancerProblemFrom } from "./balancer-problem.ts";
 
 export interface SiteView {
   /** The observer. */
@@ -42,4 +43,23 @@ export function commitProblems(
       }),
     );
   });
+}
+
+/** One observer of each site is enough, because in a partition none may reach both. A demoted primary stays up for `fall` probes, but is unsure after the first. */
+export function splitBrainProblems(
+  { balancer }: RoutingPlan,
+  results: readonly SiteHealth[],
+): BalancerProblem[] {
+  if (balancer.commitCheck?.singlePrimary !== true) return [];
+  const committing = results.filter((health) => isSiteUp(health) && health.unsure !== true);
+  const sites = [...new Set(committing.map(({ site }) => site))].toSorted();
+  if (sites.length < 2) return [];
+  return sites.map((site) =>
+    balancerProblem(true)(
+      "COMMIT_CHECK_SPLIT_BRAIN",
+      site,
+      `the databases of ${sites.join(" and ")} accept writes, but the plan has singlePrimary`,
+      "stop all but the true primary or make them read-only, and save the writes that only they have",
+    ),
+  );
 }

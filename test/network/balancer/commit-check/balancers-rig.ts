@@ -24,7 +24,7 @@ const WITHIN_MS = 60_000;
 /** These follow from a held or withdrawn route. */
 const ABOUT_THE_ANSWER = ["NO_ROUTE", "DNS_ANSWER_WRONG"];
 
-export async function startBalancers(urls: Readonly<Record<Site, string>>) {
+export async function startBalancers(urls: Readonly<Record<Site, string>>, singlePrimary = false) {
   const stack = new AsyncDisposableStack();
   const directory = stack.adopt(await mkdtemp(join(tmpdir(), "outlast-commit-")), removeTree);
   const passwordFile = join(directory, "password");
@@ -42,7 +42,7 @@ spec:
     port: 18080
     policy: { primarySecondary: [paris, frankfurt] }
     health:
-      { http: {}, interval: 1s, timeout: 1s, fall: 2, rise: 2, commit: ${JSON.stringify({ urls, passwordFile })} }
+      { http: {}, interval: 1s, timeout: 1s, fall: 2, rise: 2, commit: ${JSON.stringify({ urls, passwordFile, singlePrimary })} }
 `;
   const { plan, errors } = parseBalancerOnlyPlan(text, "plan.yaml");
   assert.ok(plan !== null, JSON.stringify(errors));

@@ -158,3 +158,20 @@ test("DNS follows the primary, keeps its route through a common mistake, and wit
   for (const secret of [POSTGRESQL_PASSWORD, encodeURIComponent(POSTGRESQL_PASSWORD), WRONG_PASSWORD])
     assert.ok(!balancers.output.join().includes(secret));
 });
+
+test("with singlePrimary, a standby that is promoted beside its primary fails the status", async () => {
+  await using primary = await startPostgresqlServer(PRIMARY);
+  await primary.sql(SET_UP, "shop");
+  await using standby = await startStandby(primary);
+  await using balancers = await startBalancers({ paris: urlOf(PRIMARY), frankfurt: urlOf(STANDBY) }, true);
+  await writeFile(balancers.passwordFile, POSTGRESQL_PASSWORD);
+  await balancers.settles("paris", []);
+  await standby.promote();
+  const split = await balancers.settles("paris", [
+    "frankfurt COMMIT_CHECK_SPLIT_BRAIN",
+    "paris COMMIT_CHECK_SPLIT_BRAIN",
+  ]);
+  assert.equal(split.healthy, false);
+  await configure(primary, "default_transaction_read_only", "on");
+  await balancers.settles("frankfurt", []);
+});
