@@ -58,8 +58,9 @@ function problemCondition(
   };
 }
 
-const isCommitProblem = ({ code }: BalancerProblem): boolean =>
-  Object.hasOwn(COMMIT_FAILURES, code) || code === "COMMIT_CHECK_SPLIT_BRAIN";
+const isSplitBrain = ({ code }: BalancerProblem): boolean => code === "COMMIT_CHECK_SPLIT_BRAIN";
+const isCommitProblem = (problem: BalancerProblem): boolean =>
+  Object.hasOwn(COMMIT_FAILURES, problem.code) || isSplitBrain(problem);
 
 export const sitesUp = ({ sites }: BalancerOnlyStatus): string[] =>
   sites.flatMap(({ site, state }) => (state === "up" ? site : []));
@@ -87,10 +88,8 @@ export function balancerConditions(
   const isAtDownSite = ({ location }: BalancerProblem) =>
     status.sites.some(({ site, state }) => site === location && state === "down");
   const found = status.problems.filter(({ severity }) => severity !== "warning");
-  const problems = worstFirst([
-    ...found.filter(isAtDownSite),
-    ...found.filter((each) => !isAtDownSite(each)),
-  ]);
+  const rank = (problem: BalancerProblem) => (isSplitBrain(problem) ? 0 : isAtDownSite(problem) ? 1 : 2);
+  const problems = worstFirst(found.toSorted((a, b) => rank(a) - rank(b)));
   const Committing =
     problemCondition(problems.filter(isCommitProblem), remedies) ?? committingWithoutProblems(status);
   const Healthy = problemCondition(problems, remedies) ?? {

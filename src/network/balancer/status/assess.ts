@@ -89,10 +89,7 @@ export function assessBalancers(
     rows.some(({ sites }) => sites.some((health) => health.site === site));
   const verdicts = siteVerdicts(eligibleSites(plan), rows);
   const problems = worstFirst([
-    ...splitBrainProblems(
-      plan,
-      rows.flatMap(({ sites }) => sites),
-    ),
+    ...splitBrainProblems(plan, rows),
     ...verdicts.filter(isProbed).flatMap((verdict) => siteProblems(verdict, rows, verdicts.some(isSiteUp))),
     ...sitesReportedDrained(servers).map((site) =>
       problem("SITE_DRAINED", site, drainWarning(site).cause, drainWarning(site).remedy),
@@ -145,10 +142,7 @@ export function localBalancerProblems(plan: RoutingPlan, status: BalancerStatus)
   const rows = hasWorkload(plan) ? [] : applicableResults(probeSubjects(plan), newestRows([status]));
   const verdicts = rows.length === 0 ? [] : siteVerdicts(eligibleSites(plan), rows);
   return [
-    ...splitBrainProblems(
-      plan,
-      rows.flatMap(({ sites }) => sites),
-    ),
+    ...splitBrainProblems(plan, rows),
     ...verdicts.flatMap((verdict) => siteProblems(verdict, rows, verdicts.some(isSiteUp))),
     ...ownBalancerProblems(plan, status),
     ...blockedPeerProblems(plan, [status]),

@@ -1,7 +1,7 @@
 // Lists the problems that the observers' commit checks have found. Pure.
 import type { RoutingPlan } from "../../../core/plan/plan.ts";
 import { hasCommitFailureCode } from "../../../core/routing/commit-failure.ts";
-import type { SiteHealth } from "../../../core/routing/health.ts";
+import type { ReachabilityRow, SiteHealth } from "../../../core/routing/health.ts";
 import { isSiteUp } from "../health/observers.ts";
 import { type BalancerProblem, balancerProblem, balancerProblemFrom } from "./balancer-problem.ts";
 
@@ -45,13 +45,22 @@ export function commitProblems(
   });
 }
 
-/** One observer of each site is enough, because in a partition none may reach both. A demoted primary stays up for `fall` probes, but is unsure after the first. */
+/**
+ * If one observer commits through several sites, their front-ends do not matter. A single site must also be up, which takes
+ * `rise` probes, so that the other observers have time to notice a switchover.
+ */
+function primariesIn(report: readonly SiteHealth[]): SiteHealth[] {
+  const committing = report.filter(({ commitFailure }) => commitFailure === undefined);
+  return committing.length > 1 ? committing : committing.filter(isSiteUp);
+}
+
+/** One observer of each site is enough, because in a partition none may reach both. */
 export function splitBrainProblems(
   { balancer }: RoutingPlan,
-  results: readonly SiteHealth[],
+  rows: readonly Pick<ReachabilityRow, "sites">[],
 ): BalancerProblem[] {
   if (balancer.commitCheck?.singlePrimary !== true) return [];
-  const committing = results.filter((health) => isSiteUp(health) && health.unsure !== true);
+  const committing = rows.flatMap((row) => primariesIn(row.sites));
   const sites = [...new Set(committing.map(({ site }) => site))].toSorted();
   if (sites.length < 2) return [];
   return sites.map((site) =>
