@@ -112,7 +112,7 @@ export async function probeAddress(
  * ENETUNREACH can also come from a router, by ICMP, when the target's network has disappeared. Connecting a UDP socket
  * tells the two apart, because it only consults this machine's routing table and sends nothing.
  */
-async function hasRoute(address: string, port: number): Promise<boolean> {
+export async function hasRoute(address: string, port: number): Promise<boolean> {
   const socket = createSocket(familyOf(address) === 6 ? "udp6" : "udp4");
   const connected = once(socket, "connect").then(
     () => true,
