@@ -622,6 +622,7 @@ test("a plan is not isolated while another NetworkPolicy opens its gateways", as
       onPort({ port: 1, endPort: 9_000 }),
       selecting("NotIn", "web"),
       selecting("Exists"),
+      { podSelector: { matchLabels: { "apps.kubernetes.io/pod-index": "0" } }, ingress: [{}] },
     ],
     PolicyEnforced: [
       {},

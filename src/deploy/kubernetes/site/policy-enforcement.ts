@@ -35,10 +35,16 @@ function gatewayProblem(deployed: DeployedSite, policies: readonly NetworkPolicy
   const { plan, site } = deployed;
   if (!limitsClients(deployed) || gatewayCount(plan, site) === 0) return null;
   const { name, namespace, labels } = siteMetadata(deployed, "gateway", GATEWAY_SUFFIX);
-  const podLabels = { ...siteKubernetes(plan, site).podLabels, ...labels };
+  const labelsOfPods = Array.from({ length: gatewayCount(plan, site) }, (_, index) => ({
+    ...siteKubernetes(plan, site).podLabels,
+    ...labels,
+    // The StatefulSet controller adds these.
+    "statefulset.kubernetes.io/pod-name": `${name}-${index}`,
+    "apps.kubernetes.io/pod-index": String(index),
+  }));
   const ports = [...writerPorts(plan), ...readerPorts(plan)];
   const names = policies
-    .filter((each) => admitsConnections(each, podLabels, ports))
+    .filter((each) => labelsOfPods.some((podLabels) => admitsConnections(each, podLabels, ports)))
     .map(({ metadata }) => metadata.name);
   const other = names.find((each) => each !== name);
   if (other !== undefined)
