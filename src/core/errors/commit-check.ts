@@ -26,7 +26,8 @@ export const COMMIT_CHECK_ERRORS = {
     exitCodes: [],
     meaning:
       "A site's database is a standby or is configured read-only. This is reported as a problem only while no site can serve clients.",
-    remedy: "Promote a standby with the tool that manages the database, or make the primary writable.",
+    remedy:
+      "If no site has a running primary, promote a standby with the tool that manages the database. Otherwise repair the primary's site, or make the primary writable.",
   },
   COMMIT_CHECK_SETTINGS: {
     exitCodes: [],

@@ -60,9 +60,9 @@ export const STATUS_ERRORS = {
   APPLICATION_NOT_READY: {
     exitCodes: [],
     meaning:
-      "A DNS server answers an application's host name with a Kubernetes cluster in which the application has no ready pod, because no healthier cluster runs it.",
+      "A DNS server answers an application's host name with a Kubernetes cluster in which the application has no ready pod or an unreachable address, because no healthier cluster runs it.",
     remedy:
-      "Start or repair the application's pods in that cluster, or switch over to a site where it is ready.",
+      "Start or repair the application's pods or load balancer in that cluster, or switch over to a site where it is ready.",
   },
   DNS_PORT_BLOCKED: {
     exitCodes: [],

@@ -54,7 +54,7 @@ export function applicationsReadyCondition(
   if (errors.length === servers.length)
     return unknownCondition(
       "NameServersSilent",
-      `it is unknown where the applications' names lead, because no DNS server responds (${errors.join("; ")}). Check the container names of the sites' pods`,
+      `it is unknown where the applications' names lead, because no DNS server responds (${errors.join("; ")}). Read the log of the container 'names' in the sites' pods`,
     );
   const answers = servers.flatMap(({ names }) => (typeof names === "string" ? [] : names));
   const unready = [...unreadyDestinations(local, answers)].toSorted(([a], [b]) => (a < b ? -1 : 1));

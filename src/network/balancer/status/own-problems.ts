@@ -24,8 +24,8 @@ function applicationProblems(status: BalancerStatus): BalancerProblem[] {
     balancerProblem(true)(
       "APPLICATION_NOT_READY",
       balancerNameOf(status),
-      `${hostname} leads to a site where its application has no ready pod${more}`,
-      "start or repair the application's pods, or switch over to a site where it is ready; 'kubectl outlast status' names the site",
+      `${hostname} leads to a site where its application has no ready pod or an unreachable address${more}`,
+      "start or repair the application's pods or load balancer, or switch over to a site where it is ready; 'kubectl outlast status' names the site",
     ),
   ];
 }

@@ -45,7 +45,7 @@ export function planReport(plan: KubernetesObject, now: string): PlanReport {
   const conditions = status.conditions.filter(({ type }) => type !== "Observed");
   const width = Math.max(...conditions.map(({ type }) => type.length));
   const facts = [
-    ["serving", status.serving],
+    ["serving", status.serving === "" ? "none" : status.serving],
     ["epoch", status.epoch],
     ["this cluster", status.site],
   ].flatMap(([label, fact]) => (fact === undefined ? [] : [`${label}: ${fact}`]));

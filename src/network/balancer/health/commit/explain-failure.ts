@@ -77,7 +77,7 @@ function remedyFor(code: CommitFailureCode, database: CheckedDatabase): string {
     case "COMMIT_CHECK_UNREACHABLE":
       return `check that the database runs at ${displayUrl}, that its TLS settings match, and that every DNS server and gateway may connect to it`;
     case "COMMIT_CHECK_READ_ONLY":
-      return "promote a standby with the tool that manages the database, or make the primary writable";
+      return "if no site has a running primary, promote a standby with the tool that manages the database. Otherwise repair the primary's site, or make the primary writable";
     case "COMMIT_CHECK_NOT_ACKNOWLEDGED":
       return "check the database's quorum and replication, and the network between the sites; if it is only slow, raise spec.balancer.health.timeout";
     default:
