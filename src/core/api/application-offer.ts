@@ -49,6 +49,8 @@ export const applicationProbesSchema = z.object({
       problem: z.string().nullable(),
       /** Without a problem, the other addresses that accepted none. */
       unreached: z.array(z.string()).optional(),
+      /** The addresses of a family to which this server has no route. */
+      skipped: z.array(z.string()).optional(),
     }),
   ),
 });

@@ -81,6 +81,13 @@ export function applicationsReadyCondition(
       "NoSiteCommits",
       `a DNS server has no answer for ${listed([...new Set(unrouted)].toSorted(), ", ")}, because it knows no site that runs the application and can commit. See the condition Committing`,
     );
+  const served = new Set([...offered, ...answers.map(({ hostname }) => hostname)]);
+  const unserved = local.objects.flatMap(({ hostnames }) => hostnames).filter((name) => !served.has(name));
+  if (unserved.length > 0)
+    return falseCondition(
+      "NameNotServed",
+      `no cluster advertises ${listed([...new Set(unserved)].toSorted(), ", ")}, so clients get no address. See the condition Offered`,
+    );
   // A standby cluster may run no pods on purpose, so this is no failure.
   const idle = local.applications.flatMap(({ hostname, ready }) => (ready ? [] : hostname)).toSorted();
   return {

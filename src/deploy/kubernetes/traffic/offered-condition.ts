@@ -26,7 +26,7 @@ export function offeredCondition(
     0,
   );
   const summary = [
-    `${nameCount} ${nameCount === 1 ? "name is" : "names are"} advertised from this cluster`,
+    `${nameCount} ${nameCount === 1 ? "name is" : "names are"} advertised from this cluster without a problem`,
     ...undelivered.map(
       ({ site, error: reason }) =>
         `the DNS server of ${site} has not been updated: ${reason || "not contacted yet"}`,

@@ -27,3 +27,19 @@ test("an address is unreachable from the second round in which no site connects,
   assert.equal(statusAfter("--", "-?", "??"), "False");
   assert.equal(statusAfter("--", "--", "?+"), "True");
 });
+
+test("a site without IPv6 neither confirms nor fails an IPv6 address", () => {
+  const address = "2001:db8::1";
+  const failuresAfter = (...probes: readonly object[]) =>
+    nextReachability(
+      NOT_PROBED_YET,
+      "web",
+      probes.map((probe) => ({
+        prober: "london",
+        response: { probes: [{ hostname: "web", problem: null, ...probe }] },
+      })),
+    ).failures;
+  assert.equal(failuresAfter({ skipped: [address] }), 0);
+  assert.equal(failuresAfter({ skipped: [address] }, { unreached: [address] }), 1);
+  assert.equal(failuresAfter({}, { unreached: [address] }), 0);
+});

@@ -43,18 +43,21 @@ export function nextReachability(
     const probe = response.probes.find((each) => each.hostname === hostname);
     return { probe, text: `${prober}: ${probe?.problem ?? "no result"}` };
   });
-  const partial = results.flatMap(({ probe }) => (probe?.problem === null ? [probe.unreached ?? []] : []));
-  const unreached = partial[0]?.filter((address) => partial.every((each) => each.includes(address)));
-  if (unreached?.length === 0) return { failures: 0, problem: null };
+  const connected = results.flatMap(({ probe }) => (probe?.problem === null ? probe : []));
+  const unreached = [...new Set(connected.flatMap((probe) => probe.unreached ?? []))].filter((address) =>
+    connected.every((probe) => [probe.unreached, probe.skipped].flat().includes(address)),
+  );
+  const isPartial = unreached.length > 0;
+  if (connected.length > 0 && !isPartial) return { failures: 0, problem: null };
   const hasFailed = results.some(({ probe }) => probe !== undefined);
   if (!hasFailed && previous.failures === FAILURES_MAX) return previous;
   const failures = Math.min(FAILURES_MAX, previous.failures + (hasFailed ? 1 : 0));
-  const detail = unreached?.join(", ") ?? results.map(({ text }) => text).join("; ");
+  const detail = isPartial ? unreached.join(", ") : results.map(({ text }) => text).join("; ");
   if (failures < FAILURES_MAX) return { failures, problem: notProbed(detail) };
-  if (unreached !== undefined)
+  if (isPartial)
     return {
       failures,
-      isPartial: true,
+      isPartial,
       problem: falseCondition(
         "AddressPartlyUnreachable",
         `no other site can connect to ${detail}, so clients prefer other clusters: check the load balancer and its firewall, or list the working addresses in ${OPERATOR_ANNOTATIONS.addresses}`,

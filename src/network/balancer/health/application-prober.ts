@@ -44,7 +44,8 @@ async function probeApplications(applications: readonly OfferedApplication[]): P
       const results = await Promise.all(addresses.map((address) => probe(address, probePort)));
       if (results.length === 0 || results.some(({ kind }) => kind === "inconclusive")) return [];
       const unreached = addresses.filter((_, index) => results[index]?.kind === "unreachable");
-      if (unreached.length < addresses.length) return [{ hostname, problem: null, unreached }];
+      const skipped = offered.filter((address) => !addresses.includes(address));
+      if (unreached.length < addresses.length) return [{ hostname, problem: null, unreached, skipped }];
       const causes = results.flatMap((each) => (each.kind === "unreachable" ? each.cause : []));
       return [{ hostname, problem: [...new Set(causes)].join(", ") }];
     },
