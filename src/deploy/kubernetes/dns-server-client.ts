@@ -11,6 +11,7 @@ import {
   applicationProbesSchema,
   encodeOffer,
 } from "../../core/api/application-offer.ts";
+import { withPlanIdentity } from "../../core/api/plan-identity.ts";
 import { siteAddress } from "../../core/plan/site-address.ts";
 import type { ApplicationOffer } from "../../core/routing/application-offer.ts";
 import { type RoutingPlan, PORTS } from "../../core/plan/plan.ts";
@@ -63,7 +64,7 @@ export async function sendOffer(
     const { status, body } = await requestJson(
       urlOf(plan, site, BALANCER_ROUTES.offers.path),
       signal,
-      encoded,
+      withPlanIdentity(plan, encoded),
     );
     // Only a server that reads `extendedApplications` responds with 200.
     if (status === 204 && encoded.applications.length < offer.applications.length)

@@ -1,5 +1,5 @@
 // Serves a balancer's control API, which api/balancer.ts defines. It makes no routing decisions.
-import Fastify, { type FastifyReply } from "fastify";
+import Fastify, { type FastifyReply, type FastifyRequest } from "fastify";
 import { hostPort } from "../../core/text/host-port.ts";
 import {
   type DnsNamesResponse,
@@ -14,6 +14,7 @@ import {
   applicationOfferSchema as offerSchema,
   decodeOffer,
 } from "../../core/api/application-offer.ts";
+import { planMismatch } from "../../core/api/plan-identity.ts";
 import {
   type ExplainQuery,
   explainQuerySchema,
@@ -102,8 +103,15 @@ export async function startBalancerApi(options: BalancerApiOptions): Promise<Bal
       "send a request body as defined in src/core/api/balancer.ts",
     ),
   );
+  const refuseOtherPlans = async ({ body }: FastifyRequest, reply: FastifyReply) => {
+    const mismatch = planMismatch(options.drains.plan, body);
+    return mismatch === null
+      ? undefined
+      : refuse(reply, 409, "BALANCER_PLAN_DIFFERS", mismatch, "give each plan its own site addresses");
+  };
   server.route({
     ...routeOptionsOf(BALANCER_ROUTES.rows),
+    preHandler: refuseOtherPlans,
     handler: (request, reply) => {
       if (onHealthReport === null)
         return refuse(
@@ -130,6 +138,7 @@ export async function startBalancerApi(options: BalancerApiOptions): Promise<Bal
   server.route({
     ...routeOptionsOf(BALANCER_ROUTES.offers),
     bodyLimit: OFFER_MAX_BYTES,
+    preHandler: refuseOtherPlans,
     handler: (request, reply) => {
       if (names === null) return notDnsServer(reply);
       const parsed = offerSchema.safeParse(request.body);

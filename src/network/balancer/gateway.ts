@@ -84,6 +84,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   if (plane !== null) stack.use(plane);
   const publisher = stack.use(
     startHealthReportPublisher(
+      plan,
       dnsServerAddresses(plan),
       plan.balancer.timing.timeoutMs,
       options.dnsServerControlPort,

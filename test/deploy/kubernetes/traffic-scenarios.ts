@@ -82,7 +82,7 @@ export async function startTestDnsBalancer(
     log: startLog("balancer", site, clock, () => undefined),
     dnsPort: 0,
   });
-  const publisher = startHealthReportPublisher([{ site, address: ADDRESSES[site] }], 500);
+  const publisher = startHealthReportPublisher(trafficPlan, [{ site, address: ADDRESSES[site] }], 500);
   const startedAt = clock.wall();
   let sequence = 0;
   let able: readonly string[] = ["paris"];

@@ -14,6 +14,7 @@ import type { ApplicationOffer } from "../../../src/core/routing/application-off
 import { kubernetesClient } from "../../../src/deploy/kubernetes/api-client.ts";
 import type { KubernetesObject } from "../../../src/deploy/kubernetes/kubernetes-object.ts";
 import { SITE_NAMESPACE, siteNamespaceName } from "../../../src/deploy/kubernetes/teams/placement.ts";
+import { startHealthReportPublisher } from "../../../src/network/balancer/health/report-publisher.ts";
 import { removeTree } from "../../../src/platform/runtime/files/files.ts";
 import { until } from "../../support/until.ts";
 import { type FakeApiServer, startFakeApiServer } from "./fake-api-server.ts";
@@ -251,4 +252,31 @@ test("the applications' conditions are unknown once a running operator can no lo
     assert.equal((await waitForCondition(admin, "ledger", type, "Forbidden")).status, "Unknown");
   server.refuse("/endpointslices", null);
   await waitForCondition(admin, "ledger", "Offered", "Offered");
+});
+
+test("a DNS server refuses the offers and health reports of a copied plan", async ({ signal }) => {
+  await using names = await startTestDnsBalancer("frankfurt");
+  const copy = { ...trafficPlan, name: "staging" };
+  assert.match(
+    (await sendOffer(copy, "frankfurt", offerOf("192.0.2.80"), signal)) ?? "",
+    /runs the plan ledger, not staging/,
+  );
+  assert.deepEqual((await names.status()).offers ?? [], []);
+  const server = { site: "frankfurt", address: siteAddress(copy, "frankfurt") };
+  await using publisher = startHealthReportPublisher(copy, [server], 10_000);
+  publisher.publish({ region: copy.regions[0]?.name ?? "", sequence: 1, startedAt: "2999", sites: [] });
+  assert.equal(await until("a response", 10_000, () => publisher.state.get("frankfurt") ?? null), "HTTP 409");
+});
+
+test("applications are not ready while no cluster serves one of their names", async () => {
+  await using cluster = await startCluster();
+  const { admin } = cluster;
+  await using _names = await startTestDnsBalancer("frankfurt");
+  await addNode(admin, "node-1", siteAddress(trafficPlan, "paris"));
+  await applyObject(admin, ledgerPlanResource());
+  await addService(cluster, "web", { "outlast.dev/hostname": hostnameInZone("web") }, "192.0.2.80");
+  await addService(cluster, "cart", { "outlast.dev/hostname": hostnameInZone("cart") }, null);
+  await using _operator = startOperator(cluster.connection, { sendOffer });
+  const { message } = await waitForCondition(admin, "ledger", "ApplicationsReady", "NameNotServed");
+  assert.ok(message.includes(`advertises ${hostnameInZone("cart")},`), message);
 });

@@ -24,7 +24,9 @@ export function startDnsObserver(options: DnsObserverOptions): DnsObserver {
   const sender = { region: siteOf(plan, site).region, observer: site, startedAt: clock.wall() };
   const peers = dnsServerAddresses(plan).filter((server) => server.site !== site);
   const stack = new AsyncDisposableStack();
-  const publisher = stack.use(startHealthReportPublisher(peers, plan.balancer.timing.timeoutMs, peerPort));
+  const publisher = stack.use(
+    startHealthReportPublisher(plan, peers, plan.balancer.timing.timeoutMs, peerPort),
+  );
   let sequence = 0;
   const onReport = (sites: readonly SiteHealth[]): void => {
     sequence += 1;

@@ -2,6 +2,7 @@
 // has at most one request in flight, and only the newest row waits behind it. A server that times out is retried with
 // the next row.
 import { BALANCER_ROUTES } from "../../../core/api/balancer.ts";
+import { withPlanIdentity } from "../../../core/api/plan-identity.ts";
 import type { ReachabilityRow } from "../../../core/routing/health.ts";
 import { PORTS, type RoutingPlan } from "../../../core/plan/plan.ts";
 import { requestComponent } from "../../../platform/protocols/http/client.ts";
@@ -24,6 +25,7 @@ export interface HealthReportPublisher extends AsyncDisposable {
 }
 
 export function startHealthReportPublisher(
+  plan: RoutingPlan,
   servers: readonly DnsServerAddress[],
   timeoutMs: number,
   port: number = PORTS.balancer,
@@ -41,7 +43,11 @@ export function startHealthReportPublisher(
   const post = ({ address }: DnsServerAddress, row: ReachabilityRow): Promise<string> => {
     const signal = AbortSignal.any([stopped.signal, AbortSignal.timeout(timeoutMs)]);
     const url = componentUrl(address, port) + BALANCER_ROUTES.rows.path;
-    return requestComponent(url, { ...jsonPost(JSON.stringify(row)), agent, signal }).then(
+    return requestComponent(url, {
+      ...jsonPost(JSON.stringify(withPlanIdentity(plan, row))),
+      agent,
+      signal,
+    }).then(
       ({ status }) => (status === 204 ? "" : `HTTP ${status}`),
       (cause: Error) => cause.message,
     );

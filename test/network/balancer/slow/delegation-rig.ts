@@ -76,6 +76,7 @@ for (const { name: site } of sites) {
 let primary = { site: "paris", epoch: 1 };
 let sequence = 0;
 const publisher = startHealthReportPublisher(
+  plan,
   sites.map(({ name, address }) => ({ site: name, address })),
   LIMIT_MS,
 );
