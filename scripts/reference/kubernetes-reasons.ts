@@ -77,6 +77,10 @@ const PERMITTED: ConditionReasons = {
     ["Unrestricted", "Self-service is not installed, so the plan needs no permission"],
     ["NotPermitted", "The message names the settings, and the command that an administrator must run"],
     [
+      "DuplicatePlan",
+      "Without a workload or certificates: an older plan in another namespace has the same name, host name and a site address",
+    ],
+    [
       "RecheckFailed",
       "This version of the plan was permitted, but the API server fails or refuses a request of the check",
     ],

@@ -19,6 +19,7 @@ import type { PlanMemory, ReconcileContext } from "./plan-turn.ts";
 import { newPlanMemory, queryWorkloadStatus, reachSites, reconcilePlan } from "./reconcile.ts";
 import { startBudgetOpener } from "./site/drains/budget-opener.ts";
 import { startSiteObjectCache } from "./site/object-cache.ts";
+import { refusingDuplicates } from "./balancer-only/duplicate-plan.ts";
 import { invalidPlanCondition } from "./site/admission.ts";
 import { type OrphanCollector, startOrphanCollector } from "./teams/orphans.ts";
 import { permissionCheck } from "./teams/permission-check.ts";
@@ -143,7 +144,9 @@ export async function runOperator(given: OperatorOptions, signal: AbortSignal): 
     onChange: planChanged,
   });
   const nodes = nodesByAddress(api, clock);
-  const checkPermission = permissionCheck(api, clock, options);
+  const checkPermission = refusingDuplicates(permissionCheck(api, clock, options), () =>
+    plans.objects.values(),
+  );
   await using trafficController = startTrafficController({
     ...options,
     permitted: checkPermission,

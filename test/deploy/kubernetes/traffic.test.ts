@@ -280,3 +280,44 @@ test("applications are not ready while no cluster serves one of their names", as
   const { message } = await waitForCondition(admin, "ledger", "ApplicationsReady", "NameNotServed");
   assert.ok(message.includes(`advertises ${hostnameInZone("cart")},`), message);
 });
+
+test("a balancer's plan that is applied in a second namespace sends no offers until it has its own addresses", async () => {
+  await using cluster = await startCluster();
+  const { admin } = cluster;
+  const apply = (namespace: string, network: string) =>
+    applyObject(admin, {
+      apiVersion: "outlast.dev/v1alpha1",
+      kind: "RecoveryPlan",
+      metadata: { name: "web", namespace },
+      spec: {
+        sites: ["paris", "london"].map((name, index) => ({
+          name,
+          region: name,
+          address: `${network}.${index + 1}`,
+        })),
+        balancer: {
+          hostname: "www.shop.test",
+          port: 80,
+          policy: { primarySecondary: ["paris", "london"] },
+          targets: { paris: ["127.0.3.1"], london: ["127.0.3.2"] },
+          health: { http: {} },
+        },
+      },
+    });
+  await apply("production", "127.0.1");
+  await apply("shop", "127.0.1");
+  const senders = new Set<string>();
+  await using _operator = startOperator(cluster.connection, {
+    site: "paris",
+    allow: ["balancer", "load-balancer"],
+    async sendOffer(_plan, _site, _offer, _signal, key) {
+      senders.add(key);
+      return null;
+    },
+  });
+  await until("the original sends an offer", 20_000, () => senders.has("production/web"));
+  assert.match((await waitForCondition(admin, "web", "Ready", "DuplicatePlan")).message, /production/);
+  assert.deepEqual([...senders], ["production/web"]);
+  await apply("shop", "127.0.2");
+  await until("the copy sends an offer", 20_000, () => senders.has("shop/web"));
+});
