@@ -16,23 +16,26 @@ function unprotectedPlan(resource: KubernetesObject): RoutingPlan | null {
 const creationOrder = ({ metadata }: KubernetesObject): string =>
   `${metadata.creationTimestamp} ${metadata.namespace}`;
 
-function isCopyOf(resource: KubernetesObject, other: KubernetesObject): boolean {
-  if (other.metadata.name !== resource.metadata.name || creationOrder(other) >= creationOrder(resource))
-    return false;
-  const [copy, original] = [unprotectedPlan(resource), unprotectedPlan(other)];
-  return (
-    copy !== null &&
-    copy.balancer.hostname === original?.balancer.hostname &&
-    copy.sites.some(({ address }) => original.sites.some((site) => site.address === address))
-  );
+function originalsOf(resource: KubernetesObject, plans: Iterable<KubernetesObject>): KubernetesObject[] {
+  const copy = unprotectedPlan(resource);
+  if (copy === null) return [];
+  return [...plans].filter((other) => {
+    if (other.metadata.name !== resource.metadata.name || creationOrder(other) >= creationOrder(resource))
+      return false;
+    const original = unprotectedPlan(other);
+    return (
+      copy.balancer.hostname === original?.balancer.hostname &&
+      copy.sites.some(({ address }) => original.sites.some((site) => site.address === address))
+    );
+  });
 }
 
 /** The oldest permitted plan keeps running. */
 export const refusingDuplicates =
   (check: PermissionCheck, plans: () => Iterable<KubernetesObject>): PermissionCheck =>
   async (resource, signal, further) => {
-    for (const other of plans())
-      if (isCopyOf(resource, other) && (await check(other, signal)).status !== "False")
+    for (const other of originalsOf(resource, plans()))
+      if ((await check(other, signal)).status !== "False")
         return falseCondition(
           "DuplicatePlan",
           `an older plan in the namespace ${other.metadata.namespace} has the same name and host name, and shares a site address: delete one of them, or give each its own addresses`,
