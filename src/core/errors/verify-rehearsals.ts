@@ -23,7 +23,7 @@ export const VERIFY_REHEARSALS_ERRORS = {
   LIVE_DATA_EXPOSED: {
     exitCodes: [5],
     meaning:
-      "The paths that a rehearsal takes from the host contain files that look like production's data. The checks may have passed only because of them.",
+      "The paths that a rehearsal takes from the host contain files that are not declared replaceable, or that look like production's data. The checks may have passed only because of them.",
     remedy:
       "Restore such a directory from a backup with spec.directories, hide it with spec.emptyDirectories, or list it in spec.replaceablePaths if you can recreate it.",
   },

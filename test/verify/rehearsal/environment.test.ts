@@ -122,7 +122,12 @@ test("the environment reaches no socket, process, variable or credential of the 
   ];
   const env = { HOST_ONLY_VARIABLE: "1" };
   const { code, all, status } = await rig.rehearse(
-    { ...base, paths: [application, join(rig.root, "current"), rig.passwordFile], checks },
+    {
+      ...base,
+      paths: [application, join(rig.root, "current"), rig.passwordFile],
+      replaceablePaths: [application],
+      checks,
+    },
     env,
   );
   assert.equal(code, 0, all);

@@ -1,6 +1,6 @@
 // Checks that a rehearsal cannot pass because of data that only the host has.
 import assert from "node:assert/strict";
-import { chmod, mkdir, writeFile } from "node:fs/promises";
+import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { outlastCommand, runCommand } from "../../../src/platform/runtime/process.ts";
@@ -29,43 +29,26 @@ const listing = (directory: string) => ({
   checks: [{ name: "list", command: `find ${directory} -type f -printf '%P\\n' | sort | xargs`, show: true }],
 });
 
-test("data that was copied together with the programs does not exist in the environment, and stays on the host", async () => {
-  const shop = await writeTree("boutique-é", [
-    "manage.py",
-    "orders.json",
-    "documents/a\n'$(b).pdf",
-    "static/logo.png",
-  ]);
-  await writeFile(Buffer.concat([Buffer.from(`${shop}/documents/caf`), Buffer.of(0xe9)]), "Latin-1");
-  const digest = await rig.digest(shop);
-  const { status, page, stderr } = await rig.rehearse({
-    ...listing(shop),
-    paths: [shop],
-    replaceablePaths: [`${shop}/static`],
-  });
-  assert.equal(status?.checks[0]?.output?.trim(), "manage.py static/logo.png", stderr);
-  assert.deepEqual(
-    status.hiddenPaths.filter(({ path }) => path.startsWith(shop)),
-    [
-      { path: `${shop}/documents`, files: 2 },
-      { path: `${shop}/orders.json`, files: 1 },
-    ],
-  );
-  assert.ok(page.includes(`${shop}/documents (2 files)`));
-  assert.equal(status.outcome, "passed");
-  assert.ok(
-    status.limitations[1]?.startsWith(`Changed on the host since the backup: ${shop}/manage.py (1 file).`),
-  );
-  assert.match(status.limitations.at(-1) ?? "", /^Hidden files: .*may have passed because they were absent/);
-  for (const limitation of status.limitations) assert.ok(page.includes(limitation), limitation);
-  assert.equal(await rig.digest(shop), digest);
+test("data that is named like a program does not pass a rehearsal until it is declared", async () => {
+  const wiki = await writeTree("wiki", ["index.php", "conf/users.php"]);
+  const spec = { ...listing(wiki), paths: [wiki] };
+  const { code, status } = await rig.rehearse({ ...spec, replaceablePaths: [`${wiki}/index.php`] });
+  assert.equal(code, 5);
+  assert.ok(status.problems[0]?.cause.endsWith(`: ${wiki}/conf (1 file)`));
+
+  const declared = await rig.rehearse({ ...spec, replaceablePaths: [wiki] });
+  assert.equal(declared.code, 0, declared.stderr);
+  assert.match(declared.status.limitations[1] ?? "", /^Changed on the host since the backup: .*wiki\/conf/);
+  for (const limitation of declared.status.limitations)
+    assert.ok(declared.page.includes(limitation), limitation);
 });
 
-test("data below /usr is hidden, and installed software is not", async () => {
-  const software = ["nginx/bin/run.sh", "share/app/words.txt", "www/index.php"];
-  const data = ["nginx/html/a.pdf", "share/app/spool/b.pdf", "share/app/uploads/c.pdf", "www/d.pdf"];
+test("files below /usr that belong to no package are hidden, and installed software is not", async () => {
+  const software = ["lib/libshop.so.1", "nginx/bin/run.sh"];
+  const data = ["nginx/html/a\n'$(b).pdf", "share/app/a/b/c/d/é.yaml", "www/conf/users.php"];
   const local = await writeTree("local", [...software, ...data]);
-  await chmod(join(local, "share/app/spool"), 0o777);
+  await writeFile(Buffer.concat([Buffer.from(`${local}/www/caf`), Buffer.of(0xe9)]), "Latin-1");
+  const digest = await rig.digest(local);
   const file = await rig.writeRehearsal(listing("/usr/local"));
   const withLocal = ["sh", "-c", 'mount --bind "$0" /usr/local && exec "$@"', local];
   const { code, stdout, stderr } = await runCommand(
@@ -81,11 +64,14 @@ test("data below /usr is hidden, and installed software is not", async () => {
   );
   assert.equal(code, 0, stderr);
   assert.equal((JSON.parse(stdout) as RehearsalResult).status.checks[0]?.output?.trim(), software.join(" "));
+  assert.equal(await rig.digest(local), digest);
 });
 
-test("a check cannot pass because its input was hidden", async () => {
+test("a check that computes the name of its input gets that input", async () => {
   const directory = await writeTree("checked", ["app.py", "expected.txt"]);
-  const checks = [{ name: "all files are there", command: `cat ${directory}/expected.txt | xargs -r ls` }];
+  const checks = [
+    { name: "all files are there", command: "cat $(echo txt.detcepxe | rev) | xargs -r ls", directory },
+  ];
   const { status } = await rig.rehearse({ ...listing(directory), checks, paths: [directory] });
   assert.deepEqual(
     status.problems.map(({ code }) => code),
@@ -93,51 +79,20 @@ test("a check cannot pass because its input was hidden", async () => {
   );
 });
 
-test("the input of a check's script is reported instead of hidden, and the application's assets are not", async ({
+test("uploads in a replaceable directory of programs need a declaration of their own, and packaged files none", async ({
   signal,
 }) => {
-  const directory = await writeTree("scripted", [
-    "qa/verify.sh",
-    "qa/lists/ids.csv",
-    "shop/app.py",
-    "shop/static/admin/logo.png",
-  ]);
-  async function isReported(script: string, environment = {}): Promise<boolean> {
-    await writeFile(join(directory, "qa/verify.sh"), script);
-    const checks = [{ name: "verify", command: "sh qa/verify.sh", directory }];
-    const file = await rig.writeRehearsal({ ...listing(directory), checks, environment, paths: [directory] });
-    const { problems } = await searchHostData(await loadRehearsal(file), [], signal);
-    for (const { cause } of problems) assert.ok(cause.endsWith(`: ${directory}/qa/lists (1 file)`), cause);
-    return problems.length > 0;
-  }
-  for (const script of [
-    'cat "$LISTS/ids.csv" | xargs -r ls',
-    'for list in "$(dirname "$0")"/lists/*.csv; do :; done',
-    `find ${directory}/qa/lists/ -type f`,
-  ])
-    assert.equal(await isReported(script), true, script);
-  assert.equal(await isReported('cat "$LIST"', { LIST: "qa/lists/ids.csv" }), true);
-  const ordinary = `# See ids.csv\ncd ${directory}/shop; psql shop; curl $BASE/admin/ http://localhost/static/admin/logo.png`;
-  assert.equal(await isReported(ordinary), false);
-});
-
-test("a script that is too long to search is reported if a hidden file could be its input", async ({
-  signal,
-}) => {
-  const directory = await writeTree("long", ["qa/verify.sh", "qa/lists/ids.csv"]);
-  async function causesWith(script: string, more = {}): Promise<string> {
-    await writeFile(join(directory, "qa/verify.sh"), script);
-    const checks = [{ name: "verify", command: "sh qa/verify.sh", directory }];
-    const file = await rig.writeRehearsal({ ...listing(directory), checks, paths: [directory], ...more });
+  const shop = await writeTree("shop", ["app.py", "media/a.png"]);
+  async function causesWith(...replaceablePaths: string[]): Promise<string> {
+    const file = await rig.writeRehearsal({
+      ...listing(shop),
+      paths: [shop, "/usr/bin/env"],
+      replaceablePaths,
+    });
     const { problems } = await searchHostData(await loadRehearsal(file), [], signal);
     return problems.map(({ cause }) => cause).join("\n");
   }
-  const manyLines = "true\n".repeat(20_000);
-  const manyPaths = Array.from({ length: 600 }, (_, index) => `ls ${index}.txt\n`).join("");
-  for (const start of [manyLines, manyPaths]) {
-    const script = `${start}cat lists/ids.csv`;
-    assert.match(await causesWith(script), /qa\/verify\.sh is too long .*qa\/lists \(1 file\)/);
-    assert.equal(await causesWith(script, { replaceablePaths: [join(directory, "qa/lists")] }), "");
-  }
-  assert.equal(await causesWith(`\u007fELF\0${manyLines}`), "");
+  assert.match(await causesWith(shop), /look like data: .*shop\/media \(1 file\)$/);
+  assert.equal(await causesWith(shop, `${shop}/media`), "");
+  assert.equal(await causesWith(`${shop}/**`), "");
 });

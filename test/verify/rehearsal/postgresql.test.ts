@@ -80,6 +80,7 @@ test("the application's unchanged URL leads to the copy, and nothing reaches the
   const { code, all, status, page } = await rig.rehearse({
     databases: [{ name: "shop", from: rig.repository, hosts: ["db.example.com", "10.20.0.5"] }],
     paths: [socketDirectory],
+    replaceablePaths: [socketDirectory],
     services: [
       {
         name: "migrate",

@@ -42,18 +42,23 @@ const SETUP_PATH = "/usr/sbin:/usr/bin:/sbin:/bin";
  * In the upper layer, a character device 0:0 hides the file below it (Linux, filesystems/overlayfs.rst). One device can have many links.
  * Its directories belong to this user and decide the permissions, so they are writable only if the host's are.
  */
-const LINK_WHITEOUTS = `use POSIX qw(access W_OK); chomp; my $path = $_;
-while ($path =~ m{/}g) {
-  my $parent = substr($path, 0, pos $path);
-  -d "upper/$parent" or mkdir "upper/$parent", access("lower/$parent", W_OK) ? 0755 : 0555;
-}
-link "whiteout", "upper/$path" or die "a file cannot be hidden: $!\\n"`;
+const LINK_WHITEOUTS = `const bytes = (path) => Buffer.from(path, "latin1");
+const modeOf = (path) => { try { fs.accessSync(bytes(path), fs.constants.W_OK); return 0o755; } catch { return 0o555; } };
+const made = new Set();
+for (const file of fs.readFileSync(0, "latin1").split("\\0").slice(0, -1)) {
+  for (const { index } of file.matchAll("/")) {
+    const parent = file.slice(0, index);
+    if (!made.has(parent)) fs.mkdirSync(bytes("upper/" + parent), modeOf("lower/" + parent));
+    made.add(parent);
+  }
+  fs.linkSync("whiteout", bytes("upper/" + file));
+}`;
 
 /** The lower layer is bound to a numbered directory first, because a path in an overlay's options cannot contain every character. */
 const MOUNT_OVERLAY = `overlay() {
   mkdir "$1" "$1/lower" "$1/upper" "$1/work" "$1/merged"
   mount --bind "$2" "$1/lower"
-  [ -z "$3" ] || (cd "$1" && mknod whiteout c 0 0 && perl -0ne ${shellQuote(LINK_WHITEOUTS)} <"$3")
+  [ -z "$3" ] || (cd "$1" && mknod whiteout c 0 0 && ${shellQuote(process.execPath)} -e ${shellQuote(LINK_WHITEOUTS)} <"$3")
   mount -t overlay -o "userxattr,lowerdir=$1/lower,upperdir=$1/upper,workdir=$1/work" overlay "$1/merged" ||
     { echo "$2 cannot be the lower layer of an overlay" >&2; exit 1; }
 }`;

@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { classifyPaths } from "./classify.ts";
+import { classifyPaths, type HostEntry } from "./classify.ts";
+
+const KINDS: Record<string, HostEntry["kind"]> = { "/": "directory", "*": "command" };
 
 /** Each entry is "PATH MINUTES", with "/" after a directory and "*" after an executable. */
-const classify = (root: string, ...entries: string[]) =>
+const classify = (root: string, replaceable: string[], entries: string[]) =>
   classifyPaths(
     entries.map((entry) => {
       const [name = "", minutes] = entry.split(" ");
@@ -11,13 +13,14 @@ const classify = (root: string, ...entries: string[]) =>
         root,
         path: `${root}/${name.replace(/[*/]$/, "")}`,
         ctimeMs: Number(minutes) * 60_000,
-        isDirectory: name.endsWith("/"),
-        isCommand: name.endsWith("*"),
+        kind: KINDS[name.slice(-1)] ?? "file",
+        isPackaged: false,
       };
     }),
+    replaceable,
   );
 const liveIn = (root: string, ...entries: string[]) =>
-  classify(root, ...entries).live.map(([path, files]) => [path, files.length]);
+  classify(root, [root], entries).live.map(([path, files]) => [path, files.length]);
 
 test("uploads are live data whether they are older or newer than the last deployment, and its assets are not", () => {
   const deployed = ["manage.py 100", "static/logo.png 100.9", "shop/views.py 5000", "static/new.png 5001"];
@@ -53,46 +56,38 @@ test("configuration, templates and logs may change at any time", () => {
 
 test("a binary or a directory of packages marks a deployment", () => {
   assert.deepEqual(liveIn("/opt/app", "server* 10", "README 10", "node_modules/ 90", "a.json 90"), []);
-  assert.deepEqual(liveIn("/mnt/share", "scans/a.pdf 10"), [["/mnt/share/scans", 1]]);
 });
 
-test("of the files that were copied with the programs, those that may be data are hidden", () => {
-  const needed = [
-    "manage.py",
-    "package.json",
+test("an undeclared file is reported whatever its name and age", () => {
+  for (const name of ["conf/users.php", ".env", "app.log", "run*", "cache/", "node_modules/", "lib2/a.py"]) {
+    const { undeclared } = classify("/app", ["/app/lib"], ["lib/a.py 1", `${name} 1`]);
+    assert.deepEqual(
+      undeclared.map(([path]) => path),
+      [`/app/${name.split(/[*/]/)[0]}`],
+    );
+  }
+});
+
+test("uploads and databases are live data even if they changed together with the programs, unless they are declared themselves", () => {
+  const names = [
+    "app.py",
     "attachments/models.py",
-    "templates/attachments/list.html",
-    "config/routes.xml",
-    "jdk/bin/",
-    "venv/bin/activate",
-    "jdk/lib/modules",
-  ];
-  const data = [
-    "data/vendor/a.csv",
-    "kafka/00000000.log",
-    "orders.json",
-    "share/a.pdf",
     "static/media/logo.svg",
-    "templates/a.docx",
+    "media/a.png",
+    "scans/a.pdf",
+    "tmp/app.sqlite3",
+    "tmp/scratch",
   ];
-  const { live, hidden } = classify("/app", ...[...needed, ...data].map((name) => `${name} 7`));
-  assert.deepEqual(live, []);
+  const files = names.map((name) => `${name} 7`);
+  const data = ["/app/media", "/app/scans", "/app/tmp"];
   assert.deepEqual(
-    hidden.flatMap(([, files]) => files.map(({ path }) => path.slice("/app/".length))).sort(),
-    data,
+    liveIn("/app", ...files),
+    data.map((path) => [path, 1]),
   );
+  assert.deepEqual(classify("/app", ["/app", ...data], files).live, []);
 });
 
-test("uploads and databases are live data even if they changed together with the programs", () => {
-  const files = ["app.py", "data/logo.png", "data/media/film.ts", "tmp/app.sqlite3", "tmp/scratch"];
-  const { live, hidden } = classify("/app", ...files.map((name) => `${name} 7`));
-  assert.deepEqual(
-    [live, hidden].map((groups) => groups.map(([path]) => path)),
-    [["/app/data/media", "/app/tmp"], ["/app/data/logo.png"]],
-  );
-});
-
-test("pages and accounts in a data directory are live data in any format, unless they came with the programs", () => {
+test("pages and accounts in a data directory are live data in any format", () => {
   const stored = ["data/pages/start.html", "data/pages/about.php", "user/data/orders.yaml"];
   const others = ["data/.htaccess", "data/config.yaml", "conf/local.php", "src/data/menu.yaml"];
   assert.deepEqual(
@@ -107,8 +102,4 @@ test("pages and accounts in a data directory are live data in any format, unless
       ["/srv/wiki/user/data", 1],
     ],
   );
-  assert.deepEqual(classify("/srv/wiki", "index.php 1", ...stored.map((name) => `${name} 1`)), {
-    live: [],
-    hidden: [],
-  });
 });

@@ -6,7 +6,7 @@ import type { RehearsalSpec } from "../spec.ts";
 
 export interface HostFileSummary {
   readonly hiddenPaths: readonly FileCount[];
-  /** When each file in `paths` that counts as a program or configuration last changed. */
+  /** When each file in `paths` that is declared replaceable last changed. */
   readonly visiblePaths: readonly { readonly path: string; readonly ctimesMs: readonly number[] }[];
 }
 
@@ -23,24 +23,27 @@ function changedSinceBackup(
     .filter(({ files }) => files > 0);
 }
 
+export const runsCommands = ({ services, checks }: RehearsalSpec): boolean =>
+  services.length > 0 || checks.some(({ probe }) => probe.kind === "command");
+
 export function hostFileLimitations(
-  { paths, replaceablePaths, services, checks }: RehearsalSpec,
+  spec: RehearsalSpec,
   files: HostFileSummary,
   sources: readonly Pick<SourceResult, "dataTime">[],
 ): string[] {
-  const runsCommands = services.length > 0 || checks.some(({ probe }) => probe.kind === "command");
+  const { paths, replaceablePaths } = spec;
   const statement = (title: string, list: string, meaning: string) =>
     list === "" ? [] : [`${title}: ${list}. ${meaning}`];
   return [
     ...statement(
       "Not from a backup",
-      [...paths, ...(runsCommands ? ["/usr"] : [])].join(", "),
-      "Their recovery was not tested, and the checks could read any data in them that is named like a program or configuration.",
+      [...paths, ...(runsCommands(spec) ? ["/usr"] : [])].join(", "),
+      "Their recovery was not tested.",
     ),
     ...statement(
       "Changed on the host since the backup",
       summariseFileCounts(changedSinceBackup(files, sources)),
-      "They were visible as programs or configuration. If the application writes them, they are data that no backup provided.",
+      "They are declared replaceable. If the application writes them, they are data that no backup provided.",
     ),
     ...statement(
       "Declared replaceable without a backup",
@@ -50,7 +53,7 @@ export function hostFileLimitations(
     ...statement(
       "Hidden files",
       summariseFileCounts(files.hiddenPaths),
-      "They may be data that no backup provided. A check that skips missing input may have passed because they were absent.",
+      "They belong to no package and are not in spec.paths, so the environment did not have them.",
     ),
   ];
 }

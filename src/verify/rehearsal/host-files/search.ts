@@ -1,33 +1,29 @@
-// Finds production's own data among the files that a rehearsal sees of this host. An application that can read its live uploads
+// Finds the files of this host that a rehearsal sees, and that no backup provides. An application that can read its live uploads
 // passes its checks, although no backup has them.
 import type { Stats } from "node:fs";
 import { access, constants, open, stat } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { type Problem, unverified } from "../../../core/problem.ts";
 import { formatCount } from "../../../core/text/quantities.ts";
-import { walkDirectoryTree } from "../../../engines/files/backup/walk.ts";
+import { type DirectoryTreeEntry, walkDirectoryTree } from "../../../engines/files/backup/walk.ts";
+import { readPackagedFiles } from "../../../platform/linux/packaged-files.ts";
 import { isBelow } from "../../../platform/linux/sandbox/host-paths.ts";
+import { programPaths } from "../../../platform/linux/sandbox/program-paths.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import { ifMissingOrForbidden } from "../../../platform/runtime/files/expected-errors.ts";
 import { realPathOf } from "../../../platform/runtime/files/real-path.ts";
 import { summariseFileCounts } from "../report/wording.ts";
 import type { FileCount } from "../result.ts";
-import type { CommandSpec, RehearsalSpec } from "../spec.ts";
-import { findCheckInputs } from "./check-inputs.ts";
-import {
-  classifyPaths,
-  classifySystemFiles,
-  type FileGroups,
-  type HostEntry,
-  isProgram,
-  mayHoldData,
-  remainingFiles,
-} from "./classify.ts";
-import type { HostFileSummary } from "./limitations.ts";
-import { systemDataDirectories } from "./system-directories.ts";
+import type { RehearsalSpec } from "../spec.ts";
+import { classifyPaths, type FileGroups, groupFiles, type HostEntry, mayHoldData } from "./classify.ts";
+import { type HostFileSummary, runsCommands } from "./limitations.ts";
+import { findUnpackagedFiles } from "./system-files.ts";
 
 const ENTRIES_MAX = 500_000;
-const LOCAL_COMMAND = /^\/usr\/local\/s?bin\//;
+/** The user must act on each of them, so more are named than in a summary. */
+const NAMED_MAX = 50;
+/** Ends a replaceable path that is not searched. */
+const EVERYTHING = "/**";
 const ANY_EXECUTE_BIT = 0o111;
 
 export interface HostData extends HostFileSummary {
@@ -38,90 +34,71 @@ export interface HostData extends HostFileSummary {
 
 const NO_HOST_DATA: HostData = { problems: [], hiddenFiles: [], hiddenPaths: [], visiblePaths: [] };
 
-interface FoundEntry extends HostEntry {
-  /** Only if the name is not valid UTF-8. */
-  readonly pathBytes: Buffer | null;
-}
-
 const isPermitted = (path: Buffer, mode: number): Promise<boolean> =>
   access(path, mode).then(() => true, ifMissingOrForbidden(false));
 
-/** Returns none for what cannot hold data. On some network file systems, every file has its execute bits set. */
-async function entriesFor(root: string, bytes: Buffer, stats: Stats): Promise<FoundEntry[]> {
-  const isDirectory = stats.isDirectory();
-  if (!isDirectory && (!stats.isFile() || stats.size === 0)) return [];
-  const path = bytes.toString();
-  if (
-    isDirectory &&
-    !(await isPermitted(bytes, constants.R_OK)) &&
-    (await isPermitted(bytes, constants.X_OK))
-  )
-    throw new RangeError(`${path} can be entered, but not listed`);
-  const mayBeCommand = stats.isFile() && (stats.mode & ANY_EXECUTE_BIT) !== 0;
-  await using file = mayBeCommand ? await open(bytes, "r").catch(ifMissingOrForbidden(null)) : null;
+/** On some network file systems, every file has its execute bits set. */
+async function fileKind(path: Buffer, { size, mode }: Stats): Promise<HostEntry["kind"]> {
+  if (size === 0) return "empty-file";
+  if ((mode & ANY_EXECUTE_BIT) === 0) return "file";
+  await using file = await open(path, "r").catch(ifMissingOrForbidden(null));
   const head = (await file?.read(Buffer.alloc(4), 0, 4, 0))?.buffer.toString("latin1") ?? "";
-  const isCommand = head === "\u007fELF" || head.startsWith("#!");
-  return [
-    {
-      root,
-      path,
-      ctimeMs: stats.ctimeMs,
-      isDirectory,
-      isCommand,
-      pathBytes: path.includes("\ufffd") ? bytes : null,
-    },
-  ];
+  return head === "\u007fELF" || head.startsWith("#!") ? "command" : "file";
 }
 
 async function listEntries(
   paths: readonly string[],
   excluded: readonly string[],
+  packaged: ReadonlySet<string>,
   signal: AbortSignal,
-): Promise<FoundEntry[]> {
+): Promise<HostEntry[]> {
   const isExcluded = (path: string) => excluded.some((each) => each === path || isBelow(each, path));
-  const entries: FoundEntry[] = [];
-  for (const root of paths.filter(
-    (path) => !isExcluded(path) && !paths.some((each) => isBelow(each, path)),
-  )) {
-    const rootStats = await stat(root);
-    entries.push(...(await entriesFor(root, Buffer.from(root), rootStats)));
+  const entries: HostEntry[] = [];
+  async function add(root: string, { name, path: bytes, stats }: DirectoryTreeEntry): Promise<void> {
+    signal.throwIfAborted();
+    if (entries.length > ENTRIES_MAX)
+      throw new RangeError(`they have more than ${formatCount(ENTRIES_MAX)} files, the last in ${root}`);
+    const path = join(root, name);
+    if (isExcluded(path)) return;
+    const entry = { root, path, ctimeMs: stats.ctimeMs };
+    if (stats.isFile())
+      entries.push({ ...entry, kind: await fileKind(bytes, stats), isPackaged: packaged.has(path) });
+    if (!stats.isDirectory()) return;
+    if (!mayHoldData(root, name)) entries.push({ ...entry, kind: "directory", isPackaged: false });
+    else if (!(await isPermitted(bytes, constants.R_OK)) && (await isPermitted(bytes, constants.X_OK)))
+      throw new RangeError(`${path} can be entered, but not listed`);
+  }
+  for (const root of paths.filter((path) => !paths.some((each) => isBelow(each, path)))) {
+    const stats = await stat(root);
+    await add(root, { name: "", path: Buffer.from(root), stats });
     const enters = (name: string) => !isExcluded(join(root, name)) && mayHoldData(root, name);
-    if (!rootStats.isDirectory() || !enters("")) continue;
+    if (!stats.isDirectory() || !enters("")) continue;
     const options = { withDirectories: true, enters, skipsForbidden: true };
-    for await (const { name, path, stats } of walkDirectoryTree(root, options)) {
-      signal.throwIfAborted();
-      if (entries.length > ENTRIES_MAX)
-        throw new RangeError(`they have more than ${formatCount(ENTRIES_MAX)} entries, the last in ${root}`);
-      if (!isExcluded(join(root, name))) entries.push(...(await entriesFor(root, path, stats)));
-    }
+    for await (const entry of walkDirectoryTree(root, options)) await add(root, entry);
   }
   return entries;
 }
 
-const liveDataProblem = (cause: string): Problem => ({
-  ...unverified(
-    "LIVE_DATA_EXPOSED",
-    cause,
-    "restore such a directory from a backup with spec.directories, hide it with spec.emptyDirectories, or list it in spec.replaceablePaths if you can recreate it after a disaster",
-  ),
+const liveDataProblem = (cause: string, remedy: string): Problem => ({
+  ...unverified("LIVE_DATA_EXPOSED", cause, remedy),
   location: "spec.paths",
 });
 
-const countsOf = (groups: FileGroups<FoundEntry>): FileCount[] =>
+const countsOf = (groups: FileGroups<unknown>): FileCount[] =>
   groups.map(([path, { length }]) => ({ path, files: length }));
+
+const problemsAbout = (groups: FileGroups, cause: string, declaration: string): Problem[] =>
+  groups.length === 0
+    ? []
+    : [
+        liveDataProblem(
+          `${cause}: ${summariseFileCounts(countsOf(groups), NAMED_MAX)}`,
+          `restore data from a backup with spec.directories, or hide it with spec.emptyDirectories; list what you can recreate without this host in spec.replaceablePaths${declaration}`,
+        ),
+      ];
 
 const realPaths = async (paths: readonly string[]): Promise<string[]> => [
   ...new Set(await Promise.all(paths.map(realPathOf))),
-];
-
-const checkCommandsOf = ({ services, checks }: RehearsalSpec): CommandSpec[] =>
-  [...services.map(({ ready }) => ready), ...checks.map(({ probe }) => probe)].flatMap((probe) =>
-    probe.kind === "command" ? [probe.command] : [],
-  );
-
-const commandsOf = (spec: RehearsalSpec): CommandSpec[] => [
-  ...spec.services.map(({ command }) => command),
-  ...checkCommandsOf(spec),
 ];
 
 async function search(
@@ -129,46 +106,34 @@ async function search(
   excluded: readonly string[],
   signal: AbortSignal,
 ): Promise<HostData> {
-  const commands = commandsOf(spec);
-  const entries = await listEntries(await realPaths(spec.paths), excluded, signal);
-  const programs = new Set(
-    entries.filter((each) => !each.isDirectory && isProgram(each)).map(({ path }) => path),
+  const paths = await realPaths(spec.paths);
+  const packaged = excluded.includes("/usr") ? new Set<string>() : await readPackagedFiles(signal);
+  const { undeclared, live, accepted } = classifyPaths(
+    await listEntries(paths, excluded, packaged, signal),
+    await realPaths(spec.replaceablePaths),
   );
-  const inputs = await findCheckInputs(
-    checkCommandsOf(spec),
-    (path) => programs.has(path) || LOCAL_COMMAND.test(path),
-  );
-  const own = classifyPaths(entries, commands.flatMap(({ argv }) => argv).join(" "), inputs);
-  const systemEntries = await listEntries(
-    await systemDataDirectories(commands, signal),
-    [
-      ...excluded,
-      ...[...own.live, ...own.hidden].map(([path]) => path).filter((path) => isBelow("/usr", path)),
-    ],
-    signal,
-  );
-  const system = classifySystemFiles(systemEntries, inputs);
-  const live = [...own.live, ...system.live];
-  const hidden = [...own.hidden, ...system.hidden];
-  const causes: string[] = [];
-  if (live.length > 0)
-    causes.push(
-      `the application could read files of this host that look like its data or that a check names, and that no backup provided: ${summariseFileCounts(countsOf(live))}`,
-    );
-  if (hidden.length > 0 && inputs.truncated.length > 0)
-    causes.push(
-      `${inputs.truncated[0]} is too long to be searched for its inputs, so it may pass only because these files are hidden: ${summariseFileCounts(countsOf(hidden))}`,
-    );
+  const hiddenFiles = await findUnpackagedFiles(packaged, new Set([...excluded, ...paths]), signal);
   return {
-    problems: causes.map(liveDataProblem),
-    hiddenFiles: hidden.flatMap(([, files]) =>
-      files.map(({ path, pathBytes }) => pathBytes ?? Buffer.from(path)),
+    problems: [
+      ...problemsAbout(
+        undeclared,
+        "the application could read files of this host that no backup provided, and that are not declared replaceable",
+        "",
+      ),
+      ...problemsAbout(
+        live,
+        "a directory of programs that is declared replaceable also has files that look like data",
+        `, as FILE or DIRECTORY${EVERYTHING}`,
+      ),
+    ],
+    hiddenFiles,
+    hiddenPaths: countsOf(
+      groupFiles(
+        hiddenFiles.map((path) => ({ root: "/usr", path: path.toString() })),
+        3,
+      ),
     ),
-    hiddenPaths: countsOf(hidden),
-    visiblePaths: remainingFiles(entries, [...live, ...hidden]).map(([path, files]) => ({
-      path,
-      ctimesMs: files.map(({ ctimeMs }) => ctimeMs),
-    })),
+    visiblePaths: accepted.map(([path, files]) => ({ path, ctimesMs: files.map(({ ctimeMs }) => ctimeMs) })),
   };
 }
 
@@ -178,7 +143,7 @@ export async function searchHostData(
   ownPaths: readonly string[],
   signal: AbortSignal,
 ): Promise<HostData> {
-  if (commandsOf(spec).length === 0) return NO_HOST_DATA;
+  if (!runsCommands(spec) && spec.paths.length === 0) return NO_HOST_DATA;
   const covered = spec.sources.flatMap(({ path, repository: { storage } }) => [
     ...(path === null ? [] : [path]),
     ...(storage.kind === "folder" ? [storage.path] : []),
@@ -187,11 +152,15 @@ export async function searchHostData(
     ...ownPaths,
     ...covered,
     ...spec.emptyDirectories,
-    ...spec.replaceablePaths,
+    ...(await programPaths([])),
+    ...spec.replaceablePaths.filter((path) => path.endsWith(EVERYTHING)).map(dirname),
   ]);
   return await search(spec, excluded, signal).catch((cause: unknown) => {
     signal.throwIfAborted();
-    const problem = liveDataProblem(`the paths could not be searched for live data: ${errorMessage(cause)}`);
+    const problem = liveDataProblem(
+      `the paths and /usr could not be searched for live data: ${errorMessage(cause)}`,
+      `if you can recreate everything in that directory, list it in spec.replaceablePaths as DIRECTORY${EVERYTHING}; a host without dpkg or rpm needs /usr${EVERYTHING}`,
+    );
     return { ...NO_HOST_DATA, problems: [problem] };
   });
 }

@@ -23,21 +23,21 @@ export const UNRESOLVED_MEANING =
   "Nothing in the rehearsal provides these names. Each may be a dependency that the recovery plan lacks.";
 export const LIMITATIONS_TITLE = "Limits of this result";
 export const HIDDEN_PATHS_REMEDY =
-  "If the application or a check needs hidden files, restore them with spec.directories, or list them in spec.replaceablePaths if you can recreate them.";
+  "If the application or a check needs hidden files, restore them with spec.directories, or list them in spec.paths and spec.replaceablePaths if you can recreate them.";
 
 const NAMED_MAX = 8;
 
 export const describeFileCount = ({ path, files }: FileCount): string =>
   `${path} (${formatPlural(files, "file")})`;
 
-export const summariseFileCounts = (counts: readonly FileCount[]): string =>
-  counts.slice(0, NAMED_MAX).map(describeFileCount).join(", ") +
-  (counts.length > NAMED_MAX ? ` and ${counts.length - NAMED_MAX} more` : "");
+export const summariseFileCounts = (counts: readonly FileCount[], namedMax = NAMED_MAX): string =>
+  counts.slice(0, namedMax).map(describeFileCount).join(", ") +
+  (counts.length > namedMax ? ` and ${counts.length - namedMax} more` : "");
 
 const DOUBTS: Readonly<Record<string, string>> = {
   REHEARSAL_BACKUP_STALE: "the backup is stale",
   DATA_AGE_UNKNOWN: "the age of its data is unknown",
-  LIVE_DATA_EXPOSED: "it could read live files that no backup provided",
+  LIVE_DATA_EXPOSED: "it could read files that no backup provided",
 };
 
 export function headline({ status: { outcome, rtoMs, services, problems } }: RehearsalResult): string {

@@ -20,6 +20,7 @@ spec:
     - { name: wiki, command: "mariadb -h c.example.com -u wiki -psecret wiki -e 'SELECT * FROM pages'" }
     - { name: production, command: "! psql -h /run/postgresql -p 5433 -l" }
   paths: [/run/postgresql]
+  replaceablePaths: [/run/postgresql]
 `;
 
 const SCRIPT = `cd /tmp && cat >rehearsal.yaml

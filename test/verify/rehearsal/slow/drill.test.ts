@@ -108,6 +108,7 @@ async function drillCommand(scenario: string, from: string, spec: object, args: 
   const file = await rig.writeRehearsal({
     databases: [{ name: "shop", from, hosts: ["db.example.com"] }],
     paths: [join(rig.root, "application.mjs"), packageFile("node_modules")],
+    replaceablePaths: [join(rig.root, "application.mjs"), packageFile("node_modules")],
     environment: { PGPASSWORD: POSTGRESQL_PASSWORD },
     ...spec,
   });
