@@ -140,13 +140,20 @@ async function drill(agents: RigAgents): Promise<unknown> {
   // promoted.
   await Promise.all(HOLDERS.map((site) => agents.lose(site)));
   await agents.comeBack("frankfurt");
-  await clock.sleep(5_000);
-  const waits = (await agents.status("frankfurt"))?.recovery?.fenceOpenFor ?? null;
+  await until("the agent has started", 60_000, () => agents.status("frankfurt"));
+  await clock.sleep(5_000); // more than twice as long as a failover takes
+  const waits = (await agents.status("frankfurt"))?.recovery?.fenceOpenFor;
   const failover = await agents.runCli("frankfurt", "failover", ...lost);
   logProgress(`alone: ${failover.code} ${failover.stdout} ${failover.stderr}`);
   const serves = (await agents.status("frankfurt"))?.recovery?.fenceOpenFor ?? null;
   await agents.comeBack("paris");
-  const blackStart = { waits, code: failover.code, serves, primary: await together(agents) };
+  const blackStart = {
+    waits,
+    code: failover.code,
+    stderr: failover.stderr,
+    serves,
+    primary: await together(agents),
+  };
   logProgress(`black start: ${JSON.stringify(blackStart)}`);
   return {
     began,

@@ -27,6 +27,7 @@ interface RigReport {
   readonly blackStart: {
     readonly waits: number | null;
     readonly code: number | null;
+    readonly stderr: string;
     readonly serves: number | null;
     readonly primary: string;
   };
@@ -77,8 +78,9 @@ describe("two sites without a witness", () => {
   });
 
   test("a primary that restarts alone serves once an operator confirms that the other site is down, and loses nothing", () => {
-    const { waits, code, serves, primary } = report.blackStart;
-    assert.deepEqual([waits, code, primary], [null, 0, "frankfurt"]);
+    const { waits, code, stderr, serves, primary } = report.blackStart;
+    assert.equal(code, 0, stderr);
+    assert.deepEqual([waits, primary], [null, "frankfurt"]);
     assert.notEqual(serves, null);
   });
 });
