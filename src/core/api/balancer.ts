@@ -125,6 +125,8 @@ export const balancerStatusSchema = z.object({
     .optional(),
   /** The host names that a DNS server answers with a site where the application is not ready. */
   unreadyApplications: z.array(z.string()).optional(),
+  /** The sites in whose name two processes send health reports or offers to this DNS server. */
+  duplicateSenders: z.array(z.string()).optional(),
   /** Plan key → a digest of the value with which the balancer runs. Absent on a balancer of an earlier release. */
   settings: z.record(z.string(), z.string()).optional(),
   /** Absent on a balancer of an earlier release, which ignores drains. */

@@ -32,6 +32,13 @@ export const PLAN_AND_BALANCER_ERRORS = {
     meaning: "A DNS server received a malformed health report from a gateway, and answered with HTTP 400.",
     remedy: "Check that the gateways and the sites run compatible releases of Outlast.",
   },
+  BALANCER_DUPLICATE_SENDER: {
+    exitCodes: [],
+    meaning:
+      "Two processes send health reports or applications to a DNS server in the name of one site, so the wrong one may decide the route.",
+    remedy:
+      "Stop the copy of the plan, or give it its own site addresses. Check that no two clusters or servers have the same site name.",
+  },
   BALANCER_PLAN_DIFFERS: {
     exitCodes: [4],
     meaning:

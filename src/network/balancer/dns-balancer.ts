@@ -31,6 +31,7 @@ import {
 import { routeStore } from "./routing/route-store.ts";
 import { listRoutedNames } from "./dns/list-names.ts";
 import { applicationProber } from "./health/application-prober.ts";
+import { trackDuplicateSenders } from "./duplicate-senders.ts";
 import { openOfferStore } from "./offer-store.ts";
 import { eligibleSites } from "./routing/policy.ts";
 import { startRouteTracker } from "./routing/route-tracker.ts";
@@ -207,7 +208,10 @@ export async function startDnsBalancer(options: DnsBalancerOptions): Promise<Dns
     if (isNewRoute) void routeTracker.save(0);
   };
 
+  const siteNames = plan.sites.map(({ name }) => name);
+  const [observers, operators] = [trackDuplicateSenders(siteNames), trackDuplicateSenders(siteNames)];
   const onHealthReport = (row: ReachabilityRow): boolean => {
+    if (row.observer !== undefined) observers.record(row.observer, row.startedAt, clock.nowMs());
     if (!reportStore.put(row, clock.nowMs())) return false;
     decide();
     return true;
@@ -259,6 +263,7 @@ export async function startDnsBalancer(options: DnsBalancerOptions): Promise<Dns
     onHealthReport,
     names: {
       onOffer: (offer) => {
+        operators.record(offer.site, offer.startedAt, clock.nowMs());
         const putResult = offers.put(offer);
         if (putResult !== "new") return putResult === "same";
         log.info(`${offer.site} advertises ${offer.applications.length} applications`);
@@ -299,6 +304,7 @@ export async function startDnsBalancer(options: DnsBalancerOptions): Promise<Dns
         applications: offer.applications.length,
       })),
       unreadyApplications: unreadyApplications(applications),
+      duplicateSenders: [...new Set([observers, operators].flatMap((each) => each.sites(clock.nowMs())))],
       drains: drains.status((drained) =>
         clientsRoutedTo(drained, routeTracker.current(), { readers, applications }),
       ),

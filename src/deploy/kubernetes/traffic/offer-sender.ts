@@ -47,6 +47,8 @@ interface PlanOffer {
   readonly plan: RoutingPlan;
   readonly site: string;
   readonly applications: readonly OfferedApplication[];
+  /** Differs between resources, so that a DNS server can tell a copied plan from the original. */
+  readonly startedAt: string;
   readonly text: string;
   readonly recipients: readonly Recipient[];
 }
@@ -65,7 +67,11 @@ export function startOfferSender(options: {
   readonly onChange: (key: string) => void;
 }): OfferSender {
   const { sendOffer, clock, onChange } = options;
-  const startedAt = clock.wall();
+  let lastStartMs = 0;
+  function nextStartTime(): string {
+    lastStartMs = Math.max(lastStartMs + 1, Date.parse(clock.wall()));
+    return new Date(lastStartMs).toISOString();
+  }
   let sequence = 0;
   const offers = new Map<string, PlanOffer>();
   const running = new Set<Promise<void>>();
@@ -76,7 +82,7 @@ export function startOfferSender(options: {
   async function call(key: string, recipient: Recipient): Promise<void> {
     const planOffer = offers.get(key);
     if (planOffer === undefined) return;
-    const { plan, site, applications } = planOffer;
+    const { plan, site, applications, startedAt } = planOffer;
     sequence += 1;
     const offer = { site, startedAt, sequence, applications };
     const error = await withTimeout(REQUEST_TIMEOUT_MS, stop.signal, (signal) =>
@@ -145,7 +151,8 @@ export function startOfferSender(options: {
         if (existing.failures === 0) existing.dueMs = 0;
         return existing;
       });
-      offers.set(key, { plan, site, applications, text, recipients });
+      const startedAt = previous?.startedAt ?? nextStartTime();
+      offers.set(key, { plan, site, applications, startedAt, text, recipients });
       alarm.set(0);
     },
     forget: (key) => void offers.delete(key),

@@ -39,6 +39,14 @@ export function ownBalancerProblems(plan: RoutingPlan, status: BalancerStatus): 
     ...planes.flatMap(({ plane, problem }) =>
       problem == null || providers.includes(plane) ? [] : balancerProblemFrom(balancerName, problem),
     ),
+    ...(status.duplicateSenders ?? []).map((site) =>
+      balancerProblem(true)(
+        "BALANCER_DUPLICATE_SENDER",
+        balancerName,
+        `two processes send health reports or applications as the site ${site}, and only one of them counts`,
+        "stop the copy of this plan, or give it its own site addresses; check that no two clusters or servers have the same site name",
+      ),
+    ),
     ...applicationProblems(status),
   ];
   if (!lacksRoute(status) || isUnusedDnsServer(plan, status)) return reportedProblems;
