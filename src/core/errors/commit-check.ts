@@ -38,9 +38,10 @@ export const COMMIT_CHECK_ERRORS = {
   },
   COMMIT_CHECK_SPLIT_BRAIN: {
     exitCodes: [],
-    meaning: "The databases of several sites accept writes, although the commit check has singlePrimary.",
+    meaning:
+      "The databases of several sites accept writes, although the commit check has singlePrimary: true. If it lacks that key, the health is unknown.",
     remedy:
-      "Stop all but the true primary, or make them read-only. Save the writes that only they have before they replicate again.",
+      "If every site should accept writes, set singlePrimary to false. Otherwise stop all but the true primary, or make them read-only. Save the writes that only they have before they replicate again.",
   },
   COMMIT_CHECK_TABLE_UNUSABLE: {
     exitCodes: [],

@@ -97,7 +97,7 @@ export interface CommitCheck {
   readonly urls: Readonly<Record<string, string>>;
   /** Null if the database needs no password. */
   readonly passwordFile: string | null;
-  readonly singlePrimary?: true;
+  readonly singlePrimary?: boolean;
 }
 
 export interface HealthTiming {

@@ -37,7 +37,7 @@ export const toCommitCheck = ({
 }: z.output<typeof commitCheckSchema>): CommitCheck => ({
   urls,
   passwordFile: passwordFile ?? null,
-  ...(singlePrimary === true && { singlePrimary }),
+  ...(singlePrimary !== undefined && { singlePrimary }),
 });
 
 export function commitCheckRules(plan: RoutingPlan): RuleViolation[] {

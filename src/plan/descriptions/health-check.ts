@@ -43,7 +43,7 @@ export const TARGET_CHECK_KEYS: KeyDescriptions = {
     "no password is sent",
   ),
   "spec.balancer.health.commit.singlePrimary": keyDescription(
-    "Declares that only one site should accept writes. `status` then fails if several do, as after split brain or on a replica that is not read-only. Routing does not change.",
-    "false",
+    "Whether only one site should accept writes. If true, `status` fails if several do, as after split brain or on a replica that is not read-only. Routing does not change.",
+    "the health is unknown while several sites accept writes",
   ),
 };

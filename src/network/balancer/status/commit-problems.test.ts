@@ -28,3 +28,16 @@ test("two primaries are split brain even if no observer reaches both", () => {
 test("a switchover that only one observer has seen is not split brain", () => {
   assert.deepEqual(primaries([up("a"), failsToCommit("b")], [failsToCommit("a"), downButCommits("b")]), []);
 });
+
+test("several writable sites are healthy only if the plan says that they should be", () => {
+  const severityWith = (keys: object) =>
+    splitBrainProblems(
+      { ...plan, balancer: { ...plan.balancer, commitCheck: { urls: {}, passwordFile: null, ...keys } } },
+      [{ sites: [up("a"), up("b")] }],
+    )[0]?.severity;
+  assert.deepEqual([{ singlePrimary: true }, {}, { singlePrimary: false }].map(severityWith), [
+    "failing",
+    "unknown",
+    undefined,
+  ]);
+});

@@ -56,19 +56,20 @@ function primariesIn(report: readonly SiteHealth[]): SiteHealth[] {
 
 /** One observer of each site is enough, because in a partition none may reach both. */
 export function splitBrainProblems(
-  { balancer }: RoutingPlan,
+  { balancer: { commitCheck } }: RoutingPlan,
   rows: readonly Pick<ReachabilityRow, "sites">[],
 ): BalancerProblem[] {
-  if (balancer.commitCheck?.singlePrimary !== true) return [];
+  if (commitCheck === undefined || commitCheck.singlePrimary === false) return [];
   const committing = rows.flatMap((row) => primariesIn(row.sites));
   const sites = [...new Set(committing.map(({ site }) => site))].toSorted();
   if (sites.length < 2) return [];
+  const isDeclared = commitCheck.singlePrimary === true;
   return sites.map((site) =>
-    balancerProblem(true)(
+    balancerProblem(isDeclared)(
       "COMMIT_CHECK_SPLIT_BRAIN",
       site,
-      `the databases of ${sites.join(" and ")} accept writes, but the plan has singlePrimary`,
-      "stop all but the true primary or make them read-only, and save the writes that only they have",
+      `the databases of ${sites.join(" and ")} accept writes, but the plan ${isDeclared ? "has singlePrimary" : "does not say whether they should"}`,
+      `${isDeclared ? "" : "if they should, set spec.balancer.health.commit.singlePrimary to false; otherwise "}stop all but the true primary or make them read-only, and save the writes that only they have`,
     ),
   );
 }

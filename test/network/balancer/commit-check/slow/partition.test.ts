@@ -33,7 +33,10 @@ const PLAN = {
       policy: { primarySecondary: RIG_SITES },
       health: {
         tcp: {},
-        commit: { urls: Object.fromEntries(RIG_SITES.map((site) => [site, `etcd://${rigAddressOf(site)}`])) },
+        commit: {
+          singlePrimary: false,
+          urls: Object.fromEntries(RIG_SITES.map((site) => [site, `etcd://${rigAddressOf(site)}`])),
+        },
         interval: "1s",
         timeout: "1s",
         fall: 2,
