@@ -30,7 +30,7 @@ test("an address is unreachable from the second round in which no site connects,
 
 test("a site without IPv6 neither confirms nor fails an IPv6 address", () => {
   const address = "2001:db8::1";
-  const failuresAfter = (...probes: readonly object[]) =>
+  const after = (...probes: readonly object[]) =>
     nextReachability(
       NOT_PROBED_YET,
       "web",
@@ -38,8 +38,10 @@ test("a site without IPv6 neither confirms nor fails an IPv6 address", () => {
         prober: "london",
         response: { probes: [{ hostname: "web", problem: null, ...probe }] },
       })),
-    ).failures;
-  assert.equal(failuresAfter({ skipped: [address] }), 0);
-  assert.equal(failuresAfter({ skipped: [address] }, { unreached: [address] }), 1);
-  assert.equal(failuresAfter({}, { unreached: [address] }), 0);
+    );
+  assert.equal(after({ skipped: [address] }).failures, 0);
+  assert.equal(after({ skipped: [address] }).problem?.reason, "AddressNotProbed");
+  assert.equal(after({ skipped: [address] }, {}).problem, null);
+  assert.equal(after({ skipped: [address] }, { unreached: [address] }).failures, 1);
+  assert.equal(after({}, { unreached: [address] }).failures, 0);
 });

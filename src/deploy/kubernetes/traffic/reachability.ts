@@ -48,7 +48,13 @@ export function nextReachability(
     connected.every((probe) => [probe.unreached, probe.skipped].flat().includes(address)),
   );
   const isPartial = unreached.length > 0;
-  if (connected.length > 0 && !isPartial) return { failures: 0, problem: null };
+  if (connected.length > 0 && !isPartial) {
+    const skipped = (connected[0]?.skipped ?? []).filter((address) =>
+      connected.every((probe) => probe.skipped?.includes(address)),
+    );
+    const detail = `no DNS server has a route to ${skipped.join(", ")}: give one connectivity in that address family, or list the other addresses in ${OPERATOR_ANNOTATIONS.addresses}`;
+    return { failures: 0, problem: skipped.length === 0 ? null : notProbed(detail) };
+  }
   const hasFailed = results.some(({ probe }) => probe !== undefined);
   if (!hasFailed && previous.failures === FAILURES_MAX) return previous;
   const failures = Math.min(FAILURES_MAX, previous.failures + (hasFailed ? 1 : 0));
