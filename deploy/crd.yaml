@@ -1054,7 +1054,7 @@ spec:
                               pattern: ^\/.
                             singlePrimary:
                               type: boolean
-                              description: "Declares that only one site should accept writes. `status` then fails if several do, as after split brain or on a replica that is not read-only. Routing does not change. Default: false."
+                              description: "Whether only one site should accept writes. If true, `status` fails if several do, as after split brain or on a replica that is not read-only. Routing does not change. Default: the health is unknown while several sites accept writes."
                           required:
                             - urls
                       x-kubernetes-validations:

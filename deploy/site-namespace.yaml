@@ -105,6 +105,30 @@ rules:
       - patch
       - delete
   - apiGroups:
+      - cilium.io
+    resources:
+      - ciliumnetworkpolicies
+    verbs:
+      - list
+  - apiGroups:
+      - crd.projectcalico.org
+    resources:
+      - networkpolicies
+    verbs:
+      - list
+  - apiGroups:
+      - crd.antrea.io
+    resources:
+      - networkpolicies
+    verbs:
+      - list
+  - apiGroups:
+      - networking.k8s.aws
+    resources:
+      - applicationnetworkpolicies
+    verbs:
+      - list
+  - apiGroups:
       - ""
     resources:
       - serviceaccounts

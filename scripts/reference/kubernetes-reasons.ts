@@ -102,7 +102,10 @@ const HEALTHY: ConditionReasons = {
       "CommitCheckUnreachable CommitCheckReadOnly CommitCheckNotAcknowledged",
       "A site's database cannot commit",
     ],
-    ["CommitCheckSplitBrain", "Several sites commit, although the check has `singlePrimary`"],
+    [
+      "CommitCheckSplitBrain",
+      "Several sites commit, although the check has `singlePrimary: true`. Unknown if it lacks that key",
+    ],
     ["NotChecked", "Unknown: a site has no result, or its targets are down"],
     ["CheckFailed", "Unknown: the operator cannot read its certificate"],
   ],
@@ -283,8 +286,12 @@ const ISOLATED: ConditionReasons = {
       "The plan has `clientNamespaces`, but another NetworkPolicy opens the gateways' ports too",
     ],
     [
+      "PluginPolicyNotReviewed",
+      "Unknown: the plan has `clientNamespaces`, and no administrator has confirmed the ingress rules in the network plugin's own kinds of policy",
+    ],
+    [
       "PolicyNotTested",
-      "Unknown: the pod does not respond, or the gateways' policy or that of `deploy/network-policies.yaml` is missing",
+      "Unknown: the pod does not respond, policies cannot be listed, or the gateways' policy or that of `deploy/network-policies.yaml` is missing",
     ],
   ],
 };
@@ -327,7 +334,10 @@ const OFFERED: ConditionReasons = {
       "AddressPartlyUnreachable",
       "One of several addresses accepts no connection, so clients prefer other clusters",
     ],
-    ["AddressNotProbed", "Unknown: no other site has reported a probe, or one round of probes has failed"],
+    [
+      "AddressNotProbed",
+      "Unknown: no other site has reported a probe, none has a route to one of the addresses, or one round of probes has failed",
+    ],
     ["ProbePortRefused", "`outlast.dev/probe-port` is not a port number"],
     ["RouteNotAccepted", "A Gateway rejects the HTTPRoute; the message has the Gateway's reason"],
     [

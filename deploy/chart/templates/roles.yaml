@@ -39,6 +39,42 @@ rules:
       - outlast-failover-confirmation
     verbs:
       - get
+  - apiGroups:
+      - cilium.io
+    resources:
+      - ciliumclusterwidenetworkpolicies
+    verbs:
+      - list
+  - apiGroups:
+      - crd.projectcalico.org
+    resources:
+      - globalnetworkpolicies
+    verbs:
+      - list
+  - apiGroups:
+      - crd.antrea.io
+    resources:
+      - clusternetworkpolicies
+    verbs:
+      - list
+  - apiGroups:
+      - networking.k8s.aws
+    resources:
+      - clusternetworkpolicies
+    verbs:
+      - list
+  - apiGroups:
+      - policy.networking.k8s.io
+    resources:
+      - adminnetworkpolicies
+    verbs:
+      - list
+  - apiGroups:
+      - policy.networking.k8s.io
+    resources:
+      - clusternetworkpolicies
+    verbs:
+      - list
 {{- end }}
 {{- if has "hostNetwork" $rights.features }}
   - apiGroups:

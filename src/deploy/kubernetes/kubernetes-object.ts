@@ -62,6 +62,8 @@ export const POD_ROLES = {
 export const FIELD_MANAGER = "outlast-operator";
 
 export const OPERATOR_ANNOTATIONS = {
+  /** On the site pods' NetworkPolicy: a digest of the network plugin's own policies, which an administrator has reviewed. */
+  reviewedPolicies: "outlast.dev/reviewed-policies",
   /** On a pod: its plan, which is mounted as a file. */
   plan: "outlast.dev/plan",
   /** On a site's pod: a digest of the template from which it was created. */

@@ -49,6 +49,8 @@ function newCluster() {
   const settings = {
     nowMs: 0,
     policies: [] as object[],
+    /** By path. */
+    responses: { "/apis": { status: 200, body: { groups: [] } } } as Record<string, object>,
     openPorts: [] as number[],
     /** Whether each of the next probes is lost. */
     lostProbes: [] as boolean[],
@@ -75,7 +77,10 @@ function newCluster() {
                     ],
                   },
                 }
-              : { status: objects.has(path) ? 200 : 404, body: objects.get(path) },
+              : (settings.responses[path] ?? {
+                  status: objects.has(path) ? 200 : 404,
+                  body: objects.get(path),
+                }),
         exec: async ({ container }: { container: string }, argv: readonly string[]) => ({
           stdout: settings.printed[argv.includes("--search-timeout") ? "search" : container],
           stderr: "",
@@ -642,4 +647,29 @@ test("a plan is not isolated while another NetworkPolicy opens its gateways", as
       await cluster.turn();
       assert.equal(cluster.condition("Isolated").reason, reason, JSON.stringify(spec));
     }
+});
+
+test("a network plugin's own ingress rules leave the isolation unknown until they are reviewed", async () => {
+  const cluster = await runningCluster({ ...USER_DATABASES, kubernetes: { clientNamespaces: [] } });
+  const { settings } = cluster;
+  const groups = [{ name: "cilium.io", versions: [{ version: "v2alpha1" }, { version: "v2" }] }];
+  Object.assign(settings, { policies: [SITE_POLICY], openPorts: [7501] });
+  settings.responses["/apis"] = { status: 200, body: { groups } };
+  async function reasonWith(policy: object, status = 200) {
+    const body = { items: [{ metadata: { name: "open" }, ...policy }] };
+    settings.responses["/apis/cilium.io/v2/ciliumclusterwidenetworkpolicies"] = { status, body };
+    settings.nowMs += 300_000;
+    await cluster.turn();
+    return cluster.condition("Isolated").reason;
+  }
+  const from = (entity: string) => ({ specs: [{ ingress: [{ fromEntities: [entity] }] }] });
+  assert.equal(await reasonWith({ spec: { egress: [{}] } }), "PolicyEnforced");
+  assert.equal(await reasonWith({}, 403), "PolicyNotTested");
+  assert.equal(await reasonWith(from("health")), "PluginPolicyNotReviewed");
+  assert.equal(cluster.condition("Ready").status, "Unknown");
+
+  const [, name, key = "", value] = /(\S+) (\S+)=(\w+)$/.exec(cluster.condition("Isolated").message) ?? [];
+  settings.policies = [{ ...SITE_POLICY, metadata: { name, annotations: { [key]: value } } }];
+  assert.equal(await reasonWith(from("health")), "PolicyEnforced");
+  assert.equal(await reasonWith(from("cluster")), "PluginPolicyNotReviewed");
 });

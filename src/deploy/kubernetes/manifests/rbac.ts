@@ -102,10 +102,29 @@ const OWN_OBJECTS = [
   rule("", "persistentvolumeclaims", READ, "reports a volume that is missing or lost"),
 ];
 
+/** The other kinds of policy that can admit a connection which no NetworkPolicy admits. */
+export const PLUGIN_POLICY_RESOURCES = [
+  { group: "cilium.io", resource: "ciliumnetworkpolicies", isNamespaced: true },
+  { group: "cilium.io", resource: "ciliumclusterwidenetworkpolicies", isNamespaced: false },
+  { group: "crd.projectcalico.org", resource: "networkpolicies", isNamespaced: true },
+  { group: "crd.projectcalico.org", resource: "globalnetworkpolicies", isNamespaced: false },
+  { group: "crd.antrea.io", resource: "networkpolicies", isNamespaced: true },
+  { group: "crd.antrea.io", resource: "clusternetworkpolicies", isNamespaced: false },
+  { group: "networking.k8s.aws", resource: "applicationnetworkpolicies", isNamespaced: true },
+  { group: "networking.k8s.aws", resource: "clusternetworkpolicies", isNamespaced: false },
+  { group: "policy.networking.k8s.io", resource: "adminnetworkpolicies", isNamespaced: false },
+  { group: "policy.networking.k8s.io", resource: "clusternetworkpolicies", isNamespaced: false },
+] as const;
+
+const pluginPolicyRules = ({ isNamespaced }: { readonly isNamespaced: boolean }): RbacRule[] =>
+  PLUGIN_POLICY_RESOURCES.filter((each) => each.isNamespaced === isNamespaced).map(({ group, resource }) =>
+    rule(group, resource, ["list"], "finds policies that could override `clientNamespaces`"),
+  );
+
 /** The rules of each optional feature. Its name is that of the Helm value that enables it. */
 export const FEATURE_RBAC_RULES = {
   siteNamespace: {
-    cluster: [DRAINS, ...CONFIRMATIONS],
+    cluster: [DRAINS, ...CONFIRMATIONS, ...pluginPolicyRules({ isNamespaced: false })],
     watch: REQUESTS,
     plans: [
       rule("", "secrets", ["get"], "copies a plan's Secrets, `outlast-PLAN-*`, to the site namespace"),
@@ -190,6 +209,7 @@ export const SITE_NAMESPACE_RBAC_RULES: readonly RbacRule[] = [
     ["list", "create", "patch", "delete"],
     "enforces a plan's `clientNamespaces`",
   ),
+  ...pluginPolicyRules({ isNamespaced: true }),
   rule("", "serviceaccounts", ["get"], "checks that a plan's service account exists"),
   rule("", "events", ["list"], "reports why a pod was rejected or cannot mount its volumes"),
   // With `patch`, the operator could replace the image of a pod's privileged init container.

@@ -15,10 +15,14 @@ import { RELAY_PORT } from "../relay/protocol.ts";
 import { GATEWAY_SUFFIX, gatewayCount, readerPorts, writerPorts } from "./gateways.ts";
 import { type DeployedSite, siteMetadata } from "./objects.ts";
 import type { ObservedPod } from "./observed-pod.ts";
+import { pluginPolicyProblem } from "./plugin-policies.ts";
 import { admitsConnections, type NetworkPolicy, networkPolicySchema } from "./policy-matching.ts";
 
-/** A network plugin may log each connection that it denies. */
-const RECHECK_MS = 300_000;
+/** By reason, for the results that follow denied connections, because a network plugin may log each of those. */
+const RECHECK_MS: Readonly<Record<string, number>> = {
+  PolicyEnforced: 300_000,
+  PluginPolicyNotReviewed: 60_000,
+};
 const PROBE_TIMEOUT_MS = 1_000;
 /** One process opens both ports, the relay's last. Neither a lost packet nor that process's exit must pass for a denial. */
 const PROBED_PORTS = [RELAY_PORT, PORTS.agent, PORTS.agent, RELAY_PORT];
@@ -30,10 +34,13 @@ const untested = (why: string) =>
 const limitsClients = ({ plan, site }: DeployedSite): boolean =>
   siteKubernetes(plan, site).clientNamespaces !== undefined;
 
+const protectsGateways = (deployed: DeployedSite): boolean =>
+  limitsClients(deployed) && gatewayCount(deployed.plan, deployed.site) > 0;
+
 /** Returns null if only the plan's own policy admits clients to its gateways. Pure. */
 function gatewayProblem(deployed: DeployedSite, policies: readonly NetworkPolicy[]): ConditionState | null {
   const { plan, site } = deployed;
-  if (!limitsClients(deployed) || gatewayCount(plan, site) === 0) return null;
+  if (!protectsGateways(deployed)) return null;
   const { name, namespace, labels } = siteMetadata(deployed, "gateway", GATEWAY_SUFFIX);
   const labelsOfPods = Array.from({ length: gatewayCount(plan, site) }, (_, index) => ({
     ...siteKubernetes(plan, site).podLabels,
@@ -56,16 +63,18 @@ function gatewayProblem(deployed: DeployedSite, policies: readonly NetworkPolicy
 }
 
 async function testEnforcement(
-  { cluster, signal }: PlanTurn,
+  turn: PlanTurn,
   deployed: DeployedSite,
   address: string,
 ): Promise<ConditionState | null> {
+  const { cluster, signal } = turn;
   const { namespace } = deployed.placement;
   const policy = `NetworkPolicy ${namespace}/${POD_ROLES.site}`;
   const listed = await cluster.api.get(resourcePath("NetworkPolicy", namespace), signal);
   if (listed.status !== 200) return untested(apiErrorCondition(policy, listed).message);
   const { items: policies } = policyList.parse(listed.body);
-  if (!policies.some(({ metadata }) => metadata.name === POD_ROLES.site))
+  const sitePolicy = policies.find(({ metadata }) => metadata.name === POD_ROLES.site);
+  if (sitePolicy === undefined)
     return limitsClients(deployed)
       ? untested(`${policy} does not exist. Ask an administrator to apply deploy/network-policies.yaml`)
       : null;
@@ -84,7 +93,10 @@ async function testEnforcement(
         `the operator can connect to port ${PORTS.agent} of the site's pod despite ${policy}. Unless monitoringPeers or another policy admits the operator, the network plugin enforces no policies, and every pod can reach the site and its gateways. Ask an administrator to enable their enforcement`,
       );
   }
-  return { status: "True", reason: "PolicyEnforced", message: `the network plugin enforces ${policy}` };
+  const doubt = protectsGateways(deployed) ? await pluginPolicyProblem(turn, namespace, sitePolicy) : null;
+  return (
+    doubt ?? { status: "True", reason: "PolicyEnforced", message: `the network plugin enforces ${policy}` }
+  );
 }
 
 /** Returns null while the site's pod is not ready, or if no policy applies to the site. */
@@ -103,7 +115,8 @@ export async function checkPolicyEnforcement(
   const last = memory.enforcedPolicy;
   if (last?.subject === subject && clock.nowMs() < last.untilMs) return last.condition;
   const condition = await testEnforcement(turn, deployed, address);
+  const recheckMs = RECHECK_MS[condition?.reason ?? ""] ?? 0;
   memory.enforcedPolicy =
-    condition?.status === "True" ? { subject, untilMs: clock.nowMs() + RECHECK_MS, condition } : null;
+    condition === null ? null : { subject, untilMs: clock.nowMs() + recheckMs, condition };
   return condition;
 }

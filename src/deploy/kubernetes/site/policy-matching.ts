@@ -16,7 +16,7 @@ const portRuleSchema = z.object({
 });
 
 export const networkPolicySchema = z.object({
-  metadata: z.object({ name: z.string() }),
+  metadata: z.object({ name: z.string(), annotations: z.record(z.string(), z.string()).optional() }),
   spec: z
     .object({
       podSelector: z

@@ -1,0 +1,74 @@
+// Finds policies of other kinds than NetworkPolicy that could open the gateways. Each kind has its own selectors and order of
+// precedence, so the operator does not evaluate them: an administrator confirms them, and any change voids that.
+import { createHash } from "node:crypto";
+import * as z from "zod";
+import { apiErrorCondition } from "../api-errors.ts";
+import { type ConditionState, OPERATOR_ANNOTATIONS, unknownCondition } from "../kubernetes-object.ts";
+import { PLUGIN_POLICY_RESOURCES } from "../manifests/rbac.ts";
+import type { PlanTurn } from "../plan-turn.ts";
+import type { NetworkPolicy } from "./policy-matching.ts";
+
+const NAMED_MAX = 5;
+const DIGEST_LENGTH = 16;
+
+const groupList = z.object({
+  groups: z.array(z.object({ name: z.string(), versions: z.array(z.object({ version: z.string() })) })),
+});
+const rules = z.looseObject({ ingress: z.array(z.unknown()).nullish() });
+/** Cilium also accepts a list, in `specs`. */
+const policyList = z.object({
+  items: z.array(
+    z.object({
+      metadata: z.object({ name: z.string() }),
+      spec: rules.nullish(),
+      specs: z.array(rules).nullish(),
+    }),
+  ),
+});
+
+/** Returns the specifications that have ingress rules, by the policy's name, or why they cannot be read. */
+async function readIngressPolicies(
+  { cluster: { api }, signal }: PlanTurn,
+  namespace: string,
+): Promise<Map<string, unknown> | string> {
+  const discovered = await api.get("/apis", signal);
+  if (discovered.status !== 200) return apiErrorCondition("the list of API groups", discovered).message;
+  const { groups } = groupList.parse(discovered.body);
+  const policies = new Map<string, unknown>();
+  for (const { group, resource, isNamespaced } of PLUGIN_POLICY_RESOURCES)
+    for (const { version } of groups.find(({ name }) => name === group)?.versions ?? []) {
+      const scope = isNamespaced ? `/namespaces/${encodeURIComponent(namespace)}` : "";
+      const listed = await api.get(`/apis/${group}/${version}${scope}/${resource}`, signal);
+      if (listed.status === 404) continue; // a version of a group need not have all of its kinds
+      if (listed.status !== 200) return apiErrorCondition(`${resource}.${group}`, listed).message;
+      for (const { metadata, spec, specs } of policyList.parse(listed.body).items) {
+        const admitting = [spec, ...(specs ?? [])].filter((each) => (each?.ingress ?? []).length > 0);
+        if (admitting.length > 0) policies.set(`${resource}.${group}/${metadata.name}`, admitting);
+      }
+      break;
+    }
+  return policies;
+}
+
+/** The confirmation is on `sitePolicy`, which no team can edit. Returns null if none is needed, or it is current. */
+export async function pluginPolicyProblem(
+  turn: PlanTurn,
+  namespace: string,
+  { metadata: sitePolicy }: NetworkPolicy,
+): Promise<ConditionState | null> {
+  const policies = await readIngressPolicies(turn, namespace);
+  if (typeof policies === "string")
+    return unknownCondition("PolicyNotTested", `cannot read the network plugin's own policies: ${policies}`);
+  const names = [...policies.keys()].toSorted();
+  const digest = createHash("sha256")
+    .update(JSON.stringify(names.map((name) => [name, policies.get(name)])))
+    .digest("hex")
+    .slice(0, DIGEST_LENGTH);
+  const annotation = OPERATOR_ANNOTATIONS.reviewedPolicies;
+  if (names.length === 0 || sitePolicy.annotations?.[annotation] === digest) return null;
+  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : "";
+  return unknownCondition(
+    "PluginPolicyNotReviewed",
+    `the ingress rules of ${names.slice(0, NAMED_MAX).join(", ")}${more} can override clientNamespaces. Ask an administrator to check that they do not open the gateways in ${namespace}, and then to run: kubectl annotate --overwrite -n ${namespace} networkpolicies.networking.k8s.io ${sitePolicy.name} ${annotation}=${digest}`,
+  );
+}
