@@ -102,12 +102,27 @@ const OWN_OBJECTS = [
   rule("", "persistentvolumeclaims", READ, "reports a volume that is missing or lost"),
 ];
 
+/** Calico serves this group either from CRDs, or from an API server of its own that stores in crd.projectcalico.org. */
+export const CALICO_API = { group: "projectcalico.org", apiService: "v3.projectcalico.org" } as const;
+
+const CALICO_MODE = {
+  ...rule(
+    "apiregistration.k8s.io",
+    "apiservices",
+    ["get"],
+    `checks whether CRDs serve \`${CALICO_API.apiService}\`; it can read no other`,
+  ),
+  name: CALICO_API.apiService,
+};
+
 /** The other kinds of policy that can admit a connection which no NetworkPolicy admits. */
 export const PLUGIN_POLICY_RESOURCES = [
   { group: "cilium.io", resource: "ciliumnetworkpolicies", isNamespaced: true },
   { group: "cilium.io", resource: "ciliumclusterwidenetworkpolicies", isNamespaced: false },
   { group: "crd.projectcalico.org", resource: "networkpolicies", isNamespaced: true },
   { group: "crd.projectcalico.org", resource: "globalnetworkpolicies", isNamespaced: false },
+  { group: CALICO_API.group, resource: "networkpolicies", isNamespaced: true },
+  { group: CALICO_API.group, resource: "globalnetworkpolicies", isNamespaced: false },
   { group: "crd.antrea.io", resource: "networkpolicies", isNamespaced: true },
   { group: "crd.antrea.io", resource: "clusternetworkpolicies", isNamespaced: false },
   { group: "networking.k8s.aws", resource: "applicationnetworkpolicies", isNamespaced: true },
@@ -118,13 +133,18 @@ export const PLUGIN_POLICY_RESOURCES = [
 
 const pluginPolicyRules = ({ isNamespaced }: { readonly isNamespaced: boolean }): RbacRule[] =>
   PLUGIN_POLICY_RESOURCES.filter((each) => each.isNamespaced === isNamespaced).map(({ group, resource }) =>
-    rule(group, resource, ["list"], "finds policies that could override `clientNamespaces`"),
+    rule(
+      group,
+      resource,
+      ["list"],
+      `finds policies of \`${group}\` that could override \`clientNamespaces\``,
+    ),
   );
 
 /** The rules of each optional feature. Its name is that of the Helm value that enables it. */
 export const FEATURE_RBAC_RULES = {
   siteNamespace: {
-    cluster: [DRAINS, ...CONFIRMATIONS, ...pluginPolicyRules({ isNamespaced: false })],
+    cluster: [DRAINS, ...CONFIRMATIONS, ...pluginPolicyRules({ isNamespaced: false }), CALICO_MODE],
     watch: REQUESTS,
     plans: [
       rule("", "secrets", ["get"], "copies a plan's Secrets, `outlast-PLAN-*`, to the site namespace"),

@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import * as z from "zod";
 import { apiErrorCondition } from "../api-errors.ts";
 import { type ConditionState, OPERATOR_ANNOTATIONS, unknownCondition } from "../kubernetes-object.ts";
-import { PLUGIN_POLICY_RESOURCES } from "../manifests/rbac.ts";
+import { CALICO_API, PLUGIN_POLICY_RESOURCES } from "../manifests/rbac.ts";
 import type { PlanTurn } from "../plan-turn.ts";
 import type { NetworkPolicy } from "./policy-matching.ts";
 
@@ -14,6 +14,7 @@ const DIGEST_LENGTH = 16;
 const groupList = z.object({
   groups: z.array(z.object({ name: z.string(), versions: z.array(z.object({ version: z.string() })) })),
 });
+const apiService = z.object({ spec: z.object({ service: z.object({}).nullish() }) });
 const rules = z.looseObject({ ingress: z.array(z.unknown()).nullish() });
 /** Cilium also accepts a list, in `specs`. */
 const policyList = z.object({
@@ -26,19 +27,33 @@ const policyList = z.object({
   ),
 });
 
-/** Returns the specifications that have ingress rules, by the policy's name, or why they cannot be read. */
-async function readIngressPolicies(
-  { cluster: { api }, signal }: PlanTurn,
-  namespace: string,
-): Promise<Map<string, unknown> | string> {
+/** Leaves out Calico's own API server: it demands rights to each tier, and its policies are also in crd.projectcalico.org. */
+async function readApiGroups({
+  cluster: { api },
+  signal,
+}: PlanTurn): Promise<z.output<typeof groupList>["groups"] | string> {
   const discovered = await api.get("/apis", signal);
   if (discovered.status !== 200) return apiErrorCondition("the list of API groups", discovered).message;
   const { groups } = groupList.parse(discovered.body);
+  const others = groups.filter(({ name }) => name !== CALICO_API.group);
+  if (others.length === groups.length) return groups;
+  const read = await api.get(`/apis/apiregistration.k8s.io/v1/apiservices/${CALICO_API.apiService}`, signal);
+  if (read.status !== 200) return apiErrorCondition(`APIService ${CALICO_API.apiService}`, read).message;
+  return apiService.parse(read.body).spec.service == null ? groups : others;
+}
+
+/** Returns the specifications that have ingress rules, by the policy's name, or why they cannot be read. */
+async function readIngressPolicies(
+  turn: PlanTurn,
+  namespace: string,
+): Promise<Map<string, unknown> | string> {
+  const groups = await readApiGroups(turn);
+  if (typeof groups === "string") return groups;
   const policies = new Map<string, unknown>();
   for (const { group, resource, isNamespaced } of PLUGIN_POLICY_RESOURCES)
     for (const { version } of groups.find(({ name }) => name === group)?.versions ?? []) {
       const scope = isNamespaced ? `/namespaces/${encodeURIComponent(namespace)}` : "";
-      const listed = await api.get(`/apis/${group}/${version}${scope}/${resource}`, signal);
+      const listed = await turn.cluster.api.get(`/apis/${group}/${version}${scope}/${resource}`, turn.signal);
       if (listed.status === 404) continue; // a version of a group need not have all of its kinds
       if (listed.status !== 200) return apiErrorCondition(`${resource}.${group}`, listed).message;
       for (const { metadata, spec, specs } of policyList.parse(listed.body).items) {
