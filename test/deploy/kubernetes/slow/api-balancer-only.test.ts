@@ -52,7 +52,7 @@ async function becomes(type: string, pattern: RegExp, plan = "shop"): Promise<vo
 
 function planResource(name: string, more: object = {}) {
   const urls = { paris: `etcd://app@${DATABASES.paris}`, frankfurt: `etcd://app@${DATABASES.frankfurt}` };
-  const commit = { urls, passwordFile: "/etc/outlast/password" };
+  const commit = { urls, passwordFile: "/etc/outlast/password", singlePrimary: false };
   return {
     apiVersion: "outlast.dev/v1alpha1",
     kind: "RecoveryPlan",

@@ -214,7 +214,10 @@ test("limited to named namespaces, the operator reads no other, and the loss of 
   const namespaces = [...command.matchAll(/"--namespace=(\w+)"/g)].map(([, name = ""]) => name);
   assert.deepEqual(namespaces, ["shop", "billing", "gateways"]);
   for (const right of await rightsIn("kube-system"))
-    assert.match(right, /^get (clusterroles|nodes|validatingadmission\w+)$/);
+    assert.match(
+      right,
+      /^get (apiservices|clusterroles|nodes|validatingadmission\w+)$|^list (admin|ciliumclusterwide|cluster|global)networkpolicies$/,
+    );
   assert.deepEqual(await writesIn("gateways"), []);
   await rig.kubectl("delete rolebinding --all -n gateways");
   await using _operator = startOperator(await rig.operatorConnection(), { site: "paris", namespaces });
