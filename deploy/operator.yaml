@@ -56,6 +56,12 @@ rules:
     verbs:
       - list
   - apiGroups:
+      - projectcalico.org
+    resources:
+      - globalnetworkpolicies
+    verbs:
+      - list
+  - apiGroups:
       - crd.antrea.io
     resources:
       - clusternetworkpolicies
@@ -79,6 +85,14 @@ rules:
       - clusternetworkpolicies
     verbs:
       - list
+  - apiGroups:
+      - apiregistration.k8s.io
+    resources:
+      - apiservices
+    resourceNames:
+      - v3.projectcalico.org
+    verbs:
+      - get
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

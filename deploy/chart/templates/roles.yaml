@@ -52,6 +52,12 @@ rules:
     verbs:
       - list
   - apiGroups:
+      - projectcalico.org
+    resources:
+      - globalnetworkpolicies
+    verbs:
+      - list
+  - apiGroups:
       - crd.antrea.io
     resources:
       - clusternetworkpolicies
@@ -75,6 +81,14 @@ rules:
       - clusternetworkpolicies
     verbs:
       - list
+  - apiGroups:
+      - apiregistration.k8s.io
+    resources:
+      - apiservices
+    resourceNames:
+      - v3.projectcalico.org
+    verbs:
+      - get
 {{- end }}
 {{- if has "hostNetwork" $rights.features }}
   - apiGroups:

@@ -107,6 +107,12 @@ rules:
     verbs:
       - list
   - apiGroups:
+      - projectcalico.org
+    resources:
+      - networkpolicies
+    verbs:
+      - list
+  - apiGroups:
       - crd.antrea.io
     resources:
       - networkpolicies
