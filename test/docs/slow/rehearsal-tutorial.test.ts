@@ -17,10 +17,10 @@ import { openShell, readPage } from "../page-runner.ts";
 const INSTALL = `python3 -m venv venv
 venv/bin/pip install --quiet 'django>=4.2,<5.3' gunicorn 'psycopg[binary]'
 venv/bin/django-admin startproject shop .
-cat settings >>shop/settings.py
+cat ../settings >>shop/settings.py
 venv/bin/python manage.py migrate
 venv/bin/python manage.py createsuperuser --noinput --username admin --email admin@example.com
-venv/bin/python -c 'import sys; print(sys.base_prefix)' >python-prefix`;
+venv/bin/python -c 'import sys; print(sys.base_prefix)' >../python-prefix`;
 const SETTINGS = `import os
 DATABASES["default"] = {"ENGINE": "django.db.backends.postgresql", "NAME": "shop", "USER": "shop", "PASSWORD": "${POSTGRESQL_PASSWORD}",
   "HOST": os.environ.get("LIVE_HOST", "db.example.com")}
@@ -37,7 +37,7 @@ test("the tutorial leads from a dump to a report on a Django site, and to a dril
     `CREATE ROLE shop LOGIN PASSWORD '${POSTGRESQL_PASSWORD}'; ALTER DATABASE shop OWNER TO shop`,
   );
   await live.sql("DROP TABLE orders", "shop");
-  await writeFile(join(application, "settings"), SETTINGS);
+  await writeFile(join(root, "settings"), SETTINGS);
   await runCommandOk(["sh", "-ec", INSTALL], {
     cwd: application,
     env: { LIVE_HOST: live.host },
@@ -56,9 +56,10 @@ test("the tutorial leads from a dump to a report on a Django site, and to a dril
     /Rehearsal backup: passed/,
   );
   await shell.type(page.next("Back up the files"));
-  const pythonPrefix = readFileSync(join(application, "python-prefix"), "utf8").trim();
+  const pythonPrefix = readFileSync(join(root, "python-prefix"), "utf8").trim();
   const rehearsal = page.yaml
     .replace("[/srv/shop]", `[/srv/shop, ${pythonPrefix}]`)
+    .replace("replaceablePaths: [", `$&${pythonPrefix}/**, `)
     .replaceAll("/srv/shop", application);
   await writeFile(join(root, "rehearsal.yaml"), rehearsal);
   const commands = page.next("Run the rehearsal");

@@ -91,7 +91,9 @@ test("a check that reads live files of the host does not pass the rehearsal, unl
   assert.equal((await rig.rehearse({ ...spec, replaceablePaths: [uploads] })).code, 0);
   const limitations = (await location.read()).records.at(-1)?.limitations ?? [];
   assert.ok(limitations[0]?.startsWith(`Not from a backup: ${rig.root}/application, /usr.`));
-  assert.ok(limitations[1]?.startsWith(`Declared replaceable without a backup: ${uploads}.`));
+  assert.ok(
+    limitations.some((each) => each.startsWith(`Declared replaceable without a backup: ${uploads}.`)),
+  );
   await outlast("report", "--records", location.path, "--from=2025-01-01", "--to=2099-12-31", "--out=audit");
   const audit = await readFile(join(rig.root, "audit", "report.html"), "utf8");
   for (const limitation of limitations) assert.ok(audit.includes(limitation), limitation);
@@ -152,6 +154,7 @@ test("if the location fails during a run without a schedule, other hosts see tha
   const spec = {
     ...rehearsalWith(path, `until [ -s ${gate} ]; do sleep 0.1; done; grep pass ${gate}`),
     paths: [gate],
+    replaceablePaths: [gate],
     proof: { records: path },
   };
   const seenElsewhere = async (afterMs: number) =>
