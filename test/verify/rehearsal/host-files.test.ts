@@ -1,8 +1,9 @@
 // Checks that a rehearsal cannot pass because of data that only the host has.
 import assert from "node:assert/strict";
-import { mkdir, writeFile } from "node:fs/promises";
+import { chmod, mkdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
+import { programPaths } from "../../../src/platform/linux/sandbox/program-paths.ts";
 import { outlastCommand, runCommand } from "../../../src/platform/runtime/process.ts";
 import { searchHostData } from "../../../src/verify/rehearsal/host-files/search.ts";
 import { loadRehearsal } from "../../../src/verify/rehearsal/load.ts";
@@ -45,8 +46,16 @@ test("data that is named like a program does not pass a rehearsal until it is de
 
 test("files below /usr that belong to no package are hidden, and installed software is not", async () => {
   const software = ["lib/libshop.so.1", "nginx/bin/run.sh"];
-  const data = ["nginx/html/a\n'$(b).pdf", "share/app/a/b/c/d/é.yaml", "www/conf/users.php"];
+  const data = [
+    "nginx/html/a\n'$(b).pdf",
+    "share/app/a/b/c/d/é.yaml",
+    "www/conf/users.php",
+    "bin/app.db",
+    "bin/data/app.db",
+    "app-linux-amd64/app.db",
+  ];
   const local = await writeTree("local", [...software, ...data]);
+  await chmod(join(local, "nginx/bin/run.sh"), 0o755);
   await writeFile(Buffer.concat([Buffer.from(`${local}/www/caf`), Buffer.of(0xe9)]), "Latin-1");
   const digest = await rig.digest(local);
   const file = await rig.writeRehearsal(listing("/usr/local"));
@@ -65,6 +74,16 @@ test("files below /usr that belong to no package are hidden, and installed softw
   assert.equal(code, 0, stderr);
   assert.equal((JSON.parse(stdout) as RehearsalResult).status.checks[0]?.output?.trim(), software.join(" "));
   assert.equal(await rig.digest(local), digest);
+});
+
+test("data beside a database server's programs is not allowed together with them", async () => {
+  const files = ["sbin/mariadbd", "share/errmsg.sys", "htdocs/invoice"];
+  const prefix = await writeTree("lampp", files);
+  const allowed = await programPaths([{ mariadbd: join(prefix, "sbin/mariadbd") }]);
+  assert.deepEqual(
+    files.filter((file) => allowed.some((path) => join(prefix, file).startsWith(`${path}/`))),
+    ["sbin/mariadbd", "share/errmsg.sys"],
+  );
 });
 
 test("a check that computes the name of its input gets that input", async () => {

@@ -1,22 +1,37 @@
 // Finds the paths that a sandbox must allow so that Outlast and database servers can run in it.
 import { realpath } from "node:fs/promises";
-import { dirname } from "node:path";
+import { dirname, join } from "node:path";
+import { INSTALL_STAMP } from "../../provisioning/atomic-install.ts";
+import { fileSize } from "../../runtime/files/files.ts";
 import { IS_BUNDLED, packageFile } from "../../runtime/package-file.ts";
 import { isReservedPath } from "./host-paths.ts";
 
-/** `installations` has the programs of each server, by name. A server's files are in the parent of its programs' directory. */
+const SERVER_DIRECTORIES = ["bin", "sbin", "lib", "lib64", "libexec", "scripts", "share"];
+
+/** A server's files are in the parent of its programs' directory. Unless Outlast installed it, that can hold live data too. */
+async function serverPaths(binary: string): Promise<string[]> {
+  const directory = dirname(await realpath(binary));
+  const prefix = dirname(directory);
+  if ((await fileSize(join(prefix, INSTALL_STAMP))) !== null) return [prefix];
+  return [directory, ...SERVER_DIRECTORIES.map((name) => join(prefix, name))];
+}
+
+/** `installations` has the programs of each server, by name. */
 export async function programPaths(
   installations: readonly Readonly<Record<string, string>>[],
 ): Promise<string[]> {
   const paths = [
     process.execPath,
-    ...["package.json", "dist", ...(IS_BUNDLED ? [] : ["src", "node_modules", "package-lock.json"])].map(
-      packageFile,
-    ),
+    ...[
+      "package.json",
+      "bin",
+      "dist",
+      ...(IS_BUNDLED ? [] : ["src", "node_modules", "package-lock.json"]),
+    ].map(packageFile),
   ];
   for (const programs of installations) {
     const [binary] = Object.values(programs);
-    if (binary !== undefined) paths.push(dirname(dirname(await realpath(binary))));
+    if (binary !== undefined) paths.push(...(await serverPaths(binary)));
   }
   return paths.filter((path) => !isReservedPath(path));
 }

@@ -23,8 +23,9 @@ function changedSinceBackup(
     .filter(({ files }) => files > 0);
 }
 
-export const runsCommands = ({ services, checks }: RehearsalSpec): boolean =>
-  services.length > 0 || checks.some(({ probe }) => probe.kind === "command");
+/** An SQL check can read files too, for example through file_fdw. */
+export const mayReadHostFiles = ({ services, checks }: RehearsalSpec): boolean =>
+  services.length > 0 || checks.length > 0;
 
 export function hostFileLimitations(
   spec: RehearsalSpec,
@@ -37,7 +38,7 @@ export function hostFileLimitations(
   return [
     ...statement(
       "Not from a backup",
-      [...paths, ...(runsCommands(spec) ? ["/usr"] : [])].join(", "),
+      [...paths, ...(mayReadHostFiles(spec) ? ["/usr"] : [])].join(", "),
       "Their recovery was not tested.",
     ),
     ...statement(
@@ -53,7 +54,7 @@ export function hostFileLimitations(
     ...statement(
       "Hidden files",
       summariseFileCounts(files.hiddenPaths),
-      "They belong to no package and are not in spec.paths, so the environment did not have them.",
+      "No package has their contents and they are not in spec.paths, so the environment did not have them.",
     ),
   ];
 }

@@ -6,7 +6,11 @@ import { dirname, join } from "node:path";
 import { type Problem, unverified } from "../../../core/problem.ts";
 import { formatCount } from "../../../core/text/quantities.ts";
 import { type DirectoryTreeEntry, walkDirectoryTree } from "../../../engines/files/backup/walk.ts";
-import { readPackagedFiles } from "../../../platform/linux/packaged-files.ts";
+import {
+  isAsPackaged,
+  type PackagedFiles,
+  readPackagedFiles,
+} from "../../../platform/linux/packaged-files.ts";
 import { isBelow } from "../../../platform/linux/sandbox/host-paths.ts";
 import { programPaths } from "../../../platform/linux/sandbox/program-paths.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
@@ -16,15 +20,14 @@ import { summariseFileCounts } from "../report/wording.ts";
 import type { FileCount } from "../result.ts";
 import type { RehearsalSpec } from "../spec.ts";
 import { classifyPaths, type FileGroups, groupFiles, type HostEntry, mayHoldData } from "./classify.ts";
-import { type HostFileSummary, runsCommands } from "./limitations.ts";
-import { findUnpackagedFiles } from "./system-files.ts";
+import { type HostFileSummary, mayReadHostFiles } from "./limitations.ts";
+import { ANY_EXECUTE_BIT, findUnpackagedFiles } from "./system-files.ts";
 
 const ENTRIES_MAX = 500_000;
 /** The user must act on each of them, so more are named than in a summary. */
 const NAMED_MAX = 50;
 /** Ends a replaceable path that is not searched. */
 const EVERYTHING = "/**";
-const ANY_EXECUTE_BIT = 0o111;
 
 export interface HostData extends HostFileSummary {
   readonly problems: readonly Problem[];
@@ -49,7 +52,7 @@ async function fileKind(path: Buffer, { size, mode }: Stats): Promise<HostEntry[
 async function listEntries(
   paths: readonly string[],
   excluded: readonly string[],
-  packaged: ReadonlySet<string>,
+  packaged: PackagedFiles,
   signal: AbortSignal,
 ): Promise<HostEntry[]> {
   const isExcluded = (path: string) => excluded.some((each) => each === path || isBelow(each, path));
@@ -62,7 +65,11 @@ async function listEntries(
     if (isExcluded(path)) return;
     const entry = { root, path, ctimeMs: stats.ctimeMs };
     if (stats.isFile())
-      entries.push({ ...entry, kind: await fileKind(bytes, stats), isPackaged: packaged.has(path) });
+      entries.push({
+        ...entry,
+        kind: await fileKind(bytes, stats),
+        isPackaged: await isAsPackaged(packaged, path, stats.ctimeMs),
+      });
     if (!stats.isDirectory()) return;
     if (!mayHoldData(root, name)) entries.push({ ...entry, kind: "directory", isPackaged: false });
     else if (!(await isPermitted(bytes, constants.R_OK)) && (await isPermitted(bytes, constants.X_OK)))
@@ -107,7 +114,7 @@ async function search(
   signal: AbortSignal,
 ): Promise<HostData> {
   const paths = await realPaths(spec.paths);
-  const packaged = excluded.includes("/usr") ? new Set<string>() : await readPackagedFiles(signal);
+  const packaged: PackagedFiles = excluded.includes("/usr") ? new Map() : await readPackagedFiles(signal);
   const { undeclared, live, accepted } = classifyPaths(
     await listEntries(paths, excluded, packaged, signal),
     await realPaths(spec.replaceablePaths),
@@ -143,7 +150,7 @@ export async function searchHostData(
   ownPaths: readonly string[],
   signal: AbortSignal,
 ): Promise<HostData> {
-  if (!runsCommands(spec) && spec.paths.length === 0) return NO_HOST_DATA;
+  if (!mayReadHostFiles(spec) && spec.paths.length === 0) return NO_HOST_DATA;
   const covered = spec.sources.flatMap(({ path, repository: { storage } }) => [
     ...(path === null ? [] : [path]),
     ...(storage.kind === "folder" ? [storage.path] : []),

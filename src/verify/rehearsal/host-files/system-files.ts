@@ -1,27 +1,45 @@
 // Finds the files below /usr, which every rehearsal sees, that are not installed software. They may be an application's data.
-import { readdir } from "node:fs/promises";
+import { lstat, readdir } from "node:fs/promises";
+import { isAsPackaged, type PackagedFiles } from "../../../platform/linux/packaged-files.ts";
 import { ifMissingOrForbidden } from "../../../platform/runtime/files/expected-errors.ts";
 
 const FILES_MAX = 500_000;
+/** Limits the number of open files. */
+const DIRECTORIES_AT_ONCE = 256;
 const SLASH = Buffer.from("/");
+export const ANY_EXECUTE_BIT = 0o111;
+
+/** Only the executables there are software, because some programs keep their data beside themselves. */
+const IN_PROGRAM_DIRECTORY = /^\/usr\/(?:local\/)?(?:[^/]+\/)?s?bin\/[^/]+$/;
 
 /** Directories of programs and libraries, and those that packages generate. `make install`, pip and npm add to them without a package. */
 const SOFTWARE = [
-  /^\/usr\/(?:local\/)?(?:[^/]+\/)?(?:s?bin|libexec|include|man|ssl)$/,
-  /^\/usr\/(?:local\/)?(?!lib|local\/|share\/|src\/)(?:[^/]+-linux-[^/]+|(?:pgsql|postgres|mysql|mariadb)[^/]*\/(?:lib|share))$/,
+  /^\/usr\/(?:local\/)?(?:[^/]+\/)?(?:libexec|include|man|ssl)$/,
+  /^\/usr\/(?:local\/)?(?:pgsql|postgres|mysql|mariadb)[^/]*\/(?:lib|share|scripts)$/,
   /^\/usr\/(?:local\/)?(?:lib(?:32|64)?|share)\/(?:[^/]+-linux-[^/]+|(?:python|perl|glib-|gdk-pixbuf-)[\d.]*|ruby|gems|php|lua|jvm|gcc|gconv|postgresql|pgsql|mysql|mariadb|modules|firmware|debug|sysimage|udev|doc|info|locale|icons|fonts|mime|zoneinfo|ca-certificates)$/,
   /^\/usr\/(?:src\/(?:linux-[^/]+|kernels)|local\/go)$/,
   /\/(?:node_modules|site-packages|dist-packages|__pycache__)$/,
   /\.so(?:\.\d+)*$/,
 ];
 
+async function isInstalled(packaged: PackagedFiles, bytes: Buffer): Promise<boolean> {
+  const path = bytes.toString();
+  const isInProgramDirectory = IN_PROGRAM_DIRECTORY.test(path);
+  if (!isInProgramDirectory && !packaged.has(path)) return false;
+  const stats = await lstat(bytes).catch(ifMissingOrForbidden(null));
+  if (stats === null) return false;
+  if (isInProgramDirectory && (stats.mode & ANY_EXECUTE_BIT) !== 0) return true;
+  return await isAsPackaged(packaged, path, stats.ctimeMs);
+}
+
 /** Returns real paths, as bytes because a name need not be valid UTF-8. */
 export async function findUnpackagedFiles(
-  packaged: ReadonlySet<string>,
+  packaged: PackagedFiles,
   excluded: ReadonlySet<string>,
   signal: AbortSignal,
 ): Promise<Buffer[]> {
   const found: Buffer[] = [];
+  const pending: Buffer[] = [Buffer.from("/usr")];
   const isSkipped = (path: string) => excluded.has(path) || SOFTWARE.some((pattern) => pattern.test(path));
   async function search(directory: Buffer): Promise<void> {
     signal.throwIfAborted();
@@ -31,17 +49,15 @@ export async function findUnpackagedFiles(
     );
     // Its files could still be opened by name.
     if (entries === null) return void found.push(directory);
-    const subdirectories: Buffer[] = [];
     for (const entry of entries) {
       const path = Buffer.concat([directory, SLASH, entry.name]);
-      if (entry.isDirectory()) subdirectories.push(path);
-      else if (entry.isFile() && !packaged.has(path.toString()) && !isSkipped(path.toString()))
+      if (entry.isDirectory()) pending.push(path);
+      else if (entry.isFile() && !isSkipped(path.toString()) && !(await isInstalled(packaged, path)))
         found.push(path);
     }
     if (found.length > FILES_MAX)
       throw new RangeError(`too many files belong to no package, the last in ${directory.toString()}`);
-    await Promise.all(subdirectories.map(search));
   }
-  await search(Buffer.from("/usr"));
+  while (pending.length > 0) await Promise.all(pending.splice(-DIRECTORIES_AT_ONCE).map(search));
   return found;
 }

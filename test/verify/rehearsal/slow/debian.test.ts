@@ -38,13 +38,43 @@ mariadb-dump -S /tmp/mariadb.sock wiki >wiki.sql
 useradd --create-home tester
 setpriv --reuid=tester --regid=tester --clear-groups env HOME=/home/tester /opt/node /opt/outlast/dist/cli/main.js rehearse -f rehearsal.yaml`;
 
+const BINDS = { "/opt/node": process.execPath, "/opt/outlast": packageFile(".") };
+
 test("dumps of Debian 13's databases are rehearsed beside its running servers", async () => {
-  const binds = { "/opt/node": process.execPath, "/opt/outlast": packageFile(".") };
   const { code, stdout, stderr } = await runInDebianRoot(
     await debianRoot("13", PACKAGES),
     ["sh", "-ec", SCRIPT],
-    { binds, input: REHEARSAL },
+    { binds: BINDS, input: REHEARSAL },
   );
   assert.equal(code, 0, stdout + stderr);
   assert.match(stdout, /Rehearsal shop: passed[^]*postgresql 17\.[^]*mariadb 11\.8\./);
+});
+
+const SQL_REHEARSAL = `apiVersion: outlast.dev/v1alpha1
+kind: Rehearsal
+metadata: { name: shop }
+spec:
+  databases: [{ name: shop, from: shop.sql }]
+  checks: [{ name: prices, sql: "shop: select count(*) from prices" }]
+`;
+
+const FOREIGN_TABLE_SCRIPT = `cd /tmp && cat >rehearsal.yaml
+echo "listen_addresses = ''" >>/etc/postgresql/17/main/postgresql.conf
+pg_ctlcluster 17 main start
+echo 1 >/usr/local/share/prices.csv
+as_postgres() { setpriv --reuid=postgres --regid=postgres --clear-groups env HOME=/var/lib/postgresql "$@"; }
+as_postgres createdb shop
+as_postgres psql shop -c "CREATE EXTENSION file_fdw; CREATE SERVER files FOREIGN DATA WRAPPER file_fdw;
+  CREATE FOREIGN TABLE prices (price int) SERVER files OPTIONS (filename '/usr/local/share/prices.csv')"
+as_postgres pg_dump shop >shop.sql
+as_postgres /opt/node /opt/outlast/dist/cli/main.js rehearse -f rehearsal.yaml`;
+
+test("an SQL check cannot read the host's data through a foreign table", async () => {
+  const { code, stdout, stderr } = await runInDebianRoot(
+    await debianRoot("13", PACKAGES),
+    ["sh", "-ec", FOREIGN_TABLE_SCRIPT],
+    { binds: BINDS, input: SQL_REHEARSAL },
+  );
+  assert.equal(code, 1, stdout + stderr);
+  assert.match(stdout + stderr, /prices\.csv.*No such file/);
 });
