@@ -50,6 +50,8 @@ test("files below /usr that belong to no package are hidden, and installed softw
     "nginx/html/a\n'$(b).pdf",
     "share/app/a/b/c/d/é.yaml",
     "www/conf/users.php",
+    "lib/python3.13/site-packages/wiki/pages.py",
+    "lib/node_modules/wiki/users.json",
     "bin/app.db",
     "bin/data/app.db",
     "app-linux-amd64/app.db",

@@ -1,5 +1,6 @@
 // Finds the files below /usr, which every rehearsal sees, that are not installed software. They may be an application's data.
-import { lstat, readdir } from "node:fs/promises";
+import { lstatSync, type Stats } from "node:fs";
+import { readdir } from "node:fs/promises";
 import { isAsPackaged, type PackagedFiles } from "../../../platform/linux/packaged-files.ts";
 import { ifMissingOrForbidden } from "../../../platform/runtime/files/expected-errors.ts";
 
@@ -12,21 +13,27 @@ export const ANY_EXECUTE_BIT = 0o111;
 /** Only the executables there are software, because some programs keep their data beside themselves. */
 const IN_PROGRAM_DIRECTORY = /^\/usr\/(?:local\/)?(?:[^/]+\/)?s?bin\/[^/]+$/;
 
-/** Directories of programs and libraries, and those that packages generate. `make install`, pip and npm add to them without a package. */
+/** Software that needs no package. Applications are installed in directories such as site-packages, so those are not listed. */
 const SOFTWARE = [
-  /^\/usr\/(?:local\/)?(?:[^/]+\/)?(?:libexec|include|man|ssl)$/,
+  // Database servers, whose extensions often come from `make install`.
   /^\/usr\/(?:local\/)?(?:pgsql|postgres|mysql|mariadb)[^/]*\/(?:lib|share|scripts)$/,
-  /^\/usr\/(?:local\/)?(?:lib(?:32|64)?|share)\/(?:[^/]+-linux-[^/]+|(?:python|perl|glib-|gdk-pixbuf-)[\d.]*|ruby|gems|php|lua|jvm|gcc|gconv|postgresql|pgsql|mysql|mariadb|modules|firmware|debug|sysimage|udev|doc|info|locale|icons|fonts|mime|zoneinfo|ca-certificates)$/,
-  /^\/usr\/(?:src\/(?:linux-[^/]+|kernels)|local\/go)$/,
-  /\/(?:node_modules|site-packages|dist-packages|__pycache__)$/,
-  /\.so(?:\.\d+)*$/,
+  /^\/usr\/(?:local\/)?(?:lib(?:64)?|share)\/(?:postgresql|pgsql|mysql|mariadb)$/,
+  // Parts of the operating system in which packages generate files.
+  /^\/usr\/lib(?:64)?\/(?:modules|firmware|sysimage|udev|locale|jvm|ssl)$/,
+  /^\/usr\/(?:local\/)?share\/(?:man|info|icons|fonts|mime|glib-2\.0|ca-certificates)$/,
+  /^\/usr\/(?:src\/(?:linux-[^/]+|kernels)|local\/ssl)$/,
+  /\/(?:gconv-modules|loaders|giomodule|immodules)\.cache$/,
+  /\/__pycache__$|\.so(?:\.\d+)*$/,
 ];
+
+/** For a hundred thousand cached inodes, the thread pool costs several times as much as the calls. */
+const statsOf = (path: Buffer): Promise<Stats> => new Promise((resolve) => resolve(lstatSync(path)));
 
 async function isInstalled(packaged: PackagedFiles, bytes: Buffer): Promise<boolean> {
   const path = bytes.toString();
   const isInProgramDirectory = IN_PROGRAM_DIRECTORY.test(path);
   if (!isInProgramDirectory && !packaged.has(path)) return false;
-  const stats = await lstat(bytes).catch(ifMissingOrForbidden(null));
+  const stats = await statsOf(bytes).catch(ifMissingOrForbidden(null));
   if (stats === null) return false;
   if (isInProgramDirectory && (stats.mode & ANY_EXECUTE_BIT) !== 0) return true;
   return await isAsPackaged(packaged, path, stats.ctimeMs);
