@@ -77,7 +77,11 @@ export const WEAKENS_COMMITS_SQL = `EXISTS (SELECT FROM unnest(s.setconfig) AS c
 export const WEAK_SUBSCRIPTIONS_SQL = `ARRAY(SELECT subname FROM pg_subscription
   WHERE subenabled AND ${isWeakSql("subsynccommit")} ORDER BY subname)`;
 
-const OBSERVE = `SELECT json_build_object(
+const ALTERED_SQL = `(SELECT coalesce(json_agg(lower(name)), '[]') FROM pg_file_settings
+  WHERE sourcefile LIKE '%postgresql.auto.conf' AND lower(name) IN ('primary_conninfo', 'synchronous_standby_names'))`;
+
+/** It has no parameter, because the server would then plan it again for at least its first five executions in each session. */
+const observeSql = (checksOverrides: boolean): string => `SELECT json_build_object(
   'system', (SELECT system_identifier::text FROM pg_control_system()),
   'version', substring(current_setting('server_version') FROM '^[0-9.]+'),
   'inRecovery', pg_is_in_recovery(),
@@ -120,8 +124,7 @@ const OBSERVE = `SELECT json_build_object(
   'weakened', (SELECT coalesce(json_agg(coalesce(r.rolname, d.datname, 'all')), '[]')
     FROM pg_db_role_setting s LEFT JOIN pg_roles r ON r.oid = s.setrole LEFT JOIN pg_database d ON d.oid = s.setdatabase
     WHERE ${WEAKENS_COMMITS_SQL}),
-  'altered', CASE WHEN $1 THEN (SELECT coalesce(json_agg(lower(name)), '[]') FROM pg_file_settings
-    WHERE sourcefile LIKE '%postgresql.auto.conf' AND lower(name) IN ('primary_conninfo', 'synchronous_standby_names')) END
+  'altered', ${checksOverrides ? ALTERED_SQL : "NULL"}
 )::text AS seen FROM (SELECT ${TIMELINE_SQL} AS timeline) AS own`;
 
 /** An adopted standby needs its own primary_conninfo until the primary has been adopted. */
@@ -222,7 +225,7 @@ export function attachPostgresql(
     async observe(signal): Promise<Reading<MemberObservation>> {
       const sinceMs = clock.nowMs();
       const checksOverrides = overrides === null || sinceMs - overrides.atMs >= ALTERED_EVERY_MS;
-      const query = { name: "observe", text: OBSERVE, values: [checksOverrides], readOnly: true };
+      const query = { name: `observe-${checksOverrides}`, text: observeSql(checksOverrides), readOnly: true };
       const seen = await queryStatus(connections, query, statusRow, signal);
       if ("reason" in seen) return { kind: "unknown", reason: seen.reason, sinceMs };
       if (seen.data.altered !== null)

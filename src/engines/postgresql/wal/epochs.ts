@@ -18,8 +18,12 @@ export type WalEpochs = ReplicationView["epochs"];
  */
 const EPOCHS_MAX = 200;
 
-/** SQL for the comment, usable in any database. It yields null if the database or the comment does not exist. */
-export const EPOCH_COMMENT_SQL = `(SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = '${OUTLAST_DATABASE}')`;
+/**
+ * SQL for the comment, usable in any database. It yields null if the database or the comment does not exist.
+ * shobj_description() would be planned again at each call, which costs as much as a small write.
+ */
+export const EPOCH_COMMENT_SQL = `(SELECT description FROM pg_catalog.pg_shdescription WHERE classoid = 'pg_catalog.pg_database'::regclass
+  AND objoid = (SELECT oid FROM pg_catalog.pg_database WHERE datname = '${OUTLAST_DATABASE}'))`;
 
 /** SQL that tests whether the current database has the first release's epoch table. */
 export const HAS_EPOCH_TABLE_SQL = "to_regclass('outlast.epochs') IS NOT NULL";
