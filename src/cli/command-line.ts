@@ -1,4 +1,5 @@
 // Runs a command line, importing only the requested command. docs/reference/commands.md lists the exit codes.
+import { flushCompileCache } from "node:module";
 import { CommanderError } from "commander";
 import { OutlastError } from "../core/outcome.ts";
 import { isClusterCommand } from "../deploy/kubernetes/teams/plugin/plugin-arguments.ts";
@@ -63,6 +64,8 @@ async function main(rawArgv: readonly string[], platform: NodeJS.Platform): Prom
   const argv = rewriteHelpCommand(withoutKubectl(rawArgv));
   const requestedVerb = standardVerb(argv.find((argument) => !argument.startsWith("-")) ?? "");
   const program = await buildProgram((verb) => verb === requestedVerb);
+  // Node.js writes the cache at exit, which a service that is killed never reaches. Later, the writes would stall the service.
+  flushCompileCache();
   program.hook("preAction", (_program, command) => requireLinux(command, platform));
   if (argv.length === 0) {
     program.outputHelp();
