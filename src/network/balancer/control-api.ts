@@ -29,6 +29,7 @@ import {
   reloadCertificateOnRenewal,
   serverTlsOptions,
 } from "../../platform/certificates/tls-identity.ts";
+import { WITHOUT_JSON_SCHEMA } from "../../platform/protocols/http/without-json-schema.ts";
 import { balancerRefusal, redirectRefusal } from "../../platform/certificates/client-authorization.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
 import { refuse, refuseAtGateway, refuseBody } from "./api-refusal.ts";
@@ -71,6 +72,7 @@ export interface BalancerApi extends AsyncDisposable {
 export async function startBalancerApi(options: BalancerApiOptions): Promise<BalancerApi> {
   const { host, port, status, metrics, route, onHealthReport, names, onProbeRequest } = options;
   const server = Fastify({
+    ...WITHOUT_JSON_SCHEMA,
     logger: false,
     bodyLimit: BODY_MAX_BYTES,
     forceCloseConnections: true,

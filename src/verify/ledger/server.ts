@@ -19,6 +19,7 @@ import { OutlastError, type Outcome } from "../../core/outcome.ts";
 import { type Plan, siteOf } from "../../core/plan/plan.ts";
 import type { EngineClient, ReadMode, EngineResponse, MemberRole } from "../../engines/contracts/engine.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
+import { WITHOUT_JSON_SCHEMA } from "../../platform/protocols/http/without-json-schema.ts";
 import { notifyGateways } from "../../network/balancer/notify-gateways.ts";
 import type { Log } from "../../platform/runtime/log.ts";
 import { type LedgerHandlers, ledgerHandlers } from "./handlers.ts";
@@ -139,6 +140,7 @@ function buildServer(
   log: Log,
 ): FastifyInstance {
   const app = Fastify({
+    ...WITHOUT_JSON_SCHEMA,
     logger: false,
     keepAliveTimeout: KEEP_ALIVE_MS,
     bodyLimit: BODY_MAX_BYTES,

@@ -13,6 +13,7 @@ import {
 } from "../../../core/api/operations.ts";
 import { METRICS_CONTENT_TYPE } from "../../../core/api/metrics-text.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
+import { WITHOUT_JSON_SCHEMA } from "../../../platform/protocols/http/without-json-schema.ts";
 import { addDrillRoute, type AgentDrillOptions, startDrillSlot } from "./drills.ts";
 import type { SiteCheck } from "../workflow/site-checks.ts";
 import { agentMetrics } from "./metrics.ts";
@@ -193,7 +194,12 @@ function addOperationRoutes(app: FastifyInstance, operations: OperationHandlers,
 
 /** Listens on the site's address; throws OutlastError (PORT_IN_USE, LISTEN_REFUSED). */
 export async function startAgentServer(address: string, handlers: AgentHandlers): Promise<AsyncDisposable> {
-  const app = Fastify({ forceCloseConnections: true, bodyLimit: 1_024, https: serverTlsOptions() });
+  const app = Fastify({
+    ...WITHOUT_JSON_SCHEMA,
+    forceCloseConnections: true,
+    bodyLimit: 1_024,
+    https: serverTlsOptions(),
+  });
   if (ownTlsIdentity() !== null) reloadCertificateOnRenewal(app.server);
   const { drills } = handlers;
   const drillSlot = drills === undefined ? null : startDrillSlot(drills);
