@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { ifMissing, ifMissingOrForbidden } from "../runtime/files/expected-errors.ts";
 import { fileCtimeMs, readText } from "../runtime/files/files.ts";
+import { forEachConcurrently } from "../runtime/for-each-concurrently.ts";
 import { runCommandOk } from "../runtime/process.ts";
 
 const DPKG_INFO = "/var/lib/dpkg/info";
@@ -32,7 +33,7 @@ async function dpkgFiles(lists: readonly string[]): Promise<PackagedFile[]> {
   const triples = ((await readText(DPKG_DIVERSIONS)) ?? "").matchAll(/(.*)\n(.*)\n(.*)\n/g);
   const diversions = new Map([...triples].map(([, from, to = "", owner]) => [from, { to, owner }]));
   const files: PackagedFile[] = [];
-  for (const list of lists) {
+  await forEachConcurrently(lists, async (list) => {
     const packageName = list.replace(/(?::.*)?\.md5sums$/, "");
     const installedMs = (await fileCtimeMs(join(DPKG_INFO, list))) ?? 0;
     const text = (await readText(join(DPKG_INFO, list))) ?? "";
@@ -44,7 +45,7 @@ async function dpkgFiles(lists: readonly string[]): Promise<PackagedFile[]> {
       const path = diversion === undefined || diversion.owner === packageName ? `/${name}` : diversion.to;
       files.push({ path, digest, installedMs: configuration?.includes(`/${name}`) ? 0 : installedMs });
     }
-  }
+  });
   return files;
 }
 
@@ -64,12 +65,13 @@ async function rpmFiles(signal: AbortSignal): Promise<PackagedFile[]> {
 /** Returns the regular files below /usr. Throws if neither dpkg nor rpm has any. */
 export async function readPackagedFiles(signal: AbortSignal): Promise<PackagedFiles> {
   const lists = (await readdir(DPKG_INFO).catch(ifMissing([]))).filter((name) => name.endsWith(".md5sums"));
-  // Packages still list paths such as /lib, which is a link into /usr.
-  const files = (await (lists.length > 0 ? dpkgFiles(lists) : rpmFiles(signal)))
-    .map((file) => ({ ...file, path: file.path.replace(/^\/(?=(?:s?bin|lib\w*)\/)/, "/usr/") }))
-    .filter(({ path }) => path.startsWith("/usr/"));
+  const files = await (lists.length > 0 ? dpkgFiles(lists) : rpmFiles(signal));
   if (files.length === 0) throw new RangeError("neither dpkg nor rpm lists an installed package");
-  return Map.groupBy(files, ({ path }) => path);
+  // Packages still list paths such as /lib, which is a link into /usr.
+  return Map.groupBy(
+    files.filter(({ path }) => /^\/(?:usr|s?bin|lib\w*)\//.test(path)),
+    ({ path }) => (path.startsWith("/usr/") ? path : `/usr${path}`),
+  );
 }
 
 /** Reads the file only if it has changed since its installation. */

@@ -59,7 +59,7 @@ export async function findUnpackagedFiles(
     for (const entry of entries) {
       const path = Buffer.concat([directory, SLASH, entry.name]);
       if (entry.isDirectory()) pending.push(path);
-      else if (entry.isFile() && !isSkipped(path.toString()) && !(await isInstalled(packaged, path)))
+      else if (entry.isFile() && !(await isInstalled(packaged, path)) && !isSkipped(path.toString()))
         found.push(path);
     }
     if (found.length > FILES_MAX)
