@@ -1,5 +1,5 @@
 // Runs inside the namespaces of test/support/rig/run-rig.ts: three sites with user databases and a gateway, all of one
-// build. Measures the idle agents, then the write gaps of switchovers and site failures. Prints one JSON line.
+// build. Measures the idle agents and stores, then the write gaps of switchovers and site failures. Prints one JSON line.
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import pg from "pg";
@@ -21,6 +21,7 @@ export interface BuildFigures {
   /** In percent of one core. */
   readonly idlePrimary: number;
   readonly idleStandbys: readonly number[];
+  readonly idleStores: readonly number[];
   readonly switchoverGapsMs: readonly number[];
   readonly failoverGapsMs: readonly number[];
 }
@@ -35,22 +36,33 @@ const TICKS_PER_SECOND = 100;
 
 const command = (...args: string[]): string[] => commandOfBuild(build === "" ? null : build, ...args);
 
-async function agentTicks(site: RigSiteName): Promise<number> {
+type Component = "agent" | "store";
+
+const isProcessOf = (args: readonly string[], site: RigSiteName, component: Component): boolean =>
+  component === "agent"
+    ? args.includes("agent") && args[args.indexOf("--site") + 1] === site
+    : args[0]?.endsWith("/etcd") === true && args.some((each) => each.includes(join(directory, site)));
+
+async function ticksOf(site: RigSiteName, component: Component): Promise<number> {
   for (const pid of (await readdir("/proc")).filter((name) => /^\d+$/.test(name))) {
     const args = (await readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "")).split("\0"); // It may have exited.
-    if (!args.includes("agent") || args[args.indexOf("--site") + 1] !== site) continue;
+    if (!isProcessOf(args, site, component)) continue;
     const stat = await readFile(`/proc/${pid}/stat`, "utf8");
     const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
     // User and system time, of the agent and of the commands that it ran, such as nft.
     return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0);
   }
-  throw new Error(`no agent runs at ${site}`);
+  throw new Error(`no ${component} runs at ${site}`);
 }
 
-async function idleShare(site: RigSiteName): Promise<number> {
-  const [before, fromMs] = [await agentTicks(site), clock.nowMs()];
+async function idleShare(site: RigSiteName, component: Component): Promise<number> {
+  const [before, fromMs] = [await ticksOf(site, component), clock.nowMs()];
   await clock.sleep(Number(seconds) * 1_000);
-  return (100 * ((await agentTicks(site)) - before)) / TICKS_PER_SECOND / ((clock.nowMs() - fromMs) / 1_000);
+  return (
+    (100 * ((await ticksOf(site, component)) - before)) /
+    TICKS_PER_SECOND /
+    ((clock.nowMs() - fromMs) / 1_000)
+  );
 }
 
 const writes: { readonly site: RigSiteName; readonly atMs: number }[] = [];
@@ -99,9 +111,12 @@ async function measure(agents: RigAgents): Promise<BuildFigures> {
   const { primary } = await agents.untilHealthy(READY_WITHIN_MS);
   await createUserDatabases(directory, primary);
   await clock.sleep(SETTLE_MS);
-  const [idlePrimary = 0, ...idleStandbys] = await Promise.all(
-    [primary, ...RIG_SITES.filter((site) => site !== primary)].map(idleShare),
-  );
+  const sites = [primary, ...RIG_SITES.filter((site) => site !== primary)];
+  const idleShares = (component: Component) => Promise.all(sites.map((site) => idleShare(site, component)));
+  const [[idlePrimary = 0, ...idleStandbys], idleStores] = await Promise.all([
+    idleShares("agent"),
+    idleShares("store"),
+  ]);
   for (const site of RIG_SITES) void writeTo(site);
   const [switchoverGapsMs, failoverGapsMs]: [number[], number[]] = [[], []];
   const after = (site: RigSiteName) =>
@@ -113,7 +128,7 @@ async function measure(agents: RigAgents): Promise<BuildFigures> {
     failoverGapsMs.push(lost.gapMs);
     await agents.comeBack(lost.primary);
   }
-  return { idlePrimary, idleStandbys, switchoverGapsMs, failoverGapsMs };
+  return { idlePrimary, idleStandbys, idleStores, switchoverGapsMs, failoverGapsMs };
 }
 
 await runRigDrill(
