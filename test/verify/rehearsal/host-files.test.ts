@@ -60,7 +60,7 @@ test("files below /usr that belong to no package are hidden, and installed softw
   await chmod(join(local, "nginx/bin/run.sh"), 0o755);
   await writeFile(Buffer.concat([Buffer.from(`${local}/www/caf`), Buffer.of(0xe9)]), "Latin-1");
   const digest = await rig.digest(local);
-  const file = await rig.writeRehearsal(listing("/usr/local"));
+  const file = await rig.writeRehearsal({ ...listing("/usr/local"), paths: [] });
   const withLocal = ["sh", "-c", 'mount --bind "$0" /usr/local && exec "$@"', local];
   const { code, stdout, stderr } = await runCommand(
     [

@@ -70,7 +70,8 @@ export async function createRehearsalRig() {
       apiVersion: "outlast.dev/v1alpha1",
       kind: "Rehearsal",
       metadata: { name: "shop" },
-      spec: { passwordFile, ...spec },
+      // Searching /usr takes seconds, so only the tests of the host's files, which set `paths`, do it.
+      spec: { passwordFile, ...("paths" in spec ? {} : { replaceablePaths: ["/usr/**"] }), ...spec },
     };
     await writeFile(join(root, "rehearsal.yaml"), stringify(document));
     return join(root, "rehearsal.yaml");
