@@ -135,6 +135,24 @@ rules:
     verbs:
       - list
   - apiGroups:
+      - crd.projectcalico.org
+    resources:
+      - networksets
+    verbs:
+      - list
+  - apiGroups:
+      - projectcalico.org
+    resources:
+      - networksets
+    verbs:
+      - list
+  - apiGroups:
+      - crd.antrea.io
+    resources:
+      - groups
+    verbs:
+      - list
+  - apiGroups:
       - ""
     resources:
       - serviceaccounts

@@ -82,6 +82,48 @@ rules:
     verbs:
       - list
   - apiGroups:
+      - cilium.io
+    resources:
+      - ciliumcidrgroups
+    verbs:
+      - list
+  - apiGroups:
+      - crd.projectcalico.org
+    resources:
+      - tiers
+    verbs:
+      - list
+  - apiGroups:
+      - crd.projectcalico.org
+    resources:
+      - globalnetworksets
+    verbs:
+      - list
+  - apiGroups:
+      - projectcalico.org
+    resources:
+      - tiers
+    verbs:
+      - list
+  - apiGroups:
+      - projectcalico.org
+    resources:
+      - globalnetworksets
+    verbs:
+      - list
+  - apiGroups:
+      - crd.antrea.io
+    resources:
+      - tiers
+    verbs:
+      - list
+  - apiGroups:
+      - crd.antrea.io
+    resources:
+      - clustergroups
+    verbs:
+      - list
+  - apiGroups:
       - apiregistration.k8s.io
     resources:
       - apiservices

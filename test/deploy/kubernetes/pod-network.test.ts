@@ -672,4 +672,12 @@ test("a network plugin's own ingress rules leave the isolation unknown until the
   settings.policies = [{ ...SITE_POLICY, metadata: { name, annotations: { [key]: value } } }];
   assert.equal(await reasonWith(from("health")), "PolicyEnforced");
   assert.equal(await reasonWith(from("cluster")), "PluginPolicyNotReviewed");
+  assert.equal(
+    await reasonWith({ ...from("health"), spec: { ingressDeny: [{}] } }),
+    "PluginPolicyNotReviewed",
+  );
+  const items = [{ metadata: { name: "office" }, spec: { externalCIDRs: ["0.0.0.0/0"] } }];
+  settings.responses["/apis/cilium.io/v2/ciliumcidrgroups"] = { status: 200, body: { items } };
+  assert.equal(await reasonWith(from("health")), "PluginPolicyNotReviewed");
+  assert.equal(await reasonWith({ spec: { ingressDeny: [{}] } }), "PolicyEnforced", "nothing admits");
 });

@@ -115,7 +115,7 @@ const CALICO_MODE = {
   name: CALICO_API.apiService,
 };
 
-/** The other kinds of policy that can admit a connection which no NetworkPolicy admits. */
+/** The other kinds of policy that can admit a connection which no NetworkPolicy admits, and the objects to which they refer. */
 export const PLUGIN_POLICY_RESOURCES = [
   { group: "cilium.io", resource: "ciliumnetworkpolicies", isNamespaced: true },
   { group: "cilium.io", resource: "ciliumclusterwidenetworkpolicies", isNamespaced: false },
@@ -129,16 +129,20 @@ export const PLUGIN_POLICY_RESOURCES = [
   { group: "networking.k8s.aws", resource: "clusternetworkpolicies", isNamespaced: false },
   { group: "policy.networking.k8s.io", resource: "adminnetworkpolicies", isNamespaced: false },
   { group: "policy.networking.k8s.io", resource: "clusternetworkpolicies", isNamespaced: false },
+  { group: "cilium.io", resource: "ciliumcidrgroups", isNamespaced: false },
+  ...["crd.projectcalico.org", CALICO_API.group].flatMap((group) => [
+    { group, resource: "tiers", isNamespaced: false },
+    { group, resource: "networksets", isNamespaced: true },
+    { group, resource: "globalnetworksets", isNamespaced: false },
+  ]),
+  { group: "crd.antrea.io", resource: "tiers", isNamespaced: false },
+  { group: "crd.antrea.io", resource: "groups", isNamespaced: true },
+  { group: "crd.antrea.io", resource: "clustergroups", isNamespaced: false },
 ] as const;
 
 const pluginPolicyRules = ({ isNamespaced }: { readonly isNamespaced: boolean }): RbacRule[] =>
   PLUGIN_POLICY_RESOURCES.filter((each) => each.isNamespaced === isNamespaced).map(({ group, resource }) =>
-    rule(
-      group,
-      resource,
-      ["list"],
-      `finds policies of \`${group}\` that could override \`clientNamespaces\``,
-    ),
+    rule(group, resource, ["list"], `finds rules of \`${group}\` that could override \`clientNamespaces\``),
   );
 
 /** The rules of each optional feature. Its name is that of the Helm value that enables it. */

@@ -15,12 +15,13 @@ const groupList = z.object({
   groups: z.array(z.object({ name: z.string(), versions: z.array(z.object({ version: z.string() })) })),
 });
 const apiService = z.object({ spec: z.object({ service: z.object({}).nullish() }) });
-const rules = z.looseObject({ ingress: z.array(z.unknown()).nullish() });
+const ruleList = z.array(z.unknown()).nullish();
+const rules = z.looseObject({ ingress: ruleList, ingressDeny: ruleList });
 /** Cilium also accepts a list, in `specs`. */
 const policyList = z.object({
   items: z.array(
     z.object({
-      metadata: z.object({ name: z.string() }),
+      metadata: z.object({ name: z.string(), labels: z.record(z.string(), z.string()).nullish() }),
       spec: rules.nullish(),
       specs: z.array(rules).nullish(),
     }),
@@ -42,14 +43,18 @@ async function readApiGroups({
   return apiService.parse(read.body).spec.service == null ? groups : others;
 }
 
-/** Returns the specifications that have ingress rules, by the policy's name, or why they cannot be read. */
-async function readIngressPolicies(
-  turn: PlanTurn,
-  namespace: string,
-): Promise<Map<string, unknown> | string> {
+interface IngressObject {
+  readonly name: string;
+  /** Otherwise it only changes what other objects admit. */
+  readonly mayAdmit: boolean;
+  readonly contents: unknown;
+}
+
+/** Returns the objects that affect incoming connections, in the order of their names, or why they cannot be read. */
+async function readIngressPolicies(turn: PlanTurn, namespace: string): Promise<IngressObject[] | string> {
   const groups = await readApiGroups(turn);
   if (typeof groups === "string") return groups;
-  const policies = new Map<string, unknown>();
+  const objects: IngressObject[] = [];
   for (const { group, resource, isNamespaced } of PLUGIN_POLICY_RESOURCES)
     for (const { version } of groups.find(({ name }) => name === group)?.versions ?? []) {
       const scope = isNamespaced ? `/namespaces/${encodeURIComponent(namespace)}` : "";
@@ -57,12 +62,19 @@ async function readIngressPolicies(
       if (listed.status === 404) continue; // a version of a group need not have all of its kinds
       if (listed.status !== 200) return apiErrorCondition(`${resource}.${group}`, listed).message;
       for (const { metadata, spec, specs } of policyList.parse(listed.body).items) {
-        const admitting = [spec, ...(specs ?? [])].filter((each) => (each?.ingress ?? []).length > 0);
-        if (admitting.length > 0) policies.set(`${resource}.${group}/${metadata.name}`, admitting);
+        const name = `${resource}.${group}/${metadata.name}`;
+        const contents = [spec, ...(specs ?? [])];
+        const has = (key: "ingress" | "ingressDeny") =>
+          contents.some((each) => (each?.[key] ?? []).length > 0);
+        // Policies select sets and groups by their labels.
+        if (!resource.endsWith("policies"))
+          objects.push({ name, mayAdmit: false, contents: [spec, metadata.labels] });
+        else if (has("ingress") || has("ingressDeny"))
+          objects.push({ name, mayAdmit: has("ingress"), contents });
       }
       break;
     }
-  return policies;
+  return objects.toSorted((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 /** The confirmation is on `sitePolicy`, which no team can edit. Returns null if none is needed, or it is current. */
@@ -74,11 +86,8 @@ export async function pluginPolicyProblem(
   const policies = await readIngressPolicies(turn, namespace);
   if (typeof policies === "string")
     return unknownCondition("PolicyNotTested", `cannot read the network plugin's own policies: ${policies}`);
-  const names = [...policies.keys()].toSorted();
-  const digest = createHash("sha256")
-    .update(JSON.stringify(names.map((name) => [name, policies.get(name)])))
-    .digest("hex")
-    .slice(0, DIGEST_LENGTH);
+  const names = policies.flatMap(({ name, mayAdmit }) => (mayAdmit ? name : []));
+  const digest = createHash("sha256").update(JSON.stringify(policies)).digest("hex").slice(0, DIGEST_LENGTH);
   const annotation = OPERATOR_ANNOTATIONS.reviewedPolicies;
   if (names.length === 0 || sitePolicy.annotations?.[annotation] === digest) return null;
   const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : "";

@@ -216,7 +216,7 @@ test("limited to named namespaces, the operator reads no other, and the loss of 
   for (const right of await rightsIn("kube-system"))
     assert.match(
       right,
-      /^get (apiservices|clusterroles|nodes|validatingadmission\w+)$|^list (admin|ciliumclusterwide|cluster|global)networkpolicies$/,
+      /^get (apiservices|clusterroles|nodes|validatingadmission\w+)$|^list (admin|ciliumclusterwide|cluster|global)networkpolicies$|^list (tiers|globalnetworksets|(ciliumcidr|cluster)groups)$/,
     );
   assert.deepEqual(await writesIn("gateways"), []);
   await rig.kubectl("delete rolebinding --all -n gateways");
