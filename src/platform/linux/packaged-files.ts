@@ -1,11 +1,10 @@
 // Finds out whether the distribution's package manager would install a file again, with the same contents.
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { ifMissing, ifMissingOrForbidden } from "../runtime/files/expected-errors.ts";
-import { fileCtimeMs, readText } from "../runtime/files/files.ts";
+import { ifMissingOrForbidden } from "../runtime/files/expected-errors.ts";
+import { fileCtimeMs, listDirectory, readText } from "../runtime/files/files.ts";
 import { forEachConcurrently } from "../runtime/for-each-concurrently.ts";
 import { runCommandOk } from "../runtime/process.ts";
 
@@ -64,7 +63,7 @@ async function rpmFiles(signal: AbortSignal): Promise<PackagedFile[]> {
 
 /** Returns the regular files below /usr. Throws if neither dpkg nor rpm has any. */
 export async function readPackagedFiles(signal: AbortSignal): Promise<PackagedFiles> {
-  const lists = (await readdir(DPKG_INFO).catch(ifMissing([]))).filter((name) => name.endsWith(".md5sums"));
+  const lists = (await listDirectory(DPKG_INFO)).filter((name) => name.endsWith(".md5sums"));
   const files = await (lists.length > 0 ? dpkgFiles(lists) : rpmFiles(signal));
   if (files.length === 0) throw new RangeError("neither dpkg nor rpm lists an installed package");
   // Packages still list paths such as /lib, which is a link into /usr.

@@ -127,6 +127,9 @@ const observeSql = (checksOverrides: boolean): string => `SELECT json_build_obje
   'altered', ${checksOverrides ? ALTERED_SQL : "NULL"}
 )::text AS seen FROM (SELECT ${TIMELINE_SQL} AS timeline) AS own`;
 
+const OBSERVE = { name: "observe", text: observeSql(false), readOnly: true };
+const OBSERVE_WITH_OVERRIDES = { name: "observe-overrides", text: observeSql(true), readOnly: true };
+
 /** An adopted standby needs its own primary_conninfo until the primary has been adopted. */
 async function unexpectedOverrides(names: string[], memberDirectory: string | undefined): Promise<string[]> {
   const others = names.filter((name) => name !== "primary_conninfo");
@@ -225,7 +228,7 @@ export function attachPostgresql(
     async observe(signal): Promise<Reading<MemberObservation>> {
       const sinceMs = clock.nowMs();
       const checksOverrides = overrides === null || sinceMs - overrides.atMs >= ALTERED_EVERY_MS;
-      const query = { name: `observe-${checksOverrides}`, text: observeSql(checksOverrides), readOnly: true };
+      const query = checksOverrides ? OBSERVE_WITH_OVERRIDES : OBSERVE;
       const seen = await queryStatus(connections, query, statusRow, signal);
       if ("reason" in seen) return { kind: "unknown", reason: seen.reason, sinceMs };
       if (seen.data.altered !== null)

@@ -105,7 +105,7 @@ const looksLikeData = (file: HostEntry): boolean =>
     !isProgram(file) &&
     !IN_ASSETS.test(fromRoot(file)));
 
-const isIn = (paths: readonly string[], { path }: HostEntry): boolean =>
+export const isInPaths = (paths: readonly string[], path: string): boolean =>
   paths.some((each) => each === path || isBelow(each, path));
 
 export function classifyPaths(
@@ -121,9 +121,9 @@ export function classifyPaths(
   const isDeployed = (file: HostEntry) =>
     [-1, 0, 1].some((offset) => deploymentMinutes.has(minuteOf(file) + offset));
   function classOf(file: HostEntry): keyof Classification {
-    if (!isIn(replaceablePaths, file)) return "undeclared";
+    if (!isInPaths(replaceablePaths, file.path)) return "undeclared";
     const isSuspect = roleOf(file) === "data" && (looksLikeData(file) || !isDeployed(file));
-    return isSuspect && !isIn(withoutPrograms, file) ? "live" : "accepted";
+    return isSuspect && !isInPaths(withoutPrograms, file.path) ? "live" : "accepted";
   }
   const {
     undeclared = [],

@@ -19,7 +19,14 @@ import { realPathOf } from "../../../platform/runtime/files/real-path.ts";
 import { summariseFileCounts } from "../report/wording.ts";
 import type { FileCount } from "../result.ts";
 import type { RehearsalSpec } from "../spec.ts";
-import { classifyPaths, type FileGroups, groupFiles, type HostEntry, mayHoldData } from "./classify.ts";
+import {
+  classifyPaths,
+  type FileGroups,
+  groupFiles,
+  type HostEntry,
+  isInPaths,
+  mayHoldData,
+} from "./classify.ts";
 import { type HostFileSummary, mayReadHostFiles } from "./limitations.ts";
 import { ANY_EXECUTE_BIT, findUnpackagedFiles } from "./system-files.ts";
 
@@ -55,7 +62,7 @@ async function listEntries(
   packaged: PackagedFiles,
   signal: AbortSignal,
 ): Promise<HostEntry[]> {
-  const isExcluded = (path: string) => excluded.some((each) => each === path || isBelow(each, path));
+  const isExcluded = (path: string) => isInPaths(excluded, path);
   const entries: HostEntry[] = [];
   async function add(root: string, { name, path: bytes, stats }: DirectoryTreeEntry): Promise<void> {
     signal.throwIfAborted();
