@@ -271,7 +271,7 @@ const BACKED_UP: ConditionReasons = {
 const ISOLATED: ConditionReasons = {
   title: "Isolated",
   introduction:
-    "For a site with a tunnel and a NetworkPolicy, while its pod is ready: whether the network plugin enforces policies on that pod. The operator tries port 7400, to which it is not admitted, and repeats a passed test every 5 minutes. `Ready` requires this condition if the plan has `clientNamespaces`. Without that key, every pod can connect to the gateways.",
+    "For a site with a tunnel and a NetworkPolicy, while its pod is ready: whether the network plugin enforces policies on that pod. The operator tries port 7400, to which it is not admitted, and repeats a passed test every 5 minutes. If the plan has `clientNamespaces`, it also tries every client port of each gateway, and `Ready` requires this condition. Without that key, every pod can connect to the gateways.",
   rows: [
     [
       "PolicyEnforced",
@@ -280,6 +280,10 @@ const ISOLATED: ConditionReasons = {
     [
       "PolicyNotEnforced",
       "The connection succeeds. The plugin enforces no policies, unless `monitoringPeers` or another policy admits the operator",
+    ],
+    [
+      "GatewayOpen",
+      "The plan has `clientNamespaces`, but the operator can connect to a gateway's client port",
     ],
     [
       "OtherPolicyAdmits",
@@ -291,7 +295,7 @@ const ISOLATED: ConditionReasons = {
     ],
     [
       "PolicyNotTested",
-      "Unknown: the pod does not respond, policies cannot be listed, or the gateways' policy or that of `deploy/network-policies.yaml` is missing",
+      "Unknown: the pod or a gateway does not respond, policies cannot be listed, or the gateways' policy or that of `deploy/network-policies.yaml` is missing",
     ],
   ],
 };

@@ -11,6 +11,7 @@ import {
   type TlsIdentity,
   withClientIdentity,
 } from "../../platform/certificates/tls-identity.ts";
+import { probeHalfOpen } from "../../platform/protocols/tcp/half-open-probe.ts";
 import { probeConnection } from "../../platform/protocols/tcp/port-probe.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
@@ -95,6 +96,7 @@ export async function runOperatorProcess(
         queryAgents,
         queryTunnel,
         probePort: probeConnection,
+        probeHalfOpen,
         queryClocks: (plan, requestSignal) =>
           asPlan(plan, () => queryClockOffsets(plan, clock, requestSignal)),
         queryBackups: (plan, address, pod, requestSignal) =>

@@ -55,6 +55,8 @@ export interface ReconcileContext {
   /** Compares the operator's clock with each agent's. Returns an error message if no query can even be attempted. */
   readonly queryClocks: (plan: Plan, signal: AbortSignal) => Promise<readonly ClockOffset[] | string>;
   readonly probePort: PortProbe;
+  /** Probes a port without its server noticing. */
+  readonly probeHalfOpen: PortProbe;
   /** Queries the tunnel of the pod at this address. Never rejects. */
   readonly queryTunnel: (address: string, signal: AbortSignal) => Promise<TunnelReading>;
 }
@@ -71,7 +73,7 @@ export interface PlanMemory {
   } | null;
   /** The last test of the site's NetworkPolicy, if it passed. */
   enforcedPolicy: {
-    /** The pod's address, and whether the gateways' policies were read too. */
+    /** The probed addresses, and whether the gateways' policies were read too. */
     readonly subject: string;
     readonly untilMs: number;
     readonly condition: ConditionState;

@@ -84,6 +84,7 @@ export function startOperator(
       version: more.version ?? "0.2.0",
       clock: more.clock ?? clock,
       log: startLog("operator", "test", clock, () => undefined),
+      probeHalfOpen: async () => ({ kind: "inconclusive", error: "no pod runs in this test" }),
       probePort: async () => ({ kind: "inconclusive", error: "no pod runs in this test" }),
       queryAgents: more.queryAgents ?? (async () => answers),
       queryClocks: more.askClocks ?? (async () => "no agent runs in this test"),

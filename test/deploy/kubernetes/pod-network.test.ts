@@ -52,6 +52,9 @@ function newCluster() {
     /** By path. */
     responses: { "/apis": { status: 200, body: { groups: [] } } } as Record<string, object>,
     openPorts: [] as number[],
+    gatewayProbe: (_address: string, port: number): object => ({
+      kind: port === 7501 ? "connected" : "unreachable",
+    }),
     /** Whether each of the next probes is lost. */
     lostProbes: [] as boolean[],
     silent: [] as string[],
@@ -106,6 +109,7 @@ function newCluster() {
         pods: cached("Pod"),
         unsyncedReason: () => settings.unsyncedReason,
       }),
+      probeHalfOpen: async (address: string, port: number) => settings.gatewayProbe(address, port),
       probePort: async (_: string, port: number) => ({
         kind:
           settings.lostProbes.shift() !== true && settings.openPorts.includes(port)
@@ -597,6 +601,35 @@ test("a NetworkPolicy counts as enforced only if its admitted port is open and i
     assert.equal(cluster.condition("Isolated").reason, reason);
     assert.equal(cluster.condition("Ready").status, cluster.condition("Isolated").status);
   }
+});
+
+test("a plan is isolated only if every gateway denies the operator, whatever the listed policies say", async () => {
+  const cluster = await runningCluster({ kubernetes: { clientNamespaces: [] } });
+  const { settings } = cluster;
+  Object.assign(settings, { policies: [SITE_POLICY], openPorts: [7501] });
+  const denying = settings.gatewayProbe;
+  const addresses = new Set<string>();
+  settings.gatewayProbe = (address, port) => {
+    addresses.add(address);
+    return denying(address, port);
+  };
+  await cluster.turn();
+  assert.equal(cluster.condition("Isolated").reason, "PolicyEnforced");
+  assert.equal(addresses.size, 2);
+  for (const faulty of addresses)
+    for (const [client, relay, reason] of [
+      [{ kind: "connected" }, "connected", "GatewayOpen"],
+      [{ kind: "unreachable", isReset: true }, "connected", "PolicyNotTested"],
+      [{ kind: "inconclusive" }, "connected", "PolicyNotTested"],
+      [{ kind: "unreachable" }, "unreachable", "PolicyNotTested"],
+    ] as const) {
+      settings.gatewayProbe = (address, port) =>
+        address !== faulty ? denying(address, port) : port === 7501 ? { kind: relay } : client;
+      settings.nowMs += 300_000;
+      await cluster.turn();
+      assert.equal(cluster.condition("Isolated").reason, reason);
+      assert.notEqual(cluster.condition("Ready").status, "True");
+    }
 });
 
 test("a lost packet or a pod that stops during the test does not pass for an enforced NetworkPolicy", async () => {

@@ -1,17 +1,24 @@
 // Determines the condition Isolated: whether the network plugin enforces the site's NetworkPolicies.
 //
 // The site's policy admits the operator to the relay's port, but not to the agent's port, so a connection to that
-// port must fail. The gateways' ports are not tried, because a database may block a host that connects without logging in.
-// Policies only ever add to each other, so it is enough that no other one opens those ports.
+// port must fail. So must one to the gateways' client ports (gateway-probe.ts). That shows nothing about third
+// namespaces, so no other policy in the Kubernetes API may open those ports either.
 import * as z from "zod";
 import { siteKubernetes } from "../../../core/plan/kubernetes.ts";
 import { PORTS } from "../../../core/plan/plan.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import { resourcePath } from "../api-client.ts";
 import { apiErrorCondition } from "../api-errors.ts";
-import { type ConditionState, falseCondition, POD_ROLES, unknownCondition } from "../kubernetes-object.ts";
+import {
+  type ConditionState,
+  falseCondition,
+  firstUnmet,
+  POD_ROLES,
+  unknownCondition,
+} from "../kubernetes-object.ts";
 import type { PlanTurn } from "../plan-turn.ts";
 import { RELAY_PORT } from "../relay/protocol.ts";
+import { type ProbedGateway, probeGateway } from "./gateway-probe.ts";
 import { GATEWAY_SUFFIX, gatewayCount, readerPorts, writerPorts } from "./gateways.ts";
 import { type DeployedSite, siteMetadata } from "./objects.ts";
 import type { ObservedPod } from "./observed-pod.ts";
@@ -22,6 +29,7 @@ import { admitsConnections, type NetworkPolicy, networkPolicySchema } from "./po
 const RECHECK_MS: Readonly<Record<string, number>> = {
   PolicyEnforced: 300_000,
   PluginPolicyNotReviewed: 60_000,
+  GatewayOpen: 60_000,
 };
 const PROBE_TIMEOUT_MS = 1_000;
 /** One process opens both ports, the relay's last. Neither a lost packet nor that process's exit must pass for a denial. */
@@ -66,6 +74,7 @@ async function testEnforcement(
   turn: PlanTurn,
   deployed: DeployedSite,
   address: string,
+  gateways: readonly ProbedGateway[],
 ): Promise<ConditionState | null> {
   const { cluster, signal } = turn;
   const { namespace } = deployed.placement;
@@ -80,6 +89,8 @@ async function testEnforcement(
       : null;
   const problem = gatewayProblem(deployed, policies);
   if (problem !== null) return problem;
+  if (protectsGateways(deployed) && gateways.length === 0) return untested("no gateway pod is ready");
+  let deniesByReset = false;
   const probe = (port: number) =>
     withTimeout(PROBE_TIMEOUT_MS, signal, (bounded) => cluster.probePort(address, port, bounded));
   for (const port of PROBED_PORTS) {
@@ -87,23 +98,36 @@ async function testEnforcement(
     if (result.kind === "inconclusive") return untested(result.error ?? "the probe failed");
     if (port === RELAY_PORT && result.kind === "unreachable")
       return untested(`the site's pod accepts no connection on port ${RELAY_PORT}`);
+    if (result.kind === "unreachable") deniesByReset = result.isReset === true;
     if (port === PORTS.agent && result.kind !== "unreachable")
       return falseCondition(
         "PolicyNotEnforced",
         `the operator can connect to port ${PORTS.agent} of the site's pod despite ${policy}. Unless monitoringPeers or another policy admits the operator, the network plugin enforces no policies, and every pod can reach the site and its gateways. Ask an administrator to enable their enforcement`,
       );
   }
-  const doubt = protectsGateways(deployed) ? await pluginPolicyProblem(turn, namespace, sitePolicy) : null;
+  const enforced = `the network plugin enforces ${policy}`;
+  if (!protectsGateways(deployed)) return { status: "True", reason: "PolicyEnforced", message: enforced };
+  const probed = await Promise.all(gateways.map((each) => probeGateway(turn, each, deniesByReset)));
   return (
-    doubt ?? { status: "True", reason: "PolicyEnforced", message: `the network plugin enforces ${policy}` }
+    firstUnmet(probed.flatMap((each) => (typeof each === "string" ? untested(each) : (each ?? [])))) ??
+    (await pluginPolicyProblem(turn, namespace, sitePolicy)) ?? {
+      status: "True",
+      reason: "PolicyEnforced",
+      message: `${enforced}, the gateways deny the operator's pod, and no unreviewed policy of a known kind opens them. Connections from other namespaces were not tried`,
+    }
   );
 }
+
+/** A gateway keeps the ports with which it was started, which may not be the plan's. */
+const probedGateway = ({ name, address, ports, isReady, isTerminating }: ObservedPod): ProbedGateway[] =>
+  address === null || !isReady || isTerminating ? [] : [{ name, address, ports: [...ports.values()] }];
 
 /** Returns null while the site's pod is not ready, or if no policy applies to the site. */
 export async function checkPolicyEnforcement(
   turn: PlanTurn,
   deployed: DeployedSite,
   pod: ObservedPod | null,
+  gatewayPods: readonly ObservedPod[],
 ): Promise<ConditionState | null> {
   const {
     memory,
@@ -111,10 +135,11 @@ export async function checkPolicyEnforcement(
   } = turn;
   if (pod?.address == null || !pod.isReady || pod.isTerminating) return null;
   const { address } = pod;
-  const subject = `${address} ${limitsClients(deployed)}`;
+  const gateways = protectsGateways(deployed) ? gatewayPods.flatMap(probedGateway) : [];
+  const subject = JSON.stringify([address, limitsClients(deployed), gateways]);
   const last = memory.enforcedPolicy;
   if (last?.subject === subject && clock.nowMs() < last.untilMs) return last.condition;
-  const condition = await testEnforcement(turn, deployed, address);
+  const condition = await testEnforcement(turn, deployed, address, gateways);
   const recheckMs = RECHECK_MS[condition?.reason ?? ""] ?? 0;
   memory.enforcedPolicy =
     condition === null ? null : { subject, untilMs: clock.nowMs() + recheckMs, condition };

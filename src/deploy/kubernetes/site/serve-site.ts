@@ -228,7 +228,7 @@ export async function serveTunnelSite(turn: PlanTurn, deployed: DeployedSite): P
   const [tunnel, routed, isolated] = await Promise.all([
     queryTunnel(turn, pods.site),
     pods.gateways.length === 0 ? null : routeClients(turn, deployed, pods),
-    checkPolicyEnforcement(turn, deployed, pods.site),
+    checkPolicyEnforcement(turn, deployed, pods.site, pods.observedGateways),
   ]);
   return {
     Connected: connectedCondition(deployed.plan, deployed.site, tunnel),
