@@ -1,12 +1,13 @@
 // Mounts a volume that is served on an NBD socket. nbdfuse exposes it as a file, and a loop device turns that into a
 // block device. Requires root. The kernel's own NBD client would save a step, but few kernels include it.
-import { realpath } from "node:fs/promises";
+import { realpath, stat } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { loopDeviceProblem } from "../../platform/linux/loop-devices.ts";
 import { isRealRoot } from "../../platform/linux/real-root.ts";
 import { provideSystemTools } from "../../platform/provisioning/system-tools.ts";
 import { OutlastError, orThrow } from "../../core/outcome.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
+import { ifMissing } from "../../platform/runtime/files/expected-errors.ts";
 import { makeDirectory, fileSize, readText } from "../../platform/runtime/files/files.ts";
 import { pollUntil } from "../../platform/runtime/poll.ts";
 import {
@@ -81,6 +82,15 @@ const MKFS = ["mkfs.ext4", "-q", "-F", "-m", "0", "-E", "nodiscard,lazy_itable_i
  */
 const MOUNT_OPTIONS = "noatime,nodev,nosuid";
 
+/**
+ * The path at which nbdfuse exposes a replica, and the one that earlier releases used. Loop devices are found by this
+ * path, so it must differ between two containers that have their replicas at the same path.
+ */
+async function exposedFiles(directory: string): Promise<readonly [string, string]> {
+  const { dev, ino } = await stat(directory).catch(ifMissing({ dev: 0, ino: 0 }));
+  return [join(directory, "shown", `nbd-${dev}-${ino}`), join(directory, "shown", "nbd")];
+}
+
 /** Throws DISKS_NEED_ROOT if this host cannot mount volumes. Undoes its partial work on failure. */
 export async function attachVolume(task: VolumeMountTask): Promise<AttachedVolume> {
   const { socket, name, directory, mountPoint, isNew, outlivesSignals = false, signal } = task;
@@ -90,18 +100,15 @@ export async function attachVolume(task: VolumeMountTask): Promise<AttachedVolum
   const cleanup = new AsyncDisposableStack();
   try {
     const fuseDirectory = join(directory, "shown");
-    const file = join(fuseDirectory, "nbd");
-    await unmountAll(fuseDirectory, mountPoint); // left by a killed process
+    await detachVolume(directory, mountPoint); // left by a killed process
     await makeDirectory(fuseDirectory, 0o700);
+    const [file] = await exposedFiles(directory);
     const address = `nbd+unix:///${encodeURIComponent(name)}?socket=${encodeURIComponent(socket)}`;
     // libfuse installs no handler for a signal that is ignored.
     const signalShield = outlivesSignals ? ["sh", "-c", 'trap "" HUP INT TERM; exec "$@"', "sh"] : [];
-    const fuse = await startProcess(
-      [...signalShield, tools.paths["nbdfuse"] ?? "nbdfuse", fuseDirectory, address],
-      {
-        stdio: ["ignore", "ignore", "inherit"],
-      },
-    );
+    const fuse = await startProcess([...signalShield, tools.paths["nbdfuse"] ?? "nbdfuse", file, address], {
+      stdio: ["ignore", "ignore", "inherit"],
+    });
     cleanup.defer(async () => {
       await runCommand(["umount", "--lazy", fuseDirectory]);
       await fuse.stop(outlivesSignals ? FUSE_EXIT_MS : undefined);
@@ -136,7 +143,7 @@ export interface VolumeMount {
 
 /** Returns null if the replica in `directory` is not attached. */
 export async function findVolumeMount(directory: string, signal: AbortSignal): Promise<VolumeMount | null> {
-  const [device] = await devicesOf(join(await realpath(directory), "shown", "nbd"));
+  const [device] = await devicesOf(await exposedFiles(await realpath(directory)));
   if (device === undefined) return null;
   return {
     device,
@@ -160,7 +167,8 @@ export async function mountImageFile(
   signal: AbortSignal,
 ): Promise<MountedImage> {
   await using cleanup = new AsyncDisposableStack();
-  cleanup.defer(() => detachLoopDevices(file)); // also covers an interrupted losetup
+  let needsDetach = true; // also after an interrupted losetup
+  cleanup.defer(() => (needsDetach ? detachLoopDevices([file]) : undefined));
   const device = (
     await runCommandOk(["losetup", "--find", "--show", ...losetupOptions, file], { signal })
   ).stdout.trim();
@@ -173,23 +181,21 @@ export async function mountImageFile(
     await runCommand(["umount", "--lazy", mountPoint]);
   });
   // The kernel releases the device at its last unmount, even if this process is killed.
-  await runCommand(["losetup", "--detach", device]);
+  needsDetach = (await runCommand(["losetup", "--detach", device])).code !== 0;
   const mounted = cleanup.move();
   return { device, [Symbol.asyncDispose]: () => mounted.disposeAsync() };
 }
 
 /** Unmounts what a killed process left mounted. `directory` is as in `VolumeMountTask`. */
-export const detachVolume = (directory: string, mountPoint: string): Promise<void> =>
-  unmountAll(join(directory, "shown"), mountPoint);
-
-async function unmountAll(fuseDirectory: string, mountPoint: string): Promise<void> {
-  const devices = await devicesOf(join(fuseDirectory, "nbd"));
+export async function detachVolume(directory: string, mountPoint: string): Promise<void> {
+  const files = await exposedFiles(directory);
+  const devices = await devicesOf(files);
   const source = (
     await runCommand(["findmnt", "--noheadings", "--output", "SOURCE", mountPoint])
   ).stdout.trim();
   if (devices.includes(source)) await runCommand(["umount", "--lazy", mountPoint]);
-  await detachLoopDevices(join(fuseDirectory, "nbd"));
-  await runCommand(["umount", "--lazy", fuseDirectory]);
+  await detachLoopDevices(files);
+  await runCommand(["umount", "--lazy", join(directory, "shown")]);
 }
 
 /** With `--raw`, losetup prints spaces and bytes outside ASCII as `\xNN`. */
@@ -197,7 +203,7 @@ const unescapeRaw = (text: string): string =>
   text.replaceAll(/(?:\\x[0-9a-f]{2})+/g, (run) => Buffer.from(run.replaceAll("\\x", ""), "hex").toString());
 
 /** Compares names only, because accessing a file whose FUSE server was killed fails. */
-async function devicesOf(file: string): Promise<string[]> {
+async function devicesOf(files: readonly string[]): Promise<string[]> {
   const { stdout } = await runCommand([
     "losetup",
     "--list",
@@ -208,12 +214,12 @@ async function devicesOf(file: string): Promise<string[]> {
   ]);
   return stdout.split("\n").flatMap((line) => {
     const [device = "", name = ""] = line.split(" ");
-    return unescapeRaw(name) === file ? [device] : [];
+    return files.includes(unescapeRaw(name)) ? [device] : [];
   });
 }
 
-async function detachLoopDevices(file: string): Promise<void> {
-  for (const device of await devicesOf(file)) await runCommand(["losetup", "--detach", device]);
+async function detachLoopDevices(files: readonly string[]): Promise<void> {
+  for (const device of await devicesOf(files)) await runCommand(["losetup", "--detach", device]);
 }
 
 async function waitUntilExposed(

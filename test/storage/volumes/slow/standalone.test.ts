@@ -157,10 +157,11 @@ test("a range that a program zeroes is zeroed completely", { skip }, async () =>
   const { directory } = await mountedVolume(undo);
   // The range is in the file system's unused blocks.
   const script = `
-    yes | dd of="$0" bs=64k seek=600 count=1 iflag=fullblock oflag=direct conv=notrunc status=none
-    fallocate --zero-range --offset 38400KiB --length 64KiB "$0"
-    dd if="$0" bs=64k skip=600 count=1 iflag=direct status=none | tr -d '\\0' | wc -c`;
-  const { stdout } = await runCommandOk(["sh", "-ec", script, join(directory, "shown", "nbd")]);
+    set -- "$0"/nbd*
+    yes | dd of="$1" bs=64k seek=600 count=1 iflag=fullblock oflag=direct conv=notrunc status=none
+    fallocate --zero-range --offset 38400KiB --length 64KiB "$1"
+    dd if="$1" bs=64k skip=600 count=1 iflag=direct status=none | tr -d '\\0' | wc -c`;
+  const { stdout } = await runCommandOk(["sh", "-ec", script, join(directory, "shown")]);
   assert.equal(stdout.trim(), "0");
 });
 
