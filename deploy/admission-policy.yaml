@@ -25,6 +25,8 @@ spec:
       expression: request.userInfo.username == 'system:serviceaccount:outlast-system:outlast-operator'
     - name: not-host-network
       expression: request.namespace == 'outlast-sites' || !authorizer.group('').resource('nodes').check('list').allowed()
+    - name: not-csi-driver
+      expression: request.namespace != 'outlast-sites' || !authorizer.group('storage.k8s.io').resource('csidrivers').name('volumes.outlast.dev').check('use').allowed()
   variables:
     - name: pod
       expression: object.spec.template.spec
@@ -33,7 +35,7 @@ spec:
       message: the operator's pods may not share a namespace with the node, or processes between containers
       reason: Forbidden
     - expression: variables.pod.?volumes.orValue([]).all(v, has(v.persistentVolumeClaim) || has(v.emptyDir) || has(v.secret) || has(v.downwardAPI) || has(v.configMap))
-      message: "the operator's pods may have only these volumes: persistentVolumeClaim, emptyDir, secret, downwardAPI, configMap"
+      message: "the operator's pods may have only these volumes: persistentVolumeClaim, emptyDir, secret, downwardAPI, configMap; a plan with claims needs the Helm value csiDriver"
       reason: Forbidden
     - expression: variables.pod.containers.all(c, !c.?securityContext.?privileged.orValue(false) && !c.?securityContext.?allowPrivilegeEscalation.orValue(true) && 'ALL' in c.?securityContext.?capabilities.?drop.orValue([]) && c.?securityContext.?capabilities.?add.orValue([]).all(a, a in ['NET_ADMIN', 'CHOWN', 'DAC_OVERRIDE', 'SETGID', 'SETUID', 'NET_BIND_SERVICE']) && c.?securityContext.?seccompProfile.?type.orValue(variables.pod.?securityContext.?seccompProfile.?type.orValue('')) == 'RuntimeDefault' && c.?ports.orValue([]).all(p, !has(p.hostPort)))
       message: the operator's containers must be unprivileged, with a seccomp profile and few capabilities
@@ -76,6 +78,8 @@ spec:
       expression: request.userInfo.username == 'system:serviceaccount:outlast-system:outlast-operator'
     - name: not-host-network
       expression: request.namespace == 'outlast-sites' || !authorizer.group('').resource('nodes').check('list').allowed()
+    - name: not-csi-driver
+      expression: request.namespace != 'outlast-sites' || !authorizer.group('storage.k8s.io').resource('csidrivers').name('volumes.outlast.dev').check('use').allowed()
   validations:
     - expression: "!has(object.container) || object.container != 'prepare'"
       message: the operator may not run commands in the privileged init container

@@ -20,6 +20,12 @@ watchNamespaces:
 # Run plans with a workload and without spec.eastWest. Their pods are privileged, so the operator can then take over a node.
 hostNetwork: false
 
+# Run the CSI driver on every node, and plans with replicated claims. Their sites' pods are privileged, so the operator can then take over a node. It needs Kubernetes 1.30.
+csiDriver: false
+
+# The kubelet's root directory, for the CSI driver.
+kubeletDirectory: /var/lib/kubelet
+
 # Run plans without a workload.
 balancers: true
 

@@ -5,6 +5,7 @@ import { parse } from "yaml";
 import * as z from "zod";
 import { buildBalancerObjects } from "../../src/deploy/kubernetes/balancer-only/objects.ts";
 import { parseBalancerResource } from "../../src/deploy/kubernetes/balancer-only/parse-resource.ts";
+import { csiManifests } from "../../src/deploy/kubernetes/csi/manifests.ts";
 import { type KubernetesObject, POD_ROLES } from "../../src/deploy/kubernetes/kubernetes-object.ts";
 import { plainOperatorManifests } from "../../src/deploy/kubernetes/manifests/operator-manifests.ts";
 import { clusterSetManifests } from "../../src/deploy/kubernetes/multicluster/manifests.ts";
@@ -196,6 +197,48 @@ function operatorPods(): readonly DescribedPod[] {
   ];
 }
 
+function claimPods(): readonly DescribedPod[] {
+  const where = "In the site namespace, and only with the Helm value `csiDriver`.";
+  const resource = parse(readFileSync("examples/replicated-claims/plan.yaml", "utf8")) as KubernetesObject;
+  const parsed = parsePlanResource(resource);
+  if (!("plan" in parsed)) throw new RangeError(JSON.stringify(parsed));
+  return [
+    {
+      title: "Site with replicated claims",
+      where,
+      workload: buildSiteObjects({ ...exampleSite("east-west.yaml", null), plan: parsed.plan, resource })
+        .workload,
+      reasons: {
+        "": {
+          hostPath:
+            "Only the agent mounts them: the node's `/dev` for loop devices, its `/proc`, and a directory in its `/run`",
+        },
+        prepare: PREPARE,
+        tunnel: TUNNEL,
+        agent: {
+          privileged:
+            "Mounts the volume on the node, and maintains a fence in the network namespace of each pod that uses it",
+        },
+        names: NAMES,
+      },
+    },
+    {
+      title: "CSI driver",
+      where,
+      workload: csiManifests({ image: "", namespace: SITE_NAMESPACE, kubeletDirectory: "" }).at(-1),
+      reasons: {
+        "": {
+          hostPID: "Finds a pod's sandbox, and kills the containers whose mount has ended",
+          hostPath: "The kubelet's directory, and the sites' directories in the node's `/run`",
+          "API token":
+            "Labels its own node and creates its own PersistentVolumes. In the plans' namespaces, it watches claims and pods, annotates pods, deletes those that have claims, and records events. An admission policy enforces the limits that RBAC cannot",
+        },
+        driver: { privileged: "Removes the mounts of a site's pod that was killed" },
+      },
+    },
+  ];
+}
+
 function clusterSetPods(): readonly DescribedPod[] {
   const token = { "API token": "Has [the cluster set's rights](#rights-of-the-cluster-set)" };
   const pod = (component: string, reasons: Reasons): DescribedPod => ({
@@ -249,7 +292,7 @@ function podSection({ title, where, workload, reasons }: DescribedPod): string[]
 
 /** Throws if the operator has a kind of pod that the page leaves out. */
 export function podSections(): string[] {
-  const pods = [...operatorPods(), ...clusterSetPods()];
+  const pods = [...operatorPods(), ...claimPods(), ...clusterSetPods()];
   const described = JSON.stringify(pods.map(({ workload }) => workload));
   const missing = Object.values(POD_ROLES).filter((role) => !described.includes(`"${role}"`));
   if (missing.length > 0) throw new RangeError(`the page does not describe the pods ${missing.join(", ")}`);

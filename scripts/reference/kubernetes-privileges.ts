@@ -39,7 +39,7 @@ const scopeSection = (scope: RbacScope, title: string, where: string): string[] 
 
 const operatorRights = (): string[] => [
   "## Rights of the operator",
-  "Each feature has the name of the [Helm value](kubernetes.md#helm-values) that enables it. By default, and in `deploy/operator.yaml`, all but `hostNetwork` are enabled. `deploy/host-network.yaml` grants that feature's rights in all namespaces.",
+  "Each feature has the name of the [Helm value](kubernetes.md#helm-values) that enables it. By default, and in `deploy/operator.yaml`, all but `csiDriver` and `hostNetwork` are enabled. `deploy/host-network.yaml` grants the latter's rights in all namespaces.",
   "The operator cannot create namespaces, roles, bindings, service accounts or tokens, and cannot bind, escalate or impersonate.",
   ...scopeSection(
     "plans",

@@ -292,6 +292,12 @@ export const VERBS: Readonly<Record<string, Verb>> = {
     linux: true,
     load: () => import("./commands/internal/clusterset.ts"),
   },
+  csi: {
+    summary: "Run the CSI driver for replicated claims on a node",
+    hidden: true,
+    linux: true,
+    load: () => import("./commands/internal/csi.ts"),
+  },
   member: {
     summary: "Run the processes of a recipe at one site of a lab",
     hidden: true,

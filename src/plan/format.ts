@@ -39,10 +39,11 @@ const readersOf = ({ port, maximumLagMs, otherwise }: ReadersSpec) => ({
   otherwise,
 });
 
-function programOf({ probe, probeTimeoutMs, ...program }: ProgramSpec) {
+function programOf({ command, probe, probeTimeoutMs, ...program }: ProgramSpec) {
+  if (program.claims !== undefined) return program;
   const { kind, ...probeSettings } = probe;
   const probeDocument = kind === "command" ? probeSettings : { [kind]: probeSettings };
-  return { ...program, probe: { ...probeDocument, timeout: formatDurationMs(probeTimeoutMs) } };
+  return { command, ...program, probe: { ...probeDocument, timeout: formatDurationMs(probeTimeoutMs) } };
 }
 
 const hookOf = (hook: RoleChangeHook) => ({

@@ -272,10 +272,19 @@ spec:
                       properties:
                         command:
                           type: array
-                          description: The command that starts the application, as a list of arguments; no shell is involved. `{data}` is replaced by its data directory on the volume, `{address}` by the address to listen on, and `{port}` by `port`. An IPv6 address is put in brackets in a URL and before a colon.
+                          description: The command that starts the application, as a list of arguments; no shell is involved. `{data}` is replaced by its data directory on the volume, `{address}` by the address to listen on, and `{port}` by `port`. An IPv6 address is put in brackets in a URL and before a colon. Required without `claims`.
                           minItems: 1
                           items:
                             type: string
+                        claims:
+                          type: array
+                          description: "On Kubernetes, in place of `command` and `probe`: the names of the application's PersistentVolumeClaims in the plan's namespace. They share the plan's volume, and are replicated as of the same instant."
+                          minItems: 1
+                          maxItems: 32
+                          items:
+                            type: string
+                            maxLength: 253
+                            pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                         port:
                           type: integer
                           description: The TCP port that clients connect to, the same at every site.
@@ -283,7 +292,7 @@ spec:
                           maximum: 65535
                         probe:
                           type: object
-                          description: The readiness probe. Set exactly one of `command`, `http` and `tcp`.
+                          description: The readiness probe. Set exactly one of `command`, `http` and `tcp`. Required without `claims`.
                           properties:
                             command:
                               type: array
@@ -337,9 +346,7 @@ spec:
                             - write
                             - read
                       required:
-                        - command
                         - port
-                        - probe
                     dataSize:
                       type: string
                       description: "The size of the production data, such as `500GiB`. Used only to estimate backup and restore times. Default: unknown."

@@ -2,6 +2,7 @@
 {{- define "outlast.rights" }}
 {{- $features := list }}
 {{- if .Values.siteNamespace }}{{ $features = append $features "siteNamespace" }}{{ end }}
+{{- if .Values.csiDriver }}{{ $features = append $features "csiDriver" }}{{ end }}
 {{- if (ternary true .Values.balancers (kindIs "invalid" .Values.balancers)) }}{{ $features = append $features "balancers" }}{{ end }}
 {{- if .Values.hostNetwork }}{{ $features = append $features "hostNetwork" }}{{ end }}
 {{- if and (ternary true .Values.restores (kindIs "invalid" .Values.restores)) (or .Values.siteNamespace .Values.hostNetwork) }}{{ $features = append $features "restores" }}{{ end }}

@@ -132,6 +132,16 @@ rules:
     verbs:
       - get
 {{- end }}
+{{- if has "csiDriver" $rights.features }}
+  - apiGroups:
+      - storage.k8s.io
+    resources:
+      - csidrivers
+    resourceNames:
+      - volumes.outlast.dev
+    verbs:
+      - use
+{{- end }}
 {{- if has "hostNetwork" $rights.features }}
   - apiGroups:
       - ""

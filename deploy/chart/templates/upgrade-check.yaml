@@ -33,6 +33,9 @@
 {{- if and (has "siteNamespace" $before) (not (and $.Values.siteNamespace (lookup "rbac.authorization.k8s.io/v1" "Role" $.Values.siteNamespace "outlast-operator-sites"))) (hasKey $plan.spec "eastWest") }}
 {{- $losses = append $losses (printf "%s needs siteNamespace" $key) }}{{ $remedies = append $remedies "keep the previous siteNamespace" }}
 {{- end }}
+{{- if and (has "csiDriver" $before) (not (has "csiDriver" $rights.features)) (dig "workload" "program" "claims" "" $plan.spec) }}
+{{- $losses = append $losses (printf "%s needs csiDriver" $key) }}{{ $remedies = append $remedies "--set csiDriver=true" }}
+{{- end }}
 {{- if and (has "balancers" $before) (not (has "balancers" $rights.features)) (not (hasKey $plan.spec "workload")) }}
 {{- $losses = append $losses (printf "%s needs balancers" $key) }}{{ $remedies = append $remedies "--set balancers=true" }}
 {{- end }}

@@ -9,6 +9,19 @@ export const VOLUME_ERRORS = {
     remedy:
       "Ship to a new dataset. Destroy the old one when its changes are no longer needed. On btrfs, move the snapshot out of the directory.",
   },
+  CLAIMS_NEED_KUBERNETES: {
+    exitCodes: [3],
+    meaning: "The plan has spec.workload.program.claims, but was started on a server or in a lab.",
+    remedy:
+      "Apply the plan to Kubernetes clusters that have the CSI driver, or replace the claims with a command.",
+  },
+  CLAIMS_NOT_READY: {
+    exitCodes: [1],
+    meaning:
+      "The application on a plan's replicated claims does not serve at the primary, or could not start at another site.",
+    remedy:
+      "Follow the message, which names the claim, the pod or the CSI driver. Every data site's cluster needs the same claims and workload.",
+  },
   COPIES_NOT_REACHED: {
     exitCodes: [3],
     meaning: "The snapshots at the replication target could not be listed.",

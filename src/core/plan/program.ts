@@ -15,7 +15,10 @@ export interface ProgramClients {
 }
 
 export interface ProgramSpec {
+  /** Empty with `claims`. */
   readonly command: readonly string[];
+  /** The PersistentVolumeClaims of an application that Kubernetes runs. */
+  readonly claims?: readonly string[];
   /** The client port at every site. */
   readonly port: number;
   readonly probe: ProgramProbe;

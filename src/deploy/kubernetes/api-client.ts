@@ -85,7 +85,7 @@ export interface KubernetesClient {
   apply(
     object: KubernetesObject,
     signal: AbortSignal,
-    options?: { readonly subresource?: "status"; readonly force?: true },
+    options?: { readonly subresource?: "status"; readonly force?: true; readonly manager?: string },
   ): Promise<KubernetesResponse>;
   /** Fails with 409 if the object exists. The name may be empty if `metadata.generateName` is set. */
   create(object: KubernetesObject, signal: AbortSignal): Promise<KubernetesResponse>;
@@ -159,10 +159,10 @@ export function kubernetesClient({ server, authority, token }: KubernetesConnect
 
   return {
     get: (path, signal) => call(path, signal),
-    apply(object, signal, { subresource, force } = {}) {
+    apply(object, signal, { subresource, force, manager = FIELD_MANAGER } = {}) {
       const { name, namespace = null } = object.metadata;
       const path = resourcePath(object.kind as ResourceKind, namespace, name, subresource);
-      const query = `fieldManager=${FIELD_MANAGER}&fieldValidation=Strict&force=${force === true}`;
+      const query = `fieldManager=${manager}&fieldValidation=Strict&force=${force === true}`;
       return call(`${path}?${query}`, signal, { method: "PATCH", body: object });
     },
     create(object, signal) {

@@ -69,7 +69,7 @@ export function programEngine({ program, clock = systemClock }: ProgramEngineOpt
   };
 }
 
-const servingObservation = (name: string): MemberObservation => ({
+export const servingObservation = (name: string): MemberObservation => ({
   role: "leader",
   term: 0,
   position: 0,

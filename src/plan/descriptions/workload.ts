@@ -37,13 +37,16 @@ export const WORKLOAD_KEYS: KeyDescriptions = {
     "How to start, probe and stop the application. Required for `engine: program`, which needs `volume-replication`, and not allowed otherwise.",
   ),
   "spec.workload.program.command": keyDescription(
-    "The command that starts the application, as a list of arguments; no shell is involved. `{data}` is replaced by its data directory on the volume, `{address}` by the address to listen on, and `{port}` by `port`. An IPv6 address is put in brackets in a URL and before a colon.",
+    "The command that starts the application, as a list of arguments; no shell is involved. `{data}` is replaced by its data directory on the volume, `{address}` by the address to listen on, and `{port}` by `port`. An IPv6 address is put in brackets in a URL and before a colon. Required without `claims`.",
+  ),
+  "spec.workload.program.claims": keyDescription(
+    "On Kubernetes, in place of `command` and `probe`: the names of the application's PersistentVolumeClaims in the plan's namespace. They share the plan's volume, and are replicated as of the same instant.",
   ),
   "spec.workload.program.port": keyDescription(
     "The TCP port that clients connect to, the same at every site.",
   ),
   "spec.workload.program.probe": keyDescription(
-    "The readiness probe. Set exactly one of `command`, `http` and `tcp`.",
+    "The readiness probe. Set exactly one of `command`, `http` and `tcp`. Required without `claims`.",
   ),
   "spec.workload.program.probe.command": keyDescription(
     "A command that exits with 0 if the application is ready. `{address}` and `{port}` are replaced.",

@@ -1,15 +1,41 @@
 // Validates `engine: program`, an application for which Outlast has no driver. The document must have passed the
 // schema.
 import { unknownPlaceholders, PROGRAM_PLACEHOLDERS } from "../../core/plan/program.ts";
-import { configuredProbes } from "../schema/program.ts";
+import { configuredProbes, type ProgramDocument } from "../schema/program.ts";
 import type { PlanDocument } from "../schema/document.ts";
 import { type RuleViolation, ruleError, ruleWarning } from "../../core/plan/violation.ts";
 
 const WORKLOAD = ["spec", "workload"];
 const PROGRAM = [...WORKLOAD, "program"];
 
-export function programRules({ workload }: PlanDocument["spec"]): RuleViolation[] {
-  const { program, engine, version } = workload;
+function claimRules(spec: PlanDocument["spec"], program: ProgramDocument): RuleViolation[] {
+  const { claims = [] } = program;
+  const path = [...PROGRAM, "claims"];
+  const duplicate = claims.find((name, index) => claims.indexOf(name) !== index);
+  const excluded = [
+    [program.command, [...PROGRAM, "command"], "Kubernetes starts an application with claims"],
+    [
+      program.probe,
+      [...PROGRAM, "probe"],
+      "an application with claims is checked by its pod's readiness probe",
+    ],
+    [program.clients, [...PROGRAM, "clients"], "drills do not support claims"],
+    [spec.hooks, ["spec", "hooks"], "with claims, a hook would run as root on the node"],
+    [spec.backup, ["spec", "backup"], "the backup scheduler cannot read replicated claims"],
+  ] as const;
+  return [
+    ...(duplicate === undefined ? [] : [ruleError(path, `${duplicate} is listed twice: remove one`)]),
+    ...(spec.eastWest === undefined
+      ? [ruleError(path, "claims need sites in pod networking: add spec.eastWest")]
+      : []),
+    ...excluded.flatMap(([value, key, reason]) =>
+      value === undefined ? [] : [ruleError(key, `${reason}: remove this key`)],
+    ),
+  ];
+}
+
+export function programRules(spec: PlanDocument["spec"]): RuleViolation[] {
+  const { program, engine, version } = spec.workload;
   if (engine !== "program")
     return program === undefined
       ? []
@@ -34,16 +60,23 @@ export function programRules({ workload }: PlanDocument["spec"]): RuleViolation[
         "with engine: program, the command determines the version: remove this key",
       ),
     );
+  if (program.claims !== undefined) return [...violations, ...claimRules(spec, program)];
   const probes = configuredProbes(program);
   if (probes.length !== 1)
     violations.push(
       ruleError(
-        [...PROGRAM, "probe"],
-        `expected one of command, http and tcp, got ${probes.length === 0 ? "none" : probes.join(" and ")}`,
+        program.probe === undefined ? PROGRAM : [...PROGRAM, "probe"],
+        program.probe === undefined
+          ? "add a probe with one of command, http and tcp"
+          : `expected one of command, http and tcp, got ${probes.length === 0 ? "none" : probes.join(" and ")}`,
       ),
     );
-  const { clients, command, probe } = program;
-  if (!command.some((word) => word.includes("{data}")))
+  const { clients, command = [], probe } = program;
+  if (command.length === 0)
+    violations.push(
+      ruleError(PROGRAM, "add the command that starts the application or, on Kubernetes, its claims"),
+    );
+  else if (!command.some((word) => word.includes("{data}")))
     violations.push(
       ruleWarning(
         "program-ignores-volume",
@@ -61,7 +94,7 @@ export function programRules({ workload }: PlanDocument["spec"]): RuleViolation[
     );
   const commands = [
     ["command", [...PROGRAM, "command"], command],
-    ["probe", [...PROGRAM, "probe", "command"], probe.command ?? []],
+    ["probe", [...PROGRAM, "probe", "command"], probe?.command ?? []],
     ["write", [...PROGRAM, "clients", "write"], clients?.write ?? []],
     ["read", [...PROGRAM, "clients", "read"], clients?.read ?? []],
   ] as const;

@@ -10,6 +10,10 @@ const command = (example: string) => {
   return z.array(z.string(what), what).min(1, what);
 };
 const PORT = expected("a port from 1 to 65535");
+const CLAIM = expected('the name of a claim such as "data-redis-0"');
+const CLAIM_NAME = /^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$/;
+const CLAIMS_MAX = 32;
+const CLAIMS = expected(`a list of 1 to ${CLAIMS_MAX} claims`);
 const PATH = /^\/[!-~]*$/;
 
 const probe = z.strictObject({
@@ -27,9 +31,14 @@ const probe = z.strictObject({
 });
 
 export const programSchema = z.strictObject({
-  command: command('[redis-server, --dir, "{data}"]'),
+  command: command('[redis-server, --dir, "{data}"]').optional(),
+  claims: z
+    .array(z.string(CLAIM).max(253, CLAIM).regex(CLAIM_NAME, CLAIM), CLAIMS)
+    .min(1, CLAIMS)
+    .max(CLAIMS_MAX, CLAIMS)
+    .optional(),
   port: z.int(PORT).min(1, PORT).max(65_535, PORT),
-  probe,
+  probe: probe.optional(),
   stop: z.enum(["SIGTERM", "SIGINT"], expected('"SIGTERM" or "SIGINT"')).default("SIGTERM"),
   clients: z
     .strictObject({
@@ -42,14 +51,22 @@ export type ProgramDocument = z.output<typeof programSchema>;
 
 /** Returns the kinds of probe that are set. */
 export const configuredProbes = ({ probe: written }: Pick<ProgramDocument, "probe">) =>
-  (["command", "http", "tcp"] as const).filter((kind) => written[kind] !== undefined);
+  (["command", "http", "tcp"] as const).filter((kind) => written?.[kind] !== undefined);
 
-function toProbe({ command: argv, http }: ProgramDocument["probe"]): ProgramSpec["probe"] {
+function toProbe({ command: argv, http }: z.output<typeof probe>): ProgramSpec["probe"] {
   if (argv !== undefined) return { kind: "command", command: argv };
   return http === undefined ? { kind: "tcp" } : { kind: "http", path: http.path };
 }
 
-export const toProgram = ({ probe: written, clients, ...program }: ProgramDocument): ProgramSpec => ({
+export const toProgram = ({
+  command: argv = [],
+  claims,
+  probe: written = probe.parse({}),
+  clients,
+  ...program
+}: ProgramDocument): ProgramSpec => ({
+  command: argv,
+  ...(claims === undefined ? {} : { claims }),
   ...program,
   probe: toProbe(written),
   probeTimeoutMs: parseDurationMs(written.timeout) ?? 0,

@@ -14,7 +14,7 @@ export interface ProcessIdentity {
   readonly boot: string;
 }
 
-const startTicksOf = (stat: string): string =>
+export const startTicksOf = (stat: string): string =>
   // The second field, the command name in parentheses, may itself contain spaces and parentheses.
   stat.slice(stat.lastIndexOf(")") + 2).split(" ")[19] ?? "";
 

@@ -63,17 +63,17 @@ export async function wireFailoverAgent(
     ...options,
     ...store,
     walArchive: walArchiveOf(options.plan, log),
-    startFence: async (fencedSite) =>
-      fence(
-        await startKernelFence({
-          spec: { ...buildFenceSpec(fencedSite), dataDirectory: options.dataDirectory },
-          tools,
-          clock,
-          log,
-          signal,
-          ...(sabotage === undefined ? {} : { sabotage }),
-        }),
-      ),
+    async startFence(fencedSite) {
+      const kernelFence = await startKernelFence({
+        spec: { ...buildFenceSpec(fencedSite), dataDirectory: options.dataDirectory },
+        tools,
+        clock,
+        log,
+        signal,
+        ...(sabotage === undefined ? {} : { sabotage }),
+      });
+      return fence((await options.policy?.extendFence?.(kernelFence, fencedSite.timings)) ?? kernelFence);
+    },
     ...(rules === undefined ? {} : { rules }),
   });
 }

@@ -6,13 +6,20 @@ import type { FailoverPolicy } from "../../failover/agent/loop/policy.ts";
 import { PERIODIC_LOG_SAMPLES_MAX } from "../../failover/state-machine/data-loss/primary-log.ts";
 import { enginePasswordFile } from "../../platform/runtime/files/file-owner.ts";
 import { promotionRefusal } from "../../failover/state-machine/workflows/switchover-target.ts";
+import { claimsPolicy } from "./claims/policy.ts";
 
 export function startVolumeAgent(
   plan: Plan<VolumeReplication>,
   options: SiteAgentOptions,
   signal: AbortSignal,
 ): Promise<AsyncDisposable> {
+  const { program } = plan.workload;
   const policy: FailoverPolicy = {
+    ...(program?.claims &&
+      claimsPolicy(
+        { claims: program.claims, port: program.port, volumeBytes: plan.strategy.volume.bytes },
+        options.clock,
+      )),
     // A volume may be shipped at intervals, and the handover itself ships its last changes.
     skipsCatchUp: true,
     handoverRefusal: promotionRefusal,

@@ -25,20 +25,34 @@ export const VOLUME_REPLICATION_SUMMARY: StrategySummary = {
  */
 const MOUNT_MS = { expected: 200, worst: 1_600 } as const;
 
-export const mountTerms: StartupTerms = (predictionCase) => [
-  term(
-    "mount",
-    MOUNT_MS[predictionCase],
-    "the standby mounts the volume, and the engine performs crash recovery",
-  ),
-];
+/** The plan says nothing about the pod. In the lab's clusters, a small PostgreSQL starts within this range. */
+const POD_START_MS = { expected: 10_000, worst: 30_000 } as const;
+
+export const mountTerms =
+  ({ workload }: Pick<Plan, "workload">): StartupTerms =>
+  (predictionCase) => [
+    term(
+      "mount",
+      MOUNT_MS[predictionCase],
+      "the standby mounts the volume, and the engine performs crash recovery",
+    ),
+    ...(workload.program?.claims === undefined
+      ? []
+      : [
+          term(
+            "pod",
+            POD_START_MS[predictionCase],
+            "assumed: the pod is scheduled and becomes ready, and its image is on the node",
+          ),
+        ]),
+  ];
 
 export function estimateVolumeFailover(
   plan: Plan<VolumeReplication>,
   engine: EngineFacts,
   options?: EstimateOptions,
 ): RecoveryEstimate {
-  const common = estimateFailover(plan, engine, options, mountTerms);
+  const common = estimateFailover(plan, engine, options, mountTerms(plan));
   const { everyMs } = plan.strategy.volume;
   if (everyMs !== undefined) return { ...common, rpo: snapshotRpo(plan, everyMs) };
   // In bench/results/volume.json, a PostgreSQL commit takes 1.08 remote flushes, and an append on ext4 takes 2.28.

@@ -31,6 +31,10 @@ export function volumeReplication(plan: Plan<VolumeReplication>): RecoveryStrate
   );
   const lossMs = worstSnapshotLossMs(plan);
   const loadMode = () => loadVolumeMode(volume.everyMs !== undefined);
+  const claims = plan.workload.program?.claims;
+  const loadClaims = () => import("../../storage/volumes/claims/engine.ts");
+  const storageObstacle = async () =>
+    (claims && (await (await loadClaims()).claimsObstacle())) ?? (await loadMode()).hostObstacle();
   const purpose = "volume replication";
   return {
     ...common,
@@ -43,7 +47,7 @@ export function volumeReplication(plan: Plan<VolumeReplication>): RecoveryStrate
       ...common.hostRequirements,
       mountsBlockDevices: true,
       requiredTools: async () => (await loadMode()).tools,
-      storageObstacle: async () => (await loadMode()).hostObstacle(),
+      storageObstacle,
     },
     availability: volumeAvailability(plan),
     violations: (inputs) => volumeReplicationRules(plan, inputs),
@@ -53,9 +57,11 @@ export function volumeReplication(plan: Plan<VolumeReplication>): RecoveryStrate
         import("../../storage/volumes/member/engine.ts"),
         loadMode(),
       ]);
-      const obstacle = await mode.hostObstacle();
+      const obstacle = await storageObstacle();
       if (obstacle !== null) throw obstacle;
-      return volumeEngine(engine, { ...options, clock: systemClock, mode, volume });
+      const hosted =
+        claims === undefined ? engine : (await loadClaims()).claimsEngine(engine, claims, systemClock);
+      return volumeEngine(hosted, { ...options, clock: systemClock, mode, volume });
     },
     startAgent: async (options, signal) =>
       (await import("./agent.ts")).startVolumeAgent(plan, options, signal),
@@ -65,7 +71,7 @@ export function volumeReplication(plan: Plan<VolumeReplication>): RecoveryStrate
     }),
     summary: VOLUME_REPLICATION_SUMMARY,
     loadEstimate: async (options) => estimateVolumeFailover(plan, common.engineFacts, options),
-    loadPredictor: async () => failoverPredictor(plan, common.engineFacts, mountTerms),
+    loadPredictor: async () => failoverPredictor(plan, common.engineFacts, mountTerms(plan)),
     worstCaseLossMs: lossMs,
     drillRules: {
       ...common.drillRules,

@@ -9,6 +9,7 @@ import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { logStarted, startLog } from "../../../platform/runtime/log.ts";
 import { printLine } from "../../../platform/runtime/print.ts";
 import { interruptSignal } from "../../../platform/runtime/process.ts";
+import { type ExporterTask, startExporter } from "../../../storage/volumes/claims/exporter.ts";
 import { startVolumeHost } from "../../../storage/volumes/member/host.ts";
 import type { VolumeHostTask } from "../../../storage/volumes/member/mode.ts";
 import { defaultCacheDirectory } from "../../../platform/runtime/directories.ts";
@@ -132,6 +133,16 @@ export function build(): Command {
     .description("Run a site's volume on behalf of its agent")
     .requiredOption("--task <json>", "the task that the agent assigns, as JSON")
     .action(host);
+  volume
+    .command("export", { hidden: true })
+    .description("Offer the primary's volume to the pods of its Kubernetes node")
+    .requiredOption("--task <json>", "the task that the agent assigns, as JSON")
+    .requiredOption("--epoch <n>", "the epoch in which the volume was mounted", Number)
+    .action(async ({ task, epoch }: { readonly task: string; readonly epoch: number }) => {
+      const signal = interruptSignal();
+      await using _exporter = await startExporter(JSON.parse(task) as ExporterTask, epoch);
+      await whenAborted(signal);
+    });
   addSnapshotCommands(volume);
   addDrbdCommands(volume);
   return volume;

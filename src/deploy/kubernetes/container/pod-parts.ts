@@ -53,6 +53,8 @@ const CONTAINER_ROLES = {
   agent: { runsDatabase: true, securityContext: confinedTo("NET_ADMIN", ...SWITCH_USER) },
   /** On the host network, the agent sets the node's sysctls itself. */
   "host-agent": { runsDatabase: true, securityContext: { privileged: true } },
+  /** With claims, the agent mounts the volume on the node, and enters the network namespaces of other pods. */
+  "claims-agent": { runsDatabase: false, securityContext: { privileged: true } },
   /** Restore tests start a database. */
   backup: { runsDatabase: true, securityContext: confinedTo(...SWITCH_USER) },
   /** A tunnel or a gateway. */

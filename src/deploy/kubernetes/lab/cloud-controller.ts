@@ -21,7 +21,7 @@ import {
   resourcePath,
 } from "../api-client.ts";
 import { startInformer } from "../informer.ts";
-import { passScheduler } from "../traffic/pass-scheduler.ts";
+import { passScheduler } from "../../../platform/runtime/alarm.ts";
 import {
   type CloudObjects,
   decideLoadBalancers,

@@ -3,6 +3,7 @@
 // RBAC cannot do this. The site namespace admits privileged pods, so the right to create a StatefulSet there would
 // otherwise be worth root on every node.
 import { CONTAINER_CAPABILITIES, preparePodContainer, TUN_DIRECTORY } from "../container/pod-parts.ts";
+import { CSI_DRIVER } from "../csi/names.ts";
 import { FIELD_MANAGER } from "../kubernetes-object.ts";
 import { ADMISSION_API } from "./confirmation-policy.ts";
 import { OPERATOR_OBJECT_LABELS } from "./operator-roles.ts";
@@ -70,6 +71,10 @@ function policy(
       name: "not-host-network",
       expression: `request.namespace == '${siteNamespace}' || !authorizer.group('').resource('nodes').check('list').allowed()`,
     },
+    {
+      name: "not-csi-driver",
+      expression: `request.namespace != '${siteNamespace}' || !authorizer.group('storage.k8s.io').resource('csidrivers').name('${CSI_DRIVER}').check('use').allowed()`,
+    },
   ];
   return [
     {
@@ -110,7 +115,7 @@ export const admissionPolicies = (options: AdmissionPolicyOptions): readonly obj
         },
         {
           expression: `variables.pod.?volumes.orValue([]).all(v, ${VOLUME_KINDS.map((kind) => `has(v.${kind})`).join(" || ")})`,
-          message: `the operator's pods may have only these volumes: ${VOLUME_KINDS.join(", ")}`,
+          message: `the operator's pods may have only these volumes: ${VOLUME_KINDS.join(", ")}; a plan with claims needs the Helm value csiDriver`,
         },
         {
           expression: `variables.pod.containers.all(c, ${IS_CONFINED})`,

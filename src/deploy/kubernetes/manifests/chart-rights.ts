@@ -25,6 +25,7 @@ export const RIGHTS = '(include "outlast.rights" . | fromJson)';
 
 const ENABLED_IF: Readonly<Record<OperatorFeature, string>> = {
   siteNamespace: ".Values.siteNamespace",
+  csiDriver: ".Values.csiDriver",
   balancers: valueOrDefault("balancers"),
   hostNetwork: ".Values.hostNetwork",
   restores: `and ${valueOrDefault("restores")} (or .Values.siteNamespace .Values.hostNetwork)`,
@@ -45,6 +46,18 @@ ${OPERATOR_FEATURES.map((name) => `{{- if ${ENABLED_IF[name]} }}{{ $features = a
 
 const yamlOf = (value: unknown): string => stringify(value, { lineWidth: 0, aliasDuplicateObjects: false });
 
+/** Renders a binding for each entry of the list `namespaces`. For "*", `binding` gets null. */
+export const bindingsTemplate = (
+  namespaces: string,
+  binding: (namespace: string | null) => object,
+): string => `{{- range ${namespaces} }}
+---
+{{- if eq . "*" }}
+${yamlOf(binding(null))}{{- else }}
+${yamlOf(binding("{{ . }}"))}{{- end }}
+{{- end }}
+`;
+
 function scopeTemplate(scope: RbacScope): string {
   const optionalRules = OPERATOR_FEATURES.filter((name) => featureRules(name, scope).length > 0).map(
     (name) => {
@@ -52,16 +65,11 @@ function scopeTemplate(scope: RbacScope): string {
       return `{{- if has "${name}" $rights.features }}\n${rules}{{- end }}\n`;
     },
   );
-  const binding = (namespace: string | null) =>
-    yamlOf(operatorBinding(operatorRoleName(scope), namespace, "{{ $.Release.Namespace }}"));
+  const bindings = bindingsTemplate(`$rights.${scope}`, (namespace) =>
+    operatorBinding(operatorRoleName(scope), namespace, "{{ $.Release.Namespace }}"),
+  );
   return `---
-${yamlOf(scopeRole(scope, "{{ join `,` $rights.features }}", []))}${optionalRules.join("")}{{- range $rights.${scope} }}
----
-{{- if eq . "*" }}
-${binding(null)}{{- else }}
-${binding("{{ . }}")}{{- end }}
-{{- end }}
-`;
+${yamlOf(scopeRole(scope, "{{ join `,` $rights.features }}", []))}${optionalRules.join("")}${bindings}`;
 }
 
 export const rolesTemplate = (): string =>
@@ -75,6 +83,7 @@ const SITES_ROLE = `"${operatorRoleName("sites")}"`;
 /** When `$plan` uses each feature. A plan on the host network that never got a pod does not count. */
 const USED_IF: Readonly<Record<OperatorFeature, string>> = {
   siteNamespace: 'hasKey $plan.spec "eastWest"',
+  csiDriver: 'dig "workload" "program" "claims" "" $plan.spec',
   balancers: 'not (hasKey $plan.spec "workload")',
   hostNetwork: 'lookup "apps/v1" "StatefulSet" $namespace (print "outlast-" $plan.metadata.name)',
   restores: 'hasKey $plan.spec "backup"',

@@ -55,6 +55,15 @@ export const chartValues = (version: string): Readonly<Record<string, ChartValue
     false,
     BOOLEAN,
   ),
+  csiDriver: value(
+    "Run the CSI driver on every node, and plans with replicated claims. Their sites' pods are privileged, so the operator can then take over a node. It needs Kubernetes 1.30.",
+    false,
+    BOOLEAN,
+  ),
+  kubeletDirectory: value("The kubelet's root directory, for the CSI driver.", "/var/lib/kubelet", {
+    type: "string",
+    pattern: "^(/[A-Za-z0-9._-]+)+$",
+  }),
   balancers: value("Run plans without a workload.", true, BOOLEAN),
   restores: value(
     "Run restores as Jobs. This has no effect without siteNamespace or hostNetwork.",

@@ -1,10 +1,17 @@
 // Generates the Helm chart from the objects of the plain manifests. Pure. With its default values, the chart renders
 // those of operator.yaml, site-namespace.yaml, network-policies.yaml, admission-policy.yaml and confirmation-policy.yaml in deploy/.
 import { stringify } from "yaml";
+import { csiManifests, csiPlansBinding } from "../csi/manifests.ts";
 import { SITE_NAMESPACE } from "../teams/placement.ts";
 import { confirmationPolicy } from "./confirmation-policy.ts";
 import { admissionPolicies } from "./admission-policy.ts";
-import { RIGHTS, rightsHelper, rolesTemplate, upgradeCheckTemplate } from "./chart-rights.ts";
+import {
+  bindingsTemplate,
+  RIGHTS,
+  rightsHelper,
+  rolesTemplate,
+  upgradeCheckTemplate,
+} from "./chart-rights.ts";
 import { chartValues, OBJECT, valueOrDefault } from "./chart-values.ts";
 import { MONITORING_PORTS, operatorNetworkPolicy, siteNetworkPolicy } from "./network-policies.ts";
 import { OPERATOR_DEFAULTS, operatorManifests, siteNamespaceManifests } from "./operator-manifests.ts";
@@ -87,6 +94,25 @@ const siteNetworkPolicyTemplate = (): string =>
     ]),
   ]);
 
+const csiDriverTemplate = (): string =>
+  templateIf("not .Values.siteNamespace", '{{- fail "csiDriver needs a siteNamespace" }}\n') +
+  templateOf((templated) =>
+    csiManifests({
+      image: IMAGE,
+      namespace: SITES,
+      kubeletDirectory: "{{ .Values.kubeletDirectory | default `/var/lib/kubelet` }}",
+      pod: Object.fromEntries(
+        ["imagePullSecrets", "priorityClassName"].map((name) => [
+          name,
+          templated(`with .Values.${name}`, "{{ toJson . }}"),
+        ]),
+      ),
+    }),
+  ) +
+  bindingsTemplate(`${RIGHTS}.plans`, (namespace) =>
+    csiPlansBinding(namespace, "{{ $.Values.siteNamespace }}"),
+  );
+
 const NOTES = `The Outlast operator runs in namespace ${RELEASE_NAMESPACE}.
 It may run the plans of these namespaces: {{ join ", " ${RIGHTS}.plans | default "none" }}. The value "namespaces" lists them.
 {{- if .Release.IsUpgrade }}
@@ -150,6 +176,7 @@ export function helmChartFiles(version: string): Readonly<Record<string, string>
       `and .Values.siteNamespace ${valueOrDefault("networkPolicies")}`,
       siteNetworkPolicyTemplate(),
     ),
+    "templates/csi-driver.yaml": templateIf(".Values.csiDriver", csiDriverTemplate()),
     "templates/operator.yaml": operatorTemplate(),
     "templates/site-namespace.yaml": onlyIf("and .Values.siteNamespace .Values.createSiteNamespace", [
       namespace,

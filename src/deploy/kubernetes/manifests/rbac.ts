@@ -1,5 +1,6 @@
 // Lists the operator's RBAC permissions by feature and by scope, with their reasons, for the roles in deploy/ and the
 // tables in docs/reference/kubernetes-privileges.md.
+import { CSI_DRIVER } from "../csi/names.ts";
 import { TEAM_ROLE } from "../teams/permissions.ts";
 import { CONFIRMATION_POLICY } from "../teams/requests/confirmation.ts";
 import { REQUEST_KIND_NAMES, requestPlural } from "../teams/requests/request-kinds.ts";
@@ -157,6 +158,19 @@ export const FEATURE_RBAC_RULES = {
       rule("", "persistentvolumeclaims", ["get"], "checks that the plan has no data from the host network"),
     ],
   },
+  csiDriver: {
+    cluster: [
+      {
+        ...rule(
+          "storage.k8s.io",
+          "csidrivers",
+          ["use"],
+          "exempts its pods in the site namespace from the admission policy",
+        ),
+        name: CSI_DRIVER,
+      },
+    ],
+  },
   balancers: {
     watch: OWN_OBJECTS,
     plans: [
@@ -212,7 +226,7 @@ export type OperatorFeature = keyof typeof FEATURE_RBAC_RULES;
 
 export const OPERATOR_FEATURES = Object.keys(FEATURE_RBAC_RULES) as readonly OperatorFeature[];
 export const DEFAULT_FEATURES: readonly OperatorFeature[] = OPERATOR_FEATURES.filter(
-  (name) => name !== "hostNetwork",
+  (name) => name !== "hostNetwork" && name !== "csiDriver",
 );
 
 export const featureRules = (feature: OperatorFeature, scope: RbacScope): readonly RbacRule[] =>

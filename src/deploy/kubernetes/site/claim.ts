@@ -25,7 +25,7 @@ const claimSchema = z.object({
 });
 
 /** Returns NaN for a quantity that is not a usual size. */
-function bytesOf(quantity: string): number {
+export function quantityBytes(quantity: string): number {
   const [, number, prefix = "", binary] = /^([\d.]+(?:e\d+)?)(?:([kKMGTPE])(i)?)?$/.exec(quantity) ?? [];
   const power = prefix === "" ? 0 : "KMGTPE".indexOf(prefix.toUpperCase()) + 1;
   return Number(number) * (binary === undefined ? 1_000 : 1_024) ** power;
@@ -59,7 +59,9 @@ export function buildClaim({ metadata, resource, storage, existing }: ClaimOptio
     spec: {
       accessModes: ["ReadWriteOnce"],
       resources: {
-        requests: { storage: bytesOf(currentSize) >= bytesOf(requestedSize) ? currentSize : requestedSize },
+        requests: {
+          storage: quantityBytes(currentSize) >= quantityBytes(requestedSize) ? currentSize : requestedSize,
+        },
       },
       ...(className === null ? {} : { storageClassName: className }),
     },

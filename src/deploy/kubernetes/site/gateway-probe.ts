@@ -30,7 +30,7 @@ export async function probeGateway(
   if (open !== undefined)
     return falseCondition(
       "GatewayOpen",
-      `the operator can connect to port ${open.port} of pod ${name}. If its namespace is in clientNamespaces, remove it. Otherwise a rule of the network plugin opens the gateways: ask an administrator to find and limit it`,
+      `the operator can connect to port ${open.port} of pod ${name}. The test needs the operator's namespace to be neither the plan's nor in clientNamespaces. If that holds, a rule of the network plugin opens the gateways: ask an administrator to find and limit it`,
     );
   for (const result of results) {
     if (result.kind === "inconclusive") return result.error ?? "the probe failed";

@@ -46,6 +46,9 @@ export const READER_PORT_NAME = "ro";
 export const readerPorts = ({ balancer: { readers } }: Plan): GatewayPort[] =>
   readers === undefined ? [] : [{ name: READER_PORT_NAME, port: readers.port }];
 
+/** False for the ports of an injected sidecar. */
+export const isClientPortName = (name: string): boolean => /^(?:rw|ro|tcp-\d+)$/.test(name);
+
 /** A witness has no clients. */
 export const gatewayCount = (plan: Plan, site: string): number =>
   siteOf(plan, site).witness === true ? 0 : (plan.eastWest?.gatewayPods ?? 0);

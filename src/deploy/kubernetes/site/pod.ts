@@ -15,6 +15,8 @@ import {
   INSTALL_PATHS,
 } from "../../systemd/layout.ts";
 import { containerSettings, preparePodContainer, TUN_VOLUME } from "../container/pod-parts.ts";
+import { CLAIM_CONTAINER_FIELDS, CLAIM_MOUNTS, claimVolumes, servesClaims } from "../csi/site-pod.ts";
+import { PLAN_NAMESPACE_LABEL } from "../teams/placement.ts";
 import { BACKUP_EXPORTER } from "./checks/backup-exporter.ts";
 import {
   buildContainer,
@@ -92,22 +94,25 @@ function agentContainer(options: SitePodOptions): object {
   const data = installedDataDirectory(plan.name);
   // The scheduler keeps pods with the same host port on different nodes.
   const onNode = node === null ? {} : { hostPort: PORTS.agent };
+  const hasClaims = servesClaims(plan, site);
   return {
     ...buildContainer(options, {
       name: "agent",
       role: "agent",
       args: ["agent", "-f", POD_PLAN_FILE, "--site", site, "--data", data, "--switchover-on-stop"],
-      settings: containerSettings(node === null ? "agent" : "host-agent", data),
+      settings: containerSettings(hasClaims ? "claims-agent" : node === null ? "agent" : "host-agent", data),
       env: [tokenVariable(plan)],
       mounts: [
         ...certificateMounts(plan),
         ...backupMounts(plan),
         ...(hasRolesSecret(plan, site) ? [readOnlyMount("roles")] : []),
+        ...(hasClaims ? CLAIM_MOUNTS : []),
         { name: "shared-memory", mountPath: "/dev/shm" },
       ],
     }),
     ports: [{ name: "agent", containerPort: PORTS.agent, ...onNode, protocol: "TCP" }],
     readinessProbe: agentProbe(options),
+    ...(hasClaims ? CLAIM_CONTAINER_FIELDS : {}),
   };
 }
 
@@ -201,6 +206,12 @@ export function buildSitePod(options: SitePodOptions): PodTemplate {
         ...(node === null ? [TUN_VOLUME, secretVolume("east-west", secrets.eastWest)] : []),
         ...certificateVolumes(options),
         ...geographyVolumes(options),
+        ...(servesClaims(plan, options.site)
+          ? claimVolumes({
+              namespace: placement.selector[PLAN_NAMESPACE_LABEL] ?? placement.namespace,
+              plan: plan.name,
+            })
+          : []),
         ...(plan.backup === undefined ? [] : [secretVolume("backup", secrets.backup)]),
         ...(hasRolesSecret(plan, options.site) ? [secretVolume("roles", secrets.roles)] : []),
         ...(needsDnsSecret(plan) ? [secretVolume("dns", secrets.dns)] : []),

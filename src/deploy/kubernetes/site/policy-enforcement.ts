@@ -19,7 +19,7 @@ import {
 import type { PlanTurn } from "../plan-turn.ts";
 import { RELAY_PORT } from "../relay/protocol.ts";
 import { type ProbedGateway, probeGateway } from "./gateway-probe.ts";
-import { GATEWAY_SUFFIX, gatewayCount, readerPorts, writerPorts } from "./gateways.ts";
+import { GATEWAY_SUFFIX, gatewayCount, isClientPortName, readerPorts, writerPorts } from "./gateways.ts";
 import { type DeployedSite, siteMetadata } from "./objects.ts";
 import type { ObservedPod } from "./observed-pod.ts";
 import { pluginPolicyProblem } from "./plugin-policies.ts";
@@ -113,14 +113,22 @@ async function testEnforcement(
     (await pluginPolicyProblem(turn, namespace, sitePolicy)) ?? {
       status: "True",
       reason: "PolicyEnforced",
-      message: `${enforced}, the gateways deny the operator's pod, and no unreviewed policy of a known kind opens them. Connections from other namespaces were not tried`,
+      message: `${enforced}, the operator could not connect to the gateways' client ports, and no unreviewed policy of a known kind opens them. Connections from other namespaces were not tried`,
     }
   );
 }
 
 /** A gateway keeps the ports with which it was started, which may not be the plan's. */
 const probedGateway = ({ name, address, ports, isReady, isTerminating }: ObservedPod): ProbedGateway[] =>
-  address === null || !isReady || isTerminating ? [] : [{ name, address, ports: [...ports.values()] }];
+  address === null || !isReady || isTerminating
+    ? []
+    : [
+        {
+          name,
+          address,
+          ports: [...ports].flatMap(([portName, port]) => (isClientPortName(portName) ? port : [])),
+        },
+      ];
 
 /** Returns null while the site's pod is not ready, or if no policy applies to the site. */
 export async function checkPolicyEnforcement(

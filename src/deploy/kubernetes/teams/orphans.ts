@@ -9,7 +9,7 @@ import { type KubernetesClient, type ResourceKind, resourcePath } from "../api-c
 import { apiErrorCondition } from "../api-errors.ts";
 import type { Informer, NamespaceList } from "../informer.ts";
 import { FIELD_MANAGER, OPERATOR_LABELS } from "../kubernetes-object.ts";
-import { passScheduler } from "../traffic/pass-scheduler.ts";
+import { passScheduler } from "../../../platform/runtime/alarm.ts";
 import { isConfirmedAbsent } from "./confirmed-absent.ts";
 import { PLAN_NAMESPACE_LABEL, planKeyOf } from "./placement.ts";
 

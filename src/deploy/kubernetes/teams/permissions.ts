@@ -31,7 +31,9 @@ export const PLAN_PERMISSIONS = {
   balancer:
     "A plan without `spec.workload`. It gets a load balancer, and the operator sends requests to the sites' addresses that it names",
   hooks: "`spec.hooks`",
-  "custom-commands": "`spec.workload.program`",
+  "custom-commands": "The commands in `spec.workload.program`",
+  "replicated-claims":
+    "`spec.workload.program.claims`. The site's pod is then privileged, and the node's kernel mounts a file system that the plan's other sites send",
   scheduling:
     "`tolerations`, `priorityClassName`, affinity to other pods, and the `podAnnotations` that keep node autoscalers away, under `spec.kubernetes`",
   "pod-metadata":
@@ -80,7 +82,8 @@ const AUTOSCALER_OPT_OUTS = String.raw`karpenter\.sh/do-not-disrupt|cluster-auto
 /** The first match decides. */
 const RESTRICTED_KEYS: readonly (readonly [RegExp, PlanPermission])[] = [
   [/^spec\.hooks$/, "hooks"],
-  [/^spec\.workload\.program$/, "custom-commands"],
+  [/^spec\.workload\.program\.(?:command|probe\.command|clients)$/, "custom-commands"],
+  [/^spec\.workload\.program\.claims$/, "replicated-claims"],
   [new RegExp(`${KUBERNETES}(?:tolerations|priorityClassName|affinity\\.pod\\w+)$`), "scheduling"],
   [new RegExp(`${KUBERNETES}podAnnotations\\.(?:${AUTOSCALER_OPT_OUTS})$`), "scheduling"],
   [new RegExp(`${KUBERNETES}pod(?:Labels|Annotations)\\.`), "pod-metadata"],

@@ -17,7 +17,7 @@ import {
   buildDnsEndpoint,
   DNS_PUBLISH_MODES,
 } from "./dns-endpoint.ts";
-import { passScheduler } from "./pass-scheduler.ts";
+import { passScheduler } from "../../../platform/runtime/alarm.ts";
 import { publishedCondition, type UnreadPeriod } from "./published-condition.ts";
 
 /** Returns the answers of the DNS server of `site`, or an error message. `key` identifies the plan's resource. Never rejects. */

@@ -1,4 +1,4 @@
-// Records an annotated object's problems as a Kubernetes event, so that `kubectl describe` shows them even if there is
+// Records an object's problems as a Kubernetes event, so that `kubectl describe` shows them even if there is
 // no plan to report them on. Each object has one event, which is rewritten when it changes and before it expires after
 // an hour. Writes are sequential.
 import type { Clock } from "../../../platform/runtime/clock.ts";
@@ -6,19 +6,25 @@ import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import type { KubernetesClient } from "../api-client.ts";
 import { apiErrorCondition } from "../api-errors.ts";
-import { type KubernetesObject, FIELD_MANAGER } from "../kubernetes-object.ts";
-import type { ObjectCondition } from "./offers.ts";
+import { type ConditionState, type KubernetesObject, FIELD_MANAGER } from "../kubernetes-object.ts";
+
+export type EventSubject = Readonly<Record<"apiVersion" | "kind" | "namespace" | "name" | "uid", string>>;
+
+export interface SubjectCondition {
+  readonly object: EventSubject;
+  readonly condition: ConditionState;
+}
 
 export interface KubernetesEventRecorder extends AsyncDisposable {
   /** Takes the current verdicts of all objects. */
-  record(conditions: readonly ObjectCondition[]): void;
+  record(conditions: readonly SubjectCondition[]): void;
 }
 
 const REFRESH_MS = 1_800_000;
 const MESSAGE_MAX = 1_024;
 
 /** Recovery from a problem is recorded too. */
-function buildKubernetesEvent({ object, condition }: ObjectCondition, now: string): KubernetesObject {
+function buildKubernetesEvent({ object, condition }: SubjectCondition, now: string): KubernetesObject {
   const { apiVersion, kind, namespace, name, uid } = object;
   const at = `${now.slice(0, 19)}Z`;
   return {
@@ -47,7 +53,7 @@ export function startKubernetesEventRecorder(options: {
     string,
     { readonly text: string; readonly isProblem: boolean; readonly atMs: number }
   >();
-  const pending = new Map<string, ObjectCondition>();
+  const pending = new Map<string, SubjectCondition>();
   let lastWarning = "";
   let writing: Promise<void> | null = null;
 

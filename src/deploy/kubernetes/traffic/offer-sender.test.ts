@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { OfferedApplication } from "../../../core/routing/application-offer.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { examplePostgresPlan } from "../../../../test/failover/status/example-responses.ts";
-import { passScheduler } from "./pass-scheduler.ts";
+import { passScheduler } from "../../../platform/runtime/alarm.ts";
 import { startOfferSender } from "./offer-sender.ts";
 
 const plan = examplePostgresPlan();

@@ -27,7 +27,7 @@ import {
   summarizeEndpointSlice,
   summarizeService,
 } from "./object-summaries.ts";
-import { passScheduler } from "./pass-scheduler.ts";
+import { passScheduler } from "../../../platform/runtime/alarm.ts";
 import { type QueryRoutedNames, type DnsPublication, startDnsEndpointPublisher } from "./dns-publisher.ts";
 import { startOfferSender, type SendOffer } from "./offer-sender.ts";
 import { offeredCondition } from "./offered-condition.ts";

@@ -2,6 +2,8 @@
 // primary's log.
 import type { OperationRequestBody } from "../../../core/api/operations.ts";
 import type { MemberSpec } from "../../../engines/contracts/engine.ts";
+import type { Fence, FenceTimings } from "../../fence/contract.ts";
+import type { ReadinessCheck } from "../readiness/recurring-check.ts";
 import type { WorkflowRequest } from "../../state-machine/workflows/steps.ts";
 import type { handoverRefusal } from "../../state-machine/workflows/switchover-target.ts";
 
@@ -14,6 +16,9 @@ export interface FailoverPolicy {
   readonly logSamplesMax?: number;
   /** Replaces the check of a switchover's target, which by default must be streaming. */
   readonly handoverRefusal?: typeof handoverRefusal;
+  readonly readinessCheck?: Omit<ReadinessCheck, "intervalMs">;
+  /** Adds what must be fenced besides the site's own ports. Takes ownership of the fence. */
+  extendFence?(fence: Fence, timings: FenceTimings): Promise<Fence>;
   completeMember?(member: MemberSpec): MemberSpec;
   completeWorkflow?(request: WorkflowRequest): WorkflowRequest;
   /** Returns why this kind of routine operation is unsupported, or null if it is supported. */

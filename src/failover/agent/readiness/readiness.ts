@@ -123,6 +123,7 @@ export function startReadinessChecks(context: ReadinessChecksOptions): Readiness
       ? []
       : [{ name: "the database", run: engineCheck.run, subject: engineCheck.subject }]),
     ...(databaseCheck === undefined ? [] : [databaseCheck]),
+    ...(plan.policy.readinessCheck === undefined ? [] : [plan.policy.readinessCheck]),
   ];
   const applies = ({ code }: SiteProblem) =>
     plan.candidates.includes(site) || !PROMOTION_ONLY_CODES.includes(code);

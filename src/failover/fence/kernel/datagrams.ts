@@ -1,6 +1,6 @@
 // Sends tickets and confirmations as loopback datagrams, which no process receives. Output rules turn valid ones into
 // set elements and drop the rest, which the sender sees as EPERM.
-import { createSocket, type SocketOptions } from "node:dgram";
+import { createSocket, type Socket, type SocketOptions } from "node:dgram";
 import { DATAGRAM_ADDRESS } from "./rules.ts";
 
 /** RFC 863. The fence has no rule for this port. */
@@ -23,11 +23,21 @@ function encodeFenceDatagram(nonce: number, mark: number): Buffer {
   return bytes;
 }
 
-export function openFenceDatagrams(): FenceDatagrams {
+/** Wraps a nonce to the datagram's 32 bits. A ticket expires long before its value recurs, 4 billion renewals later. */
+export function wireNonce(nonce: number): number {
+  if (!Number.isSafeInteger(nonce) || nonce < 1) throw new RangeError(`not a nonce: ${nonce}`);
+  return ((nonce - 1) % 0xffffffff) + 1;
+}
+
+function ownSocket(): Socket {
   // Skip the name lookup, because several datagrams a second go to one fixed address.
   const lookup = (host: string, _: unknown, callback: (error: null, address: string, family: 4) => void) =>
     callback(null, host, 4);
-  const socket = createSocket({ type: "udp4", lookup } as SocketOptions);
+  return createSocket({ type: "udp4", lookup } as SocketOptions);
+}
+
+/** Takes ownership of the socket, whose network namespace is that of the fence. */
+export function openFenceDatagrams(socket: Socket = ownSocket()): FenceDatagrams {
   socket.unref();
   socket.on("error", () => undefined); // each send's callback reports its error
   const send: FenceDatagrams["send"] = (port, nonce, mark) =>

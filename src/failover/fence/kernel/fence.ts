@@ -12,7 +12,7 @@ import type { Clock } from "../../../platform/runtime/clock.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
 import type { Fence } from "../contract.ts";
 import { claimNamespace } from "./claim.ts";
-import { type DatagramResult, openFenceDatagrams } from "./datagrams.ts";
+import { type DatagramResult, openFenceDatagrams, wireNonce } from "./datagrams.ts";
 import { FIREWALL_COPY_OWNER, installFenceRules } from "./install-rules.ts";
 import { epochMark, readsMark } from "./marks.ts";
 import {
@@ -252,12 +252,6 @@ async function auditSysctls(): Promise<Outcome> {
       next: "find out what changed the setting, and restore it; in Kubernetes, delete the pod",
     });
   }
-}
-
-/** Wraps a nonce to the datagram's 32 bits. A ticket expires long before its value recurs, 4 billion renewals later. */
-function wireNonce(nonce: number): number {
-  if (!Number.isSafeInteger(nonce) || nonce < 1) throw new RangeError(`not a nonce: ${nonce}`);
-  return ((nonce - 1) % 0xffffffff) + 1;
 }
 
 function datagramOutcome(result: DatagramResult, code: ErrorCode, what: string, table: string): Outcome {

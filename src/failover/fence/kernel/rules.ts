@@ -35,7 +35,7 @@ export const refusalSet = (family: string): string => `refused_${family}`;
 export const DATAGRAM_ADDRESS = "127.0.0.1";
 
 /** On their hook, these come before and after the chains of any firewall. */
-const BEFORE_FIREWALLS = -1_000_000;
+export const BEFORE_FIREWALLS = -1_000_000;
 const AFTER_FIREWALLS = 1_000_000;
 
 /** How long the address of a refused writer is kept. It covers a probe's report, and little more. */
@@ -74,7 +74,7 @@ const inDatagram = (value: number): string => {
   return `0x${bytes.reverse().join("")}`;
 };
 
-const chainBlock = (name: string, lines: readonly string[]): string =>
+export const chainBlock = (name: string, lines: readonly string[]): string =>
   `  chain ${name} {\n${lines.map((line) => `    ${line}\n`).join("")}  }\n`;
 
 /** Replaces the whole table in one transaction. The fence is closed until an epoch is confirmed. */
@@ -270,7 +270,13 @@ function addressText({ family, site, engine, peers }: FencedAddresses): AddressT
  * Whether nft swaps the bytes of a payload field that is used as a mark depends on its version (it does from 1.0.8, and in
  * 1.0.6.1). So both rules read the nonce with the same statement, and the epoch enters the sets as a constant.
  */
-function refreshRules({ ports, timings }: FenceSpec, { epoch }: FenceState): string[] {
+export function refreshRules(
+  {
+    ports,
+    timings,
+  }: Pick<FenceSpec, "timings"> & { readonly ports: Pick<FenceSpec["ports"], "ticket" | "confirm"> },
+  { epoch }: Pick<FenceState, "epoch">,
+): string[] {
   if (epoch === null) return [];
   const mark = epochMark(epoch);
   const nonceToMark = `@th,96,32 ${inDatagram(mark)} meta mark set @th,64,32`;

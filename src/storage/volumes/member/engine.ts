@@ -105,5 +105,6 @@ function hostTaskOf(
         }),
     secretFile: volumeSecretFile(member),
     engine,
+    ...(plan.workload.program?.claims === undefined ? {} : { takesEpoch: true }),
   };
 }

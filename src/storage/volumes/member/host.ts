@@ -112,7 +112,7 @@ export async function startVolumeHost(task: VolumeHostTask, context: VolumeHostC
     if (outcome.kind !== "done") return outcome;
     const mount = outcome.value;
     const { argv, env, inheritsEnvironment } = task.engine;
-    const child = await startProcess(argv, {
+    const child = await startProcess(task.takesEpoch === true ? [...argv, "--epoch", String(epoch)] : argv, {
       env,
       inheritsEnvironment,
       stdio: ["ignore", "inherit", "inherit"],

@@ -79,6 +79,8 @@ export interface VolumeHostTask {
   /** The file with the sites' shared secret. The agent writes it as soon as it has the secret. */
   readonly secretFile: string;
   readonly engine: Pick<LaunchSpec, "argv" | "env" | "inheritsEnvironment" | "stopSignal">;
+  /** The engine's command takes `--epoch N`. */
+  readonly takesEpoch?: true;
 }
 
 export interface VolumeHostContext {

@@ -1,6 +1,7 @@
 // Sets up a lab site as a Kubernetes node or control plane, with its own cgroups, mounts and host name. What Kubernetes writes under
 // /etc and /var goes to the site's disk, and the host's directories stay unchanged. Pure.
 import { shellQuote } from "../../../core/text/shell-quote.ts";
+import { NODE_SITES_DIRECTORY } from "../../../storage/volumes/claims/site-directory.ts";
 import { hostDiskPath } from "../../lab/supervisor/supervisor.ts";
 import type { LabHost, LabMachine } from "../../lab/topology.ts";
 import { type CgroupLayout, inCgroups, mountCgroupsScript } from "../../../platform/linux/cgroups.ts";
@@ -14,7 +15,7 @@ const BIND_MOUNTS = {
   "/var/lib/kubelet": "kubelet",
 };
 /** Directories that need a private tmpfs: all sites share the lab's /run, and pod addresses do not outlast a boot. */
-const PRIVATE_TMPFS = ["/run/containerd", "/run/runc", "/run/netns", "/var/lib/cni"];
+const PRIVATE_TMPFS = ["/run/containerd", "/run/runc", "/run/netns", "/var/lib/cni", NODE_SITES_DIRECTORY];
 /**
  * The kubelet would set these sysctls for the whole host. They are faked with the values it wants, so it changes
  * nothing.

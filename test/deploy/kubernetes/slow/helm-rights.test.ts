@@ -204,6 +204,57 @@ test("the host network is an option, which still grants nothing in kube-system",
   await rig.kubectl("delete rplan/host");
 });
 
+test("the CSI driver is an option, and its token changes only what is its own", async () => {
+  await install("--set=csiDriver=true");
+  const mountNode = (pod: PodSpec) => pod.volumes.push({ name: "node", hostPath: { path: "/srv" } });
+  assert.equal(await refusalOf(mountNode), "");
+  assert.match(await refusalOf(mountNode, "default"), /only these volumes/);
+  const containers = [{ name: "main", image: TEST_IMAGE }];
+  const pod = (namespace: string, spec: object) => ({
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name: "plain", namespace },
+    spec: { containers, ...spec },
+  });
+  await rig.apply([
+    { apiVersion: "v1", kind: "Node", metadata: { name: "other" } },
+    pod("default", {}),
+    pod("outlast-sites", { nodeName: "node", serviceAccountName: "outlast-csi" }),
+  ]);
+  const token = await rig.kubectl(
+    "create token outlast-csi -n outlast-sites --bound-object-kind=Pod --bound-object-name=plain",
+  );
+  const isDenied = async (command: string, input?: string) => {
+    const { stderr } = await cluster.kubectl(
+      [...command.split(" "), `--token=${token.trim()}`, "--dry-run=server"],
+      input,
+    );
+    assert.match(stderr, /^$|the CSI driver may only/, command);
+    return stderr !== "";
+  };
+  await until("the policy is in effect", 30_000, () => isDenied("delete pod plain"), 500);
+  const apply = (object: object, flags = "") =>
+    isDenied(
+      `apply --server-side --force-conflicts --field-manager=driver --validate=false -f -${flags}`,
+      JSON.stringify({ apiVersion: "v1", ...object }),
+    );
+  const own = { "volumes.outlast.dev/plan": "primary" };
+  assert.equal(await apply({ kind: "Node", metadata: { name: "node", labels: own } }), false);
+  assert.equal(await apply({ kind: "Node", metadata: { name: "other", labels: own } }), true);
+  assert.equal(await apply({ kind: "Node", metadata: { name: "node", labels: { zone: "a" } } }), true);
+  const annotated = { kind: "Pod", metadata: { name: "plain", annotations: own } };
+  assert.equal(await apply(annotated, " --subresource=status"), false);
+  assert.equal(await apply({ ...annotated, status: { message: "changed" } }, " --subresource=status"), true);
+  const spec = { capacity: { storage: "1Gi" }, accessModes: ["ReadWriteOnce"], hostPath: { path: "/srv" } };
+  assert.equal(
+    await isDenied(
+      "create --validate=false -f -",
+      JSON.stringify({ apiVersion: "v1", kind: "PersistentVolume", metadata: { name: "host" }, spec }),
+    ),
+    true,
+  );
+});
+
 const LIMITED = ["--set=namespaces={shop,billing}", "--set=watchNamespaces={gateways}"];
 
 test("limited to named namespaces, the operator reads no other, and the loss of one does not stall the rest", async () => {

@@ -25,7 +25,7 @@ import type { Clock } from "../../../../platform/runtime/clock.ts";
 import type { Log } from "../../../../platform/runtime/log.ts";
 import type { KubernetesClient } from "../../api-client.ts";
 import { startInformer } from "../../informer.ts";
-import { passScheduler } from "../../traffic/pass-scheduler.ts";
+import { passScheduler } from "../../../../platform/runtime/alarm.ts";
 import { clusterSetApiError } from "../api-error-condition.ts";
 import { describeError } from "../problem-log.ts";
 import { type ImportObject, MANAGER, SLICE_LABELS, summariseSlice } from "../services/summaries.ts";

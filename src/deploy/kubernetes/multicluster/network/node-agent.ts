@@ -4,7 +4,7 @@ import type { Clock } from "../../../../platform/runtime/clock.ts";
 import type { Log } from "../../../../platform/runtime/log.ts";
 import type { KubernetesClient } from "../../api-client.ts";
 import { startInformer } from "../../informer.ts";
-import { passScheduler } from "../../traffic/pass-scheduler.ts";
+import { passScheduler } from "../../../../platform/runtime/alarm.ts";
 import { inRanges } from "../address-ranges.ts";
 import { clusterSetApiError } from "../api-error-condition.ts";
 import {

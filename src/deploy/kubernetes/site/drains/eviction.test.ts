@@ -43,3 +43,13 @@ test("no site may be evicted during an operation, and the primary only if it has
   const sites = healthy.sites.map((each) => ({ ...each, canTakeOver: "no" as const }));
   assert.deepEqual(why({ sites, conditions: [] }), ["NoStandbyReady", undefined, undefined]);
 });
+
+test("a primary whose application was evicted may follow it, even if the plan tolerates no loss", () => {
+  const unhealthy = { ...statusWithout(), survives: [], asPromised: false };
+  assert.deepEqual(reasons(unhealthy), ["NoRedundancy", "NoRedundancy", "NoRedundancy"]);
+  const problems = [{ code: "CLAIMS_NOT_READY", severity: "blocking", cause: "", remedy: "" }] as const;
+  const sites = unhealthy.sites.map((each) =>
+    each.site === unhealthy.primary ? { ...each, problems } : each,
+  );
+  assert.deepEqual(reasons({ ...unhealthy, sites }), [undefined, "NoRedundancy", "NoRedundancy"]);
+});

@@ -27,8 +27,14 @@ export function whySiteIsNeeded(site: string, status: WorkloadStatus | null): Co
   const others = status.sites.filter((each) => each.site !== site);
   const silentSites = others.filter(({ answers: responds }) => !responds).map((each) => each.site);
   const toleratesLoss = status.survives.some(({ domain, now }) => domain === "site" && now >= 1);
+  // A drain may evict the application on the primary's claims first, and it returns only after this site has moved.
+  const lacksApplication =
+    status.primary === site &&
+    status.sites.some(
+      (each) => each.site === site && each.problems?.some(({ code }) => code === "CLAIMS_NOT_READY"),
+    );
   // Some plans never tolerate the loss of a site. Waiting cannot make them healthier than their objectives.
-  if (!toleratesLoss && !(status.asPromised === true && silentSites.length === 0))
+  if (!toleratesLoss && !((status.asPromised === true || lacksApplication) && silentSites.length === 0))
     return falseCondition(
       "NoRedundancy",
       `the workload would not survive the loss of a site now${silentSites.length === 0 ? "" : `: no response from ${silentSites.join(", ")}`}`,

@@ -7,7 +7,7 @@ import type { Log } from "../../../../platform/runtime/log.ts";
 import { apiErrorCondition } from "../../api-errors.ts";
 import { type Informer, objectKey, startInformer, type WatchScope } from "../../informer.ts";
 import type { KubernetesObject } from "../../kubernetes-object.ts";
-import { passScheduler } from "../../traffic/pass-scheduler.ts";
+import { passScheduler } from "../../../../platform/runtime/alarm.ts";
 import { isBalancerOnlyResource } from "../../balancer-only/detect.ts";
 import { sitePlacement } from "../placement.ts";
 import { stepFailover } from "./failover.ts";

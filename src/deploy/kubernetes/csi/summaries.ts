@@ -1,0 +1,101 @@
+// Reduces claims and pods to the fields that the CSI driver reads. Pure.
+import * as z from "zod";
+import type { KubernetesObject } from "../kubernetes-object.ts";
+import type { EventSubject } from "../traffic/event-recorder.ts";
+
+interface Summary extends EventSubject {
+  readonly isDeleted: boolean;
+}
+
+const summaryOf = (kind: string, { metadata }: KubernetesObject): Summary => ({
+  apiVersion: "v1",
+  kind,
+  namespace: metadata.namespace ?? "",
+  name: metadata.name,
+  uid: metadata.uid ?? "",
+  isDeleted: metadata.deletionTimestamp !== undefined,
+});
+
+const claimSchema = z.object({
+  spec: z.object({
+    storageClassName: z.string().optional(),
+    volumeName: z.string().optional(),
+    volumeMode: z.string().default("Filesystem"),
+    accessModes: z.array(z.string()),
+    resources: z.object({ requests: z.object({ storage: z.string() }) }),
+    dataSourceRef: z.object({}).nullish(),
+  }),
+  status: z.object({ phase: z.string().default("Pending") }).prefault({}),
+});
+
+export interface ClaimSummary extends Summary, Readonly<z.output<typeof claimSchema>["spec"]> {
+  readonly phase: string;
+  readonly createdAt: string;
+}
+
+export function summariseClaim(object: KubernetesObject): ClaimSummary {
+  const { spec, status } = claimSchema.parse(object);
+  return {
+    ...summaryOf("PersistentVolumeClaim", object),
+    ...spec,
+    ...status,
+    createdAt: object.metadata.creationTimestamp ?? "",
+  };
+}
+
+const podSchema = z.object({
+  spec: z.object({
+    nodeName: z.string().optional(),
+    schedulingGates: z.array(z.unknown()).default([]),
+    hostNetwork: z.boolean().optional(),
+    runtimeClassName: z.string().optional(),
+    volumes: z
+      .array(z.object({ persistentVolumeClaim: z.object({ claimName: z.string() }).optional() }))
+      .default([]),
+  }),
+  status: z
+    .object({
+      phase: z.string().default("Pending"),
+      podIP: z.string().optional(),
+      conditions: z
+        .array(z.object({ type: z.string(), status: z.string(), lastTransitionTime: z.string().nullish() }))
+        .default([]),
+    })
+    .prefault({}),
+});
+
+export interface PodSummary extends Summary {
+  readonly claims: readonly string[];
+  readonly node: string | null;
+  readonly scheduledAt: string | null;
+  readonly hasOwner: boolean;
+  readonly hasSchedulingGates: boolean;
+  /** Null unless the containers are ready. The condition Ready would also end with a kubelet, while they keep serving. */
+  readonly address: string | null;
+  /** The field because of which the pod's traffic may not pass the rules of a network namespace of its own. */
+  readonly unfenceableBy: "hostNetwork" | "runtimeClassName" | null;
+}
+
+/** Returns null for a pod that has ended or has no claim. */
+export function summarisePod(object: KubernetesObject): PodSummary | null {
+  const { spec, status } = podSchema.parse(object);
+  const claims = spec.volumes.flatMap((volume) => volume.persistentVolumeClaim?.claimName ?? []);
+  if (claims.length === 0 || ["Succeeded", "Failed"].includes(status.phase)) return null;
+  const met = (type: string) =>
+    status.conditions.find((each) => each.type === type && each.status === "True");
+  return {
+    ...summaryOf("Pod", object),
+    claims,
+    node: spec.nodeName ?? null,
+    hasOwner: (object.metadata.ownerReferences ?? []).length > 0,
+    hasSchedulingGates: spec.schedulingGates.length > 0,
+    scheduledAt: met("PodScheduled")?.lastTransitionTime ?? null,
+    address: met("ContainersReady") === undefined ? null : (status.podIP ?? null),
+    unfenceableBy:
+      spec.hostNetwork === true
+        ? "hostNetwork"
+        : spec.runtimeClassName === undefined
+          ? null
+          : "runtimeClassName",
+  };
+}

@@ -1,0 +1,171 @@
+// Takes an unmodified StatefulSet on replicated claims through routine events and disasters, in three real clusters.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { SITE_NAMESPACE } from "../../../../src/deploy/kubernetes/teams/placement.ts";
+import type { LabChange } from "../../../../src/verify/lab/changes.ts";
+import { DATA_SITES, STEP_MS, startClaimClusters } from "../replicated-claims.ts";
+
+const WRITE_EVERY_MS = 500;
+const RPO_MS = { synchronous: 0, asynchronous: 60_000 };
+const otherThan = (site: string) => DATA_SITES.find((each) => each !== site) ?? "";
+
+type Clusters = Awaited<ReturnType<typeof startClaimClusters>>;
+
+/** Each cluster's client writes directly to its own pod, past the gateways and the site's fence. */
+function startWriters({ query }: Clusters) {
+  const acknowledged: { id: number; site: string; atMs: number }[] = [];
+  let lastId = 0;
+  let isStopped = false;
+  const loops = DATA_SITES.map(async (site) => {
+    for (; !isStopped; await sleep(WRITE_EVERY_MS)) {
+      const id = ++lastId;
+      if ((await query(site, "db", `INSERT INTO orders VALUES (${id})`)) !== null)
+        acknowledged.push({ id, site, atMs: performance.now() });
+    }
+  });
+  return {
+    acknowledged,
+    async [Symbol.asyncDispose]() {
+      isStopped = true;
+      await Promise.all(loops);
+    },
+  };
+}
+
+async function survive(clusters: Clusters, rpoMs: number) {
+  const { kubectl, retry, query, run, lab, log } = clusters;
+  const fault = (id: string, change: LabChange) =>
+    lab.call("apply", { id, fault: id, target: id, changes: [change], deadlineMs: 2 * STEP_MS });
+  const heal = (id: string) => lab.call("heal", { id, because: "the failover has finished" });
+  const pidsIn = async (site: string, pattern: string) =>
+    (await run(site, ["pgrep", "-f", pattern])).stdout.match(/\d+/g) ?? [];
+  const signal = async (site: string, name: string, pids: string[]) =>
+    assert.equal((await run(site, ["kill", `-${name}`, ...pids])).code, 0);
+
+  await clusters.deploy("paris");
+  await retry(
+    "the application serves",
+    async () => (await query("paris", "db", "CREATE TABLE IF NOT EXISTS orders (id int)")) !== null,
+  );
+  await retry("the standby's missing claim is reported", async () => {
+    const { code, stdout } = await run("paris", ["kubectl", "outlast", "status", "shop"]);
+    return code === 1 && /claim data-db-0 does not exist/.test(stdout);
+  });
+  await clusters.deploy("frankfurt");
+  await clusters.untilReady();
+  assert.match(
+    await kubectl("frankfurt", "describe", "pod/db-0"),
+    /Status: +Pending[\s\S]*WaitingForPrimary/,
+  );
+
+  await using writers = startWriters(clusters);
+  const { acknowledged } = writers;
+  const excused = new Set<number>();
+  const nextWrite = (sites: string[], afterMs = performance.now()) =>
+    retry(
+      `a write in ${sites.join(" or ")}`,
+      async () => acknowledged.find(({ site, atMs }) => sites.includes(site) && atMs > afterMs) ?? false,
+    );
+  /** Reads through the plan's Service. Only writes within `allowedMs` of the last one before `resumed` may be missing. */
+  async function assertKept(
+    what: string,
+    resumed: (typeof acknowledged)[number],
+    allowedMs: number,
+    reader = resumed.site,
+  ) {
+    const expected = acknowledged.filter(({ id }) => !excused.has(id));
+    const rows = (
+      await retry(
+        `a read in ${reader}`,
+        async () => (await query(reader, "shop-rw", "SELECT id FROM orders")) ?? false,
+      )
+    ).split("\n");
+    const lastBeforeMs = acknowledged[acknowledged.indexOf(resumed) - 1]?.atMs ?? 0;
+    const lost = expected.filter(({ id }) => !rows.includes(String(id)));
+    log(
+      `${what}: write gap ${Math.round(resumed.atMs - lastBeforeMs)} ms, ${lost.length} of ${expected.length} writes lost`,
+    );
+    assert.deepEqual(
+      lost.filter(({ atMs }) => atMs <= lastBeforeMs - allowedMs || atMs > lastBeforeMs),
+      [],
+      what,
+    );
+    assert.deepEqual(
+      acknowledged.filter(({ site, atMs }) => site !== resumed.site && atMs > resumed.atMs),
+      [],
+      "the old primary acknowledged writes",
+    );
+    for (const { id } of lost) excused.add(id);
+  }
+
+  const containerId = () =>
+    kubectl("paris", "get", "pod/db-0", "-o=jsonpath={.status.containerStatuses[0].containerID}");
+  const before = await containerId();
+  await kubectl("paris", "delete", "pods", `-n=${SITE_NAMESPACE}`, "-l=app.kubernetes.io/name=outlast-csi");
+  await retry("the driver is back", () =>
+    kubectl("paris", "rollout", "status", `-n=${SITE_NAMESPACE}`, "daemonset/outlast-csi"),
+  );
+  await assertKept("a restart of the driver", await nextWrite(["paris"]), 0, "frankfurt");
+  assert.equal(await containerId(), before);
+
+  await clusters.untilReady();
+  let sinceMs = performance.now();
+  const node = await kubectl("paris", "get", "pod/db-0", "-o=jsonpath={.spec.nodeName}");
+  const drain = await run("paris", [
+    "kubectl",
+    "drain",
+    node,
+    "--ignore-daemonsets",
+    "--delete-emptydir-data",
+  ]);
+  assert.equal(drain.code, 0, drain.stderr);
+  await assertKept("a drain's switchover", await nextWrite(["frankfurt"], sinceMs), 0, "paris");
+
+  await clusters.untilReady();
+  const frozen = await pidsIn("frankfurt", "main.js (csi|agent) |^[^ ]*kubelet |^[^ ]*kube-apiserver ");
+  assert.equal(frozen.length, 4);
+  const stale = await pidsIn("frankfurt", "^postgres -D");
+  assert.equal(stale.length, 1);
+  sinceMs = performance.now();
+  await signal("frankfurt", "STOP", frozen);
+  const ends = ["paris", "london"].flatMap((site) => [
+    { from: "frankfurt", to: site },
+    { from: site, to: "frankfurt" },
+  ]);
+  await fault("partition", { kind: "links", ends, set: { cut: true } });
+  const afterPartition = await nextWrite(["paris"], sinceMs);
+  assert.equal(await query("frankfurt", "db", "SELECT 1"), null);
+  assert.deepEqual(await pidsIn("frankfurt", "^postgres -D"), stale, "only the kernel has fenced the pod");
+  await signal("frankfurt", "CONT", frozen);
+  await heal("partition");
+  await retry(
+    "the stale pod has stopped",
+    async () => (await pidsIn("frankfurt", "^postgres -D")).length === 0,
+  );
+  await assertKept("a partition with a frozen control plane", afterPartition, rpoMs);
+
+  await clusters.untilReady();
+  await signal("paris", "KILL", await pidsIn("paris", "outlast-service agent "));
+  await retry(
+    "the pod whose mount died has stopped",
+    async () => (await pidsIn("paris", "^postgres -D")).length === 0,
+  );
+  const afterCrash = await nextWrite(DATA_SITES);
+  await assertKept("a crash of the agent's container", afterCrash, rpoMs);
+
+  await clusters.untilReady();
+  sinceMs = performance.now();
+  await fault("lose-site", { kind: "lose-host", host: afterCrash.site, wipeDisks: false });
+  const afterLoss = await nextWrite([otherThan(afterCrash.site)], sinceMs);
+  await assertKept("a lost cluster", afterLoss, rpoMs);
+}
+
+for (const [mode, rpoMs] of Object.entries(RPO_MS))
+  test(`a StatefulSet on ${mode} claims keeps its writes, and has one writer at a time`, {
+    timeout: 6 * STEP_MS,
+    skip: process.getuid?.() !== 0 && "needs root",
+  }, async (t) => {
+    await using clusters = await startClaimClusters(mode, t.signal);
+    await survive(clusters, rpoMs);
+  });
