@@ -106,7 +106,10 @@ async function drill(agents: RigAgents): Promise<unknown> {
   const switchover = await agents.runCli(null, "switchover", "--to", "paris");
   logProgress(`switchover: ${switchover.code} ${switchover.stdout} ${switchover.stderr}`);
   await together(agents);
-  await clock.sleep(4_000); // the vote moves within seconds
+  await until("frankfurt has given up its vote, and rejoined the store that it rebuilt", 40_000, async () => {
+    const store = (await agents.status("frankfurt"))?.recovery?.store;
+    return store?.inContact === true && store.because !== "no site has data"; // why the rebuilt member started
+  });
   const afterReturn = { code: switchover.code, goesOnMs: await goesOnWithout(agents, "frankfurt", "paris") };
   logProgress(`and back: ${JSON.stringify(afterReturn)}`);
 

@@ -25,6 +25,8 @@ export interface ConsensusMemberOptions extends MemberProcessOptions {
    * The site that bootstraps a new cluster alone, which the others then join. If absent, all sites bootstrap together.
    */
   readonly bootstrapSite?: string;
+  /** The member rebuilds the cluster, so it ignores the other sites until it has been ready once. */
+  readonly startsAlone?: boolean;
   /**
    * Returns the sites through which this member may join, if others may belong to another cluster. The cluster may then also
    * have fewer members than `spec`.
@@ -62,12 +64,15 @@ const WAIT_MS = 150;
 const INCOMPATIBLE_RETRY_MS = 1_000;
 
 export function startConsensusMember(options: ConsensusMemberOptions): ConsensusMember {
-  const { plan, engine, installed, spec, dataDirectory, clock, log } = options;
+  const { plan, engine, installed, dataDirectory, clock, log } = options;
+  let { spec } = options;
+  if (options.startsAlone === true)
+    spec = { ...spec, members: spec.members.filter(({ name }) => name === spec.name) };
   const stop = new AbortController();
   const queryPeer =
     options.peerData ??
     ((peer, signal) => fetchPeerData(peer, "member", signal, clock, PEER_LONG_TIMEOUT_MS));
-  const attachment = engine.attach(spec);
+  const attachment = engine.attach(options.spec);
   const launcher = memberProcess(options);
   const bootstrapMarkerFile = join(dataDirectory, "founding");
   const unknownReading = (reason: string): Reading<MemberObservation> => ({
@@ -266,6 +271,7 @@ export function startConsensusMember(options: ConsensusMemberOptions): Consensus
     }
     if (becomesReady) {
       isReady = true;
+      if (options.startsAlone === true) [spec, contactSpec] = [options.spec, options.spec];
       failedStarts = 0;
       log.emit({ event: "member-ready", member: spec.name, role: value.role, term });
     }

@@ -45,7 +45,9 @@ export async function startStoreAccess(options: StoreAccessOptions): Promise<Sto
       ...options,
       engine: options.storeEngine,
       installed: options.storeInstalled,
-      members: seedEntries === null ? voters : [self],
+      // With two sites, a switchover removes this member, which must then rejoin through the other site.
+      members: seedEntries === null || soleVoter !== null ? voters : [self],
+      startsAlone: seedEntries !== null,
       ...(bootstrapSite === null ? {} : { bootstrapSite }),
       ...(bootstrapSite === null ? { confirmedPeers: peerStores.confirmedPeers } : {}),
     }),

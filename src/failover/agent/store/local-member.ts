@@ -27,6 +27,7 @@ export interface StoreMemberOptions {
   readonly members: MemberSpec["members"];
   /** The site that bootstraps the store alone. If absent, all sites bootstrap it together. */
   readonly bootstrapSite?: string;
+  readonly startsAlone?: boolean;
   readonly confirmedPeers?: ConsensusMemberOptions["confirmedPeers"];
   readonly dataDirectory: string;
   readonly clock: Clock;
@@ -78,6 +79,7 @@ export async function startStoreMember(options: StoreMemberOptions): Promise<Sto
     installed,
     spec,
     dataDirectory,
+    startsAlone: options.startsAlone === true,
     ...(options.bootstrapSite === undefined ? {} : { bootstrapSite: options.bootstrapSite }),
     ...(options.confirmedPeers === undefined ? {} : { confirmedPeers: options.confirmedPeers }),
     clock,
