@@ -2148,7 +2148,7 @@ spec:
                     - verified
                 promotionTime:
                   type: string
-                  description: When the operator saw that a failover had finished.
+                  description: When the operator saw that a failover, or a switchover of claims, had finished.
                 startTime:
                   type: string
                 completionTime:
@@ -2329,7 +2329,7 @@ spec:
                     - verified
                 promotionTime:
                   type: string
-                  description: When the operator saw that a failover had finished.
+                  description: When the operator saw that a failover, or a switchover of claims, had finished.
                 startTime:
                   type: string
                 completionTime:
@@ -2488,7 +2488,7 @@ spec:
                     - verified
                 promotionTime:
                   type: string
-                  description: When the operator saw that a failover had finished.
+                  description: When the operator saw that a failover, or a switchover of claims, had finished.
                 startTime:
                   type: string
                 completionTime:
@@ -2751,7 +2751,7 @@ spec:
                     - verified
                 promotionTime:
                   type: string
-                  description: When the operator saw that a failover had finished.
+                  description: When the operator saw that a failover, or a switchover of claims, had finished.
                 startTime:
                   type: string
                 completionTime:
@@ -2908,7 +2908,7 @@ spec:
                     - verified
                 promotionTime:
                   type: string
-                  description: When the operator saw that a failover had finished.
+                  description: When the operator saw that a failover, or a switchover of claims, had finished.
                 startTime:
                   type: string
                 completionTime:

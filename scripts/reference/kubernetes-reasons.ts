@@ -142,7 +142,7 @@ const REQUESTS: ConditionReasons = {
     ["Restored", "Failed without any effect: the request is a copy of an earlier one"],
     [
       "NotReached",
-      "Unknown: a failover has finished, but no gateway of this cluster was seen to reach the primary",
+      "Unknown: a failover, or a switchover of replicated claims, has finished, but the clients of this cluster were not seen to reach the primary",
     ],
     ["CommandFailed", "Failed: the message has the error code and its remedy"],
     ["NoWorkload", "The plan consists of a balancer alone"],

@@ -121,7 +121,7 @@ spec:
                     - verified
                 promotionTime:
                   type: string
-                  description: When the operator saw that a failover had finished.
+                  description: When the operator saw that a failover, or a switchover of claims, had finished.
                 startTime:
                   type: string
                 completionTime:
@@ -302,7 +302,7 @@ spec:
                     - verified
                 promotionTime:
                   type: string
-                  description: When the operator saw that a failover had finished.
+                  description: When the operator saw that a failover, or a switchover of claims, had finished.
                 startTime:
                   type: string
                 completionTime:
@@ -461,7 +461,7 @@ spec:
                     - verified
                 promotionTime:
                   type: string
-                  description: When the operator saw that a failover had finished.
+                  description: When the operator saw that a failover, or a switchover of claims, had finished.
                 startTime:
                   type: string
                 completionTime:
@@ -724,7 +724,7 @@ spec:
                     - verified
                 promotionTime:
                   type: string
-                  description: When the operator saw that a failover had finished.
+                  description: When the operator saw that a failover, or a switchover of claims, had finished.
                 startTime:
                   type: string
                 completionTime:
@@ -881,7 +881,7 @@ spec:
                     - verified
                 promotionTime:
                   type: string
-                  description: When the operator saw that a failover had finished.
+                  description: When the operator saw that a failover, or a switchover of claims, had finished.
                 startTime:
                   type: string
                 completionTime:

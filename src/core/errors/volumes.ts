@@ -17,10 +17,16 @@ export const VOLUME_ERRORS = {
   },
   CLAIMS_NOT_READY: {
     exitCodes: [1],
-    meaning:
-      "The application on a plan's replicated claims does not serve at the primary, or could not start at another site.",
+    meaning: "A site lacks something that the application on its replicated claims needs in order to start.",
     remedy:
       "Follow the message, which names the claim, the pod or the CSI driver. Every data site's cluster needs the same claims and workload.",
+  },
+  CLAIMS_NOT_SERVED: {
+    exitCodes: [1],
+    meaning:
+      "The primary has mounted the replicated claims, but no ready pod accepts connections on the plan's port.",
+    remedy:
+      "Check the pod with 'kubectl describe'. If it is ready, check spec.workload.program.port and the pod's NetworkPolicies.",
   },
   COPIES_NOT_REACHED: {
     exitCodes: [3],

@@ -6,6 +6,7 @@ import { siteDifferenceAdvice } from "./advice/site-differences.ts";
 import { inDoubtTransactionAdvice } from "./advice/in-doubt-transactions.ts";
 import {
   blockedPortProblemsOf,
+  applicationDoubt,
   clientPathDoubt,
   clientPathStatus,
   unroutedSiteProblemsOf,
@@ -62,7 +63,10 @@ export function buildWorkloadStatus(
   const requiredTolerances = objectiveTolerances(plan, tolerances);
   const isServing = phase === "serving";
   const available =
-    (isServing ? clientPathDoubt(responses) : null) ?? availableCondition(plan, responses, assessment);
+    (isServing
+      ? (applicationDoubt(plan, responses, currentEpoch?.record.primary ?? null) ??
+        clientPathDoubt(responses))
+      : null) ?? availableCondition(plan, responses, assessment);
   const conditions: StatusCondition[] = [
     { type: "Available", ...available, lastTransitionTime: null },
     {

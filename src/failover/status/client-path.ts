@@ -93,6 +93,28 @@ export function clientPathDoubt(responses: readonly SiteResponse[]): ConditionVe
       );
 }
 
+/** With claims, the site's port accepts connections even if no pod is behind it. Returns the condition Available unless one is. */
+export function applicationDoubt(
+  { workload }: Plan,
+  responses: readonly SiteResponse[],
+  primary: string | null,
+): ConditionVerdict | null {
+  if (workload.program?.claims === undefined) return null;
+  const readiness = agentStatusOf(responses, primary)?.recovery?.readiness;
+  const problem = readiness?.problems.find(
+    ({ code }) => code === "CLAIMS_NOT_SERVED" || code === "CHECK_FAILED",
+  );
+  if (problem?.code === "CLAIMS_NOT_SERVED")
+    return conditionVerdict("no", "ApplicationNotServing", `${primary} has the volume, but ${problem.cause}`);
+  return problem === undefined && isReadinessVerified(readiness)
+    ? null
+    : conditionVerdict(
+        "unknown",
+        NOT_VERIFIED,
+        `${primary} has the volume, but its application has not been checked recently`,
+      );
+}
+
 function describePath(path: SitePath): string {
   const { site, isProbed, isLocallyReached, reachedFrom, blockedFrom, notAdmitted } = path;
   if (!isProbed) return `${site} not checked, because its agent reports no probes`;

@@ -154,7 +154,7 @@ function usageProblem(site: SiteView, claim: ClaimSummary): Problem | null {
     };
   if (second !== undefined)
     return {
-      cause: `pods ${first.name} and ${second.name} both use claim ${name}, but only one can have it`,
+      cause: `pods ${first.name} and ${second.name} both use claim ${name}, but only one can have it, so a rolling update cannot finish`,
       remedy: "give a Deployment one replica and the strategy Recreate",
     };
   const unsuitable = podProblem(site, first);

@@ -16,7 +16,8 @@ export interface FailoverPolicy {
   readonly logSamplesMax?: number;
   /** Replaces the check of a switchover's target, which by default must be streaming. */
   readonly handoverRefusal?: typeof handoverRefusal;
-  readonly readinessCheck?: Omit<ReadinessCheck, "intervalMs">;
+  /** It runs again whenever the site's role changes. */
+  readonly readinessCheck?: Pick<ReadinessCheck, "name" | "run">;
   /** Adds what must be fenced besides the site's own ports. Takes ownership of the fence. */
   extendFence?(fence: Fence, timings: FenceTimings): Promise<Fence>;
   completeMember?(member: MemberSpec): MemberSpec;

@@ -3,6 +3,7 @@ import type { SiteProblem } from "../../../core/failover/site-problem.ts";
 import { ownTlsIdentity } from "../../../platform/certificates/tls-identity.ts";
 import type { AgentContext } from "../loop/site-resources.ts";
 import { type FailoverAgentOptions, requireReplication } from "../loop/options.ts";
+import { servedEpoch } from "../member/commit-probe.ts";
 import type { MemberPoller } from "../member/poller.ts";
 import { unreviewedWriteProblems } from "../standby/unreviewed-writes.ts";
 import { syncEnginePassword } from "../store/engine-password.ts";
@@ -123,7 +124,9 @@ export function startReadinessChecks(context: ReadinessChecksOptions): Readiness
       ? []
       : [{ name: "the database", run: engineCheck.run, subject: engineCheck.subject }]),
     ...(databaseCheck === undefined ? [] : [databaseCheck]),
-    ...(plan.policy.readinessCheck === undefined ? [] : [plan.policy.readinessCheck]),
+    ...(plan.policy.readinessCheck === undefined
+      ? []
+      : [{ ...plan.policy.readinessCheck, subject: () => String(servedEpoch(context.decisions.state())) }]),
   ];
   const applies = ({ code }: SiteProblem) =>
     plan.candidates.includes(site) || !PROMOTION_ONLY_CODES.includes(code);

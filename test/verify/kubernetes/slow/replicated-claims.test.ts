@@ -156,8 +156,15 @@ async function survive(clusters: Clusters, rpoMs: number) {
 
   await clusters.untilReady();
   sinceMs = performance.now();
-  await fault("lose-site", { kind: "lose-host", host: afterCrash.site, wipeDisks: false });
-  const afterLoss = await nextWrite([otherThan(afterCrash.site)], sinceMs);
+  const last = otherThan(afterCrash.site);
+  await kubectl(last, "outlast", "switchover", "shop");
+  assert.equal(await query(last, "db", "SELECT 1"), "1", "the request waits for the application");
+  await assertKept("a requested switchover", await nextWrite([last], sinceMs), 0);
+
+  await clusters.untilReady();
+  sinceMs = performance.now();
+  await fault("lose-site", { kind: "lose-host", host: last, wipeDisks: false });
+  const afterLoss = await nextWrite([afterCrash.site], sinceMs);
   await assertKept("a lost cluster", afterLoss, rpoMs);
 }
 

@@ -47,7 +47,7 @@ test("no site may be evicted during an operation, and the primary only if it has
 test("a primary whose application was evicted may follow it, even if the plan tolerates no loss", () => {
   const unhealthy = { ...statusWithout(), survives: [], asPromised: false };
   assert.deepEqual(reasons(unhealthy), ["NoRedundancy", "NoRedundancy", "NoRedundancy"]);
-  const problems = [{ code: "CLAIMS_NOT_READY", severity: "blocking", cause: "", remedy: "" }] as const;
+  const problems = [{ code: "CLAIMS_NOT_SERVED", severity: "blocking", cause: "", remedy: "" }] as const;
   const sites = unhealthy.sites.map((each) =>
     each.site === unhealthy.primary ? { ...each, problems } : each,
   );

@@ -31,7 +31,7 @@ export function whySiteIsNeeded(site: string, status: WorkloadStatus | null): Co
   const lacksApplication =
     status.primary === site &&
     status.sites.some(
-      (each) => each.site === site && each.problems?.some(({ code }) => code === "CLAIMS_NOT_READY"),
+      (each) => each.site === site && each.problems?.some(({ code }) => code === "CLAIMS_NOT_SERVED"),
     );
   // Some plans never tolerate the loss of a site. Waiting cannot make them healthier than their objectives.
   if (!toleratesLoss && !((status.asPromised === true || lacksApplication) && silentSites.length === 0))

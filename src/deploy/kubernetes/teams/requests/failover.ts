@@ -4,11 +4,9 @@
 //
 // The estimate changes nothing. The failover runs only if the workload is still in the state that the estimate assumed.
 import { type FailoverEstimate, failoverEstimateSchema } from "../../../../core/api/failover-estimate.ts";
-import { gatewayPodMemberName } from "../../../../core/plan/east-west.ts";
-import type { WorkloadStatus } from "../../../../failover/status/workload-status.ts";
-import { type ConditionState, type KubernetesObject, OPERATOR_LABELS } from "../../kubernetes-object.ts";
-import { gatewayCount } from "../../site/gateways.ts";
+import type { KubernetesObject } from "../../kubernetes-object.ts";
 import { runningPlan } from "../../site/observed-pod.ts";
+import { awaitClientPath, siteOfPod, thenAwaitClientPath } from "./client-path.ts";
 import { CONFIRMATION_ANNOTATIONS, confirmationOf, confirmingUser } from "./confirmation.ts";
 import {
   advancePodCommand,
@@ -29,10 +27,6 @@ type FailoverTask = RequestTask<FailoverSpec>;
 const ESTIMATE_TIMEOUT_S = 120;
 /** With `kind: backup-restore`, the failover includes a restore. */
 const FAILOVER_TIMEOUT_S = 72 * 3_600;
-const CLIENT_PATH_DEADLINE_MS = 300_000;
-
-const siteOfPod = (pod: KubernetesObject | null): string =>
-  pod?.metadata.labels?.[OPERATOR_LABELS.site] ?? "";
 
 /** The pod's token is valid only at its own agent. `--to` is left out, because a more advanced standby may rightly win. */
 function failoverCommand(
@@ -152,46 +146,7 @@ async function failOver(
   const isLate = task.isLate || confirmationOf(request) !== "confirmed";
   const command = failoverCommand(spec, pod, options, FAILOVER_TIMEOUT_S);
   const next = await advancePodCommand({ ...task, isLate }, pod, command);
-  if (next.phase !== "Succeeded") return next;
-  const checking = progress("Running", "Recovering", "checking that clients reach the new primary");
-  return { ...next, ...checking, promotionTime: task.now };
-}
-
-/** Pure. Returns why the clients of this cluster are not known to reach a primary, or null if they do. */
-function clientPathProblem(
-  workload: WorkloadStatus | ConditionState,
-  pod: KubernetesObject | null,
-): string | null {
-  if (!("conditions" in workload)) return workload.message;
-  const available = workload.conditions.find(({ type }) => type === "Available");
-  if (available?.status !== "True") return available?.message ?? "no site can commit";
-  const plan = pod === null ? null : runningPlan(undefined, pod);
-  if (plan === null) return "this cluster has no pod of the plan";
-  const site = siteOfPod(pod);
-  const gateways = Array.from({ length: gatewayCount(plan, site) }, (_, index) =>
-    gatewayPodMemberName(site, index),
-  );
-  return gateways.length === 0 || gateways.some((name) => workload.clientPath?.reachedFrom.includes(name))
-    ? null
-    : `${workload.primary} can commit, but no gateway of this cluster has reached it`;
-}
-
-async function awaitClientPath(
-  task: FailoverTask,
-  pod: KubernetesObject | null,
-  { promotionTime = task.now }: RequestStatus,
-): Promise<RequestProgress> {
-  const workload = await task.queryWorkload(task.plan, task.signal);
-  const problem = clientPathProblem(workload, pod);
-  if (problem === null && "conditions" in workload)
-    return progress(
-      "Succeeded",
-      "Succeeded",
-      `${workload.primary} is the primary of epoch ${workload.epoch}, and is reachable from this cluster`,
-    );
-  return Date.parse(task.now) - Date.parse(promotionTime) > CLIENT_PATH_DEADLINE_MS
-    ? progress("Unknown", "NotReached", `the failover has finished, but ${problem}`)
-    : progress("Running", "Recovering", `the failover has finished; waiting because ${problem}`);
+  return thenAwaitClientPath(next, task.now);
 }
 
 export async function stepFailover(task: FailoverTask): Promise<RequestProgress> {
@@ -206,6 +161,6 @@ export async function stepFailover(task: FailoverTask): Promise<RequestProgress>
   if ("phase" in lookup) return lookup;
   if (runningStatus === null) return await prepare(task, lookup.pod);
   return runningStatus.reason === "Recovering"
-    ? await awaitClientPath(task, lookup.pod, runningStatus)
+    ? await awaitClientPath(task, "failover", lookup.pod, runningStatus)
     : await failOver(task, lookup.pod, runningStatus);
 }

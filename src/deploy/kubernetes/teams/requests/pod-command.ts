@@ -4,6 +4,8 @@ import * as z from "zod";
 import { CERTIFICATES_DIRECTORY, CERTIFICATES_VARIABLE } from "../../../../platform/runtime/directories.ts";
 import { apiErrorCondition } from "../../api-errors.ts";
 import type { KubernetesObject } from "../../kubernetes-object.ts";
+import { runningPlan } from "../../site/observed-pod.ts";
+import { awaitClientPath, thenAwaitClientPath } from "./client-path.ts";
 import {
   type DetachedCommand,
   type DetachedState,
@@ -200,5 +202,14 @@ async function stepPodCommand(task: RequestTask<unknown>, command: PodCommand): 
     task,
     `kubectl exec ${task.placement.name}-0 -c ${command.container} -- outlast ${command.verb}`,
   );
-  return "phase" in lookup ? lookup : await advancePodCommand(task, lookup.pod, command);
+  if ("phase" in lookup) return lookup;
+  const { pod } = lookup;
+  if (task.runningStatus?.reason === "Recovering")
+    return await awaitClientPath(task, "switchover", pod, task.runningStatus);
+  const next = await advancePodCommand(task, pod, command);
+  // An application on claims starts only after the agents have finished.
+  const startsLater =
+    command.verb === "switchover" &&
+    runningPlan(undefined, pod ?? undefined)?.workload.program?.claims !== undefined;
+  return startsLater ? thenAwaitClientPath(next, task.now) : next;
 }

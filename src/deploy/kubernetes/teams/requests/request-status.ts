@@ -36,7 +36,10 @@ export const requestStatusSchema = z.object({
     })
     .describe("The user who confirmed a failover.")
     .optional(),
-  promotionTime: z.string().describe("When the operator saw that a failover had finished.").optional(),
+  promotionTime: z
+    .string()
+    .describe("When the operator saw that a failover, or a switchover of claims, had finished.")
+    .optional(),
   startTime: z.string().optional(),
   completionTime: z.string().optional(),
 });
