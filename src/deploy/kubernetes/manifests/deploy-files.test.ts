@@ -22,7 +22,9 @@ test("outside the plans' namespaces, no feature lets the operator read a Secret 
   for (const { group, resource, verbs } of rules) {
     assert.doesNotMatch(resource, /secrets|configmaps|exec|proxy|\*/);
     const isOwnStatus = group === "outlast.dev" && resource.endsWith("/status");
-    assert.ok(isOwnStatus || verbs.every((verb) => ["get", "list", "watch"].includes(verb)), resource);
+    // No request has the verb "use". Only the admission policy reads it, with the option csiDriver.
+    const allowed = resource === "csidrivers" ? ["use"] : ["get", "list", "watch"];
+    assert.ok(isOwnStatus || verbs.every((verb) => allowed.includes(verb)), resource);
   }
 });
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { siteResponse } from "../../../test/failover/status/example-responses.ts";
-import { blockingProblem } from "../../core/failover/site-problem.ts";
-import { loadPlan } from "../../plan/load.ts";
-import { applicationDoubt } from "./client-path.ts";
+import { siteResponse } from "./example-responses.ts";
+import { blockingProblem } from "../../../src/core/failover/site-problem.ts";
+import { loadPlan } from "../../../src/plan/load.ts";
+import { applicationDoubt } from "../../../src/failover/status/client-path.ts";
 
 test("a plan with claims is available only after a recent probe of its application", async () => {
   const plan = await loadPlan("examples/replicated-claims/plan.yaml");
