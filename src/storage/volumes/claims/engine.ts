@@ -12,8 +12,9 @@ import {
   removeTree,
   writeFileAtomic,
 } from "../../../platform/runtime/files/files.ts";
+import { syncFileSystem } from "../../../platform/runtime/files/syncfs.ts";
 import { waitUntil } from "../../../platform/runtime/poll.ts";
-import { outlastCommand, runCommandOk } from "../../../platform/runtime/process.ts";
+import { outlastCommand } from "../../../platform/runtime/process.ts";
 import { type ExporterTask, prepareClaimDirectories } from "./exporter.ts";
 import { queryExport, readDriverRecord, SITE_POD_PATHS, siteFiles } from "./site-directory.ts";
 
@@ -38,7 +39,7 @@ export const claimsObstacle = async (): Promise<OutlastError | null> =>
     : null;
 
 /** Has the driver stop the pods, and then flushes the volume. */
-export function podDrain(siteDirectory: string, dataDirectory: string, clock: Clock): EngineDrain {
+function podDrain(siteDirectory: string, dataDirectory: string, clock: Clock): EngineDrain {
   const { draining } = siteFiles(siteDirectory);
   let current: { readonly id: string; readonly deadlineMs: number } | null = null;
   const havePodsStopped = async () =>
@@ -59,7 +60,7 @@ export function podDrain(siteDirectory: string, dataDirectory: string, clock: Cl
       signal,
     });
     if (!haveStopped && clock.nowMs() < deadlineMs) throw new Error("the pods are still stopping");
-    await runCommandOk(["sync", "--file-system", dataDirectory], { signal });
+    await syncFileSystem(dataDirectory, signal);
     return haveStopped
       ? "the pods have stopped, and the volume is flushed"
       : `a pod has not stopped within ${PODS_STOP_WITHIN_MS / 1_000} s, so it keeps only what it has synced`;
