@@ -17,6 +17,7 @@ export interface Observation {
 const MESSAGES = new Set([
   "amiss",
   "because",
+  "complaint",
   "description",
   "error",
   "fenceLeavesOpen",
@@ -38,7 +39,11 @@ const VARIES = /[\d/]|^(?:paris|frankfurt|london)$/;
  */
 const SOMETIMES_NULL = /^(?:lagMs|lagBytes|ms|ageMs|\w+AgeMs)$/;
 
-function typeOf(value: unknown, key: string): string {
+/** The error of the store's latest read, which the releases declare as "string or null". One slow read sets it. */
+const LATEST_STORE_ERROR = ".store.complaint";
+
+function typeOf(value: unknown, path: string, key: string): string {
+  if (value === null && path.endsWith(LATEST_STORE_ERROR)) return "string";
   if (value === null) return SOMETIMES_NULL.test(key) ? "number" : "null";
   return Array.isArray(value) ? "array" : typeof value;
 }
@@ -49,7 +54,7 @@ const isStable = (key: string, text: string): boolean => !MESSAGES.has(key) && !
 function shapeOf(value: unknown, path = "$", key = "", shape = new Map<string, Set<string>>()) {
   const found = shape.get(path) ?? new Set<string>();
   shape.set(path, found);
-  found.add(typeOf(value, key));
+  found.add(typeOf(value, path, key));
   if (typeof value === "boolean" || (typeof value === "string" && isStable(key, value)))
     found.add(JSON.stringify(value));
   if (Array.isArray(value)) for (const item of value) shapeOf(item, `${path}[]`, key, shape);

@@ -52,7 +52,9 @@ for (const release of RELEASES) {
   test(`routes, metrics, status and history are compatible with ${release}`, async () => {
     const program = programIn(await earlierRelease(release));
     current ??= observe("current", outlastCommand());
-    const [released, now] = await Promise.all([observe(release, program), current]);
+    // In turn: while one set of sites starts, the other's store misses its deadlines, and its status says so.
+    const now = await current;
+    const released = await observe(release, program);
     assert.equal(released.filter(({ metrics }) => metrics !== undefined).length, 2);
     assert.deepEqual(differences(released, now), []);
   });
