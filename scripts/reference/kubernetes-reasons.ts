@@ -291,7 +291,7 @@ const ISOLATED: ConditionReasons = {
     ],
     [
       "PluginPolicyNotReviewed",
-      "Unknown: the plan has `clientNamespaces`, and no administrator has confirmed the ingress rules in the network plugin's own kinds of policy",
+      "Unknown: the plan has `clientNamespaces`, and no administrator has confirmed that the network plugin's own rules keep the gateways closed, or its policies have changed since",
     ],
     [
       "PolicyNotTested",

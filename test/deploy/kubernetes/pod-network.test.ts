@@ -586,10 +586,21 @@ test("the plan is ready only while its backups are known to meet their objective
 
 const SITE_POLICY = siteNetworkPolicy("shop", "outlast-system");
 
+/** Returns the site's policy with the annotation that the condition asks for. */
+async function reviewedPolicy(cluster: ReturnType<typeof newCluster>) {
+  Object.assign(cluster.settings, { policies: [SITE_POLICY], openPorts: [7501] });
+  await cluster.turn();
+  assert.equal(cluster.condition("Isolated").reason, "PluginPolicyNotReviewed");
+  assert.equal(cluster.condition("Ready").status, "Unknown");
+  cluster.settings.nowMs += 60_000;
+  const [, name, key = "", value] = /(\S+) (\S+)=(\w+)$/.exec(cluster.condition("Isolated").message) ?? [];
+  return { ...SITE_POLICY, metadata: { name, annotations: { [key]: value } } };
+}
+
 test("a NetworkPolicy counts as enforced only if its admitted port is open and its denied port is not", async () => {
   const cluster = await runningCluster({ kubernetes: { clientNamespaces: [] } });
   assert.match(cluster.condition("Isolated").message, /apply deploy\/network-policies.yaml/);
-  cluster.settings.policies = [SITE_POLICY];
+  cluster.settings.policies = [await reviewedPolicy(cluster)];
   for (const [openPorts, reason] of [
     [[], "PolicyNotTested"],
     [[7501], "PolicyEnforced"],
@@ -606,7 +617,7 @@ test("a NetworkPolicy counts as enforced only if its admitted port is open and i
 test("a plan is isolated only if every gateway denies the operator, whatever the listed policies say", async () => {
   const cluster = await runningCluster({ kubernetes: { clientNamespaces: [] } });
   const { settings } = cluster;
-  Object.assign(settings, { policies: [SITE_POLICY], openPorts: [7501] });
+  settings.policies = [await reviewedPolicy(cluster)];
   const denying = settings.gatewayProbe;
   const addresses = new Set<string>();
   settings.gatewayProbe = (address, port) => {
@@ -672,10 +683,10 @@ test("a plan is not isolated while another NetworkPolicy opens its gateways", as
       selecting("DoesNotExist"),
     ],
   };
-  cluster.settings.openPorts = [7501];
+  const sitePolicy = await reviewedPolicy(cluster);
   for (const [reason, specs] of Object.entries(specsByReason))
     for (const spec of specs) {
-      cluster.settings.policies = [SITE_POLICY, { metadata: { name: "other" }, spec }];
+      cluster.settings.policies = [sitePolicy, { metadata: { name: "other" }, spec }];
       cluster.settings.nowMs += 300_000;
       await cluster.turn();
       assert.equal(cluster.condition("Isolated").reason, reason, JSON.stringify(spec));
@@ -686,7 +697,7 @@ test("a network plugin's own ingress rules leave the isolation unknown until the
   const cluster = await runningCluster({ ...USER_DATABASES, kubernetes: { clientNamespaces: [] } });
   const { settings } = cluster;
   const groups = [{ name: "cilium.io", versions: [{ version: "v2alpha1" }, { version: "v2" }] }];
-  Object.assign(settings, { policies: [SITE_POLICY], openPorts: [7501] });
+  settings.policies = [await reviewedPolicy(cluster)];
   settings.responses["/apis"] = { status: 200, body: { groups } };
   async function reasonWith(policy: object, status = 200) {
     const body = { items: [{ metadata: { name: "open" }, ...policy }] };
@@ -699,10 +710,7 @@ test("a network plugin's own ingress rules leave the isolation unknown until the
   assert.equal(await reasonWith({ spec: { egress: [{}] } }), "PolicyEnforced");
   assert.equal(await reasonWith({}, 403), "PolicyNotTested");
   assert.equal(await reasonWith(from("health")), "PluginPolicyNotReviewed");
-  assert.equal(cluster.condition("Ready").status, "Unknown");
-
-  const [, name, key = "", value] = /(\S+) (\S+)=(\w+)$/.exec(cluster.condition("Isolated").message) ?? [];
-  settings.policies = [{ ...SITE_POLICY, metadata: { name, annotations: { [key]: value } } }];
+  settings.policies = [await reviewedPolicy(cluster)];
   assert.equal(await reasonWith(from("health")), "PolicyEnforced");
   assert.equal(await reasonWith(from("cluster")), "PluginPolicyNotReviewed");
   assert.equal(
@@ -712,5 +720,4 @@ test("a network plugin's own ingress rules leave the isolation unknown until the
   const items = [{ metadata: { name: "office" }, spec: { externalCIDRs: ["0.0.0.0/0"] } }];
   settings.responses["/apis/cilium.io/v2/ciliumcidrgroups"] = { status: 200, body: { items } };
   assert.equal(await reasonWith(from("health")), "PluginPolicyNotReviewed");
-  assert.equal(await reasonWith({ spec: { ingressDeny: [{}] } }), "PolicyEnforced", "nothing admits");
 });

@@ -1,5 +1,6 @@
-// Finds policies of other kinds than NetworkPolicy that could open the gateways. Each kind has its own selectors and order of
-// precedence, so the operator does not evaluate them: an administrator confirms them, and any change voids that.
+// Requires an administrator's review of the rules, other than NetworkPolicies, that could open the gateways. Some are
+// outside the Kubernetes API, and each kind inside it has its own selectors and order of precedence, so the operator
+// does not evaluate them. A change to those that it can list voids the review.
 import { createHash } from "node:crypto";
 import * as z from "zod";
 import { apiErrorCondition } from "../api-errors.ts";
@@ -10,6 +11,9 @@ import type { NetworkPolicy } from "./policy-matching.ts";
 
 const NAMED_MAX = 5;
 const DIGEST_LENGTH = 16;
+/** Part of the digest, so that a review of fewer rules does not count. */
+const UNLISTED_RULES =
+  "any rules of the network plugin that are outside the Kubernetes API or of an unknown kind";
 
 const groupList = z.object({
   groups: z.array(z.object({ name: z.string(), versions: z.array(z.object({ version: z.string() })) })),
@@ -77,7 +81,7 @@ async function readIngressPolicies(turn: PlanTurn, namespace: string): Promise<I
   return objects.toSorted((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-/** The confirmation is on `sitePolicy`, which no team can edit. Returns null if none is needed, or it is current. */
+/** The confirmation is on `sitePolicy`, which no team can edit. Returns null if it is current. */
 export async function pluginPolicyProblem(
   turn: PlanTurn,
   namespace: string,
@@ -87,12 +91,17 @@ export async function pluginPolicyProblem(
   if (typeof policies === "string")
     return unknownCondition("PolicyNotTested", `cannot read the network plugin's own policies: ${policies}`);
   const names = policies.flatMap(({ name, mayAdmit }) => (mayAdmit ? name : []));
-  const digest = createHash("sha256").update(JSON.stringify(policies)).digest("hex").slice(0, DIGEST_LENGTH);
+  const digest = createHash("sha256")
+    .update(JSON.stringify([UNLISTED_RULES, policies]))
+    .digest("hex")
+    .slice(0, DIGEST_LENGTH);
   const annotation = OPERATOR_ANNOTATIONS.reviewedPolicies;
-  if (names.length === 0 || sitePolicy.annotations?.[annotation] === digest) return null;
+  if (sitePolicy.annotations?.[annotation] === digest) return null;
   const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : "";
+  const listed =
+    names.length === 0 ? "" : `, and the ingress rules of ${names.slice(0, NAMED_MAX).join(", ")}${more},`;
   return unknownCondition(
     "PluginPolicyNotReviewed",
-    `the ingress rules of ${names.slice(0, NAMED_MAX).join(", ")}${more} can override clientNamespaces. Ask an administrator to check that they do not open the gateways in ${namespace}, and then to run: kubectl annotate --overwrite -n ${namespace} networkpolicies.networking.k8s.io ${sitePolicy.name} ${annotation}=${digest}`,
+    `${UNLISTED_RULES}${listed} can override clientNamespaces. Ask an administrator to check that they do not open the gateways in ${namespace}, and then to run: kubectl annotate --overwrite -n ${namespace} networkpolicies.networking.k8s.io ${sitePolicy.name} ${annotation}=${digest}`,
   );
 }

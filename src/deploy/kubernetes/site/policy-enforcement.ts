@@ -2,7 +2,8 @@
 //
 // The site's policy admits the operator to the relay's port, but not to the agent's port, so a connection to that
 // port must fail. So must one to the gateways' client ports (gateway-probe.ts). That shows nothing about third
-// namespaces, so no other policy in the Kubernetes API may open those ports either.
+// namespaces, and an egress rule can hide an open port. So no other NetworkPolicy may open those ports, and all
+// other rules need a review (plugin-policies.ts).
 import * as z from "zod";
 import { siteKubernetes } from "../../../core/plan/kubernetes.ts";
 import { PORTS } from "../../../core/plan/plan.ts";
@@ -113,7 +114,7 @@ async function testEnforcement(
     (await pluginPolicyProblem(turn, namespace, sitePolicy)) ?? {
       status: "True",
       reason: "PolicyEnforced",
-      message: `${enforced}, the operator could not connect to the gateways' client ports, and no unreviewed policy of a known kind opens them. Connections from other namespaces were not tried`,
+      message: `${enforced}, the operator could not connect to the gateways' client ports, no other NetworkPolicy opens them, and an administrator has reviewed the plugin's own rules`,
     }
   );
 }

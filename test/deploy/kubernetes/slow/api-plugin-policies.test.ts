@@ -55,13 +55,16 @@ test("the operator finds a plugin's policies, and the printed command confirms t
       metadata: { name: "open" },
       spec: { ingress: [{ action: "Allow" }] },
     });
-    const { message } = await until(`${name} is found`, 10_000, problem);
-    assert.ok(message.includes(`${name}/open`), message);
+    await review(`${name}/open`);
+  }
+  async function review(rules: string): Promise<void> {
+    const { message } = await until(`a review of ${rules} is due`, 10_000, problem);
+    assert.ok(message.includes(rules), message);
     await kubectl(message.split("run: kubectl ")[1] ?? "");
     assert.equal(await problem(), null);
   }
 
-  assert.equal(await problem(), null);
+  await review("outside the Kubernetes API");
   await addAndReview("cilium.io", "v2", "CiliumNetworkPolicy", "Namespaced");
   await addAndReview("crd.projectcalico.org", "v1", "GlobalNetworkPolicy", "Cluster");
   await install();
