@@ -102,6 +102,7 @@ async function openAgentSession(
   return {
     agents: agentsToContact(plan, via, preferredSite),
     allAgents,
+    hasClaims: plan.workload.program?.claims !== undefined,
     token,
     requester,
     signal,

@@ -117,7 +117,11 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
         nowMs: clock.nowMs(),
       }),
   });
-  const historyRecorder = startFailoverHistoryRecorder({ ...context, author: authors.history });
+  const historyRecorder = startFailoverHistoryRecorder({
+    ...context,
+    author: authors.history,
+    hasApplicationStarted: plan.policy.hasApplicationStarted,
+  });
   const localMember = startLocalMember({
     ...context,
     engine,

@@ -167,7 +167,11 @@ export async function startWitnessAgent(options: WitnessAgentOptions): Promise<W
             workflowStore.all(stop.signal),
           ]);
           if (history === null || workflows === null) return null;
-          return failoverHistory({ ...history, workflows: workflows.map(({ value }) => value) });
+          return failoverHistory({
+            ...history,
+            awaitsApplication: options.plan.workload.program?.claims !== undefined,
+            workflows: workflows.map(({ value }) => value),
+          });
         },
       },
     }),

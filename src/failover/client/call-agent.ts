@@ -136,6 +136,8 @@ export interface AgentSession {
   readonly agents: readonly (readonly [string, string])[];
   /** Also those that `--via` leaves out, which may be unreachable from here. */
   readonly allAgents: readonly (readonly [string, string])[];
+  /** Kubernetes starts the application, after the agents have finished. */
+  readonly hasClaims?: boolean;
   readonly token: string | null;
   readonly requester: { readonly by: string; readonly reason?: string };
   readonly signal: AbortSignal;

@@ -40,7 +40,7 @@ async function warnOfUnreplicatedData(
  * token is unknown (exit 2), no agent responds (exit 3), or the request is refused (exit 4).
  */
 export async function requestAndFollowWorkflow(
-  { agents, allAgents, token, requester, signal, print }: AgentSession,
+  { agents, allAgents, hasClaims = false, token, requester, signal, print }: AgentSession,
   body: Omit<WorkflowRequestBody, "by" | "reason">,
 ): Promise<void> {
   const request = { token, payload: { ...body, ...requester } };
@@ -56,7 +56,7 @@ export async function requestAndFollowWorkflow(
     if (current.ended === "done") {
       if (body.to === undefined && body.kind !== "switchover") return;
       const primary = await verifyNewPrimary(reportingUrl, { to: body.to, from: started.from }, signal);
-      return await verifyClientPath({ agents, allAgents, signal }, primary);
+      return await verifyClientPath({ agents, allAgents, hasClaims, signal }, primary);
     }
     if (current.ended !== null && current.hasPromoted === true)
       throw agentClientError(

@@ -3,11 +3,13 @@ import { type AgentStatus, agentStatusSchema, reportedEpochOf } from "../../core
 import { AGENT_ROUTES } from "../../core/api/agent-routes.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { printProgress } from "../../platform/runtime/print.ts";
+import { isApplicationServing } from "../status/client-path.ts";
 import { agentClientError, type AgentSession, callAgent } from "./call-agent.ts";
 
 const POLL_MS = 100;
 /** An agent needs up to two probes that time out, and their controls, to report a blocked port. */
 const PROBE_WAIT_MS = 20_000;
+const POD_WAIT_MS = 300_000;
 
 async function readStatus(baseUrl: string, signal: AbortSignal): Promise<AgentStatus | undefined> {
   const response = await callAgent(baseUrl, AGENT_ROUTES.status.path, signal);
@@ -64,12 +66,17 @@ const hasAdmittedProbe = ({ clientPath }: AgentStatus): boolean =>
  * names another site and the primary's agent is unreachable from here, it only warns.
  */
 export async function verifyClientPath(
-  { agents, allAgents, signal }: Pick<AgentSession, "agents" | "allAgents" | "signal">,
+  {
+    agents,
+    allAgents,
+    hasClaims,
+    signal,
+  }: Pick<AgentSession, "hasClaims" | "agents" | "allAgents" | "signal">,
   primary: string,
 ): Promise<void> {
   const baseUrl = allAgents.find(([site]) => site === primary)?.[1];
   let isExpectedToAnswer = agents.some(([site]) => site === primary);
-  const deadlineMs = clock.nowMs() + PROBE_WAIT_MS;
+  const deadlineMs = clock.nowMs() + (hasClaims === true ? POD_WAIT_MS : PROBE_WAIT_MS);
   while (clock.nowMs() < deadlineMs) {
     const status = baseUrl === undefined ? undefined : await readStatus(baseUrl, signal);
     if (status === undefined && !isExpectedToAnswer)
@@ -77,7 +84,12 @@ export async function verifyClientPath(
         `warning: the agent of ${primary} does not respond from here, so its client port was not checked; run 'outlast status' on one of the sites`,
       );
     isExpectedToAnswer = true;
-    if (status !== undefined && hasAdmittedProbe(status)) return;
+    if (
+      status !== undefined &&
+      hasAdmittedProbe(status) &&
+      (hasClaims !== true || isApplicationServing(status))
+    )
+      return;
     const brokenPath = status?.recovery?.readiness?.problems.find(
       ({ code }) => code === "CLIENT_PATH_BROKEN",
     );

@@ -1,4 +1,5 @@
 // Summarises how far the path of clients to the sites that can commit has been checked. Pure.
+import type { AgentStatus } from "../../core/api/agent.ts";
 import type { ServedPort } from "../../core/api/client-path.ts";
 import { blockingProblem, isReadinessVerified, type SiteProblem } from "../../core/failover/site-problem.ts";
 import type { Plan } from "../../core/plan/plan.ts";
@@ -93,6 +94,13 @@ export function clientPathDoubt(responses: readonly SiteResponse[]): ConditionVe
       );
 }
 
+/** Takes the status of the primary of a plan with claims. */
+export const isApplicationServing = ({ recovery }: AgentStatus): boolean =>
+  isReadinessVerified(recovery?.readiness) &&
+  recovery?.readiness?.problems.some(
+    ({ code }) => code === "CLAIMS_NOT_SERVED" || code === "CHECK_FAILED",
+  ) === false;
+
 /** With claims, the site's port accepts connections even if no pod is behind it. Returns the condition Available unless one is. */
 export function applicationDoubt(
   { workload }: Plan,
@@ -100,13 +108,11 @@ export function applicationDoubt(
   primary: string | null,
 ): ConditionVerdict | null {
   if (workload.program?.claims === undefined) return null;
-  const readiness = agentStatusOf(responses, primary)?.recovery?.readiness;
-  const problem = readiness?.problems.find(
-    ({ code }) => code === "CLAIMS_NOT_SERVED" || code === "CHECK_FAILED",
-  );
-  if (problem?.code === "CLAIMS_NOT_SERVED")
+  const status = agentStatusOf(responses, primary);
+  const problem = status?.recovery?.readiness?.problems.find(({ code }) => code === "CLAIMS_NOT_SERVED");
+  if (problem !== undefined)
     return conditionVerdict("no", "ApplicationNotServing", `${primary} has the volume, but ${problem.cause}`);
-  return problem === undefined && isReadinessVerified(readiness)
+  return status != null && isApplicationServing(status)
     ? null
     : conditionVerdict(
         "unknown",

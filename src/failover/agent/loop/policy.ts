@@ -1,6 +1,7 @@
 // How a strategy adapts the failover agent (src/strategies/). An empty policy describes standbys that stream the
 // primary's log.
 import type { OperationRequestBody } from "../../../core/api/operations.ts";
+import type { SiteProblem } from "../../../core/failover/site-problem.ts";
 import type { MemberSpec } from "../../../engines/contracts/engine.ts";
 import type { Fence, FenceTimings } from "../../fence/contract.ts";
 import type { ReadinessCheck } from "../readiness/recurring-check.ts";
@@ -17,7 +18,12 @@ export interface FailoverPolicy {
   /** Replaces the check of a switchover's target, which by default must be streaming. */
   readonly handoverRefusal?: typeof handoverRefusal;
   /** It runs again whenever the site's role changes. */
-  readonly readinessCheck?: Pick<ReadinessCheck, "name" | "run">;
+  readonly readinessCheck?: {
+    readonly name: string;
+    run(signal: AbortSignal, siteProblems: readonly SiteProblem[]): ReturnType<ReadinessCheck["run"]>;
+  };
+  /** Set if the application starts only after its epoch has opened. The history then waits for it. */
+  readonly hasApplicationStarted?: (epoch: number) => boolean;
   /** Adds what must be fenced besides the site's own ports. Takes ownership of the fence. */
   extendFence?(fence: Fence, timings: FenceTimings): Promise<Fence>;
   completeMember?(member: MemberSpec): MemberSpec;

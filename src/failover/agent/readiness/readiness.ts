@@ -95,6 +95,12 @@ export function startReadinessChecks(context: ReadinessChecksOptions): Readiness
     return [];
   }
 
+  function siteProblems(): SiteProblem[] {
+    const reading = context.poller.observed();
+    return [...context.problems.all(), ...((reading.kind === "known" && reading.value.problems) || [])];
+  }
+
+  const policyCheck = plan.policy.readinessCheck;
   const allChecks: readonly Omit<ReadinessCheck, "intervalMs">[] = [
     { name: "programs", run: newBinaryCheck(binaries, clock) },
     {
@@ -124,9 +130,15 @@ export function startReadinessChecks(context: ReadinessChecksOptions): Readiness
       ? []
       : [{ name: "the database", run: engineCheck.run, subject: engineCheck.subject }]),
     ...(databaseCheck === undefined ? [] : [databaseCheck]),
-    ...(plan.policy.readinessCheck === undefined
+    ...(policyCheck === undefined
       ? []
-      : [{ ...plan.policy.readinessCheck, subject: () => String(servedEpoch(context.decisions.state())) }]),
+      : [
+          {
+            name: policyCheck.name,
+            run: (signal: AbortSignal) => policyCheck.run(signal, siteProblems()),
+            subject: () => String(servedEpoch(context.decisions.state())),
+          },
+        ]),
   ];
   const applies = ({ code }: SiteProblem) =>
     plan.candidates.includes(site) || !PROMOTION_ONLY_CODES.includes(code);

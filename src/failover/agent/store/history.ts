@@ -2,7 +2,11 @@
 // of each kind are kept, and the oldest are deleted first.
 import * as z from "zod";
 import { type ForcedRecovery, forcedRecoverySchema } from "../../../core/api/agent-workflows.ts";
-import type { EpochOpenedRecord, RejoinRecord } from "../../state-machine/workflows/history.ts";
+import type {
+  ApplicationStartRecord,
+  EpochOpenedRecord,
+  RejoinRecord,
+} from "../../state-machine/workflows/history.ts";
 import { newId } from "../../../platform/runtime/random.ts";
 import type { StoreEntry } from "../../store/contract.ts";
 import { FORCED_RECOVERIES_PREFIX } from "../forced-recovery/record.ts";
@@ -19,7 +23,9 @@ const TIMEOUT_MS = 2_000;
 
 const OPENED_PREFIX = "past/opened/";
 const REJOINED_PREFIX = "past/returned/";
+const STARTED_PREFIX = "past/started/";
 
+const startedSchema = z.object({ epoch: z.int(), hasStarted: z.boolean() });
 const openedSchema = z.object({
   epoch: z.int(),
   at: z.string(),
@@ -39,11 +45,13 @@ export interface FailoverHistoryStore {
   /** Returns null if the store did not respond. */
   read(signal: AbortSignal): Promise<{
     readonly openedEpochs: readonly EpochOpenedRecord[];
+    readonly applicationStarts: readonly ApplicationStartRecord[];
     readonly rejoins: readonly RejoinRecord[];
     readonly forcedRecoveries: readonly ForcedRecovery[];
   } | null>;
   /** Returns whether the entry is stored, by this call or an earlier one. Concurrent callers need different authors. */
   recordOpened(record: EpochOpenedRecord, signal: AbortSignal): Promise<boolean>;
+  recordStart(record: ApplicationStartRecord, signal: AbortSignal): Promise<boolean>;
   recordRejoin(record: RejoinRecord, signal: AbortSignal): Promise<boolean>;
 }
 
@@ -109,14 +117,24 @@ export function openFailoverHistoryStore(
         entries(REJOINED_PREFIX, signal),
         entries(FORCED_RECOVERIES_PREFIX, signal),
       ]);
-      if (epochEntries === null || rejoinEntries === null || recoveryEntries === null) return null;
+      // Read last, or an epoch that has ended could seem to lack its record.
+      const startEntries = epochEntries && (await entries(STARTED_PREFIX, signal));
+      if (
+        startEntries === null ||
+        epochEntries === null ||
+        rejoinEntries === null ||
+        recoveryEntries === null
+      )
+        return null;
       return {
         openedEpochs: parseEntries(openedSchema, epochEntries),
+        applicationStarts: parseEntries(startedSchema, startEntries),
         rejoins: parseEntries(rejoinedSchema, rejoinEntries),
         forcedRecoveries: parseEntries(forcedRecoverySchema, recoveryEntries),
       };
     },
     recordOpened: (record, signal) => writeOnce(OPENED_PREFIX, sortableEpoch(record.epoch), record, signal),
+    recordStart: (record, signal) => writeOnce(STARTED_PREFIX, sortableEpoch(record.epoch), record, signal),
     recordRejoin: (record, signal) =>
       writeOnce(REJOINED_PREFIX, `${sortableEpoch(record.epoch)}-${record.site}`, record, signal),
   };
@@ -129,6 +147,7 @@ interface HistoryRecorderOptions {
   readonly site: string;
   readonly storeClient: StoreClient;
   readonly author: string;
+  readonly hasApplicationStarted?: ((epoch: number) => boolean) | undefined;
   readonly decisions: DecisionLoop;
   readonly clock: Clock;
   readonly log: Log;
@@ -144,12 +163,14 @@ export interface FailoverHistoryRecorder {
 
 const POLL_MS = 300;
 const WAITING_MAX = 16;
+const STARTED_WITHIN_MS = 3_600_000;
 
 export function startFailoverHistoryRecorder(options: HistoryRecorderOptions): FailoverHistoryRecorder {
   const { site, storeClient, author, decisions, clock, log, signal } = options;
   const historyStore = openFailoverHistoryStore(storeClient, author);
   let pendingRejoins: readonly RejoinRecord[] = [];
   let recordedEpoch = 0;
+  let awaitedStart: { readonly epoch: number; readonly untilMs: number } | null = null;
 
   async function writeOpened(): Promise<void> {
     const { view, member } = decisions.state();
@@ -164,7 +185,17 @@ export function startFailoverHistoryRecorder(options: HistoryRecorderOptions): F
       .filter((each) => each.epoch < epoch)
       .toSorted((a, b) => b.epoch - a.epoch)[0];
     const entry = { epoch, at: clock.wall(), from: previous?.to ?? null, to: site, acceptedLoss };
-    if (await historyStore.recordOpened(entry, signal)) recordedEpoch = epoch;
+    if (!(await historyStore.recordOpened(entry, signal))) return;
+    recordedEpoch = epoch;
+    awaitedStart = { epoch, untilMs: clock.nowMs() + STARTED_WITHIN_MS };
+  }
+
+  async function writeStart(): Promise<void> {
+    if (awaitedStart === null || options.hasApplicationStarted === undefined) return;
+    const { epoch, untilMs } = awaitedStart;
+    const hasStarted = options.hasApplicationStarted(epoch);
+    if (!hasStarted && clock.nowMs() < untilMs) return;
+    if (await historyStore.recordStart({ epoch, hasStarted }, signal)) awaitedStart = null;
   }
 
   async function writeRejoin(): Promise<void> {
@@ -186,6 +217,7 @@ export function startFailoverHistoryRecorder(options: HistoryRecorderOptions): F
     },
     async run() {
       while (!signal.aborted) {
+        await writeStart();
         await writeOpened();
         await writeRejoin();
         await coalescedSleep(clock, POLL_MS, signal);

@@ -230,7 +230,11 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
           operations.history(),
         ]);
         if (history === null || workflows === null || routineOperations === null) return null;
-        const failovers = failoverHistory({ ...history, workflows: workflows.map(({ value }) => value) });
+        const failovers = failoverHistory({
+          ...history,
+          awaitsApplication: options.plan.policy.hasApplicationStarted !== undefined,
+          workflows: workflows.map(({ value }) => value),
+        });
         return [...failovers, ...routineOperations].toSorted((a, b) =>
           (a.at ?? "").localeCompare(b.at ?? ""),
         );

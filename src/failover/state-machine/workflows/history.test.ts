@@ -181,3 +181,23 @@ test("a forced recovery shows how each lost site rejoined, and its promotion is 
     ["failover", "412 s", "takeover"],
   );
 });
+
+test("a change of primary is done only once an application that starts later has served", () => {
+  const outcomes = (applicationStarts: { epoch: number; hasStarted: boolean }[]) =>
+    failoverHistory({
+      workflows: [flow("1-a", "switchover")],
+      openedEpochs: [opened(1, "paris", null), opened(2, "london", "paris"), opened(3, "paris", "london")],
+      rejoins: [],
+      awaitsApplication: true,
+      applicationStarts,
+    }).map(({ outcome, failed }) => (failed ? "failed" : outcome));
+  assert.deepEqual(outcomes([]), ["done", "failed", "running"]);
+  assert.deepEqual(outcomes([{ epoch: 3, hasStarted: true }]), ["done", "failed", "done"]);
+  assert.deepEqual(
+    outcomes([
+      { epoch: 2, hasStarted: true },
+      { epoch: 3, hasStarted: false },
+    ]),
+    ["done", "done", "failed"],
+  );
+});

@@ -19,6 +19,12 @@ export interface EpochOpenedRecord {
   readonly acceptedLoss: EpochRecord["acceptedLoss"];
 }
 
+/** Written by the primary once an application that it does not start itself has served, or has taken too long. */
+export interface ApplicationStartRecord {
+  readonly epoch: number;
+  readonly hasStarted: boolean;
+}
+
 /** Written by an agent when its member rejoins as a standby. */
 export interface RejoinRecord {
   readonly site: string;
@@ -43,6 +49,7 @@ export interface FailoverHistoryEntry {
   /** The resulting epoch, or null if there is none. */
   readonly epoch: number | null;
   readonly outcome: "done" | "refused" | "cancelled" | "running";
+  readonly failed?: true;
   readonly because: string | null;
   /** The estimate made before the decision, or null if none applies. */
   readonly predictedLoss: {
@@ -59,6 +66,9 @@ export interface FailoverHistoryRecords {
   readonly workflows: readonly WorkflowRecord[];
   readonly openedEpochs: readonly EpochOpenedRecord[];
   readonly rejoins: readonly RejoinRecord[];
+  /** The application starts only after its epoch has opened. */
+  readonly awaitsApplication?: boolean;
+  readonly applicationStarts?: readonly ApplicationStartRecord[];
   readonly forcedRecoveries?: readonly ForcedRecovery[];
 }
 
@@ -73,6 +83,8 @@ export function failoverHistory({
   workflows: unsortedWorkflows,
   openedEpochs,
   rejoins,
+  awaitsApplication = false,
+  applicationStarts = [],
   forcedRecoveries = [],
 }: FailoverHistoryRecords): FailoverHistoryEntry[] {
   const workflows = unsortedWorkflows.toSorted((a, b) => (a.askedAt ?? "").localeCompare(b.askedAt ?? ""));
@@ -107,9 +119,36 @@ export function failoverHistory({
       workflowEntry(workflow, epochByWorkflow.get(workflow.id) ?? null, rejoins),
   );
   const recoveryEntries = forcedRecoveries.map((recovery) => forcedRecoveryEntry(recovery, rejoins));
-  return [...automaticEntries, ...workflowEntries, ...recoveryEntries].toSorted(
+  const entries = [...automaticEntries, ...workflowEntries].map((entry) =>
+    awaitsApplication ? withApplicationStart(entry, applicationStarts, epochs.at(-1)?.epoch ?? 0) : entry,
+  );
+  return [...entries, ...recoveryEntries].toSorted(
     (a, b) => (a.at ?? "").localeCompare(b.at ?? "") || (a.epoch ?? 0) - (b.epoch ?? 0),
   );
+}
+
+/** A change of primary is done only once the application has served there. */
+function withApplicationStart(
+  entry: FailoverHistoryEntry,
+  starts: readonly ApplicationStartRecord[],
+  latestEpoch: number,
+): FailoverHistoryEntry {
+  const { kind, outcome, epoch } = entry;
+  if (outcome !== "done" || !["takeover", ...EPOCH_CHANGING_WORKFLOWS].includes(kind)) return entry;
+  const start = starts.find((each) => each.epoch === epoch);
+  if (start?.hasStarted === true) return entry;
+  return start === undefined && (epoch ?? latestEpoch) === latestEpoch
+    ? {
+        ...entry,
+        outcome: "running",
+        because: "the volume is mounted, but the application does not serve yet",
+      }
+    : {
+        ...entry,
+        outcome: "refused",
+        failed: true,
+        because: "the volume was mounted, but the application was not seen to serve",
+      };
 }
 
 const possibleLossOf = ({ possibleLoss }: ForcedRecovery): FailoverHistoryEntry["predictedLoss"] => ({
