@@ -50,6 +50,20 @@ rules:
       - persistentvolumes
     verbs:
       - create
+  - apiGroups:
+      - snapshot.storage.k8s.io
+    resources:
+      - volumesnapshotcontents
+    verbs:
+      - list
+      - watch
+      - patch
+  - apiGroups:
+      - snapshot.storage.k8s.io
+    resources:
+      - volumesnapshotcontents/status
+    verbs:
+      - patch
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -81,12 +95,34 @@ rules:
       - list
       - watch
   - apiGroups:
+      - apps
+    resources:
+      - statefulsets
+    verbs:
+      - list
+      - watch
+  - apiGroups:
+      - snapshot.storage.k8s.io
+    resources:
+      - volumesnapshots/status
+    verbs:
+      - patch
+  - apiGroups:
+      - snapshot.storage.k8s.io
+    resources:
+      - volumesnapshots
+    verbs:
+      - list
+      - watch
+  - apiGroups:
       - ""
     resources:
       - pods
     verbs:
+      - get
       - list
       - watch
+      - create
       - delete
   - apiGroups:
       - ""
@@ -114,6 +150,7 @@ spec:
     resourceRules:
       - apiGroups:
           - ""
+          - snapshot.storage.k8s.io
         apiVersions:
           - v1
         resources:
@@ -121,6 +158,9 @@ spec:
           - persistentvolumes
           - pods
           - pods/status
+          - volumesnapshots/status
+          - volumesnapshotcontents
+          - volumesnapshotcontents/status
         operations:
           - CREATE
           - UPDATE
@@ -130,16 +170,25 @@ spec:
       expression: request.userInfo.username == 'system:serviceaccount:{{ .Values.siteNamespace }}:outlast-csi'
   validations:
     - expression: request.kind.kind + ' ' + request.operation != 'Node UPDATE' || request.name in request.userInfo.extra['authentication.kubernetes.io/node-name'] && dyn(object).spec == dyn(oldObject).spec && dyn(object).metadata.?annotations == dyn(oldObject).metadata.?annotations && dyn(object).metadata.?ownerReferences == dyn(oldObject).metadata.?ownerReferences && dyn(object).metadata.?finalizers == dyn(oldObject).metadata.?finalizers && object.metadata.?labels.orValue({}).all(k, k.startsWith('volumes.outlast.dev/') || object.metadata.?labels[?k] == oldObject.metadata.?labels[?k]) && oldObject.metadata.?labels.orValue({}).all(k, k.startsWith('volumes.outlast.dev/') || object.metadata.?labels[?k] == oldObject.metadata.?labels[?k])
-      message: the CSI driver may only set its own labels and annotations, create its own volumes, and delete pods that have claims
+      message: the CSI driver may only set its own labels and annotations, manage its own volumes and snapshots, create pods that run no program, and delete those and pods that have claims
       reason: Forbidden
     - expression: request.kind.kind + ' ' + request.operation != 'PersistentVolume CREATE' || dyn(object).spec.?csi.?driver.orValue('') == 'volumes.outlast.dev' && dyn(object).spec.csi.all(k, k in ['driver', 'volumeHandle'])
-      message: the CSI driver may only set its own labels and annotations, create its own volumes, and delete pods that have claims
+      message: the CSI driver may only set its own labels and annotations, manage its own volumes and snapshots, create pods that run no program, and delete those and pods that have claims
       reason: Forbidden
     - expression: request.kind.kind + ' ' + request.operation != 'Pod UPDATE' || dyn(object).status == dyn(oldObject).status && dyn(object).metadata.?labels == dyn(oldObject).metadata.?labels && dyn(object).metadata.?finalizers == dyn(oldObject).metadata.?finalizers && object.metadata.?annotations.orValue({}).all(k, k.startsWith('volumes.outlast.dev/') || object.metadata.?annotations[?k] == oldObject.metadata.?annotations[?k]) && oldObject.metadata.?annotations.orValue({}).all(k, k.startsWith('volumes.outlast.dev/') || object.metadata.?annotations[?k] == oldObject.metadata.?annotations[?k])
-      message: the CSI driver may only set its own labels and annotations, create its own volumes, and delete pods that have claims
+      message: the CSI driver may only set its own labels and annotations, manage its own volumes and snapshots, create pods that run no program, and delete those and pods that have claims
       reason: Forbidden
-    - expression: request.kind.kind + ' ' + request.operation != 'Pod DELETE' || dyn(oldObject).spec.?volumes.orValue([]).exists(v, has(v.persistentVolumeClaim))
-      message: the CSI driver may only set its own labels and annotations, create its own volumes, and delete pods that have claims
+    - expression: request.kind.kind + ' ' + request.operation != 'Pod CREATE' || object.metadata.name.startsWith('outlast-start-check-') && !has(dyn(object).spec.initContainers) && dyn(object).spec.containers.all(c, c.?command.orValue([]) == ['/'] && c.all(k, k in ['name', 'image', 'imagePullPolicy', 'env', 'envFrom', 'ports', 'resources', 'securityContext', 'volumeMounts', 'command', 'terminationMessagePath', 'terminationMessagePolicy'])) && dyn(object).spec.?volumes.orValue([]).all(v, v.all(k, k in ['name', 'configMap', 'secret', 'projected', 'image', 'emptyDir']))
+      message: the CSI driver may only set its own labels and annotations, manage its own volumes and snapshots, create pods that run no program, and delete those and pods that have claims
+      reason: Forbidden
+    - expression: request.kind.kind + ' ' + request.operation != 'Pod DELETE' || (oldObject.metadata.name.startsWith('outlast-start-check-') || dyn(oldObject).spec.?volumes.orValue([]).exists(v, has(v.persistentVolumeClaim)))
+      message: the CSI driver may only set its own labels and annotations, manage its own volumes and snapshots, create pods that run no program, and delete those and pods that have claims
+      reason: Forbidden
+    - expression: request.kind.kind + ' ' + request.operation != 'VolumeSnapshot UPDATE' || dyn(object).status.readyToUse == false && dyn(object).status.?boundVolumeSnapshotContentName == dyn(oldObject).status.?boundVolumeSnapshotContentName
+      message: the CSI driver may only set its own labels and annotations, manage its own volumes and snapshots, create pods that run no program, and delete those and pods that have claims
+      reason: Forbidden
+    - expression: request.kind.kind + ' ' + request.operation != 'VolumeSnapshotContent UPDATE' || dyn(object).spec.driver == 'volumes.outlast.dev' && dyn(object).spec == dyn(oldObject).spec && dyn(object).metadata.?annotations == dyn(oldObject).metadata.?annotations && dyn(object).metadata.?ownerReferences == dyn(oldObject).metadata.?ownerReferences
+      message: the CSI driver may only set its own labels and annotations, manage its own volumes and snapshots, create pods that run no program, and delete those and pods that have claims
       reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -11,7 +11,8 @@ export const VOLUME_ERRORS = {
   },
   CLAIMS_NEED_KUBERNETES: {
     exitCodes: [3],
-    meaning: "The plan has spec.workload.program.claims, but was started on a server or in a lab.",
+    meaning:
+      "The plan has spec.workload.program.claims, but was started on a server or in a lab without --kubernetes.",
     remedy:
       "Apply the plan to Kubernetes clusters that have the CSI driver, or replace the claims with a command.",
   },
@@ -24,7 +25,7 @@ export const VOLUME_ERRORS = {
   CLAIMS_NOT_SERVED: {
     exitCodes: [1],
     meaning:
-      "The primary has mounted the replicated claims, but no ready pod accepts connections on the plan's port.",
+      "The primary has mounted the replicated claims, but one has no ready pod, or no pod accepts connections on the plan's port.",
     remedy:
       "Check the pod with 'kubectl describe'. If it is ready, check spec.workload.program.port and the pod's NetworkPolicies.",
   },

@@ -1,5 +1,6 @@
 // Describes an application for which Outlast has no driver. Its commands still contain placeholders such as {data} and
 // {address}.
+import { definiteError, type OutlastError } from "../outcome.ts";
 import { bracketed } from "../text/host-port.ts";
 
 export type ProgramProbe =
@@ -60,4 +61,13 @@ export const unknownPlaceholders = (command: readonly string[], knownNames: read
     [...argument.matchAll(/\{([a-z]+)\}/g)].flatMap(([placeholder, name = ""]) =>
       knownNames.includes(name) ? [] : [placeholder],
     ),
+  );
+
+export const claimsNeedKubernetes = (): OutlastError =>
+  definiteError(
+    "CLAIMS_NEED_KUBERNETES",
+    3,
+    "a plan with claims runs only on Kubernetes",
+    "spec.workload.program.claims",
+    "apply the plan with kubectl, add --kubernetes for a lab, or replace the claims with a command",
   );

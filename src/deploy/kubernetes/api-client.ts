@@ -43,6 +43,8 @@ const RESOURCES = {
   ConfigMap: "/api/v1 configmaps",
   PersistentVolume: "/api/v1 persistentvolumes",
   PersistentVolumeClaim: "/api/v1 persistentvolumeclaims",
+  VolumeSnapshot: "/apis/snapshot.storage.k8s.io/v1 volumesnapshots",
+  VolumeSnapshotContent: "/apis/snapshot.storage.k8s.io/v1 volumesnapshotcontents",
   Service: "/api/v1 services",
   Pod: "/api/v1 pods",
   Node: "/api/v1 nodes",
@@ -87,10 +89,16 @@ export interface KubernetesClient {
     signal: AbortSignal,
     options?: { readonly subresource?: "status"; readonly force?: true; readonly manager?: string },
   ): Promise<KubernetesResponse>;
+  /** RFC 7386. Unlike `apply`, it can remove what another manager has set. */
+  mergePatch(path: string, patch: object, signal: AbortSignal): Promise<KubernetesResponse>;
   /** Fails with 409 if the object exists. The name may be empty if `metadata.generateName` is set. */
   create(object: KubernetesObject, signal: AbortSignal): Promise<KubernetesResponse>;
   /** With `uid`, fails with 409 if the object at `path` has been replaced by another of the same name. */
-  delete(path: string, signal: AbortSignal, options?: { readonly uid?: string }): Promise<KubernetesResponse>;
+  delete(
+    path: string,
+    signal: AbortSignal,
+    options?: { readonly uid?: string; readonly gracePeriodSeconds?: number },
+  ): Promise<KubernetesResponse>;
   /** Runs a short command in a container. Returns the response if the API server refuses. */
   exec(
     target: { readonly namespace: string; readonly pod: string; readonly container: string },
@@ -105,7 +113,7 @@ export interface KubernetesClient {
   close(): void;
 }
 
-/** Every PATCH is a server-side apply. */
+/** By default, a PATCH is a server-side apply. */
 const CONTENT_TYPES = {
   PATCH: "application/apply-patch+yaml",
   POST: "application/json",
@@ -114,6 +122,7 @@ const CONTENT_TYPES = {
 
 interface WriteRequest {
   readonly method: keyof typeof CONTENT_TYPES;
+  readonly contentType?: string;
   readonly body: object;
 }
 
@@ -141,7 +150,7 @@ export function kubernetesClient({ server, authority, token }: KubernetesConnect
           ? { headers: await headers() }
           : {
               method: write.method,
-              headers: await headers({ "content-type": CONTENT_TYPES[write.method] }),
+              headers: await headers({ "content-type": write.contentType ?? CONTENT_TYPES[write.method] }),
               body: JSON.stringify(write.body),
             };
       const response = await requestText(
@@ -165,13 +174,18 @@ export function kubernetesClient({ server, authority, token }: KubernetesConnect
       const query = `fieldManager=${manager}&fieldValidation=Strict&force=${force === true}`;
       return call(`${path}?${query}`, signal, { method: "PATCH", body: object });
     },
+    mergePatch: (path, body, signal) =>
+      call(path, signal, { method: "PATCH", contentType: "application/merge-patch+json", body }),
     create(object, signal) {
       const path = resourcePath(object.kind as ResourceKind, object.metadata.namespace ?? null);
       const query = `fieldManager=${FIELD_MANAGER}&fieldValidation=Strict`;
       return call(`${path}?${query}`, signal, { method: "POST", body: object });
     },
-    delete: (path, signal, { uid } = {}) =>
-      call(path, signal, { method: "DELETE", body: uid === undefined ? {} : { preconditions: { uid } } }),
+    delete: (path, signal, { uid, ...options } = {}) =>
+      call(path, signal, {
+        method: "DELETE",
+        body: uid === undefined ? options : { ...options, preconditions: { uid } },
+      }),
     exec: ({ namespace, pod, container }, argv, signal) =>
       withTimeout(REQUEST_TIMEOUT_MS, signal, async (timeoutSignal) => {
         const query = new URLSearchParams({ container, stdout: "true", stderr: "true" });

@@ -57,14 +57,17 @@ export function volumeReplication(plan: Plan<VolumeReplication>): RecoveryStrate
         import("../../storage/volumes/member/engine.ts"),
         loadMode(),
       ]);
-      const obstacle = await storageObstacle();
+      // With claims, the agent checks the node, so that the claims can get an event.
+      const obstacle = claims === undefined ? await storageObstacle() : null;
       if (obstacle !== null) throw obstacle;
       const hosted =
-        claims === undefined ? engine : (await loadClaims()).claimsEngine(engine, claims, systemClock);
+        claims === undefined
+          ? engine
+          : (await loadClaims()).claimsEngine(engine, claims, volume.everyMs !== undefined, systemClock);
       return volumeEngine(hosted, { ...options, clock: systemClock, mode, volume });
     },
     startAgent: async (options, signal) =>
-      (await import("./agent.ts")).startVolumeAgent(plan, options, signal),
+      (await import("./agent.ts")).startVolumeAgent(plan, options, storageObstacle, signal),
     assessStatus: (responses) => ({
       ...common.assessStatus(responses),
       amend: (status) => withSnapshotLag(plan, { ...status, lagUnit: "volume-positions" }),

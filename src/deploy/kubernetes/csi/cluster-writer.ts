@@ -1,5 +1,7 @@
 // Makes the CSI driver's changes through the API server. Each method throws an error with the server's reason.
+import * as z from "zod";
 import type { Clock } from "../../../platform/runtime/clock.ts";
+import type { Log } from "../../../platform/runtime/log.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
 import { type KubernetesClient, type KubernetesResponse, resourcePath } from "../api-client.ts";
 import { apiErrorCondition } from "../api-errors.ts";
@@ -17,9 +19,21 @@ export interface ClusterWriter {
   markFenced(pod: PodSummary, sandboxPid: number): Promise<void>;
 }
 
+export interface DriverContext {
+  readonly api: KubernetesClient;
+  readonly writer: ClusterWriter;
+  readonly node: string;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Null once the kubelet knows the driver. */
+  readonly registrationFailure: () => string | null;
+}
+
+/** A site's pod that is being evicted waits 60 s for its switchover. */
+const GRACE_PERIOD_MAX_S = 30;
 const RELABEL_MS = 30_000;
 /** The object is gone, has been replaced, or exists already. */
-const OBSOLETE = [404, 409];
+export const OBSOLETE = [404, 409];
 
 /** The operator's remedy names its own role. */
 export const explainDriverError: typeof apiErrorCondition = (subject, response) => {
@@ -32,13 +46,18 @@ export const explainDriverError: typeof apiErrorCondition = (subject, response) 
     : condition;
 };
 
-function requireSuccess(
+const refusalSchema = z.object({ message: z.string() });
+
+/** Returns the response's body. */
+export function requireSuccess(
   subject: string,
-  response: KubernetesResponse,
+  { status, body }: KubernetesResponse,
   accepted: readonly number[] = [],
-): void {
-  if (response.status >= 300 && !accepted.includes(response.status))
-    throw new Error(apiErrorCondition(subject, response).message);
+): unknown {
+  if (status < 300 || accepted.includes(status)) return body;
+  throw new Error(
+    refusalSchema.safeParse(body).data?.message ?? `${subject}: the API server responded with ${status}`,
+  );
 }
 
 export function clusterWriter(
@@ -74,11 +93,18 @@ export function clusterWriter(
     },
     syncNodeLabels: () => oneAtATime(applyLabels),
     createVolume: async (volume) =>
-      requireSuccess(`PersistentVolume ${volume.metadata.name}`, await api.create(volume, signal), OBSOLETE),
-    deletePod: async ({ namespace, name, uid }) =>
-      requireSuccess(
+      void requireSuccess(
+        `PersistentVolume ${volume.metadata.name}`,
+        await api.create(volume, signal),
+        OBSOLETE,
+      ),
+    deletePod: async ({ namespace, name, uid, gracePeriodS }) =>
+      void requireSuccess(
         `Pod ${name}`,
-        await api.delete(resourcePath("Pod", namespace, name), signal, { uid }),
+        await api.delete(resourcePath("Pod", namespace, name), signal, {
+          uid,
+          gracePeriodSeconds: Math.min(gracePeriodS, GRACE_PERIOD_MAX_S),
+        }),
         OBSOLETE,
       ),
     async markFenced({ apiVersion, kind, namespace, name, uid }, sandboxPid) {

@@ -44,6 +44,8 @@ const PRIMARY = {
   plan: "orders",
   node: "here",
   now: NOW,
+  statefulSets: [],
+  startChecks: new Map([["db-uid", "passed"]]),
   record: { claims: ["data"], volumeBytes: 2 ** 30 },
   exported: { id: "second", epoch: 2, claims: ["data"], unlisted: [] },
   publications: [{ uid: "db-uid", exportId: "second" }],
@@ -130,4 +132,33 @@ test("a pod is deleted if its mount has ended, or if it waits on a node without 
     [{ ...STANDBY, record: null, pods: [pod({ nodeName: "other" })] }, 0],
   ])
     assert.equal(decide(changes).podsToDelete.length, count, JSON.stringify(changes));
+});
+
+test("a standby has a problem until its waiting pod has passed the start check, unless the pod opts out", () => {
+  const unchecked = { ...STANDBY, startChecks: new Map() };
+  assert.deepEqual([decide().podsToCheck, decide(unchecked).podsToCheck], [[], STANDBY.pods]);
+  assert.match(causes(unchecked), /not known yet/);
+  assert.match(
+    causes({ ...STANDBY, startChecks: new Map([["db-uid", { failure: "no image" }]]) }),
+    /no image/,
+  );
+  const { problems, podsToCheck } = decide({
+    ...unchecked,
+    pods: [{ ...STANDBY.pods[0], skipsStartCheck: true }],
+  });
+  assert.deepEqual([...problems, ...podsToCheck], []);
+});
+
+test("a waiting pod of an earlier template is reported, and replaced if its StatefulSet would replace a running one", () => {
+  const pods = [{ ...STANDBY.pods[0], name: "db-0", revision: "old" }];
+  for (const [set, expected] of [
+    [{}, [1, 1]],
+    [{ isRolling: false }, [1, 0]],
+    [{ partition: 1 }, [0, 0]],
+    [{ revision: "old" }, [0, 0]],
+  ]) {
+    const statefulSets = [{ name: "db", revision: "new", partition: 0, isRolling: true, ...set }];
+    const { problems, podsToDelete } = decide({ ...STANDBY, pods, statefulSets });
+    assert.deepEqual([problems.length, podsToDelete.length], expected);
+  }
 });

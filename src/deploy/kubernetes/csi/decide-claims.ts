@@ -1,7 +1,6 @@
 // Decides, for one site on this node, which claims to bind, which pods to delete, and what to report. Pure.
-import { formatSize } from "../../../core/text/units.ts";
 import type {
-  DriverRecord,
+  ClaimProblem,
   Publication,
   SiteRecord,
   VolumeExport,
@@ -9,26 +8,24 @@ import type {
 import { falseCondition, type KubernetesObject } from "../kubernetes-object.ts";
 import { quantityBytes } from "../site/claim.ts";
 import type { SubjectCondition } from "../traffic/event-recorder.ts";
-import {
-  CSI_DRIVER,
-  persistentVolumeName,
-  type PlanName,
-  primaryLabel,
-  REPLICATED_CLASS,
-  volumeHandle,
-} from "./names.ts";
-import type { ClaimSummary, PodSummary } from "./summaries.ts";
+import { bindingRefusal, buildVolume, isBoundTo } from "./binding.ts";
+import { type PlanName, REPLICATED_CLASS, SKIP_START_CHECK } from "./names.ts";
+import { CHECK_POD_PREFIX, type CheckResult } from "./start-check/check-pod.ts";
+import type { ClaimSummary, PodSummary, StatefulSetSummary } from "./summaries.ts";
 
 export interface SiteView extends PlanName {
   readonly node: string;
   /** Null if the site's agent is not running on this node. */
-  readonly record: Pick<SiteRecord, "claims" | "volumeBytes"> | null;
+  readonly record: Pick<SiteRecord, "claims" | "volumeBytes" | "storageProblem"> | null;
   /** Null if the volume is not mounted here, or is being handed over. */
   readonly exported: VolumeExport | null;
   readonly publications: readonly Publication[];
   /** All of the plan's namespace. */
   readonly claims: readonly ClaimSummary[];
   readonly pods: readonly PodSummary[];
+  readonly statefulSets: readonly StatefulSetSummary[];
+  /** By pod UID. */
+  readonly startChecks: ReadonlyMap<string, CheckResult>;
   /** RFC 3339. */
   readonly now: string;
 }
@@ -36,13 +33,11 @@ export interface SiteView extends PlanName {
 export interface ClaimDecisions {
   readonly volumesToCreate: readonly KubernetesObject[];
   readonly podsToDelete: readonly PodSummary[];
+  readonly podsToCheck: readonly PodSummary[];
   readonly events: readonly SubjectCondition[];
-  readonly problems: DriverRecord["problems"];
+  readonly problems: readonly ClaimProblem[];
 }
 
-type Problem = DriverRecord["problems"][number];
-
-const ACCESS_MODES = ["ReadWriteOnce", "ReadWriteOncePod"];
 /** Longer than a site's record stays current on a node that the site has left. */
 const SETTLED_MS = 30_000;
 const CLAIMS_KEY = "spec.workload.program.claims";
@@ -50,67 +45,8 @@ const CLAIMS_KEY = "spec.workload.program.claims";
 const isSettled = (since: string | null, now: string): boolean =>
   since !== null && Date.parse(now) - Date.parse(since) > SETTLED_MS;
 const bytesOf = (claim: ClaimSummary): number => quantityBytes(claim.resources.requests.storage);
-const isBoundTo = (name: PlanName, claim: ClaimSummary): boolean =>
-  claim.volumeName === persistentVolumeName(name, claim.uid);
-
-/** Deleting the claim or this object deletes no data. */
-const buildVolume = (
-  site: PlanName,
-  { namespace, name, uid, accessModes, resources }: ClaimSummary,
-): KubernetesObject => ({
-  apiVersion: "v1",
-  kind: "PersistentVolume",
-  metadata: { name: persistentVolumeName(site, uid) },
-  spec: {
-    storageClassName: REPLICATED_CLASS,
-    capacity: resources.requests,
-    accessModes,
-    persistentVolumeReclaimPolicy: "Retain",
-    claimRef: { namespace, name, uid },
-    csi: { driver: CSI_DRIVER, volumeHandle: volumeHandle(site, name) },
-    nodeAffinity: {
-      required: {
-        nodeSelectorTerms: [{ matchExpressions: [{ key: primaryLabel(site), operator: "Exists" }] }],
-      },
-    },
-  },
-});
-
-function bindingRefusal(
-  site: PlanName,
-  claim: ClaimSummary,
-  requestedBytes: number,
-  volumeBytes: number,
-): Problem | null {
-  if (isBoundTo(site, claim)) return null;
-  const refusal = (cause: string, remedy: string) => ({ cause: `claim ${claim.name} ${cause}`, remedy });
-  if (claim.storageClassName !== REPLICATED_CLASS)
-    return refusal(
-      `is not replicated, because its storage class is ${claim.storageClassName || "not set"}`,
-      `create a claim with storageClassName: ${REPLICATED_CLASS}, and copy the data into it`,
-    );
-  if (claim.volumeName !== undefined)
-    return refusal(
-      `is bound to ${claim.volumeName}, which is not its volume in plan ${site.plan}`,
-      "list the claim in only one plan, and create it without volumeName",
-    );
-  if (claim.volumeMode !== "Filesystem" || claim.accessModes.some((mode) => !ACCESS_MODES.includes(mode)))
-    return refusal(
-      `asks for ${claim.volumeMode} with ${claim.accessModes.join(" and ")}`,
-      `create it as Filesystem with ${ACCESS_MODES.join(" or ")}`,
-    );
-  if (claim.dataSourceRef != null)
-    return refusal("has a data source, which is not supported", "create it without one");
-  return requestedBytes <= volumeBytes
-    ? null
-    : refusal(
-        `does not fit: the plan's claims together request more than its volume of ${formatSize(volumeBytes)}`,
-        "request less, or create a plan with a larger spec.strategy.size",
-      );
-}
-
 /** Returns why the pod would not come back, with all of its data, after a failover. */
-function podProblem({ record, claims }: SiteView, pod: PodSummary): Problem | null {
+function podProblem({ record, claims }: SiteView, pod: PodSummary): ClaimProblem | null {
   const problem = (cause: string, remedy: string) => ({ cause: `pod ${pod.name} ${cause}`, remedy });
   if (pod.unfenceableBy !== null) return problem("cannot be fenced", `remove its ${pod.unfenceableBy}`);
   if (!pod.hasOwner) return problem("has no controller to replace it", "use a Deployment or a StatefulSet");
@@ -131,8 +67,38 @@ function podProblem({ record, claims }: SiteView, pod: PodSummary): Problem | nu
       );
 }
 
+/** A StatefulSet updates no pod while one is pending, so a failover would start an earlier version on later data. */
+function updatedSetOf(
+  { statefulSets }: SiteView,
+  { name, node, revision }: PodSummary,
+): StatefulSetSummary | undefined {
+  const [, setName, ordinal] = /^(.*)-(\d+)$/.exec(name) ?? [];
+  return node !== null || revision === undefined
+    ? undefined
+    : statefulSets.find(
+        (set) => set.name === setName && set.revision !== revision && Number(ordinal) >= set.partition,
+      );
+}
+
+function startProblem(
+  { startChecks, node }: SiteView,
+  { uid, name, skipsStartCheck }: PodSummary,
+): ClaimProblem | null {
+  const result = skipsStartCheck ? "passed" : (startChecks.get(uid) ?? "running");
+  if (result === "passed") return null;
+  return result === "running"
+    ? {
+        cause: `it is not known yet whether pod ${name} could start`,
+        remedy: `if that lasts, run 'kubectl events --for pod/${CHECK_POD_PREFIX}${uid}'`,
+      }
+    : {
+        cause: `pod ${name} failed its start check on node ${node}: ${result.failure}`,
+        remedy: `remove that cause; if it affects only the check, give the pod's template the annotation ${SKIP_START_CHECK}: "true"`,
+      };
+}
+
 /** Every claim needs a ready pod at the primary, and elsewhere a pod that would start after a failover. */
-function usageProblem(site: SiteView, claim: ClaimSummary): Problem | null {
+function usageProblem(site: SiteView, claim: ClaimSummary): ClaimProblem | null {
   const { exported, publications, pods } = site;
   const { name, phase, isDeleted } = claim;
   if (phase !== "Bound" || isDeleted)
@@ -159,9 +125,15 @@ function usageProblem(site: SiteView, claim: ClaimSummary): Problem | null {
     };
   const unsuitable = podProblem(site, first);
   if (unsuitable !== null) return unsuitable;
+  if (updatedSetOf(site, first) !== undefined)
+    return {
+      cause: `pod ${first.name} would start with an earlier template of its StatefulSet`,
+      remedy: `if that lasts, run 'kubectl delete pod ${first.name}'`,
+    };
+  if (exported === null) return startProblem(site, first);
   const isServing = ({ uid, address }: PodSummary) =>
-    address !== null && publications.some((each) => each.uid === uid && each.exportId === exported?.id);
-  return exported === null || isServing(first)
+    address !== null && publications.some((each) => each.uid === uid && each.exportId === exported.id);
+  return isServing(first)
     ? null
     : {
         cause: `no pod that uses claim ${name} is ready`,
@@ -170,15 +142,15 @@ function usageProblem(site: SiteView, claim: ClaimSummary): Problem | null {
 }
 
 /** A replacement waits at the scheduler, which starts it as soon as a node has the label. The kubelet would back off for minutes. */
-function podsToDelete(
-  { pods, publications, exported, node, now }: SiteView,
-  users: readonly PodSummary[],
-): PodSummary[] {
+function podsToDelete(site: SiteView, users: readonly PodSummary[]): PodSummary[] {
+  const { pods, publications, exported, node, now } = site;
   return pods.filter((pod) => {
     if (pod.isDeleted) return false;
     const publication = publications.find(({ uid }) => uid === pod.uid);
     if (publication !== undefined) return publication.exportId !== exported?.id;
-    return users.includes(pod) && (exported === null || pod.node !== node) && isSettled(pod.scheduledAt, now);
+    if (!users.includes(pod)) return false;
+    if (updatedSetOf(site, pod)?.isRolling === true) return true;
+    return (exported === null || pod.node !== node) && isSettled(pod.scheduledAt, now);
   });
 }
 
@@ -205,8 +177,17 @@ const unlistedEvent = (object: ClaimSummary): SubjectCondition => ({
   ),
 });
 
+const problemEvents = (
+  object: ClaimSummary,
+  reason: string,
+  problem: ClaimProblem | null,
+): SubjectCondition[] =>
+  problem === null
+    ? []
+    : [{ object, condition: falseCondition(reason, `${problem.cause}: ${problem.remedy}`) }];
+
 export function decideClaims(site: SiteView): ClaimDecisions {
-  const { claims: names = [], volumeBytes = 0 } = site.record ?? {};
+  const { claims: names = [], volumeBytes = 0, storageProblem = null } = site.record ?? {};
   const listed = site.claims.filter(({ name }) => names.includes(name));
   const requestedBytes = listed.reduce((sum, claim) => sum + bytesOf(claim), 0);
   const assessed = listed.map((claim) => ({
@@ -218,6 +199,7 @@ export function decideClaims(site: SiteView): ClaimDecisions {
   const isUnlisted = (claim: ClaimSummary) =>
     site.record !== null &&
     !listed.includes(claim) &&
+    claim.dataSourceRef == null &&
     claim.storageClassName === REPLICATED_CLASS &&
     claim.phase === "Pending" &&
     isSettled(claim.createdAt, site.now);
@@ -226,12 +208,15 @@ export function decideClaims(site: SiteView): ClaimDecisions {
       refusal === null && claim.phase !== "Bound" && !claim.isDeleted ? [buildVolume(site, claim)] : [],
     ),
     podsToDelete: podsToDelete(site, users),
+    podsToCheck: users.filter(
+      (pod) => site.exported === null && pod.node === null && !pod.isDeleted && !pod.skipsStartCheck,
+    ),
     events: [
       ...site.claims.filter(isUnlisted).map(unlistedEvent),
-      ...assessed.flatMap(({ claim: object, refusal }) =>
+      ...assessed.flatMap(({ claim, refusal }) =>
         refusal === null
-          ? []
-          : [{ object, condition: falseCondition("ClaimRefused", `${refusal.cause}: ${refusal.remedy}`) }],
+          ? problemEvents(claim, "VolumeUnusable", storageProblem)
+          : problemEvents(claim, "ClaimRefused", refusal),
       ),
       ...users.map((pod) => podEvent(site, pod)),
     ],

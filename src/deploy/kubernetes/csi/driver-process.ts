@@ -15,10 +15,10 @@ import {
 } from "../../../storage/volumes/claims/site-directory.ts";
 import { type ApiServerAccess, connectToApiServer } from "../api-access.ts";
 import { problemLog } from "../multicluster/problem-log.ts";
-import { clusterWriter } from "./cluster-writer.ts";
+import { clusterWriter, type DriverContext } from "./cluster-writer.ts";
 import { CSI_DRIVER, parseSiteDirectoryName, primaryLabel } from "./names.ts";
 import { identityService, nodeService, registrationService } from "./services.ts";
-import { type DriverContext, type SiteController, startSiteController } from "./site-controller.ts";
+import { type SiteController, startSiteController } from "./site-controller.ts";
 
 export interface DriverOptions extends ApiServerAccess {
   readonly node: string;

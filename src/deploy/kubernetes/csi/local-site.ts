@@ -8,6 +8,7 @@ import { ifNoLink } from "../../../platform/runtime/files/expected-errors.ts";
 import { listDirectory, readText } from "../../../platform/runtime/files/files.ts";
 import { signalProcess } from "../../../platform/runtime/process.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
+import { isCopy } from "../../../storage/volumes/claims/copies.ts";
 import { removeExport } from "../../../storage/volumes/claims/exporter.ts";
 import {
   type DriverRecord,
@@ -84,7 +85,11 @@ export async function openLocalSite(directory: string, clock: Clock): Promise<Lo
     if (exported === null)
       throw new Error("this node is not the plan's primary, so the pod waits for a failover or a switchover");
     if (!exported.claims.includes(claim))
-      throw new Error(`the plan's volume has no claim ${claim}; see the plan's status`);
+      throw new Error(
+        isCopy(claim)
+          ? "this copy of a snapshot was lost in a failover; create the claim again"
+          : `the plan's volume has no claim ${claim}; see the plan's status`,
+      );
     if (groupId !== null) await giveToGroup(join(files.exports, exported.id, claim), groupId);
     return exported;
   }

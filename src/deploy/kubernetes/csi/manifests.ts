@@ -1,9 +1,9 @@
 // Builds the CSI driver's objects for the Helm chart. Pure.
 import { NODE_SITES_DIRECTORY } from "../../../storage/volumes/claims/site-directory.ts";
 import { OPERATOR_LABELS } from "../kubernetes-object.ts";
-import { ADMISSION_API } from "../manifests/confirmation-policy.ts";
 import { fieldVariable } from "../site/containers.ts";
-import { CSI_DRIVER, REPLICATED_CLASS } from "./names.ts";
+import { driverAdmissionPolicy } from "./admission-policy.ts";
+import { CSI_DRIVER, REPLICATED_CLASS, SNAPSHOT_GROUP } from "./names.ts";
 
 export interface CsiManifestOptions {
   readonly image: string;
@@ -20,12 +20,15 @@ const labels = { [OPERATOR_LABELS.name]: NAME };
 const RBAC_GROUP = "rbac.authorization.k8s.io";
 const STORAGE_API = "storage.k8s.io/v1";
 
+const groupOf = (resource: string): string =>
+  resource.startsWith("volumesnapshot") ? SNAPSHOT_GROUP : resource === "statefulsets" ? "apps" : "";
+
 const clusterRole = (name: string, verbsByResource: Readonly<Record<string, readonly string[]>>): object => ({
   apiVersion: `${RBAC_GROUP}/v1`,
   kind: "ClusterRole",
   metadata: { name, labels },
   rules: Object.entries(verbsByResource).map(([resource, verbs]) => ({
-    apiGroups: [""],
+    apiGroups: [groupOf(resource)],
     resources: [resource],
     verbs,
   })),
@@ -83,68 +86,6 @@ function daemonSet({ image, namespace, kubeletDirectory, pod }: CsiManifestOptio
   };
 }
 
-const onlyOwnKeysDiffer = (map: "labels" | "annotations"): string[] =>
-  ["object", "oldObject"].map(
-    (each) =>
-      `${each}.metadata.?${map}.orValue({}).all(k, k.startsWith('${CSI_DRIVER}/') || object.metadata.?${map}[?k] == oldObject.metadata.?${map}[?k])`,
-  );
-
-const unchanged = (...paths: readonly string[]): string[] =>
-  paths.map((path) => `dyn(object).${path} == dyn(oldObject).${path}`);
-
-/** What the driver may do to each kind, in CEL. */
-const PERMITTED_CHANGES = {
-  "Node UPDATE": [
-    "request.name in request.userInfo.extra['authentication.kubernetes.io/node-name']",
-    ...unchanged("spec", "metadata.?annotations", "metadata.?ownerReferences", "metadata.?finalizers"),
-    ...onlyOwnKeysDiffer("labels"),
-  ],
-  "PersistentVolume CREATE": [
-    `dyn(object).spec.?csi.?driver.orValue('') == '${CSI_DRIVER}'`,
-    "dyn(object).spec.csi.all(k, k in ['driver', 'volumeHandle'])",
-  ],
-  "Pod UPDATE": [
-    ...unchanged("status", "metadata.?labels", "metadata.?finalizers"),
-    ...onlyOwnKeysDiffer("annotations"),
-  ],
-  "Pod DELETE": ["dyn(oldObject).spec.?volumes.orValue([]).exists(v, has(v.persistentVolumeClaim))"],
-};
-
-/** Every node has a token of the driver. Without these limits, its rights would lead from one node to the others. */
-function admissionPolicy(namespace: string): readonly object[] {
-  const metadata = { name: NAME, labels };
-  const resources = ["nodes", "persistentvolumes", "pods", "pods/status"];
-  const spec = {
-    failurePolicy: "Fail",
-    matchConstraints: {
-      resourceRules: [
-        { apiGroups: [""], apiVersions: ["v1"], resources, operations: ["CREATE", "UPDATE", "DELETE"] },
-      ],
-    },
-    matchConditions: [
-      {
-        name: "driver",
-        expression: `request.userInfo.username == 'system:serviceaccount:${namespace}:${NAME}'`,
-      },
-    ],
-    validations: Object.entries(PERMITTED_CHANGES).map(([change, conditions]) => ({
-      expression: `request.kind.kind + ' ' + request.operation != '${change}' || ${conditions.join(" && ")}`,
-      message:
-        "the CSI driver may only set its own labels and annotations, create its own volumes, and delete pods that have claims",
-      reason: "Forbidden",
-    })),
-  };
-  return [
-    { apiVersion: ADMISSION_API, kind: "ValidatingAdmissionPolicy", metadata, spec },
-    {
-      apiVersion: ADMISSION_API,
-      kind: "ValidatingAdmissionPolicyBinding",
-      metadata,
-      spec: { policyName: NAME, validationActions: ["Deny"] },
-    },
-  ];
-}
-
 export const csiManifests = (options: CsiManifestOptions): readonly object[] => [
   {
     apiVersion: STORAGE_API,
@@ -164,14 +105,22 @@ export const csiManifests = (options: CsiManifestOptions): readonly object[] => 
     kind: "ServiceAccount",
     metadata: { name: NAME, namespace: options.namespace, labels },
   },
-  clusterRole(NAME, { nodes: ["patch"], persistentvolumes: ["create"] }),
+  clusterRole(NAME, {
+    nodes: ["patch"],
+    persistentvolumes: ["create"],
+    volumesnapshotcontents: ["list", "watch", "patch"],
+    "volumesnapshotcontents/status": ["patch"],
+  }),
   binding(NAME, null, options.namespace),
   clusterRole(PLANS_ROLE, {
     persistentvolumeclaims: ["list", "watch"],
-    pods: ["list", "watch", "delete"],
+    statefulsets: ["list", "watch"],
+    "volumesnapshots/status": ["patch"],
+    volumesnapshots: ["list", "watch"],
+    pods: ["get", "list", "watch", "create", "delete"],
     "pods/status": ["patch"],
     events: ["create", "patch"],
   }),
-  ...admissionPolicy(options.namespace),
+  ...driverAdmissionPolicy({ name: NAME, labels }, options.namespace),
   daemonSet(options),
 ];

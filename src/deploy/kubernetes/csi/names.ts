@@ -3,6 +3,9 @@ import { siteNamespaceName } from "../teams/placement.ts";
 
 export const CSI_DRIVER = "volumes.outlast.dev";
 export const REPLICATED_CLASS = "outlast-replicated";
+export const SNAPSHOT_GROUP = "snapshot.storage.k8s.io";
+/** An annotation of a pod. */
+export const SKIP_START_CHECK = "outlast.dev/skip-start-check";
 
 export interface PlanName {
   readonly namespace: string;
@@ -20,7 +23,7 @@ export function parseSiteDirectoryName(name: string): PlanName | null {
 export const volumeHandle = (name: PlanName, claim: string): string => `${siteDirectoryName(name)}/${claim}`;
 
 export function parseVolumeHandle(handle: string): (PlanName & { readonly claim: string }) | null {
-  const [, directory = "", claim = ""] = /^([^/]+)\/([a-z0-9][a-z0-9.-]*)$/.exec(handle) ?? [];
+  const [, directory = "", claim = ""] = /^([^/]+)\/([a-z0-9_][a-z0-9_.-]*)$/.exec(handle) ?? [];
   const name = parseSiteDirectoryName(directory);
   return name === null ? null : { ...name, claim };
 }

@@ -1,7 +1,5 @@
 // Serves one site on this node: observes its directory and its namespace, decides (decide-claims.ts), and acts.
-import type { Clock } from "../../../platform/runtime/clock.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
-import type { Log } from "../../../platform/runtime/log.ts";
 import { passScheduler } from "../../../platform/runtime/alarm.ts";
 import {
   isCurrentRecord,
@@ -9,25 +7,16 @@ import {
   readSiteRecord,
   watchSiteFiles,
 } from "../../../storage/volumes/claims/site-directory.ts";
-import type { KubernetesClient } from "../api-client.ts";
 import { startInformer } from "../informer.ts";
 import { problemLog } from "../multicluster/problem-log.ts";
 import { startKubernetesEventRecorder } from "../traffic/event-recorder.ts";
-import { type ClusterWriter, explainDriverError } from "./cluster-writer.ts";
+import { type DriverContext, explainDriverError } from "./cluster-writer.ts";
 import { type ClaimDecisions, decideClaims } from "./decide-claims.ts";
 import { type LocalSite, openLocalSite } from "./local-site.ts";
 import { type PlanName, primaryLabel } from "./names.ts";
-import { type PodSummary, summariseClaim, summarisePod } from "./summaries.ts";
-
-export interface DriverContext {
-  readonly api: KubernetesClient;
-  readonly writer: ClusterWriter;
-  readonly node: string;
-  readonly clock: Clock;
-  readonly log: Log;
-  /** Null once the kubelet knows the driver. */
-  readonly registrationFailure: () => string | null;
-}
+import { startSnapshotController } from "./snapshots/controller.ts";
+import { openStartChecks } from "./start-check/checks.ts";
+import { type PodSummary, summariseClaim, summarisePod, summariseStatefulSet } from "./summaries.ts";
 
 export interface SiteController
   extends AsyncDisposable,
@@ -66,7 +55,12 @@ export async function startSiteController(
     startInformer({ ...watched, kind: "PersistentVolumeClaim", reduce: summariseClaim }),
   );
   const pods = stack.use(startInformer({ ...watched, kind: "Pod", reduce: summarisePod }));
+  const statefulSets = stack.use(
+    startInformer({ ...watched, kind: "StatefulSet", reduce: summariseStatefulSet }),
+  );
   const events = stack.use(startKubernetesEventRecorder(context));
+  const startChecks = stack.use(openStartChecks(context));
+  stack.use(startSnapshotController(context, name, directory, claims));
   const findPod = (uid: string) => [...pods.objects.values()].find((pod) => pod.uid === uid);
   /** Pod UID → the sandbox whose fence the kubelet has been told of. */
   const marked = new Map<string, number>();
@@ -115,10 +109,12 @@ export async function startSiteController(
       publications,
       claims: [...claims.objects.values()],
       pods: [...pods.objects.values()],
+      statefulSets: [...statefulSets.objects.values()],
+      startChecks: startChecks.results,
       now: clock.wall(),
     });
     const failure =
-      (claims.staleReason() ?? pods.staleReason())?.message ??
+      (claims.staleReason() ?? pods.staleReason() ?? statefulSets.staleReason())?.message ??
       context.registrationFailure() ??
       writeFailure ??
       (record === null ? "the CSI driver has not heard from the site's agent" : null);
@@ -126,6 +122,7 @@ export async function startSiteController(
       failure === null ? decisions.problems : [{ cause: failure, remedy: DRIVER_REMEDY }],
       ({ uid, address }) => (pods.unsyncedReason() === null ? (findPod(uid)?.address ?? null) : address),
     );
+    startChecks.keepChecking(decisions.podsToCheck);
     events.record(decisions.events);
     writeInBackground(exported !== null, decisions);
     if (clock.nowMs() < startingUntilMs && publications.some(({ uid }) => !marked.has(uid)))

@@ -2,6 +2,7 @@
 import * as z from "zod";
 import type { KubernetesObject } from "../kubernetes-object.ts";
 import type { EventSubject } from "../traffic/event-recorder.ts";
+import { SKIP_START_CHECK } from "./names.ts";
 
 interface Summary extends EventSubject {
   readonly isDeleted: boolean;
@@ -23,7 +24,14 @@ const claimSchema = z.object({
     volumeMode: z.string().default("Filesystem"),
     accessModes: z.array(z.string()),
     resources: z.object({ requests: z.object({ storage: z.string() }) }),
-    dataSourceRef: z.object({}).nullish(),
+    dataSourceRef: z
+      .object({
+        apiGroup: z.string().nullish(),
+        kind: z.string().optional(),
+        name: z.string(),
+        namespace: z.string().optional(),
+      })
+      .nullish(),
   }),
   status: z.object({ phase: z.string().default("Pending") }).prefault({}),
 });
@@ -47,6 +55,7 @@ const podSchema = z.object({
   spec: z.object({
     nodeName: z.string().optional(),
     schedulingGates: z.array(z.unknown()).default([]),
+    terminationGracePeriodSeconds: z.number().default(30),
     hostNetwork: z.boolean().optional(),
     runtimeClassName: z.string().optional(),
     volumes: z
@@ -68,6 +77,10 @@ export interface PodSummary extends Summary {
   readonly claims: readonly string[];
   readonly node: string | null;
   readonly scheduledAt: string | null;
+  readonly skipsStartCheck: boolean;
+  /** Set by a StatefulSet. */
+  readonly revision: string | undefined;
+  readonly gracePeriodS: number;
   readonly hasOwner: boolean;
   readonly hasSchedulingGates: boolean;
   /** Null unless the containers are ready. The condition Ready would also end with a kubelet, while they keep serving. */
@@ -87,6 +100,9 @@ export function summarisePod(object: KubernetesObject): PodSummary | null {
     ...summaryOf("Pod", object),
     claims,
     node: spec.nodeName ?? null,
+    skipsStartCheck: object.metadata.annotations?.[SKIP_START_CHECK] === "true",
+    revision: object.metadata.labels?.["controller-revision-hash"],
+    gracePeriodS: spec.terminationGracePeriodSeconds,
     hasOwner: (object.metadata.ownerReferences ?? []).length > 0,
     hasSchedulingGates: spec.schedulingGates.length > 0,
     scheduledAt: met("PodScheduled")?.lastTransitionTime ?? null,
@@ -98,4 +114,35 @@ export function summarisePod(object: KubernetesObject): PodSummary | null {
           ? null
           : "runtimeClassName",
   };
+}
+
+const statefulSetSchema = z.object({
+  spec: z.object({
+    updateStrategy: z.object({
+      type: z.string(),
+      rollingUpdate: z.object({ partition: z.number().default(0) }).prefault({}),
+    }),
+  }),
+  status: z.object({ updateRevision: z.string().optional() }).prefault({}),
+});
+
+export interface StatefulSetSummary {
+  readonly name: string;
+  readonly revision: string;
+  /** Pods with a lower ordinal keep their revision on purpose. */
+  readonly partition: number;
+  readonly isRolling: boolean;
+}
+
+export function summariseStatefulSet(object: KubernetesObject): StatefulSetSummary | null {
+  const { spec, status } = statefulSetSchema.parse(object);
+  const { type, rollingUpdate } = spec.updateStrategy;
+  return status.updateRevision === undefined
+    ? null
+    : {
+        name: object.metadata.name,
+        revision: status.updateRevision,
+        partition: rollingUpdate.partition,
+        isRolling: type !== "OnDelete",
+      };
 }

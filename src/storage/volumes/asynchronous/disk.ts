@@ -33,6 +33,8 @@ export interface BtrfsDisk extends AsyncDisposable {
 }
 
 export const LIVE_SUBVOLUME = "live";
+/** A snapshot of `live` from which a claim is being copied (../claims/copies.ts). */
+export const CAPTURE_SUBVOLUME = "capture";
 const MOUNT_OPTIONS = "noatime,nodev,nosuid";
 const RETRY_MS = 50;
 const MOUNTED_WITHIN_MS = 5_000;

@@ -8,7 +8,7 @@ import { listDirectory, fileSize, removeTree } from "../../../platform/runtime/f
 import { runCommandOk } from "../../../platform/runtime/process.ts";
 import { diskSpace } from "../../../platform/runtime/files/disk-space.ts";
 import type { ReplicaHistory } from "../synchronous/metadata.ts";
-import { type BtrfsDisk, LIVE_SUBVOLUME } from "./disk.ts";
+import { type BtrfsDisk, CAPTURE_SUBVOLUME, LIVE_SUBVOLUME } from "./disk.ts";
 import { type VolumeSnapshot, nextSnapshotName } from "./ancestry.ts";
 import { refuseNestedSubvolumes } from "../shipping/nested-data.ts";
 import { deleteSnapshots, discardPartialSnapshots, syncSnapshots } from "../shipping/partial-snapshots.ts";
@@ -127,6 +127,7 @@ export function snapshotsOnDisk(disk: BtrfsDisk): VolumeSnapshots {
       const name = nextName(wallTime);
       await persistName(name);
       await rename(live, pathOf(name));
+      await deleteNamed(await namesWith(CAPTURE_SUBVOLUME));
       await syncSnapshots(location, NEVER_ABORTED);
     },
     async createLive(name, history) {
@@ -159,7 +160,7 @@ export function snapshotsOnDisk(disk: BtrfsDisk): VolumeSnapshots {
 const RESERVE_BYTES = 8 * 2 ** 20;
 
 /** Below this fraction of free space, snapshots that only spare a site a full resync are deleted. */
-const LOW_SPACE_RATIO = 0.15;
+export const LOW_SPACE_RATIO = 0.15;
 
 interface ReservedSpace {
   isDiskNearlyFull(): Promise<boolean>;

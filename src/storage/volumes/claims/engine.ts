@@ -1,92 +1,32 @@
 // Adapts `engine: program` to an application that Kubernetes runs on claims. The agent supervises the exporter in its
 // place, so that a rollout or a crash of the application's pod is no reason for a failover.
-import { definiteError, done, type OutlastError } from "../../../core/outcome.ts";
-import type { Engine, EngineDrain, MemberLocation } from "../../../engines/contracts/engine.ts";
+import { join } from "node:path";
+import { done, type OutlastError } from "../../../core/outcome.ts";
+import { claimsNeedKubernetes } from "../../../core/plan/program.ts";
+import type { Engine, MemberLocation } from "../../../engines/contracts/engine.ts";
 import { servingObservation } from "../../../engines/program/engine.ts";
 import { type StandaloneServer, standaloneReplication } from "../../../engines/shared/standalone-member.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { errorMessage } from "../../../platform/runtime/error-message.ts";
-import {
-  fileSize,
-  makeDirectory,
-  removeTree,
-  writeFileAtomic,
-} from "../../../platform/runtime/files/files.ts";
+import { fileSize, makeDirectory } from "../../../platform/runtime/files/files.ts";
 import { syncFileSystem } from "../../../platform/runtime/files/syncfs.ts";
-import { waitUntil } from "../../../platform/runtime/poll.ts";
 import { outlastCommand } from "../../../platform/runtime/process.ts";
+import { btrfsTopOf } from "../asynchronous/disk.ts";
+import { volumeMemberLayout } from "../member/layout.ts";
+import { podDrain } from "./drain.ts";
 import { type ExporterTask, prepareClaimDirectories } from "./exporter.ts";
-import { queryExport, readDriverRecord, SITE_POD_PATHS, siteFiles } from "./site-directory.ts";
-
-/** A pod that takes longer to stop is cut off by its fence. */
-const PODS_STOP_WITHIN_MS = 15_000;
-/** Less than the agent allows for one attempt. */
-const ATTEMPT_MS = 1_000;
-const POLL_MS = 50;
-
-const proof = (what: string) => done({ what, timeline: 0, position: 0 });
+import { queryExport, SITE_POD_PATHS } from "./site-directory.ts";
 
 /** Returns null in a pod that the operator has created for a plan with claims. */
 export const claimsObstacle = async (): Promise<OutlastError | null> =>
-  (await fileSize(SITE_POD_PATHS.proc)) === null
-    ? definiteError(
-        "CLAIMS_NEED_KUBERNETES",
-        3,
-        "a plan with claims runs only under the Kubernetes operator, and cannot be drilled in a lab",
-        "spec.workload.program.claims",
-        "apply the plan with kubectl, or replace the claims with a command",
-      )
-    : null;
+  (await fileSize(SITE_POD_PATHS.proc)) === null ? claimsNeedKubernetes() : null;
 
-/** Has the driver stop the pods, and then flushes the volume. */
-function podDrain(siteDirectory: string, dataDirectory: string, clock: Clock): EngineDrain {
-  const { draining } = siteFiles(siteDirectory);
-  let current: { readonly id: string; readonly deadlineMs: number } | null = null;
-  const havePodsStopped = async () =>
-    ((await readDriverRecord(siteDirectory))?.publications ?? []).every(
-      ({ sandboxPid }) => sandboxPid === null,
-    );
-
-  async function drain(signal: AbortSignal): Promise<string> {
-    const id = (await queryExport(siteDirectory, signal))?.id;
-    if (id === undefined) return "no pod has the volume";
-    if (current?.id !== id) current = { id, deadlineMs: clock.nowMs() + PODS_STOP_WITHIN_MS };
-    const { deadlineMs } = current;
-    await writeFileAtomic(draining, id);
-    const haveStopped = await waitUntil(havePodsStopped, {
-      clock,
-      intervalMs: POLL_MS,
-      timeoutMs: ATTEMPT_MS,
-      signal,
-    });
-    if (!haveStopped && clock.nowMs() < deadlineMs) throw new Error("the pods are still stopping");
-    await syncFileSystem(dataDirectory, signal);
-    return haveStopped
-      ? "the pods have stopped, and the volume is flushed"
-      : `a pod has not stopped within ${PODS_STOP_WITHIN_MS / 1_000} s, so it keeps only what it has synced`;
-  }
-
-  return {
-    begin: (_withinMs, signal) =>
-      drain(signal).then(proof, (cause: unknown) => ({
-        kind: "unknown",
-        failure: {
-          code: "CLAIMS_NOT_READY",
-          definite: false,
-          what: errorMessage(cause),
-          where: dataDirectory,
-          next: "no action is needed: the agent retries",
-        },
-      })),
-    async end() {
-      current = null;
-      await removeTree(draining);
-      return proof("pods may use the volume");
-    },
-  };
-}
-
-export function claimsEngine(program: Engine, claims: readonly string[], clock: Clock): Engine {
+export function claimsEngine(
+  program: Engine,
+  claims: readonly string[],
+  isAsynchronous: boolean,
+  clock: Clock,
+): Engine {
   const { replication } = program;
   if (replication === undefined) throw new RangeError(`${program.kind} has no primary`);
   const siteDirectory = SITE_POD_PATHS.site;
@@ -105,7 +45,9 @@ export function claimsEngine(program: Engine, claims: readonly string[], clock: 
     provision: async () =>
       done({ engine: "program", version: "claims", programs: {}, source: "the application's pods" }),
     launch(_installed, { memberDirectory: dataDirectory, address, listenAddress = address }) {
+      const { replicaDirectory } = volumeMemberLayout(join(dataDirectory, "../.."));
       const task: ExporterTask = {
+        ...(isAsynchronous && { btrfsTop: btrfsTopOf(replicaDirectory) }),
         siteDirectory,
         dataDirectory,
         claims,
@@ -128,7 +70,7 @@ export function claimsEngine(program: Engine, claims: readonly string[], clock: 
             return done(undefined);
           },
         }),
-        drain: podDrain(siteDirectory, member.memberDirectory, clock),
+        drain: podDrain(siteDirectory, (signal) => syncFileSystem(member.memberDirectory, signal), clock),
       }),
     },
   };

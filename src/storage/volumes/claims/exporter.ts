@@ -6,18 +6,22 @@ import { join } from "node:path";
 import { serveSocketRpc } from "../../../platform/protocols/rpc/socket-rpc.ts";
 import { dialSocket } from "../../../platform/protocols/tcp/dial.ts";
 import { startSocketServer } from "../../../platform/protocols/tcp/listen.ts";
+import { systemClock } from "../../../platform/runtime/clock.ts";
 import { ifMissing } from "../../../platform/runtime/files/expected-errors.ts";
 import { listDirectory, makeDirectory, syncDirectory } from "../../../platform/runtime/files/files.ts";
 import { runCommand, runCommandOk } from "../../../platform/runtime/process.ts";
 import { newId } from "../../../platform/runtime/random.ts";
 import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
-import { type ExportMethods, servingAddresses, siteFiles, type VolumeExport } from "./site-directory.ts";
+import { CLONE_PREFIX, isCopy, openClaimCopies } from "./copies.ts";
+import { type ExportMethods, servingPods, siteFiles, type VolumeExport } from "./site-directory.ts";
 
 /** Passed as JSON on the command line. */
 export interface ExporterTask {
   readonly siteDirectory: string;
   /** On the volume. */
   readonly dataDirectory: string;
+  /** Set if the volume is asynchronous. */
+  readonly btrfsTop?: string;
   readonly claims: readonly string[];
   readonly listenAddress: string;
   readonly port: number;
@@ -33,7 +37,7 @@ export async function prepareClaimDirectories(
 ): Promise<Pick<VolumeExport, "claims" | "unlisted">> {
   const existing = await listDirectory(dataDirectory);
   const unlisted: string[] = [];
-  for (const name of existing.filter((each) => !listed.includes(each)))
+  for (const name of existing.filter((each) => !listed.includes(each) && !isCopy(each)))
     if ((await listDirectory(join(dataDirectory, name))).length > 0) unlisted.push(name);
   if (unlisted.length > 0) return { claims: listed.filter((name) => existing.includes(name)), unlisted };
   const added = listed.filter((name) => !existing.includes(name));
@@ -52,7 +56,7 @@ export async function removeExport(siteDirectory: string, id: string): Promise<v
 /** Uses the first pod that accepts the connection, because the pod of another claim may not serve this port. */
 async function connectToPod({ siteDirectory, port }: ExporterTask, exportId: string): Promise<Socket> {
   let failure = new Error("no pod is ready");
-  for (const address of await servingAddresses(siteDirectory, exportId)) {
+  for (const { address } of await servingPods(siteDirectory, exportId)) {
     const dialled = await withTimeout(CONNECT_TIMEOUT_MS, null, (signal) =>
       dialSocket(address, port, null, null, signal),
     ).catch((cause: Error) => cause);
@@ -94,9 +98,23 @@ export async function startExporter(task: ExporterTask, epoch: number): Promise<
     }),
   );
   stack.defer(() => removeExport(siteDirectory, id));
+  const copies =
+    task.btrfsTop === undefined ? null : await openClaimCopies(task.btrfsTop, dataDirectory, systemClock);
   // The socket comes first, because the driver removes every mount for which nobody answers.
   const mounted = Promise.withResolvers<VolumeExport>();
-  stack.use(await serveSocketRpc<ExportMethods>(files.exportSocket, { status: () => mounted.promise }));
+  stack.use(
+    await serveSocketRpc<ExportMethods>(files.exportSocket, {
+      async status() {
+        const exported = await mounted.promise;
+        if (copies === null) return exported;
+        const clones = Object.keys(copies.list()).filter((name) => name.startsWith(CLONE_PREFIX));
+        return { ...exported, claims: [...exported.claims, ...clones], copies: copies.list() };
+      },
+      changeCopy: (change) =>
+        copies?.change(change) ?? Promise.reject(new Error("the volume is synchronous")),
+    }),
+  );
+  stack.use(copies);
   await runCommandOk(["mount", "--bind", dataDirectory, await makeDirectory(join(files.exports, id))]);
   mounted.resolve({ id, epoch, ...directories });
   return stack.move();

@@ -16,6 +16,7 @@ import * as z from "zod";
 import { callSocketRpc } from "../../../platform/protocols/rpc/socket-rpc.ts";
 import { ifNoLink } from "../../../platform/runtime/files/expected-errors.ts";
 import { readText, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
+import { COPY_WITHIN_MS, type CopyChange, type CopyList, isCopy } from "./copies.ts";
 
 /** On the node. It has a directory for each site. */
 export const NODE_SITES_DIRECTORY = "/run/outlast-volumes";
@@ -45,7 +46,16 @@ const stamped = z.object({ uptimeS: z.number() });
 export const isCurrentRecord = ({ uptimeS }: z.output<typeof stamped>): boolean =>
   uptime() - uptimeS < RECORD_VALID_S;
 
-const siteRecord = stamped.extend({ claims: z.array(z.string()).readonly(), volumeBytes: z.number() });
+const claimProblem = z.object({ cause: z.string(), remedy: z.string() });
+export type ClaimProblem = z.output<typeof claimProblem>;
+
+const siteRecord = stamped.extend({
+  site: z.string(),
+  claims: z.array(z.string()).readonly(),
+  volumeBytes: z.number(),
+  /** Why the volume cannot be mounted or written at this site. */
+  storageProblem: claimProblem.nullable(),
+});
 export type SiteRecord = z.output<typeof siteRecord>;
 
 const publication = z.object({
@@ -66,7 +76,7 @@ const driverRecord = stamped.extend({
   /** The site's directory as the node sees it. */
   nodeDirectory: z.string(),
   publications: z.array(publication).readonly(),
-  problems: z.array(z.object({ cause: z.string(), remedy: z.string() })).readonly(),
+  problems: z.array(claimProblem).readonly(),
 });
 export type DriverRecord = z.output<typeof driverRecord>;
 
@@ -99,31 +109,40 @@ export const isGateOpen = async (
 ): Promise<boolean> =>
   (await readlink(gatePath(directory, pod.uid)).catch(ifNoLink(null))) === gateTarget(nodeDirectory, pod);
 
-/** The addresses of the ready, fenced pods of an export. */
-export async function servingAddresses(directory: string, exportId: string): Promise<string[]> {
+export interface ServingPod {
+  readonly address: string;
+  readonly claims: readonly string[];
+}
+
+/** The ready, fenced pods of an export. A pod on a snapshot's data gets no clients. */
+export async function servingPods(directory: string, exportId: string): Promise<ServingPod[]> {
   const { publications = [], nodeDirectory = "" } = (await readDriverRecord(directory)) ?? {};
-  const addresses: string[] = [];
+  const pods: ServingPod[] = [];
   for (const pod of publications)
     if (
       pod.exportId === exportId &&
       pod.address !== null &&
+      !pod.targets.some(({ claim }) => isCopy(claim)) &&
       (await isGateOpen(directory, nodeDirectory, pod))
     )
-      addresses.push(pod.address);
-  return addresses;
+      pods.push({ address: pod.address, claims: pod.targets.map(({ claim }) => claim) });
+  return pods;
 }
 
 export interface VolumeExport {
   readonly id: string;
   readonly epoch: number;
-  /** The claims that have a directory. */
+  /** The claims that have a directory, and the clones. */
   readonly claims: readonly string[];
   /** Directories with data that the plan does not list. */
   readonly unlisted: readonly string[];
+  /** Absent if the volume has no snapshots in its mode. */
+  readonly copies?: CopyList;
 }
 
 export interface ExportMethods {
   status: { input: Record<string, never>; output: VolumeExport };
+  changeCopy: { input: CopyChange; output: null };
 }
 
 const EXPORT_TIMEOUT_MS = 2_000;
@@ -139,6 +158,12 @@ export const queryExport = (directory: string, signal?: AbortSignal): Promise<Vo
     const code = (error.cause as NodeJS.ErrnoException | undefined)?.code;
     if (code === "ENOENT" || code === "ECONNREFUSED") return null;
     throw error;
+  });
+
+export const changeCopy = (directory: string, change: CopyChange, signal: AbortSignal): Promise<null> =>
+  callSocketRpc<ExportMethods, "changeCopy">(siteFiles(directory).exportSocket, "changeCopy", change, {
+    signal,
+    withinMs: COPY_WITHIN_MS,
   });
 
 /** Calls back when one of these entries of the site's directory changes. It only shortens a polling interval. */

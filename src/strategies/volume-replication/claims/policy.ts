@@ -1,5 +1,6 @@
 // Adapts the failover agent to an application in other pods: it fences them, and reports whether they serve or are waiting to.
 import { blockingProblem, impairmentProblem, type SiteProblem } from "../../../core/failover/site-problem.ts";
+import type { OutlastError } from "../../../core/outcome.ts";
 import type { FailoverPolicy } from "../../../failover/agent/loop/policy.ts";
 import { probeHalfOpen } from "../../../platform/protocols/tcp/half-open-probe.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
@@ -7,17 +8,21 @@ import {
   isCurrentRecord,
   queryExport,
   readDriverRecord,
-  servingAddresses,
+  type ServingPod,
+  servingPods,
   SITE_POD_PATHS,
   writeSiteRecord,
 } from "../../../storage/volumes/claims/site-directory.ts";
 import { withFencedPods } from "./fenced-pods.ts";
 
 export interface ReplicatedClaims {
+  readonly site: string;
   readonly claims: readonly string[];
   readonly volumeBytes: number;
   readonly port: number;
 }
+
+const STORAGE_CODES = ["DISK_FULL", "INODES_EXHAUSTED", "DISK_ERROR"];
 
 const notReady = (cause: string, remedy: string): SiteProblem[] => [
   impairmentProblem("CLAIMS_NOT_READY", cause, remedy),
@@ -35,14 +40,21 @@ async function driverProblems(directory: string): Promise<SiteProblem[]> {
 
 /** Probes the application as the exporter reaches it. Returns null if that is inconclusive. */
 async function applicationProblems(
-  directory: string,
+  pods: readonly ServingPod[],
+  claims: readonly string[],
   port: number,
   signal: AbortSignal,
 ): Promise<SiteProblem[] | null> {
-  const exported = await queryExport(directory, signal);
-  if (exported === null) return [];
-  const addresses = await servingAddresses(directory, exported.id);
-  const results = await Promise.all(addresses.map((address) => probeHalfOpen(address, port, signal)));
+  const unused = claims.find((name) => !pods.some((pod) => pod.claims.includes(name)));
+  if (unused !== undefined)
+    return [
+      blockingProblem(
+        "CLAIMS_NOT_SERVED",
+        `no ready pod serves claim ${unused}`,
+        "if that lasts, check the application's pod",
+      ),
+    ];
+  const results = await Promise.all(pods.map(({ address }) => probeHalfOpen(address, port, signal)));
   if (results.some(({ kind }) => kind === "connected")) return [];
   if (results.some(({ kind }) => kind === "inconclusive")) return null;
   return [
@@ -54,22 +66,43 @@ async function applicationProblems(
   ];
 }
 
-export function claimsPolicy(
+/** Throws `obstacle`, which says why this node cannot mount the volume. */
+export async function openClaimsPolicy(
   { port, ...record }: ReplicatedClaims,
+  obstacle: OutlastError | null,
   clock: Clock,
-): Pick<FailoverPolicy, "extendFence" | "readinessCheck"> {
+): Promise<Pick<FailoverPolicy, "extendFence" | "readinessCheck" | "hasApplicationStarted">> {
   const paths = SITE_POD_PATHS;
+  if (obstacle !== null) {
+    const { code, what: cause, next: remedy } = obstacle.failure;
+    if (code !== "CLAIMS_NEED_KUBERNETES")
+      await writeSiteRecord(paths.site, { ...record, storageProblem: { cause, remedy } });
+    throw obstacle;
+  }
+  let servedEpoch: number | null = null;
   let fenceFailures: readonly string[] = [];
   const report = (failures: readonly string[]) => {
     fenceFailures = failures;
   };
   return {
     extendFence: (fence, timings) => withFencedPods(fence, { paths, timings, clock, report }),
+    hasApplicationStarted: (epoch) => epoch === servedEpoch,
     readinessCheck: {
       name: "the claims",
-      async run(signal) {
-        await writeSiteRecord(paths.site, record);
-        const ofApplication = await applicationProblems(paths.site, port, signal);
+      async run(signal, siteProblems) {
+        const storageProblem = siteProblems.find(({ code }) => STORAGE_CODES.includes(code)) ?? null;
+        await writeSiteRecord(paths.site, { ...record, storageProblem });
+        const exported = await queryExport(paths.site, signal);
+        const ofApplication =
+          exported === null
+            ? []
+            : await applicationProblems(
+                await servingPods(paths.site, exported.id),
+                record.claims,
+                port,
+                signal,
+              );
+        if (exported !== null && ofApplication?.length === 0) servedEpoch = exported.epoch;
         return (
           ofApplication && [
             ...fenceFailures.flatMap((failure) =>

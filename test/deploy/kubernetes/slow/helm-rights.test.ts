@@ -2,6 +2,7 @@
 // share the release, and run in order.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
+import { buildCheckPods } from "../../../../src/deploy/kubernetes/csi/start-check/check-pod.ts";
 import type { KubernetesObject } from "../../../../src/deploy/kubernetes/kubernetes-object.ts";
 import { siteNamespaceName } from "../../../../src/deploy/kubernetes/teams/placement.ts";
 import { until } from "../../../support/until.ts";
@@ -245,6 +246,24 @@ test("the CSI driver is an option, and its token changes only what is its own", 
   const annotated = { kind: "Pod", metadata: { name: "plain", annotations: own } };
   assert.equal(await apply(annotated, " --subresource=status"), false);
   assert.equal(await apply({ ...annotated, status: { message: "changed" } }, " --subresource=status"), true);
+  const [check] = buildCheckPods(JSON.parse(await rig.kubectl("get pod plain -o json")), "node");
+  const withContainer = (fields: object) => ({
+    containers: [{ ...containers[0], command: ["/"], ...fields }],
+  });
+  for (const [changes, expected] of [
+    [{}, false],
+    [withContainer({}), false],
+    [withContainer({ command: ["true"] }), true],
+    [withContainer({ livenessProbe: { exec: { command: ["true"] } } }), true],
+    [{ initContainers: [{ name: "first", image: TEST_IMAGE }] }, true],
+    [
+      { ...withContainer({}), volumes: [{ name: "data", persistentVolumeClaim: { claimName: "data" } }] },
+      true,
+    ],
+  ] as const) {
+    const text = JSON.stringify({ ...check, spec: { ...(check?.["spec"] as object), ...changes } });
+    assert.equal(await isDenied("create --validate=false -f -", text), expected, text);
+  }
   const spec = { capacity: { storage: "1Gi" }, accessModes: ["ReadWriteOnce"], hostPath: { path: "/srv" } };
   assert.equal(
     await isDenied(

@@ -1,0 +1,132 @@
+// Builds the pods that show whether a standby's waiting pod could start, and reads their result. Such a pod is
+// scheduled, has its images pulled and its configuration resolved, and then fails to execute a directory. None of the
+// application's code runs (docs/adr/0082). Pure.
+import * as z from "zod";
+import type { KubernetesObject } from "../../kubernetes-object.ts";
+
+export const CHECK_POD_PREFIX = "outlast-start-check-";
+export const CHECK_COMMAND = "/";
+
+/** A container's other fields could run a program. */
+export const COPIED_CONTAINER_FIELDS = [
+  "name",
+  "image",
+  "imagePullPolicy",
+  "env",
+  "envFrom",
+  "ports",
+  "resources",
+  "securityContext",
+  "volumeMounts",
+];
+/** Other volumes could hold data, and become empty directories. */
+export const COPIED_VOLUME_KINDS = ["configMap", "secret", "projected", "image", "emptyDir"];
+/** Without the pod's priority, a check preempts no other pod. */
+const COPIED_POD_FIELDS = [
+  "automountServiceAccountToken",
+  "hostUsers",
+  "imagePullSecrets",
+  "nodeSelector",
+  "resourceClaims",
+  "resources",
+  "schedulerName",
+  "securityContext",
+  "serviceAccountName",
+  "tolerations",
+];
+const REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution";
+
+const fields = z.looseObject({});
+const terms = z.array(z.looseObject({ matchFields: z.array(z.unknown()).default([]) }));
+const specSchema = z.looseObject({
+  containers: z.array(fields),
+  initContainers: z.array(fields).default([]),
+  volumes: z.array(fields).default([]),
+  affinity: z
+    .looseObject({
+      nodeAffinity: z.object({ [REQUIRED]: z.object({ nodeSelectorTerms: terms }).optional() }).optional(),
+    })
+    .default({}),
+});
+
+const pick = (object: object, keys: readonly string[]): object =>
+  Object.fromEntries(Object.entries(object).filter(([key]) => keys.includes(key)));
+
+/** Returns one pod for each group of containers that run together. They have the same name, so they run in turn. */
+export function buildCheckPods(pod: KubernetesObject, node: string): KubernetesObject[] {
+  const { name, namespace = "", uid } = pod.metadata;
+  const { containers, initContainers, volumes, affinity, ...spec } = specSchema.parse(pod["spec"]);
+  const sidecars = initContainers.filter((each) => each["restartPolicy"] === "Always");
+  const groups = [
+    ...initContainers.filter((each) => !sidecars.includes(each)).map((each) => [each]),
+    [...sidecars, ...containers],
+  ];
+  const nodeSelectorTerms = (
+    affinity.nodeAffinity?.[REQUIRED]?.nodeSelectorTerms ?? [{ matchFields: [] }]
+  ).map((term) => ({
+    ...term,
+    matchFields: [...term.matchFields, { key: "metadata.name", operator: "In", values: [node] }],
+  }));
+  const isReplaced = (volume: object) => !COPIED_VOLUME_KINDS.some((kind) => kind in volume);
+  return groups.map((group) => ({
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: {
+      name: `${CHECK_POD_PREFIX}${uid}`,
+      namespace,
+      // With the pod's own labels, its controller and its Services would take this pod for theirs.
+      labels: { "sidecar.istio.io/inject": "false" },
+      annotations: { "linkerd.io/inject": "disabled" },
+      ownerReferences: [{ apiVersion: "v1", kind: "Pod", name, uid, controller: true }],
+    },
+    spec: {
+      ...pick(spec, COPIED_POD_FIELDS),
+      restartPolicy: "Never",
+      terminationGracePeriodSeconds: 0,
+      affinity: { ...affinity, nodeAffinity: { [REQUIRED]: { nodeSelectorTerms } } },
+      volumes: volumes.map((each) => (isReplaced(each) ? { name: each["name"], emptyDir: {} } : each)),
+      containers: group.map((each) => ({ ...pick(each, COPIED_CONTAINER_FIELDS), command: [CHECK_COMMAND] })),
+    },
+  }));
+}
+
+const explained = z.object({ reason: z.string().default(""), message: z.string().default("") });
+const statusSchema = z.object({
+  status: explained.extend({
+    phase: z.string(),
+    conditions: z.array(explained).default([]),
+    containerStatuses: z
+      .array(
+        z.object({
+          name: z.string(),
+          state: z.object({ waiting: explained.optional(), terminated: explained.optional() }),
+        }),
+      )
+      .default([]),
+  }),
+});
+
+export type CheckResult = "passed" | "running" | { readonly failure: string };
+
+/** How runc and crun refuse CHECK_COMMAND. */
+const NOT_EXECUTABLE = /exec: "\/"|`\/` is not a regular file/;
+
+export function checkResultOf(pod: unknown): CheckResult {
+  const { phase, message, conditions, containerStatuses } = statusSchema.parse(pod).status;
+  const unschedulable = conditions.find(({ reason }) => reason === "Unschedulable");
+  if (unschedulable !== undefined)
+    return { failure: unschedulable.message.replace(/ (?:no new claims|preemption:).*/, "") };
+  if (phase === "Failed" && message !== "") return { failure: message };
+  const unfinished = containerStatuses
+    .map(({ name, state }) => ({
+      name,
+      reason: "ContainerCreating",
+      message: "",
+      ...(state.terminated ?? state.waiting),
+    }))
+    .filter((each) => !NOT_EXECUTABLE.test(each.message));
+  const failed = unfinished.find(({ reason }) => reason !== "ContainerCreating");
+  if (failed !== undefined)
+    return { failure: `container ${failed.name}: ${failed.reason}: ${failed.message}` };
+  return containerStatuses.length > 0 && unfinished.length === 0 ? "passed" : "running";
+}

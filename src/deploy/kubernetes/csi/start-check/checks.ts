@@ -1,0 +1,101 @@
+// Runs the start check (check-pod.ts) for each pod that waits at a standby, and repeats it periodically.
+import type { Clock } from "../../../../platform/runtime/clock.ts";
+import { errorMessage } from "../../../../platform/runtime/error-message.ts";
+import { pollUntil } from "../../../../platform/runtime/poll.ts";
+import { type KubernetesClient, resourcePath } from "../../api-client.ts";
+import type { KubernetesObject } from "../../kubernetes-object.ts";
+import { requireSuccess } from "../cluster-writer.ts";
+import type { PodSummary } from "../summaries.ts";
+import { buildCheckPods, type CheckResult, checkResultOf } from "./check-pod.ts";
+
+interface CheckContext {
+  readonly api: KubernetesClient;
+  readonly node: string;
+  readonly clock: Clock;
+}
+
+export interface StartChecks extends AsyncDisposable {
+  /** By pod UID. A result stands until the next check has ended. */
+  readonly results: ReadonlyMap<string, CheckResult>;
+  /** Ends the checks of all other pods. */
+  keepChecking(pods: readonly PodSummary[]): void;
+}
+
+const REPEAT_MS = { passed: 900_000, failed: 30_000 };
+const CHECK_WITHIN_MS = 300_000;
+const POLL_MS = 1_000;
+/** A check that is cancelled must still give its room to the application. */
+const NEVER_ABORTED = new AbortController().signal;
+
+async function runCheckPod(
+  { api, clock }: CheckContext,
+  pod: KubernetesObject,
+  signal: AbortSignal,
+): Promise<CheckResult> {
+  const { name, namespace = "" } = pod.metadata;
+  const [subject, path] = [`Pod ${name}`, resourcePath("Pod", namespace, name)];
+  const remove = async () => void requireSuccess(subject, await api.delete(path, NEVER_ABORTED), [404]);
+  await remove(); // left by a killed driver
+  await using _removed = { [Symbol.asyncDispose]: remove };
+  requireSuccess(subject, await api.create(pod, signal));
+  const result = await pollUntil(
+    async () => checkResultOf(requireSuccess(subject, await api.get(path, signal))),
+    (each) => each !== "running",
+    { clock, intervalMs: POLL_MS, timeoutMs: CHECK_WITHIN_MS, signal },
+  );
+  return result === "running"
+    ? {
+        failure: `its images, volumes or network were not ready within ${CHECK_WITHIN_MS / 1_000} s; see 'kubectl events --for pod/${name}'`,
+      }
+    : result;
+}
+
+async function checkStart(
+  context: CheckContext,
+  { namespace, name }: PodSummary,
+  signal: AbortSignal,
+): Promise<CheckResult> {
+  const pod = requireSuccess(
+    `Pod ${name}`,
+    await context.api.get(resourcePath("Pod", namespace, name), signal),
+  );
+  for (const checkPod of buildCheckPods(pod as KubernetesObject, context.node)) {
+    const result = await runCheckPod(context, checkPod, signal);
+    if (result !== "passed") return result;
+  }
+  return "passed";
+}
+
+export function openStartChecks(context: CheckContext): StartChecks {
+  const results = new Map<string, CheckResult>();
+  const loops = new Map<string, { readonly stop: AbortController; readonly ended: Promise<void> }>();
+
+  async function repeat(pod: PodSummary, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const result = await checkStart(context, pod, signal).catch((cause: unknown) => ({
+        failure: errorMessage(cause),
+      }));
+      results.set(pod.uid, result);
+      await context.clock.sleep(REPEAT_MS[result === "passed" ? "passed" : "failed"], signal);
+    }
+    results.delete(pod.uid);
+    loops.delete(pod.uid);
+  }
+
+  function keepChecking(pods: readonly PodSummary[]): void {
+    for (const [uid, { stop }] of loops) if (!pods.some((pod) => pod.uid === uid)) stop.abort();
+    for (const pod of pods.filter(({ uid }) => !loops.has(uid))) {
+      const stop = new AbortController();
+      loops.set(pod.uid, { stop, ended: repeat(pod, stop.signal) });
+    }
+  }
+
+  return {
+    results,
+    keepChecking,
+    async [Symbol.asyncDispose]() {
+      keepChecking([]);
+      await Promise.all([...loops.values()].map(({ ended }) => ended));
+    },
+  };
+}
