@@ -13,6 +13,8 @@ const EXCLUSIVE_OPTIONS: Readonly<Record<DrillLocation, readonly string[]>> = {
     "disks",
     "links",
     "kubernetes",
+    "manifests",
+    "image",
     "fromBackup",
     "directory",
     "unsafeNoFsync",
@@ -44,7 +46,7 @@ export function rejectInapplicableOptions(location: DrillLocation, explicitOptio
 
 const ONLY_FOR_RECIPES = ["clients", "process", "unsafeSplitTransfers"];
 const NOT_FOR_RECIPES =
-  /^(?:profiles|kubernetes|fromBackup|directory|unsafe(?!DeleteAcknowledged|SplitTransfers))/;
+  /^(?:profiles|kubernetes|manifests|image|fromBackup|directory|unsafe(?!DeleteAcknowledged|SplitTransfers))/;
 
 /** For a lab, whose options also depend on whether the plan names a recipe. Throws USAGE (exit 2). */
 export function rejectOptionsForPlan(isRecipe: boolean, explicitOptions: readonly string[]): void {

@@ -7,11 +7,13 @@ import { detectCgroups } from "../../platform/linux/cgroups.ts";
 import { provideSystemTools } from "../../platform/provisioning/system-tools.ts";
 import { isRealRoot } from "../../platform/linux/real-root.ts";
 import { clusterDnsImage } from "../../verify/sites/kubernetes/cloud/cluster-dns.ts";
+import type { ImageBuildContext } from "../../verify/sites/kubernetes/images/image.ts";
 import { sandboxImage } from "../../verify/sites/kubernetes/images/sandbox-image.ts";
 import { checkClusterPlanSupport } from "../../verify/sites/kubernetes/plan-support.ts";
 import type { ClusterParts } from "../../verify/sites/kubernetes/lab-with-clusters.ts";
 import { provisionKubernetes } from "../../verify/sites/kubernetes/provision.ts";
 import { buildImageWithPackages } from "./container/build-image.ts";
+import type { LabApplication } from "./lab/application.ts";
 import { labClusterManifests } from "./lab/lab-manifests.ts";
 import { defaultCacheDirectory } from "../../platform/runtime/directories.ts";
 import { outlastVersion } from "../../platform/runtime/version.ts";
@@ -42,22 +44,29 @@ async function checkClusterSupport(plan: Plan) {
   return hierarchies;
 }
 
+async function enginePackages({ workload }: Plan, context: ImageBuildContext): Promise<readonly string[]> {
+  const { imagePackages } = engineFacts(workload.engine);
+  if (imagePackages === undefined) return [];
+  const engine = await createEngine(workload.engine, context);
+  const installed = orThrow(await engine.provision(workload.version, context.signal));
+  const [series = ""] = installed.version.split(".");
+  return imagePackages(series);
+}
+
 /** Throws the failing provider's error (exit 3). */
 export async function provisionClusters(
   plan: Plan,
   signal: AbortSignal,
   progress: (line: string) => void,
+  application: LabApplication = { objects: [], imageArchives: [] },
 ): Promise<ClusterParts> {
   const hierarchies = await checkClusterSupport(plan);
   const context = { cacheDirectory: defaultCacheDirectory(), signal, progress };
   const kubernetes = orThrow(await provisionKubernetes(context));
   progress(`using Kubernetes ${kubernetes.version} (${kubernetes.source}) on cgroup v${hierarchies.version}`);
   const { workload } = plan;
-  const engine = await createEngine(workload.engine, context);
-  const installed = orThrow(await engine.provision(workload.version, signal));
-  const [series = ""] = installed.version.split(".");
   const { etcd, image } = await buildImageWithPackages(
-    engineFacts(workload.engine).imagePackages?.(series) ?? [],
+    await enginePackages(plan, context),
     workload.engine === "etcd" ? workload.version : null,
     context,
   );
@@ -66,6 +75,7 @@ export async function provisionClusters(
     etcd,
     sandbox: orThrow(await sandboxImage(context)),
     outlast: image,
+    imageArchives: application.imageArchives,
     hierarchies,
     managed:
       plan.eastWest === undefined
@@ -78,6 +88,12 @@ export async function provisionClusters(
             "sshd"
           ] ?? null),
     inputsOf: (cluster, lab) =>
-      labClusterManifests(plan, cluster, lab, { image: image.name, version: outlastVersion() }),
+      labClusterManifests(
+        plan,
+        cluster,
+        lab,
+        { image: image.name, version: outlastVersion() },
+        application.objects,
+      ),
   };
 }

@@ -19,7 +19,6 @@ function claimRules(spec: PlanDocument["spec"], program: ProgramDocument): RuleV
       [...PROGRAM, "probe"],
       "an application with claims is checked by its pod's readiness probe",
     ],
-    [program.clients, [...PROGRAM, "clients"], "drills do not support claims"],
     [spec.hooks, ["spec", "hooks"], "with claims, a hook would run as root on the node"],
     [spec.backup, ["spec", "backup"], "the backup scheduler cannot read replicated claims"],
   ] as const;
@@ -60,7 +59,8 @@ export function programRules(spec: PlanDocument["spec"]): RuleViolation[] {
         "with engine: program, the command determines the version: remove this key",
       ),
     );
-  if (program.claims !== undefined) return [...violations, ...claimRules(spec, program)];
+  if (program.claims !== undefined)
+    return [...violations, ...claimRules(spec, program), ...placeholderRules(program)];
   const probes = configuredProbes(program);
   if (probes.length !== 1)
     violations.push(
@@ -71,7 +71,7 @@ export function programRules(spec: PlanDocument["spec"]): RuleViolation[] {
           : `expected one of command, http and tcp, got ${probes.length === 0 ? "none" : probes.join(" and ")}`,
       ),
     );
-  const { clients, command = [], probe } = program;
+  const { clients, command = [] } = program;
   if (command.length === 0)
     violations.push(
       ruleError(PROGRAM, "add the command that starts the application or, on Kubernetes, its claims"),
@@ -92,6 +92,11 @@ export function programRules(spec: PlanDocument["spec"]): RuleViolation[] {
         "without clients: { write, read } a drill cannot detect lost writes",
       ),
     );
+  return [...violations, ...placeholderRules(program)];
+}
+
+function placeholderRules({ clients, command = [], probe }: ProgramDocument): RuleViolation[] {
+  const violations: RuleViolation[] = [];
   const commands = [
     ["command", [...PROGRAM, "command"], command],
     ["probe", [...PROGRAM, "probe", "command"], probe?.command ?? []],

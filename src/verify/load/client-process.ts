@@ -112,7 +112,10 @@ async function readProgramBack(plan: Plan, options: ReadBackProcessOptions, stop
   const { file, originNs } = destinationOf(options);
   const ids = await appendedValuesIn(options.keysOf);
   return await recordHistory({ file, originNs }, { readBack: true }, (history) =>
-    readBackByCommand({ plan, originNs, ids, history, withinMs: options.within * 1000, clock }, stop),
+    readBackByCommand(
+      { plan, service: options.service, originNs, ids, history, withinMs: options.within * 1000, clock },
+      stop,
+    ),
   );
 }
 

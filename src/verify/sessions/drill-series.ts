@@ -65,6 +65,8 @@ export interface DrillSeriesOptions extends DrillCommandOptions {
 const REDUCED_RATE = 5;
 
 function rateOf({ workload }: Plan, { rate, isRateExplicit, userData }: DrillSeriesOptions): number {
+  // The clusters leave little of a small machine for clients that are processes.
+  if (workload.program?.claims !== undefined && !isRateExplicit) return 1;
   const isCostly = workload.program !== undefined || userData !== undefined;
   return isCostly && !isRateExplicit ? REDUCED_RATE : rate;
 }

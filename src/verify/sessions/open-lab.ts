@@ -4,6 +4,7 @@ import { printProgress } from "../../platform/runtime/print.ts";
 import { provideRestic } from "../../storage/backup/repository/restic-binary.ts";
 import { definiteError, orThrow, OutlastError } from "../../core/outcome.ts";
 import type { Plan, SiteLayout } from "../../core/plan/plan.ts";
+import { claimsNeedKubernetes } from "../../core/plan/program.ts";
 import type { EngineInstallation } from "../../engines/contracts/engine.ts";
 import { engineFacts } from "../../engines/table.ts";
 import { type DiskKind, LAB_DIRECTORY } from "../lab/disks/disks.ts";
@@ -146,6 +147,8 @@ export async function openLab(
   { tools, engine, links }: LabSoftware,
   options: OpenLabOptions,
 ): Promise<{ readonly lab: Lab; readonly topology: LabTopology<Plan> }> {
+  if (plan.workload.program?.claims !== undefined && options.clusters === undefined)
+    throw claimsNeedKubernetes();
   const token = newId();
   if (plan.balancer.dnsProviders !== undefined)
     printProgress(

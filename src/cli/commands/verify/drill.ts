@@ -14,7 +14,13 @@ import { MEASUREMENT_CLIENT_KINDS } from "../../../verify/sites/external/measure
 import { interruptSignal, persistentInterruptSignal } from "../../../platform/runtime/process.ts";
 import { rejectUnknownSites } from "../../../core/plan/known-sites.ts";
 import { confirmWorkloadName, requireWorkloadName } from "../../confirm.ts";
-import { kubernetesOption, linksOption, provisionClustersIfRequested } from "../../options/lab.ts";
+import {
+  imageOption,
+  kubernetesOption,
+  linksOption,
+  manifestsOption,
+  provisionClustersIfRequested,
+} from "../../options/lab.ts";
 import { listOf, numberBetween } from "../../options/parsers.ts";
 import { DRILL_OUTPUTS, type DrillOutput } from "../../../verify/sessions/format-drills.ts";
 import { profilesOption } from "../../options/profiles.ts";
@@ -95,7 +101,7 @@ async function runInLabs(
     throw usageError("--directory applies only to a drill from a backup", "--directory", "add --from-backup");
   // A second Ctrl-C must not leave a copy of the user's data behind.
   const signal = fromBackup === undefined ? interruptSignal() : persistentInterruptSignal();
-  const clusters = (plan: Plan) => provisionClustersIfRequested(options.kubernetes, plan, signal);
+  const clusters = (plan: Plan) => provisionClustersIfRequested(options, plan, signal);
   const defaults = {
     isRateExplicit: explicitOptions.includes("rate"),
     extendsHold: !explicitOptions.includes("hold"),
@@ -221,6 +227,8 @@ export function build(): Command {
     )
     .addOption(linksOption())
     .addOption(kubernetesOption())
+    .addOption(manifestsOption())
+    .addOption(imageOption())
     .addOption(hiddenOption("--unsafe-no-fsync", "the engine acknowledges writes that are not on disk"))
     .addOption(hiddenOption("--unsafe-stale-reads", "front-ends read without a quorum"))
     .addOption(

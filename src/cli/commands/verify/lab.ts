@@ -21,7 +21,13 @@ import {
 } from "../../../verify/sessions/running-lab.ts";
 import { LAB_CERTIFICATES, openLab, provisionLab } from "../../../verify/sessions/open-lab.ts";
 import { rejectOptionsForPlan } from "../../options/drill-locations.ts";
-import { kubernetesOption, linksOption, provisionClustersIfRequested } from "../../options/lab.ts";
+import {
+  imageOption,
+  kubernetesOption,
+  linksOption,
+  manifestsOption,
+  provisionClustersIfRequested,
+} from "../../options/lab.ts";
 import { outputOption, PLAN_VARIABLE, planOption, TOKEN_VARIABLE } from "../../options/shared.ts";
 
 interface LabOption {
@@ -35,18 +41,18 @@ interface UpOptions extends LabOption {
   readonly kubernetes?: boolean;
 }
 
-async function up({ file, lab, disks, links, kubernetes }: UpOptions): Promise<void> {
+async function up({ file, lab, disks, links, ...clusterOptions }: UpOptions): Promise<void> {
   const plan = await loadLabPlan(file);
   const signal = interruptSignal();
   const name = lab ?? plan.name;
   let nextCommand = `outlast lab exec --lab ${name} ${plan.sites[0]?.name} -- outlast status`;
   if (isRecipePlan(plan)) {
-    rejectOptionsForPlan(true, kubernetes === true ? ["kubernetes"] : []);
+    rejectOptionsForPlan(true, Object.keys(clusterOptions));
     const { startRecipeLab } = await import("../../../verify/sessions/recipe-commands.ts");
     printLine(`clients connect to ${await startRecipeLab(plan, { name, disks, links }, signal)}`);
     nextCommand = `outlast lab logs --lab ${name} ${plan.sites[0]?.name} ${plan.recipe.processes[0]?.name}`;
   } else {
-    const clusters = await provisionClustersIfRequested(kubernetes, plan, signal);
+    const clusters = await provisionClustersIfRequested(clusterOptions, plan, signal);
     // Only pods can reach the overlay addresses.
     if (clusters.clusters?.managed)
       nextCommand = nextCommand.replace("outlast status", "kubectl get recoveryplans");
@@ -132,6 +138,8 @@ export function build(): Command {
     )
     .addOption(linksOption())
     .addOption(kubernetesOption())
+    .addOption(manifestsOption())
+    .addOption(imageOption())
     .action(up);
   command
     .command("status")

@@ -18,10 +18,13 @@ import {
 } from "../../../verify/sites/kubernetes/cluster.ts";
 import type { LabSecrets } from "../../../verify/sites/kubernetes/lab-with-clusters.ts";
 import { INSTALL_PATHS, installedDataDirectory } from "../../systemd/layout.ts";
+import { csiManifests, csiPlansBinding } from "../csi/manifests.ts";
+import { servesClaims } from "../csi/site-pod.ts";
 import type { KubernetesObject } from "../kubernetes-object.ts";
 import { allCrds } from "../manifests/deploy-files.ts";
 import { defaultOperatorManifests, OPERATOR_NAMESPACE } from "../manifests/operator-manifests.ts";
-import { hostNetworkRole } from "../manifests/operator-roles.ts";
+import { hostNetworkRole, operatorBinding, policyRules } from "../manifests/operator-roles.ts";
+import { featureRules } from "../manifests/rbac.ts";
 import { SITE_NAMESPACE, type SitePlacement, sitePlacement, teamSecretNames } from "../teams/placement.ts";
 
 /** The size that the claim requests. The site's disk determines the real capacity. */
@@ -49,12 +52,24 @@ const volumeOf = ({ namespace, name }: SitePlacement, node: string): object => (
   },
 });
 
-/** An application team's namespace, which admits no pod with any privilege. */
-const RESTRICTED_NAMESPACE = {
+/** An application team's namespace, at a level of Pod Security. */
+const teamNamespace = (level: "baseline" | "restricted"): object => ({
   apiVersion: "v1",
   kind: "Namespace",
-  metadata: { name: LAB_PLAN_NAMESPACE, labels: { "pod-security.kubernetes.io/enforce": "restricted" } },
-};
+  metadata: { name: LAB_PLAN_NAMESPACE, labels: { "pod-security.kubernetes.io/enforce": level } },
+});
+
+/** What the chart's value csiDriver adds. */
+function csiDriverOf({ image }: LabImage): object[] {
+  const name = "outlast-operator-csi";
+  const rules = policyRules(featureRules("csiDriver", "cluster"));
+  return [
+    { apiVersion: "rbac.authorization.k8s.io/v1", kind: "ClusterRole", metadata: { name }, rules },
+    operatorBinding(name, null, OPERATOR_NAMESPACE),
+    csiPlansBinding(LAB_PLAN_NAMESPACE, SITE_NAMESPACE),
+    ...csiManifests({ image, namespace: SITE_NAMESPACE, kubeletDirectory: "/var/lib/kubelet" }),
+  ];
+}
 
 /** Returns a Secret with the lab's files at these paths, under their base names, or nothing if there is none. */
 function secretOf(
@@ -120,14 +135,22 @@ export interface LabImage {
 }
 
 export function labClusterManifests(
-  plan: Pick<Plan, "name" | "eastWest" | "certificates">,
+  plan: Plan,
   cluster: LabCluster,
   { planText, token, files }: LabSecrets,
   image: LabImage,
+  application: readonly object[] = [],
 ): ClusterInputs {
   const resource = parse(planText) as KubernetesObject;
   const placement = sitePlacement(resource, SITE_NAMESPACE);
   const isManaged = plan.eastWest !== undefined;
+  const hasClaims = servesClaims(plan, cluster.name);
+  const runsApplication = hasClaims && application.length > 0;
+  const namespaces = [
+    placement.namespace,
+    OPERATOR_NAMESPACE,
+    ...(runsApplication ? [LAB_PLAN_NAMESPACE] : []),
+  ];
   const volume = isManaged
     ? volumeDirectoryOf(cluster, placement.namespace, placement.name)
     : INSTALL_PATHS.state;
@@ -139,23 +162,29 @@ export function labClusterManifests(
       "operator.json": list([
         ...(isManaged ? [] : hostNetworkRole(OPERATOR_NAMESPACE)),
         ...operatorOf(cluster.name, plan.certificates !== undefined, image),
+        ...(hasClaims ? csiDriverOf(image) : []),
       ]),
       // kubectl reads YAML 1.1
       "plan.json": list([
-        isManaged ? RESTRICTED_NAMESPACE : volumeOf(placement, cluster.name),
+        isManaged
+          ? teamNamespace(runsApplication ? "baseline" : "restricted")
+          : volumeOf(placement, cluster.name),
         ...secretsOf(plan.name, cluster.name, files),
         resource,
+        ...(runsApplication ? application : []),
       ]),
     },
     nodeFiles: { [tokenFile]: `${token}\n` },
-    ready: [{ namespace: LAB_PLAN_NAMESPACE, resource: `recoveryplan/${plan.name}`, condition: "Applied" }],
+    ready: ["Applied", ...(runsApplication ? ["Available", "PeerReady"] : [])].map((condition) => ({
+      namespace: LAB_PLAN_NAMESPACE,
+      resource: `recoveryplan/${plan.name}`,
+      condition,
+    })),
     // The first two have the names of the same processes in a lab without clusters.
     followedContainers: {
       agent: `^${pod}/agent$`,
       balancer: `^${pod}/names$`,
-      ...(isManaged
-        ? { pods: `^(?!${pod}/(agent|names)$)(${placement.namespace}|${OPERATOR_NAMESPACE})/` }
-        : {}),
+      ...(isManaged ? { pods: `^(?!${pod}/(agent|names)$)(${namespaces.join("|")})/` } : {}),
     },
   };
 }

@@ -1,5 +1,5 @@
 // Performs the read-back for applications that Outlast has no driver for. Each value that clients may have written is
-// read with the plan's command, through the virtual IP. Failed reads are retried within a time limit.
+// read with the plan's command, at the clients' address. Failed reads are retried until none has succeeded for a while.
 import type { Plan } from "../../../core/plan/plan.ts";
 import { fillPlaceholders, type ProgramSpec } from "../../../core/plan/program.ts";
 import { readHistory } from "../../../checkers/history/read.ts";
@@ -11,6 +11,8 @@ import type { LedgerReadBack } from "./ledger.ts";
 
 export interface ReadBackByCommandOptions {
   readonly plan: Plan;
+  /** The name of the plan's Kubernetes Service, which replaces the virtual IP. */
+  readonly service?: string | undefined;
   /** CLOCK_MONOTONIC at time 0 of the history. */
   readonly originNs: bigint;
   /** All ids that may have been written. */
@@ -35,14 +37,14 @@ export async function appendedValuesIn(histories: readonly string[]): Promise<st
 
 /** Returns the ids that are present, or the reason why that cannot be determined. */
 async function readPresentIds(
-  { plan, ids, withinMs, clock }: ReadBackByCommandOptions,
+  { plan, service, ids, withinMs, clock }: ReadBackByCommandOptions,
   { clients, port }: ProgramSpec,
   signal: AbortSignal,
 ): Promise<readonly string[] | string> {
   if (clients === undefined)
     return "the plan defines no read and write commands (spec.workload.program.clients), so data loss cannot be measured";
-  const address = plan.balancer.virtualAddress;
-  const endMs = clock.nowMs() + withinMs;
+  const address = service ?? plan.balancer.virtualAddress;
+  let endMs = clock.nowMs() + withinMs;
   const remainingIds = [...ids];
   const presentIds = new Set<string>();
   let unansweredCount = 0;
@@ -57,7 +59,8 @@ async function readPresentIds(
         if (output === null) await clock.sleep(PAUSE_MS, signal);
       }
       if (output === null) unansweredCount += 1;
-      else if (output === key) presentIds.add(key);
+      else endMs = clock.nowMs() + withinMs;
+      if (output === key) presentIds.add(key);
     }
   };
   await Promise.all(Array.from({ length: CONCURRENCY }, read));

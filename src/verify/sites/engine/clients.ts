@@ -12,6 +12,8 @@ import { firstRegionOf, type LabDrillContext } from "../lab/request.ts";
 import type { WorkloadReadBack } from "../lab/workload.ts";
 
 const READ_BACK_WITHIN_MS = 60_000;
+/** Each value is read by a process of its own. */
+const COMMAND_READ_BACK_WITHIN_MS = 900_000;
 /** The exit code of an incomplete read-back. */
 const READ_BACK_INCOMPLETE = 5;
 const DELETED_WITHIN_MS = 20_000;
@@ -67,8 +69,11 @@ export async function readBackEngine(
   drill: EngineDrill,
 ): Promise<WorkloadReadBack> {
   const region = firstRegionOf(drill);
-  // A Service leads only to the primary. Each replica is read through the tunnel.
-  const cluster = drill.clientService === undefined ? undefined : clusterOfRegion(drill.topology, region);
+  // A Service leads only to the primary. Each replica of an engine is read through the tunnel.
+  const cluster =
+    drill.clientService === undefined || drill.plan.workload.program !== undefined
+      ? undefined
+      : clusterOfRegion(drill.topology, region);
   const reader = await startEngineClient(
     {
       role: "read-back",
@@ -82,10 +87,9 @@ export async function readBackEngine(
     ],
     drill,
   );
-  const { missing } = await reader.summary<LedgerReadBack>("read-back", READ_BACK_WITHIN_MS, [
-    0,
-    READ_BACK_INCOMPLETE,
-  ]);
+  const withinMs =
+    drill.plan.workload.program === undefined ? READ_BACK_WITHIN_MS : COMMAND_READ_BACK_WITHIN_MS;
+  const { missing } = await reader.summary<LedgerReadBack>("read-back", withinMs, [0, READ_BACK_INCOMPLETE]);
   return { historyFiles: [reader.historyFile], failures: missing };
 }
 

@@ -4,6 +4,7 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { OutlastError } from "../../../core/outcome.ts";
+import { shellQuote } from "../../../core/text/shell-quote.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { requestText } from "../../../platform/protocols/http/request.ts";
 import { readText, readUserText, removeTree } from "../../../platform/runtime/files/files.ts";
@@ -165,6 +166,9 @@ export async function stageImages(cluster: LabCluster, images: readonly Containe
 
 export const importImagesScript = (directory: string): string =>
   `tar --dereference -C ${directory} -cf - . | ${ctr.join(" ")} images import -`;
+
+export const importArchiveScript = (file: string): string =>
+  `gzip -dcf ${shellQuote(file)} | ${ctr.join(" ")} images import -`;
 
 /** Queries /readyz directly, and returns null if the API server is ready. */
 export async function apiServerError(cluster: LabCluster): Promise<string | null> {

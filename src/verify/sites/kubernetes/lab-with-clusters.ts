@@ -33,6 +33,8 @@ export interface ClusterParts {
   readonly etcd: string;
   readonly sandbox: ContainerImage;
   readonly outlast: ContainerImage;
+  /** The images of a team's application, for the nodes of managed clusters. */
+  readonly imageArchives?: readonly string[];
   readonly hierarchies: CgroupLayout;
   /** Null if each site is its cluster's only node. */
   readonly managed: { readonly dns: ContainerImage; readonly podNetworks: PodNetworks } | null;
@@ -114,7 +116,14 @@ async function clusterSetup(
     managed === null
       ? singleNodeSetup(cluster, parts)
       : managedSetup(
-          { cluster, hierarchies, bin: kubernetes.bin, images: [...images, managed.dns], initialNodes },
+          {
+            cluster,
+            hierarchies,
+            bin: kubernetes.bin,
+            images: [...images, managed.dns],
+            imageArchives: parts.imageArchives ?? [],
+            initialNodes,
+          },
           managed.dns,
           options,
         );

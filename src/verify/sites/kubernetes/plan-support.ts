@@ -17,7 +17,9 @@ const unsupported = (what: string, next: string): Failure => ({
 export function checkClusterPlanSupport(plan: Plan): Failure | null {
   const { workload, backup, balancer, eastWest, regions } = plan;
   const [unsupportedKey] = [
-    ...(engineFacts(workload.engine).imagePackages === undefined ? [`engine: ${workload.engine}`] : []),
+    ...(engineFacts(workload.engine).imagePackages === undefined && workload.program?.claims === undefined
+      ? [`engine: ${workload.engine}`]
+      : []),
     ...(drillNeedsBackups(plan, {}) ? [`kind: ${plan.strategy.kind}`] : []),
     // Only user databases can have a role for backups.
     ...(backup === undefined || hasUserDatabases(plan) ? [] : ["backup' but not 'databases: yours"]),
@@ -41,11 +43,29 @@ export function checkClusterPlanSupport(plan: Plan): Failure | null {
 /** Returns null if a lab of this plan's clusters can inject the fault. */
 export function checkClusterFaultSupport(
   { eastWest, workload }: Pick<Plan, "eastWest" | "workload">,
-  { kind, needs, movesPod, domain }: Pick<LabFault, "kind" | "needs" | "movesPod" | "domain">,
+  {
+    kind,
+    needs,
+    movesPod,
+    domain,
+    takesProcess,
+  }: Pick<LabFault, "takesProcess" | "kind" | "needs" | "movesPod" | "domain">,
 ): Failure | null {
   if (needs === "backups" || domain !== undefined)
     return unsupported(`${kind} is not supported with --kubernetes`, "run the drill without --kubernetes");
-  if (hasUserDatabases({ workload }))
+  const { program } = workload;
+  if (program?.claims !== undefined && takesProcess === true)
+    return unsupported(
+      `${kind} needs a process that Outlast runs, but Kubernetes runs this application`,
+      "run lose-site instead",
+    );
+  // The site accepts connections without a pod, so a probe would miss part of the outage.
+  if (program?.claims !== undefined && program.clients === undefined)
+    return unsupported(
+      "a drill of claims needs commands that write and read",
+      "add spec.workload.program.clients, as in examples/replicated-claims/plan.yaml",
+    );
+  if (program === undefined && hasUserDatabases({ workload }))
     return {
       code: "DRILL_NEEDS_THE_LEDGER",
       definite: true,

@@ -1,39 +1,15 @@
 // Takes an unmodified StatefulSet on replicated claims through routine events and disasters, in three real clusters.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { SITE_NAMESPACE } from "../../../../src/deploy/kubernetes/teams/placement.ts";
 import type { LabChange } from "../../../../src/verify/lab/changes.ts";
-import { DATA_SITES, STEP_MS, startClaimClusters } from "../replicated-claims.ts";
+import { DATA_SITES, otherThan } from "../claims/application.ts";
+import { type ClaimClusters, STEP_MS, startClaimClusters } from "../claims/clusters.ts";
+import { startWriters, type Write } from "../claims/writers.ts";
 
-const WRITE_EVERY_MS = 500;
 const RPO_MS = { synchronous: 0, asynchronous: 60_000 };
-const otherThan = (site: string) => DATA_SITES.find((each) => each !== site) ?? "";
 
-type Clusters = Awaited<ReturnType<typeof startClaimClusters>>;
-
-/** Each cluster's client writes directly to its own pod, past the gateways and the site's fence. */
-function startWriters({ query }: Clusters) {
-  const acknowledged: { id: number; site: string; atMs: number }[] = [];
-  let lastId = 0;
-  let isStopped = false;
-  const loops = DATA_SITES.map(async (site) => {
-    for (; !isStopped; await sleep(WRITE_EVERY_MS)) {
-      const id = ++lastId;
-      if ((await query(site, "db", `INSERT INTO orders VALUES (${id})`)) !== null)
-        acknowledged.push({ id, site, atMs: performance.now() });
-    }
-  });
-  return {
-    acknowledged,
-    async [Symbol.asyncDispose]() {
-      isStopped = true;
-      await Promise.all(loops);
-    },
-  };
-}
-
-async function survive(clusters: Clusters, rpoMs: number) {
+async function survive(clusters: ClaimClusters, rpoMs: number) {
   const { kubectl, retry, query, run, lab, log } = clusters;
   const fault = (id: string, change: LabChange) =>
     lab.call("apply", { id, fault: id, target: id, changes: [change], deadlineMs: 2 * STEP_MS });
@@ -60,43 +36,12 @@ async function survive(clusters: Clusters, rpoMs: number) {
   );
 
   await using writers = startWriters(clusters);
-  const { acknowledged } = writers;
-  const excused = new Set<number>();
-  const nextWrite = (sites: string[], afterMs = performance.now()) =>
-    retry(
-      `a write in ${sites.join(" or ")}`,
-      async () => acknowledged.find(({ site, atMs }) => sites.includes(site) && atMs > afterMs) ?? false,
-    );
-  /** Reads through the plan's Service. Only writes within `allowedMs` of the last one before `resumed` may be missing. */
-  async function assertKept(
-    what: string,
-    resumed: (typeof acknowledged)[number],
-    allowedMs: number,
-    reader = resumed.site,
-  ) {
-    const expected = acknowledged.filter(({ id }) => !excused.has(id));
-    const rows = (
-      await retry(
-        `a read in ${reader}`,
-        async () => (await query(reader, "shop-rw", "SELECT id FROM orders")) ?? false,
-      )
-    ).split("\n");
-    const lastBeforeMs = acknowledged[acknowledged.indexOf(resumed) - 1]?.atMs ?? 0;
-    const lost = expected.filter(({ id }) => !rows.includes(String(id)));
-    log(
-      `${what}: write gap ${Math.round(resumed.atMs - lastBeforeMs)} ms, ${lost.length} of ${expected.length} writes lost`,
-    );
-    assert.deepEqual(
-      lost.filter(({ atMs }) => atMs <= lastBeforeMs - allowedMs || atMs > lastBeforeMs),
-      [],
-      what,
-    );
-    assert.deepEqual(
-      acknowledged.filter(({ site, atMs }) => site !== resumed.site && atMs > resumed.atMs),
-      [],
-      "the old primary acknowledged writes",
-    );
-    for (const { id } of lost) excused.add(id);
+  const { nextWrite } = writers;
+  async function assertKept(what: string, resumed: Write, allowedMs: number, reader?: string) {
+    const outage = await writers.assess(resumed, reader);
+    log(`${what}: ${JSON.stringify(outage)}`);
+    assert.ok(outage.lost === 0 || outage.lostMs < allowedMs, what);
+    assert.partialDeepStrictEqual(outage, { lostAfterwards: 0, byOldPrimary: 0 });
   }
 
   const containerId = () =>

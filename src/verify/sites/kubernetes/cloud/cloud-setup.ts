@@ -14,6 +14,7 @@ export interface CloudSetup {
   readonly bin: string;
   /** Every node imports these before it joins. */
   readonly images: readonly ContainerImage[];
+  readonly imageArchives?: readonly string[];
   /** The number of nodes of a new cluster. */
   readonly initialNodes: number;
 }

@@ -10,7 +10,12 @@ import type { Log } from "../../../../platform/runtime/log.ts";
 import { type ManagedProcess, runCommandOk, startProcess } from "../../../../platform/runtime/process.ts";
 import { inNetworkNamespace } from "../../../lab/apply-network.ts";
 import { LAB_OUTPUT_DIRECTORY } from "../../../lab/disks/disks.ts";
-import { imageDirectoryOf, importImagesScript, stageImages } from "../bootstrap-cluster.ts";
+import {
+  imageDirectoryOf,
+  importArchiveScript,
+  importImagesScript,
+  stageImages,
+} from "../bootstrap-cluster.ts";
 import { type LabCluster, type LabNode, managedNodesOf, nodeDisksOf } from "../cluster.ts";
 import { nodeComponentsOf } from "../components.ts";
 import { prepareMachine } from "../node-machine.ts";
@@ -40,7 +45,10 @@ const logOf = ({ name: site }: LabCluster, { name }: LabNode, process: string): 
   `${LAB_OUTPUT_DIRECTORY}/${site}-${process}${name.slice(site.length)}.log`;
 
 /** Returns the script of a node's first process. The kubelet starts only once the images are there. Pure. */
-function nodeInitScript({ cluster, hierarchies, bin }: CloudSetup, node: LabNode): string {
+function nodeInitScript(
+  { cluster, hierarchies, bin, imageArchives = [] }: CloudSetup,
+  node: LabNode,
+): string {
   const data = join(nodeDisksOf(cluster), node.name);
   const [containerd = "", ...others] = nodeComponentsOf(cluster, node, bin).map(
     ({ name, argv }) =>
@@ -59,6 +67,7 @@ function nodeInitScript({ cluster, hierarchies, bin }: CloudSetup, node: LabNode
     containerd,
     "timeout 120 sh -c 'until ctr version >/dev/null 2>&1; do sleep 0.5; done'",
     `[ -e ${data}/imported ] || ${importImagesScript(imageDirectoryOf(cluster))}`,
+    ...imageArchives.map((file) => `[ -e ${data}/imported ] || ${importArchiveScript(file)}`),
     `: > ${data}/imported`,
     ...others,
     "wait",

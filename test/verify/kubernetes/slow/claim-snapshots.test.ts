@@ -1,0 +1,151 @@
+// Uses replicated claims as a team does between disasters, in three real clusters with the Kubernetes snapshot controller.
+import assert from "node:assert/strict";
+import { dirname, join } from "node:path";
+import { test } from "node:test";
+import { startProcess } from "../../../../src/platform/runtime/process.ts";
+import { commandOnLabHost } from "../../../../src/verify/sessions/running-lab.ts";
+import { adminKubeconfigOf } from "../../../../src/verify/sites/kubernetes/cluster.ts";
+import { provideSnapshotController } from "../../../deploy/kubernetes/csi/tools.ts";
+import { DATA_SITES } from "../claims/application.ts";
+import { STEP_MS, startClaimClusters } from "../claims/clusters.ts";
+
+const driver = "volumes.outlast.dev";
+const apiGroup = "snapshot.storage.k8s.io";
+const object = (kind: string, name: string, fields: object) => ({
+  apiVersion: kind.startsWith("Volume") ? `${apiGroup}/v1` : "v1",
+  kind,
+  metadata: { name },
+  ...fields,
+});
+const snapshot = (source: object) =>
+  object("VolumeSnapshot", "noon", { spec: { volumeSnapshotClassName: "replicated", source } });
+
+const reader = (image: string) => [
+  object("PersistentVolumeClaim", "restored", {
+    spec: {
+      storageClassName: "outlast-replicated",
+      accessModes: ["ReadWriteOnce"],
+      resources: { requests: { storage: "200Mi" } },
+      dataSource: { apiGroup, kind: "VolumeSnapshot", name: "noon" },
+    },
+  }),
+  object("Pod", "reader", {
+    spec: {
+      restartPolicy: "Never",
+      securityContext: { runAsNonRoot: true, runAsUser: 7400, seccompProfile: { type: "RuntimeDefault" } },
+      volumes: [{ name: "data", persistentVolumeClaim: { claimName: "restored" } }],
+      containers: [
+        {
+          name: "reader",
+          image,
+          command: ["sh", "-ec", "cat /data/note; echo changed >/data/note"],
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } },
+          volumeMounts: [{ name: "data", mountPath: "/data" }],
+        },
+      ],
+    },
+  }),
+];
+
+test("asynchronous claims between disasters", {
+  timeout: 10 * STEP_MS,
+  skip: process.getuid?.() !== 0 && "needs root",
+}, async (t) => {
+  const controller = await provideSnapshotController();
+  await using clusters = await startClaimClusters("asynchronous", t.signal);
+  const { kubectl, apply, retry, run } = clusters;
+  const inPod = (site: string, script: string) =>
+    kubectl(site, "exec", "db-0", "-c=postgres", "--", "sh", "-c", script);
+  const untilShown = (site: string, args: string, pattern: RegExp) =>
+    retry(String(pattern), async () => {
+      assert.match((await run(site, ["kubectl", ...args.split(" ")])).stdout, pattern);
+      return true;
+    });
+  async function readSnapshot(site: string) {
+    await apply(site, reader(clusters.image));
+    await untilShown(site, "get pod/reader", /Completed/);
+    const text = await kubectl(site, "logs", "reader");
+    await kubectl(site, "delete", "pod/reader", "pvc/restored");
+    return text;
+  }
+  for (const site of DATA_SITES) {
+    await kubectl(site, "apply", "--server-side", `-k=${join(dirname(controller), "crd")}`);
+    await kubectl(site, "wait", "--for=condition=Established", "crd", "--all");
+    await apply(site, [object("VolumeSnapshotClass", "replicated", { driver, deletionPolicy: "Delete" })]);
+    // It ends with the lab.
+    await startProcess(
+      await commandOnLabHost(clusters.lab, site, [controller, `--kubeconfig=${adminKubeconfigOf(site)}`]),
+      { stdio: ["ignore", "ignore", "ignore"] },
+    );
+  }
+  await clusters.deploy("paris");
+
+  await t.test("a standby whose pod could not start is not ready", async () => {
+    await clusters.deploy("frankfurt");
+    for (const [field, value, cause] of [
+      ["envFrom", [{ secretRef: { name: "absent" } }], /start check.*"absent" not found/],
+      ["imagePullPolicy", "Never", null],
+      ["image", "absent:1", /start check.*ErrImageNeverPull/],
+      ["resources", { requests: { memory: "1Ti" } }, /start check.*Insufficient memory/],
+    ] as const) {
+      const patch = [{ op: "add", path: `/spec/template/spec/containers/0/${field}`, value }];
+      await kubectl("frankfurt", "patch", "statefulset/db", "--type=json", `-p=${JSON.stringify(patch)}`);
+      if (cause !== null) await untilShown("paris", "outlast status shop", cause);
+    }
+    await kubectl("frankfurt", "delete", "statefulset/db");
+    await clusters.deploy("frankfurt");
+    await clusters.untilReady();
+  });
+
+  await t.test("a claim from a snapshot has the earlier data, also in the other cluster", async () => {
+    await inPod("paris", "echo before >/data/note");
+    await apply("paris", [snapshot({ persistentVolumeClaimName: "data-db-0" })]);
+    await untilShown("paris", "get volumesnapshot/noon", /noon +true/);
+    await inPod("paris", "echo after >/data/note");
+    assert.equal(await readSnapshot("paris"), "before");
+
+    await clusters.untilReady();
+    await kubectl("frankfurt", "outlast", "switchover", "shop");
+    const snapshotHandle = await kubectl(
+      "paris",
+      "get",
+      "volumesnapshotcontents",
+      "-o=jsonpath={..snapshotHandle}",
+    );
+    const volumeSnapshotRef = { namespace: "default", name: "noon" };
+    await apply("frankfurt", [
+      object("VolumeSnapshotContent", "noon", {
+        spec: { driver, deletionPolicy: "Delete", source: { snapshotHandle }, volumeSnapshotRef },
+      }),
+      snapshot({ volumeSnapshotContentName: "noon" }),
+    ]);
+    assert.equal(await readSnapshot("frankfurt"), "before");
+    await kubectl("frankfurt", "delete", "volumesnapshot/noon");
+    assert.equal(await inPod("frankfurt", "cat /data/note"), "after");
+    await untilShown(
+      "frankfurt",
+      "exec -n=outlast-sites daemonset/outlast-csi -- ls -R /run/outlast-volumes",
+      /:\ndata-db-0\nwal-db-0\n\n/,
+    );
+    assert.match(
+      JSON.stringify(await clusters.outlast("frankfurt", "history")),
+      /"kind":"switchover"[^{]*"outcome":"done"/,
+    );
+  });
+
+  await t.test("a deleted claim keeps its data, and a snapshot that is gone is not ready", async () => {
+    await kubectl("paris", "delete", "statefulset/db", "pvc/data-db-0");
+    await clusters.deploy("paris");
+    await untilShown("paris", "get pvc/data-db-0", /Bound/);
+    await retry("the plan is healthy", () => kubectl("paris", "outlast", "status", "shop"));
+    await clusters.untilReady();
+    await kubectl("paris", "outlast", "switchover", "shop");
+    assert.equal(await inPod("paris", "cat /data/note"), "after");
+    await untilShown("paris", "get volumesnapshot/noon", /noon +false/);
+  });
+
+  await t.test("a full volume is an event of its claims", async () => {
+    await inPod("paris", "! cat /dev/zero >/data/large");
+    await untilShown("paris", "describe pvc/data-db-0", /VolumeUnusable/);
+  });
+});
