@@ -156,8 +156,8 @@ test("a waiting pod of an earlier template is reported, and replaced if its Stat
     [{ isRolling: false }, [1, 0]],
     [{ partition: 1 }, [0, 0]],
     [{ revision: "old" }, [0, 0]],
-  ]) {
-    const statefulSets = [{ name: "db", revision: "new", partition: 0, isRolling: true, ...set }];
+  ] as const) {
+    const statefulSets = [{ name: "db", revision: "new", partition: 0, isRolling: true, ...(set as object) }];
     const { problems, podsToDelete } = decide({ ...STANDBY, pods, statefulSets });
     assert.deepEqual([problems.length, podsToDelete.length], expected);
   }

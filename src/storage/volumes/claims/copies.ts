@@ -84,14 +84,26 @@ export async function openClaimCopies(
     else await copy(join(pathOf(change.source), "data"), partial);
     await syncFileSystem(live, stop.signal);
     await rename(partial, pathOf(name));
-    await syncFileSystem(live, stop.signal).finally(() => add(name));
+    try {
+      await syncFileSystem(live, stop.signal);
+    } finally {
+      await add(name);
+    }
   }
 
   // An interrupted copy holds on to space. If this fails, the next change reports it.
   void Promise.allSettled([oneAtATime(removeLeftovers)]);
   return {
     list: () => Object.fromEntries(copies),
-    change: (change) => oneAtATime(() => apply(change).finally(removeLeftovers)).then(() => null),
+    change: (change) =>
+      oneAtATime(async () => {
+        try {
+          await apply(change);
+          return null;
+        } finally {
+          await removeLeftovers();
+        }
+      }),
     async [Symbol.asyncDispose]() {
       stop.abort();
       await oneAtATime(async () => undefined);

@@ -34,7 +34,7 @@ test("Redis in its own image survives the loss of its cluster", {
   );
   assert.equal(code, 0, stderr);
   t.diagnostic(stderr);
-  const { acknowledgedWrites, lostAcknowledgedWrites, events } = JSON.parse(stdout).status;
+  const { acknowledgedWrites, lostAcknowledgedWrites, events } = JSON.parse(stdout).items[0].status;
   assert.ok(acknowledgedWrites > 100);
   assert.equal(lostAcknowledgedWrites, 0);
   assert.partialDeepStrictEqual(events, [{ event: "epoch-changed", phase: "opened", primary: "frankfurt" }]);
