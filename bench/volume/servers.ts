@@ -6,6 +6,7 @@ import { outlastCommand, runCommand } from "../../src/platform/runtime/process.t
 import { newId } from "../../src/platform/runtime/random.ts";
 import type { LabChange } from "../../src/verify/lab/changes.ts";
 import type { LabSupervisorClient } from "../../src/verify/lab/supervisor-client.ts";
+import { LAB_PLAN_FILE } from "../../src/verify/lab/supervisor/supervisor.ts";
 import { newLabName } from "../../src/verify/sessions/lab-drill.ts";
 import { openLab, provisionLab } from "../../src/verify/sessions/open-lab.ts";
 import { commandOnLabHost } from "../../src/verify/sessions/running-lab.ts";
@@ -30,18 +31,21 @@ export async function startVolumeServers(mode: string, signal: AbortSignal) {
     asUnprivilegedUser(["sh", "-ec", startPostgresql(programs, "{data}", "{address}")]),
   );
   const options = { name: newLabName(plan), seed: 1, detached: false, signal, agentArguments: [] };
-  const { lab } = await openLab(plan, await provisionLab(plan, signal), options);
+  const { lab, topology } = await openLab(plan, await provisionLab(plan, signal), options);
   const run = async (host: string, argv: readonly string[]) =>
     await runCommand(await commandOnLabHost(lab, host, argv));
   async function query(...statements: string[]): Promise<string | null> {
     const { code, stdout } = await run(
       "clients/paris",
-      psqlCommand(join(programs, "psql"), plan.balancer.virtualAddress, statements),
+      psqlCommand(join(programs, "psql"), topology.plan.balancer.virtualAddress, statements),
     );
     return code === 0 ? stdout.trim() : null;
   }
   async function healthyPrimary(): Promise<string> {
-    const { code, stdout, stderr } = await run("london", outlastCommand("status", "-o", "json"));
+    const { code, stdout, stderr } = await run(
+      "london",
+      outlastCommand("status", "-f", LAB_PLAN_FILE, "-o", "json"),
+    );
     if (code !== 0) throw new Error(stdout + stderr);
     return JSON.parse(stdout).status.primary;
   }

@@ -2,6 +2,7 @@
 // its site. Pure.
 import { isHealthy } from "../../core/problem.ts";
 import { workloadProblems } from "../../failover/status/problems.ts";
+import { describeReplication } from "../../failover/status/status-lines.ts";
 import type { WorkloadStatus } from "../../failover/status/workload-status.ts";
 import { type ConditionState, firstUnmet, type KubernetesObject } from "./kubernetes-object.ts";
 import { hasNoTests, withUnstoredFailovers } from "./site/checks/proof-check.ts";
@@ -148,6 +149,22 @@ export function commonStatus(
   };
 }
 
+/** Every change of the status is a write to the API server, so the figures are renewed only this often. */
+const LAG_REFRESH_MS = 30_000;
+
+function withVolumeLag(
+  message: string,
+  workload: WorkloadStatus,
+  { previousConditions, now }: StatusContext,
+): string {
+  if (workload.lagUnit !== "volume-positions") return message;
+  const previous = previousConditions.find(({ type }) => type === "Protected")?.message ?? "";
+  const [, earlierMessage, at = ""] = /^(.*)\. At (\S+Z): /.exec(previous) ?? [];
+  return earlierMessage === message && Math.abs(Date.parse(now) - Date.parse(at)) < LAG_REFRESH_MS
+    ? previous
+    : `${message}. At ${now.slice(0, 19)}Z: ${describeReplication(workload)}`;
+}
+
 export function buildPlanResourceStatus(options: PlanResourceStatusOptions): PlanResourceStatus {
   const { workload } = options;
   const localConditions = { ...options.localConditions };
@@ -157,7 +174,11 @@ export function buildPlanResourceStatus(options: PlanResourceStatusOptions): Pla
   byType["Ready"] = readyCondition({ ...options, localConditions });
   if ("conditions" in workload) {
     for (const { type, status, reason, message } of workload.conditions)
-      byType[type] = { status, reason, message };
+      byType[type] = {
+        status,
+        reason,
+        message: type === "Protected" ? withVolumeLag(message, workload, options) : message,
+      };
   } else for (const type of MIRRORED) byType[type] = workload;
   const common = commonStatus(byType, options);
   if (!("conditions" in workload)) return common;

@@ -84,6 +84,15 @@ export async function verifyClientPath(
         `warning: the agent of ${primary} does not respond from here, so its client port was not checked; run 'outlast status' on one of the sites`,
       );
     isExpectedToAnswer = true;
+    const reported = reportedEpochOf(status)?.primary ?? primary;
+    if (hasClaims === true && reported !== primary)
+      throw agentClientError(
+        "ANOTHER_SERVES",
+        `${reported} became the primary before the application served at ${primary}`,
+        `site ${primary}`,
+        "check the events of the application's pod there",
+        1,
+      );
     if (
       status !== undefined &&
       hasAdmittedProbe(status) &&

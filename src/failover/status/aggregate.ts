@@ -62,11 +62,10 @@ export function buildWorkloadStatus(
   );
   const requiredTolerances = objectiveTolerances(plan, tolerances);
   const isServing = phase === "serving";
+  const doubt = applicationDoubt(plan, responses, currentEpoch?.record.primary ?? null);
   const available =
-    (isServing
-      ? (applicationDoubt(plan, responses, currentEpoch?.record.primary ?? null) ??
-        clientPathDoubt(responses))
-      : null) ?? availableCondition(plan, responses, assessment);
+    (isServing ? (doubt ?? clientPathDoubt(responses)) : null) ??
+    availableCondition(plan, responses, assessment);
   const conditions: StatusCondition[] = [
     { type: "Available", ...available, lastTransitionTime: null },
     {
@@ -111,7 +110,11 @@ export function buildWorkloadStatus(
       ...siteDifferenceAdvice(responses),
       ...inDoubtTransactionAdvice(responses),
     ],
-    lastProof: failedDrill ?? lastProof(workflows?.last ?? null, currentEpoch) ?? lastDrill?.summary ?? null,
+    lastProof:
+      failedDrill ??
+      (doubt === null ? lastProof(workflows?.last ?? null, currentEpoch) : null) ??
+      lastDrill?.summary ??
+      null,
     failedDrill,
   });
 }

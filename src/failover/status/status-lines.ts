@@ -153,6 +153,9 @@ function describeLag(
   return `latest replicated snapshot: on ${standby}, ${formatAge(ms)} old; ${late}${schedule}`;
 }
 
+export const describeReplication = ({ rpo, lag, lagUnit }: WorkloadStatus): string =>
+  [rpoLine(rpo).trim(), ...(lag === null ? [] : [describeLag(lag, lagUnit)])].join("; ");
+
 /** `problems` may include those of the backups, which the first line must not call healthy. */
 export function statusLines(
   status: WorkloadStatus,

@@ -112,6 +112,20 @@ function usageProblem(site: SiteView, claim: ClaimSummary): ClaimProblem | null 
       remedy: `restore the earlier names in ${CLAIMS_KEY}`,
     };
   const users = pods.filter((pod) => pod.claims.includes(name) && !pod.isDeleted);
+  const isRestored = (used: string) =>
+    site.claims.some(
+      (each) =>
+        each.name === used && each.storageClassName === REPLICATED_CLASS && each.dataSourceRef != null,
+    );
+  const restoring = users.find((pod) => pod.claims.some(isRestored));
+  if (restoring !== undefined)
+    return {
+      cause: `pod ${restoring.name} uses claim ${name} together with a snapshot's data`,
+      remedy:
+        exported === null
+          ? "delete its Job, which could overwrite newer data after a failover"
+          : "start the application once the restore has finished",
+    };
   const [first, second] = users;
   if (first === undefined)
     return {

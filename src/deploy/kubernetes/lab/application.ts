@@ -56,7 +56,7 @@ async function readManifests(file: string): Promise<object[]> {
 }
 
 async function readImageNames(archive: string): Promise<string[]> {
-  const members = ["--no-anchored", "--occurrence", "manifest.json"];
+  const members = ["--no-anchored", "manifest.json"];
   const { code, stdout, stderr } = await runCommand(["tar", "-xOf", archive, ...members], {
     timeoutMs: READ_ARCHIVE_MS,
   });
@@ -106,7 +106,7 @@ export async function loadLabApplication(
   const objects = await readEach(manifests, readManifests, "name a YAML or JSON file of Kubernetes objects");
   if (workload.program?.claims !== undefined && objects.length === 0)
     throw usageError(
-      "the plan has claims, so the lab needs the application that uses them",
+      "the plan has claims, so the lab needs the application that uses them, but it was given no objects",
       "--manifests",
       "add --manifests with the application's objects, and --image with an archive of its images",
     );

@@ -168,7 +168,7 @@ export function attachVolumeMember(
       case "rewind":
         await configureStopped({ isSealed: false, needsResync: true });
         return done({
-          what: `resynchronising from ${action.source.name}; writes that were never replicated from this site are preserved in ${layout.replicaDirectory}`,
+          what: `resynchronising from ${action.source.name}; any writes that were never replicated from this site are preserved in ${layout.replicaDirectory}`,
           timeline: 0,
           position: 0,
           divergentTransactionCount: null,

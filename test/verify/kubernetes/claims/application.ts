@@ -64,6 +64,7 @@ export const startPostgresql = (
 if [ ! -e ${root}/data/pg ]; then
   initdb -D ${root}/data/pg -X ${root}/wal/pg -U shop --no-sync --wal-segsize=1
   echo 'host all all all trust' >>${root}/data/pg/pg_hba.conf
+  ln -sfn ../../wal/pg ${root}/data/pg/pg_wal
   sync -f ${root}/data
 fi
 rm -f ${root}/data/pg/postmaster.pid

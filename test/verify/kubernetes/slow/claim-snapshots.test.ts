@@ -144,6 +144,32 @@ test("asynchronous claims between disasters", {
     await untilShown("paris", "get volumesnapshot/noon", /noon +false/);
   });
 
+  await t.test(
+    "a switchover fails if the application does not start, and does not hold up the way back",
+    async () => {
+      await kubectl("frankfurt", "set", "env", "statefulset/db", "-c=postgres", "PGPORT=none");
+      await untilShown("frankfurt", "get pod/db-0 -o=yaml", /PGPORT/);
+      await retry(
+        "the standby is checked",
+        async () => (await clusters.outlast("paris", "status")).status.asPromised === true,
+      );
+      await clusters.untilReady();
+      await untilShown(
+        "paris",
+        "outlast status shop",
+        /Protected .*RPO right now: .*latest replicated snapshot/,
+      );
+      const forth = run("paris", ["kubectl", "outlast", "switchover", "shop"]);
+      await untilShown("frankfurt", "get pod/db-0", /CrashLoopBackOff/);
+      await kubectl("paris", "outlast", "switchover", "shop", "--to=paris");
+      assert.equal((await forth).code, 1);
+      assert.partialDeepStrictEqual((await clusters.outlast("paris", "history")).status.items.slice(-2), [
+        { failed: true },
+        { outcome: "done" },
+      ]);
+    },
+  );
+
   await t.test("a full volume is an event of its claims", async () => {
     await inPod("paris", "! cat /dev/zero >/data/large");
     await untilShown("paris", "describe pvc/data-db-0", /VolumeUnusable/);

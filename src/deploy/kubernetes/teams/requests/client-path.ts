@@ -2,12 +2,19 @@
 import { gatewayPodMemberName } from "../../../../core/plan/east-west.ts";
 import type { WorkloadStatus } from "../../../../failover/status/workload-status.ts";
 import { type ConditionState, type KubernetesObject, OPERATOR_LABELS } from "../../kubernetes-object.ts";
+import { storedConditions } from "../../plan-status.ts";
 import { gatewayCount } from "../../site/gateways.ts";
 import { runningPlan } from "../../site/observed-pod.ts";
-import { progress, type RequestProgress, type RequestStatus } from "./request-status.ts";
+import { progress, type RequestProgress, type RequestStatus, requestStatusOf } from "./request-status.ts";
 import type { RequestTask } from "./request-task.ts";
 
 const CLIENT_PATH_DEADLINE_MS = 300_000;
+const USUAL_SWITCHOVER_MS = 60_000;
+
+/** Whether a switchover is held up by an application that does not start. A switchover back must not wait for it. Pure. */
+export const awaitsApplication = (request: KubernetesObject, plan: KubernetesObject, now: string): boolean =>
+  Date.parse(now) - Date.parse(requestStatusOf(request)?.startTime ?? now) > USUAL_SWITCHOVER_MS &&
+  storedConditions(plan).some(({ reason }) => reason === "ApplicationNotServing");
 
 export const siteOfPod = (pod: KubernetesObject | null): string =>
   pod?.metadata.labels?.[OPERATOR_LABELS.site] ?? "";

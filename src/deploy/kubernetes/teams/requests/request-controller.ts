@@ -10,6 +10,7 @@ import type { KubernetesObject } from "../../kubernetes-object.ts";
 import { passScheduler } from "../../../../platform/runtime/alarm.ts";
 import { isBalancerOnlyResource } from "../../balancer-only/detect.ts";
 import { sitePlacement } from "../placement.ts";
+import { awaitsApplication } from "./client-path.ts";
 import { stepFailover } from "./failover.ts";
 import { stepBackup, stepSwitchover } from "./pod-command.ts";
 import { REQUEST_KIND_NAMES, REQUEST_KINDS, type RequestKind, type RequestSpec } from "./request-kinds.ts";
@@ -116,14 +117,19 @@ export function startRequestController(options: RequestControllerOptions): Async
       return progress("Unknown", "Interrupted", `no result was reported: ${status?.message}`);
     const spec = REQUEST_KINDS[kind].spec.safeParse(request["spec"]);
     if (!spec.success) return progress("Failed", "Refused", `the request is invalid: ${spec.error.message}`);
-    if (runningStatus === null && predecessor !== null)
+    const key = `${request.metadata.namespace}/${spec.data.plan}`;
+    const plan = plans.objects.get(key);
+    const mayOvertake =
+      kind === "SwitchoverRequest" &&
+      predecessor !== null &&
+      plan !== undefined &&
+      awaitsApplication(predecessor, plan, clock.wall());
+    if (runningStatus === null && predecessor !== null && !mayOvertake)
       return progress(
         "Pending",
         "Queued",
         `waiting for ${kind} ${predecessor.metadata.name} to finish: ${requestStatusOf(predecessor)?.message ?? "it has not started"}`,
       );
-    const key = `${request.metadata.namespace}/${spec.data.plan}`;
-    const plan = plans.objects.get(key);
     if (plan === undefined) {
       const unsyncedReason = plans.unsyncedReason();
       if (unsyncedReason !== null) return blocked({ runningStatus }, unsyncedReason);
