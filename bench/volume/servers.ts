@@ -52,6 +52,7 @@ export async function startVolumeServers(mode: string, signal: AbortSignal) {
   const untilHealthy = () => eventually("the servers are healthy", WITHIN_MS, healthyPrimary, 1_000);
   return {
     query,
+    untilHealthy,
     /** Returns the time until the application was started at the other site. */
     async losePrimary(): Promise<number> {
       const { atMs, heal } = await injectFault(

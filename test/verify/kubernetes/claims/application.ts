@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { parsePlan } from "../../../../src/plan/parse.ts";
 
 export const DATA_SITES = ["paris", "frankfurt"];
+export const CREATE_TABLE = "CREATE TABLE IF NOT EXISTS orders (id int)";
 const CLAIMS = ["data", "wal"];
 
 /** With the slower timings of ../slower-timings.ts. With `command`, the plan is for servers. */

@@ -13,7 +13,7 @@ import { commandOnLabHost } from "../../../../src/verify/sessions/running-lab.ts
 import { helmOk, provisionHelm, RELEASE } from "../../../deploy/kubernetes/helm.ts";
 import { eventually } from "../../../support/until.ts";
 import { clusterAccess, KEPT_LOGS } from "../cluster-access.ts";
-import { application, DATA_SITES, planOf, psqlCommand } from "./application.ts";
+import { application, CREATE_TABLE, DATA_SITES, planOf, psqlCommand } from "./application.ts";
 
 export const STEP_MS = 300_000;
 
@@ -114,4 +114,17 @@ export async function startClaimClusters(mode: string, signal: AbortSignal) {
       if (KEPT_LOGS !== undefined) await access.describe(join(KEPT_LOGS, `claims-${mode}`));
     },
   };
+}
+
+/** Calls `work` once the application is ready in both clusters, and has its table. */
+export async function withApplication<T>(
+  mode: string,
+  signal: AbortSignal,
+  work: (clusters: ClaimClusters) => Promise<T>,
+) {
+  await using clusters = await startClaimClusters(mode, signal);
+  for (const site of DATA_SITES) await clusters.deploy(site);
+  await clusters.untilReady();
+  await clusters.retry("the table", async () => (await clusters.query("paris", "db", CREATE_TABLE)) !== null);
+  return await work(clusters);
 }
