@@ -138,7 +138,7 @@ export function snapshotsOnDisk(disk: BtrfsDisk): VolumeSnapshots {
       await reserve.create();
     },
     delete: deleteNamed,
-    isDiskNearlyFull: reserve.isDiskNearlyFull,
+    isDiskNearlyFull: () => isDiskNearlyFull(topMount),
     async preserveDivergent(name, epoch) {
       const path = await unusedPath(`${DIVERGED_PREFIX}${epoch}`);
       await rename(pathOf(name), path);
@@ -160,10 +160,14 @@ export function snapshotsOnDisk(disk: BtrfsDisk): VolumeSnapshots {
 const RESERVE_BYTES = 8 * 2 ** 20;
 
 /** Below this fraction of free space, snapshots that only spare a site a full resync are deleted. */
-export const LOW_SPACE_RATIO = 0.15;
+const LOW_SPACE_RATIO = 0.15;
+
+export async function isDiskNearlyFull(directory: string): Promise<boolean> {
+  const { freeBytes, totalBytes } = await diskSpace(directory);
+  return freeBytes < totalBytes * LOW_SPACE_RATIO;
+}
 
 interface ReservedSpace {
-  isDiskNearlyFull(): Promise<boolean>;
   /** Creates the reserve. Returns false if the disk is too full. */
   create(): Promise<boolean>;
   /** Runs `action`. If the disk is full, releases the reserve and retries once. */
@@ -176,10 +180,6 @@ const isFull = (cause: unknown): boolean =>
 function reservedSpaceOn({ topMount, btrfs }: Pick<BtrfsDisk, "topMount" | "btrfs">): ReservedSpace {
   const reserveFile = join(topMount, "room");
   return {
-    async isDiskNearlyFull() {
-      const { freeBytes, totalBytes } = await diskSpace(topMount);
-      return freeBytes < totalBytes * LOW_SPACE_RATIO;
-    },
     async create() {
       if ((await fileSize(reserveFile)) === RESERVE_BYTES) return true;
       try {

@@ -8,13 +8,12 @@
 import { rename, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import type { Clock } from "../../../platform/runtime/clock.ts";
-import { diskSpace } from "../../../platform/runtime/files/disk-space.ts";
 import { fileSize, listDirectory, makeDirectory, readText } from "../../../platform/runtime/files/files.ts";
 import { syncFileSystem } from "../../../platform/runtime/files/syncfs.ts";
 import { runCommandOk } from "../../../platform/runtime/process.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
 import { CAPTURE_SUBVOLUME, LIVE_SUBVOLUME } from "../asynchronous/disk.ts";
-import { LOW_SPACE_RATIO } from "../asynchronous/snapshots.ts";
+import { isDiskNearlyFull } from "../asynchronous/snapshots.ts";
 
 /** No claim's name has an underscore. */
 export const SNAPSHOT_PREFIX = "_snapshot_";
@@ -77,9 +76,7 @@ export async function openClaimCopies(
       copies.delete(name);
       return;
     }
-    const { freeBytes, totalBytes } = await diskSpace(live);
-    if (freeBytes < totalBytes * LOW_SPACE_RATIO)
-      throw new Error("the volume is nearly full: delete files or snapshots");
+    if (await isDiskNearlyFull(live)) throw new Error("the volume is nearly full: delete files or snapshots");
     if (change.kind === "snapshot") await takeSnapshot(change.source);
     else await copy(join(pathOf(change.source), "data"), partial);
     await syncFileSystem(live, stop.signal);
