@@ -11,7 +11,8 @@ import type { NetworkPolicy } from "./policy-matching.ts";
 
 const NAMED_MAX = 5;
 const DIGEST_LENGTH = 16;
-/** Part of the digest, so that a review of fewer rules does not count. */
+/** Part of the digest. Increasing it voids every review, so do that only if reviews must cover more rules. */
+const REVIEW_VERSION = 1;
 const UNLISTED_RULES =
   "any rules of the network plugin that are outside the Kubernetes API or of an unknown kind";
 
@@ -92,7 +93,7 @@ export async function pluginPolicyProblem(
     return unknownCondition("PolicyNotTested", `cannot read the network plugin's own policies: ${policies}`);
   const names = policies.flatMap(({ name, mayAdmit }) => (mayAdmit ? name : []));
   const digest = createHash("sha256")
-    .update(JSON.stringify([UNLISTED_RULES, policies]))
+    .update(JSON.stringify([REVIEW_VERSION, policies]))
     .digest("hex")
     .slice(0, DIGEST_LENGTH);
   const annotation = OPERATOR_ANNOTATIONS.reviewedPolicies;
