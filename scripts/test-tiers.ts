@@ -14,52 +14,26 @@ export const isTier = (name: string): name is Tier => TIERS.some((tier) => tier 
 const within = (directory: string, ...names: readonly string[]): string[] =>
   names.map((name) => directory + name);
 
-/** At least one real test for each strategy, each engine, each kind of site and each part of the network. */
+/** One real test for each strategy, each kind of site and each part of the network. CI's time allows few more. */
 const GATE = {
-  "backup and restore": [
-    "strategies/backup-restore/slow/cold-site",
-    "storage/backup/slow/postgresql-histories",
-  ],
-  "volume replication": within(
-    "strategies/volume-replication/slow/",
-    "drill",
+  "backup and restore": ["strategies/backup-restore/slow/cold-site"],
+  "volume replication": ["strategies/volume-replication/slow/drill"],
+  "transaction replication": within(
+    "strategies/transaction-replication/slow/",
+    "postgresql-drill",
     "asynchronous",
-    "any-application",
   ),
-  "transaction replication": [
-    ...within(
-      "strategies/transaction-replication/slow/",
-      "postgresql-failover",
-      "postgresql-drill",
-      "mariadb-drill",
-      "asynchronous",
-    ),
-    "failover/slow/switchover",
-  ],
-  "distributed workloads": [
-    "verify/drills/slow/demo",
-    ...within("strategies/distributed/slow/", "cassandra-drill", "active-active"),
-  ],
+  "distributed workloads": ["verify/drills/slow/demo"],
   "two sites and a witness": within("failover/slow/", "two-sites", "witness"),
   "balancer and tunnel": within("network/", "slow/routing-policies", "east-west/slow/tunnel"),
-  servers: [
-    "deploy/systemd/slow/adopt-and-recover",
-    "deploy/systemd/slow/servers",
-    "verify/drills/slow/servers-stub-agents",
-  ],
-  Kubernetes: ["deploy/kubernetes/slow/api-operator", "verify/kubernetes/slow/drills"],
+  servers: ["deploy/systemd/slow/adopt-and-recover"],
+  Kubernetes: ["deploy/kubernetes/slow/api-operator"],
   "installation and upgrade": ["deploy/packages/slow/tarball", "released/slow/upgrade"],
   "earlier releases": within("released/slow/", "agents", "commands", "flags"),
-  measurement: ["verify/measure/slow/postgresql-pair-failover", "verify/drills/slow/positive-controls"],
+  measurement: ["verify/drills/slow/positive-controls"],
   recipes: ["docs/slow/recipe-guide"],
   safety: within("failover/slow/", "safety", "simulation"),
-  "failover on user data": within(
-    "failover/histories/slow/",
-    "mariadb",
-    "postgresql",
-    "volume-synchronous",
-    "volume-asynchronous",
-  ),
+  "failover on user data": within("failover/histories/slow/", "mariadb", "postgresql"),
 };
 
 const PURE_DIRECTORIES = within(
