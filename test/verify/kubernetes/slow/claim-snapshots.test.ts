@@ -99,18 +99,21 @@ test("asynchronous claims between disasters", {
 
   await t.test("a claim from a snapshot has the earlier data, also in the other cluster", async () => {
     await inPod("paris", "echo before >/data/note");
-    await apply("paris", [snapshot({ persistentVolumeClaimName: "data-db-0" })]);
+    const noon = snapshot({ persistentVolumeClaimName: "data-db-0" });
+    await apply("paris", [noon, { ...noon, metadata: { name: "kept" } }]);
+    await untilShown("paris", "get volumesnapshot/kept", /kept +true/);
     await untilShown("paris", "get volumesnapshot/noon", /noon +true/);
     await inPod("paris", "echo after >/data/note");
     assert.equal(await readSnapshot("paris"), "before");
 
     await clusters.untilReady();
     await kubectl("frankfurt", "outlast", "switchover", "shop");
+    await untilShown("paris", "get volumesnapshot/noon", /noon +false/);
     const snapshotHandle = await kubectl(
       "paris",
       "get",
       "volumesnapshotcontents",
-      "-o=jsonpath={..snapshotHandle}",
+      '-o=jsonpath={.items[?(@.spec.volumeSnapshotRef.name=="noon")].status.snapshotHandle}',
     );
     const volumeSnapshotRef = { namespace: "default", name: "noon" };
     await apply("frankfurt", [
@@ -125,7 +128,7 @@ test("asynchronous claims between disasters", {
     await untilShown(
       "frankfurt",
       "exec -n=outlast-sites daemonset/outlast-csi -- ls -R /run/outlast-volumes",
-      /:\ndata-db-0\nwal-db-0\n\n/,
+      /:\n_snapshot_kept_\S+\ndata-db-0\nwal-db-0\n\n/,
     );
     assert.match(
       JSON.stringify(await clusters.outlast("frankfurt", "history")),
@@ -141,7 +144,8 @@ test("asynchronous claims between disasters", {
     await clusters.untilReady();
     await kubectl("paris", "outlast", "switchover", "shop");
     assert.equal(await inPod("paris", "cat /data/note"), "after");
-    await untilShown("paris", "get volumesnapshot/noon", /noon +false/);
+    await untilShown("paris", "get volumesnapshot/kept", /kept +true/);
+    await untilShown("paris", "describe volumesnapshot/noon", /Ready To Use: +false.*snapshot is gone/s);
   });
 
   await t.test(

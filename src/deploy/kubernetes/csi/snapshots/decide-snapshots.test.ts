@@ -77,6 +77,15 @@ test("a snapshot is taken once, at an asynchronous primary, and is ready only wh
   assert.deepEqual(decide(primary({}), { spec: { source: { volumeHandle: "shop_other/data" } } }), []);
 });
 
+test("a snapshot is not ready at a standby, and is ready again if the next promotion finds it", () => {
+  const [demoted] = decide(null, READY);
+  assert.ok(demoted?.kind === "patch");
+  const status = { ...READY.status, ...demoted.patch.status };
+  assert.equal(status.readyToUse, false);
+  assert.partialDeepStrictEqual(decide(primary(), { status }), [{ patch: READY }]);
+  assertRefused(decide(primary({}), { status }), /is gone/);
+});
+
 test("a deleted snapshot keeps its finalizer until its data is gone, unless that is retained", () => {
   const deleted = { ...READY, metadata: DELETED };
   const released = [

@@ -108,8 +108,9 @@ function creationStep(
   if (spec.volumeSnapshotRef.namespace !== view.namespace)
     return "a snapshot can be used only in its plan's namespace";
   const source = directoryOf(view, spec.source.volumeHandle);
-  if (view.exported === null && status.snapshotHandle !== undefined) return null;
-  if (view.exported === null) return source === null ? notPrimary(view) : NOT_TAKEN;
+  // A standby cannot tell whether a snapshot has survived the failover.
+  if (view.exported === null)
+    return source === null || status.snapshotHandle !== undefined ? notPrimary(view) : NOT_TAKEN;
   const { copies } = view.exported;
   if (copies === undefined)
     return `plan ${view.plan} has a synchronous volume, and snapshots need mode: asynchronous`;
