@@ -201,3 +201,15 @@ test("a change of primary is done only once an application that starts later has
     ["done", "done", "failed"],
   );
 });
+
+test("a switchover whose epoch was never recorded stops running once a later epoch opens", () => {
+  const outcome = (workflows: WorkflowRecord[], openedEpochs: EpochOpenedRecord[]) =>
+    failoverHistory({
+      workflows: [flow("1-a", "switchover"), ...workflows],
+      openedEpochs: [opened(1, "paris", null), ...openedEpochs],
+      rejoins: [],
+      awaitsApplication: true,
+    })[1]?.outcome;
+  assert.equal(outcome([], []), "running");
+  assert.equal(outcome([flow("2-b", "switchover")], [opened(3, "paris", "london")]), "refused");
+});

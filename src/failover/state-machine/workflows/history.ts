@@ -120,7 +120,7 @@ export function failoverHistory({
   );
   const recoveryEntries = forcedRecoveries.map((recovery) => forcedRecoveryEntry(recovery, rejoins));
   const entries = [...automaticEntries, ...workflowEntries].map((entry) =>
-    awaitsApplication ? withApplicationStart(entry, applicationStarts, epochs.at(-1)?.epoch ?? 0) : entry,
+    awaitsApplication ? withApplicationStart(entry, applicationStarts, epochs.at(-1)) : entry,
   );
   return [...entries, ...recoveryEntries].toSorted(
     (a, b) => (a.at ?? "").localeCompare(b.at ?? "") || (a.epoch ?? 0) - (b.epoch ?? 0),
@@ -131,13 +131,14 @@ export function failoverHistory({
 function withApplicationStart(
   entry: FailoverHistoryEntry,
   starts: readonly ApplicationStartRecord[],
-  latestEpoch: number,
+  latest: EpochOpenedRecord | undefined,
 ): FailoverHistoryEntry {
   const { kind, outcome, epoch } = entry;
   if (outcome !== "done" || !["takeover", ...EPOCH_CHANGING_WORKFLOWS].includes(kind)) return entry;
   const start = starts.find((each) => each.epoch === epoch);
   if (start?.hasStarted === true) return entry;
-  return start === undefined && (epoch ?? latestEpoch) === latestEpoch
+  const isLatest = epoch === null ? (entry.at ?? "") >= (latest?.at ?? "") : epoch === latest?.epoch;
+  return start === undefined && isLatest
     ? {
         ...entry,
         outcome: "running",
