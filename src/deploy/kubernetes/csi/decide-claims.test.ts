@@ -162,3 +162,23 @@ test("a waiting pod of an earlier template is reported, and replaced if its Stat
     assert.deepEqual([problems.length, podsToDelete.length], expected);
   }
 });
+
+test("a volume that the start check cannot mount needs the team's acknowledgement", () => {
+  const standby = (volume: object, changes = {}) => {
+    const volumes = [{ persistentVolumeClaim: { claimName: "data" } }, { name: "other", ...volume }];
+    return causes({ ...STANDBY, pods: [{ ...pod({ nodeName: undefined, volumes }, []), ...changes }] });
+  };
+  for (const kind of ["hostPath", "nfs", "csi", "ephemeral"]) {
+    assert.match(standby({ [kind]: {} }), /could mount its volume other/);
+    assert.equal(standby({ [kind]: {} }, { skipsVolumeCheck: true }), "");
+  }
+  for (const kind of ["secret", "emptyDir", "downwardAPI"]) assert.equal(standby({ [kind]: {} }), "");
+});
+
+test("a node that cannot mount the volume is an event of the claim", () => {
+  const storageProblem = { cause: "no FUSE", remedy: "load it" };
+  assert.partialDeepStrictEqual(
+    decide({ ...STANDBY, record: { ...PRIMARY.record, storageProblem } }).events,
+    [{ object: { name: "data" }, condition: { reason: "VolumeUnusable", message: "no FUSE: load it" } }],
+  );
+});

@@ -97,6 +97,20 @@ function startProblem(
       };
 }
 
+/** The start check mounts nothing that could hold data, so it cannot vouch for such volumes. */
+function uncheckedVolumeProblem({ record }: SiteView, pod: PodSummary): ClaimProblem | null {
+  const unchecked = [
+    ...pod.externalVolumes.map((name) => `volume ${name}`),
+    ...pod.claims.filter((name) => record?.claims.includes(name) !== true).map((name) => `claim ${name}`),
+  ];
+  return unchecked.length === 0 || pod.skipsStartCheck || pod.skipsVolumeCheck
+    ? null
+    : {
+        cause: `it is not known whether pod ${pod.name} could mount its ${unchecked.join(" and ")}, which Outlast neither checks nor replicates`,
+        remedy: `check that yourself, then give the pod's template the annotation ${SKIP_START_CHECK}: volumes`,
+      };
+}
+
 /** Every claim needs a ready pod at the primary, and elsewhere a pod that would start after a failover. */
 function usageProblem(site: SiteView, claim: ClaimSummary): ClaimProblem | null {
   const { exported, publications, pods } = site;
@@ -144,7 +158,7 @@ function usageProblem(site: SiteView, claim: ClaimSummary): ClaimProblem | null 
       cause: `pod ${first.name} would start with an earlier template of its StatefulSet`,
       remedy: `if that lasts, run 'kubectl delete pod ${first.name}'`,
     };
-  if (exported === null) return startProblem(site, first);
+  if (exported === null) return startProblem(site, first) ?? uncheckedVolumeProblem(site, first);
   const isServing = ({ uid, address }: PodSummary) =>
     address !== null && publications.some((each) => each.uid === uid && each.exportId === exported.id);
   return isServing(first)

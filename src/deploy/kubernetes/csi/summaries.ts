@@ -3,6 +3,7 @@ import * as z from "zod";
 import type { KubernetesObject } from "../kubernetes-object.ts";
 import type { EventSubject } from "../traffic/event-recorder.ts";
 import { SKIP_START_CHECK } from "./names.ts";
+import { COPIED_VOLUME_KINDS } from "./start-check/check-pod.ts";
 
 interface Summary extends EventSubject {
   readonly isDeleted: boolean;
@@ -59,7 +60,7 @@ const podSchema = z.object({
     hostNetwork: z.boolean().optional(),
     runtimeClassName: z.string().optional(),
     volumes: z
-      .array(z.object({ persistentVolumeClaim: z.object({ claimName: z.string() }).optional() }))
+      .array(z.looseObject({ persistentVolumeClaim: z.object({ claimName: z.string() }).optional() }))
       .default([]),
   }),
   status: z
@@ -78,6 +79,9 @@ export interface PodSummary extends Summary {
   readonly node: string | null;
   readonly scheduledAt: string | null;
   readonly skipsStartCheck: boolean;
+  readonly skipsVolumeCheck: boolean;
+  /** The names of the volumes, other than claims, that depend on storage outside the pod. */
+  readonly externalVolumes: readonly string[];
   /** Set by a StatefulSet. */
   readonly revision: string | undefined;
   readonly gracePeriodS: number;
@@ -88,6 +92,9 @@ export interface PodSummary extends Summary {
   /** The field because of which the pod's traffic may not pass the rules of a network namespace of its own. */
   readonly unfenceableBy: "hostNetwork" | "runtimeClassName" | null;
 }
+
+const isExternal = (volume: object): boolean =>
+  ![...COPIED_VOLUME_KINDS, "downwardAPI", "persistentVolumeClaim"].some((kind) => kind in volume);
 
 /** Returns null for a pod that has ended or has no claim. */
 export function summarisePod(object: KubernetesObject): PodSummary | null {
@@ -101,6 +108,8 @@ export function summarisePod(object: KubernetesObject): PodSummary | null {
     claims,
     node: spec.nodeName ?? null,
     skipsStartCheck: object.metadata.annotations?.[SKIP_START_CHECK] === "true",
+    skipsVolumeCheck: object.metadata.annotations?.[SKIP_START_CHECK] === "volumes",
+    externalVolumes: spec.volumes.filter(isExternal).map((volume) => String(volume["name"])),
     revision: object.metadata.labels?.["controller-revision-hash"],
     gracePeriodS: spec.terminationGracePeriodSeconds,
     hasOwner: (object.metadata.ownerReferences ?? []).length > 0,
