@@ -3,13 +3,12 @@ import { type AgentStatus, agentStatusSchema, reportedEpochOf } from "../../core
 import { AGENT_ROUTES } from "../../core/api/agent-routes.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { printProgress } from "../../platform/runtime/print.ts";
-import { isApplicationServing } from "../status/client-path.ts";
+import { APPLICATION_START_MS, isApplicationServing } from "../status/client-path.ts";
 import { agentClientError, type AgentSession, callAgent } from "./call-agent.ts";
 
 const POLL_MS = 100;
 /** An agent needs up to two probes that time out, and their controls, to report a blocked port. */
 const PROBE_WAIT_MS = 20_000;
-const POD_WAIT_MS = 300_000;
 
 async function readStatus(baseUrl: string, signal: AbortSignal): Promise<AgentStatus | undefined> {
   const response = await callAgent(baseUrl, AGENT_ROUTES.status.path, signal);
@@ -76,7 +75,7 @@ export async function verifyClientPath(
 ): Promise<void> {
   const baseUrl = allAgents.find(([site]) => site === primary)?.[1];
   let isExpectedToAnswer = agents.some(([site]) => site === primary);
-  const deadlineMs = clock.nowMs() + (hasClaims === true ? POD_WAIT_MS : PROBE_WAIT_MS);
+  const deadlineMs = clock.nowMs() + (hasClaims === true ? APPLICATION_START_MS : PROBE_WAIT_MS);
   while (clock.nowMs() < deadlineMs) {
     const status = baseUrl === undefined ? undefined : await readStatus(baseUrl, signal);
     if (status === undefined && !isExpectedToAnswer)

@@ -94,6 +94,9 @@ export function clientPathDoubt(responses: readonly SiteResponse[]): ConditionVe
       );
 }
 
+/** How long a switchover waits for an application on claims. */
+export const APPLICATION_START_MS = 300_000;
+
 /** Takes the status of the primary of a plan with claims. */
 export const isApplicationServing = ({ recovery }: AgentStatus): boolean =>
   isReadinessVerified(recovery?.readiness) &&

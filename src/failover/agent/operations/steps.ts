@@ -23,6 +23,7 @@ import { type DataMember, CLEAN_SHUTDOWN_MS } from "../member/data-member.ts";
 import { isReplayPaused } from "../member/report.ts";
 import type { WorkflowHandlers } from "../api/server.ts";
 import { type ClusterStateOptions, servingPrimary, readClusterState } from "./cluster-state.ts";
+import { APPLICATION_START_MS, isApplicationServing } from "../../status/client-path.ts";
 import type { ApplySettings } from "./shared-settings.ts";
 
 export interface OperationStepsOptions extends ClusterStateOptions {
@@ -232,6 +233,14 @@ export function operationPerformers(
     };
   }
 
+  async function applicationObstacle(primary: string | null): Promise<string | null> {
+    if (options.plan.policy.hasApplicationStarted === undefined) return null;
+    const status = (await readClusterState(options)).statuses.get(primary ?? "");
+    return typeof status === "object" && status.recovery?.fenceOpenFor != null && isApplicationServing(status)
+      ? null
+      : `${primary} has the volume, but its application does not serve; see 'outlast status'`;
+  }
+
   const switchover: Perform = async (operation) => {
     const { request } = operation;
     if (request.kind === "restart" && operationStepResult(operation, "check", site)?.process === undefined)
@@ -245,7 +254,10 @@ export function operationPerformers(
     }
     const primary = servingPrimary(decisions);
     const wrongPrimary = primary === site || (to ?? primary) !== primary ? `${primary} is the primary` : null;
-    const reason = attempt.failure ?? wrongPrimary;
+    const reason =
+      attempt.failure ??
+      wrongPrimary ??
+      (await waitUntilClear(APPLICATION_START_MS, () => applicationObstacle(primary)));
     return reason === null
       ? { what: `switched over to ${primary}` }
       : { refused: `the switchover failed: ${reason}` };

@@ -1,0 +1,25 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { operationPerformers } from "./steps.ts";
+
+function finishSwitchover(policy: object) {
+  let nowMs = 0;
+  return operationPerformers({
+    site: "paris",
+    plan: { policy, members: [], candidates: [] },
+    decisions: { state: () => ({ view: { epoch: { value: { phase: "opened", primary: "rome" } } } }) },
+    clock: {
+      nowMs: () => nowMs,
+      async sleep(ms: number) {
+        nowMs += ms;
+      },
+    },
+    signal: new AbortController().signal,
+  } as never).switchover({ request: { kind: "scheduled-switchover" } } as never);
+}
+
+test("a scheduled switchover of claims fails unless the application is seen to serve", async () => {
+  assert.deepEqual(await finishSwitchover({}), { what: "switched over to rome" });
+  const outcome = await finishSwitchover({ hasApplicationStarted: () => false });
+  assert.match("refused" in outcome ? outcome.refused : "", /application does not serve/);
+});
