@@ -32,6 +32,8 @@ export interface DriverContext {
 /** A site's pod that is being evicted waits 60 s for its switchover. */
 const GRACE_PERIOD_MAX_S = 30;
 const RELABEL_MS = 30_000;
+/** A standby has no label to renew, but its write shows that the API server could start its pods. */
+const STANDBY_PROBE_MS = 5_000;
 /** The object is gone, has been replaced, or exists already. */
 export const OBSOLETE = [404, 409];
 
@@ -70,9 +72,9 @@ export function clusterWriter(
   const keys = new Set<string>();
   let applied: { readonly text: string; readonly atMs: number } | null = null;
 
-  async function applyLabels(): Promise<void> {
+  async function applyLabels(repeatMs: number): Promise<void> {
     const text = [...keys].join();
-    if (applied?.text === text && (keys.size === 0 || clock.nowMs() - applied.atMs < RELABEL_MS)) return;
+    if (applied?.text === text && clock.nowMs() - applied.atMs < repeatMs) return;
     applied = null;
     const labels = Object.fromEntries([...keys].map((key) => [key, "primary"]));
     requireSuccess(
@@ -89,9 +91,9 @@ export function clusterWriter(
     setNodeLabel(key, isSet) {
       if (isSet) keys.add(key);
       else keys.delete(key);
-      return oneAtATime(applyLabels);
+      return oneAtATime(() => applyLabels(isSet ? RELABEL_MS : STANDBY_PROBE_MS));
     },
-    syncNodeLabels: () => oneAtATime(applyLabels),
+    syncNodeLabels: () => oneAtATime(() => applyLabels(Infinity)),
     createVolume: async (volume) =>
       void requireSuccess(
         `PersistentVolume ${volume.metadata.name}`,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decideClaims } from "./decide-claims.ts";
-import { summariseClaim, summarisePod } from "./summaries.ts";
+import { summariseClaim, summarisePod, summariseStatefulSet } from "./summaries.ts";
 
 const EARLIER = "2026-01-01T00:00:00Z";
 const NOW = "2026-01-01T00:01:00Z";
@@ -181,4 +181,13 @@ test("a node that cannot mount the volume is an event of the claim", () => {
     decide({ ...STANDBY, record: { ...PRIMARY.record, storageProblem } }).events,
     [{ object: { name: "data" }, condition: { reason: "VolumeUnusable", message: "no FUSE: load it" } }],
   );
+});
+
+test("a StatefulSet's pod is not deleted if it would come back with the same template", () => {
+  const isRolling = (updateStrategy: object) =>
+    summariseStatefulSet(object("db", { spec: { updateStrategy }, status: { updateRevision: "new" } }))
+      ?.isRolling;
+  assert.equal(isRolling({ type: "RollingUpdate", rollingUpdate: { partition: 0 } }), true);
+  assert.equal(isRolling({ type: "RollingUpdate" }), false);
+  assert.equal(isRolling({ type: "OnDelete" }), false);
 });

@@ -41,6 +41,8 @@ export interface ClaimDecisions {
 /** Longer than a site's record stays current on a node that the site has left. */
 const SETTLED_MS = 30_000;
 const CLAIMS_KEY = "spec.workload.program.claims";
+const APPLY_REMEDY =
+  "apply the application's manifests in every data site's cluster (a StatefulSet with several replicas needs podManagementPolicy: Parallel)";
 
 const isSettled = (since: string | null, now: string): boolean =>
   since !== null && Date.parse(now) - Date.parse(since) > SETTLED_MS;
@@ -144,7 +146,7 @@ function usageProblem(site: SiteView, claim: ClaimSummary): ClaimProblem | null 
   if (first === undefined)
     return {
       cause: `no pod uses claim ${name}`,
-      remedy: "apply the application's manifests in every data site's cluster",
+      remedy: APPLY_REMEDY,
     };
   if (second !== undefined)
     return {
@@ -156,7 +158,7 @@ function usageProblem(site: SiteView, claim: ClaimSummary): ClaimProblem | null 
   if (updatedSetOf(site, first) !== undefined)
     return {
       cause: `pod ${first.name} would start with an earlier template of its StatefulSet`,
-      remedy: `if that lasts, run 'kubectl delete pod ${first.name}'`,
+      remedy: `if that lasts, set the StatefulSet's updateStrategy.rollingUpdate.partition to 0, or with OnDelete, run 'kubectl delete pod ${first.name}'`,
     };
   if (exported === null) return startProblem(site, first) ?? uncheckedVolumeProblem(site, first);
   const isServing = ({ uid, address }: PodSummary) =>
@@ -197,13 +199,23 @@ function podEvent({ plan, exported }: SiteView, object: PodSummary): SubjectCond
   return { object, condition };
 }
 
-const unlistedEvent = (object: ClaimSummary): SubjectCondition => ({
-  object,
-  condition: falseCondition(
-    "ClaimNotListed",
-    `no plan of namespace ${object.namespace} has bound this claim: check that it is in ${CLAIMS_KEY}, and that the site was restarted with that plan`,
-  ),
-});
+/** Takes the claims that no known plan lists. */
+export const unlistedEvents = (claims: readonly ClaimSummary[], now: string): SubjectCondition[] =>
+  claims
+    .filter(
+      ({ dataSourceRef, storageClassName, phase, createdAt }) =>
+        dataSourceRef == null &&
+        storageClassName === REPLICATED_CLASS &&
+        phase === "Pending" &&
+        isSettled(createdAt, now),
+    )
+    .map((object) => ({
+      object,
+      condition: falseCondition(
+        "ClaimNotListed",
+        `no plan of namespace ${object.namespace} has bound this claim, and another namespace's plan cannot: check that it is in ${CLAIMS_KEY}, and that the site was restarted with that plan`,
+      ),
+    }));
 
 const problemEvents = (
   object: ClaimSummary,
@@ -224,13 +236,7 @@ export function decideClaims(site: SiteView): ClaimDecisions {
   }));
   const bound = listed.filter((claim) => isBoundTo(site, claim));
   const users = site.pods.filter((pod) => bound.some(({ name }) => pod.claims.includes(name)));
-  const isUnlisted = (claim: ClaimSummary) =>
-    site.record !== null &&
-    !listed.includes(claim) &&
-    claim.dataSourceRef == null &&
-    claim.storageClassName === REPLICATED_CLASS &&
-    claim.phase === "Pending" &&
-    isSettled(claim.createdAt, site.now);
+  const unlisted = site.record === null ? [] : site.claims.filter((claim) => !listed.includes(claim));
   return {
     volumesToCreate: assessed.flatMap(({ claim, refusal }) =>
       refusal === null && claim.phase !== "Bound" && !claim.isDeleted ? [buildVolume(site, claim)] : [],
@@ -240,7 +246,7 @@ export function decideClaims(site: SiteView): ClaimDecisions {
       (pod) => site.exported === null && pod.node === null && !pod.isDeleted && !pod.skipsStartCheck,
     ),
     events: [
-      ...site.claims.filter(isUnlisted).map(unlistedEvent),
+      ...unlistedEvents(unlisted, site.now),
       ...assessed.flatMap(({ claim, refusal }) =>
         refusal === null
           ? problemEvents(claim, "VolumeUnusable", storageProblem)
@@ -253,7 +259,7 @@ export function decideClaims(site: SiteView): ClaimDecisions {
         .filter((name) => !listed.some((claim) => claim.name === name))
         .map((name) => ({
           cause: `claim ${name} does not exist in namespace ${site.namespace}`,
-          remedy: `apply the application's manifests in every data site's cluster, or correct ${CLAIMS_KEY}`,
+          remedy: `${APPLY_REMEDY}, or correct ${CLAIMS_KEY}`,
         })),
       ...assessed.flatMap(({ claim, refusal }) => refusal ?? usageProblem(site, claim) ?? []),
     ],

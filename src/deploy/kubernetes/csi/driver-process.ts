@@ -19,6 +19,7 @@ import { clusterWriter, type DriverContext } from "./cluster-writer.ts";
 import { CSI_DRIVER, parseSiteDirectoryName, primaryLabel } from "./names.ts";
 import { identityService, nodeService, registrationService } from "./services.ts";
 import { type SiteController, startSiteController } from "./site-controller.ts";
+import { type UnplannedClaims, watchUnplannedClaims } from "./unplanned-claims.ts";
 
 export interface DriverOptions extends ApiServerAccess {
   readonly node: string;
@@ -82,11 +83,16 @@ export async function runCsiDriver(options: DriverOptions, signal: AbortSignal):
   );
   logStarted(log);
   const logProblem = problemLog(log, "the node's sites and labels are up to date");
-  for (await clock.sleep(SCAN_MS, signal); !signal.aborted; await clock.sleep(SCAN_MS, signal))
+  let unplanned: UnplannedClaims | undefined;
+  for (await clock.sleep(SCAN_MS, signal); !signal.aborted; await clock.sleep(SCAN_MS, signal)) {
+    // Nodes without a site do not watch, because a cluster can have thousands.
+    if (sites.size > 0) unplanned ??= stack.use(watchUnplannedClaims(context));
+    unplanned?.report([...sites.keys()].flatMap((entry) => parseSiteDirectoryName(entry)?.namespace ?? []));
     logProblem(
       await scanSites(context, sites)
         .then(context.writer.syncNodeLabels)
         .then(() => null, errorMessage),
     );
+  }
   log.emit({ event: "stopping", because: String(signal.reason) });
 }

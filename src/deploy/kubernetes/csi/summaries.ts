@@ -128,8 +128,7 @@ export function summarisePod(object: KubernetesObject): PodSummary | null {
 const statefulSetSchema = z.object({
   spec: z.object({
     updateStrategy: z.object({
-      type: z.string(),
-      rollingUpdate: z.object({ partition: z.number().default(0) }).prefault({}),
+      rollingUpdate: z.object({ partition: z.number().default(0) }).optional(),
     }),
   }),
   status: z.object({ updateRevision: z.string().optional() }).prefault({}),
@@ -140,18 +139,19 @@ export interface StatefulSetSummary {
   readonly revision: string;
   /** Pods with a lower ordinal keep their revision on purpose. */
   readonly partition: number;
+  /** With the type RollingUpdate but no `rollingUpdate` field, a deleted pending pod comes back with its old template. */
   readonly isRolling: boolean;
 }
 
 export function summariseStatefulSet(object: KubernetesObject): StatefulSetSummary | null {
   const { spec, status } = statefulSetSchema.parse(object);
-  const { type, rollingUpdate } = spec.updateStrategy;
+  const { rollingUpdate } = spec.updateStrategy;
   return status.updateRevision === undefined
     ? null
     : {
         name: object.metadata.name,
         revision: status.updateRevision,
-        partition: rollingUpdate.partition,
-        isRolling: type !== "OnDelete",
+        partition: rollingUpdate?.partition ?? 0,
+        isRolling: rollingUpdate !== undefined,
       };
 }

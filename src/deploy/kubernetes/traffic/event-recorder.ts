@@ -24,13 +24,17 @@ const REFRESH_MS = 1_800_000;
 const MESSAGE_MAX = 1_024;
 
 /** Recovery from a problem is recorded too. */
-function buildKubernetesEvent({ object, condition }: SubjectCondition, now: string): KubernetesObject {
+function buildKubernetesEvent(
+  { object, condition }: SubjectCondition,
+  namePrefix: string,
+  now: string,
+): KubernetesObject {
   const { apiVersion, kind, namespace, name, uid } = object;
   const at = `${now.slice(0, 19)}Z`;
   return {
     apiVersion: "v1",
     kind: "Event",
-    metadata: { name: `outlast-${uid}`, namespace },
+    metadata: { name: `${namePrefix}-${uid}`, namespace },
     involvedObject: { apiVersion, kind, namespace, name, uid },
     type: condition.status === "True" ? "Normal" : "Warning",
     reason: condition.reason,
@@ -45,8 +49,9 @@ export function startKubernetesEventRecorder(options: {
   readonly api: KubernetesClient;
   readonly clock: Clock;
   readonly log: Log;
+  readonly namePrefix?: string;
 }): KubernetesEventRecorder {
-  const { api, clock, log } = options;
+  const { api, clock, log, namePrefix = "outlast" } = options;
   const stop = new AbortController();
   /** The text and time of each object's event, keyed by UID. */
   let recorded = new Map<
@@ -61,7 +66,7 @@ export function startKubernetesEventRecorder(options: {
     for (const [uid, objectCondition] of pending) {
       pending.delete(uid);
       const refusal = await api
-        .apply(buildKubernetesEvent(objectCondition, clock.wall()), stop.signal, { force: true })
+        .apply(buildKubernetesEvent(objectCondition, namePrefix, clock.wall()), stop.signal, { force: true })
         .then(
           (response) => (response.status < 300 ? "" : apiErrorCondition("events", response).message),
           (cause: unknown) => errorMessage(cause),

@@ -246,7 +246,8 @@ test("the CSI driver is an option, and its token changes only what is its own", 
   const annotated = { kind: "Pod", metadata: { name: "plain", annotations: own } };
   assert.equal(await apply(annotated, " --subresource=status"), false);
   assert.equal(await apply({ ...annotated, status: { message: "changed" } }, " --subresource=status"), true);
-  const [check] = buildCheckPods(JSON.parse(await rig.kubectl("get pod plain -o json")), "node");
+  const waiting = JSON.parse(await rig.kubectl("get pod plain -o json"));
+  const [check] = buildCheckPods(waiting, "node", [waiting]);
   const withContainer = (fields: object) => ({
     containers: [{ ...containers[0], command: ["/"], ...fields }],
   });

@@ -79,6 +79,18 @@ test("asynchronous claims between disasters", {
     );
   }
   await clusters.deploy("paris");
+  await apply("paris", [
+    {
+      apiVersion: "v1",
+      kind: "PersistentVolumeClaim",
+      metadata: { name: "data-db-0", namespace: "kube-public" },
+      spec: {
+        storageClassName: "outlast-replicated",
+        accessModes: ["ReadWriteOnce"],
+        resources: { requests: { storage: "1Mi" } },
+      },
+    },
+  ]);
 
   await t.test("a standby whose pod could not start is not ready", async () => {
     await clusters.deploy("frankfurt");
@@ -95,6 +107,18 @@ test("asynchronous claims between disasters", {
     await kubectl("frankfurt", "delete", "statefulset/db");
     await clusters.deploy("frankfurt");
     await clusters.untilReady();
+  });
+
+  await t.test("a standby whose API server hangs is not ready", async () => {
+    const pid = (await run("frankfurt", ["pgrep", "-f", "^[^ ]*kube-apiserver "])).stdout.trim();
+    await run("frankfurt", ["kill", "-STOP", pid]);
+    await untilShown("paris", "outlast status shop", /frankfurt.*check the API server/s);
+    await run("frankfurt", ["kill", "-CONT", pid]);
+    await clusters.untilReady();
+  });
+
+  await t.test("a claim in another namespace gets an event, and no volume", async () => {
+    await untilShown("paris", "describe -n=kube-public pvc/data-db-0", /Status: +Pending.*ClaimNotListed/s);
   });
 
   await t.test("a claim from a snapshot has the earlier data, also in the other cluster", async () => {

@@ -52,11 +52,36 @@ const specSchema = z.looseObject({
 const pick = (object: object, keys: readonly string[]): object =>
   Object.fromEntries(Object.entries(object).filter(([key]) => keys.includes(key)));
 
-/** Returns one pod for each group of containers that run together. They have the same name, so they run in turn. */
-export function buildCheckPods(pod: KubernetesObject, node: string): KubernetesObject[] {
+const isSidecar = (initContainer: Record<string, unknown>): boolean =>
+  initContainer["restartPolicy"] === "Always";
+
+/** Returns containers like `model` that request the room in which these pods run. */
+const placeholdersFor = (pods: readonly KubernetesObject[], model: object): object[] =>
+  pods
+    .map((pod) => specSchema.parse(pod["spec"]))
+    .flatMap((spec) =>
+      spec["resources"] === undefined
+        ? [...spec.initContainers.filter(isSidecar), ...spec.containers]
+        : [spec],
+    )
+    .map((each, index) => ({
+      ...pick(model, ["image", "imagePullPolicy", "securityContext"]),
+      name: `outlast-placeholder-${index}`,
+      resources: pick(fields.parse(each["resources"] ?? {}), ["requests", "limits"]),
+    }));
+
+/**
+ * Returns one pod for each group of containers that run together. They have the same name, so they run in turn.
+ * `others` are the plan's other waiting pods, which must fit on the node at the same time.
+ */
+export function buildCheckPods(
+  pod: KubernetesObject,
+  node: string,
+  others: readonly KubernetesObject[],
+): KubernetesObject[] {
   const { name, namespace = "", uid } = pod.metadata;
   const { containers, initContainers, volumes, affinity, ...spec } = specSchema.parse(pod["spec"]);
-  const sidecars = initContainers.filter((each) => each["restartPolicy"] === "Always");
+  const sidecars = initContainers.filter(isSidecar);
   const groups = [
     ...initContainers.filter((each) => !sidecars.includes(each)).map((each) => [each]),
     [...sidecars, ...containers],
@@ -85,7 +110,10 @@ export function buildCheckPods(pod: KubernetesObject, node: string): KubernetesO
       terminationGracePeriodSeconds: 0,
       affinity: { ...affinity, nodeAffinity: { [REQUIRED]: { nodeSelectorTerms } } },
       volumes: volumes.map((each) => (isReplaced(each) ? { name: each["name"], emptyDir: {} } : each)),
-      containers: group.map((each) => ({ ...pick(each, COPIED_CONTAINER_FIELDS), command: [CHECK_COMMAND] })),
+      containers: [...group, ...placeholdersFor(others, group[0] ?? {})].map((each) => ({
+        ...pick(each, COPIED_CONTAINER_FIELDS),
+        command: [CHECK_COMMAND],
+      })),
     },
   }));
 }

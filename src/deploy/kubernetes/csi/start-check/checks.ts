@@ -2,6 +2,7 @@
 import type { Clock } from "../../../../platform/runtime/clock.ts";
 import { errorMessage } from "../../../../platform/runtime/error-message.ts";
 import { pollUntil } from "../../../../platform/runtime/poll.ts";
+import { serialQueue } from "../../../../platform/runtime/serial-queue.ts";
 import { type KubernetesClient, resourcePath } from "../../api-client.ts";
 import type { KubernetesObject } from "../../kubernetes-object.ts";
 import { requireSuccess } from "../cluster-writer.ts";
@@ -52,14 +53,17 @@ async function runCheckPod(
 
 async function checkStart(
   context: CheckContext,
-  { namespace, name }: PodSummary,
+  pod: PodSummary,
+  waiting: readonly PodSummary[],
   signal: AbortSignal,
 ): Promise<CheckResult> {
-  const pod = requireSuccess(
-    `Pod ${name}`,
-    await context.api.get(resourcePath("Pod", namespace, name), signal),
-  );
-  for (const checkPod of buildCheckPods(pod as KubernetesObject, context.node)) {
+  const read = async ({ namespace, name }: PodSummary) =>
+    requireSuccess(
+      `Pod ${name}`,
+      await context.api.get(resourcePath("Pod", namespace, name), signal),
+    ) as KubernetesObject;
+  const others = await Promise.all(waiting.filter(({ uid }) => uid !== pod.uid).map(read));
+  for (const checkPod of buildCheckPods(await read(pod), context.node, others)) {
     const result = await runCheckPod(context, checkPod, signal);
     if (result !== "passed") return result;
   }
@@ -69,12 +73,16 @@ async function checkStart(
 export function openStartChecks(context: CheckContext): StartChecks {
   const results = new Map<string, CheckResult>();
   const loops = new Map<string, { readonly stop: AbortController; readonly ended: Promise<void> }>();
+  const oneAtATime = serialQueue(); // each check takes the room of all pods
+  let waiting: readonly PodSummary[] = [];
 
   async function repeat(pod: PodSummary, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      const result = await checkStart(context, pod, signal).catch((cause: unknown) => ({
-        failure: errorMessage(cause),
-      }));
+      const result = await oneAtATime(() => checkStart(context, pod, waiting, signal)).catch(
+        (cause: unknown) => ({
+          failure: errorMessage(cause),
+        }),
+      );
       results.set(pod.uid, result);
       await context.clock.sleep(REPEAT_MS[result === "passed" ? "passed" : "failed"], signal);
     }
@@ -83,6 +91,7 @@ export function openStartChecks(context: CheckContext): StartChecks {
   }
 
   function keepChecking(pods: readonly PodSummary[]): void {
+    waiting = pods;
     for (const [uid, { stop }] of loops) if (!pods.some((pod) => pod.uid === uid)) stop.abort();
     for (const pod of pods.filter(({ uid }) => !loops.has(uid))) {
       const stop = new AbortController();
