@@ -88,7 +88,10 @@ export async function startSiteController(
   function writeInBackground(isPrimary: boolean, decisions: ClaimDecisions): void {
     isWriteDue = writing !== null;
     writing ??= write(isPrimary, decisions)
-      .then(() => null, errorMessage)
+      .then(
+        () => null,
+        (cause: unknown) => `the CSI driver cannot write to the API server: ${errorMessage(cause)}`,
+      )
       .then((failure) => {
         [writing, writeFailure] = [null, failure];
         if (isWriteDue && failure === null) onChange();

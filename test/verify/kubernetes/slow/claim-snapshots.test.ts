@@ -112,8 +112,9 @@ test("asynchronous claims between disasters", {
   await t.test("a standby whose API server hangs is not ready", async () => {
     const pid = (await run("frankfurt", ["pgrep", "-f", "^[^ ]*kube-apiserver "])).stdout.trim();
     await run("frankfurt", ["kill", "-STOP", pid]);
-    await untilShown("paris", "outlast status shop", /frankfurt.*check the API server/s);
-    await run("frankfurt", ["kill", "-CONT", pid]);
+    await untilShown("paris", "outlast status shop", /frankfurt: .*cannot write to the API server/).finally(
+      () => run("frankfurt", ["kill", "-CONT", pid]),
+    );
     await clusters.untilReady();
   });
 

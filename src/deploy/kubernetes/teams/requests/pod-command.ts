@@ -207,7 +207,7 @@ async function stepPodCommand(task: RequestTask<unknown>, command: PodCommand): 
   if (task.runningStatus?.reason === "Recovering")
     return await awaitClientPath(task, "switchover", pod, task.runningStatus);
   const next = await advancePodCommand(task, pod, command);
-  // An application on claims starts only after the agents have finished.
+  // The gateways reach an application on claims only some time after the command has seen it serve.
   const startsLater =
     command.verb === "switchover" &&
     runningPlan(undefined, pod ?? undefined)?.workload.program?.claims !== undefined;
