@@ -231,7 +231,7 @@ function claimPods(): readonly DescribedPod[] {
           hostPID: "Finds a pod's sandbox, and kills the containers whose mount has ended",
           hostPath: "The kubelet's directory, and the sites' directories in the node's `/run`",
           "API token":
-            "Labels its own node, creates its own PersistentVolumes and updates its own VolumeSnapshotContents. In the plans' namespaces, it watches claims, snapshots, StatefulSets and pods, marks lost snapshots, annotates pods, deletes those that have claims, and records events. It also creates pods there that run no program, which exposes those namespaces' Secrets to a compromised node. An admission policy enforces the limits that RBAC cannot",
+            "Labels its own node, creates its own PersistentVolumes and updates its own VolumeSnapshotContents. In all namespaces, it watches claims and records events. In the plans' namespaces, it watches snapshots, StatefulSets and pods, marks lost snapshots, annotates pods, and deletes those that have claims. It also creates pods there that run no program, which exposes those namespaces' Secrets to a compromised node. An admission policy enforces the limits that RBAC cannot",
         },
         driver: { privileged: "Removes the mounts of a site's pod that was killed" },
       },

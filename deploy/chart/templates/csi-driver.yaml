@@ -47,6 +47,20 @@ rules:
   - apiGroups:
       - ""
     resources:
+      - persistentvolumeclaims
+    verbs:
+      - list
+      - watch
+  - apiGroups:
+      - ""
+    resources:
+      - events
+    verbs:
+      - create
+      - patch
+  - apiGroups:
+      - ""
+    resources:
       - persistentvolumes
     verbs:
       - create
@@ -88,13 +102,6 @@ metadata:
     app.kubernetes.io/name: outlast-csi
 rules:
   - apiGroups:
-      - ""
-    resources:
-      - persistentvolumeclaims
-    verbs:
-      - list
-      - watch
-  - apiGroups:
       - apps
     resources:
       - statefulsets
@@ -129,13 +136,6 @@ rules:
     resources:
       - pods/status
     verbs:
-      - patch
-  - apiGroups:
-      - ""
-    resources:
-      - events
-    verbs:
-      - create
       - patch
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -1,5 +1,4 @@
-// Explains why a replicated claim stays pending in a namespace that has no site on this node. This needs the right to
-// list the claims of all namespaces.
+// Explains why a replicated claim stays pending in a namespace that has no site on this node.
 import { startInformer } from "../informer.ts";
 import { startKubernetesEventRecorder } from "../traffic/event-recorder.ts";
 import type { DriverContext } from "./cluster-writer.ts";
@@ -25,7 +24,6 @@ export function watchUnplannedClaims({ api, clock, log }: DriverContext): Unplan
       kind: "PersistentVolumeClaim",
       namespace: null,
       selector: "",
-      mayBeForbidden: true,
       onChange: () => undefined,
       reduce(object) {
         const claim = summariseClaim(object);
