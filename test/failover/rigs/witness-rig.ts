@@ -157,6 +157,7 @@ async function drill(agents: RigAgents): Promise<unknown> {
     standbyLost,
     kept,
     atEnd,
+    restartLogs: end.epoch === (kept.epoch ?? 0) + 1 ? undefined : await agents.diagnostics(),
     acknowledged: acknowledged.length,
   };
 }
