@@ -261,7 +261,10 @@ export function decideClaims(site: SiteView): ClaimDecisions {
           cause: `claim ${name} does not exist in namespace ${site.namespace}`,
           remedy: `${APPLY_REMEDY}, or correct ${CLAIMS_KEY}`,
         })),
-      ...assessed.flatMap(({ claim, refusal }) => refusal ?? usageProblem(site, claim) ?? []),
+      ...assessed
+        .flatMap(({ claim, refusal }) => refusal ?? usageProblem(site, claim) ?? [])
+        // A pod's problem is found once for each of its claims.
+        .filter(({ cause }, index, all) => all.findIndex((each) => each.cause === cause) === index),
     ],
   };
 }
