@@ -112,9 +112,11 @@ test("asynchronous claims between disasters", {
   await t.test("a standby whose API server hangs is not ready", async () => {
     const pid = (await run("frankfurt", ["pgrep", "-f", "^[^ ]*kube-apiserver "])).stdout.trim();
     await run("frankfurt", ["kill", "-STOP", pid]);
-    await untilShown("paris", "outlast status shop", /frankfurt: .*cannot write to the API server/).finally(
-      () => run("frankfurt", ["kill", "-CONT", pid]),
-    );
+    try {
+      await untilShown("paris", "outlast status shop", /frankfurt: .*cannot write to the API server/);
+    } finally {
+      await run("frankfurt", ["kill", "-CONT", pid]);
+    }
     await clusters.untilReady();
   });
 
