@@ -90,7 +90,7 @@ function keyOffsetOf(document: Document, path: YamlPath): number {
  * Normalises CR line endings, and the no-break spaces that text copied from a web page has where YAML needs plain
  * spaces. Line and column numbers are preserved.
  */
-const plain = (text: string): string =>
+export const normalisedYaml = (text: string): string =>
   text
     .replaceAll(/\r\n?/g, "\n")
     .replaceAll(/^[ \u00a0]+|(?<=:)\u00a0/gm, (blanks) => " ".repeat(blanks.length));
@@ -115,7 +115,7 @@ export function readYaml<S extends z.ZodType>(
     keepNumberSpelling = false,
   }: ReadYamlOptions = {},
 ): YamlReadResult<z.output<S>> {
-  const text = plain(rawText);
+  const text = normalisedYaml(rawText);
   const lines = new LineCounter();
   const collected: YamlFinding[] = [];
   const positionOf = (offset: number, path: YamlPath): KeyPosition => {

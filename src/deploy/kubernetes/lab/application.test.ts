@@ -31,6 +31,7 @@ test("an application is read as kubectl would, and needs an archive of each imag
   }
   for (const text of [
     pod("redis"),
+    pod("redis").replaceAll("\n", "\r").replace(": ", ":\u00a0"),
     pod("redis@sha256:00").replaceAll("\n", "\r\n"),
     Buffer.from(`\ufeff${pod("redis")}`, "utf16le"),
   ])

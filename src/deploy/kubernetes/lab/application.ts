@@ -8,6 +8,7 @@ import { errorMessage } from "../../../platform/runtime/error-message.ts";
 import { readUserText } from "../../../platform/runtime/files/files.ts";
 import { runCommand } from "../../../platform/runtime/process.ts";
 import { isMap } from "../../../platform/yaml/fields.ts";
+import { normalisedYaml } from "../../../platform/yaml/read-yaml.ts";
 import { LAB_PLAN_NAMESPACE } from "../../../verify/sites/kubernetes/cluster.ts";
 
 export interface ApplicationFiles {
@@ -38,7 +39,7 @@ async function readManifests(file: string): Promise<object[]> {
     tags.filter(
       (each) => typeof each === "string" || !(each.format === "TIME" || each.tag.endsWith(":timestamp")),
     );
-  return parseAllDocuments(await readUserText(file), { version: "1.1", customTags }).flatMap(
+  return parseAllDocuments(normalisedYaml(await readUserText(file)), { version: "1.1", customTags }).flatMap(
     (document, index) => {
       const [error] = document.errors;
       if (error !== undefined) throw new Error(error.message.split(":\n")[0]);
