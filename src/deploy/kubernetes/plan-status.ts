@@ -106,7 +106,11 @@ function readyCondition({
 export const HEARTBEAT_MS = 120_000;
 
 /** Without this condition, a reader could not tell an unchanged status from that of an operator that has stopped. */
-function heartbeat({ previousConditions, generation, now }: StatusContext): PlanCondition {
+function heartbeat({
+  previousConditions,
+  generation,
+  now,
+}: Pick<StatusContext, "previousConditions" | "generation" | "now">): PlanCondition {
   const last = previousConditions.find(({ type }) => type === "Observed")?.lastTransitionTime;
   const isRecent = last !== undefined && Math.abs(Date.parse(now) - Date.parse(last)) < HEARTBEAT_MS;
   return {
@@ -121,6 +125,24 @@ function heartbeat({ previousConditions, generation, now }: StatusContext): Plan
 
 export const storedConditions = ({ status }: KubernetesObject): readonly Partial<PlanCondition>[] =>
   (status as Partial<PlanResourceStatus> | undefined)?.conditions ?? [];
+
+/** Corrects the transition times of a status that was built from an outdated copy of the plan. */
+export function withStoredTimes(
+  status: PlanResourceStatus,
+  stored: KubernetesObject,
+  now: string,
+): PlanResourceStatus {
+  const previousConditions = storedConditions(stored);
+  const conditions = status.conditions.map((condition) => {
+    if (condition.type === "Observed")
+      return heartbeat({ previousConditions, generation: status.observedGeneration, now });
+    const last = previousConditions.find(
+      (each) => each.type === condition.type && each.status === condition.status,
+    );
+    return { ...condition, lastTransitionTime: last?.lastTransitionTime ?? `${now.slice(0, 19)}Z` };
+  });
+  return { ...status, conditions };
+}
 
 /** Returns the part of the status that plans with and without a workload have. */
 export function commonStatus(

@@ -29,7 +29,12 @@ import {
   reasonFromCode,
 } from "./kubernetes-object.ts";
 import { isSuccess, objectWriter } from "./object-writer.ts";
-import { buildPlanResourceStatus, type PlanResourceStatus, storedConditions } from "./plan-status.ts";
+import {
+  buildPlanResourceStatus,
+  type PlanResourceStatus,
+  storedConditions,
+  withStoredTimes,
+} from "./plan-status.ts";
 import { parsePlanResource } from "./plan-cache.ts";
 import type { PlanMemory, PlanTurn, ReconcileContext } from "./plan-turn.ts";
 import { failingConnector } from "./relay/client.ts";
@@ -73,24 +78,26 @@ export async function reconcilePlan(
 
 /** A status is evidence of a permission (teams/prior-use.ts), so it must not land on a later plan of the same name. */
 async function writeStatus(
-  { cluster: { api }, resource, signal }: PlanTurn,
-  status: PlanResourceStatus,
+  { cluster: { api, clock }, resource, signal }: PlanTurn,
+  built: PlanResourceStatus,
 ): Promise<KubernetesResponse> {
   const {
     apiVersion,
     kind,
     metadata: { name, namespace = "default", uid },
   } = resource;
-  const applyTo = ({ metadata: { resourceVersion = "" } }: KubernetesObject) =>
+  const applyTo = ({ metadata: { resourceVersion = "" } }: KubernetesObject, status: PlanResourceStatus) =>
     api.apply({ apiVersion, kind, metadata: { name, namespace, resourceVersion }, status }, signal, {
       subresource: "status",
       force: true,
     });
-  const response = await applyTo(resource);
+  const response = await applyTo(resource, built);
   if (response.status !== 409) return response;
   const current = await api.get(resourcePath("RecoveryPlan", namespace, name), signal);
   const stored = current.body as KubernetesObject;
-  return current.status === 200 && stored.metadata.uid === uid ? await applyTo(stored) : current;
+  return current.status === 200 && stored.metadata.uid === uid
+    ? await applyTo(stored, withStoredTimes(built, stored, clock.wall()))
+    : current;
 }
 
 async function reconcileWorkload(turn: PlanTurn): Promise<PlanResourceStatus> {
