@@ -148,7 +148,7 @@ const IN_PAIRS = within(
     "adopted-servers",
     "replace-released-agents",
   ),
-  ...within("failover/slow/", "two-sites", "witness", "encrypted-traffic", "switchover", "killed-agents"),
+  ...within("failover/slow/", "two-sites", "encrypted-traffic", "switchover", "killed-agents"),
   ...within("strategies/backup-restore/slow/", "cold-site", "total-loss"),
   ...within("verify/measure/slow/", "active-active", "galera", "postgresql-pair", "patroni", "sentinel"),
   ...within("strategies/distributed/slow/", "active-active", "postgresql-bidirectional"),
