@@ -126,6 +126,16 @@ function heartbeat({
 export const storedConditions = ({ status }: KubernetesObject): readonly Partial<PlanCondition>[] =>
   (status as Partial<PlanResourceStatus> | undefined)?.conditions ?? [];
 
+function transitionTime(
+  type: string,
+  status: ConditionState["status"],
+  previousConditions: readonly Partial<PlanCondition>[],
+  now: string,
+): string {
+  const last = previousConditions.find((each) => each.type === type && each.status === status);
+  return last?.lastTransitionTime ?? `${now.slice(0, 19)}Z`;
+}
+
 /** Corrects the transition times of a status that was built from an outdated copy of the plan. */
 export function withStoredTimes(
   status: PlanResourceStatus,
@@ -136,10 +146,10 @@ export function withStoredTimes(
   const conditions = status.conditions.map((condition) => {
     if (condition.type === "Observed")
       return heartbeat({ previousConditions, generation: status.observedGeneration, now });
-    const last = previousConditions.find(
-      (each) => each.type === condition.type && each.status === condition.status,
-    );
-    return { ...condition, lastTransitionTime: last?.lastTransitionTime ?? `${now.slice(0, 19)}Z` };
+    return {
+      ...condition,
+      lastTransitionTime: transitionTime(condition.type, condition.status, previousConditions, now),
+    };
   });
   return { ...status, conditions };
 }
@@ -150,18 +160,16 @@ export function commonStatus(
   options: StatusContext,
 ): PlanResourceStatus {
   const { previousConditions, generation, now } = options;
-  const conditions = Object.entries(byType).map(([type, { status, reason, message }]): PlanCondition => {
-    const last = previousConditions.find((each) => each.type === type);
-    const since = last?.status === status ? last.lastTransitionTime : undefined;
-    return {
+  const conditions = Object.entries(byType).map(
+    ([type, { status, reason, message }]): PlanCondition => ({
       type,
       status,
       reason,
       message: message.slice(0, MESSAGE_MAX),
       observedGeneration: generation,
-      lastTransitionTime: since ?? `${now.slice(0, 19)}Z`,
-    };
-  });
+      lastTransitionTime: transitionTime(type, status, previousConditions, now),
+    }),
+  );
   conditions.push(heartbeat(options));
   return {
     observedGeneration: generation,
