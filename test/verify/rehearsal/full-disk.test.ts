@@ -42,7 +42,7 @@ test("too little space is reported before the restore, and a disk that fills up 
     ];
     const { code, stdout, stderr } = await runCommand(argv, { cwd: rig.root, timeoutMs: 200_000 });
     assert.equal(code, 3, stderr);
-    assert.match(stderr.replace(/^downloading .*\n/, ""), message);
+    assert.match(stderr.replace(/^(?:downloading|waiting for another process) .*\n/gm, ""), message);
     assert.equal(stdout, "");
     assert.deepEqual(readdirSync(join(rig.root, "rehearsals")), []);
   }
