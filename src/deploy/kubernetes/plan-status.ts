@@ -6,6 +6,7 @@ import { describeReplication } from "../../failover/status/status-lines.ts";
 import type { WorkloadStatus } from "../../failover/status/workload-status.ts";
 import { type ConditionState, firstUnmet, type KubernetesObject } from "./kubernetes-object.ts";
 import { hasNoTests, withUnstoredFailovers } from "./site/checks/proof-check.ts";
+import { VERIFICATION_WAIVED } from "./site/plugin-policies.ts";
 
 export interface PlanCondition extends ConditionState {
   readonly type: string;
@@ -34,7 +35,7 @@ export interface PlanResourceStatusOptions {
   readonly applied: ConditionState;
   /** Additional conditions, by type, about this cluster's site and the applications that depend on the workload. */
   readonly localConditions: Readonly<Record<string, ConditionState>>;
-  /** The plan has `clientNamespaces`, so Ready requires Isolated. */
+  /** The plan has `clientNamespaces`, so Ready requires Isolated unless an administrator waives it. */
   readonly limitsClients?: boolean;
   /** The workload's status, or the reason why the agents cannot be queried. */
   readonly workload: WorkloadStatus | ConditionState;
@@ -87,19 +88,22 @@ function readyCondition({
   const ignoresTested = hasNoTests(tested) || (awaitsRestart && tested?.reason === "RunsAsBefore");
   const labelled = (type: string, condition: ConditionState | undefined): ConditionState[] =>
     condition === undefined ? [] : [{ ...condition, message: `${type}: ${condition.message}` }];
+  const isolated = limitsClients === true ? localConditions["Isolated"] : undefined;
+  const isWaived = isolated?.reason === VERIFICATION_WAIVED;
   const required = [
     health,
     ...(awaitsRestart ? [] : labelled("Applied", applied)),
     ...REQUIRED_FOR_READY.filter((type) => !(type === "Tested" && ignoresTested)).flatMap((type) =>
       labelled(type, localConditions[type]),
     ),
-    ...(limitsClients === true ? labelled("Isolated", localConditions["Isolated"]) : []),
+    ...(isWaived ? [] : labelled("Isolated", isolated)),
     // It stays unknown behind some load balancers that work, so only a failure counts.
     ...labelled("DnsExposed", localConditions["DnsExposed"]).filter(({ status }) => status === "False"),
   ];
+  const caveats = [...(awaitsRestart ? [applied.message] : []), ...(isWaived ? [isolated.message] : [])];
   return (
     firstUnmet(required) ??
-    (awaitsRestart ? { ...health, message: `${health.message}, but ${applied.message}` } : health)
+    (caveats.length > 0 ? { ...health, message: `${health.message}, but ${caveats.join("; ")}` } : health)
   );
 }
 

@@ -50,7 +50,9 @@ function newCluster() {
     nowMs: 0,
     policies: [] as object[],
     /** By path. */
-    responses: { "/apis": { status: 200, body: { groups: [] } } } as Record<string, object>,
+    responses: {
+      "/apis": { status: 200, body: { groups: [{ name: "cilium.io", versions: [] }] } },
+    } as Record<string, object>,
     openPorts: [] as number[],
     gatewayProbe: (_address: string, port: number): object => ({
       kind: port === 7501 ? "connected" : "unreachable",
@@ -593,7 +595,7 @@ async function reviewedPolicy(cluster: ReturnType<typeof newCluster>) {
   assert.equal(cluster.condition("Isolated").reason, "PluginPolicyNotReviewed");
   assert.equal(cluster.condition("Ready").status, "Unknown");
   cluster.settings.nowMs += 60_000;
-  const [, name, key = "", value] = /(\S+) (\S+)=(\w+)$/.exec(cluster.condition("Isolated").message) ?? [];
+  const [, name, key = "", value] = /(\S+) (\S+)=(\S+)$/.exec(cluster.condition("Isolated").message) ?? [];
   return { ...SITE_POLICY, metadata: { name, annotations: { [key]: value } } };
 }
 
@@ -720,4 +722,23 @@ test("a network plugin's own ingress rules leave the isolation unknown until the
   const items = [{ metadata: { name: "office" }, spec: { externalCIDRs: ["0.0.0.0/0"] } }];
   settings.responses["/apis/cilium.io/v2/ciliumcidrgroups"] = { status: 200, body: { items } };
   assert.equal(await reasonWith(from("health")), "PluginPolicyNotReviewed");
+});
+
+test("a plan is never isolated if the operator cannot list the plugin's rules, and is ready only with a waiver", async () => {
+  const cluster = await runningCluster({ kubernetes: { clientNamespaces: [] } });
+  const { settings, condition } = cluster;
+  const groups = [{ name: "policy.networking.k8s.io", versions: [] }];
+  settings.responses["/apis"] = { status: 200, body: { groups } };
+  async function statusesWith(policy: object) {
+    Object.assign(settings, { policies: [policy], nowMs: settings.nowMs + 300_000 });
+    await cluster.turn();
+    return [condition("Isolated").status, condition("Ready").status];
+  }
+  const waived = await reviewedPolicy(cluster);
+  const reviewed = JSON.parse(JSON.stringify(waived).replace("unverified-", ""));
+  assert.deepEqual(await statusesWith(reviewed), ["Unknown", "Unknown"]);
+  assert.deepEqual(await statusesWith(waived), ["Unknown", "True"]);
+  assert.match(condition("Ready").message, /but clientNamespaces is not verified/);
+  settings.gatewayProbe = () => ({ kind: "connected" });
+  assert.deepEqual(await statusesWith(waived), ["False", "False"]);
 });

@@ -23,12 +23,13 @@ import { type ProbedGateway, probeGateway } from "./gateway-probe.ts";
 import { GATEWAY_SUFFIX, gatewayCount, isClientPortName, readerPorts, writerPorts } from "./gateways.ts";
 import { type DeployedSite, siteMetadata } from "./objects.ts";
 import type { ObservedPod } from "./observed-pod.ts";
-import { pluginPolicyProblem } from "./plugin-policies.ts";
+import { pluginPolicyProblem, VERIFICATION_WAIVED } from "./plugin-policies.ts";
 import { admitsConnections, type NetworkPolicy, networkPolicySchema } from "./policy-matching.ts";
 
 /** By reason, for the results that follow denied connections, because a network plugin may log each of those. */
 const RECHECK_MS: Readonly<Record<string, number>> = {
   PolicyEnforced: 300_000,
+  [VERIFICATION_WAIVED]: 300_000,
   PluginPolicyNotReviewed: 60_000,
   GatewayOpen: 60_000,
 };
@@ -114,7 +115,7 @@ async function testEnforcement(
     (await pluginPolicyProblem(turn, namespace, sitePolicy)) ?? {
       status: "True",
       reason: "PolicyEnforced",
-      message: `${enforced}, the operator could not connect to the gateways' client ports, no other NetworkPolicy opens them, and an administrator has reviewed the plugin's own rules`,
+      message: `${enforced}, the operator could not connect to the gateways' client ports, no other NetworkPolicy opens them, and the plugin's own rules are unchanged since their review`,
     }
   );
 }

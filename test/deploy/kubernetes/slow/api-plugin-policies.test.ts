@@ -57,14 +57,14 @@ test("the operator finds a plugin's policies, and the printed command confirms t
     });
     await review(`${name}/open`);
   }
-  async function review(rules: string): Promise<void> {
+  async function review(rules: string, remainingReason?: string): Promise<void> {
     const { message } = await until(`a review of ${rules} is due`, 10_000, problem);
     assert.ok(message.includes(rules), message);
     await kubectl(message.split("run: kubectl ")[1] ?? "");
-    assert.equal(await problem(), null);
+    assert.equal((await problem())?.reason, remainingReason);
   }
 
-  await review("outside the Kubernetes API");
+  await review("cannot list", "VerificationWaived");
   await addAndReview("cilium.io", "v2", "CiliumNetworkPolicy", "Namespaced");
   await addAndReview("crd.projectcalico.org", "v1", "GlobalNetworkPolicy", "Cluster");
   await install();
