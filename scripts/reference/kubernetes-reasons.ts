@@ -10,7 +10,7 @@ export interface ConditionReasons {
 const READY: ConditionReasons = {
   title: "Ready",
   introduction: [
-    "Whether the workload meets all its objectives, and `Applied`, `Connected`, `Routed`, `RolesCreated`, `BackedUp` and `Tested` are true where the plan has them, and `Isolated` with `clientNamespaces`. Otherwise `Ready` repeats the reason of the first one that is false or, if none is, of the first that is unknown. A plan is therefore not ready while it is refused for any reason, while a newer operator's objects keep it from being applied, or while this cluster's pod or volume has a problem, even if the other sites serve the clients. `DnsExposed` counts only if it is false.",
+    "Whether the workload meets all its objectives, and `Applied`, `Connected`, `Routed`, `RolesCreated`, `BackedUp` and `Tested` are true where the plan has them, and `Isolated` with `clientNamespaces`, unless it is waived. Otherwise `Ready` repeats the reason of the first one that is false or, if none is, of the first that is unknown. A plan is therefore not ready while it is refused for any reason, while a newer operator's objects keep it from being applied, or while this cluster's pod or volume has a problem, even if the other sites serve the clients. `DnsExposed` counts only if it is false.",
     "The one exception is `Applied` with the reason `RunsAsBefore`. The change has been accepted and the site works, so `Ready` stays true, and its message mentions the pending restart. A script can thus wait for `Ready` before each restart. To wait until a change is in effect, wait for `Applied` too. Restart requests and evictions depend on the workload's health, not on `Ready`.",
     "`Offered`, `ApplicationsReady` and `Published` are not part of `Ready`, because applications are often deployed only once their database is ready. Without a workload, however, a name that leads to an application that is not ready fails `Healthy`, and so `Ready`. `kubectl outlast status` exits with 0 only if these, `Ready` and `Applied` are all true and current.",
   ].join("\n\n"),
@@ -292,6 +292,10 @@ const ISOLATED: ConditionReasons = {
     [
       "PluginPolicyNotReviewed",
       "Unknown: the plan has `clientNamespaces`, and no administrator has confirmed that the network plugin's own rules keep the gateways closed, or its policies have changed since",
+    ],
+    [
+      "VerificationWaived",
+      "Unknown: every test passed, but the operator cannot list the plugin's own rules. An administrator has accepted that, so the plan can be `Ready`",
     ],
     [
       "PolicyNotTested",
