@@ -97,3 +97,6 @@ export const unknownCondition = (reason: string, message: string): ConditionStat
   reason,
   message,
 });
+
+/** The reason of an unknown condition that an administrator has accepted. */
+export const VERIFICATION_WAIVED = "VerificationWaived";

@@ -4,9 +4,13 @@ import { isHealthy } from "../../core/problem.ts";
 import { workloadProblems } from "../../failover/status/problems.ts";
 import { describeReplication } from "../../failover/status/status-lines.ts";
 import type { WorkloadStatus } from "../../failover/status/workload-status.ts";
-import { type ConditionState, firstUnmet, type KubernetesObject } from "./kubernetes-object.ts";
+import {
+  type ConditionState,
+  firstUnmet,
+  type KubernetesObject,
+  VERIFICATION_WAIVED,
+} from "./kubernetes-object.ts";
 import { hasNoTests, withUnstoredFailovers } from "./site/checks/proof-check.ts";
-import { VERIFICATION_WAIVED } from "./site/plugin-policies.ts";
 
 export interface PlanCondition extends ConditionState {
   readonly type: string;

@@ -4,7 +4,12 @@
 import { createHash } from "node:crypto";
 import * as z from "zod";
 import { apiErrorCondition } from "../api-errors.ts";
-import { type ConditionState, OPERATOR_ANNOTATIONS, unknownCondition } from "../kubernetes-object.ts";
+import {
+  type ConditionState,
+  OPERATOR_ANNOTATIONS,
+  unknownCondition,
+  VERIFICATION_WAIVED,
+} from "../kubernetes-object.ts";
 import { CALICO_API, PLUGIN_POLICY_RESOURCES } from "../manifests/rbac.ts";
 import type { PlanTurn } from "../plan-turn.ts";
 import type { NetworkPolicy } from "./policy-matching.ts";
@@ -14,8 +19,6 @@ const DIGEST_LENGTH = 16;
 /** Part of the digest. Increasing it voids every review, so do that only if reviews must cover more rules. */
 const REVIEW_VERSION = 2;
 const WAIVER_PREFIX = "unverified-";
-/** The reason of an unknown isolation that an administrator has accepted. */
-export const VERIFICATION_WAIVED = "VerificationWaived";
 /** Any plugin may implement this group, so it identifies none. */
 const COMMON_GROUP = "policy.networking.k8s.io";
 

@@ -16,6 +16,7 @@ import {
   firstUnmet,
   POD_ROLES,
   unknownCondition,
+  VERIFICATION_WAIVED,
 } from "../kubernetes-object.ts";
 import type { PlanTurn } from "../plan-turn.ts";
 import { RELAY_PORT } from "../relay/protocol.ts";
@@ -23,7 +24,7 @@ import { type ProbedGateway, probeGateway } from "./gateway-probe.ts";
 import { GATEWAY_SUFFIX, gatewayCount, isClientPortName, readerPorts, writerPorts } from "./gateways.ts";
 import { type DeployedSite, siteMetadata } from "./objects.ts";
 import type { ObservedPod } from "./observed-pod.ts";
-import { pluginPolicyProblem, VERIFICATION_WAIVED } from "./plugin-policies.ts";
+import { pluginPolicyProblem } from "./plugin-policies.ts";
 import { admitsConnections, type NetworkPolicy, networkPolicySchema } from "./policy-matching.ts";
 
 /** By reason, for the results that follow denied connections, because a network plugin may log each of those. */
