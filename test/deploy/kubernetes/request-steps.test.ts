@@ -216,3 +216,11 @@ test("a restore whose pod OpenShift rejects names the constraint that it needs",
   const { message } = await stepRestore(taskOf({}, running("Running"), { job, events }));
   assert.match(message, /oc adm policy add-scc-to-user nonroot-v2 -z default -n shop$/);
 });
+
+test("a switchover does not succeed while a site other than its target is the primary", async () => {
+  const workload = { primary: "paris", conditions: [{ type: "Available", status: "True" }] };
+  const task = taskOf({ to: "london" }, running("Recovering"));
+  const next = await stepSwitchover({ ...task, queryWorkload: async () => workload as never });
+  assert.equal(summary(next), "Running Recovering");
+  assert.match(next.message, /paris is now the primary instead of london/);
+});

@@ -1,4 +1,5 @@
 // The last step of a request that moves the primary: waits until this cluster's clients reach the new one.
+import * as z from "zod";
 import { gatewayPodMemberName } from "../../../../core/plan/east-west.ts";
 import type { WorkloadStatus } from "../../../../failover/status/workload-status.ts";
 import { type ConditionState, type KubernetesObject, OPERATOR_LABELS } from "../../kubernetes-object.ts";
@@ -10,6 +11,7 @@ import type { RequestTask } from "./request-task.ts";
 
 const CLIENT_PATH_DEADLINE_MS = 300_000;
 const USUAL_SWITCHOVER_MS = 60_000;
+const namedTarget = z.object({ to: z.string() });
 
 /** Whether a switchover is held up by an application that does not start. A switchover back must not wait for it. Pure. */
 export const awaitsApplication = (request: KubernetesObject, plan: KubernetesObject, now: string): boolean =>
@@ -30,10 +32,13 @@ export function thenAwaitClientPath(next: RequestProgress, now: string): Request
 function clientPathProblem(
   workload: WorkloadStatus | ConditionState,
   pod: KubernetesObject | null,
+  target: string | undefined,
 ): string | null {
   if (!("conditions" in workload)) return workload.message;
   const available = workload.conditions.find(({ type }) => type === "Available");
   if (available?.status !== "True") return available?.message ?? "no site can commit";
+  if (target !== undefined && workload.primary !== target)
+    return `${workload.primary} is now the primary instead of ${target}`;
   const plan = pod === null ? null : runningPlan(undefined, pod);
   if (plan === null) return "this cluster has no pod of the plan";
   const site = siteOfPod(pod);
@@ -52,7 +57,7 @@ export async function awaitClientPath(
   { promotionTime = task.now }: RequestStatus,
 ): Promise<RequestProgress> {
   const workload = await task.queryWorkload(task.plan, task.signal);
-  const problem = clientPathProblem(workload, pod);
+  const problem = clientPathProblem(workload, pod, namedTarget.safeParse(task.spec).data?.to);
   if (problem === null && "conditions" in workload)
     return progress(
       "Succeeded",
