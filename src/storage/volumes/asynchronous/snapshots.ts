@@ -162,9 +162,9 @@ const RESERVE_BYTES = 8 * 2 ** 20;
 /** Below this fraction of free space, snapshots that only spare a site a full resync are deleted. */
 const LOW_SPACE_RATIO = 0.15;
 
-export async function isDiskNearlyFull(directory: string): Promise<boolean> {
+export async function isDiskNearlyFull(directory: string, addedBytes = 0): Promise<boolean> {
   const { freeBytes, totalBytes } = await diskSpace(directory);
-  return freeBytes < totalBytes * LOW_SPACE_RATIO;
+  return freeBytes - addedBytes < totalBytes * LOW_SPACE_RATIO;
 }
 
 interface ReservedSpace {

@@ -10,7 +10,7 @@ import { basename, join } from "node:path";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { fileSize, listDirectory, makeDirectory, readText } from "../../../platform/runtime/files/files.ts";
 import { syncFileSystem } from "../../../platform/runtime/files/syncfs.ts";
-import { runCommandOk } from "../../../platform/runtime/process.ts";
+import { runCommand, runCommandOk } from "../../../platform/runtime/process.ts";
 import { serialQueue } from "../../../platform/runtime/serial-queue.ts";
 import { CAPTURE_SUBVOLUME, LIVE_SUBVOLUME } from "../asynchronous/disk.ts";
 import { isDiskNearlyFull } from "../asynchronous/snapshots.ts";
@@ -48,8 +48,8 @@ export async function openClaimCopies(
   const [partial, capture] = [pathOf("_partial"), join(btrfsTop, CAPTURE_SUBVOLUME)];
   const oneAtATime = serialQueue();
   const stop = new AbortController();
-  const run = (...argv: string[]) => runCommandOk(argv, { signal: stop.signal, timeoutMs: COPY_WITHIN_MS });
-  const copy = (source: string, target: string) => run("cp", "--archive", "--reflink=auto", source, target);
+  const limits = { signal: stop.signal, timeoutMs: COPY_WITHIN_MS };
+  const run = (...argv: string[]) => runCommandOk(argv, limits);
   const copies = new Map<string, string | null>();
   const add = async (name: string) =>
     copies.set(name, name.startsWith(SNAPSHOT_PREFIX) ? await readText(join(pathOf(name), "taken")) : null);
@@ -58,6 +58,19 @@ export async function openClaimCopies(
   async function removeLeftovers(): Promise<void> {
     if ((await fileSize(capture)) !== null) await run("btrfs", "subvolume", "delete", capture);
     if ((await fileSize(partial)) !== null) await run("rm", "-rf", "--one-file-system", partial);
+  }
+
+  /** Files without copy-on-write cannot share blocks, and their copies must not take the application's space. */
+  async function copy(source: string, target: string): Promise<void> {
+    const shared = await runCommand(["cp", "--archive", "--reflink=always", source, target], limits);
+    if (shared.code === 0) return;
+    await run("rm", "-rf", "--one-file-system", target);
+    const bytes = Number.parseInt((await run("du", "--summarize", "--block-size=1", source)).stdout, 10);
+    if (await isDiskNearlyFull(live, bytes))
+      throw new Error(
+        `the volume has no room for a full copy, and not all blocks can be shared: ${shared.stderr.split("\n")[0]}`,
+      );
+    await run("cp", "--archive", "--reflink=auto", source, target);
   }
 
   async function takeSnapshot(source: string): Promise<void> {
