@@ -32,7 +32,7 @@ export interface DriverContext {
 /** A site's pod that is being evicted waits 60 s for its switchover. */
 const GRACE_PERIOD_MAX_S = 30;
 const RELABEL_MS = 30_000;
-/** A standby has no label to renew, but its write shows that the API server could start its pods. */
+/** A standby has no label to renew, but its request shows that the API server responds. */
 const STANDBY_PROBE_MS = 5_000;
 /** The object is gone, has been replaced, or exists already. */
 export const OBSOLETE = [404, 409];

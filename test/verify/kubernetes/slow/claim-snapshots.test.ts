@@ -109,16 +109,20 @@ test("asynchronous claims between disasters", {
     await clusters.untilReady();
   });
 
-  await t.test("a standby whose API server hangs is not ready", async () => {
-    const pid = (await run("frankfurt", ["pgrep", "-f", "^[^ ]*kube-apiserver "])).stdout.trim();
-    await run("frankfurt", ["kill", "-STOP", pid]);
-    try {
-      await untilShown("paris", "outlast status shop", /frankfurt: .*cannot write to the API server/);
-    } finally {
-      await run("frankfurt", ["kill", "-CONT", pid]);
-    }
-    await clusters.untilReady();
-  });
+  for (const [component, problem] of [
+    ["kube-apiserver", /frankfurt: .*cannot write to the API server/],
+    ["kube-scheduler", /frankfurt: .*the scheduler did not accept it/],
+  ] as const)
+    await t.test(`a standby whose ${component} hangs is not ready`, async () => {
+      const pid = (await run("frankfurt", ["pgrep", "-f", `^[^ ]*${component} `])).stdout.trim();
+      await run("frankfurt", ["kill", "-STOP", pid]);
+      try {
+        await untilShown("paris", "outlast status shop", problem);
+      } finally {
+        await run("frankfurt", ["kill", "-CONT", pid]);
+      }
+      await clusters.untilReady();
+    });
 
   await t.test("a claim in another namespace gets an event, and no volume", async () => {
     await untilShown("paris", "describe -n=kube-public pvc/data-db-0", /Status: +Pending.*ClaimNotListed/s);

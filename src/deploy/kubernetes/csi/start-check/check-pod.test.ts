@@ -20,3 +20,23 @@ test("a start check also requests the room of the plan's other pods, and runs no
     [{ spec: { containers } }],
   );
 });
+
+test("a pod's own resources do not hide the room of the other pods", () => {
+  const each = pod({ ...requesting("4Gi"), containers: [{}] });
+  const spec = buildCheckPods(each, "node", [each])[0]?.["spec"] as object;
+  assert.ok(!("resources" in spec));
+  assert.partialDeepStrictEqual(spec, { containers: [requesting("4Gi"), requesting("4Gi")] });
+});
+
+test("a start check keeps the topology constraints, and needs no file from an init container", () => {
+  const topologySpreadConstraints = [{ topologyKey: "zone" }];
+  const env = [
+    { name: "A", valueFrom: { secretKeyRef: {} } },
+    { name: "B", valueFrom: { fileKeyRef: {} } },
+  ];
+  const pods = buildCheckPods(pod({ topologySpreadConstraints, containers: [{ env }] }), "node", []);
+  assert.partialDeepStrictEqual(pods, [
+    { spec: { topologySpreadConstraints, containers: [{ env: [env[0]] }] } },
+  ]);
+  assert.doesNotMatch(JSON.stringify(pods), /fileKeyRef/);
+});

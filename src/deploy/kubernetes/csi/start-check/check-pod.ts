@@ -28,11 +28,11 @@ const COPIED_POD_FIELDS = [
   "imagePullSecrets",
   "nodeSelector",
   "resourceClaims",
-  "resources",
   "schedulerName",
   "securityContext",
   "serviceAccountName",
   "tolerations",
+  "topologySpreadConstraints",
 ];
 const REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution";
 
@@ -54,6 +54,17 @@ const pick = (object: object, keys: readonly string[]): object =>
 
 const isSidecar = (initContainer: Record<string, unknown>): boolean =>
   initContainer["restartPolicy"] === "Always";
+
+const variables = z.array(z.looseObject({ valueFrom: fields.optional() }));
+
+/** Leaves out the variables that come from a file, because no init container writes it. */
+const checkContainer = (container: object): object => ({
+  ...pick(container, COPIED_CONTAINER_FIELDS),
+  ...("env" in container && {
+    env: variables.parse(container.env).filter(({ valueFrom }) => valueFrom?.["fileKeyRef"] === undefined),
+  }),
+  command: [CHECK_COMMAND],
+});
 
 /** Returns containers like `model` that request the room in which these pods run. */
 const placeholdersFor = (pods: readonly KubernetesObject[], model: object): object[] =>
@@ -93,6 +104,9 @@ export function buildCheckPods(
     matchFields: [...term.matchFields, { key: "metadata.name", operator: "In", values: [node] }],
   }));
   const isReplaced = (volume: object) => !COPIED_VOLUME_KINDS.some((kind) => kind in volume);
+  // A pod's own `resources` override the sum of its containers, which would hide the placeholders.
+  const hidesOthers = spec["resources"] !== undefined && others.length > 0;
+  const reserved = hidesOthers ? [pod, ...others] : others;
   return groups.map((group) => ({
     apiVersion: "v1",
     kind: "Pod",
@@ -105,15 +119,12 @@ export function buildCheckPods(
       ownerReferences: [{ apiVersion: "v1", kind: "Pod", name, uid, controller: true }],
     },
     spec: {
-      ...pick(spec, COPIED_POD_FIELDS),
+      ...pick(spec, hidesOthers ? COPIED_POD_FIELDS : [...COPIED_POD_FIELDS, "resources"]),
       restartPolicy: "Never",
       terminationGracePeriodSeconds: 0,
       affinity: { ...affinity, nodeAffinity: { [REQUIRED]: { nodeSelectorTerms } } },
       volumes: volumes.map((each) => (isReplaced(each) ? { name: each["name"], emptyDir: {} } : each)),
-      containers: [...group, ...placeholdersFor(others, group[0] ?? {})].map((each) => ({
-        ...pick(each, COPIED_CONTAINER_FIELDS),
-        command: [CHECK_COMMAND],
-      })),
+      containers: [...group, ...placeholdersFor(reserved, group[0] ?? {})].map(checkContainer),
     },
   }));
 }
@@ -138,6 +149,13 @@ export type CheckResult = "passed" | "running" | { readonly failure: string };
 
 /** How runc and crun refuse CHECK_COMMAND. */
 const NOT_EXECUTABLE = /exec: "\/"|`\/` is not a regular file/;
+
+/** Returns which of the two has yet to report on the pod, or null if both have. */
+export function awaitedComponent(pod: unknown): "scheduler" | "kubelet" | null {
+  const { conditions, containerStatuses } = statusSchema.parse(pod).status;
+  if (containerStatuses.length > 0) return null;
+  return conditions.length === 0 ? "scheduler" : "kubelet";
+}
 
 export function checkResultOf(pod: unknown): CheckResult {
   const { phase, message, conditions, containerStatuses } = statusSchema.parse(pod).status;

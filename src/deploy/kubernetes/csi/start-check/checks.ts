@@ -7,7 +7,7 @@ import { type KubernetesClient, resourcePath } from "../../api-client.ts";
 import type { KubernetesObject } from "../../kubernetes-object.ts";
 import { requireSuccess } from "../cluster-writer.ts";
 import type { PodSummary } from "../summaries.ts";
-import { buildCheckPods, type CheckResult, checkResultOf } from "./check-pod.ts";
+import { awaitedComponent, buildCheckPods, type CheckResult, checkResultOf } from "./check-pod.ts";
 
 interface CheckContext {
   readonly api: KubernetesClient;
@@ -22,7 +22,8 @@ export interface StartChecks extends AsyncDisposable {
   keepChecking(pods: readonly PodSummary[]): void;
 }
 
-const REPEAT_MS = { passed: 900_000, failed: 30_000 };
+const REPEAT_MS = { passed: 60_000, failed: 30_000 };
+const ACCEPTED_WITHIN_MS = 30_000;
 const CHECK_WITHIN_MS = 300_000;
 const POLL_MS = 1_000;
 /** A check that is cancelled must still give its room to the application. */
@@ -39,11 +40,20 @@ async function runCheckPod(
   await remove(); // left by a killed driver
   await using _removed = { [Symbol.asyncDispose]: remove };
   requireSuccess(subject, await api.create(pod, signal));
-  const result = await pollUntil(
-    async () => checkResultOf(requireSuccess(subject, await api.get(path, signal))),
-    (each) => each !== "running",
-    { clock, intervalMs: POLL_MS, timeoutMs: CHECK_WITHIN_MS, signal },
-  );
+  const acceptedByMs = clock.nowMs() + ACCEPTED_WITHIN_MS;
+  async function readResult(): Promise<CheckResult> {
+    const stored = requireSuccess(subject, await api.get(path, signal));
+    const [current, awaited] = [checkResultOf(stored), awaitedComponent(stored)];
+    return current === "running" && awaited !== null && clock.nowMs() > acceptedByMs
+      ? { failure: `the ${awaited} did not accept it within ${ACCEPTED_WITHIN_MS / 1_000} s` }
+      : current;
+  }
+  const result = await pollUntil(readResult, (each) => each !== "running", {
+    clock,
+    intervalMs: POLL_MS,
+    timeoutMs: CHECK_WITHIN_MS,
+    signal,
+  });
   return result === "running"
     ? {
         failure: `its images, volumes or network were not ready within ${CHECK_WITHIN_MS / 1_000} s; see 'kubectl events --for pod/${name}'`,

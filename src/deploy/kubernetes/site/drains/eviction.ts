@@ -27,9 +27,13 @@ export function whySiteIsNeeded(site: string, status: WorkloadStatus | null): Co
   const others = status.sites.filter((each) => each.site !== site);
   const silentSites = others.filter(({ answers: responds }) => !responds).map((each) => each.site);
   const toleratesLoss = status.survives.some(({ domain, now }) => domain === "site" && now >= 1);
-  // A drain may evict the application on the primary's claims first, and it returns only after this site has moved.
+  const areOthersHealthy =
+    status.conditions.some((each) => each.type === "Available" && each.status === "True") &&
+    others.every(({ role, data, vote }) => (role === "witness" ? vote : data) === "yes");
+  // A drain may evict the application on the primary's claims first, and its cordon fails a standby's start check.
+  // Either lasts until this site has moved.
   const lacksApplication =
-    status.primary === site &&
+    (status.primary === site || areOthersHealthy) &&
     status.sites.some(
       (each) => each.site === site && each.problems?.some(({ code }) => code === "CLAIMS_NOT_SERVED"),
     );
