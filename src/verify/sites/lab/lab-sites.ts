@@ -41,7 +41,7 @@ export const labSites =
     let fidelity: LinkFidelity | null = null;
     let steadyState: SteadyState | null = null;
     const marks: HistoryMark[] = [];
-    const notes: string[] = [];
+    const doubts: string[] = [];
     const nowNs = () => Number(clock.nowNs() - originNs);
     const pause = async (ms: number) => {
       await clock.sleep(ms, signal);
@@ -88,7 +88,7 @@ export const labSites =
         if (benchmark !== undefined && writes !== null)
           steadyState = { ...writes, wideArea: await countWideAreaTraffic(benchmark.trafficMs, context) };
         hitsLeader = workload.hitsLeader(target);
-        notes.push(...leaderMovedNotes(request, target, workload.leader()));
+        if (!hitsLeader) doubts.push(...leaderMovedReasons(request, target, workload.leader()));
       },
       predict: () => workload.predict(target, hitsLeader),
       async runFault({ id }) {
@@ -125,7 +125,7 @@ export const labSites =
       saveLogs: (logsDirectory) => saveLabLogs(context, logsDirectory, logsSinceNs),
       criteria() {
         const criteria = workload.criteria(target);
-        return { ...criteria, reportNotes: [...notes, ...criteria.reportNotes] };
+        return { ...criteria, inconclusiveReasons: [...doubts, ...(criteria.inconclusiveReasons ?? [])] };
       },
       [Symbol.asyncDispose]: async () => workload[Symbol.dispose](),
     };
@@ -142,8 +142,8 @@ function siteToHit(
   return site;
 }
 
-/** Returns a note if the drill aimed at the leader, and another site has since replaced it. */
-function leaderMovedNotes(request: AnyDrillRequest, target: FaultTarget, leader: string | null): string[] {
+/** The drill is inconclusive if it aimed at the leader, and another site has since replaced it. */
+function leaderMovedReasons(request: AnyDrillRequest, target: FaultTarget, leader: string | null): string[] {
   const aimedAtLeader =
     request.site === null && request.avoidLeader !== true && !affectsAllSites(request.fault);
   return aimedAtLeader && leader !== null && leader !== target.site
