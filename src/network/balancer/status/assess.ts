@@ -90,7 +90,7 @@ export function assessBalancers(
   const verdicts = siteVerdicts(eligibleSites(plan), rows);
   const problems = worstFirst([
     ...splitBrainProblems(plan, rows),
-    ...verdicts.filter(isProbed).flatMap((verdict) => siteProblems(verdict, rows, verdicts.some(isSiteUp))),
+    ...verdicts.filter(isProbed).flatMap((verdict) => siteProblems(verdict, rows)),
     ...sitesReportedDrained(servers).map((site) =>
       problem("SITE_DRAINED", site, drainWarning(site).cause, drainWarning(site).remedy),
     ),
@@ -143,7 +143,7 @@ export function localBalancerProblems(plan: RoutingPlan, status: BalancerStatus)
   const verdicts = rows.length === 0 ? [] : siteVerdicts(eligibleSites(plan), rows);
   return [
     ...splitBrainProblems(plan, rows),
-    ...verdicts.flatMap((verdict) => siteProblems(verdict, rows, verdicts.some(isSiteUp))),
+    ...verdicts.flatMap((verdict) => siteProblems(verdict, rows)),
     ...ownBalancerProblems(plan, status),
     ...blockedPeerProblems(plan, [status]),
   ];
@@ -154,13 +154,9 @@ const viewsOf = (site: string, rows: readonly ReachabilityRow[]): SiteView[] =>
     row.sites.filter((health) => health.site === site).map((health) => ({ from: senderOf(row), health })),
   );
 
-function siteProblems(
-  verdict: SiteHealth,
-  rows: readonly ReachabilityRow[],
-  isAnySiteUp: boolean,
-): BalancerProblem[] {
+function siteProblems(verdict: SiteHealth, rows: readonly ReachabilityRow[]): BalancerProblem[] {
   const views = viewsOf(verdict.site, rows);
-  return [...commitProblems(verdict.site, views, isAnySiteUp), ...targetProblems(verdict, views)];
+  return [...commitProblems(verdict.site, views, rows), ...targetProblems(verdict, views)];
 }
 
 function targetProblems(verdict: SiteHealth, views: readonly SiteView[]): BalancerProblem[] {

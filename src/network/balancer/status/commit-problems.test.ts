@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { exampleBalancerPlan } from "../plan-example.ts";
-import { splitBrainProblems } from "./commit-problems.ts";
+import { commitProblems, splitBrainProblems } from "./commit-problems.ts";
 
 const example = exampleBalancerPlan();
 const commitCheck = { urls: {}, passwordFile: null, singlePrimary: true } as const;
@@ -40,4 +40,13 @@ test("several writable sites are healthy only if the plan says that they should 
     "unknown",
     undefined,
   ]);
+});
+
+test("a standby is a problem only if no database commits, whatever the front-ends do", () => {
+  const health = failsToCommit("london");
+  const counts = [up, downButCommits, failsToCommit].map(
+    (state) =>
+      commitProblems("london", [{ from: "a", health }], [{ sites: [state("paris"), health] }]).length,
+  );
+  assert.deepEqual(counts, [0, 0, 1]);
 });

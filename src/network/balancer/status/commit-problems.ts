@@ -22,14 +22,17 @@ const isReadOnly = ({ health }: SiteView): boolean =>
 export const isReadOnlySite = (views: readonly SiteView[]): boolean =>
   views.length > 0 && views.every((view) => isReadOnly(view) && failsOnlyCommitCheck(view));
 
-/** Returns one problem for each code. A standby is normal while some site serves clients. */
+/** Returns one problem for each code. A standby is normal while some site commits, even if its front-end is down. */
 export function commitProblems(
   site: string,
   views: readonly SiteView[],
-  isAnySiteUp: boolean,
+  rows: readonly Pick<ReachabilityRow, "sites">[],
 ): BalancerProblem[] {
+  const hasPrimary = rows.some(({ sites }) =>
+    sites.some((each) => each.site !== site && (isSiteUp(each) || each.commitFailure === undefined)),
+  );
   const failures = views
-    .filter((view) => !isSiteUp(view.health) && !(isAnySiteUp && isReadOnly(view)))
+    .filter((view) => !isSiteUp(view.health) && !(hasPrimary && isReadOnly(view)))
     .flatMap(({ from, health: { commitFailure } }) =>
       commitFailure === undefined ? [] : [{ from, ...commitFailure }],
     );
