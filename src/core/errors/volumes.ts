@@ -172,6 +172,12 @@ export const VOLUME_ERRORS = {
     meaning: "A replica rejected a primary because the name or size of their volumes differs.",
     remedy: "Check the peer's address, and use the same volume name and size at every site.",
   },
+  PROMOTION_ABANDONED: {
+    exitCodes: [],
+    meaning:
+      "The site kept failing to promote or mount its replica, and left the promotion to another site. It is now promoted only as a last resort.",
+    remedy: "Remove the cause that the message names, then restart the site's agent.",
+  },
   REVERTED: {
     exitCodes: [],
     meaning:

@@ -140,6 +140,7 @@ export async function startFailoverAgent(options: FailoverAgentOptions): Promise
     fullPlan: options.plan,
     poller,
     nonces,
+    abandonedEpoch: actions.abandonedEpoch,
     maxHealthyLag: requireReplication(engine).maxHealthyLag,
     reloadsAtOnce: requireReplication(engine).reloadsAtOnce === true,
     discardsUnappliedLog: requireReplication(engine).discardsUnappliedLog === true,

@@ -47,7 +47,7 @@ export async function verifyNewPrimary(
         "ANOTHER_SERVES",
         `the primary is ${primary}, not ${to ?? "another site"}`,
         `site ${to ?? primary}`,
-        "the target had not caught up in time; run the command again once 'outlast status' shows that it has",
+        "the target was behind or failed; run the command again once 'outlast status' shows that it is ready",
         1,
       );
 }

@@ -321,6 +321,8 @@ const UNVERIFYING_WORKFLOWS: readonly string[] = ["pause", "resume", "fence", "u
 
 function lastProof(lastWorkflow: WorkflowResponse | null, currentEpoch: CurrentEpoch | null): string | null {
   if (lastWorkflow?.ended === "done" && !UNVERIFYING_WORKFLOWS.includes(lastWorkflow.kind)) {
+    // A switchover proves nothing if its old primary is serving again.
+    if (currentEpoch !== null && lastWorkflow.from === currentEpoch.record.primary) return null;
     const proof = lastWorkflow.proofs.at(-1);
     const by = lastWorkflow.by === undefined ? "" : `, requested by ${lastWorkflow.by}`;
     return `${lastWorkflow.kind} ${lastWorkflow.ended}${by}${proof === undefined ? "" : `: ${proof.what} (${proof.by})`}`;

@@ -1,4 +1,5 @@
 // Adapts the failover agent to an engine on a replicated volume.
+import { impairmentProblem } from "../../core/failover/site-problem.ts";
 import type { OutlastError } from "../../core/outcome.ts";
 import type { Plan, VolumeReplication } from "../../core/plan/plan.ts";
 import type { SiteAgentOptions } from "../contract.ts";
@@ -6,7 +7,7 @@ import { startFailoverSite } from "../shared/start-failover-agent.ts";
 import type { FailoverPolicy } from "../../failover/agent/loop/policy.ts";
 import { PERIODIC_LOG_SAMPLES_MAX } from "../../failover/state-machine/data-loss/primary-log.ts";
 import { enginePasswordFile } from "../../platform/runtime/files/file-owner.ts";
-import { promotionRefusal } from "../../failover/state-machine/workflows/switchover-target.ts";
+import { handoverRefusal } from "../../failover/state-machine/workflows/switchover-target.ts";
 import { openClaimsPolicy } from "./claims/policy.ts";
 
 export async function startVolumeAgent(
@@ -16,21 +17,35 @@ export async function startVolumeAgent(
   signal: AbortSignal,
 ): Promise<AsyncDisposable> {
   const { program } = plan.workload;
+  const claimsPolicy =
+    program?.claims &&
+    (await openClaimsPolicy(
+      {
+        site: options.site,
+        claims: program.claims,
+        port: program.port,
+        volumeBytes: plan.strategy.volume.bytes,
+      },
+      await storageObstacle(),
+      options.clock,
+    ));
+  const claimsCheck = claimsPolicy?.readinessCheck;
   const policy: FailoverPolicy = {
-    ...(program?.claims &&
-      (await openClaimsPolicy(
-        {
-          site: options.site,
-          claims: program.claims,
-          port: program.port,
-          volumeBytes: plan.strategy.volume.bytes,
-        },
-        await storageObstacle(),
-        options.clock,
-      ))),
+    ...claimsPolicy,
+    readinessCheck: {
+      name: claimsCheck?.name ?? "the volume",
+      async run(checkSignal, siteProblems) {
+        const obstacle = (await storageObstacle())?.failure;
+        const ofClaims = claimsCheck === undefined ? [] : await claimsCheck.run(checkSignal, siteProblems);
+        return obstacle === undefined
+          ? ofClaims
+          : [impairmentProblem(obstacle.code, obstacle.what, obstacle.next), ...(ofClaims ?? [])];
+      },
+    },
     // A volume may be shipped at intervals, and the handover itself ships its last changes.
     skipsCatchUp: true,
-    handoverRefusal: promotionRefusal,
+    handoverRefusal: (target) => handoverRefusal({ ...target, lagBytes: target.lagBytes ?? 0 }),
+    abandonsFailedPromotion: true,
     // The position of a snapshot advances in steps.
     ...(plan.strategy.volume.everyMs === undefined ? {} : { logSamplesMax: PERIODIC_LOG_SAMPLES_MAX }),
     operationRefusal: (kind) =>

@@ -25,6 +25,8 @@ export interface LeaseServicesOptions extends AgentContext {
   readonly fullPlan: Plan;
   readonly poller: MemberPoller;
   readonly nonces: NonceSource;
+  /** The epoch in which this site keeps failing to be promoted, if any. */
+  readonly abandonedEpoch: () => number | null;
   /** A standby that lags by more than this is not added to the synchronous set. */
   readonly maxHealthyLag: number;
   readonly reloadsAtOnce?: boolean;
@@ -125,10 +127,11 @@ export function startLeaseServices(options: LeaseServicesOptions): LeaseServices
   const fenceMonitor = startFenceMonitor({ ...options, onBeyondRepair: options.onFenceGone });
   return {
     perform(action, ...more) {
-      const phase = decisions.state().view?.epoch?.value.phase;
+      const { phase, epoch } = decisions.state().view?.epoch?.value ?? {};
       // A serving primary keeps its lease, because a failover is not safe from a fence that may not close.
       const mayRenew = () =>
-        mayRenewLease(phase, problems) && (phase === "opened" || fenceMonitor.passesSelfTest());
+        mayRenewLease(phase, problems) &&
+        (phase === "opened" || (fenceMonitor.passesSelfTest() && options.abandonedEpoch() !== epoch));
       if (action.do !== "renew" || mayRenew()) holderActions.perform(action, ...more);
     },
     lastConfirmation: holderActions.lastConfirmation,

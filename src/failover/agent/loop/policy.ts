@@ -13,6 +13,8 @@ export interface FailoverPolicy {
   readonly hasColdSites?: true;
   /** A switchover starts without waiting for its target to catch up. */
   readonly skipsCatchUp?: true;
+  /** A promotion that keeps failing is left to another site. */
+  readonly abandonsFailedPromotion?: true;
   /** How many log positions the primary publishes. The default depends on `whenBehind`. */
   readonly logSamplesMax?: number;
   /** Replaces the check of a switchover's target, which by default must be streaming. */

@@ -17,14 +17,14 @@ import type {
   MemberSpec,
 } from "../../../engines/contracts/engine.ts";
 import type { Fence } from "../../fence/contract.ts";
-import { OutlastError } from "../../../core/outcome.ts";
+import { orThrow, OutlastError } from "../../../core/outcome.ts";
 import { predictStandbys } from "../../state-machine/opening-standbys.ts";
 import { divergentCountToRecord } from "../../state-machine/reverted.ts";
 import { SAFETY_RULES } from "../../state-machine/safety-rules.ts";
 import type { FailoverAction, FailoverState } from "../../state-machine/site-state.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
-import { memberRequests, CLONE_TIMEOUT_MS, REPLAY_TIMEOUT_MS } from "./requests.ts";
+import { memberRequests, CLONE_TIMEOUT_MS, REPLAY_TIMEOUT_MS, REQUEST_TIMEOUT_MS } from "./requests.ts";
 import {
   type StandbyAttacher,
   type StandbyAttacherOptions,
@@ -39,6 +39,7 @@ import type { AgentMetadataFile } from "./metadata.ts";
 import { type Rejoin, type RejoinOptions, startRejoin } from "../standby/rejoin.ts";
 import { noteUnreviewedWrites } from "../standby/unreviewed-writes.ts";
 import { type Reinitialiser, startReinitialiser } from "../standby/reinitialise.ts";
+import { type PromotionFailures, trackPromotionFailures } from "./promotion-failures.ts";
 import { startActionQueue } from "./action-queue.ts";
 import type { FailoverPolicy } from "../loop/policy.ts";
 
@@ -75,6 +76,7 @@ export interface MemberActionsOptions
 export interface MemberActions
   extends Pick<ColdSite, "restoreResultOf">,
     Pick<StandbyAttacher, "observeSource" | "failedClones">,
+    Pick<PromotionFailures, "abandonedEpoch">,
     Pick<Reinitialiser, "reinitialiseResultOf"> {
   /** Whether "reseed" is used instead of "empty". */
   readonly clonesBesideData: boolean;
@@ -116,6 +118,7 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
   let isSealing = metadataFile.current().following === null;
   let isChangingSyncSet = false;
   let syncSetChanges = 0;
+  const promotions = trackPromotionFailures(options.problems, clock);
   const coldSite = startColdSite({ ...options, requests });
   const isSuperseded = (): boolean => queue.next() !== null;
   const rejoin = startRejoin({ ...options, requests, isSuperseded });
@@ -187,7 +190,12 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
     const isPlanned = workflowKind === "switchover" || workflowKind === "failback";
     const acknowledgement = { count, members: count === 0 ? [] : standbys };
     const isLossAccepted = options.state().view?.seals[options.state().site]?.value.reverted === true;
-    await requests.perform({ kind: "promote", acknowledgement, planned: isPlanned, epoch, isLossAccepted });
+    const outcome = await member.perform(
+      { kind: "promote", acknowledgement, planned: isPlanned, epoch, isLossAccepted },
+      requests.timeoutSignal(REQUEST_TIMEOUT_MS),
+    );
+    if (options.policy.abandonsFailedPromotion === true) promotions.record(epoch, outcome);
+    orThrow(outcome);
     const process = member.process(); // a planned promotion may restart the engine
     const { what, position } = await requests.perform({ kind: "record-epoch", epoch });
     if (process === null || process !== member.process())
@@ -269,6 +277,7 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
 
   return {
     offer: queue.offer,
+    abandonedEpoch: promotions.abandonedEpoch,
     rejoined: rejoin.markResolved,
     restoreResultOf: coldSite.restoreResultOf,
     reinitialiseResultOf: reinitialiser.reinitialiseResultOf,

@@ -229,6 +229,13 @@ function workflowEntry(
     epoch: openedEpoch?.epoch ?? null,
     outcome: workflow.ended ?? "running",
     because: workflow.endedBecause,
+    ...(isSwitchover &&
+      workflow.ended === "done" &&
+      openedEpoch?.to === request.from && {
+        outcome: "refused",
+        failed: true,
+        because: `${request.to} did not take over, so ${request.from} became the primary again`,
+      }),
     predictedLoss:
       loss === null
         ? isSwitchover

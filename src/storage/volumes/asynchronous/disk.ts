@@ -9,7 +9,7 @@ import { OutlastError, orThrow } from "../../../core/outcome.ts";
 import { provideSystemTools } from "../../../platform/provisioning/system-tools.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { openDiskFile } from "../../../platform/runtime/files/disk-file.ts";
-import { makeDirectory, removeTree, fileSize } from "../../../platform/runtime/files/files.ts";
+import { makeDirectory, removeTree, fileSize, readText } from "../../../platform/runtime/files/files.ts";
 import { runCommand, runCommandOk } from "../../../platform/runtime/process.ts";
 import { loopMountObstacle } from "../mount.ts";
 
@@ -45,7 +45,8 @@ export const btrfsTopOf = (directory: string): string => join(directory, "moment
 export async function btrfsDiskObstacle(): Promise<OutlastError | null> {
   const obstacle = await loopMountObstacle();
   if (obstacle !== null) return obstacle;
-  const { code } = await runCommand(["sh", "-c", "grep -qw btrfs /proc/filesystems || modprobe btrfs"]);
+  if ((await readText("/proc/filesystems"))?.includes("\tbtrfs\n") === true) return null;
+  const { code } = await runCommand(["sh", "-c", "modprobe btrfs"]);
   if (code === 0) return null;
   return new OutlastError({
     code: "NO_BTRFS",

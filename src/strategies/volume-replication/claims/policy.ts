@@ -22,7 +22,13 @@ export interface ReplicatedClaims {
   readonly port: number;
 }
 
-const STORAGE_CODES = ["DISK_FULL", "INODES_EXHAUSTED", "DISK_ERROR"];
+const STORAGE_CODES = [
+  "DISK_FULL",
+  "INODES_EXHAUSTED",
+  "DISK_ERROR",
+  "DISKS_NEED_ROOT",
+  "PROMOTION_ABANDONED",
+];
 
 const notReady = (cause: string, remedy: string): SiteProblem[] => [
   impairmentProblem("CLAIMS_NOT_READY", cause, remedy),

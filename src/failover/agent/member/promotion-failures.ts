@@ -1,0 +1,45 @@
+// Notices a promotion that keeps failing. The site then reports itself as impaired and stops renewing that epoch's
+// lease, so that another site restarts the failover.
+import { impairmentProblem } from "../../../core/failover/site-problem.ts";
+import type { Outcome } from "../../../core/outcome.ts";
+import type { Clock } from "../../../platform/runtime/clock.ts";
+import type { ProblemBoard } from "../readiness/problem-board.ts";
+
+export interface PromotionFailures {
+  record(epoch: number, outcome: Outcome<unknown>): void;
+  abandonedEpoch(): number | null;
+}
+
+const ABANDON_AFTER_MS = 10_000;
+const SOURCE = "promotion";
+
+export function trackPromotionFailures(
+  problems: Pick<ProblemBoard, "report">,
+  clock: Pick<Clock, "nowMs">,
+): PromotionFailures {
+  let failing: { readonly epoch: number; readonly sinceMs: number; isAbandoned: boolean } | null = null;
+
+  function record(epoch: number, outcome: Outcome<unknown>): void {
+    if (outcome.kind === "done") problems.report(SOURCE, []);
+    // The outcome is unknown during a crash recovery, which would take as long at another site.
+    if (outcome.kind !== "failed") {
+      failing = null;
+      return;
+    }
+    if (failing?.epoch !== epoch) failing = { epoch, sinceMs: clock.nowMs(), isAbandoned: false };
+    if (clock.nowMs() - failing.sinceMs < ABANDON_AFTER_MS) return;
+    failing.isAbandoned = true;
+    problems.report(SOURCE, [
+      impairmentProblem(
+        "PROMOTION_ABANDONED",
+        `its promotion in epoch ${epoch} kept failing: ${outcome.failure.what}`,
+        "remove that cause, then restart this site's agent",
+      ),
+    ]);
+  }
+
+  return {
+    record,
+    abandonedEpoch: () => (failing?.isAbandoned === true ? failing.epoch : null),
+  };
+}
