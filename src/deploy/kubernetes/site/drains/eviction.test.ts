@@ -56,7 +56,7 @@ test("a primary whose application was evicted may follow it, even if the plan to
 
 test("a standby whose cordon fails its start check may be evicted while the other sites are healthy", () => {
   const status = { ...statusWithout(), survives: [], asPromised: false };
-  const problems = [{ code: "CLAIMS_NOT_SERVED", severity: "blocking", cause: "", remedy: "" }] as const;
+  const problems = [{ code: "CLAIMS_NOT_READY", severity: "blocking", cause: "", remedy: "" }] as const;
   const sites = status.sites.map((each) => (each.site === "london" ? { ...each, problems } : each));
   assert.deepEqual(reasons({ ...status, sites }), ["NoRedundancy", "NoRedundancy", undefined]);
   const lagging = sites.map((each) => (each.site === "frankfurt" ? { ...each, data: "no" as const } : each));

@@ -29,13 +29,14 @@ export function whySiteIsNeeded(site: string, status: WorkloadStatus | null): Co
   const toleratesLoss = status.survives.some(({ domain, now }) => domain === "site" && now >= 1);
   const areOthersHealthy =
     status.conditions.some((each) => each.type === "Available" && each.status === "True") &&
-    others.every(({ role, data, vote }) => (role === "witness" ? vote : data) === "yes");
+    others.every(({ role, data, vote }) => vote === "yes" && (role === "witness" || data === "yes"));
   // A drain may evict the application on the primary's claims first, and its cordon fails a standby's start check.
   // Either lasts until this site has moved.
+  const causedByDrain = status.primary === site ? "CLAIMS_NOT_SERVED" : "CLAIMS_NOT_READY";
   const lacksApplication =
     (status.primary === site || areOthersHealthy) &&
     status.sites.some(
-      (each) => each.site === site && each.problems?.some(({ code }) => code === "CLAIMS_NOT_SERVED"),
+      (each) => each.site === site && each.problems?.some(({ code }) => code === causedByDrain),
     );
   // Some plans never tolerate the loss of a site. Waiting cannot make them healthier than their objectives.
   if (!toleratesLoss && !((status.asPromised === true || lacksApplication) && silentSites.length === 0))
