@@ -14,7 +14,7 @@ export const workflowResponseSchema = z.object({
   hasPromoted: z.boolean().optional(),
   /** The requester. */
   by: z.string().optional(),
-  /** Switchover only: the primary when it began. */
+  /** Switchover and failback only: the primary when it began. */
   from: z.string().optional(),
 });
 export type WorkflowResponse = z.infer<typeof workflowResponseSchema>;

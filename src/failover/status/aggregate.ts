@@ -320,9 +320,9 @@ function remarkOf(status: AgentStatus): string | null {
 const UNVERIFYING_WORKFLOWS: readonly string[] = ["pause", "resume", "fence", "unfence"];
 
 function lastProof(lastWorkflow: WorkflowResponse | null, currentEpoch: CurrentEpoch | null): string | null {
-  if (lastWorkflow?.ended === "done" && !UNVERIFYING_WORKFLOWS.includes(lastWorkflow.kind)) {
-    // A switchover proves nothing if its old primary is serving again.
-    if (currentEpoch !== null && lastWorkflow.from === currentEpoch.record.primary) return null;
+  // A switchover says nothing about the current epoch if its old primary is serving again.
+  const isUndone = currentEpoch !== null && lastWorkflow?.from === currentEpoch.record.primary;
+  if (lastWorkflow?.ended === "done" && !isUndone && !UNVERIFYING_WORKFLOWS.includes(lastWorkflow.kind)) {
     const proof = lastWorkflow.proofs.at(-1);
     const by = lastWorkflow.by === undefined ? "" : `, requested by ${lastWorkflow.by}`;
     return `${lastWorkflow.kind} ${lastWorkflow.ended}${by}${proof === undefined ? "" : `: ${proof.what} (${proof.by})`}`;

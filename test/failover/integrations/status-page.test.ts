@@ -154,3 +154,20 @@ test("only an operation that was completed counts as the last verification", () 
     assert.equal(snapshotOf(answers).status.lastProof?.startsWith("reinitialise"), ended === "done", ended);
   }
 });
+
+test("a switchover is not the last verification if its old primary serves", () => {
+  const counts = ["london", "paris"].map((from) => {
+    const last = {
+      id: "1",
+      kind: "switchover",
+      step: null,
+      proofs: [],
+      ended: "done" as const,
+      endedBecause: null,
+      from,
+    };
+    const answers = EXAMPLE_SITES.map((name) => siteResponse(name, { workflows: { running: null, last } }));
+    return snapshotOf(answers).status.lastProof?.startsWith("switchover");
+  });
+  assert.deepEqual(counts, [true, false]);
+});

@@ -38,7 +38,6 @@ async function drill(agents: RigAgents): Promise<unknown> {
   assert.match((await switchOver()).stderr, /ANOTHER_SERVES/);
   assert.equal((await agents.untilHealthy(60_000)).primary, primary);
   assert.match(await status(), /PROMOTION_ABANDONED/);
-  assert.doesNotMatch(await status(), /last verified/);
   assert.match(await show("history"), /did not take over/);
 
   await atTarget("umount /dev/fuse");

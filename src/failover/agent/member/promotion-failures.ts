@@ -10,7 +10,8 @@ export interface PromotionFailures {
   abandonedEpoch(): number | null;
 }
 
-const ABANDON_AFTER_MS = 10_000;
+/** By the outcome of the attempts. A mount that replays a long journal does not respond for a while. */
+const ABANDON_AFTER_MS = { failed: 10_000, unknown: 300_000 };
 const SOURCE = "promotion";
 
 export function trackPromotionFailures(
@@ -21,13 +22,13 @@ export function trackPromotionFailures(
 
   function record(epoch: number, outcome: Outcome<unknown>): void {
     if (outcome.kind === "done") problems.report(SOURCE, []);
-    // The outcome is unknown during a crash recovery, which would take as long at another site.
-    if (outcome.kind !== "failed") {
+    // The database's crash recovery would take as long at another site.
+    if (outcome.kind === "done" || outcome.failure.code === "ENGINE_RECOVERS") {
       failing = null;
       return;
     }
     if (failing?.epoch !== epoch) failing = { epoch, sinceMs: clock.nowMs(), isAbandoned: false };
-    if (clock.nowMs() - failing.sinceMs < ABANDON_AFTER_MS) return;
+    if (clock.nowMs() - failing.sinceMs < ABANDON_AFTER_MS[outcome.kind]) return;
     failing.isAbandoned = true;
     problems.report(SOURCE, [
       impairmentProblem(

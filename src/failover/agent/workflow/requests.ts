@@ -62,7 +62,9 @@ export const workflowResponseOf = (workflowRecord: WorkflowRecord): WorkflowResp
   endedBecause: workflowRecord.endedBecause,
   hasPromoted: hasPromoted(workflowRecord.request, workflowRecord.at),
   by: workflowRecord.requestedBy,
-  ...(workflowRecord.request.kind === "switchover" ? { from: workflowRecord.request.from } : {}),
+  ...(["switchover", "failback"].includes(workflowRecord.request.kind)
+    ? { from: workflowRecord.request.from }
+    : {}),
 });
 
 /** Builds the workflow request, or explains why it is not possible now. */

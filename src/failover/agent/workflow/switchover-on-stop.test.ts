@@ -13,12 +13,19 @@ const workflow = (ended: WorkflowResponse["ended"]): WorkflowResponse => ({
 });
 
 /** Refuses the first requests, and ends the workflow at `doneAtMs`. */
-async function stop({ isPrimary = true, paused = false, refusals = 0, doneAtMs = 500, votesUntilMs = 0 }) {
+async function stop({
+  isPrimary = true,
+  paused = false,
+  refusals = 0,
+  doneAtMs = 500,
+  votesUntilMs = 0,
+  isUndone = false,
+}) {
   let [nowMs, requests] = [0, 0];
   const logged: string[] = [];
   await switchOverOnStop({
     site: "paris",
-    isPrimary: () => isPrimary,
+    isPrimary: () => isPrimary && (isUndone || requests <= refusals || nowMs < doneAtMs),
     isNeededByStore: () => nowMs < votesUntilMs,
     decisions: { state: () => ({ view: { control: { value: { paused } } } }) },
     workflows: {
@@ -49,4 +56,8 @@ test("a paused workload is not switched over", async () => {
 test("the agent stops even if the switchover is always refused or never ends", async () => {
   assert.deepEqual(await stop({ refusals: Infinity }), [11, 10_000, "warning"]);
   assert.deepEqual(await stop({ doneAtMs: Infinity }), [1, 60_000, "warning"]);
+});
+
+test("a switchover that returns to this site is not logged as a success", async () => {
+  assert.equal((await stop({ isUndone: true })).at(-1), "warning");
 });

@@ -39,7 +39,8 @@ async function attempt(options: SwitchoverOnStopOptions, deadlineMs: number): Pr
     await clock.sleep(POLL_MS);
     workflow = (await workflows.read(workflow.id)) ?? workflow;
   }
-  return workflow.ended === "done" ? null : (workflow.endedBecause ?? workflow.ended);
+  if (workflow.ended !== "done") return workflow.endedBecause ?? workflow.ended;
+  return options.isPrimary() ? "the target did not take over" : null;
 }
 
 /** Without the store, the new primary could not renew its lease until this site is back. */
