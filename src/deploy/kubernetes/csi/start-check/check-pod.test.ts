@@ -40,3 +40,20 @@ test("a start check keeps the topology constraints, and needs no file from an in
   ]);
   assert.doesNotMatch(JSON.stringify(pods), /fileKeyRef/);
 });
+
+test("a start check has the pod's labels, but the pod's controller cannot adopt it", () => {
+  for (const [own, controller] of [
+    [{ "pod-template-hash": "a" }, false],
+    [{ "statefulset.kubernetes.io/pod-name": "db-0" }, false],
+    [{}, true],
+  ] as const) {
+    const spec = { containers: [{}], topologySpreadConstraints: [{ matchLabelKeys: ["app"] }] };
+    const metadata = { name: "db", labels: { app: "db", ...own } };
+    const [copy] = buildCheckPods({ ...pod(spec), metadata }, "node", []);
+    assert.partialDeepStrictEqual(copy?.metadata, {
+      labels: { app: "db" },
+      ownerReferences: [{ controller }],
+    });
+    assert.doesNotMatch(JSON.stringify(copy), /pod-template-hash|matchLabelKeys/);
+  }
+});

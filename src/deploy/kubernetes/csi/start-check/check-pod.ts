@@ -2,7 +2,7 @@
 // scheduled, has its images pulled and its configuration resolved, and then fails to execute a directory. None of the
 // application's code runs (docs/adr/0082). Pure.
 import * as z from "zod";
-import type { KubernetesObject } from "../../kubernetes-object.ts";
+import type { KubernetesObject, ObjectMetadata } from "../../kubernetes-object.ts";
 
 export const CHECK_POD_PREFIX = "outlast-start-check-";
 export const CHECK_COMMAND = "/";
@@ -82,6 +82,29 @@ const placeholdersFor = (pods: readonly KubernetesObject[], model: object): obje
     }));
 
 /**
+ * The labels matter to other pods' anti-affinity and to topology constraints. The pod's controller must not adopt the
+ * copy: a Deployment's ReplicaSet requires its hash, and a StatefulSet its name. Any other is kept off by a controlling
+ * owner, which is avoided where possible because it makes a disruption budget report an error.
+ */
+function checkMetadata({ name, namespace = "", uid, labels = {} }: ObjectMetadata): ObjectMetadata {
+  const { "pod-template-hash": hash, ...copied } = labels;
+  const controller = hash === undefined && labels["statefulset.kubernetes.io/pod-name"] === undefined;
+  return {
+    name: `${CHECK_POD_PREFIX}${uid}`,
+    namespace,
+    labels: { ...copied, "sidecar.istio.io/inject": "false" },
+    annotations: { "linkerd.io/inject": "disabled" },
+    ownerReferences: [{ apiVersion: "v1", kind: "Pod", name, uid, controller }],
+  };
+}
+
+/** The API server has merged these keys into their selectors, and refuses to do so twice. */
+const withoutLabelKeys = (spec: unknown): unknown =>
+  JSON.parse(JSON.stringify(spec), (key, value) =>
+    /^(?:mis)?matchLabelKeys$/.test(key) ? undefined : value,
+  );
+
+/**
  * Returns one pod for each group of containers that run together. They have the same name, so they run in turn.
  * `others` are the plan's other waiting pods, which must fit on the node at the same time.
  */
@@ -90,8 +113,9 @@ export function buildCheckPods(
   node: string,
   others: readonly KubernetesObject[],
 ): KubernetesObject[] {
-  const { name, namespace = "", uid } = pod.metadata;
-  const { containers, initContainers, volumes, affinity, ...spec } = specSchema.parse(pod["spec"]);
+  const { containers, initContainers, volumes, affinity, ...spec } = specSchema.parse(
+    withoutLabelKeys(pod["spec"]),
+  );
   const sidecars = initContainers.filter(isSidecar);
   const groups = [
     ...initContainers.filter((each) => !sidecars.includes(each)).map((each) => [each]),
@@ -110,14 +134,7 @@ export function buildCheckPods(
   return groups.map((group) => ({
     apiVersion: "v1",
     kind: "Pod",
-    metadata: {
-      name: `${CHECK_POD_PREFIX}${uid}`,
-      namespace,
-      // With the pod's own labels, its controller and its Services would take this pod for theirs.
-      labels: { "sidecar.istio.io/inject": "false" },
-      annotations: { "linkerd.io/inject": "disabled" },
-      ownerReferences: [{ apiVersion: "v1", kind: "Pod", name, uid, controller: true }],
-    },
+    metadata: checkMetadata(pod.metadata),
     spec: {
       ...pick(spec, hidesOthers ? COPIED_POD_FIELDS : [...COPIED_POD_FIELDS, "resources"]),
       restartPolicy: "Never",
