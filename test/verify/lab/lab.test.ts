@@ -5,6 +5,7 @@ import { mkdtemp, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { after, before, test } from "node:test";
+import { onLabHost } from "../../../src/verify/lab/apply-network.ts";
 import type { LabChange } from "../../../src/verify/lab/changes.ts";
 import { connectLab, findLabs } from "../../../src/verify/lab/find-labs.ts";
 import { type Lab, startLab } from "../../../src/verify/lab/start-lab.ts";
@@ -284,4 +285,14 @@ test("the process that stops its own detached lab runs until the clean-up has fi
     timeoutMs: 120_000,
   });
   assert.equal(code, 0, stderr);
+});
+
+test("a host whose init was killed from outside the lab is not up", async () => {
+  await using own = await startBareLab(await bareConfig());
+  const paris = async () => (await own.call("status", {})).places.find(({ name }) => name === "paris");
+  const initPid = (await paris())?.initPid ?? assert.fail("paris is not up");
+  const enter = onLabHost(own.supervisorPid, initPid, []);
+  const besideSupervisor = enter.slice(0, enter.indexOf("--") + 1);
+  await runCommand([...besideSupervisor, "sh", "-c", `kill -KILL ${initPid}`]);
+  await until("paris is down", 10_000, async () => (await paris())?.up === false);
 });

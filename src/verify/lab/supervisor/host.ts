@@ -30,6 +30,8 @@ export interface RunningLabHost extends AsyncDisposable {
   readonly host: LabHost;
   /** In the supervisor's PID namespace. */
   readonly initPid: number;
+  /** False once its init has exited, also if no fault of the lab ended it. */
+  isUp(): boolean;
   start(spec: LabProcessSpec): Promise<void>;
   /**
    * The recipe's process with this name and its descendants. If there is none, all processes on the host whose
@@ -196,6 +198,7 @@ export async function startLabHost(
   return {
     host,
     initPid,
+    isUp: () => !hostEnded.signal.aborted,
     async start(spec) {
       const existing = supervised.get(spec.name);
       if (existing !== undefined && existing.ended === null)

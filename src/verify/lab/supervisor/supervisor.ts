@@ -324,7 +324,7 @@ export async function startLabSupervisor(
           name: host.name,
           kind: host.kind,
           address: host.address,
-          up: running !== undefined,
+          up: running?.isUp() === true,
           initPid: running?.initPid ?? null,
           processes: running?.status() ?? [],
         };
