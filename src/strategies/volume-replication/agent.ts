@@ -9,6 +9,7 @@ import { PERIODIC_LOG_SAMPLES_MAX } from "../../failover/state-machine/data-loss
 import { enginePasswordFile } from "../../platform/runtime/files/file-owner.ts";
 import { handoverRefusal } from "../../failover/state-machine/workflows/switchover-target.ts";
 import { openClaimsPolicy } from "./claims/policy.ts";
+import { trackPromotionFailures } from "./promotion-failures.ts";
 
 export async function startVolumeAgent(
   plan: Plan<VolumeReplication>,
@@ -45,7 +46,7 @@ export async function startVolumeAgent(
     // A volume may be shipped at intervals, and the handover itself ships its last changes.
     skipsCatchUp: true,
     handoverRefusal: (target) => handoverRefusal({ ...target, lagBytes: target.lagBytes ?? 0 }),
-    abandonsFailedPromotion: true,
+    trackPromotionFailures,
     // The position of a snapshot advances in steps.
     ...(plan.strategy.volume.everyMs === undefined ? {} : { logSamplesMax: PERIODIC_LOG_SAMPLES_MAX }),
     operationRefusal: (kind) =>

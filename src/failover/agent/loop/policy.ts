@@ -2,19 +2,26 @@
 // primary's log.
 import type { OperationRequestBody } from "../../../core/api/operations.ts";
 import type { SiteProblem } from "../../../core/failover/site-problem.ts";
+import type { Outcome } from "../../../core/outcome.ts";
+import type { Clock } from "../../../platform/runtime/clock.ts";
+import type { ProblemBoard } from "../readiness/problem-board.ts";
 import type { MemberSpec } from "../../../engines/contracts/engine.ts";
 import type { Fence, FenceTimings } from "../../fence/contract.ts";
 import type { ReadinessCheck } from "../readiness/recurring-check.ts";
 import type { WorkflowRequest } from "../../state-machine/workflows/steps.ts";
 import type { handoverRefusal } from "../../state-machine/workflows/switchover-target.ts";
 
+export interface PromotionFailures {
+  record(epoch: number, outcome: Outcome<unknown>): void;
+  /** The epoch whose promotion this site leaves to another, if any. */
+  abandonedEpoch(): number | null;
+}
+
 export interface FailoverPolicy {
   /** The other sites have no data until a backup is restored. */
   readonly hasColdSites?: true;
   /** A switchover starts without waiting for its target to catch up. */
   readonly skipsCatchUp?: true;
-  /** A promotion that keeps failing is left to another site. */
-  readonly abandonsFailedPromotion?: true;
   /** How many log positions the primary publishes. The default depends on `whenBehind`. */
   readonly logSamplesMax?: number;
   /** Replaces the check of a switchover's target, which by default must be streaming. */
@@ -28,6 +35,8 @@ export interface FailoverPolicy {
   readonly hasApplicationStarted?: (epoch: number) => boolean;
   /** Adds what must be fenced besides the site's own ports. Takes ownership of the fence. */
   extendFence?(fence: Fence, timings: FenceTimings): Promise<Fence>;
+  /** Without it, a promotion that fails is retried at this site. */
+  trackPromotionFailures?(problems: Pick<ProblemBoard, "report">, clock: Clock): PromotionFailures;
   completeMember?(member: MemberSpec): MemberSpec;
   completeWorkflow?(request: WorkflowRequest): WorkflowRequest;
   /** Returns why this kind of routine operation is unsupported, or null if it is supported. */

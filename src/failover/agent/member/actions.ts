@@ -39,9 +39,8 @@ import type { AgentMetadataFile } from "./metadata.ts";
 import { type Rejoin, type RejoinOptions, startRejoin } from "../standby/rejoin.ts";
 import { noteUnreviewedWrites } from "../standby/unreviewed-writes.ts";
 import { type Reinitialiser, startReinitialiser } from "../standby/reinitialise.ts";
-import { type PromotionFailures, trackPromotionFailures } from "./promotion-failures.ts";
 import { startActionQueue } from "./action-queue.ts";
-import type { FailoverPolicy } from "../loop/policy.ts";
+import type { FailoverPolicy, PromotionFailures } from "../loop/policy.ts";
 
 export type MemberAction =
   | Extract<FailoverAction, { do: "seal" | "promote" | "set-standbys" | "follow" }>
@@ -118,7 +117,7 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
   let isSealing = metadataFile.current().following === null;
   let isChangingSyncSet = false;
   let syncSetChanges = 0;
-  const promotions = trackPromotionFailures(options.problems, clock);
+  const promotions = options.policy.trackPromotionFailures?.(options.problems, clock);
   const coldSite = startColdSite({ ...options, requests });
   const isSuperseded = (): boolean => queue.next() !== null;
   const rejoin = startRejoin({ ...options, requests, isSuperseded });
@@ -194,7 +193,7 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
       { kind: "promote", acknowledgement, planned: isPlanned, epoch, isLossAccepted },
       requests.timeoutSignal(REQUEST_TIMEOUT_MS),
     );
-    if (options.policy.abandonsFailedPromotion === true) promotions.record(epoch, outcome);
+    promotions?.record(epoch, outcome);
     orThrow(outcome);
     const process = member.process(); // a planned promotion may restart the engine
     const { what, position } = await requests.perform({ kind: "record-epoch", epoch });
@@ -277,7 +276,7 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
 
   return {
     offer: queue.offer,
-    abandonedEpoch: promotions.abandonedEpoch,
+    abandonedEpoch: () => promotions?.abandonedEpoch() ?? null,
     rejoined: rejoin.markResolved,
     restoreResultOf: coldSite.restoreResultOf,
     reinitialiseResultOf: reinitialiser.reinitialiseResultOf,

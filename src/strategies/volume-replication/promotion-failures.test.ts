@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { done } from "../../src/core/outcome.ts";
-import { trackPromotionFailures } from "../../src/failover/agent/member/promotion-failures.ts";
+import { done } from "../../core/outcome.ts";
+import { trackPromotionFailures } from "./promotion-failures.ts";
 
 test("a promotion is abandoned soon if it fails, late if it hangs, and never during crash recovery", () => {
   for (const [kind, code, expected] of [

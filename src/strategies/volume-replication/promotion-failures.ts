@@ -1,14 +1,10 @@
 // Notices a promotion that keeps failing. The site then reports itself as impaired and stops renewing that epoch's
 // lease, so that another site restarts the failover.
-import { impairmentProblem } from "../../../core/failover/site-problem.ts";
-import type { Outcome } from "../../../core/outcome.ts";
-import type { Clock } from "../../../platform/runtime/clock.ts";
-import type { ProblemBoard } from "../readiness/problem-board.ts";
-
-export interface PromotionFailures {
-  record(epoch: number, outcome: Outcome<unknown>): void;
-  abandonedEpoch(): number | null;
-}
+import { impairmentProblem } from "../../core/failover/site-problem.ts";
+import type { Outcome } from "../../core/outcome.ts";
+import type { Clock } from "../../platform/runtime/clock.ts";
+import type { PromotionFailures } from "../../failover/agent/loop/policy.ts";
+import type { ProblemBoard } from "../../failover/agent/readiness/problem-board.ts";
 
 /** By the outcome of the attempts. A mount that replays a long journal does not respond for a while. */
 const ABANDON_AFTER_MS = { failed: 10_000, unknown: 300_000 };
