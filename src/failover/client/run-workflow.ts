@@ -1,4 +1,5 @@
 // Requests a workflow, such as a switchover, from an agent and follows it to its end.
+import { isHandover } from "../state-machine/workflows/steps.ts";
 import { agentStatusSchema } from "../../core/api/agent.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { printProgress } from "../../platform/runtime/print.ts";
@@ -44,7 +45,7 @@ export async function requestAndFollowWorkflow(
   body: Omit<WorkflowRequestBody, "by" | "reason">,
 ): Promise<void> {
   const request = { token, payload: { ...body, ...requester } };
-  if (body.kind === "switchover" || body.kind === "failback") await warnOfUnreplicatedData(agents, signal);
+  if (isHandover(body.kind)) await warnOfUnreplicatedData(agents, signal);
   const started = workflowResponseSchema.parse(
     await submitToAnyAgent(agents, AGENT_ROUTES.startWorkflow.path, request, "WORKFLOW_REFUSED", signal),
   );
@@ -54,7 +55,7 @@ export async function requestAndFollowWorkflow(
     for (const { what, by: performer } of current.proofs.slice(printedCount)) print(`${performer}: ${what}`);
     printedCount = current.proofs.length;
     if (current.ended === "done") {
-      if (body.to === undefined && body.kind !== "switchover" && body.kind !== "failback") return;
+      if (body.to === undefined && !isHandover(body.kind)) return;
       const primary = await verifyNewPrimary(reportingUrl, { to: body.to, from: started.from }, signal);
       return await verifyClientPath({ agents, allAgents, hasClaims, signal }, primary);
     }

@@ -22,6 +22,7 @@ import { predictStandbys } from "../../state-machine/opening-standbys.ts";
 import { divergentCountToRecord } from "../../state-machine/reverted.ts";
 import { SAFETY_RULES } from "../../state-machine/safety-rules.ts";
 import type { FailoverAction, FailoverState } from "../../state-machine/site-state.ts";
+import { isHandover } from "../../state-machine/workflows/steps.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { memberRequests, CLONE_TIMEOUT_MS, REPLAY_TIMEOUT_MS, REQUEST_TIMEOUT_MS } from "./requests.ts";
@@ -186,7 +187,7 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
     const endReadsOutcome = await fence.endReads();
     if (endReadsOutcome.kind !== "done") throw new OutlastError(endReadsOutcome.failure);
     const workflowKind = options.state().view?.runningWorkflow?.value.request.kind;
-    const isPlanned = workflowKind === "switchover" || workflowKind === "failback";
+    const isPlanned = isHandover(workflowKind);
     const acknowledgement = { count, members: count === 0 ? [] : standbys };
     const isLossAccepted = options.state().view?.seals[options.state().site]?.value.reverted === true;
     const outcome = await member.perform(

@@ -5,7 +5,12 @@ import {
   type WorkflowRecord,
 } from "../../state-machine/workflows/advance.ts";
 import type { ClusterView } from "../../state-machine/cluster-view.ts";
-import { hasPromoted, type WorkflowRequest, type WorkflowStep } from "../../state-machine/workflows/steps.ts";
+import {
+  hasPromoted,
+  isHandover,
+  type WorkflowRequest,
+  type WorkflowStep,
+} from "../../state-machine/workflows/steps.ts";
 import type { WorkflowHandlers } from "../api/server.ts";
 import { reseedRefusal } from "../../state-machine/workflows/reseed-rules.ts";
 import { leaseTimeoutAtMs } from "../../state-machine/next-swap.ts";
@@ -62,9 +67,7 @@ export const workflowResponseOf = (workflowRecord: WorkflowRecord): WorkflowResp
   endedBecause: workflowRecord.endedBecause,
   hasPromoted: hasPromoted(workflowRecord.request, workflowRecord.at),
   by: workflowRecord.requestedBy,
-  ...(["switchover", "failback"].includes(workflowRecord.request.kind)
-    ? { from: workflowRecord.request.from }
-    : {}),
+  ...(isHandover(workflowRecord.request.kind) ? { from: workflowRecord.request.from } : {}),
 });
 
 /** Builds the workflow request, or explains why it is not possible now. */
@@ -174,7 +177,7 @@ export function startWorkflowRequests(options: WorkflowRequestsOptions): Omit<Wo
   async function withTarget(
     body: WorkflowRequestBody,
   ): Promise<WorkflowRequestBody | { readonly refused: string }> {
-    if ((body.kind !== "switchover" && body.kind !== "failback") || options.withoutStandbys) return body;
+    if (!isHandover(body.kind) || options.withoutStandbys) return body;
     const standbys = await options.standbys(body.to);
     if (body.kind === "switchover" && body.to === undefined) {
       const to = bestSwitchoverTarget(standbys);

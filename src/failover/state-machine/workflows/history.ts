@@ -5,7 +5,7 @@ import { generationOfEpoch } from "../../../core/failover/epoch-generations.ts";
 import type { EpochRecord } from "../../../core/failover/epoch-records.ts";
 import type { WorkflowRecord } from "./advance.ts";
 import { describeLoss } from "../data-loss/failover-loss.ts";
-import { workflowSteps, type WorkflowKind } from "./steps.ts";
+import { isHandover, workflowSteps, type WorkflowKind } from "./steps.ts";
 import type { LossAssessment } from "../data-loss/loss-budget.ts";
 
 /** Written by the primary when it opens an epoch. */
@@ -217,7 +217,7 @@ function workflowEntry(
   const { request, proofs } = workflow;
   const loss = proofs.findLast((proof) => proof.loss !== undefined)?.loss ?? null;
   const steps = workflowSteps(request);
-  const isSwitchover = request.kind === "switchover" || request.kind === "failback";
+  const isSwitchover = isHandover(request.kind);
   return {
     at: workflow.askedAt ?? null,
     kind: request.kind,

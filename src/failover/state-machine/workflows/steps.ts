@@ -108,3 +108,7 @@ export const hasPromoted = (request: WorkflowRequest, completedSteps: number): b
   workflowSteps(request)
     .slice(0, completedSteps)
     .some((step) => step.kind === "promote");
+
+/** Whether a workflow of this kind makes a running primary hand its lease to another site. */
+export const isHandover = (kind: WorkflowKind | undefined): boolean =>
+  kind === "switchover" || kind === "failback";
