@@ -212,8 +212,9 @@ export async function startDnsBalancer(options: DnsBalancerOptions): Promise<Dns
   const [observers, operators] = [trackDuplicateSenders(siteNames), trackDuplicateSenders(siteNames)];
   const onHealthReport = (row: ReachabilityRow): boolean => {
     if (row.observer !== undefined) observers.record(row.observer, row.startedAt, clock.nowMs());
+    const isRepeated = reportStore.isRepeated(row, clock.nowMs());
     if (!reportStore.put(row, clock.nowMs())) return false;
-    decide();
+    if (!isRepeated) decide();
     return true;
   };
   const observer =

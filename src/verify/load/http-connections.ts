@@ -3,10 +3,9 @@
 // A request ends at its deadline, but its connection waits a little longer for the response, and is then reused. Opening
 // and closing a connection costs more than a request. If every timeout caused that, a machine that was briefly overloaded
 // would have more work than before, and would stay overloaded.
-import type { Agent } from "node:http";
 import { connect, type Socket } from "node:net";
 import { hostPort } from "../../core/text/host-port.ts";
-import { pinnedAgent, requestText } from "../../platform/protocols/http/request.ts";
+import { type SendRequest, socketRequests } from "../../platform/protocols/http/socket-requests.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import type { LedgerHttpExchange, LedgerHttpRequest } from "./classify-http.ts";
 
@@ -24,8 +23,7 @@ export interface HttpConnections extends AsyncDisposable {
 
 interface Connection {
   readonly socket: Socket;
-  readonly agent: Agent;
-  readonly origin: URL;
+  readonly send: SendRequest;
   readonly address: string;
   connected: boolean;
   busy: boolean;
@@ -52,14 +50,11 @@ export function startHttpConnections(port: number, clock: Clock): HttpConnection
       if (oldest === undefined) return null;
       discard(oldest);
     }
-    const origin = new URL(`http://${hostPort(address, port)}`);
     // The request's deadline also ends the connection attempt.
     const socket = connect({ host: address, port, noDelay: true });
-    const agent = pinnedAgent(origin, socket);
     const connection: Connection = {
       socket,
-      agent,
-      origin,
+      send: socketRequests(socket, hostPort(address, port), Infinity),
       address,
       connected: false,
       busy: false,
@@ -77,13 +72,10 @@ export function startHttpConnections(port: number, clock: Clock): HttpConnection
   async function send(connection: Connection, request: LedgerHttpRequest): Promise<LedgerHttpExchange> {
     connection.busy = true;
     try {
-      const { origin, agent, socket } = connection;
-      const { method, path, body } = request;
-      const headers = body === null ? {} : { "content-type": "application/json" };
-      const response = await requestText(origin, { agent, method, path, headers, body }, Infinity);
+      const response = await connection.send(request);
       connection.busy = false;
       lingering.delete(connection);
-      if (connection.dropped || !socket.writable) discard(connection);
+      if (connection.dropped || !connection.socket.writable) discard(connection);
       else if (connections.has(connection)) push(connection);
       return { kind: "answer", ...response };
     } catch (cause) {
@@ -143,8 +135,6 @@ export function startHttpConnections(port: number, clock: Clock): HttpConnection
 const notSent = (code: string): LedgerHttpExchange => ({ kind: "not-sent", code });
 
 function codeOf(cause: unknown): string {
-  const { code, syscall } = cause as NodeJS.ErrnoException;
-  // Node.js also reports an orderly close as ECONNRESET, but without a system call.
-  if (code === "ECONNRESET" && syscall === undefined) return "CONNECTION_CLOSED";
+  const { code } = cause as NodeJS.ErrnoException;
   return typeof code === "string" ? code : "BROKEN";
 }

@@ -334,11 +334,11 @@ function inputOf(request: LoadRequest): unknown {
 }
 
 const WARM_UP_MS = 600;
-const WARM_UP_READS_MAX = 100;
-const WARM_UP_READERS = 2;
+/** More reads, or concurrent ones, would be a burst far above the run's rate, against a workload that is still cold. */
+const WARM_UP_READS = 3;
 
 /**
- * Warms up the clients (DNS, connections and JIT compilation), so that the first operations of a run are sent on time.
+ * Warms up the clients (DNS, connections and compilation), so that the first operations of a run are sent on time.
  * It reads a register that is never written, and records nothing in the history.
  */
 async function warmUpClients(
@@ -348,12 +348,11 @@ async function warmUpClients(
 ): Promise<void> {
   const endMs = clock.nowMs() + WARM_UP_MS;
   const read = async (profile: ClientProfile) => {
-    for (let i = 0; i < WARM_UP_READS_MAX && !signal.aborted && clock.nowMs() < endMs; i += 1) {
+    for (let served = 0; served < WARM_UP_READS && !signal.aborted && clock.nowMs() < endMs; ) {
       const { outcome } = await profile.send({ op: "read", key: "warm-up" }, endMs);
-      if (outcome !== "ok") await clock.sleep(50, signal);
+      if (outcome === "ok") served += 1;
+      else await clock.sleep(50, signal);
     }
   };
-  await Promise.all(
-    [...profiles].flatMap((profile) => Array.from({ length: WARM_UP_READERS }, () => read(profile))),
-  );
+  await Promise.all([...profiles].map(read));
 }

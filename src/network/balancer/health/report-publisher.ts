@@ -5,9 +5,8 @@ import { BALANCER_ROUTES } from "../../../core/api/balancer.ts";
 import { withPlanIdentity } from "../../../core/api/plan-identity.ts";
 import type { ReachabilityRow } from "../../../core/routing/health.ts";
 import { PORTS, type RoutingPlan } from "../../../core/plan/plan.ts";
-import { requestComponent } from "../../../platform/protocols/http/client.ts";
-import { http, https, jsonPost } from "../../../platform/protocols/http/request.ts";
-import { ownTlsIdentity, componentUrl } from "../../../platform/certificates/tls-identity.ts";
+import { componentConnection } from "../../../platform/protocols/http/client.ts";
+import type { PersistentConnection } from "../../../platform/protocols/http/socket-requests.ts";
 
 export interface DnsServerAddress {
   readonly site: string;
@@ -30,51 +29,42 @@ export function startHealthReportPublisher(
   timeoutMs: number,
   port: number = PORTS.balancer,
 ): HealthReportPublisher {
-  const agentOptions = { keepAlive: true, maxSockets: 1, maxFreeSockets: 1 };
-  const agent =
-    ownTlsIdentity() === null
-      ? new http.Agent(agentOptions)
-      : new https.Agent({ ...agentOptions, maxCachedSessions: 0 });
-  const stopped = new AbortController();
+  const connections = new Map(servers.map(({ site, address }) => [site, componentConnection(address, port)]));
   const state = new Map<string, string>();
   const inFlight = new Set<string>();
-  const queuedReports = new Map<string, ReachabilityRow>();
+  const queuedBodies = new Map<string, string>();
+  let isStopped = false;
 
-  const post = ({ address }: DnsServerAddress, row: ReachabilityRow): Promise<string> => {
-    const signal = AbortSignal.any([stopped.signal, AbortSignal.timeout(timeoutMs)]);
-    const url = componentUrl(address, port) + BALANCER_ROUTES.rows.path;
-    return requestComponent(url, {
-      ...jsonPost(JSON.stringify(withPlanIdentity(plan, row))),
-      agent,
-      signal,
-    }).then(
+  async function post(connection: PersistentConnection, body: string): Promise<string> {
+    const timer = setTimeout(connection.close, timeoutMs, `no answer within ${timeoutMs} ms`);
+    const error = await connection.send({ method: "POST", path: BALANCER_ROUTES.rows.path, body }).then(
       ({ status }) => (status === 204 ? "" : `HTTP ${status}`),
       (cause: Error) => cause.message,
     );
-  };
+    clearTimeout(timer);
+    return error;
+  }
 
-  const send = async (server: DnsServerAddress, row: ReachabilityRow) => {
-    if (inFlight.has(server.site)) {
-      queuedReports.set(server.site, row);
-      return;
+  async function send(site: string, connection: PersistentConnection, body: string): Promise<void> {
+    if (inFlight.has(site)) return void queuedBodies.set(site, body);
+    inFlight.add(site);
+    for (let next: string | undefined = body; next !== undefined && !isStopped; ) {
+      state.set(site, await post(connection, next));
+      next = queuedBodies.get(site);
+      queuedBodies.delete(site);
     }
-    inFlight.add(server.site);
-    for (let next: ReachabilityRow | undefined = row; next !== undefined && !stopped.signal.aborted; ) {
-      state.set(server.site, await post(server, next));
-      next = queuedReports.get(server.site);
-      queuedReports.delete(server.site);
-    }
-    inFlight.delete(server.site);
-  };
+    inFlight.delete(site);
+  }
 
   return {
     state,
     publish: (row) => {
-      for (const server of servers) void send(server, row);
+      const body = JSON.stringify(withPlanIdentity(plan, row));
+      for (const [site, connection] of connections) void send(site, connection, body);
     },
     [Symbol.asyncDispose]: async () => {
-      stopped.abort();
-      agent.destroy();
+      isStopped = true;
+      for (const connection of connections.values()) connection.close("stopped");
     },
   };
 }

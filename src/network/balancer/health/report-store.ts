@@ -13,6 +13,8 @@ export interface HealthReportStore {
    * order). Start times are wall-clock times, so a sender with an earlier one is accepted once the stored row is stale.
    */
   put(row: ReachabilityRow, nowMs: number): boolean;
+  /** Whether the row only repeats the results in its sender's last report, which is still fresh. */
+  isRepeated(row: ReachabilityRow, nowMs: number): boolean;
   /** The reports as they were sent. */
   received(nowMs: number): readonly ReceivedHealthReport[];
   /** The fresh reports, without results about other addresses or another check. */
@@ -63,6 +65,14 @@ export function newHealthReportStore(plan: RoutingPlan): HealthReportStore {
       }
       latestBySender.set(sender, { row, arrivedMs: nowMs });
       return true;
+    },
+    isRepeated: (row, nowMs) => {
+      const previous = latestBySender.get(senderOf(row));
+      return (
+        previous !== undefined &&
+        nowMs - previous.arrivedMs <= healthReportMaxAgeMs(plan) &&
+        JSON.stringify(previous.row.sites) === JSON.stringify(row.sites)
+      );
     },
     received,
     fresh: freshRows,

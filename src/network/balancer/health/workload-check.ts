@@ -2,7 +2,7 @@
 //
 // Connections are kept alive, so a probe costs one round trip. A connection that failed or timed out is closed and
 // never reused.
-import type { Agent } from "node:http";
+import { connect } from "node:net";
 import { AGENT_ROUTES } from "../../../core/api/agent-routes.ts";
 import { siteHealthReportSchema } from "../../../core/api/balancer.ts";
 import { hasUserDatabases, PORTS, type RoutingPlan } from "../../../core/plan/plan.ts";
@@ -11,7 +11,11 @@ import { hostPort } from "../../../core/text/host-port.ts";
 import { parseJsonOrNull } from "../../../core/text/parse-json.ts";
 import { componentUrl } from "../../../platform/certificates/tls-identity.ts";
 import { requestComponent } from "../../../platform/protocols/http/client.ts";
-import { http } from "../../../platform/protocols/http/request.ts";
+import type { HttpResponse } from "../../../platform/protocols/http/request.ts";
+import {
+  type PersistentConnection,
+  persistentConnection,
+} from "../../../platform/protocols/http/socket-requests.ts";
 import { dialSocket } from "../../../platform/protocols/tcp/dial.ts";
 import { failedProbe, type ProbeResponse, type SiteCheck } from "./prober.ts";
 
@@ -20,36 +24,57 @@ const REPORT_MAX_BYTES = 16 * 1024;
 /** Throws ADDRESS_MISSING (exit 2). */
 export function openWorkloadCheck(plan: RoutingPlan): SiteCheck {
   const { check, port } = plan.balancer;
-  const addresses = new Map(plan.sites.map(({ name }) => [name, siteAddress(plan, name)]));
-  const agent = new http.Agent({ keepAlive: true, maxSockets: 1, maxFreeSockets: 1 });
+  const targets = new Map(
+    plan.sites.map(({ name }) => {
+      const host = siteAddress(plan, name);
+      const frontend = persistentConnection(
+        () => connect({ host, port }),
+        hostPort(host, port),
+        REPORT_MAX_BYTES,
+      );
+      return [name, { host, frontend }];
+    }),
+  );
   return {
     async run(site, signal) {
-      const address = addresses.get(site);
-      if (address === undefined) return failedProbe("the site is not in the plan");
-      if (hasUserDatabases(plan))
-        return await probeUrl(componentUrl(address, PORTS.agent) + AGENT_ROUTES.ready.path, signal);
+      const target = targets.get(site);
+      if (target === undefined) return failedProbe("the site is not in the plan");
+      if (hasUserDatabases(plan)) return await probeResult(requestAgent(target.host, signal), signal);
       return check.kind === "http"
-        ? await probeUrl(`http://${hostPort(address, port)}`, signal, { agent, path: check.path })
-        : await probeTcp(address, port, signal);
+        ? await probeResult(requestFrontend(target.frontend, check.path, signal), signal)
+        : await probeTcp(target.host, port, signal);
     },
-    [Symbol.dispose]: () => agent.destroy(),
+    [Symbol.dispose]() {
+      for (const { frontend } of targets.values()) frontend.close("stopped");
+    },
   };
 }
 
-/**
- * Requests the readiness path: 200 means able to commit, 503 reachable but unable, and anything else fails the probe.
- * Never rejects.
- */
-const probeUrl = (
-  url: string,
-  signal: AbortSignal,
-  options: { readonly agent?: Agent; readonly path?: string } = {},
-): Promise<ProbeResponse> =>
+const requestAgent = (address: string, signal: AbortSignal): Promise<HttpResponse> =>
   requestComponent(
-    url,
-    { ...options, signal, headers: { accept: "application/json" } },
+    componentUrl(address, PORTS.agent) + AGENT_ROUTES.ready.path,
+    { signal, headers: { accept: "application/json" } },
     REPORT_MAX_BYTES,
-  ).then(
+  );
+
+async function requestFrontend(
+  connection: PersistentConnection,
+  path: string,
+  signal: AbortSignal,
+): Promise<HttpResponse> {
+  signal.throwIfAborted();
+  const close = (): void => connection.close("aborted");
+  signal.addEventListener("abort", close);
+  try {
+    return await connection.send({ method: "GET", path, body: null });
+  } finally {
+    signal.removeEventListener("abort", close);
+  }
+}
+
+/** 200 means able to commit, 503 reachable but unable, and anything else fails the probe. Never rejects. */
+const probeResult = (response: Promise<HttpResponse>, signal: AbortSignal): Promise<ProbeResponse> =>
+  response.then(
     ({ status, text }) => parseProbeResponse(status, text),
     (cause: Error) => failedProbe(signal.aborted ? String(signal.reason) : cause.message),
   );

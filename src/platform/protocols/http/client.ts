@@ -2,11 +2,12 @@
 // revocation.
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Agent } from "node:http";
-import type { Socket } from "node:net";
+import { connect as connectTcp, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { unbracketed } from "../../../core/text/host-port.ts";
+import { hostPort, unbracketed } from "../../../core/text/host-port.ts";
 import { checkServerCertificate, clientTlsContext } from "../../certificates/tls-identity.ts";
 import { http, type HttpRequestOptions, type HttpResponse, https, jsonPost, requestText } from "./request.ts";
+import { type PersistentConnection, persistentConnection } from "./socket-requests.ts";
 
 /** Connections are reused. Idle ones do not keep the process alive. */
 const agent = new http.Agent({ keepAlive: true });
@@ -23,6 +24,17 @@ export function singleConnectionAgent(url: string): Agent {
     : new http.Agent(agentOptions);
 }
 const RESPONSE_MAX_BYTES = 4 * 1024 * 1024;
+
+/** A connection for frequent requests to one component. It uses TLS if this process has a certificate. */
+export function componentConnection(host: string, port: number): PersistentConnection {
+  const dial = (): Socket => {
+    const secureContext = clientTlsContext();
+    return secureContext === null
+      ? connectTcp({ host, port })
+      : connectTls({ host, port, secureContext, checkServerIdentity: checkServerCertificate });
+  };
+  return persistentConnection(dial, hostPort(host, port), RESPONSE_MAX_BYTES);
+}
 
 export interface JsonResponse {
   readonly status: number;
