@@ -12,6 +12,7 @@
 import { Socket } from "node:net";
 import type { ErrorCode } from "../../core/errors/catalogue.ts";
 import { done, type Outcome } from "../../core/outcome.ts";
+import { systemClock } from "../../platform/runtime/clock.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
 import { failureOutcome } from "./failures.ts";
 
@@ -24,6 +25,11 @@ export interface PoolLimits {
    * would get its connection just before its deadline, and the member would work only for callers that have given up.
    */
   readonly newestFirstIfOverloaded?: boolean | undefined;
+  /**
+   * For a member on this machine, where a slow handshake means a lack of CPU time, which more connections would worsen.
+   * Beyond this size, the pool opens one connection at a time, and then pauses in proportion to the time that it took.
+   */
+  readonly growsSlowlyFrom?: number | undefined;
 }
 
 export interface PoolOptions<Connection> extends PoolLimits {
@@ -60,11 +66,13 @@ const OPEN_MAX_MS = 5_000;
 const DIALLED_AT_ONCE_MAX = 4;
 /** A slower attempt no longer blocks others, because the member may have been down and have come back. */
 const DIALLED_WITHIN_MS = 100;
+const GROWTH_PAUSE_FACTOR = 5;
+const GROWTH_PAUSE_MAX_MS = 1_000;
 
 export function startConnectionPool<Connection>(
   options: PoolOptions<Connection>,
 ): ConnectionPool<Connection> {
-  const { lingerMs = 0 } = options;
+  const { lingerMs = 0, growsSlowlyFrom = Infinity } = options;
   const idle: PooledConnection<Connection>[] = [];
   const all = new Set<PooledConnection<Connection>>();
   /** Sockets that are still connecting. */
@@ -74,6 +82,7 @@ export function startConnectionPool<Connection>(
   const queue: QueuedCall<Connection>[] = [];
   let isOverloaded = false;
   let closed = false;
+  let growthPause: NodeJS.Timeout | undefined;
 
   const failed = (code: ErrorCode, what: string, cause?: unknown): Outcome<never> =>
     failureOutcome({
@@ -104,11 +113,13 @@ export function startConnectionPool<Connection>(
       openForNext();
     }, DIALLED_WITHIN_MS);
     try {
+      const startedMs = systemClock.nowMs();
       const connection = await options.dial(socket, drop);
       if (closed || socket.destroyed)
         throw new Error("the connection was closed while it was being established");
       pooled = { connection, socket };
       all.add(pooled);
+      if (all.size >= growsSlowlyFrom) pauseGrowth(systemClock.nowMs() - startedMs);
       return done(pooled);
     } catch (cause) {
       socket.destroy();
@@ -128,8 +139,23 @@ export function startConnectionPool<Connection>(
     else next.settle(done(pooled));
   };
 
+  function pauseGrowth(handshakeMs: number): void {
+    const resume = (): void => {
+      growthPause = undefined;
+      openForNext();
+    };
+    clearTimeout(growthPause);
+    growthPause = setTimeout(
+      resume,
+      Math.min(GROWTH_PAUSE_FACTOR * handshakeMs, GROWTH_PAUSE_MAX_MS),
+    ).unref();
+  }
+
   const canOpen = () =>
-    all.size + opening.size < options.connectionsMax && recentlyDialled.size < DIALLED_AT_ONCE_MAX;
+    all.size + opening.size < options.connectionsMax &&
+    (all.size < growsSlowlyFrom
+      ? recentlyDialled.size < DIALLED_AT_ONCE_MAX
+      : opening.size === 0 && growthPause === undefined);
   /** Opens a connection for the first queued call that no recent connection attempt will serve. */
   function openForNext(): void {
     const caller = queue[recentlyDialled.size];

@@ -8,6 +8,7 @@ type Row = Readonly<Record<string, unknown>>;
 const CONNECTIONS_MAX = 48;
 /** The share of CONNECTIONS_MAX that is reserved for replica reads. */
 const READS_MAX = 8;
+const LOCAL_GROWS_SLOWLY_FROM = 8;
 /** A commit that waits for a standby may still complete, but a silently partitioned server never responds. */
 const LINGER_MS = 10_000;
 
@@ -17,9 +18,10 @@ export function startClientPools<Pool extends AsyncDisposable>(
   unfencedReadAddress: string,
   start: (address: string, limits: PoolLimits) => Pool,
 ) {
-  const poolAt = (at: string, connectionsMax: number) =>
-    start(at, { connectionsMax, lingerMs: LINGER_MS, newestFirstIfOverloaded: true });
   const hasSeparateReads = unfencedReadAddress !== address;
+  const growsSlowlyFrom = hasSeparateReads ? LOCAL_GROWS_SLOWLY_FROM : undefined;
+  const poolAt = (at: string, connectionsMax: number) =>
+    start(at, { connectionsMax, lingerMs: LINGER_MS, newestFirstIfOverloaded: true, growsSlowlyFrom });
   const connections = poolAt(address, hasSeparateReads ? CONNECTIONS_MAX - READS_MAX : CONNECTIONS_MAX);
   const reads = hasSeparateReads ? poolAt(unfencedReadAddress, READS_MAX) : connections;
   return {

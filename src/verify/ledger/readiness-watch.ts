@@ -3,6 +3,7 @@
 // every `probeGapMs`, because the first success restores service. Probes time out after `timeoutMs`.
 import type { Log } from "../../platform/runtime/log.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
+import { withTimeout } from "../../platform/runtime/with-timeout.ts";
 import type { Outcome } from "../../core/outcome.ts";
 import type { EngineResponse } from "../../engines/contracts/engine.ts";
 import {
@@ -18,7 +19,7 @@ import {
 } from "./readiness.ts";
 
 /** The longest pause, which bounds how late an expiry is logged. */
-const PAUSE_MAX_MS = 100;
+const PAUSE_MAX_MS = 125;
 
 export interface ReadinessWatch extends AsyncDisposable {
   nextId(): number;
@@ -64,10 +65,7 @@ export function startReadinessWatch(options: {
     const sentMs = clock.nowMs();
     lastProbeSentMs = sentMs;
     record({ kind: "sent", id, atMs: sentMs });
-    const timeout = new AbortController();
-    const timer = setTimeout(() => timeout.abort(), timing.timeoutMs);
-    const outcome = await probe(AbortSignal.any([timeout.signal, stopping.signal]));
-    clearTimeout(timer);
+    const outcome = await withTimeout(timing.timeoutMs, stopping.signal, probe);
     const atMs = clock.nowMs();
     if (outcome.kind === "done")
       record({ kind: "acknowledged", id, sentMs, atMs, term: outcome.value.term, by: "probe" });

@@ -205,6 +205,8 @@ export function decideReadiness(
   return { able: true, because, term, evidenceAgeMs, ableToRead: true };
 }
 
+/** A standby stops streaming before it is promoted. */
+const STREAMING_GAP_FACTOR = 2;
 const PROMOTION_PROBE_GAP_MS = 15;
 /** A promotion that takes longer is waiting for something slow. */
 const PROMOTION_MAX_MS = 2_000;
@@ -214,6 +216,7 @@ const PROMOTION_MAX_MS = 2_000;
  * fence is about to open and clients are waiting.
  */
 export function probeGapMs(state: ReadinessState, nowMs: number, timing: ReadinessTiming): number {
+  if (state.lastRefusal?.code === STANDBY) return STREAMING_GAP_FACTOR * timing.probeGapMs;
   const isBeingPromoted =
     state.wasStandbyAtMs !== null &&
     nowMs - state.wasStandbyAtMs <= PROMOTION_MAX_MS &&

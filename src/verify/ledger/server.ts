@@ -27,6 +27,7 @@ import { readinessTiming, STANDBY, STANDBY_ALONE, type CommitReadiness } from ".
 import { startReadinessWatch } from "./readiness-watch.ts";
 import { newRecentErrors, type RecentErrors } from "./recent-errors.ts";
 import { rejectionReply, type LedgerReply } from "./reply.ts";
+import { requestTurns } from "./request-turns.ts";
 
 /** Longer than any client's idle timeout, so that the server never closes a connection just as a request is sent. */
 const KEEP_ALIVE_MS = 600_000;
@@ -35,6 +36,8 @@ const BODY_MAX_BYTES = 65_536;
 const RETRY_AFTER_S = "1";
 /** The prefix of all routes except the health checks and the API description. */
 const CLIENT_PATHS = "/v1/";
+/** For the other routes, which do not call the engine. */
+const NEVER_ABORTED = new AbortController().signal;
 const SEE_API = "see /openapi.json";
 
 export interface LedgerOptions {
@@ -146,6 +149,7 @@ function buildServer(
     bodyLimit: BODY_MAX_BYTES,
     forceCloseConnections: true,
   });
+  const nextTurn = requestTurns(app.server);
   const send = (reply: FastifyReply, { status, body, term }: LedgerReply) => {
     if (reply.request.url.startsWith(CLIENT_PATHS)) errors.record(status >= 500);
     if (term !== undefined) reply.header(EPOCH_HEADER, String(term));
@@ -161,11 +165,12 @@ function buildServer(
         if ("status" in parsed) return send(reply, parsed);
         const input = request.hostname === readHostname ? readLocally(route, parsed, site) : parsed;
         if ("status" in input) return send(reply, input);
-        using wait = requestWait(reply, deadlineMs);
-        await drainSocketEvents();
-        if (wait.signal.aborted) return send(reply, CLIENT_GONE);
         // The table's types guarantee that each handler receives what its route's schemas parsed.
         const handle = handlers[name] as (input: Input, signal: AbortSignal) => Promise<LedgerReply>;
+        if (!route.path.startsWith(CLIENT_PATHS)) return send(reply, await handle(input, NEVER_ABORTED));
+        using wait = requestWait(reply, deadlineMs);
+        await nextTurn();
+        if (wait.signal.aborted) return send(reply, CLIENT_GONE);
         return send(reply, await handle(input, wait.signal));
       },
     });
@@ -216,13 +221,6 @@ function readLocally(route: ApiRoute, input: Input, site: string): Input | Ledge
   const query = input.query as { readonly from?: string } | undefined;
   return query === undefined ? input : { ...input, query: { ...query, from: query.from ?? site } };
 }
-
-/**
- * Waits until pending socket events are processed, so that requests from clients that have already disconnected are not
- * sent to the engine. Otherwise an overloaded front-end would keep working on abandoned requests and never catch up.
- */
-const drainSocketEvents = (): Promise<void> =>
-  new Promise((resolve) => setImmediate(() => setImmediate(resolve)));
 
 const CLIENT_GONE = rejectionReply(
   503,

@@ -47,6 +47,7 @@ export function startMariadbPool(options: MariadbPoolOptions): MariadbPool {
     connectionsMax: options.connectionsMax,
     lingerMs: options.lingerMs ?? 0,
     newestFirstIfOverloaded: options.newestFirstIfOverloaded,
+    growsSlowlyFrom: options.growsSlowlyFrom,
     dial: async (socket, drop) => {
       const { endpoint } = options;
       const identity = options.presentsCertificate === true ? ownTlsIdentity() : null;

@@ -107,6 +107,7 @@ export function startPostgresqlPool(poolOptions: PostgresqlPoolOptions): Postgre
     connectionsMax: poolOptions.connectionsMax,
     lingerMs: poolOptions.lingerMs ?? 0,
     newestFirstIfOverloaded: poolOptions.newestFirstIfOverloaded,
+    growsSlowlyFrom: poolOptions.growsSlowlyFrom,
     dial: async (socket, drop) => {
       const encrypted = poolOptions.passwordFile !== undefined && isPeerTrafficEncrypted();
       const password =
