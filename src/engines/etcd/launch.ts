@@ -15,6 +15,11 @@ export const etcdPeerUrl = (address: string, ports: EtcdPorts = ETCD_PORTS) =>
  * remain durable, because the WAL is still synced.
  */
 const STORE_BATCH_INTERVAL = "1s";
+/**
+ * The store handles small messages, one after another. With several threads for Go code, much of its CPU time goes into
+ * waking them. System calls such as fsync still get threads of their own.
+ */
+const STORE_ENVIRONMENT = { GOMAXPROCS: "1" } as const;
 
 /**
  * The maximum that etcd recommends. Its default of 2 GiB lasts an hour at 600 new 1 KB keys per second. The consensus
@@ -83,8 +88,9 @@ export function etcdLaunch(
   ];
   const identity = ownTlsIdentity();
   if (identity !== null) argv.push(...tlsArguments(identity));
-  if (plan.workload.engine !== "etcd") argv.push(`--backend-batch-interval=${STORE_BATCH_INTERVAL}`);
+  const isStore = plan.workload.engine !== "etcd";
+  if (isStore) argv.push(`--backend-batch-interval=${STORE_BATCH_INTERVAL}`);
   if (member.unsafeNoFsync === true) argv.push("--unsafe-no-fsync=true");
   // SIGTERM can take 4.9 s (leadership is handed over first).
-  return { argv, env: WITHOUT_PROXY, stopGraceMs: 6_000 };
+  return { argv, env: { ...WITHOUT_PROXY, ...(isStore && STORE_ENVIRONMENT) }, stopGraceMs: 6_000 };
 }
