@@ -29,6 +29,12 @@ const ENTRIES = {
   "file-helper": "src/engines/files/target/file-helper.ts",
   "packing-thread": "src/storage/backup/repository/packing-thread.ts",
 };
+/** Fastify loads these only for JSON schemas and `inject`. In the bundle, every service would keep their text in memory. */
+const UNUSED_PACKAGES = [
+  "@fastify/ajv-compiler",
+  "@fastify/fast-json-stringify-compiler",
+  "light-my-request",
+];
 /** CommonJS packages load Node's built-in modules with `require`, which an ES module lacks. */
 const REQUIRE = `import { createRequire as outlastRequire } from "node:module"; const require = outlastRequire(import.meta.url);`;
 
@@ -53,6 +59,7 @@ try {
     target: "node24",
     // The package's main entry reads its WebAssembly from a file beside it, whereas this one embeds it.
     alias: { "@platformatic/wasm-utils": "@platformatic/wasm-utils/bundled" },
+    external: UNUSED_PACKAGES,
     banner: { js: REQUIRE },
     legalComments: "none",
     metafile: true,

@@ -1,4 +1,5 @@
 // Runs one site's agent until it is stopped: provisions the engine, and starts the agent of the plan's strategy.
+import { flushCompileCache } from "node:module";
 import { join, resolve } from "node:path";
 import { startHealthEndpoints } from "../../failover/agent/health/health-endpoints.ts";
 import { startRoleChangeHook } from "../../failover/agent/hooks/role-change-hook.ts";
@@ -157,6 +158,7 @@ async function startSite(
     cacheDirectory: defaultCacheDirectory(),
     progress: (line) => log.info(line),
   });
+  flushCompileCache(); // For the driver, which was imported after the command.
   const provision = async () => {
     const memberDirectory = join(dataDirectory, "member");
     const versionOutcome = await versionForData(engine, memberDirectory, plan.workload.version);

@@ -1,11 +1,11 @@
 // Follows all event logs of a running lab from outside, which gives a global view that no component has.
-import { closeSync, fstatSync, openSync, readdirSync, readSync } from "node:fs";
+import { closeSync, openSync, readdirSync, readSync } from "node:fs";
 import { join } from "node:path";
 import type { OutlastEvent } from "../../core/event.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
 import { parseJsonOrNull } from "../../core/text/parse-json.ts";
 
-const POLL_MS = 50;
+const POLL_MS = 100;
 const READ_BYTES = 256 * 1024;
 
 interface FollowedLog {
@@ -34,7 +34,7 @@ export function followLabLogs(
   const waiters = new Set<() => void>();
 
   const readOne = (file: FollowedLog) => {
-    while (fstatSync(file.fd).size > file.offset) {
+    for (;;) {
       const count = readSync(file.fd, buffer, 0, READ_BYTES, file.offset);
       if (count === 0) return;
       file.offset += count;

@@ -1,4 +1,5 @@
 // `outlast ledger`: wires up the engine's driver and runs one site's front-end until SIGTERM.
+import { flushCompileCache } from "node:module";
 import { Command } from "commander";
 import { startLedger } from "../../../verify/ledger/server.ts";
 import { loadPlan } from "../../../plan/load.ts";
@@ -47,6 +48,7 @@ export function build(): Command {
         clock: systemClock,
         log,
       });
+      flushCompileCache(); // For the driver, which was imported after the command.
       logStarted(log);
       await runUntilAborted(log, signal);
     });

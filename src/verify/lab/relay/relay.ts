@@ -18,6 +18,7 @@ const US_PER_MS = 1000;
 const toMicroseconds = (ms: number) => Math.max(1, Math.round(ms * US_PER_MS));
 
 interface FidelityMeter {
+  /** Each direction must always be the same object. */
   sent(link: LinkEnd, packet: Buffer, latenessMs: number, transitMs: number): void;
   dropped(reason: keyof LinkFidelity["dropped"]): void;
   report(): LinkFidelity;
@@ -27,18 +28,17 @@ interface FidelityMeter {
 /** Measures the accuracy of the relay: the lateness of all packets, and the transit time and bytes per direction. */
 function startFidelityMeter(): FidelityMeter {
   const lateness = createHistogram();
-  const transits = new Map<string, LinkEnd & { readonly times: RecordableHistogram; bytes: number }>();
+  const transits = new Map<LinkEnd, LinkEnd & { readonly times: RecordableHistogram; bytes: number }>();
   let drops = { cut: 0, loss: 0, overflow: 0 };
   const percentileMs = (percent: number) =>
     lateness.count === 0 ? 0 : lateness.percentile(percent) / US_PER_MS;
   return {
-    sent({ from, to }, packet, latenessMs, transitMs) {
+    sent(link, packet, latenessMs, transitMs) {
       lateness.record(toMicroseconds(latenessMs));
-      const key = `${from} ${to}`;
-      let direction = transits.get(key);
+      let direction = transits.get(link);
       if (direction === undefined) {
-        direction = { from, to, times: createHistogram(), bytes: 0 };
-        transits.set(key, direction);
+        direction = { from: link.from, to: link.to, times: createHistogram(), bytes: 0 };
+        transits.set(link, direction);
       }
       direction.times.record(toMicroseconds(transitMs));
       direction.bytes += packet.length - VXLAN_HEADER_BYTES;
@@ -57,7 +57,7 @@ function startFidelityMeter(): FidelityMeter {
       dropped: { ...drops },
       traffic: [...transits.values()].map(({ from, to, bytes }) => ({ from, to, bytes })),
       roundTripMs: [...transits.values()].flatMap(({ from, to, times: outbound }) => {
-        const inbound = transits.get(`${to} ${from}`)?.times;
+        const inbound = transits.values().find((other) => other.from === to && other.to === from)?.times;
         if (inbound === undefined || from > to) return [];
         return [
           {

@@ -1,5 +1,5 @@
-// Sets CPU priorities for when the machine is overloaded (docs/adr/0002): first the relay, which emulates the network,
-// then the system under test, then the load generators, which would normally have their own machines.
+// Sets CPU priorities for when the machine is overloaded (docs/adr/0002). The processes that every request or lease
+// renewal passes through come first.
 //
 // An unprivileged user can only lower priorities. With sched_autogroup, a process's niceness counts only within its
 // session, so the session's niceness is set instead. The kernel limits unprivileged users to ten such changes per
@@ -9,18 +9,14 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { matchesProcessName } from "./host.ts";
 
-const MEASURED_NICENESS = 5;
-const GENERATOR_NICENESS = 10;
+const PREFERRED_PROCESSES = ["relay", "keeper", "ledger", "wireguard-go", "agent", "etcd"];
+const OTHER_NICENESS = 4;
 const NEXT_CHANGE_MS = 110;
-const POLL_MS = 400;
+const POLL_MS = 1_000;
 
 /** 0 leaves the priority unchanged. */
-function nicenessOf(argv: readonly string[]): number {
-  if (matchesProcessName(argv, "relay") || matchesProcessName(argv, "keeper")) return 0;
-  return ["load", "recipe-load"].some((verb) => matchesProcessName(argv, verb))
-    ? GENERATOR_NICENESS
-    : MEASURED_NICENESS;
-}
+const nicenessOf = (argv: readonly string[]): number =>
+  PREFERRED_PROCESSES.some((name) => matchesProcessName(argv, name)) ? 0 : OTHER_NICENESS;
 
 export function startCpuPriorities(clock: Clock): AsyncDisposable {
   const stopped = new AbortController();

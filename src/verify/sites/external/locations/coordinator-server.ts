@@ -2,6 +2,7 @@
 // listening. All input is validated and size-limited before it is used.
 import { createHash, timingSafeEqual } from "node:crypto";
 import Fastify, { type FastifyReply, type FastifyRequest } from "fastify";
+import { WITHOUT_JSON_SCHEMA } from "../../../../platform/protocols/http/without-json-schema.ts";
 import { unbracketed } from "../../../../core/text/host-port.ts";
 import { OutlastError } from "../../../../core/outcome.ts";
 import {
@@ -51,6 +52,7 @@ export async function startCoordinatorServer(
   handlers: CoordinatorHandlers,
 ): Promise<{ readonly port: number } & AsyncDisposable> {
   const app = Fastify({
+    ...WITHOUT_JSON_SCHEMA,
     forceCloseConnections: true,
     bodyLimit: REQUEST_BYTES_MAX,
     clientErrorHandler: (_error, socket) => socket.destroy(),
