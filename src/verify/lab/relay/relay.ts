@@ -57,7 +57,7 @@ function startFidelityMeter(): FidelityMeter {
       dropped: { ...drops },
       traffic: [...transits.values()].map(({ from, to, bytes }) => ({ from, to, bytes })),
       roundTripMs: [...transits.values()].flatMap(({ from, to, times: outbound }) => {
-        const inbound = transits.values().find((other) => other.from === to && other.to === from)?.times;
+        const inbound = [...transits.values()].find((other) => other.from === to && other.to === from)?.times;
         if (inbound === undefined || from > to) return [];
         return [
           {
