@@ -292,6 +292,12 @@ export const VERBS: Readonly<Record<string, Verb>> = {
     linux: true,
     load: () => import("./commands/internal/clusterset.ts"),
   },
+  "application-backups": {
+    summary: "Back up and restore the claims of applications in a cluster",
+    hidden: true,
+    linux: true,
+    load: () => import("./commands/internal/application-backups.ts"),
+  },
   csi: {
     summary: "Run the CSI driver for replicated claims on a node",
     hidden: true,

@@ -28,6 +28,8 @@ const RESOURCES = {
   BackupRequest: "/apis/outlast.dev/v1alpha1 backuprequests",
   RestoreRequest: "/apis/outlast.dev/v1alpha1 restorerequests",
   RestartRequest: "/apis/outlast.dev/v1alpha1 restartrequests",
+  ApplicationBackup: "/apis/outlast.dev/v1alpha1 applicationbackups",
+  ApplicationRestoreRequest: "/apis/outlast.dev/v1alpha1 applicationrestorerequests",
   Job: "/apis/batch/v1 jobs",
   StatefulSet: "/apis/apps/v1 statefulsets",
   Deployment: "/apis/apps/v1 deployments",
@@ -97,7 +99,11 @@ export interface KubernetesClient {
   delete(
     path: string,
     signal: AbortSignal,
-    options?: { readonly uid?: string; readonly gracePeriodSeconds?: number },
+    options?: {
+      readonly uid?: string;
+      readonly gracePeriodSeconds?: number;
+      readonly propagationPolicy?: "Background";
+    },
   ): Promise<KubernetesResponse>;
   /** Runs a short command in a container. Returns the response if the API server refuses. */
   exec(

@@ -60,11 +60,11 @@ export interface BackupRepository {
   ): Promise<StoredSnapshot>;
   /**
    * Stores a directory that may change during the call. `unreadableFiles` is restic's output about unreadable files; null if all
-   * were read.
+   * were read. `excludedEntries` are names directly in the directory, whose path must then have no wildcards.
    */
   storeLiveDirectory(
     directory: string,
-    snapshotFile: Pick<SnapshotFile, "id">,
+    snapshotFile: Pick<SnapshotFile, "id"> & { readonly excludedEntries?: readonly string[] },
     signal: AbortSignal,
   ): Promise<StoredSnapshot & { readonly unreadableFiles: string | null }>;
   /**

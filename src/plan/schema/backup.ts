@@ -82,7 +82,7 @@ const relatedSource = z.strictObject({
 });
 export type RelatedSourceDocument = z.output<typeof relatedSource>;
 
-const backupFields = z.strictObject({
+export const backupFields = z.strictObject({
   source,
   repository: text(REPOSITORY, (value) => parseRepositoryLocation(value, null) !== null, { pattern: "\\S" }),
   passwordFile: file,

@@ -15,7 +15,7 @@ import { restoreRefusalError } from "./output/restore-messages.ts";
 import { driverEnvironment } from "../../platform/runtime/directories.ts";
 
 /** Many buckets have no Object Lock, and credentials that may not ask about it. `backup status` reports that as unknown. */
-function warnIfLockUnknown(cause: unknown): undefined {
+export function warnIfLockUnknown(cause: unknown): undefined {
   if (!(cause instanceof OutlastError) || cause.failure.code === "OBJECT_LOCK_ENDING") throw cause;
   const { code, what, next } = cause.failure;
   if (code === "INTERRUPTED") throw cause;

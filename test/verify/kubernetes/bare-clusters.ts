@@ -19,6 +19,8 @@ export interface BareClusterOptions {
   /** Applied whenever the cluster starts, and again until all objects are accepted. */
   readonly manifests?: (cluster: LabCluster, image: string) => readonly object[];
   readonly podNetworks?: PodNetworks;
+  /** Runs an SFTP server (src/verify/sites/kubernetes/backup-server.ts). */
+  readonly hasBackupServer?: true;
   /** Default: paris, frankfurt and london. */
   readonly sites?: readonly string[];
   /** Receives the logs if the clusters do not start. */
@@ -34,7 +36,9 @@ export interface BareClusters extends ClusterAccess, AsyncDisposable {
 /** Resolves when cluster DNS is available in every cluster. */
 export async function startBareClusters(options: BareClusterOptions): Promise<BareClusters> {
   const { signal, manifests = () => [], podNetworks = "isolated" } = options;
-  const fullPlan = await loadPlan("examples/east-west.yaml");
+  const fullPlan = await loadPlan(
+    options.hasBackupServer ? "test/verify/kubernetes/east-west-backups.yaml" : "examples/east-west.yaml",
+  );
   const sites = fullPlan.sites.filter(({ name }) => options.sites?.includes(name) ?? true);
   const regions = fullPlan.regions.filter(({ name }) => sites.some(({ region }) => region === name));
   const topology = topologyOf({ ...fullPlan, sites, regions });

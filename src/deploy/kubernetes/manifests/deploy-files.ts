@@ -1,5 +1,6 @@
 // Generates the files of deploy/ as a map from path to text. Pure. scripts/generate-deploy.ts writes them, and a test
 // fails if they are stale.
+import { applicationBackupManifests } from "../application-backups/manifests.ts";
 import { clusterSetCrds } from "../multicluster/crds.ts";
 import { clusterSetManifests } from "../multicluster/manifests.ts";
 import { SITE_NAMESPACE } from "../teams/placement.ts";
@@ -35,6 +36,7 @@ export function deployFiles(version: string): Readonly<Record<string, string>> {
     "deploy/host-network.yaml": toYaml(hostNetworkRole(OPERATOR_NAMESPACE)),
     "deploy/self-service.yaml": toYaml(aggregatedRoles()),
     "deploy/confirmation-policy.yaml": toYaml(confirmationPolicy()),
+    "deploy/application-backups.yaml": toYaml(applicationBackupManifests(`outlast:${version}`)),
     "deploy/cluster-set-crds.yaml": toYaml(clusterSetCrds()),
     "deploy/cluster-set.yaml": toYaml(clusterSetManifests(`outlast:${version}`)),
     ...Object.fromEntries(Object.entries(chart).map(([path, text]) => [`deploy/chart/${path}`, text])),

@@ -21,7 +21,7 @@ function structural(schema: z.ZodType): StructuralSchema {
   return toStructuralSchema(json as JsonSchema);
 }
 
-const IMMUTABLE: CelRule = {
+export const IMMUTABLE: CelRule = {
   rule: "self == oldSelf",
   message: "a request cannot be changed: create another",
 };
@@ -43,28 +43,38 @@ const SPEC_RULES: Partial<Record<RequestKind, readonly CelRule[]>> = {
   RestoreRequest: [ONE_TARGET, EXHAUSTIVE_SEARCH],
 };
 
-const COLUMNS = [
-  { name: "Plan", type: "string", jsonPath: ".spec.plan" },
+export const REQUEST_COLUMNS = [
   { name: "Phase", type: "string", jsonPath: ".status.phase" },
   { name: "Reason", type: "string", jsonPath: ".status.reason" },
   { name: "Message", type: "string", jsonPath: ".status.message", priority: 1 },
   { name: "Age", type: "date", jsonPath: ".metadata.creationTimestamp" },
 ];
 
-function requestCrd(kind: RequestKind): object {
-  const { spec, description } = REQUEST_KINDS[kind];
-  const plural = requestPlural(kind);
-  const status = structural(requestStatusSchema);
-  const rules = [IMMUTABLE, ...(SPEC_RULES[kind] ?? [])];
+interface CrdDefinition {
+  readonly kind: string;
+  readonly description: string;
+  /** Constraints on the names of objects. */
+  readonly name?: StructuralSchema;
+  readonly spec: z.ZodType;
+  readonly specRules?: readonly CelRule[];
+  /** Without the conditions. */
+  readonly status: z.ZodType;
+  readonly columns: readonly object[];
+}
+
+export function namespacedCrd(definition: CrdDefinition): object {
+  const { kind, description, name, spec, specRules, columns } = definition;
+  const plural = `${kind.toLowerCase()}s`;
+  const status = structural(definition.status);
   const openAPIV3Schema = {
     type: "object",
-    description: `${description} A request is carried out once by each cluster in which it is created.`,
+    description,
     required: ["spec"],
     properties: {
       apiVersion: { type: "string" },
       kind: { type: "string" },
-      metadata: { type: "object" },
-      spec: { ...structural(spec), "x-kubernetes-validations": rules },
+      metadata: { type: "object", ...(name && { properties: { name } }) },
+      spec: { ...structural(spec), ...(specRules && { "x-kubernetes-validations": specRules }) },
       status: { ...status, properties: { ...status.properties, conditions: CONDITIONS_SCHEMA } },
     },
   };
@@ -82,7 +92,7 @@ function requestCrd(kind: RequestKind): object {
           served: true,
           storage: true,
           subresources: { status: {} },
-          additionalPrinterColumns: COLUMNS,
+          additionalPrinterColumns: columns,
           schema: { openAPIV3Schema },
         },
       ],
@@ -90,13 +100,30 @@ function requestCrd(kind: RequestKind): object {
   };
 }
 
-export const requestCrds = (): readonly object[] => REQUEST_KIND_NAMES.map(requestCrd);
+export const requestCrds = (): readonly object[] =>
+  REQUEST_KIND_NAMES.map((kind) =>
+    namespacedCrd({
+      kind,
+      description: `${REQUEST_KINDS[kind].description} A request is carried out once by each cluster in which it is created.`,
+      spec: REQUEST_KINDS[kind].spec,
+      specRules: [IMMUTABLE, ...(SPEC_RULES[kind] ?? [])],
+      status: requestStatusSchema,
+      columns: [{ name: "Plan", type: "string", jsonPath: ".spec.plan" }, ...REQUEST_COLUMNS],
+    }),
+  );
 
-/**
- * The contents of deploy/self-service.yaml, which adds Outlast's resources to Kubernetes' default roles. No role may
- * write a status, which the operator trusts.
- */
-export function aggregatedRoles(): readonly object[] {
+/** The contents of deploy/self-service.yaml. */
+export const aggregatedRoles = (): readonly object[] =>
+  teamRoles({ view: "outlast-view", edit: TEAM_ROLE }, [
+    CRD_PLURAL,
+    ...REQUEST_KIND_NAMES.map(requestPlural),
+  ]);
+
+/** Adds resources to Kubernetes' default roles. No role may write a status, which the controllers trust. */
+export function teamRoles(
+  names: { readonly view: string; readonly edit: string },
+  resources: readonly string[],
+): readonly object[] {
   const role = (name: string, aggregateTo: readonly string[], verbs: readonly string[]) => ({
     apiVersion: "rbac.authorization.k8s.io/v1",
     kind: "ClusterRole",
@@ -109,13 +136,11 @@ export function aggregatedRoles(): readonly object[] {
         ),
       },
     },
-    rules: [
-      { apiGroups: [CRD_GROUP], resources: [CRD_PLURAL, ...REQUEST_KIND_NAMES.map(requestPlural)], verbs },
-    ],
+    rules: [{ apiGroups: [CRD_GROUP], resources, verbs }],
   });
   const read = ["get", "list", "watch"];
   return [
-    role("outlast-view", ["view"], read),
-    role(TEAM_ROLE, ["edit", "admin"], [...read, "create", "update", "patch", "delete", "deletecollection"]),
+    role(names.view, ["view"], read),
+    role(names.edit, ["edit", "admin"], [...read, "create", "update", "patch", "delete", "deletecollection"]),
   ];
 }

@@ -22,14 +22,11 @@ export async function removeDefaultAcl(staging: string, signal: AbortSignal): Pr
   }
 }
 
-/** `staging` lies in `target`, holds the restored directory, and is removed. */
-export async function moveRestoredUp(staging: string, target: string, signal: AbortSignal): Promise<void> {
-  const [name = ""] = await listDirectory(staging);
-  const restoredRoot = join(staging, name);
-  const { atimeNs, mtimeNs } = await lstat(restoredRoot, { bigint: true });
-  await whileWritable(restoredRoot, async (path) => {
+/** Leaves the attributes of `target` as they are. */
+export async function moveContents(source: string, target: string): Promise<void> {
+  await whileWritable(source, async (path) => {
     for (const child of await readdir(path, { encoding: "buffer" })) {
-      const [from, to] = [restoredRoot, target].map((parent) =>
+      const [from, to] = [source, target].map((parent) =>
         Buffer.concat([Buffer.from(`${parent}/`), child]),
       ) as [Buffer, Buffer];
       await whileWritable(from, async () => {
@@ -39,6 +36,14 @@ export async function moveRestoredUp(staging: string, target: string, signal: Ab
     }
     return path;
   });
+}
+
+/** `staging` lies in `target`, holds the restored directory, and is removed. */
+export async function moveRestoredUp(staging: string, target: string, signal: AbortSignal): Promise<void> {
+  const [name = ""] = await listDirectory(staging);
+  const restoredRoot = join(staging, name);
+  const { atimeNs, mtimeNs } = await lstat(restoredRoot, { bigint: true });
+  await moveContents(restoredRoot, target);
   await copyAttributes(
     restoredRoot,
     target,

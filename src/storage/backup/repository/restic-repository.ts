@@ -90,24 +90,24 @@ export function openResticRepository(
   async function backUpDirectory(
     directory: string,
     id: string,
-    flag: string,
+    baseFlags: readonly string[],
     signal: AbortSignal,
     callOptions: Pick<ResticCallOptions, "acceptedCode" | "isTransfer"> = {},
   ) {
     const attempt = (...flags: string[]) =>
-      call(backup([DATA_LABEL_PREFIX + id], ...flags, "--", basename(directory)), signal, {
+      call(backup([DATA_LABEL_PREFIX + id], ...baseFlags, ...flags, "--", basename(directory)), signal, {
         cwd: dirname(directory),
         timeoutMs: callOptions.isTransfer === true ? TRANSFER_TIMEOUT_MS : RESTIC_LONG_TIMEOUT_MS,
         ...callOptions,
       });
     if (fullyReread?.has(directory) === false) {
-      const stored = await attempt(flag, "--force");
+      const stored = await attempt("--force");
       fullyReread.add(directory);
       return stored;
     }
-    return await attempt(flag).catch((cause: unknown) => {
+    return await attempt().catch((cause: unknown) => {
       if (cause instanceof OutlastError && cause.failure.code === "BACKUP_RECORD_UNREADABLE")
-        return attempt(flag, "--force");
+        return attempt("--force");
       throw cause;
     });
   }
@@ -179,11 +179,12 @@ export function openResticRepository(
     },
     async storeDirectory(directory, { id }, signal) {
       // Creating a hard link changes a file's ctime, but not its content.
-      const result = await backUpDirectory(resolve(directory), id, "--ignore-ctime", signal);
+      const result = await backUpDirectory(resolve(directory), id, ["--ignore-ctime"], signal);
       return { snapshot: snapshotIn(result.stdout, where) };
     },
-    async storeLiveDirectory(directory, { id }, signal) {
-      const result = await backUpDirectory(directory, id, "--with-atime", signal, {
+    async storeLiveDirectory(directory, { id, excludedEntries = [] }, signal) {
+      const exclusions = excludedEntries.map((name) => `--exclude=${resolve(directory, name)}`);
+      const result = await backUpDirectory(directory, id, ["--with-atime", ...exclusions], signal, {
         acceptedCode: EXIT_INCOMPLETE,
         isTransfer: true,
       });

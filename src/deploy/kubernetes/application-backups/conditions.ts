@@ -1,0 +1,104 @@
+// Decides the conditions of an ApplicationBackup. Pure.
+import {
+  type ConditionState,
+  falseCondition,
+  firstUnmet,
+  type KubernetesObject,
+  unknownCondition,
+} from "../kubernetes-object.ts";
+import { claimIdentity, isSelected, isUnprotected, namesOf } from "./claims.ts";
+import { type ClaimBackup, claimsWithOtherOwners, historyRefusal } from "./history.ts";
+import {
+  type ApplicationSpec,
+  type ApplicationState,
+  durationMsOf,
+  type StatusProblem,
+} from "./resources.ts";
+
+export interface ApplicationFacts {
+  readonly spec: ApplicationSpec;
+  /** Those of all ApplicationBackups in the namespace. */
+  readonly allSpecs: readonly ApplicationSpec[];
+  /** All claims of the namespace. */
+  readonly claims: readonly KubernetesObject[];
+  readonly state: ApplicationState;
+  readonly now: string;
+}
+
+const CLOCK_SKEW_MAX_MS = 60_000;
+
+const met = (reason: string, message: string): ConditionState => ({ status: "True", reason, message });
+const failed = ({ reason, message }: StatusProblem): ConditionState => falseCondition(reason, message);
+
+function activeCondition({ spec, claims, state }: ApplicationFacts): ConditionState {
+  const { heldClaims = [] } = state;
+  if (heldClaims.length > 0)
+    return falseCondition(
+      "RestoreIncomplete",
+      `the restore of ${heldClaims.join(", ")} is incomplete, so their workloads stay scaled down. If no ApplicationRestoreRequest is running, create one`,
+    );
+  if (state.failure !== undefined) return failed(state.failure);
+  if (state.repository !== spec.repository)
+    return unknownCondition("RepositoryNotRead", "the repository has not been read yet");
+  if (state.takeover !== undefined)
+    return unknownCondition("NotRecorded", "the repository has yet to record the restore");
+  const selected = claims.filter((claim) => isSelected(claim, spec)).map(claimIdentity);
+  const refusal = historyRefusal(state.latestBackup, selected, spec.ignoredClaims);
+  return refusal === null ? met("Active", "this cluster takes the backups") : failed(refusal);
+}
+
+function rpoCondition({ spec, now }: ApplicationFacts, latest: ClaimBackup | undefined): ConditionState {
+  if (latest === undefined) return falseCondition("NoBackup", "no backup has completed yet");
+  const ageMs = Date.parse(now) - Date.parse(latest.time);
+  const description = `the latest backup is from ${latest.time}`;
+  if (!(ageMs >= -CLOCK_SKEW_MAX_MS))
+    return unknownCondition("ClockSkew", `${description}, which is in the future: check the clocks`);
+  return ageMs <= durationMsOf(spec.rpo)
+    ? met(latest.consistency, description)
+    : falseCondition(
+        "RpoMissed",
+        `${description}, more than ${spec.rpo} ago: check the cluster that takes the backups, or back up more often`,
+      );
+}
+
+function coverageCondition(
+  { spec, allSpecs, claims }: ApplicationFacts,
+  latest: ClaimBackup | undefined,
+): ConditionState {
+  const unprotected = claims.filter((claim) => isUnprotected(claim, [spec, ...allSpecs])).map(claimIdentity);
+  if (unprotected.length > 0)
+    return falseCondition(
+      "ClaimsNotSelected",
+      `no ApplicationBackup selects ${namesOf(unprotected).join(", ")}: label them, or list them in spec.ignoredClaims`,
+    );
+  if (latest === undefined) return falseCondition("NoBackup", "no backup has completed yet");
+  const added = claims
+    .filter(
+      (claim) => isSelected(claim, spec) && !latest.claims.some(({ uid }) => uid === claim.metadata.uid),
+    )
+    .map(claimIdentity);
+  if (added.length > 0)
+    return falseCondition("ClaimsNotBackedUp", `the latest backup lacks ${namesOf(added).join(", ")}`);
+  const foreign = claimsWithOtherOwners(latest, spec.job.runAsUser);
+  return foreign.length === 0
+    ? met("Covered", `the latest backup has ${namesOf(latest.claims).join(", ")}`)
+    : falseCondition(
+        "OtherOwners",
+        `files on ${foreign.join(", ")} are backed up, but user ${spec.job.runAsUser} could not restore their owners: set spec.job.runAsUser to the owner, or to 0`,
+      );
+}
+
+export function applicationConditions(facts: ApplicationFacts): Record<string, ConditionState> {
+  const { repository, latestBackup, maintenanceFailure } = facts.state;
+  const latest = repository === facts.spec.repository ? latestBackup : undefined;
+  const conditions = {
+    Active: activeCondition(facts),
+    RpoMet: rpoCondition(facts, latest),
+    ClaimsCovered: coverageCondition(facts, latest),
+    Maintained:
+      maintenanceFailure === undefined
+        ? met("NoFailure", "retention has not failed")
+        : failed(maintenanceFailure),
+  };
+  return { Ready: firstUnmet(Object.values(conditions)) ?? conditions.RpoMet, ...conditions };
+}

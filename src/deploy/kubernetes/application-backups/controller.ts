@@ -1,0 +1,91 @@
+// Watches the ApplicationBackups and restore requests of a cluster, and runs a worker for each ApplicationBackup.
+import { systemClock as clock } from "../../../platform/runtime/clock.ts";
+import { errorMessage } from "../../../platform/runtime/error-message.ts";
+import { logStarted, startLog } from "../../../platform/runtime/log.ts";
+import { type ApiServerAccess, connectToApiServer } from "../api-access.ts";
+import { objectKey, startInformer } from "../informer.ts";
+import type { KubernetesObject } from "../kubernetes-object.ts";
+import { isFinished, progress } from "../teams/requests/request-status.ts";
+import { POLL_MS } from "./application.ts";
+import { namespaceClient } from "./namespace-client.ts";
+import type { RestoreSpec } from "./resources.ts";
+import { restoreStatusOf, storeRestoreStatus } from "./restore-request.ts";
+import { runWorker } from "./worker.ts";
+
+/** A request may be applied just before its ApplicationBackup. */
+const ORPHAN_GRACE_MS = 15_000;
+
+export interface BackupControllerOptions extends ApiServerAccess {
+  readonly image: string;
+}
+
+const applicationKeyOf = ({ metadata, spec }: KubernetesObject): string =>
+  `${metadata.namespace}/${(spec as RestoreSpec).application}`;
+
+export async function runBackupController(
+  options: BackupControllerOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const log = startLog("application-backups", "cluster");
+  const api = await connectToApiServer(options);
+  using _connections = { [Symbol.dispose]: () => api.close() };
+  const watch = { api, clock, log, namespace: null, selector: "", onChange: () => undefined };
+  await using applications = startInformer({ ...watch, kind: "ApplicationBackup" });
+  await using requests = startInformer({
+    ...watch,
+    kind: "ApplicationRestoreRequest",
+    reduce: (request) => (isFinished(restoreStatusOf(request)?.phase) ? null : request),
+  });
+  const workers = new Map<
+    string,
+    { readonly uid: string | undefined; readonly stop: AbortController; readonly ended: Promise<unknown> }
+  >();
+
+  function startWorker(key: string, first: KubernetesObject): void {
+    const { uid, namespace } = first.metadata;
+    let last = first;
+    function resource(): KubernetesObject {
+      const cached = applications.objects.get(key);
+      if (cached !== undefined && cached.metadata.uid === uid) last = cached;
+      return last;
+    }
+    const view = {
+      resource,
+      neighbours: () =>
+        [...applications.objects.values()].filter(({ metadata }) => metadata.namespace === namespace),
+      requests: () => [...requests.objects.values()].filter((request) => applicationKeyOf(request) === key),
+    };
+    const stop = new AbortController();
+    const ended = runWorker({ ...view, api, clock, log, image: options.image }, stop.signal)
+      .catch((cause: unknown) => log.error(`${key}: ${errorMessage(cause)}`))
+      .finally(() => workers.delete(key));
+    workers.set(key, { uid, stop, ended });
+  }
+
+  async function failIfOrphaned(request: KubernetesObject): Promise<void> {
+    const { namespace = "default", creationTimestamp = "" } = request.metadata;
+    const key = applicationKeyOf(request);
+    if (workers.has(key) || Date.parse(clock.wall()) - Date.parse(creationTimestamp) < ORPHAN_GRACE_MS)
+      return;
+    const failure = progress(
+      "Failed",
+      "NoApplication",
+      `ApplicationBackup ${key} does not exist: apply it, and create a new request`,
+    );
+    await storeRestoreStatus(namespaceClient(api, namespace, signal), request, failure, clock.wall()).catch(
+      (cause: unknown) => log.warning(`${objectKey(request)}: ${errorMessage(cause)}`),
+    );
+  }
+
+  logStarted(log);
+  for (; !signal.aborted; await clock.sleep(POLL_MS, signal)) {
+    if (applications.unsyncedReason() !== null || requests.unsyncedReason() !== null) continue;
+    for (const [key, { uid, stop }] of workers)
+      if (applications.objects.get(key)?.metadata.uid !== uid) stop.abort();
+    for (const [key, resource] of applications.objects) if (!workers.has(key)) startWorker(key, resource);
+    for (const request of requests.objects.values()) await failIfOrphaned(request);
+  }
+  for (const { stop } of workers.values()) stop.abort();
+  await Promise.all([...workers.values()].map(({ ended }) => ended));
+  log.emit({ event: "stopping", because: String(signal.reason) });
+}

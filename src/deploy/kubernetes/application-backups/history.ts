@@ -1,0 +1,87 @@
+// Describes the backups of an application's claims, and decides who may add to them (docs/adr/0084). Pure.
+//
+// A backup records the UIDs of its claims, and only those claims may extend the history. A restore adds a backup with the
+// restored data, the new claims' UIDs and a higher epoch. That shuts out the earlier claims, wherever they are.
+import * as z from "zod";
+import type { BackupRecord } from "../../../core/backup.ts";
+import { ConditionError } from "./condition-error.ts";
+
+export const CLAIMS_ENGINE = "claims";
+export const CLAIMS_FORMAT = "1";
+export const CLAIMS_MAX = 16;
+
+const texts = z.record(z.string(), z.string());
+
+export const claimDescriptionSchema = z.object({
+  name: z.string().regex(/^[a-z0-9][a-z0-9.-]*$/),
+  uid: z.string(),
+  labels: texts,
+  annotations: texts,
+  accessModes: z.array(z.string()),
+  storage: z.string(),
+  storageClassName: z.string().optional(),
+  group: z
+    .string()
+    .describe("Claims that share a pod have the same group, and are restored on the same node."),
+});
+export type ClaimDescription = z.output<typeof claimDescriptionSchema>;
+
+export const claimContentsSchema = z.object({
+  snapshot: z.string().regex(/^[0-9a-f]+$/),
+  files: z.number(),
+  bytes: z.number(),
+  users: z.array(z.number()).describe("The first few owners of the files."),
+  groups: z.array(z.number()),
+});
+export type ClaimContents = z.output<typeof claimContentsSchema>;
+
+export const claimBackupSchema = z.object({
+  id: z.string(),
+  epoch: z.number().describe("Each restore increases it."),
+  time: z.string().describe("The backup has everything that was written before this time."),
+  consistency: z.enum(["ApplicationConsistent", "CrashConsistent", "LiveFiles"]),
+  claims: z.array(claimDescriptionSchema.extend(claimContentsSchema.shape)),
+});
+export type ClaimBackup = z.output<typeof claimBackupSchema>;
+
+/** The first record is the latest backup. One that an earlier epoch completes late never comes first. */
+export const latestFirst = (records: readonly BackupRecord[]): BackupRecord[] =>
+  records
+    .filter(({ kind, engine }) => kind === "whole" && engine === CLAIMS_ENGINE)
+    .sort((a, b) => b.line - a.line || Date.parse(b.at) - Date.parse(a.at) || (a.id < b.id ? 1 : -1));
+
+/** Returns why these claims may not extend the history, or null if they may. */
+export function historyRefusal(
+  latest: ClaimBackup | undefined,
+  claims: readonly Pick<ClaimDescription, "name" | "uid">[],
+  ignoredClaims: readonly string[],
+): ConditionError | null {
+  if (claims.length === 0)
+    return latest === undefined
+      ? new ConditionError(
+          "NoClaims",
+          "no claim matches spec.selector: compare it with 'kubectl get pvc --show-labels'",
+        )
+      : new ConditionError(
+          "Standby",
+          `no claim here matches spec.selector. To bring backup ${latest.id} here, create an ApplicationRestoreRequest`,
+        );
+  if (latest === undefined) return null;
+  const absent = latest.claims.filter(({ uid }) => !claims.some((claim) => claim.uid === uid));
+  if (absent.length === latest.claims.length)
+    return new ConditionError(
+      "ForeignClaims",
+      `backup ${latest.id} belongs to other claims: these were recreated, or the application was restored elsewhere. They are not backed up. Replace their data with an ApplicationRestoreRequest, or back them up to another repository`,
+    );
+  const missing = absent.map(({ name }) => name).filter((name) => !ignoredClaims.includes(name));
+  return missing.length === 0
+    ? null
+    : new ConditionError(
+        "ClaimsMissing",
+        `since backup ${latest.id}, these claims were deleted, replaced or deselected: ${missing.join(", ")}. Backups have stopped, so that retention keeps their data. Restore them, or list them in spec.ignoredClaims for one backup`,
+      );
+}
+
+/** Only root can create another user's files. */
+export const claimsWithOtherOwners = ({ claims }: ClaimBackup, user: number): string[] =>
+  claims.filter(({ users }) => user !== 0 && users.some((each) => each !== user)).map(({ name }) => name);

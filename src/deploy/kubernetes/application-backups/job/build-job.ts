@@ -1,0 +1,141 @@
+// Builds the Job for one task. Its pod meets the restricted Pod Security level or, as root, the baseline level. Pure.
+import { RESTRICTED_POD } from "../../container/restricted-pod.ts";
+import type { KubernetesObject } from "../../kubernetes-object.ts";
+import { readOnlyMount } from "../../site/pod-files.ts";
+import { planOwnerReferences } from "../../teams/placement.ts";
+import { type ApplicationSpec, BACKUP_KEYS } from "../resources.ts";
+import { CLAIMS_DIRECTORY, type JobInput, type JobTask } from "./tasks.ts";
+
+export const JOB_CONTAINER = "outlast";
+export const JOB_DEADLINE_S = 72 * 3_600;
+const PASSWD_ANNOTATION = "outlast.dev/passwd";
+const READ_CAPABILITIES = ["DAC_OVERRIDE"];
+const WRITE_CAPABILITIES = [...READ_CAPABILITIES, "CHOWN", "FOWNER", "FSETID", "SETFCAP", "MKNOD"];
+
+export interface JobOptions {
+  /** The node to which the claims are attached. */
+  readonly node?: string | undefined;
+  /** The groups of the files that it creates. */
+  readonly groups?: readonly number[];
+}
+
+export const claimsOf = (task: JobTask): readonly string[] =>
+  task.kind === "stage" ? Object.keys(task.snapshots) : "claims" in task ? task.claims : [];
+
+const onNode = (node: string): object => ({
+  nodeAffinity: {
+    requiredDuringSchedulingIgnoredDuringExecution: {
+      nodeSelectorTerms: [{ matchFields: [{ key: "metadata.name", operator: "In", values: [node] }] }],
+    },
+  },
+});
+
+function podSpec(
+  input: JobInput,
+  spec: ApplicationSpec,
+  image: string,
+  { node, groups }: JobOptions,
+): object {
+  const { runAsUser, runAsGroup = runAsUser, resources, ...placement } = spec.job;
+  const { task } = input;
+  const isRoot = runAsUser === 0;
+  const writes = task.kind === "stage" || task.kind === "install";
+  const claims = claimsOf(task);
+  const container = {
+    name: JOB_CONTAINER,
+    image,
+    // Kubernetes expands $(NAME), and reduces $$ to $. The image's own entry point would give up root.
+    command: [
+      "/usr/lib/outlast/bin/outlast",
+      "application-backups",
+      "job",
+      JSON.stringify(input).replaceAll("$", () => "$$"),
+    ],
+    env: ["HOME", "OUTLAST_CACHE"].map((name) => ({ name, value: "/tmp" })),
+    resources: resources ?? { requests: { cpu: "100m", memory: "256Mi" } },
+    terminationMessagePolicy: "FallbackToLogsOnError",
+    securityContext: {
+      allowPrivilegeEscalation: false,
+      readOnlyRootFilesystem: true,
+      capabilities: {
+        drop: ["ALL"],
+        ...(isRoot && { add: writes ? WRITE_CAPABILITIES : READ_CAPABILITIES }),
+      },
+    },
+    volumeMounts: [
+      readOnlyMount("backup"),
+      { name: "tmp", mountPath: "/tmp" },
+      { name: "passwd", mountPath: "/etc/passwd", subPath: "passwd" },
+      ...claims.map((claim, at) => ({
+        name: `claim-${at}`,
+        mountPath: `${CLAIMS_DIRECTORY}/${claim}`,
+        readOnly: !writes,
+      })),
+    ],
+  };
+  const passwd = { path: "passwd", fieldRef: { fieldPath: `metadata.annotations['${PASSWD_ANNOTATION}']` } };
+  return {
+    ...RESTRICTED_POD,
+    ...placement,
+    ...(node !== undefined && { affinity: onNode(node) }),
+    restartPolicy: "Never",
+    securityContext: {
+      seccompProfile: RESTRICTED_POD.securityContext.seccompProfile,
+      runAsNonRoot: !isRoot,
+      runAsUser,
+      runAsGroup,
+      supplementalGroups: groups ?? [],
+      // This makes a new volume writable. The kubelet may also change the modes of existing files, so no other task has it.
+      ...(task.kind === "stage" && !isRoot && { fsGroup: runAsGroup, fsGroupChangePolicy: "OnRootMismatch" }),
+    },
+    containers: [container],
+    volumes: [
+      // The files belong to root, and ssh refuses a key of its own user that others can read.
+      {
+        name: "backup",
+        secret: { secretName: spec.secretName, optional: true, defaultMode: isRoot ? 0o400 : 0o444 },
+      },
+      { name: "tmp", emptyDir: {} },
+      { name: "passwd", downwardAPI: { items: [passwd] } },
+      ...claims.map((claimName, at) => ({ name: `claim-${at}`, persistentVolumeClaim: { claimName } })),
+    ],
+  };
+}
+
+export function buildJob(
+  {
+    resource,
+    spec,
+    image,
+  }: { readonly resource: KubernetesObject; readonly spec: ApplicationSpec; readonly image: string },
+  task: JobTask,
+  options: JobOptions,
+): KubernetesObject {
+  const { name, namespace = "default" } = resource.metadata;
+  const { runAsUser, runAsGroup = runAsUser } = spec.job;
+  const labels = { [BACKUP_KEYS.job]: name };
+  const metadata = {
+    name: "",
+    generateName: `${name}-${task.kind.toLowerCase()}-`,
+    namespace,
+    labels,
+    ownerReferences: planOwnerReferences(resource),
+  };
+  const template = {
+    metadata: {
+      labels: { ...labels, "sidecar.istio.io/inject": "false" },
+      annotations: {
+        "linkerd.io/inject": "disabled",
+        // ssh needs an entry for its user.
+        [PASSWD_ANNOTATION]: `outlast:*:${runAsUser}:${runAsGroup}::/tmp:/bin/sh\n`,
+      },
+    },
+    spec: podSpec({ application: name, repository: spec.repository, task }, spec, image, options),
+  };
+  return {
+    apiVersion: "batch/v1",
+    kind: "Job",
+    metadata,
+    spec: { backoffLimit: 0, activeDeadlineSeconds: JOB_DEADLINE_S, template },
+  };
+}

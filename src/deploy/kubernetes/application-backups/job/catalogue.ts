@@ -1,0 +1,156 @@
+// Reads and extends the history of an application's claims in a repository (../history.ts).
+import type { BackupRecord } from "../../../../core/backup.ts";
+import { OutlastError } from "../../../../core/outcome.ts";
+import type { BackupRepository } from "../../../../engines/backup/repository-contract.ts";
+import { readStoredFile } from "../../../../engines/backup/stored-file.ts";
+import type { Clock } from "../../../../platform/runtime/clock.ts";
+import { outdatedRecords } from "../../../../storage/backup/catalogue/retention.ts";
+import { warnIfLockUnknown } from "../../../../storage/backup/on-demand.ts";
+import { readBackIfDamaged, repairAfterDataLoss } from "../../../../storage/backup/repository/verify.ts";
+import { ConditionError, problemOf, SUPERSEDED } from "../condition-error.ts";
+import {
+  CLAIMS_ENGINE,
+  CLAIMS_FORMAT,
+  type ClaimBackup,
+  claimBackupSchema,
+  latestFirst,
+} from "../history.ts";
+import { fitsJobMessage, type JobResult, type JobTask } from "./tasks.ts";
+
+const DESCRIPTION_FILE = "claims.json";
+const RECENT_MAX = 20;
+
+export interface CatalogueContext {
+  readonly repository: BackupRepository;
+  readonly application: string;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  readonly progress: (line: string) => void;
+}
+
+type Task<Kind> = Extract<JobTask, { kind: Kind }>;
+
+const listBackups = async ({ repository, application, signal }: CatalogueContext): Promise<BackupRecord[]> =>
+  latestFirst(await repository.records(application, signal));
+
+const recentIds = (records: readonly BackupRecord[]): string[] =>
+  records.slice(0, RECENT_MAX).map(({ id }) => id);
+
+const hasCode = (cause: unknown, code: string): boolean =>
+  cause instanceof OutlastError && cause.failure.code === code;
+
+export async function inspectHistory(
+  context: CatalogueContext,
+  task: Task<"inspect">,
+): Promise<JobResult<"inspect">> {
+  const { repository, signal } = context;
+  const records = await listBackups(context).catch(async (cause: unknown) => {
+    if (task.mayInitialise !== true || !hasCode(cause, "REPOSITORY_MISSING")) throw cause;
+    await repository.initialise(signal);
+    return [];
+  });
+  if (task.prepares === true) await repairAfterDataLoss(context);
+  const summary = { latestEpoch: records[0]?.line ?? 0, recentBackups: recentIds(records) };
+  const record = task.backup === undefined ? records[0] : records.find(({ id }) => id === task.backup);
+  if (record === undefined) return summary;
+  if (record.version !== CLAIMS_FORMAT || record.config == null)
+    throw new ConditionError(
+      "NewerFormat",
+      `a later release took backup ${record.id}: upgrade Outlast in this cluster`,
+    );
+  const text = await readStoredFile(repository, record.config, DESCRIPTION_FILE, signal);
+  return { ...summary, backup: claimBackupSchema.parse(JSON.parse(text.toString())) };
+}
+
+/** The record comes last, so an interrupted backup is never listed. */
+async function storeBackup(context: CatalogueContext, backup: ClaimBackup): Promise<BackupRecord> {
+  const { repository, application, signal } = context;
+  const { id, epoch, time, claims } = backup;
+  const { snapshot } = await repository.storeText(
+    JSON.stringify(backup),
+    { id, file: DESCRIPTION_FILE },
+    signal,
+  );
+  const record: BackupRecord = {
+    kind: "whole",
+    id,
+    workload: application,
+    engine: CLAIMS_ENGINE,
+    version: CLAIMS_FORMAT,
+    cluster: CLAIMS_ENGINE,
+    line: epoch,
+    from: 0,
+    to: 0,
+    at: time,
+    since: time,
+    bytes: Math.max(
+      1,
+      claims.reduce((sum, { bytes }) => sum + bytes, 0),
+    ),
+    tookMs: 0,
+    name: null,
+    admin: null,
+    of: null,
+    snapshot,
+    config: snapshot,
+    parts: claims.map((claim) => claim.snapshot),
+  };
+  await readBackIfDamaged(record, context);
+  await repository.storeRecord(record, signal);
+  return record;
+}
+
+const superseded = (): Error =>
+  new ConditionError(
+    SUPERSEDED,
+    "the repository's latest backup has changed meanwhile: check whether the application runs in another cluster",
+  );
+
+export async function commitBackup(
+  context: CatalogueContext,
+  { backup, after, keep }: Task<"commit">,
+): Promise<JobResult<"commit">> {
+  const { repository, clock, signal } = context;
+  if (!fitsJobMessage(backup))
+    throw new ConditionError(
+      "TooManyClaims",
+      "the claims' names and labels are too long: divide the claims among several ApplicationBackups",
+    );
+  if (((await listBackups(context))[0]?.id ?? null) !== after) throw superseded();
+  await storeBackup(context, backup);
+  // The repository has no compare-and-set, so another cluster may have written at the same time.
+  const records = await listBackups(context);
+  if (records[0]?.id !== backup.id) throw superseded();
+  const outdated = outdatedRecords(records, keep, Date.parse(clock.wall())).filter(
+    ({ id }) => id !== backup.id,
+  );
+  const recentBackups = recentIds(records.filter((record) => !outdated.includes(record)));
+  try {
+    await repository.objectLock?.renew(signal).catch(warnIfLockUnknown);
+    if (outdated.length > 0)
+      await repository.drop(
+        outdated.map(({ id }) => id),
+        true,
+        signal,
+      );
+    return { recentBackups };
+  } catch (cause) {
+    return { recentBackups, maintenanceFailure: problemOf(cause) };
+  }
+}
+
+/** Records a completed restore. Idempotent. */
+export async function takeOverHistory(
+  context: CatalogueContext,
+  { backup }: Task<"takeOver">,
+): Promise<void> {
+  const records = await listBackups(context);
+  if (records[0]?.id === backup.id) return;
+  if ((records[0]?.line ?? 0) >= backup.epoch) throw superseded();
+  const isRetained = backup.claims.every(({ snapshot }) =>
+    records.some(({ parts }) => parts?.includes(snapshot)),
+  );
+  if (!isRetained) throw superseded();
+  await storeBackup(context, backup);
+  if ((await listBackups(context))[0]?.id !== backup.id) throw superseded();
+}

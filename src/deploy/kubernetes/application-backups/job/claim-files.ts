@@ -1,0 +1,101 @@
+// Copies the files of a mounted claim to the repository, and back.
+import { chmod, readdir, rm, stat } from "node:fs/promises";
+import { basename, join } from "node:path";
+import { translateDiskFull } from "../../../../engines/backup/full-disk.ts";
+import type { BackupRepository } from "../../../../engines/backup/repository-contract.ts";
+import { moveContents, moveRestoredUp, removeDefaultAcl } from "../../../../engines/files/backup/move-up.ts";
+import { parseUnreadableFiles } from "../../../../engines/files/backup/unreadable-files.ts";
+import { walkDirectoryTree } from "../../../../engines/files/backup/walk.ts";
+import { makeDirectory } from "../../../../platform/runtime/files/files.ts";
+import { ConditionError } from "../condition-error.ts";
+import type { ClaimContents } from "../history.ts";
+
+/** It belongs to the file system, and only root can read it. */
+const LOST_AND_FOUND = "lost+found";
+const STAGING = ".outlast-restore";
+const OWNERS_MAX = 16;
+const OWNER_ACCESS = 0o700;
+
+const isApplicationEntry = (name: string): boolean => name !== LOST_AND_FOUND && name !== STAGING;
+
+async function inventory(directory: string): Promise<Omit<ClaimContents, "snapshot">> {
+  const [users, groups] = [new Set<number>(), new Set<number>()];
+  let [files, bytes] = [0, 0];
+  const options = { withDirectories: true, enters: isApplicationEntry, skipsForbidden: true };
+  for await (const { name, stats } of walkDirectoryTree(directory, options)) {
+    if (!isApplicationEntry(name)) continue;
+    if (users.size < OWNERS_MAX) users.add(stats.uid);
+    if (groups.size < OWNERS_MAX) groups.add(stats.gid);
+    if (stats.isDirectory()) continue;
+    files += 1;
+    bytes += stats.size;
+  }
+  return { files, bytes, users: [...users], groups: [...groups] };
+}
+
+export async function copyClaim(
+  repository: BackupRepository,
+  directory: string,
+  id: string,
+  signal: AbortSignal,
+): Promise<ClaimContents> {
+  const [{ snapshot, unreadableFiles }, contents] = await Promise.all([
+    repository.storeLiveDirectory(directory, { id, excludedEntries: [LOST_AND_FOUND, STAGING] }, signal),
+    inventory(directory),
+  ]);
+  const [unreadable] = parseUnreadableFiles(unreadableFiles).unreadable;
+  if (unreadable !== undefined)
+    throw new ConditionError(
+      "BackupFilesUnreadable",
+      `cannot read ${unreadable} on claim ${basename(directory)}, whose files belong to these users: ${contents.users.join(", ") || "unknown"}. Set spec.job.runAsUser to the owner, or to 0 if there are several`,
+    );
+  return { snapshot, ...contents };
+}
+
+export async function requireEmptyClaim(directory: string): Promise<void> {
+  const entry = (await readdir(directory)).find(isApplicationEntry);
+  if (entry !== undefined)
+    throw new ConditionError(
+      "ClaimNotEmpty",
+      `claim ${basename(directory)} holds data, such as ${entry}. To replace it, create a request with overwrite: true`,
+    );
+}
+
+/** Also removes read-only directories, and names that are not UTF-8. */
+async function removeEntries(directory: string, isRemoved: (name: string) => boolean): Promise<void> {
+  const enters = (name: string): boolean => name.includes("/") || isRemoved(name);
+  for await (const { name, path, stats } of walkDirectoryTree(directory, { withDirectories: true, enters }))
+    if (stats.isDirectory() && enters(name) && (stats.mode & OWNER_ACCESS) !== OWNER_ACCESS)
+      await chmod(path, stats.mode | OWNER_ACCESS);
+  for (const name of await readdir(directory, { encoding: "buffer" }))
+    if (isRemoved(name.toString()))
+      await rm(Buffer.concat([Buffer.from(`${directory}/`), name]), { recursive: true });
+}
+
+/** Downloads a snapshot beside the claim's files, which stay as they are. */
+export async function stageClaim(
+  repository: BackupRepository,
+  directory: string,
+  snapshot: string,
+  signal: AbortSignal,
+): Promise<void> {
+  await removeStaged(directory);
+  const staging = await makeDirectory(join(directory, STAGING), OWNER_ACCESS);
+  await removeDefaultAcl(staging, signal);
+  await translateDiskFull(directory, repository.restoreDirectory(snapshot, staging, signal));
+}
+
+export const removeStaged = (directory: string): Promise<void> =>
+  removeEntries(directory, (name) => name === STAGING);
+
+/** Replaces the claim's files with the staged ones. */
+export async function installStaged(directory: string, signal: AbortSignal): Promise<void> {
+  const staging = join(directory, STAGING);
+  const restored = join(staging, basename(directory));
+  await stat(restored); // Nothing is deleted unless the snapshot was one of this claim.
+  await removeEntries(directory, isApplicationEntry);
+  const ownsRoot = [0, (await stat(directory)).uid].includes(process.getuid?.() ?? -1);
+  if (ownsRoot) return await moveRestoredUp(staging, directory, signal);
+  await moveContents(restored, directory);
+  await removeStaged(directory);
+}

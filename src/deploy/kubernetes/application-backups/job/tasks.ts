@@ -1,0 +1,76 @@
+// Defines what the controller asks of a Job, and how the Job answers. Pure.
+//
+// A Job has no API token. Its task is an argument, and its result is the container's termination message.
+import { deflateRawSync, inflateRawSync } from "node:zlib";
+import * as z from "zod";
+import type { RetentionPolicy } from "../../../../core/backup.ts";
+import { ConditionError, INTERRUPTED } from "../condition-error.ts";
+import { type ClaimBackup, claimBackupSchema, claimContentsSchema } from "../history.ts";
+
+export const CLAIMS_DIRECTORY = "/claims";
+
+export type JobTask =
+  /** Reads the backup with this ID, or the latest. `prepares` also makes the repository ready for a backup. */
+  | {
+      readonly kind: "inspect";
+      readonly backup?: string | undefined;
+      readonly prepares?: boolean;
+      readonly mayInitialise?: boolean;
+    }
+  | { readonly kind: "copy"; readonly id: string; readonly claims: readonly string[] }
+  /** Makes the copied data a backup, provided that `after` is still the latest. */
+  | {
+      readonly kind: "commit";
+      readonly backup: ClaimBackup;
+      readonly after: string | null;
+      readonly keep: RetentionPolicy;
+    }
+  | { readonly kind: "takeOver"; readonly backup: ClaimBackup }
+  | { readonly kind: "requireEmpty"; readonly claims: readonly string[] }
+  | { readonly kind: "stage"; readonly snapshots: Readonly<Record<string, string>> }
+  | { readonly kind: "install"; readonly claims: readonly string[] };
+
+export interface JobInput {
+  readonly application: string;
+  readonly repository: string;
+  readonly task: JobTask;
+}
+
+const problem = z.object({ reason: z.string(), message: z.string() });
+const recentBackups = z.array(z.string());
+
+const RESULTS = {
+  inspect: z.object({ backup: claimBackupSchema.optional(), latestEpoch: z.number(), recentBackups }),
+  copy: z.record(z.string(), claimContentsSchema),
+  commit: z.object({ maintenanceFailure: problem.optional(), recentBackups }),
+  takeOver: z.object({}),
+  requireEmpty: z.object({}),
+  stage: z.object({}),
+  install: z.object({}),
+} as const satisfies Record<JobTask["kind"], z.ZodType>;
+export type JobResult<Kind extends JobTask["kind"]> = z.output<(typeof RESULTS)[Kind]>;
+
+const messageSchema = z.object({ failure: problem.optional(), result: z.unknown().optional() });
+const PREFIX = "outlast:";
+const INFLATED_MAX_BYTES = 256 * 1024;
+/** The kubelet keeps 4096 bytes. The rest is for the other fields of an inspection. */
+const BACKUP_MAX_BYTES = 3_400;
+
+export const encodeJobMessage = (message: z.input<typeof messageSchema>): string =>
+  PREFIX + deflateRawSync(JSON.stringify(message)).toString("base64");
+
+/** A backup that does not fit could not be read again. */
+export const fitsJobMessage = (backup: ClaimBackup): boolean =>
+  encodeJobMessage({ result: backup }).length <= BACKUP_MAX_BYTES;
+
+/** Throws the Job's failure. */
+export function decodeJobMessage<Kind extends JobTask["kind"]>(kind: Kind, text: string): JobResult<Kind> {
+  if (!text.startsWith(PREFIX))
+    throw new ConditionError(INTERRUPTED, `the ${kind} Job ended without a result: ${text}`);
+  const json = inflateRawSync(Buffer.from(text.slice(PREFIX.length), "base64"), {
+    maxOutputLength: INFLATED_MAX_BYTES,
+  });
+  const { failure, result } = messageSchema.parse(JSON.parse(json.toString()));
+  if (failure !== undefined) throw new ConditionError(failure.reason, failure.message);
+  return RESULTS[kind].parse(result) as JobResult<Kind>;
+}

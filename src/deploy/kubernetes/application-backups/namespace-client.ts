@@ -1,0 +1,77 @@
+// Calls the API server within one application's namespace. A refusal is thrown as a ConditionError.
+import * as z from "zod";
+import {
+  type KubernetesClient,
+  type KubernetesResponse,
+  type ResourceKind,
+  resourcePath,
+} from "../api-client.ts";
+import type { KubernetesObject } from "../kubernetes-object.ts";
+import { OPERATOR_NAMESPACE } from "../manifests/operator-manifests.ts";
+import { ConditionError, INTERRUPTED } from "./condition-error.ts";
+import { CONTROLLER_NAME } from "./resources.ts";
+
+export const NOT_ENABLED = "NamespaceNotEnabled";
+
+export interface NamespaceClient {
+  list(kind: ResourceKind, labelSelector?: string): Promise<readonly KubernetesObject[]>;
+  get(kind: ResourceKind, name: string): Promise<KubernetesObject>;
+  create(object: KubernetesObject): Promise<KubernetesObject>;
+  /** RFC 7386. */
+  patch(kind: ResourceKind, name: string, patch: object): Promise<KubernetesObject>;
+  /** Fails if the object has been replaced by another of the same name. */
+  setStatus(object: KubernetesObject, status: object): Promise<KubernetesObject>;
+  /** Also deletes the Job's pods. A missing Job is no error. */
+  deleteJob(name: string): Promise<void>;
+}
+
+function refusal({ status, body }: KubernetesResponse, namespace: string): ConditionError {
+  const message = z.object({ message: z.string() }).safeParse(body).data?.message ?? `HTTP ${status}`;
+  if (status === 403 && /cannot \w+ resource/.test(message))
+    return new ConditionError(
+      NOT_ENABLED,
+      `${message}. An administrator must run: kubectl create rolebinding ${CONTROLLER_NAME} --clusterrole=${CONTROLLER_NAME} --serviceaccount=${OPERATOR_NAMESPACE}:${CONTROLLER_NAME} --namespace=${namespace}`,
+    );
+  if (status === 403 && message.includes("quota"))
+    return new ConditionError(
+      "QuotaExceeded",
+      `${message}. Free resources, or ask an administrator to raise the quota`,
+    );
+  return [400, 403, 422].includes(status)
+    ? new ConditionError("Refused", `${message}. Correct the setting that the API server names`)
+    : new ConditionError(INTERRUPTED, `the API server failed a request: ${message}`);
+}
+
+export function namespaceClient(
+  api: KubernetesClient,
+  namespace: string,
+  signal: AbortSignal,
+): NamespaceClient {
+  const path = (kind: ResourceKind, name?: string): string => resourcePath(kind, namespace, name);
+  const bodyOf = (response: KubernetesResponse): KubernetesObject => {
+    if (response.status >= 300) throw refusal(response, namespace);
+    return response.body as KubernetesObject;
+  };
+  return {
+    async list(kind, selector = "") {
+      const { items } = bodyOf(
+        await api.get(`${path(kind)}?labelSelector=${encodeURIComponent(selector)}`, signal),
+      );
+      return (items as KubernetesObject[]).map((item) => ({ ...item, kind }));
+    },
+    get: (kind, name) => api.get(path(kind, name), signal).then(bodyOf),
+    create: (object) =>
+      api.create({ ...object, metadata: { ...object.metadata, namespace } }, signal).then(bodyOf),
+    patch: (kind, name, patch) => api.mergePatch(path(kind, name), patch, signal).then(bodyOf),
+    setStatus({ apiVersion, kind, metadata: { name, uid = "" } }, status) {
+      const options = { subresource: "status", force: true, manager: CONTROLLER_NAME } as const;
+      return api
+        .apply({ apiVersion, kind, metadata: { name, namespace, uid }, status }, signal, options)
+        .then(bodyOf);
+    },
+    async deleteJob(name) {
+      const response = await api.delete(path("Job", name), signal, { propagationPolicy: "Background" });
+      if (response.status !== 404) bodyOf(response);
+    },
+  };
+}

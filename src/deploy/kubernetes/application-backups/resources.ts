@@ -1,0 +1,149 @@
+// Defines the resources with which a team backs up and restores an application's claims. The schemas generate the CRDs,
+// and validate what the controller reads.
+import * as z from "zod";
+import { parseRepositoryLocation } from "../../../core/backup.ts";
+import { formatDurationMs } from "../../../core/text/units.ts";
+import { backupFields, toBackupSchedule } from "../../../plan/schema/backup.ts";
+import { validatedDurationMs } from "../../../plan/schema/validated.ts";
+import { longestCronIntervalMs } from "../../../platform/runtime/cron.ts";
+import type { KubernetesObject } from "../kubernetes-object.ts";
+import { requestStatusSchema } from "../teams/requests/request-status.ts";
+import { claimBackupSchema } from "./history.ts";
+import { ConditionError } from "./condition-error.ts";
+
+export const CONTROLLER_NAME = "outlast-application-backups";
+
+export const BACKUP_KEYS = {
+  /** An annotation on an ApplicationBackup. Each new value requests a backup. */
+  trigger: "outlast.dev/backup-now",
+  /** A label on Jobs and their pods: the name of the ApplicationBackup. */
+  job: "outlast.dev/backup-job",
+  /** Annotations on a workload that is scaled down: the name of the ApplicationBackup, and the earlier replica count. */
+  stoppedBy: "outlast.dev/stopped-by",
+  replicas: "outlast.dev/replicas-before",
+  /** Annotations on a claim whose restore is incomplete: the name of the ApplicationBackup, and the UID of the request that replaces its files. */
+  restoringFor: "outlast.dev/restoring-for",
+  restoreBegun: "outlast.dev/restore-begun",
+  finalizer: "outlast.dev/restart-workloads",
+} as const;
+
+const { every, schedule, keep } = backupFields.shape;
+const duration = every.unwrap();
+const name = z.string().min(1).max(253);
+const texts = z.record(z.string(), z.string());
+const id = z
+  .int()
+  .min(0)
+  .max(2 ** 31 - 1);
+
+export const applicationSpecSchema = z.object({
+  selector: z
+    .object({ matchLabels: texts.default({}) })
+    .describe("The claims to back up. An empty selector matches all claims of the namespace."),
+  ignoredClaims: z.array(name).max(256).default([]).describe("Claims that need no backup."),
+  repository: z.string().max(1_024).describe("s3:https://HOST/BUCKET/PREFIX or sftp:USER@HOST:/DIRECTORY."),
+  secretName: name.describe(
+    "A Secret with the key password, and with credentials for S3, or ssh-privatekey and known_hosts for SFTP.",
+  ),
+  every: every.describe("The pause between backups. The default is 1d."),
+  schedule: schedule.describe("A cron schedule, instead of every."),
+  rpo: duration.describe("The RPO objective: the maximum age of the latest backup."),
+  keep: keep.describe(
+    "A backup is deleted when neither rule retains it. The defaults are 7 backups and 30 days.",
+  ),
+  scaleDown: z
+    .object({
+      limit: duration.describe("After this downtime, the backup fails and the workloads start again."),
+    })
+    .optional()
+    .describe(
+      "Stops the claims' Deployments and StatefulSets for the copy. Without it, live files are copied.",
+    ),
+  job: z
+    .object({
+      runAsUser: id.describe("The owner of the files, or 0 if they have several owners."),
+      runAsGroup: id.optional().describe("The default is runAsUser."),
+      serviceAccountName: name.optional(),
+      nodeSelector: texts.optional(),
+      tolerations: z.array(texts).max(16).optional(),
+      resources: z.object({ requests: texts.optional(), limits: texts.optional() }).optional(),
+    })
+    .describe("The pods that read and write the claims."),
+});
+export type ApplicationSpec = z.output<typeof applicationSpecSchema>;
+
+export const durationMsOf = (text: string): number => validatedDurationMs(text.trim());
+
+/** Checks what the CRD cannot. Throws a ConditionError. Pure. */
+export function parseApplicationSpec({ spec }: KubernetesObject): ApplicationSpec {
+  const invalid = (message: string): Error => new ConditionError("InvalidSpec", message);
+  const { data, error } = applicationSpecSchema.safeParse(spec);
+  if (error !== undefined)
+    throw invalid(error.issues.map(({ path, message }) => `spec.${path.join(".")}: ${message}`).join("; "));
+  const kind = parseRepositoryLocation(data.repository, null)?.kind;
+  if (kind !== "s3" && kind !== "sftp")
+    throw invalid("spec.repository must be s3:https://HOST/BUCKET/PREFIX or sftp:USER@HOST:/DIRECTORY");
+  if (data.every !== undefined && data.schedule !== undefined)
+    throw invalid("spec.every and spec.schedule are mutually exclusive: remove one of them");
+  const intervalMs = longestCronIntervalMs(toBackupSchedule(data));
+  if (durationMsOf(data.rpo) <= intervalMs)
+    throw invalid(
+      `backups are up to ${formatDurationMs(intervalMs)} apart: set spec.rpo to that plus twice the time that a backup takes, or back up more often`,
+    );
+  return data;
+}
+
+const problem = z.object({ reason: z.string(), message: z.string() });
+export type StatusProblem = z.output<typeof problem>;
+
+/** The status without its conditions. The controller has no other state. */
+export const applicationStateSchema = z.object({
+  repository: z.string().optional().describe("The repository that was last read."),
+  latestBackup: claimBackupSchema.optional(),
+  recentBackups: z
+    .array(z.string())
+    .optional()
+    .describe("The IDs of the newest backups, which begin with their time in UTC."),
+  activity: z.string().optional().describe("What the controller is doing."),
+  failure: problem.optional().describe("Why the last attempt failed."),
+  maintenanceFailure: problem.optional().describe("Why retention or the renewal of object locks failed."),
+  nextAttemptTime: z.string().optional(),
+  attemptedFor: z.string().optional().describe("A digest of the settings and claims at the last attempt."),
+  heldClaims: z
+    .array(z.string())
+    .optional()
+    .describe("The claims that no pod may use, because their restore is incomplete."),
+  takeover: claimBackupSchema
+    .optional()
+    .describe("A completed restore that the repository has yet to record."),
+});
+export type ApplicationState = z.output<typeof applicationStateSchema>;
+
+export const restoreSpecSchema = z.object({
+  application: name.describe("The ApplicationBackup, in the same namespace."),
+  backup: name.optional().describe("The ID of the backup. The default is the latest."),
+  overwrite: z.boolean().optional().describe("Replace the files of claims that hold data."),
+  ignoreOwners: z
+    .boolean()
+    .optional()
+    .describe("Give all files to job.runAsUser if it cannot restore their owners."),
+  storageClassName: name
+    .optional()
+    .describe("For the claims that are created. The default is each one's original class."),
+});
+export type RestoreSpec = z.output<typeof restoreSpecSchema>;
+
+export const restoreStatusSchema = requestStatusSchema
+  .pick({
+    phase: true,
+    reason: true,
+    message: true,
+    expectedLoss: true,
+    startTime: true,
+    completionTime: true,
+  })
+  .extend({
+    backup: z.string().optional().describe("The ID of the backup that is restored."),
+    attempts: id.optional(),
+  });
+export type RestoreStatus = z.output<typeof restoreStatusSchema>;

@@ -1,0 +1,192 @@
+// Advances an ApplicationRestoreRequest. Each step is stored before the next begins.
+//
+//    Pending: shows the data's age ─ confirmed ─► Running: Restoring ─► Running: Starting ─► Succeeded
+//
+// An interrupted step is repeated. Once Starting is stored, the application may write, so no file is restored again.
+import { formatLongDuration } from "../../../core/text/quantities.ts";
+import { pollUntil } from "../../../platform/runtime/poll.ts";
+import type { KubernetesObject } from "../kubernetes-object.ts";
+import { CONFIRMATION_ANNOTATIONS, confirmationOf } from "../teams/requests/confirmation.ts";
+import {
+  advanceStatus,
+  expired,
+  isFinished,
+  progress,
+  START_DEADLINE_MS,
+} from "../teams/requests/request-status.ts";
+import { type Application, POLL_MS } from "./application.ts";
+import { nextAttemptTime, recordTakeover } from "./backup.ts";
+import { namesOf } from "./claims.ts";
+import { ConditionError, INTERRUPTED, problemOf } from "./condition-error.ts";
+import type { ClaimBackup } from "./history.ts";
+import { runJob } from "./job/run-job.ts";
+import type { NamespaceClient } from "./namespace-client.ts";
+import { type RestoreSpec, type RestoreStatus, restoreSpecSchema, restoreStatusSchema } from "./resources.ts";
+import { checkRestore, releaseClaims, restoreClaims } from "./restore-claims.ts";
+import { isWorkloadReady, startWorkloads, workloadsUsing, workloadTitle } from "./workloads.ts";
+
+const ATTEMPTS_MAX = 5;
+const READY_TIMEOUT_MS = 600_000;
+/** The first backup after a restore waits this long at most, so that it does not stop the application again at once. */
+const FIRST_BACKUP_WITHIN_MS = 900_000;
+
+export const restoreStatusOf = (request: KubernetesObject): RestoreStatus | null =>
+  restoreStatusSchema.safeParse(request["status"]).data ?? null;
+
+export const storeRestoreStatus = (
+  client: NamespaceClient,
+  request: KubernetesObject,
+  next: RestoreStatus,
+  now: string,
+): Promise<KubernetesObject> => client.setStatus(request, advanceStatus(restoreStatusOf(request), next, now));
+
+const isLate = ({ metadata }: KubernetesObject, now: string): boolean =>
+  Date.parse(now) - Date.parse(metadata.creationTimestamp ?? now) > START_DEADLINE_MS;
+
+/** False if the request has finished, or waits for its confirmation. Pure. */
+export function canAdvance(request: KubernetesObject, now: string): boolean {
+  const phase = restoreStatusOf(request)?.phase;
+  return phase === "Pending"
+    ? confirmationOf(request) === "confirmed" || isLate(request, now)
+    : !isFinished(phase);
+}
+
+async function readBackup(
+  application: Application,
+  id: string | undefined,
+): Promise<{ backup: ClaimBackup; epoch: number }> {
+  const { backup, latestEpoch, recentBackups } = await runJob(application, { kind: "inspect", backup: id });
+  if (backup !== undefined) return { backup, epoch: latestEpoch + 1 };
+  throw new ConditionError(
+    "NoBackup",
+    recentBackups.length === 0
+      ? `the repository has no backup of ${application.name}: give the ApplicationBackup its original name and repository`
+      : `the repository has no backup ${id}. The newest are ${recentBackups.join(", ")}`,
+  );
+}
+
+async function offer(
+  application: Application,
+  { metadata }: KubernetesObject,
+  spec: RestoreSpec,
+): Promise<RestoreStatus> {
+  const { backup } = await readBackup(application, spec.backup);
+  await checkRestore(application, backup, spec);
+  const age = formatLongDuration(Date.parse(application.clock.wall()) - Date.parse(backup.time));
+  const expectedLoss = `everything that was written after ${backup.time}, ${age} before this request`;
+  const command = `kubectl annotate --namespace=${metadata.namespace} applicationrestorerequest/${metadata.name} ${CONFIRMATION_ANNOTATIONS.uid}=${metadata.uid}`;
+  const message = `backup ${backup.id} (${backup.consistency}) of ${namesOf(backup.claims).join(", ")} lacks ${expectedLoss}. Make sure that the application is stopped in other clusters, then confirm with: ${command}`;
+  return { ...progress("Pending", "AwaitingConfirmation", message), backup: backup.id, expectedLoss };
+}
+
+async function startApplication(
+  application: Application,
+  requestUid: string,
+  requireWanted: () => void,
+): Promise<RestoreStatus> {
+  const { name, client, clock, signal, update } = application;
+  const { takeover, latestBackup } = application.state();
+  const claims = namesOf((takeover ?? latestBackup)?.claims ?? []);
+  const heldClaims = await releaseClaims(application, requestUid);
+  await update({
+    heldClaims,
+    attemptedFor: undefined,
+    nextAttemptTime: nextAttemptTime(application, FIRST_BACKUP_WITHIN_MS),
+  });
+  await startWorkloads(client, name, heldClaims);
+  const unrecorded = await recordTakeover(application).then(() => null, problemOf);
+  await update({ failure: unrecorded ?? undefined, activity: "waiting for the workloads" });
+  const workloads = await pollUntil(
+    () => {
+      requireWanted();
+      return workloadsUsing(client, claims);
+    },
+    (all) => all.every(isWorkloadReady),
+    { clock, intervalMs: POLL_MS, timeoutMs: READY_TIMEOUT_MS, signal },
+  );
+  signal.throwIfAborted();
+  const unready = workloads.filter((workload) => !isWorkloadReady(workload)).map(workloadTitle);
+  if (unready.length > 0)
+    return progress(
+      "Failed",
+      "WorkloadsNotReady",
+      `the claims are restored, but these are not ready: ${unready.join(", ")}. Check their pods`,
+    );
+  if (unrecorded !== null)
+    return progress(
+      "Unknown",
+      "NotRecorded",
+      `the claims are restored and their workloads started, but backups have not moved here: ${unrecorded.message}`,
+    );
+  const running = workloads.filter(({ spec }) => spec.replicas > 0).map(workloadTitle);
+  return running.length === 0
+    ? progress(
+        "Succeeded",
+        "ClaimsRestored",
+        "the claims are restored, and no workload runs on them yet: apply the application's manifests, or scale it up",
+      )
+    : progress(
+        "Succeeded",
+        "Succeeded",
+        `the claims are restored, and these are ready: ${running.join(", ")}`,
+      );
+}
+
+/** Returns when the request has finished, waits for its confirmation, or must be attempted again. */
+export async function advanceRestore(
+  application: Application,
+  name: string,
+  isWanted: (uid: string) => boolean,
+): Promise<void> {
+  const { client, clock } = application;
+  // A cached copy may lack the last stored step.
+  let request = await client.get("ApplicationRestoreRequest", name);
+  const spec = restoreSpecSchema.parse(request["spec"]);
+  if (spec.application !== application.name || !canAdvance(request, clock.wall())) return;
+  const status = restoreStatusOf(request);
+  const { uid: requestUid = "" } = request.metadata;
+  const attempts = (status?.attempts ?? 0) + 1;
+  async function store(next: RestoreStatus): Promise<void> {
+    request = await storeRestoreStatus(client, request, next, clock.wall());
+  }
+  function requireWanted(): void {
+    if (!isWanted(requestUid)) throw new ConditionError("Withdrawn", "the request was deleted");
+  }
+
+  async function advance(): Promise<RestoreStatus> {
+    if (status?.phase !== "Running" && isLate(request, clock.wall()))
+      return expired("it was not confirmed, or the controller was not running");
+    if (status === null) return await offer(application, request, spec);
+    if (status.reason !== "Starting") {
+      const { backup, epoch } = await readBackup(
+        application,
+        status.phase === "Pending" ? spec.backup : status.backup,
+      );
+      if (backup.id !== status.backup)
+        return progress(
+          "Failed",
+          "Outdated",
+          `backup ${backup.id} was taken after this request, so the application may still be running. Nothing was changed. Create a new request`,
+        );
+      const message = `restoring backup ${backup.id}; see 'kubectl get applicationbackup ${application.name} -o wide'`;
+      await store({ ...progress("Running", "Restoring", message), attempts });
+      await restoreClaims(application, backup, spec, { epoch, requestUid, requireWanted });
+      await store(
+        progress("Running", "Starting", "the claims are restored, and their workloads are starting"),
+      );
+    }
+    return await startApplication(application, requestUid, requireWanted);
+  }
+
+  const next = await advance().catch((cause: unknown): RestoreStatus => {
+    application.signal.throwIfAborted();
+    requireWanted();
+    const { reason, message } = problemOf(cause);
+    const stored = restoreStatusOf(request);
+    const isRetried = reason === INTERRUPTED && stored?.phase === "Running" && attempts < ATTEMPTS_MAX;
+    return isRetried
+      ? { ...stored, attempts, message: `trying again, because ${message}` }
+      : progress("Failed", reason, message);
+  });
+  await store(next);
+}

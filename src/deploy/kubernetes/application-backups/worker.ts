@@ -1,0 +1,162 @@
+// Serves one ApplicationBackup, one operation at a time.
+//
+//    clean up ─► advance a restore request, or take a backup that is due ─► clean up ─► wait
+//
+// Cleaning up deletes the Jobs and scales the workloads up. It needs no memory of the operation, so it also follows a crash.
+import { createHash } from "node:crypto";
+import type { Clock } from "../../../platform/runtime/clock.ts";
+import type { Log } from "../../../platform/runtime/log.ts";
+import { runUntilObsolete, waitUntil } from "../../../platform/runtime/poll.ts";
+import type { KubernetesClient } from "../api-client.ts";
+import { objectKey } from "../informer.ts";
+import type { KubernetesObject } from "../kubernetes-object.ts";
+import { problemLog } from "../multicluster/problem-log.ts";
+import { progress } from "../teams/requests/request-status.ts";
+import { type Application, POLL_MS } from "./application.ts";
+import { attemptBackup } from "./backup.ts";
+import { incompleteClaims, isBound, isSelected } from "./claims.ts";
+import { INTERRUPTED, problemOf } from "./condition-error.ts";
+import { NOT_ENABLED, namespaceClient } from "./namespace-client.ts";
+import { BACKUP_KEYS, parseApplicationSpec, type StatusProblem } from "./resources.ts";
+import { advanceRestore, canAdvance, restoreStatusOf, storeRestoreStatus } from "./restore-request.ts";
+import { openStatusStore, type StatusStoreOptions } from "./status-store.ts";
+import { startWorkloads } from "./workloads.ts";
+
+const RESYNC_MS = 15_000;
+const RETRY_MS = 5_000;
+
+export interface WorkerOptions extends Pick<StatusStoreOptions, "resource" | "neighbours"> {
+  /** Its unfinished restore requests. */
+  readonly requests: () => readonly KubernetesObject[];
+  readonly api: KubernetesClient;
+  readonly image: string;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** A backup is also due when its settings, its claims or the trigger have changed. */
+async function backUpIfDue(application: Application): Promise<void> {
+  const { client, resource, spec, clock } = application;
+  const claims = (await client.list("PersistentVolumeClaim")).filter(
+    (claim) => isSelected(claim, spec) && isBound(claim),
+  );
+  const inputs = [
+    spec,
+    resource.metadata.annotations?.[BACKUP_KEYS.trigger],
+    claims.map(({ metadata }) => metadata.uid),
+  ];
+  const digest = createHash("sha256").update(JSON.stringify(inputs)).digest("hex").slice(0, 16);
+  const { attemptedFor = digest, nextAttemptTime = clock.wall() } = application.state();
+  if (attemptedFor !== digest || nextAttemptTime <= clock.wall()) await attemptBackup(application, digest);
+  else await application.update({ attemptedFor });
+}
+
+/** Runs until the signal aborts. */
+export async function runWorker(options: WorkerOptions, signal: AbortSignal): Promise<void> {
+  const { resource, requests, api, image, clock, log } = options;
+  const { name, namespace = "default" } = resource().metadata;
+  // Cleaning up outlasts the signal. Each call has its own time limit.
+  const client = namespaceClient(api, namespace, new AbortController().signal);
+  const store = openStatusStore({ ...options, client });
+  const { state, update } = store;
+  const isDeleted = (): boolean => resource().metadata.deletionTimestamp !== undefined;
+  const nextRequest = (): KubernetesObject | undefined =>
+    requests().find((request) => restoreStatusOf(request)?.phase === "Running") ??
+    requests().find((request) => canAdvance(request, clock.wall()));
+  /** Whether Jobs or scaled-down workloads may exist. */
+  let needsCleanUp = true;
+
+  async function cleanUp(): Promise<void> {
+    if (!needsCleanUp) return;
+    const heldClaims = incompleteClaims(await client.list("PersistentVolumeClaim"), name);
+    for (const job of await client.list("Job", `${BACKUP_KEYS.job}=${name}`))
+      await client.deleteJob(job.metadata.name);
+    // A restore that will be repeated keeps its workloads stopped, or they would write to claims that it found empty.
+    const isRestoring =
+      !isDeleted() && requests().some((request) => restoreStatusOf(request)?.reason === "Restoring");
+    if (isRestoring) return;
+    await update({ heldClaims, activity: undefined });
+    await startWorkloads(client, name, heldClaims);
+    await store.setFinalizer(false);
+    needsCleanUp = heldClaims.length > 0;
+  }
+
+  function applicationUntil(operationSignal: AbortSignal): Application {
+    const current = resource();
+    const create: typeof client.create = (object) => {
+      needsCleanUp = true;
+      return client.create(object);
+    };
+    const common = { name, image, api, clock, state, update, addFinalizer: () => store.setFinalizer(true) };
+    return {
+      ...common,
+      resource: current,
+      spec: parseApplicationSpec(current),
+      client: { ...client, create },
+      signal: operationSignal,
+    };
+  }
+
+  /** A restore request interrupts a backup, and no backup begins while one waits: it would record the data to be replaced. */
+  async function operate(): Promise<void> {
+    const request = nextRequest();
+    const isObsolete = (): boolean => isDeleted() || (request === undefined && requests().length > 0);
+    if (isObsolete() || (request === undefined && (state().heldClaims ?? []).length > 0)) return;
+    const isWanted = (uid: string): boolean => requests().some(({ metadata }) => metadata.uid === uid);
+    await runUntilObsolete(isObsolete, { clock, intervalMs: POLL_MS, signal }, async (operationSignal) => {
+      const application = applicationUntil(operationSignal);
+      try {
+        await (request === undefined
+          ? backUpIfDue(application)
+          : advanceRestore(application, request.metadata.name, isWanted));
+      } catch (cause) {
+        if (!operationSignal.aborted) throw cause;
+      }
+    });
+  }
+
+  async function handleProblem({ reason, message }: StatusProblem): Promise<void> {
+    // Deleting a namespace also deletes the role binding, and must not wait for it.
+    if (isDeleted() && reason === NOT_ENABLED) return await store.setFinalizer(false);
+    await update({});
+    if (reason !== NOT_ENABLED && reason !== "InvalidSpec") return;
+    for (const request of requests().filter((each) => restoreStatusOf(each) === null))
+      await storeRestoreStatus(client, request, progress("Failed", reason, message), clock.wall());
+  }
+
+  const key = objectKey(resource());
+  const logStatusProblem = problemLog(log, `${key}: the status is up to date`);
+  const logFailure = (writing: Promise<void>): Promise<void> =>
+    writing
+      .then(
+        () => null,
+        (cause: unknown) => `${key}: ${problemOf(cause).message}`,
+      )
+      .then(logStatusProblem);
+
+  async function work(): Promise<void> {
+    while (!signal.aborted) {
+      const seen = () =>
+        JSON.stringify([resource().metadata.generation, resource().metadata.annotations, requests().length]);
+      const before = seen();
+      const problem = await cleanUp()
+        .then(operate)
+        .finally(cleanUp)
+        .then(() => null, problemOf);
+      store.setProblem(problem);
+      await logFailure(problem === null ? update({}) : handleProblem(problem));
+      await clock.sleep(problem === null ? POLL_MS : RETRY_MS, signal);
+      const hasWork = (): boolean =>
+        seen() !== before || nextRequest() !== undefined || problem?.reason === INTERRUPTED;
+      await waitUntil(hasWork, { clock, intervalMs: POLL_MS, timeoutMs: RESYNC_MS, signal });
+    }
+  }
+
+  /** A backup can become too old during a long operation. */
+  async function refreshStatus(): Promise<void> {
+    for (await clock.sleep(RESYNC_MS, signal); !signal.aborted; await clock.sleep(RESYNC_MS, signal))
+      if (needsCleanUp) await logFailure(update({}));
+  }
+
+  await Promise.all([work(), refreshStatus()]);
+}
