@@ -16,7 +16,7 @@ export const VERIFY_MEASURE_ERRORS = {
   BAD_ANSWER: {
     exitCodes: [],
     meaning:
-      "A load client received a successful HTTP status with a body in an unexpected format. The outcome of the request is recorded as indeterminate.",
+      "A load client received invalid HTTP, or a successful status with a body in an unexpected format. The outcome of the request is recorded as indeterminate.",
     remedy: "Check that the address leads to the ledger, and that no proxy alters its responses.",
   },
   BROKEN: {

@@ -107,6 +107,7 @@ export function startConnectionPool<Connection>(
     socket.on("close", drop);
     const openTimer = setTimeout(() => socket.destroy(), OPEN_MAX_MS);
     opening.add(socket);
+    if (all.size >= growsSlowlyFrom) pauseGrowth(Infinity); // The end of the handshake shortens it.
     recentlyDialled.add(socket);
     const slowTimer = setTimeout(() => {
       recentlyDialled.delete(socket);
@@ -123,6 +124,7 @@ export function startConnectionPool<Connection>(
       return done(pooled);
     } catch (cause) {
       socket.destroy();
+      if (growthPause !== undefined) pauseGrowth(0);
       // No request has been sent yet, so the failure is definite.
       return failed("NO_CONNECTION", errorMessage(cause), cause);
     } finally {
@@ -153,9 +155,7 @@ export function startConnectionPool<Connection>(
 
   const canOpen = () =>
     all.size + opening.size < options.connectionsMax &&
-    (all.size < growsSlowlyFrom
-      ? recentlyDialled.size < DIALLED_AT_ONCE_MAX
-      : opening.size === 0 && growthPause === undefined);
+    (all.size < growsSlowlyFrom ? recentlyDialled.size < DIALLED_AT_ONCE_MAX : growthPause === undefined);
   /** Opens a connection for the first queued call that no recent connection attempt will serve. */
   function openForNext(): void {
     const caller = queue[recentlyDialled.size];

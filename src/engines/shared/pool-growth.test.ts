@@ -9,10 +9,10 @@ test("a pool that grows slowly opens one connection per pause, up to its limit",
   let dials = 0;
   const dial = async () => (dials += 1);
   await using pool = startConnectionPool({ where: "test", connectionsMax: 4, growsSlowlyFrom: 2, dial });
-  const responses = Promise.withResolvers<void>();
+  const responses = Promise.withResolvers<null>();
   const calls = [];
   for (let call = 0; call < 6; call += 1) {
-    calls.push(pool.use(() => responses.promise.then(done), new AbortController().signal));
+    calls.push(pool.use(async () => done(await responses.promise), new AbortController().signal));
     await setImmediate();
   }
   for (const expected of [2, 3, 4, 4]) {
@@ -20,6 +20,6 @@ test("a pool that grows slowly opens one connection per pause, up to its limit",
     mock.timers.tick(1_000);
     await setImmediate();
   }
-  responses.resolve();
+  responses.resolve(null);
   assert.ok((await Promise.all(calls)).every(({ kind }) => kind === "done"));
 });

@@ -18,7 +18,7 @@ export interface ReadinessTiming {
   readonly timeoutMs: number;
   /** How long after it was sent an acknowledged write remains valid evidence. */
   readonly expiryMs: number;
-  /** The minimum interval between probes, except during a promotion. */
+  /** The minimum interval between probes, except on a streaming standby and during a promotion. */
   readonly probeGapMs: number;
 }
 

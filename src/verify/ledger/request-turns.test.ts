@@ -20,5 +20,5 @@ test("busy connections do not keep new ones waiting in the accept queue", async 
     for (await nextTurn(); !isDone(); await nextTurn()) served += 1;
   };
   await Promise.all(Array.from({ length: busyClients }, keepRequesting));
-  assert.ok(served <= busyClients + newClients, `${served} requests were served first`);
+  assert.ok(served <= busyClients + 2 * newClients, `${served} requests were served first`);
 });

@@ -225,7 +225,7 @@ function readLocally(route: ApiRoute, input: Input, site: string): Input | Ledge
 const CLIENT_GONE = rejectionReply(
   503,
   "CLIENT_GONE",
-  "the client closed its connection before its request was processed",
+  "the client closed its connection, or the deadline passed, before the request was processed",
   "no action is needed; the request was not executed",
 );
 

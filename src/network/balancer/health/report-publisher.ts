@@ -42,6 +42,8 @@ export function startHealthReportPublisher(
       (cause: Error) => cause.message,
     );
     clearTimeout(timer);
+    // The connection may have been opened with a certificate that has since been replaced and revoked.
+    if (error === "HTTP 403") connection.close(error);
     return error;
   }
 

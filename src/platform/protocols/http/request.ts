@@ -1,4 +1,4 @@
-// Sends HTTP/1.1 requests with node:http. Outlast's HTTP clients are built on this file. It never retries and never
+// Sends HTTP/1.1 requests with node:http. Most of Outlast's HTTP clients are built on it. It never retries and never
 // follows a redirect. Without an `agent`, Node's global one is used, which honours NODE_USE_ENV_PROXY.
 //
 // The global `fetch` is avoided, because it adds 15 MB to a process (Node.js 24) and hides its connections.

@@ -11,12 +11,15 @@ import { matchesProcessName } from "./host.ts";
 
 const PREFERRED_PROCESSES = ["relay", "keeper", "ledger", "wireguard-go", "agent", "etcd"];
 const OTHER_NICENESS = 4;
+const RECIPE_GENERATOR_NICENESS = 10;
 const NEXT_CHANGE_MS = 110;
 const POLL_MS = 1_000;
 
 /** 0 leaves the priority unchanged. */
-const nicenessOf = (argv: readonly string[]): number =>
-  PREFERRED_PROCESSES.some((name) => matchesProcessName(argv, name)) ? 0 : OTHER_NICENESS;
+function nicenessOf(argv: readonly string[]): number {
+  if (PREFERRED_PROCESSES.some((name) => matchesProcessName(argv, name))) return 0;
+  return matchesProcessName(argv, "recipe-load") ? RECIPE_GENERATOR_NICENESS : OTHER_NICENESS;
+}
 
 export function startCpuPriorities(clock: Clock): AsyncDisposable {
   const stopped = new AbortController();

@@ -34,7 +34,7 @@ const FAKED_SYSCTLS = {
  * their clients. This equals the shares of a site's agent, database, front-end and DNS server in an ordinary lab
  * (docs/adr/0002).
  */
-const SHARES_OF_SITE = 4 * 335;
+const SHARES_OF_SITE = 2 * 1024 + 2 * 423;
 
 const overlayScript = (data: string) => (directory: string) => {
   const layer = `${data}/layers${directory}`;
