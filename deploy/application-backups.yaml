@@ -75,6 +75,14 @@ spec:
                     type: string
                     minLength: 1
                     maxLength: 253
+                mayBeEmpty:
+                  type: array
+                  description: Claims that are backed up even if all their files have disappeared.
+                  maxItems: 256
+                  items:
+                    type: string
+                    minLength: 1
+                    maxLength: 253
                 repository:
                   type: string
                   description: s3:https://HOST/BUCKET/PREFIX or sftp:USER@HOST:/DIRECTORY.
@@ -153,6 +161,11 @@ spec:
                       maxLength: 253
                     nodeSelector:
                       type: object
+                      additionalProperties:
+                        type: string
+                    seLinuxOptions:
+                      type: object
+                      description: "On nodes with SELinux: those of the application's pods."
                       additionalProperties:
                         type: string
                     tolerations:
@@ -492,6 +505,20 @@ spec:
                   description: The ID of the backup. The default is the latest.
                   minLength: 1
                   maxLength: 253
+                claims:
+                  type: array
+                  description: Restore only these claims. The others must be the ones that were backed up.
+                  minItems: 1
+                  maxItems: 16
+                  items:
+                    type: string
+                    minLength: 1
+                    maxLength: 253
+                storage:
+                  type: object
+                  description: The sizes of the claims that are created, by name. The default is the original request.
+                  additionalProperties:
+                    type: string
                 overwrite:
                   type: boolean
                   description: Replace the files of claims that hold data.

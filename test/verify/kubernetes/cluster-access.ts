@@ -62,6 +62,7 @@ export function clusterAccess(lab: LabSupervisorClient, topology: LabTopology): 
           ["get", "nodes,pods,services,endpointslices,pvc,events", "-o=wide"],
           ["describe", "pods"],
           ["get", "recoveryplans", "-o=yaml"],
+          ["get", "applicationbackups,applicationrestorerequests", "-o=wide"],
         ])
           texts.push(
             await run(cluster.name, [...args, "--all-namespaces", "--request-timeout=5s"]).then(

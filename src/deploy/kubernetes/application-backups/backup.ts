@@ -10,7 +10,7 @@ import type { KubernetesObject } from "../kubernetes-object.ts";
 import type { Application } from "./application.ts";
 import { claimGroups, claimIdentity, describeClaims, isSelected, namesOf } from "./claims.ts";
 import { ConditionError, problemOf, SUPERSEDED } from "./condition-error.ts";
-import { type ClaimBackup, claimContentsSchema, historyRefusal } from "./history.ts";
+import { type ClaimBackup, claimContentsSchema, emptinessRefusal, historyRefusal } from "./history.ts";
 import { runJob, runJobs } from "./job/run-job.ts";
 import { durationMsOf } from "./resources.ts";
 import { listClaimUsers, startWorkloads, stopWorkloads } from "./workloads.ts";
@@ -31,6 +31,10 @@ export function nextAttemptTime({ spec, clock }: Application, withinMs = Infinit
 export async function recordTakeover(application: Application): Promise<void> {
   const { takeover } = application.state();
   if (takeover === undefined) return;
+  const claims = (await application.client.list("PersistentVolumeClaim")).map(claimIdentity);
+  // Claims that were deleted since must not shut out another cluster.
+  if (historyRefusal(takeover, claims, namesOf(takeover.claims)) !== null)
+    return await application.update({ takeover: undefined });
   await runJob(application, { kind: "takeOver", backup: takeover }).catch(async (cause: unknown) => {
     if (problemOf(cause).reason === SUPERSEDED) await application.update({ takeover: undefined });
     throw cause;
@@ -50,11 +54,13 @@ async function readLatest(application: Application): Promise<ClaimBackup | undef
   const { repository } = application.spec;
   const state = application.state();
   const known = state.repository === repository ? state.latestBackup : undefined;
-  const prepares = (await selectedClaims(application)).length > 0;
+  const selected = (await selectedClaims(application)).map(claimIdentity);
+  const prepares = historyRefusal(known, selected, application.spec.ignoredClaims) === null;
   const { backup, recentBackups } = await runJob(application, {
     kind: "inspect",
     prepares,
-    mayInitialise: known === undefined,
+    // Without claims, this may be a standby with a mistyped repository, which must not let the application start empty.
+    mayInitialise: prepares && known === undefined,
   });
   if (backup === undefined && known !== undefined)
     throw new ConditionError(
@@ -142,11 +148,8 @@ async function takeBackup(application: Application): Promise<void> {
   // A Job mounts claims by name, so it may have read one that was replaced.
   const replaced = historyRefusal(backup, (await selectedClaims(application)).map(claimIdentity), []);
   if (replaced !== null) throw replaced;
-  if (backup.claims.every(({ files }) => files === 0))
-    throw new ConditionError(
-      "BackupSourceEmpty",
-      "the claims hold no files, so no backup was taken: check that the application writes to them",
-    );
+  const emptied = emptinessRefusal(backup, latest, spec.mayBeEmpty);
+  if (emptied !== null) throw emptied;
   const { maintenanceFailure, recentBackups } = await runJob(application, {
     kind: "commit",
     backup,
@@ -154,6 +157,7 @@ async function takeBackup(application: Application): Promise<void> {
     keep: spec.keep,
   });
   await update({
+    activity: undefined,
     latestBackup: backup,
     recentBackups,
     failure: undefined,
@@ -165,7 +169,7 @@ async function takeBackup(application: Application): Promise<void> {
 /** Records the outcome and the time of the next attempt in the status. */
 export async function attemptBackup(application: Application, attemptedFor: string): Promise<void> {
   const retryTime = nextAttemptTime(application, RETRY_MS);
-  await application.update({ attemptedFor, nextAttemptTime: retryTime });
+  await application.update({ attemptedFor, nextAttemptTime: retryTime, activity: "starting a backup" });
   await takeBackup(application).catch(async (cause: unknown) => {
     application.signal.throwIfAborted();
     const hasScaledDown = application.state().nextAttemptTime !== retryTime;

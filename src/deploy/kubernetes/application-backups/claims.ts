@@ -26,7 +26,12 @@ export const podSpecSchema = z.object({
 });
 const podSchema = z.object({
   spec: podSpecSchema,
-  status: z.object({ phase: z.string().optional() }).prefault({}),
+  status: z
+    .object({
+      phase: z.string().optional(),
+      containerStatuses: z.array(z.object({ ready: z.boolean() })).default([]),
+    })
+    .prefault({}),
 });
 
 export const claimNamesOf = ({ volumes }: z.output<typeof podSpecSchema>): string[] =>
@@ -66,6 +71,21 @@ export interface ClaimUser {
   readonly claims: readonly string[];
   readonly graceMs: number;
   readonly isBackupJob: boolean;
+  readonly isReady: boolean;
+  readonly isTerminating: boolean;
+  /** Its Deployment or StatefulSet, such as "Deployment web". */
+  readonly workload: string | null;
+}
+
+const ownersSchema = z.array(z.object({ kind: z.string(), name: z.string() })).default([]);
+
+/** A Deployment's ReplicaSet has its name, followed by a hash. */
+function workloadOf({ metadata }: KubernetesObject): string | null {
+  for (const { kind, name } of ownersSchema.parse(metadata.ownerReferences)) {
+    if (kind === "StatefulSet") return `StatefulSet ${name}`;
+    if (kind === "ReplicaSet") return `Deployment ${name.replace(/-[^-]+$/, "")}`;
+  }
+  return null;
 }
 
 /** Returns the pods that use one of the claims, or may still come to. */
@@ -78,6 +98,9 @@ export const claimUsers = (pods: readonly KubernetesObject[], claims: readonly s
       name: pod.metadata.name,
       node: spec.nodeName,
       claims: used,
+      isReady: status.phase === "Running" && status.containerStatuses.every(({ ready }) => ready),
+      isTerminating: pod.metadata.deletionTimestamp !== undefined,
+      workload: workloadOf(pod),
       graceMs: spec.terminationGracePeriodSeconds * 1_000,
       isBackupJob: pod.metadata.labels?.[BACKUP_KEYS.job] !== undefined,
     };

@@ -78,7 +78,27 @@ export function historyRefusal(
     ? null
     : new ConditionError(
         "ClaimsMissing",
-        `since backup ${latest.id}, these claims were deleted, replaced or deselected: ${missing.join(", ")}. Backups have stopped, so that retention keeps their data. Restore them, or list them in spec.ignoredClaims for one backup`,
+        `since backup ${latest.id}, these claims were deleted, replaced or deselected: ${missing.join(", ")}. Backups have stopped, so that retention keeps their data. Name them in the claims of an ApplicationRestoreRequest, or list them in spec.ignoredClaims for one backup`,
+      );
+}
+
+/** A volume that has lost its data, such as a local disk that was replaced, still has its claim's UID. */
+export function emptinessRefusal(
+  backup: ClaimBackup,
+  latest: ClaimBackup | undefined,
+  mayBeEmpty: readonly string[],
+): ConditionError | null {
+  const empty = backup.claims.filter(({ files }) => files === 0).map(({ name }) => name);
+  const hadFiles = (name: string): boolean =>
+    latest?.claims.some((claim) => claim.name === name && claim.files > 0) === true;
+  const suspect = empty.filter(
+    (name) => !mayBeEmpty.includes(name) && (hadFiles(name) || empty.length === backup.claims.length),
+  );
+  return suspect.length === 0
+    ? null
+    : new ConditionError(
+        "BackupSourceEmpty",
+        `no backup was taken, because these claims hold no files: ${suspect.join(", ")}. If their data is lost, restore them. Otherwise, list them in spec.mayBeEmpty`,
       );
 }
 

@@ -8,7 +8,7 @@ import { validatedDurationMs } from "../../../plan/schema/validated.ts";
 import { longestCronIntervalMs } from "../../../platform/runtime/cron.ts";
 import type { KubernetesObject } from "../kubernetes-object.ts";
 import { requestStatusSchema } from "../teams/requests/request-status.ts";
-import { claimBackupSchema } from "./history.ts";
+import { CLAIMS_MAX, claimBackupSchema } from "./history.ts";
 import { ConditionError } from "./condition-error.ts";
 
 export const CONTROLLER_NAME = "outlast-application-backups";
@@ -24,6 +24,8 @@ export const BACKUP_KEYS = {
   /** Annotations on a claim whose restore is incomplete: the name of the ApplicationBackup, and the UID of the request that replaces its files. */
   restoringFor: "outlast.dev/restoring-for",
   restoreBegun: "outlast.dev/restore-begun",
+  /** An annotation on a workload that was not ready after a restore: the UID of the request. */
+  restoredBy: "outlast.dev/restored-by",
   finalizer: "outlast.dev/restart-workloads",
 } as const;
 
@@ -41,6 +43,11 @@ export const applicationSpecSchema = z.object({
     .object({ matchLabels: texts.default({}) })
     .describe("The claims to back up. An empty selector matches all claims of the namespace."),
   ignoredClaims: z.array(name).max(256).default([]).describe("Claims that need no backup."),
+  mayBeEmpty: z
+    .array(name)
+    .max(256)
+    .default([])
+    .describe("Claims that are backed up even if all their files have disappeared."),
   repository: z.string().max(1_024).describe("s3:https://HOST/BUCKET/PREFIX or sftp:USER@HOST:/DIRECTORY."),
   secretName: name.describe(
     "A Secret with the key password, and with credentials for S3, or ssh-privatekey and known_hosts for SFTP.",
@@ -65,6 +72,7 @@ export const applicationSpecSchema = z.object({
       runAsGroup: id.optional().describe("The default is runAsUser."),
       serviceAccountName: name.optional(),
       nodeSelector: texts.optional(),
+      seLinuxOptions: texts.optional().describe("On nodes with SELinux: those of the application's pods."),
       tolerations: z.array(texts).max(16).optional(),
       resources: z.object({ requests: texts.optional(), limits: texts.optional() }).optional(),
     })
@@ -122,6 +130,15 @@ export type ApplicationState = z.output<typeof applicationStateSchema>;
 export const restoreSpecSchema = z.object({
   application: name.describe("The ApplicationBackup, in the same namespace."),
   backup: name.optional().describe("The ID of the backup. The default is the latest."),
+  claims: z
+    .array(name)
+    .min(1)
+    .max(CLAIMS_MAX)
+    .optional()
+    .describe("Restore only these claims. The others must be the ones that were backed up."),
+  storage: texts
+    .optional()
+    .describe("The sizes of the claims that are created, by name. The default is the original request."),
   overwrite: z.boolean().optional().describe("Replace the files of claims that hold data."),
   ignoreOwners: z
     .boolean()

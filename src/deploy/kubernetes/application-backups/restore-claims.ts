@@ -1,16 +1,17 @@
 // Fills an application's claims from a backup. It can be repeated after an interruption at any point.
 //
-//    hold, scale down ─► create missing claims ─► all empty? ─► download all ─► replace the files
+//    hold, scale down ─► create missing claims ─► download all, if empty ─► replace the files
 //
 // A claim is annotated from when it is created or its files are replaced. Its workloads stay scaled down until the
 // annotation is gone, so they never start on an empty or partial claim.
 import { newBackupId } from "../../../engines/backup/backup-id.ts";
 import type { KubernetesObject } from "../kubernetes-object.ts";
 import type { Application } from "./application.ts";
-import { claimGroups, claimIdentity, incompleteClaims, namesOf } from "./claims.ts";
+import { claimGroups, claimIdentity, incompleteClaims, isBound, namesOf } from "./claims.ts";
 import { ConditionError } from "./condition-error.ts";
 import { type ClaimBackup, type ClaimDescription, claimsWithOtherOwners } from "./history.ts";
 import { runJobs } from "./job/run-job.ts";
+import type { JobTask } from "./job/tasks.ts";
 import { BACKUP_KEYS, type RestoreSpec } from "./resources.ts";
 import { listClaimUsers, requireUnused, stopWorkloads } from "./workloads.ts";
 
@@ -36,7 +37,21 @@ export async function checkRestore(
       "OtherOwners",
       `user ${spec.job.runAsUser} cannot restore the owners of the files on ${foreign.join(", ")}. Set job.runAsUser to 0 in the ApplicationBackup, or ignoreOwners: true in a new request`,
     );
-  const names = namesOf(backup.claims);
+  const names = request.claims ?? namesOf(backup.claims);
+  const unknown = names.find((name) => !namesOf(backup.claims).includes(name));
+  if (unknown !== undefined)
+    throw new ConditionError(
+      "NoBackup",
+      `backup ${backup.id} has no claim ${unknown}: choose from ${namesOf(backup.claims).join(", ")}`,
+    );
+  const kept = backup.claims.filter(({ name }) => !names.includes(name));
+  const keptUids = (await existingClaims(application, namesOf(kept))).map(({ metadata }) => metadata.uid);
+  const replaced = kept.find(({ uid }) => !keptUids.includes(uid));
+  if (replaced !== undefined)
+    throw new ConditionError(
+      "ClaimsMissing",
+      `the claim ${replaced.name} that was backed up does not exist here: restore it too`,
+    );
   const deleted = (await existingClaims(application, names)).find(
     ({ metadata }) => metadata.deletionTimestamp !== undefined,
   );
@@ -56,7 +71,8 @@ export async function checkRestore(
 }
 
 function newClaim(claim: ClaimDescription, application: string, request: RestoreSpec): KubernetesObject {
-  const { name, labels, annotations, accessModes, storage } = claim;
+  const { name, labels, annotations, accessModes } = claim;
+  const storage = new Map(Object.entries(request.storage ?? {})).get(name) ?? claim.storage;
   const storageClassName = request.storageClassName ?? claim.storageClassName;
   return {
     apiVersion: "v1",
@@ -65,6 +81,12 @@ function newClaim(claim: ClaimDescription, application: string, request: Restore
     spec: { accessModes, storageClassName, resources: { requests: { storage } } },
   };
 }
+
+const stageTask = (claims: ClaimBackup["claims"], unchecked: readonly string[]): JobTask => ({
+  kind: "stage",
+  mustBeEmpty: namesOf(claims).filter((name) => unchecked.includes(name)),
+  snapshots: Object.fromEntries(claims.map(({ name, snapshot }) => [name, snapshot])),
+});
 
 /** Leaves the claims annotated and the workloads scaled down. `requireWanted` throws if the request was withdrawn. */
 export async function restoreClaims(
@@ -78,12 +100,26 @@ export async function restoreClaims(
   }: { readonly epoch: number; readonly requestUid: string; readonly requireWanted: () => void },
 ): Promise<void> {
   const { client, clock, update } = application;
-  const names = namesOf(backup.claims);
-  const groups = claimGroups(backup.claims);
+  const names = request.claims ?? namesOf(backup.claims);
+  const groups = [...new Set(backup.claims.flatMap((claim) => claim.groups))];
   async function guard(): Promise<void> {
     requireWanted();
     await requireUnused(client, names);
   }
+  function runForGroups(
+    includes: (claim: string) => boolean,
+    taskOf: (claims: ClaimBackup["claims"]) => JobTask,
+    hasNewClaims = false,
+  ): Promise<unknown> {
+    const jobs = claimGroups(backup.claims).flatMap((group) => {
+      const included = group.filter(({ name }) => names.includes(name) && includes(name));
+      return included.length === 0
+        ? []
+        : { task: taskOf(included), colocatedClaims: namesOf(group), hasNewClaims, groups, guard };
+    });
+    return runJobs(application, jobs);
+  }
+
   await checkRestore(application, backup, request);
   await update({
     activity: "scaling down",
@@ -92,7 +128,7 @@ export async function restoreClaims(
   await stopWorkloads(application, names, STOP_TIMEOUT_MS);
   const claims = await existingClaims(application, names);
   for (const claim of backup.claims)
-    if (!claims.some(({ metadata }) => metadata.name === claim.name))
+    if (names.includes(claim.name) && !claims.some(({ metadata }) => metadata.name === claim.name))
       claims.push(await client.create(newClaim(claim, application.name, request)));
 
   // Even a new claim can bind to a volume that holds data.
@@ -101,31 +137,25 @@ export async function restoreClaims(
       ? []
       : [metadata.name],
   );
-  const checks = groups
-    .map((group) => namesOf(group).filter((name) => unchecked.includes(name)))
-    .filter((group) => group.length > 0);
-  await runJobs(
-    application,
-    checks.map((group) => ({ task: { kind: "requireEmpty", claims: group } as const, guard })),
-  );
-
-  const options = { guard, groups: [...new Set(backup.claims.flatMap((claim) => claim.groups))] };
-  const snapshots = groups.map((group) =>
-    Object.fromEntries(group.map(({ name, snapshot }) => [name, snapshot])),
-  );
-  await runJobs(
-    application,
-    snapshots.map((each) => ({ task: { kind: "stage", snapshots: each } as const, ...options })),
-  );
+  // The kubelet applies fsGroup to a local volume only at its first mount, so no other Job may come before this one.
+  const newClaims = claims
+    .filter((claim) => !isBound(claim) || BACKUP_KEYS.restoringFor in (claim.metadata.annotations ?? {}))
+    .map(({ metadata }) => metadata.name);
+  for (const hasNewClaims of [true, false])
+    await runForGroups(
+      (name) => newClaims.includes(name) === hasNewClaims,
+      (group) => stageTask(group, unchecked),
+      hasNewClaims,
+    );
   const annotations = {
     [BACKUP_KEYS.restoringFor]: application.name,
     [BACKUP_KEYS.restoreBegun]: requestUid,
   };
   for (const { name, uid } of claims.map(claimIdentity))
     await client.patch(CLAIM, name, { metadata: { uid, annotations } });
-  await runJobs(
-    application,
-    groups.map((group) => ({ task: { kind: "install", claims: namesOf(group) } as const, ...options })),
+  await runForGroups(
+    () => true,
+    (group) => ({ kind: "install", claims: namesOf(group) }),
   );
 
   const identities = new Map(claims.map((claim) => [claim.metadata.name, claimIdentity(claim)]));

@@ -21,7 +21,13 @@ import { ConditionError, INTERRUPTED, problemOf } from "./condition-error.ts";
 import type { ClaimBackup } from "./history.ts";
 import { runJob } from "./job/run-job.ts";
 import type { NamespaceClient } from "./namespace-client.ts";
-import { type RestoreSpec, type RestoreStatus, restoreSpecSchema, restoreStatusSchema } from "./resources.ts";
+import {
+  BACKUP_KEYS,
+  type RestoreSpec,
+  type RestoreStatus,
+  restoreSpecSchema,
+  restoreStatusSchema,
+} from "./resources.ts";
 import { checkRestore, releaseClaims, restoreClaims } from "./restore-claims.ts";
 import { isWorkloadReady, startWorkloads, workloadsUsing, workloadTitle } from "./workloads.ts";
 
@@ -65,17 +71,30 @@ async function readBackup(
   );
 }
 
+/** A restored backup becomes the latest, so any claim that it lacks would drop out of the history unnoticed. */
+async function requireAllClaims(application: Application, backup: ClaimBackup): Promise<void> {
+  const accounted = [...namesOf(backup.claims), ...application.spec.ignoredClaims];
+  const { backup: latest } = await readBackup(application, undefined);
+  const omitted = namesOf(latest.claims).filter((name) => !accounted.includes(name));
+  if (omitted.length > 0)
+    throw new ConditionError(
+      "ClaimsMissing",
+      `backup ${backup.id} lacks ${omitted.join(", ")}, which the latest backup has. To restore it anyway, list them in the ApplicationBackup's spec.ignoredClaims`,
+    );
+}
+
 async function offer(
   application: Application,
   { metadata }: KubernetesObject,
   spec: RestoreSpec,
 ): Promise<RestoreStatus> {
   const { backup } = await readBackup(application, spec.backup);
+  if (spec.backup !== undefined) await requireAllClaims(application, backup);
   await checkRestore(application, backup, spec);
   const age = formatLongDuration(Date.parse(application.clock.wall()) - Date.parse(backup.time));
   const expectedLoss = `everything that was written after ${backup.time}, ${age} before this request`;
   const command = `kubectl annotate --namespace=${metadata.namespace} applicationrestorerequest/${metadata.name} ${CONFIRMATION_ANNOTATIONS.uid}=${metadata.uid}`;
-  const message = `backup ${backup.id} (${backup.consistency}) of ${namesOf(backup.claims).join(", ")} lacks ${expectedLoss}. Make sure that the application is stopped in other clusters, then confirm with: ${command}`;
+  const message = `backup ${backup.id} (${backup.consistency}) of ${(spec.claims ?? namesOf(backup.claims)).join(", ")} lacks ${expectedLoss}. Make sure that the application is stopped in other clusters, then confirm with: ${command}`;
   return { ...progress("Pending", "AwaitingConfirmation", message), backup: backup.id, expectedLoss };
 }
 
@@ -96,6 +115,13 @@ async function startApplication(
   await startWorkloads(client, name, heldClaims);
   const unrecorded = await recordTakeover(application).then(() => null, problemOf);
   await update({ failure: unrecorded ?? undefined, activity: "waiting for the workloads" });
+  // If the admission gate has refused a workload's pods, Kubernetes backs off for up to 17 minutes, or until it changes.
+  for (const { kind, metadata } of (await workloadsUsing(client, claims)).filter(
+    (each) => !isWorkloadReady(each),
+  ))
+    await client.patch(kind, metadata.name, {
+      metadata: { annotations: { [BACKUP_KEYS.restoredBy]: requestUid } },
+    });
   const workloads = await pollUntil(
     () => {
       requireWanted();

@@ -24,6 +24,10 @@ import { startWorkloads } from "./workloads.ts";
 
 const RESYNC_MS = 15_000;
 const RETRY_MS = 5_000;
+const RESTARTED = {
+  reason: INTERRUPTED,
+  message: `the controller restarted during the last attempt. Wait for status.nextAttemptTime, or change the annotation ${BACKUP_KEYS.trigger}`,
+};
 
 export interface WorkerOptions extends Pick<StatusStoreOptions, "resource" | "neighbours"> {
   /** Its unfinished restore requests. */
@@ -60,6 +64,7 @@ export async function runWorker(options: WorkerOptions, signal: AbortSignal): Pr
   const store = openStatusStore({ ...options, client });
   const { state, update } = store;
   const isDeleted = (): boolean => resource().metadata.deletionTimestamp !== undefined;
+  const isBackingUp = (): boolean => state().activity !== undefined && requests().length === 0;
   const nextRequest = (): KubernetesObject | undefined =>
     requests().find((request) => restoreStatusOf(request)?.phase === "Running") ??
     requests().find((request) => canAdvance(request, clock.wall()));
@@ -75,9 +80,14 @@ export async function runWorker(options: WorkerOptions, signal: AbortSignal): Pr
     const isRestoring =
       !isDeleted() && requests().some((request) => restoreStatusOf(request)?.reason === "Restoring");
     if (isRestoring) return;
-    await update({ heldClaims, activity: undefined });
+    await update({
+      heldClaims,
+      activity: undefined,
+      ...(signal.aborted && isBackingUp() && { failure: RESTARTED }),
+    });
     await startWorkloads(client, name, heldClaims);
-    await store.setFinalizer(false);
+    // Without the ApplicationBackup, the admission gate would let pods start on incomplete claims.
+    await store.setFinalizer(heldClaims.length > 0);
     needsCleanUp = heldClaims.length > 0;
   }
 
@@ -134,15 +144,21 @@ export async function runWorker(options: WorkerOptions, signal: AbortSignal): Pr
       )
       .then(logStatusProblem);
 
+  async function turn(): Promise<void> {
+    await cleanUp();
+    try {
+      await operate();
+    } finally {
+      await cleanUp();
+    }
+  }
+
   async function work(): Promise<void> {
     while (!signal.aborted) {
       const seen = () =>
         JSON.stringify([resource().metadata.generation, resource().metadata.annotations, requests().length]);
       const before = seen();
-      const problem = await cleanUp()
-        .then(operate)
-        .finally(cleanUp)
-        .then(() => null, problemOf);
+      const problem = await turn().then(() => null, problemOf);
       store.setProblem(problem);
       await logFailure(problem === null ? update({}) : handleProblem(problem));
       await clock.sleep(problem === null ? POLL_MS : RETRY_MS, signal);
@@ -158,5 +174,6 @@ export async function runWorker(options: WorkerOptions, signal: AbortSignal): Pr
       if (needsCleanUp) await logFailure(update({}));
   }
 
+  if (isBackingUp()) await logFailure(update({ failure: RESTARTED }));
   await Promise.all([work(), refreshStatus()]);
 }

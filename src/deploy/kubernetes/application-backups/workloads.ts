@@ -88,7 +88,7 @@ export async function setFinalizer(
 }
 
 export interface StoppedWorkloads {
-  /** Whether pods were running, and all of them exited before the kubelet would have killed them. */
+  /** Whether there were pods, and all were ready and then exited before the kubelet would have killed them. */
   readonly wereStoppedGracefully: boolean;
   /** Throws a ConditionError if a pod has used the claims since, or may have. */
   readonly requireStopped: () => Promise<void>;
@@ -97,7 +97,7 @@ export interface StoppedWorkloads {
 const stillInUse = (users: readonly string[]): Error =>
   new ConditionError(
     "ClaimsInUse",
-    `the claims must not be in use, but these did not stop or stay stopped: ${users.join(", ")}. Only Deployments and StatefulSets are scaled down, and no GitOps tool or other operator may change them meanwhile`,
+    `the claims must not be in use, but these cannot be stopped or did not stay stopped: ${users.join(", ")}. Only Deployments and StatefulSets are scaled down, and no GitOps tool or other operator may change them meanwhile`,
   );
 
 /** Resolves when no pod uses the claims. */
@@ -107,9 +107,20 @@ export async function stopWorkloads(
   timeoutMs: number,
 ): Promise<StoppedWorkloads> {
   const { name, client, clock, signal } = application;
+  // A pod on a failed node never finishes terminating, so the others are not stopped before it has.
+  const isEnding = ({ isTerminating, isBackupJob }: ClaimUser): boolean => isTerminating || isBackupJob;
+  const running = await pollUntil(
+    () => listClaimUsers(client, claims),
+    (users) => !users.some(isEnding),
+    { clock, intervalMs: POLL_MS, timeoutMs, signal },
+  );
+  signal.throwIfAborted();
   const workloads = await workloadsUsing(client, claims);
   for (const workload of workloads) requireStoppable(workload, name);
-  const running = (await listClaimUsers(client, claims)).filter(({ isBackupJob }) => !isBackupJob);
+  const unstoppable = running.filter(
+    (user) => isEnding(user) || !workloads.some((workload) => workloadTitle(workload) === user.workload),
+  );
+  if (unstoppable.length > 0) throw stillInUse(namesOf(unstoppable));
   await application.addFinalizer();
   const startedMs = clock.nowMs();
   const generations = new Map<string, number | undefined>();
@@ -130,7 +141,8 @@ export async function stopWorkloads(
   if (remaining.length > 0) throw stillInUse(namesOf(remaining));
   const tookMs = clock.nowMs() - startedMs;
   return {
-    wereStoppedGracefully: running.length > 0 && running.every(({ graceMs }) => tookMs < graceMs),
+    wereStoppedGracefully:
+      running.length > 0 && running.every(({ graceMs, isReady }) => isReady && tookMs < graceMs),
     async requireStopped() {
       const changed = (await workloadsUsing(client, claims)).filter(
         (workload) => generations.get(workloadTitle(workload)) !== workload.metadata.generation,

@@ -51,7 +51,7 @@ async function openTeam(clusters: BareClusters, site: string, namespace: string,
       assert.match(text, pattern);
       return text;
     };
-    return eventually(`${object} shows ${pattern}`, 240_000, matching, 2_000);
+    return eventually(`${object} shows ${pattern}`, 150_000, matching, 2_000);
   }
   const secret = (name: string) =>
     readFile(clusters.lab.pathOf(join(LAB_DIRECTORY, BACKUP_SECRET_DIRECTORY, name)), "utf8");
@@ -136,6 +136,7 @@ test("an application's claims move between clusters through their backups", { ti
   await paris.shows(BACKUP, /copy/);
   await paris.kill("controller");
   await paris.shows("pod/shop-0", /2\/2/);
+  await paris.shows(BACKUP, /False +Interrupted/);
   assert.equal((await paris.status()).latestBackup, undefined);
   const lastRow = await paris.inPod("psql -Atc 'select max(name) from uploads'");
   await paris.trigger();
@@ -187,4 +188,10 @@ test("an application's claims move between clusters through their backups", { ti
   await fresh.apply(...manifests);
   await fresh.shows("pod/shop-0", /2\/2/);
   await assertRestored(fresh);
+
+  // One claim loses its files, and is restored alone.
+  await fresh.inPod("touch /data/newer");
+  await fresh.inPod("chmod u+w /uploads/odd; rm -r /uploads/odd");
+  assert.match(await (await fresh.request("one", { claims: ["uploads"], overwrite: true }))(), /Succeeded/);
+  assert.equal(await fresh.inPod(`test -e /data/newer; ${LIST_ODD_FILES}`), oddFiles);
 });

@@ -17,6 +17,10 @@ export interface JobOptions {
   readonly node?: string | undefined;
   /** The groups of the files that it creates. */
   readonly groups?: readonly number[];
+  /** Sets fsGroup, which makes a new volume writable. On a volume with data, it would change the files' modes. */
+  readonly hasNewClaims?: boolean;
+  /** Claims that are not mounted, but decide where the pod runs, and so where new volumes are created. */
+  readonly colocatedClaims?: readonly string[];
 }
 
 export const claimsOf = (task: JobTask): readonly string[] =>
@@ -34,9 +38,9 @@ function podSpec(
   input: JobInput,
   spec: ApplicationSpec,
   image: string,
-  { node, groups }: JobOptions,
+  { node, groups, hasNewClaims = false, colocatedClaims = [] }: JobOptions,
 ): object {
-  const { runAsUser, runAsGroup = runAsUser, resources, ...placement } = spec.job;
+  const { runAsUser, runAsGroup = runAsUser, seLinuxOptions, resources, ...placement } = spec.job;
   const { task } = input;
   const isRoot = runAsUser === 0;
   const writes = task.kind === "stage" || task.kind === "install";
@@ -85,8 +89,8 @@ function podSpec(
       runAsUser,
       runAsGroup,
       supplementalGroups: groups ?? [],
-      // This makes a new volume writable. The kubelet may also change the modes of existing files, so no other task has it.
-      ...(task.kind === "stage" && !isRoot && { fsGroup: runAsGroup, fsGroupChangePolicy: "OnRootMismatch" }),
+      seLinuxOptions,
+      ...(hasNewClaims && !isRoot && { fsGroup: runAsGroup, fsGroupChangePolicy: "OnRootMismatch" }),
     },
     containers: [container],
     volumes: [
@@ -97,7 +101,10 @@ function podSpec(
       },
       { name: "tmp", emptyDir: {} },
       { name: "passwd", downwardAPI: { items: [passwd] } },
-      ...claims.map((claimName, at) => ({ name: `claim-${at}`, persistentVolumeClaim: { claimName } })),
+      ...[...new Set([...claims, ...colocatedClaims])].map((claimName, at) => ({
+        name: `claim-${at}`,
+        persistentVolumeClaim: { claimName },
+      })),
     ],
   };
 }

@@ -1,6 +1,7 @@
 // Reads and extends the history of an application's claims in a repository (../history.ts).
 import type { BackupRecord } from "../../../../core/backup.ts";
 import { OutlastError } from "../../../../core/outcome.ts";
+import { newBackupId } from "../../../../engines/backup/backup-id.ts";
 import type { BackupRepository } from "../../../../engines/backup/repository-contract.ts";
 import { readStoredFile } from "../../../../engines/backup/stored-file.ts";
 import type { Clock } from "../../../../platform/runtime/clock.ts";
@@ -44,12 +45,23 @@ export async function inspectHistory(
   task: Task<"inspect">,
 ): Promise<JobResult<"inspect">> {
   const { repository, signal } = context;
-  const records = await listBackups(context).catch(async (cause: unknown) => {
+  const all = await repository.records(null, signal).catch(async (cause: unknown) => {
     if (task.mayInitialise !== true || !hasCode(cause, "REPOSITORY_MISSING")) throw cause;
     await repository.initialise(signal);
     return [];
   });
-  if (task.prepares === true) await repairAfterDataLoss(context);
+  const records = latestFirst(all.filter(({ workload }) => workload === context.application));
+  const other = records.length === 0 ? latestFirst(all)[0]?.workload : undefined;
+  if (other !== undefined)
+    throw new ConditionError(
+      "OtherApplication",
+      `the repository has the backups of ${other}: give the ApplicationBackup that name, or its own repository`,
+    );
+  if (task.prepares === true) {
+    await repairAfterDataLoss(context);
+    // This finds a lock or missing permission before the application stops. Retention deletes data that has no record.
+    await repository.storeText("\n", { id: newBackupId(context.clock.wall()), file: "write-check" }, signal);
+  }
   const summary = { latestEpoch: records[0]?.line ?? 0, recentBackups: recentIds(records) };
   const record = task.backup === undefined ? records[0] : records.find(({ id }) => id === task.backup);
   if (record === undefined) return summary;

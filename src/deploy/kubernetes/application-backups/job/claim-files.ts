@@ -7,12 +7,14 @@ import { moveContents, moveRestoredUp, removeDefaultAcl } from "../../../../engi
 import { parseUnreadableFiles } from "../../../../engines/files/backup/unreadable-files.ts";
 import { walkDirectoryTree } from "../../../../engines/files/backup/walk.ts";
 import { makeDirectory } from "../../../../platform/runtime/files/files.ts";
-import { ConditionError } from "../condition-error.ts";
+import { runCommandOk } from "../../../../platform/runtime/process.ts";
+import { ConditionError, problemOf } from "../condition-error.ts";
 import type { ClaimContents } from "../history.ts";
 
 /** It belongs to the file system, and only root can read it. */
 const LOST_AND_FOUND = "lost+found";
 const STAGING = ".outlast-restore";
+const FLUSH_TIMEOUT_MS = 3_600_000;
 const OWNERS_MAX = 16;
 const OWNER_ACCESS = 0o700;
 
@@ -72,6 +74,10 @@ async function removeEntries(directory: string, isRemoved: (name: string) => boo
       await rm(Buffer.concat([Buffer.from(`${directory}/`), name]), { recursive: true });
 }
 
+/** restic does not sync the files that it restores, and unmounting a local volume does not either. */
+const flush = (directory: string, signal: AbortSignal): Promise<unknown> =>
+  runCommandOk(["sync", "--file-system", directory], { signal, timeoutMs: FLUSH_TIMEOUT_MS });
+
 /** Downloads a snapshot beside the claim's files, which stay as they are. */
 export async function stageClaim(
   repository: BackupRepository,
@@ -80,9 +86,23 @@ export async function stageClaim(
   signal: AbortSignal,
 ): Promise<void> {
   await removeStaged(directory);
-  const staging = await makeDirectory(join(directory, STAGING), OWNER_ACCESS);
+  const staging = await makeDirectory(join(directory, STAGING), OWNER_ACCESS).catch((cause: unknown) => {
+    throw new ConditionError(
+      "ClaimNotWritable",
+      `cannot write to claim ${basename(directory)}: ${problemOf(cause).message}. Check spec.job.runAsUser. If the claim is empty, delete it, so that a new request creates it`,
+    );
+  });
   await removeDefaultAcl(staging, signal);
-  await translateDiskFull(directory, repository.restoreDirectory(snapshot, staging, signal));
+  await translateDiskFull(directory, repository.restoreDirectory(snapshot, staging, signal)).catch(
+    (cause: unknown) => {
+      if (problemOf(cause).reason !== "DiskFull") throw cause;
+      throw new ConditionError(
+        "DiskFull",
+        `claim ${basename(directory)} lacks space for the backup beside its own files. Expand it, or delete it and give its size as storage in a new request`,
+      );
+    },
+  );
+  await flush(directory, signal);
 }
 
 export const removeStaged = (directory: string): Promise<void> =>
@@ -95,7 +115,7 @@ export async function installStaged(directory: string, signal: AbortSignal): Pro
   await stat(restored); // Nothing is deleted unless the snapshot was one of this claim.
   await removeEntries(directory, isApplicationEntry);
   const ownsRoot = [0, (await stat(directory)).uid].includes(process.getuid?.() ?? -1);
-  if (ownsRoot) return await moveRestoredUp(staging, directory, signal);
-  await moveContents(restored, directory);
+  await (ownsRoot ? moveRestoredUp(staging, directory, signal) : moveContents(restored, directory));
   await removeStaged(directory);
+  await flush(directory, signal);
 }

@@ -34,10 +34,8 @@ export async function performTask(
         contents[claim] = await copyClaim(repository, directoryOf(claim), task.id, signal);
       return contents;
     }
-    case "requireEmpty":
-      for (const claim of task.claims) await requireEmptyClaim(directoryOf(claim));
-      return {};
     case "stage":
+      for (const claim of task.mustBeEmpty) await requireEmptyClaim(directoryOf(claim));
       try {
         for (const [claim, snapshot] of Object.entries(task.snapshots))
           await stageClaim(repository, directoryOf(claim), snapshot, signal);

@@ -26,8 +26,11 @@ export type JobTask =
       readonly keep: RetentionPolicy;
     }
   | { readonly kind: "takeOver"; readonly backup: ClaimBackup }
-  | { readonly kind: "requireEmpty"; readonly claims: readonly string[] }
-  | { readonly kind: "stage"; readonly snapshots: Readonly<Record<string, string>> }
+  | {
+      readonly kind: "stage";
+      readonly mustBeEmpty: readonly string[];
+      readonly snapshots: Readonly<Record<string, string>>;
+    }
   | { readonly kind: "install"; readonly claims: readonly string[] };
 
 export interface JobInput {
@@ -44,14 +47,13 @@ const RESULTS = {
   copy: z.record(z.string(), claimContentsSchema),
   commit: z.object({ maintenanceFailure: problem.optional(), recentBackups }),
   takeOver: z.object({}),
-  requireEmpty: z.object({}),
   stage: z.object({}),
   install: z.object({}),
 } as const satisfies Record<JobTask["kind"], z.ZodType>;
 export type JobResult<Kind extends JobTask["kind"]> = z.output<(typeof RESULTS)[Kind]>;
 
 const messageSchema = z.object({ failure: problem.optional(), result: z.unknown().optional() });
-const PREFIX = "outlast:";
+const PREFIX = "deflated:";
 const INFLATED_MAX_BYTES = 256 * 1024;
 /** The kubelet keeps 4096 bytes. The rest is for the other fields of an inspection. */
 const BACKUP_MAX_BYTES = 3_400;

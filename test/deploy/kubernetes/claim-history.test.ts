@@ -1,0 +1,87 @@
+// Runs the tasks of an ApplicationBackup's Jobs on directories, with a real repository.
+import assert from "node:assert/strict";
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import type {
+  ClaimBackup,
+  ClaimContents,
+} from "../../../src/deploy/kubernetes/application-backups/history.ts";
+import { inspectHistory } from "../../../src/deploy/kubernetes/application-backups/job/catalogue.ts";
+import { performTask } from "../../../src/deploy/kubernetes/application-backups/job/perform-task.ts";
+import type { JobTask } from "../../../src/deploy/kubernetes/application-backups/job/tasks.ts";
+import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
+import { connectRepository } from "../../../src/storage/backup/repository/connect.ts";
+
+test("only committed backups count, a restore shuts out earlier writers, and a failed download deletes nothing", {
+  timeout: 300_000,
+}, async (t) => {
+  const root = await mkdtemp(join(tmpdir(), "outlast-claims-"));
+  t.after(() => rm(root, { recursive: true }));
+  const [data, passwordFile] = [join(root, "data"), join(root, "password")];
+  await writeFile(passwordFile, "secret");
+  for (const path of ["lost+found", "nested/lost+found"]) await mkdir(join(data, path), { recursive: true });
+  await writeFile(join(data, "lost+found/#12"), "");
+  const repository = await connectRepository(
+    { storage: { kind: "folder", path: join(root, "repository") }, passwordFile },
+    t.signal,
+  );
+  const context = { repository, application: "shop", clock, signal: t.signal, progress: () => undefined };
+  const perform = (task: JobTask) => performTask(context, task, root);
+  const inspect = (application = "shop") => inspectHistory({ ...context, application }, { kind: "inspect" });
+  const commit = (backup: ClaimBackup, after: string | null) =>
+    perform({ kind: "commit", backup, after, keep: { last: 1, days: 0 } });
+  async function copy(id: string): Promise<ClaimBackup> {
+    await writeFile(join(data, id), id);
+    const copied = (await perform({ kind: "copy", id, claims: ["data"] })) as { data: ClaimContents };
+    const claim = {
+      name: "data",
+      uid: "1",
+      labels: {},
+      annotations: {},
+      accessModes: [],
+      storage: "1Gi",
+      group: "data",
+    };
+    return {
+      id,
+      epoch: 1,
+      time: clock.wall(),
+      consistency: "LiveFiles",
+      claims: [{ ...claim, ...copied.data }],
+    };
+  }
+
+  await assert.rejects(inspect(), /no repository/);
+  await perform({ kind: "inspect", mayInitialise: true });
+  const first = await copy("first");
+  await commit(first, null);
+  const late = await copy("late");
+  assert.deepEqual((await inspect()).backup, first);
+  await assert.rejects(inspect("shpo"), { reason: "OtherApplication" });
+
+  await assert.rejects(perform({ kind: "stage", snapshots: {}, mustBeEmpty: ["data"] }), {
+    reason: "ClaimNotEmpty",
+  });
+  await assert.rejects(perform({ kind: "stage", mustBeEmpty: [], snapshots: { data: "00000000" } }));
+  await assert.rejects(perform({ kind: "install", claims: ["data"] }));
+  assert.equal(await readFile(join(data, "late"), "utf8"), "late");
+  await perform({ kind: "stage", mustBeEmpty: [], snapshots: { data: first.claims[0]?.snapshot ?? "" } });
+  await perform({ kind: "install", claims: ["data"] });
+  assert.deepEqual((await readdir(data, { recursive: true })).sort(), [
+    "first",
+    "lost+found",
+    "lost+found/#12",
+    "nested",
+    "nested/lost+found",
+  ]);
+
+  await perform({ kind: "takeOver", backup: { ...first, id: "restored", epoch: 2 } });
+  await assert.rejects(commit(late, "first"), { reason: "Superseded" });
+  await assert.rejects(perform({ kind: "takeOver", backup: { ...first, id: "rival", epoch: 2 } }), {
+    reason: "Superseded",
+  });
+  assert.deepEqual(await commit({ ...late, epoch: 2 }, "restored"), { recentBackups: ["late"] });
+  assert.deepEqual((await inspect()).recentBackups, ["late"]);
+});
