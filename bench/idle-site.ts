@@ -1,10 +1,11 @@
-// Compares the CPU time of an idle site's agent and store with an earlier release, in alternating runs.
+// Compares the CPU time of an idle site's agent and store with an earlier release, in alternating runs, and with Patroni.
 //
 //   npm run -s bench -- idle-site [--release fd6f9ec4] [--seconds 20] [--runs 5]
 import { parseArgs } from "node:util";
 import { earlierRelease, THIRD_RELEASE } from "../test/released/earlier-release.ts";
 import { runRig } from "../test/support/rig/run-rig.ts";
 import type { BuildFigures } from "./against-release/rig.ts";
+import { idlePatroniShares } from "./patroni/idle.ts";
 import { medianOfAll, ratioBar, report, reported } from "./report.ts";
 
 const RATIO_MAX = 0.5;
@@ -31,6 +32,7 @@ async function idleShare(build: string): Promise<number> {
   return Number((total / idleStores.length).toFixed(2));
 }
 
+const patroni = await idlePatroniShares(Number(values.runs), Number(values.seconds));
 const built = await earlierRelease(values.release);
 const [before, now]: [number[], number[]] = [[], []];
 while (now.length < Number(values.runs)) {
@@ -41,4 +43,5 @@ await report("idle-site", [
   reported(`agent and store, of one core, ${values.release}`, medianOfAll(before), "%", before),
   reported("agent and store, of one core, now", medianOfAll(now), "%", now),
   ratioBar("ratio", now, before, RATIO_MAX),
+  reported("Patroni and etcd, of one core", medianOfAll(patroni), "%", patroni),
 ]);

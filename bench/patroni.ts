@@ -3,12 +3,9 @@
 //
 //   npm run -s bench -- patroni [--ours 7] [--default 5] [--fastest 5] [--rate 50]
 import { parseArgs } from "node:util";
-import { defaultCacheDirectory } from "../src/platform/runtime/directories.ts";
-import { createEngine } from "../src/strategies/wiring/engine-drivers.ts";
-import { orThrow } from "../src/core/outcome.ts";
 import { loadPlan } from "../src/plan/load.ts";
-import { onePeerRun, type PeerRun } from "./patroni/one-run.ts";
-import { PATRONI_VERSION, providePatroni } from "./patroni/provision.ts";
+import { onePeerRun, type PeerRun, providePeerPrograms } from "./patroni/one-run.ts";
+import { PATRONI_VERSION } from "./patroni/provision.ts";
 import { PEERS } from "./patroni/settings.ts";
 import { oneRecoveryRun } from "./recovery/one-run.ts";
 import { PLAN_FILE, recoveryTools } from "./recovery/workload.ts";
@@ -34,15 +31,8 @@ const printLine = (line: string) => void process.stderr.write(`${line}\n`);
 const signal = new AbortController().signal;
 
 const plan = await loadPlan(PLAN_FILE);
-const options = { cacheDirectory: defaultCacheDirectory(), progress: printLine };
 const tools = await recoveryTools(signal);
-const programs = {
-  postgresql: orThrow(
-    await (await createEngine("postgresql", options)).provision(plan.workload.version, signal),
-  ),
-  etcd: orThrow(await (await createEngine("etcd", options)).provision("3.6.16", signal)),
-  patroni: await providePatroni(defaultCacheDirectory(), signal),
-};
+const programs = await providePeerPrograms(plan, signal);
 
 const runs: PeerRun[] = [];
 for (let round = 0; round < Math.max(...Object.values(wanted)); round += 1) {

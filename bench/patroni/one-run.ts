@@ -4,14 +4,19 @@ import { fileURLToPath } from "node:url";
 import type { Plan } from "../../src/core/plan/plan.ts";
 import { followLabLogs } from "../../src/verify/lab/follow-logs.ts";
 import { type LabConfig, LAB_LOGS_DIRECTORY } from "../../src/verify/lab/supervisor/supervisor.ts";
-import { startLab } from "../../src/verify/lab/start-lab.ts";
+import { type Lab, startLab } from "../../src/verify/lab/start-lab.ts";
 import { type LabHost, topologyOf } from "../../src/verify/lab/topology.ts";
 import { toolDirectories, type SystemTools } from "../../src/platform/provisioning/system-tools.ts";
 import { formatPlan } from "../../src/plan/format.ts";
 import { systemClock as clock } from "../../src/platform/runtime/clock.ts";
 import { newId } from "../../src/platform/runtime/random.ts";
+import { defaultCacheDirectory } from "../../src/platform/runtime/directories.ts";
+import { createEngine } from "../../src/strategies/wiring/engine-drivers.ts";
+import { orThrow } from "../../src/core/outcome.ts";
+import { printProgress } from "../../src/platform/runtime/print.ts";
 import { type ClientLoad, type SeenByClients, seenByClients, startClients } from "../recovery/clients.ts";
-import { labProcesses } from "../recovery/lab-processes.ts";
+import { type LabProcesses, labProcesses } from "../recovery/lab-processes.ts";
+import { providePatroni } from "./provision.ts";
 import { configFile, patroniConfig, type PeerPrograms, type PeerSettings, sitePrograms } from "./settings.ts";
 
 export interface PeerRun extends SeenByClients {
@@ -34,6 +39,69 @@ type Roles = Readonly<
   Record<string, { readonly role?: string; readonly sync_standby?: boolean; readonly state?: string } | null>
 >;
 
+export async function providePeerPrograms(plan: Plan, signal: AbortSignal): Promise<PeerPrograms> {
+  const options = { cacheDirectory: defaultCacheDirectory(), progress: printProgress };
+  return {
+    postgresql: orThrow(
+      await (await createEngine("postgresql", options)).provision(plan.workload.version, signal),
+    ),
+    etcd: orThrow(await (await createEngine("etcd", options)).provision("3.6.16", signal)),
+    patroni: await providePatroni(options.cacheDirectory, signal),
+  };
+}
+
+interface PeerCluster extends AsyncDisposable {
+  readonly lab: Lab;
+  readonly processes: LabProcesses;
+  readonly sites: readonly LabHost[];
+  readonly clients: readonly LabHost[];
+  /** The client host whose process `roles` polls the sites. */
+  readonly observer: LabHost;
+  readonly primary: LabHost;
+  readonly roles: () => Promise<Roles>;
+}
+
+/** Resolves when the cluster has a synchronous standby. */
+export async function startPeerCluster(
+  plan: Plan,
+  settings: PeerSettings,
+  { programs, tools }: { readonly programs: PeerPrograms; readonly tools: SystemTools },
+  seed: number,
+  signal: AbortSignal,
+): Promise<PeerCluster> {
+  const config = labOf(plan, settings, programs, seed);
+  const { hosts } = config.topology;
+  const sites = hosts.filter(({ kind }) => kind === "site");
+  const clients = hosts.filter(({ kind }) => kind === "clients");
+  const [observer] = clients;
+  if (observer === undefined) throw new RangeError("a plan without client regions");
+  await using stack = new AsyncDisposableStack();
+  const lab = stack.use(
+    await startLab(config, {
+      detached: false,
+      toolDirectories: toolDirectories(tools),
+      path: process.env["PATH"] ?? "",
+      signal,
+    }),
+  );
+  const processes = labProcesses(lab, SITE_ROLE);
+  const roles = async () => (await processes.lastOutputOf<{ roles: Roles }>(observer, "roles"))?.roles ?? {};
+
+  await processes.beginRole(observer, "roles", ...sites.map(({ address }) => address));
+  const primary = await protectedPrimary(sites, roles, signal);
+  const owned = stack.move();
+  return {
+    lab,
+    processes,
+    sites,
+    clients,
+    observer,
+    primary,
+    roles,
+    [Symbol.asyncDispose]: () => owned.disposeAsync(),
+  };
+}
+
 /** Throws if the cluster does not start or one of the run's processes fails. */
 export async function onePeerRun(
   plan: Plan,
@@ -43,23 +111,8 @@ export async function onePeerRun(
   load: ClientLoad,
   signal: AbortSignal,
 ): Promise<PeerRun> {
-  const config = labOf(plan, settings, programs, load.seed);
-  const { hosts } = config.topology;
-  const sites = hosts.filter(({ kind }) => kind === "site");
-  const clients = hosts.filter(({ kind }) => kind === "clients");
-  const [observer] = clients;
-  if (observer === undefined) throw new RangeError("a plan without client regions");
-  await using lab = await startLab(config, {
-    detached: false,
-    toolDirectories: toolDirectories(tools),
-    path: process.env["PATH"] ?? "",
-    signal,
-  });
-  const processes = labProcesses(lab, SITE_ROLE);
-  const roles = async () => (await processes.lastOutputOf<{ roles: Roles }>(observer, "roles"))?.roles ?? {};
-
-  await processes.beginRole(observer, "roles", ...sites.map(({ address }) => address));
-  const primary = await protectedPrimary(sites, roles, signal);
+  await using cluster = await startPeerCluster(plan, settings, { programs, tools }, load.seed, signal);
+  const { lab, processes, sites, clients, observer, primary, roles } = cluster;
   await processes.beginRole(observer, "prepare", primary.address);
   await processes.ended(observer, "prepare");
 
