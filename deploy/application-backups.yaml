@@ -130,7 +130,7 @@ spec:
                       maximum: 36500
                 scaleDown:
                   type: object
-                  description: Stops the claims' Deployments and StatefulSets for the copy. Without it, live files are copied.
+                  description: Stops the claims' Deployments and StatefulSets for the copy. Without it or hooks, live files are copied.
                   properties:
                     limit:
                       type: string
@@ -141,6 +141,69 @@ spec:
                         - pattern: ^(?:\s*\d)
                   required:
                     - limit
+                hooks:
+                  type: object
+                  description: Freezes the application for the copy, instead of scaleDown.
+                  properties:
+                    limit:
+                      type: string
+                      description: After this time, the backup fails and the pods thaw by themselves.
+                      pattern: ^\s*(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?\s*$
+                      allOf:
+                        - pattern: ^(?:.*[1-9])
+                        - pattern: ^(?:\s*\d)
+                    commands:
+                      type: array
+                      minItems: 1
+                      maxItems: 8
+                      items:
+                        type: object
+                        properties:
+                          matchLabels:
+                            type: object
+                            description: The pods in which the commands run.
+                            additionalProperties:
+                              type: string
+                          container:
+                            type: string
+                            minLength: 1
+                            maxLength: 253
+                          freeze:
+                            type: string
+                            description: A shell command that returns once the application has flushed its files and stopped writing.
+                            minLength: 1
+                            maxLength: 2048
+                          thaw:
+                            type: string
+                            description: A shell command that undoes the freeze. It must also succeed if there is none.
+                            minLength: 1
+                            maxLength: 2048
+                        required:
+                          - matchLabels
+                          - container
+                          - freeze
+                          - thaw
+                  required:
+                    - limit
+                    - commands
+                after:
+                  type: array
+                  description: What must be ready in this namespace before a restore starts the workloads. The default kind is ApplicationBackup.
+                  maxItems: 16
+                  items:
+                    type: object
+                    properties:
+                      kind:
+                        type: string
+                        enum:
+                          - ApplicationBackup
+                          - RecoveryPlan
+                      name:
+                        type: string
+                        minLength: 1
+                        maxLength: 253
+                    required:
+                      - name
                 job:
                   type: object
                   description: The pods that read and write the claims.
@@ -321,6 +384,46 @@ spec:
                   description: The claims that no pod may use, because their restore is incomplete.
                   items:
                     type: string
+                freeze:
+                  type: object
+                  description: A freeze that has yet to be undone.
+                  properties:
+                    id:
+                      type: string
+                    hooks:
+                      type: array
+                      items:
+                        type: object
+                        properties:
+                          matchLabels:
+                            type: object
+                            description: The pods in which the commands run.
+                            additionalProperties:
+                              type: string
+                          container:
+                            type: string
+                            minLength: 1
+                            maxLength: 253
+                          freeze:
+                            type: string
+                            description: A shell command that returns once the application has flushed its files and stopped writing.
+                            minLength: 1
+                            maxLength: 2048
+                          thaw:
+                            type: string
+                            description: A shell command that undoes the freeze. It must also succeed if there is none.
+                            minLength: 1
+                            maxLength: 2048
+                        required:
+                          - matchLabels
+                          - container
+                          - freeze
+                          - thaw
+                    thawFailure:
+                      type: string
+                  required:
+                    - id
+                    - hooks
                 takeover:
                   type: object
                   description: A completed restore that the repository has yet to record.
@@ -690,6 +793,19 @@ rules:
       - events
     verbs:
       - list
+  - apiGroups:
+      - ""
+    resources:
+      - pods/exec
+    verbs:
+      - get
+      - create
+  - apiGroups:
+      - outlast.dev
+    resources:
+      - recoveryplans
+    verbs:
+      - get
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

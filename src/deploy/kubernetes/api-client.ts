@@ -107,7 +107,12 @@ export interface KubernetesClient {
   ): Promise<KubernetesResponse>;
   /** Runs a short command in a container. Returns the response if the API server refuses. */
   exec(
-    target: { readonly namespace: string; readonly pod: string; readonly container: string },
+    target: {
+      readonly namespace: string;
+      readonly pod: string;
+      readonly container: string;
+      readonly timeoutMs?: number;
+    },
     argv: readonly string[],
     signal: AbortSignal,
   ): Promise<ExecOutput | KubernetesStatusResponse>;
@@ -192,8 +197,8 @@ export function kubernetesClient({ server, authority, token }: KubernetesConnect
         method: "DELETE",
         body: uid === undefined ? options : { ...options, preconditions: { uid } },
       }),
-    exec: ({ namespace, pod, container }, argv, signal) =>
-      withTimeout(REQUEST_TIMEOUT_MS, signal, async (timeoutSignal) => {
+    exec: ({ namespace, pod, container, timeoutMs = REQUEST_TIMEOUT_MS }, argv, signal) =>
+      withTimeout(timeoutMs, signal, async (timeoutSignal) => {
         const query = new URLSearchParams({ container, stdout: "true", stderr: "true" });
         for (const argument of argv) query.append("command", argument);
         const url = `${server}${resourcePath("Pod", namespace, pod, "exec")}?${query.toString()}`;

@@ -1,6 +1,6 @@
 // Takes one backup of an application's claims.
 //
-//    inspect the repository ─► scale down ─► copy each group of claims ─► scale up ─► commit, apply retention
+//    inspect the repository ─► scale down or freeze ─► copy each group of claims ─► resume ─► commit, apply retention
 //
 // The application stops only if the repository has answered, and the copy becomes a backup only if it stayed stopped.
 import { newBackupId } from "../../../engines/backup/backup-id.ts";
@@ -10,10 +10,17 @@ import type { KubernetesObject } from "../kubernetes-object.ts";
 import type { Application } from "./application.ts";
 import { claimGroups, claimIdentity, describeClaims, isSelected, namesOf } from "./claims.ts";
 import { ConditionError, problemOf, SUPERSEDED } from "./condition-error.ts";
-import { type ClaimBackup, claimContentsSchema, emptinessRefusal, historyRefusal } from "./history.ts";
+import {
+  type ClaimBackup,
+  claimContentsSchema,
+  emptinessRefusal,
+  historyRefusal,
+  type Quiescence,
+} from "./history.ts";
+import { freezeApplication, thawApplication } from "./hooks/freeze.ts";
 import { runJob, runJobs } from "./job/run-job.ts";
 import { durationMsOf } from "./resources.ts";
-import { listClaimUsers, startWorkloads, stopWorkloads } from "./workloads.ts";
+import { isScaledDown, listClaimUsers, startWorkloads, stopWorkloads } from "./workloads.ts";
 
 const RETRY_MS = 60_000;
 /** After an attempt that has caused downtime. */
@@ -71,31 +78,32 @@ async function readLatest(application: Application): Promise<ClaimBackup | undef
   return backup;
 }
 
-async function scaleDown(
-  application: Application,
-  claims: readonly string[],
-  limit: string,
-): Promise<Pick<ClaimBackup, "consistency"> & { readonly guard: () => Promise<void> }> {
-  const { clock } = application;
+async function quiesce(application: Application, claims: readonly string[]): Promise<Quiescence> {
+  const { clock, spec, client } = application;
+  const limit = (spec.scaleDown ?? spec.hooks)?.limit;
+  if (limit === undefined) return { consistency: "LiveFiles", requireQuiet: () => Promise.resolve() };
+  // An application that its team has scaled down, as before a failback, has no pod for a hook.
+  const hooks = (await isScaledDown(client, claims)) ? undefined : spec.hooks?.commands;
   await application.update({
-    activity: "scaling down",
+    activity: hooks === undefined ? "scaling down" : "freezing",
     nextAttemptTime: nextAttemptTime(application, DOWNTIME_RETRY_MS),
   });
-  const deadlineMs = clock.nowMs() + durationMsOf(limit);
-  const { wereStoppedGracefully, requireStopped } = await stopWorkloads(
-    application,
-    claims,
-    durationMsOf(limit),
-  );
-  async function guard(): Promise<void> {
-    if (clock.nowMs() > deadlineMs)
-      throw new ConditionError(
-        "DowntimeLimit",
-        `the copy did not finish within ${limit} (${application.state().activity}). Raise spec.scaleDown.limit, or take the first backup without scaleDown, so that later ones copy only changes`,
-      );
-    await requireStopped();
-  }
-  return { guard, consistency: wereStoppedGracefully ? "ApplicationConsistent" : "CrashConsistent" };
+  const limitMs = durationMsOf(limit);
+  const deadlineMs = clock.nowMs() + limitMs;
+  const { consistency, requireQuiet } = await (hooks === undefined
+    ? stopWorkloads(application, claims, limitMs)
+    : freezeApplication(application, hooks, claims, limitMs));
+  return {
+    consistency,
+    async requireQuiet() {
+      if (clock.nowMs() > deadlineMs)
+        throw new ConditionError(
+          "DowntimeLimit",
+          `the copy did not finish within ${limit} (${application.state().activity}). Raise the limit, or take the first backup of live files, so that later ones copy only changes`,
+        );
+      await requireQuiet();
+    },
+  };
 }
 
 async function copyClaims(
@@ -107,8 +115,7 @@ async function copyClaims(
   const names = namesOf(selected.map(claimIdentity));
   const users = await listClaimUsers(client, names);
   const claims = describeClaims(selected, users, latest?.claims ?? []);
-  const stopped =
-    spec.scaleDown === undefined ? null : await scaleDown(application, names, spec.scaleDown.limit);
+  const { consistency, requireQuiet } = await quiesce(application, names);
   const time = clock.wall();
   const id = newBackupId(time);
   const jobs = claimGroups(claims)
@@ -119,16 +126,18 @@ async function copyClaims(
       )?.node;
       return {
         task: { kind: "copy", id, claims: group } as const,
-        ...(stopped === null ? { node } : { guard: stopped.guard }),
+        guard: requireQuiet,
+        ...(spec.scaleDown === undefined && { node }),
       };
     });
   const contents = new Map((await runJobs(application, jobs)).flatMap((result) => Object.entries(result)));
   await startWorkloads(client, application.name);
+  await thawApplication(application);
   return {
     id,
     epoch: latest?.epoch ?? 1,
     time,
-    consistency: stopped?.consistency ?? "LiveFiles",
+    consistency,
     claims: claims.map((claim) => ({ ...claim, ...claimContentsSchema.parse(contents.get(claim.name)) })),
   };
 }

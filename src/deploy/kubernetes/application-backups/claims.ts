@@ -46,11 +46,13 @@ const needsBackup = ({ metadata }: KubernetesObject, { ignoredClaims }: Selectio
   metadata.labels?.[OPERATOR_LABELS.manager] !== FIELD_MANAGER &&
   metadata.ownerReferences?.some((owner) => "kind" in owner && owner.kind === "Pod") !== true;
 
+export const hasLabels = (
+  { metadata }: KubernetesObject,
+  labels: Readonly<Record<string, string>>,
+): boolean => Object.entries(labels).every(([key, value]) => metadata.labels?.[key] === value);
+
 export const isSelected = (claim: KubernetesObject, selection: Selection): boolean =>
-  needsBackup(claim, selection) &&
-  Object.entries(selection.selector.matchLabels).every(
-    ([key, value]) => claim.metadata.labels?.[key] === value,
-  );
+  needsBackup(claim, selection) && hasLabels(claim, selection.selector.matchLabels);
 
 /** `selections` are those of all ApplicationBackups in the namespace. */
 export const isUnprotected = (claim: KubernetesObject, selections: readonly Selection[]): boolean =>

@@ -35,7 +35,12 @@ function activeCondition({ spec, claims, state }: ApplicationFacts): ConditionSt
   if (heldClaims.length > 0)
     return falseCondition(
       "RestoreIncomplete",
-      `the restore of ${heldClaims.join(", ")} is incomplete, so their workloads stay scaled down. If no ApplicationRestoreRequest is running, create one`,
+      `the restore of ${heldClaims.join(", ")} is incomplete, so their workloads stay scaled down. If no ApplicationRestoreRequest is running, create one with overwrite: true`,
+    );
+  if (state.freeze?.thawFailure !== undefined)
+    return falseCondition(
+      "ThawFailed",
+      `the application may still be frozen, and backups wait until the thaw hook succeeds: ${state.freeze.thawFailure}. Correct the hook, or thaw the application yourself and remove the hook`,
     );
   if (state.failure !== undefined) return failed(state.failure);
   if (state.repository !== spec.repository)

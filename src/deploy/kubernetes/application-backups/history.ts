@@ -44,6 +44,12 @@ export const claimBackupSchema = z.object({
 });
 export type ClaimBackup = z.output<typeof claimBackupSchema>;
 
+/** How an application was kept from writing during a copy. */
+export interface Quiescence extends Pick<ClaimBackup, "consistency"> {
+  /** Throws a ConditionError if it may have written since. */
+  readonly requireQuiet: () => Promise<void>;
+}
+
 /** The first record is the latest backup. One that an earlier epoch completes late never comes first. */
 export const latestFirst = (records: readonly BackupRecord[]): BackupRecord[] =>
   records

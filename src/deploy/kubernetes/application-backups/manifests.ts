@@ -3,7 +3,7 @@ import * as z from "zod";
 import { RESTRICTED_POD } from "../container/restricted-pod.ts";
 import { OPERATOR_LABELS } from "../kubernetes-object.ts";
 import { ADMISSION_API } from "../manifests/confirmation-policy.ts";
-import { CRD_GROUP, CRD_VERSION } from "../manifests/crd.ts";
+import { CRD_GROUP, CRD_PLURAL, CRD_VERSION } from "../manifests/crd.ts";
 import { OPERATOR_DEFAULTS, OPERATOR_NAMESPACE } from "../manifests/operator-manifests.ts";
 import { IMMUTABLE, namespacedCrd, REQUEST_COLUMNS, teamRoles } from "../manifests/request-crds.ts";
 import {
@@ -73,13 +73,15 @@ function roles(): object[] {
       roleRef: { apiGroup: RBAC_GROUP, kind: "ClusterRole", name: watchRole },
       subjects: [{ kind: "ServiceAccount", ...account }],
     }),
-    // A subset of the role `edit`. An administrator binds it in each namespace.
+    // Apart from reading plans, a subset of the role `edit`. An administrator binds it in each namespace.
     rbac("ClusterRole", CONTROLLER_NAME, {
       rules: [
         rule("batch", ["jobs"], "list", "create", "delete"),
         rule("apps", ["deployments", "statefulsets"], "list", "patch"),
         rule("", ["persistentvolumeclaims"], "list", "create", "patch"),
         rule("", ["pods", "events"], "list"),
+        rule("", ["pods/exec"], "get", "create"),
+        rule(CRD_GROUP, [CRD_PLURAL], "get"),
       ],
     }),
     ...teamRoles({ view: `${CONTROLLER_NAME}-view`, edit: `${CONTROLLER_NAME}-edit` }, PLURALS),

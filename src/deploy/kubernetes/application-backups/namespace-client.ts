@@ -8,14 +8,25 @@ import {
 } from "../api-client.ts";
 import type { KubernetesObject } from "../kubernetes-object.ts";
 import { OPERATOR_NAMESPACE } from "../manifests/operator-manifests.ts";
-import { ConditionError, INTERRUPTED } from "./condition-error.ts";
+import { ConditionError, INTERRUPTED, problemOf } from "./condition-error.ts";
 import { CONTROLLER_NAME } from "./resources.ts";
 
 export const NOT_ENABLED = "NamespaceNotEnabled";
 
+interface ExecTarget {
+  readonly pod: string;
+  readonly container: string;
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal;
+}
+
 export interface NamespaceClient {
   list(kind: ResourceKind, labelSelector?: string): Promise<readonly KubernetesObject[]>;
   get(kind: ResourceKind, name: string): Promise<KubernetesObject>;
+  /** Returns null if the object or its kind does not exist. */
+  find(kind: ResourceKind, name: string): Promise<KubernetesObject | null>;
+  /** Returns null if the command succeeded, and otherwise why not. */
+  exec(target: ExecTarget, argv: readonly string[]): Promise<string | null>;
   create(object: KubernetesObject): Promise<KubernetesObject>;
   /** RFC 7386. */
   patch(kind: ResourceKind, name: string, patch: object): Promise<KubernetesObject>;
@@ -25,7 +36,10 @@ export interface NamespaceClient {
   deleteJob(name: string): Promise<void>;
 }
 
-function refusal({ status, body }: KubernetesResponse, namespace: string): ConditionError {
+function refusal(
+  { status, body }: Pick<KubernetesResponse, "status" | "body">,
+  namespace: string,
+): ConditionError {
   const message = z.object({ message: z.string() }).safeParse(body).data?.message ?? `HTTP ${status}`;
   if (status === 403 && /cannot \w+ resource/.test(message))
     return new ConditionError(
@@ -60,6 +74,22 @@ export function namespaceClient(
       return (items as KubernetesObject[]).map((item) => ({ ...item, kind }));
     },
     get: (kind, name) => api.get(path(kind, name), signal).then(bodyOf),
+    find: (kind, name) =>
+      api
+        .get(path(kind, name), signal)
+        .then((response) => (response.status === 404 ? null : bodyOf(response))),
+    async exec(target, argv) {
+      const result = await api
+        .exec({ ...target, namespace }, argv, target.signal ?? signal)
+        .catch((cause: unknown) => ({
+          stderr: "",
+          failure: `it gave no result in time: ${problemOf(cause).message}`,
+        }));
+      if ("status" in result) return refusal(result, namespace).message;
+      return result.failure === null
+        ? null
+        : result.stderr.trim() || (/exit code \d+$/.exec(result.failure)?.[0] ?? result.failure);
+    },
     create: (object) =>
       api.create({ ...object, metadata: { ...object.metadata, namespace } }, signal).then(bodyOf),
     patch: (kind, name, patch) => api.mergePatch(path(kind, name), patch, signal).then(bodyOf),

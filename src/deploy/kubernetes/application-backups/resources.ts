@@ -38,6 +38,23 @@ const id = z
   .min(0)
   .max(2 ** 31 - 1);
 
+const script = z.string().min(1).max(2_048);
+const hook = z.object({
+  matchLabels: texts.describe("The pods in which the commands run."),
+  container: name,
+  freeze: script.describe(
+    "A shell command that returns once the application has flushed its files and stopped writing.",
+  ),
+  thaw: script.describe("A shell command that undoes the freeze. It must also succeed if there is none."),
+});
+export type Hook = z.output<typeof hook>;
+
+const dependency = z.object({
+  kind: z.enum(["ApplicationBackup", "RecoveryPlan"]).default("ApplicationBackup"),
+  name,
+});
+export type Dependency = z.output<typeof dependency>;
+
 export const applicationSpecSchema = z.object({
   selector: z
     .object({ matchLabels: texts.default({}) })
@@ -64,7 +81,21 @@ export const applicationSpecSchema = z.object({
     })
     .optional()
     .describe(
-      "Stops the claims' Deployments and StatefulSets for the copy. Without it, live files are copied.",
+      "Stops the claims' Deployments and StatefulSets for the copy. Without it or hooks, live files are copied.",
+    ),
+  hooks: z
+    .object({
+      limit: duration.describe("After this time, the backup fails and the pods thaw by themselves."),
+      commands: z.array(hook).min(1).max(8),
+    })
+    .optional()
+    .describe("Freezes the application for the copy, instead of scaleDown."),
+  after: z
+    .array(dependency)
+    .max(16)
+    .default([])
+    .describe(
+      "What must be ready in this namespace before a restore starts the workloads. The default kind is ApplicationBackup.",
     ),
   job: z
     .object({
@@ -93,6 +124,8 @@ export function parseApplicationSpec({ spec }: KubernetesObject): ApplicationSpe
     throw invalid("spec.repository must be s3:https://HOST/BUCKET/PREFIX or sftp:USER@HOST:/DIRECTORY");
   if (data.every !== undefined && data.schedule !== undefined)
     throw invalid("spec.every and spec.schedule are mutually exclusive: remove one of them");
+  if (data.scaleDown !== undefined && data.hooks !== undefined)
+    throw invalid("spec.scaleDown and spec.hooks are mutually exclusive: remove one of them");
   const intervalMs = longestCronIntervalMs(toBackupSchedule(data));
   if (durationMsOf(data.rpo) <= intervalMs)
     throw invalid(
@@ -121,6 +154,10 @@ export const applicationStateSchema = z.object({
     .array(z.string())
     .optional()
     .describe("The claims that no pod may use, because their restore is incomplete."),
+  freeze: z
+    .object({ id: z.string(), hooks: z.array(hook), thawFailure: z.string().optional() })
+    .optional()
+    .describe("A freeze that has yet to be undone."),
   takeover: claimBackupSchema
     .optional()
     .describe("A completed restore that the repository has yet to record."),

@@ -88,24 +88,17 @@ const stageTask = (claims: ClaimBackup["claims"], unchecked: readonly string[]):
   snapshots: Object.fromEntries(claims.map(({ name, snapshot }) => [name, snapshot])),
 });
 
-/** Leaves the claims annotated and the workloads scaled down. `requireWanted` throws if the request was withdrawn. */
+/** Leaves the claims annotated and the workloads scaled down. */
 export async function restoreClaims(
   application: Application,
   backup: ClaimBackup,
   request: RestoreSpec,
-  {
-    epoch,
-    requestUid,
-    requireWanted,
-  }: { readonly epoch: number; readonly requestUid: string; readonly requireWanted: () => void },
+  { epoch, requestUid }: { readonly epoch: number; readonly requestUid: string },
 ): Promise<void> {
   const { client, clock, update } = application;
   const names = request.claims ?? namesOf(backup.claims);
   const groups = [...new Set(backup.claims.flatMap((claim) => claim.groups))];
-  async function guard(): Promise<void> {
-    requireWanted();
-    await requireUnused(client, names);
-  }
+  const guard = (): Promise<void> => requireUnused(client, names);
   function runForGroups(
     includes: (claim: string) => boolean,
     taskOf: (claims: ClaimBackup["claims"]) => JobTask,
@@ -126,6 +119,7 @@ export async function restoreClaims(
     heldClaims: [...new Set([...names, ...(application.state().heldClaims ?? [])])],
   });
   await stopWorkloads(application, names, STOP_TIMEOUT_MS);
+  application.signal.throwIfAborted();
   const claims = await existingClaims(application, names);
   for (const claim of backup.claims)
     if (names.includes(claim.name) && !claims.some(({ metadata }) => metadata.name === claim.name))

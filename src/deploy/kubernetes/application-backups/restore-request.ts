@@ -12,12 +12,14 @@ import {
   expired,
   isFinished,
   progress,
+  RUNNING_MAX_MS,
   START_DEADLINE_MS,
 } from "../teams/requests/request-status.ts";
 import { type Application, POLL_MS } from "./application.ts";
 import { nextAttemptTime, recordTakeover } from "./backup.ts";
 import { namesOf } from "./claims.ts";
-import { ConditionError, INTERRUPTED, problemOf } from "./condition-error.ts";
+import { ConditionError, INTERRUPTED, problemOf, SUPERSEDED } from "./condition-error.ts";
+import { awaitedDependency, checkDependencies } from "./dependencies.ts";
 import type { ClaimBackup } from "./history.ts";
 import { runJob } from "./job/run-job.ts";
 import type { NamespaceClient } from "./namespace-client.ts";
@@ -46,8 +48,12 @@ export const storeRestoreStatus = (
   now: string,
 ): Promise<KubernetesObject> => client.setStatus(request, advanceStatus(restoreStatusOf(request), next, now));
 
-const isLate = ({ metadata }: KubernetesObject, now: string): boolean =>
-  Date.parse(now) - Date.parse(metadata.creationTimestamp ?? now) > START_DEADLINE_MS;
+const STARTING = progress("Running", "Starting", "the claims are restored, and their workloads are starting");
+
+const isOlderThan = ({ metadata }: KubernetesObject, ms: number, now: string): boolean =>
+  Date.parse(now) - Date.parse(metadata.creationTimestamp ?? now) > ms;
+const isLate = (request: KubernetesObject, now: string): boolean =>
+  isOlderThan(request, START_DEADLINE_MS, now);
 
 /** False if the request has finished, or waits for its confirmation. Pure. */
 export function canAdvance(request: KubernetesObject, now: string): boolean {
@@ -88,6 +94,8 @@ async function offer(
   { metadata }: KubernetesObject,
   spec: RestoreSpec,
 ): Promise<RestoreStatus> {
+  const { name, client } = application;
+  await checkDependencies(client, name, await client.list("ApplicationBackup"));
   const { backup } = await readBackup(application, spec.backup);
   if (spec.backup !== undefined) await requireAllClaims(application, backup);
   await checkRestore(application, backup, spec);
@@ -98,11 +106,7 @@ async function offer(
   return { ...progress("Pending", "AwaitingConfirmation", message), backup: backup.id, expectedLoss };
 }
 
-async function startApplication(
-  application: Application,
-  requestUid: string,
-  requireWanted: () => void,
-): Promise<RestoreStatus> {
+async function startApplication(application: Application, requestUid: string): Promise<RestoreStatus> {
   const { name, client, clock, signal, update } = application;
   const { takeover, latestBackup } = application.state();
   const claims = namesOf((takeover ?? latestBackup)?.claims ?? []);
@@ -123,10 +127,7 @@ async function startApplication(
       metadata: { annotations: { [BACKUP_KEYS.restoredBy]: requestUid } },
     });
   const workloads = await pollUntil(
-    () => {
-      requireWanted();
-      return workloadsUsing(client, claims);
-    },
+    () => workloadsUsing(client, claims),
     (all) => all.every(isWorkloadReady),
     { clock, intervalMs: POLL_MS, timeoutMs: READY_TIMEOUT_MS, signal },
   );
@@ -158,12 +159,8 @@ async function startApplication(
       );
 }
 
-/** Returns when the request has finished, waits for its confirmation, or must be attempted again. */
-export async function advanceRestore(
-  application: Application,
-  name: string,
-  isWanted: (uid: string) => boolean,
-): Promise<void> {
+/** Returns when the request has finished, waits for its confirmation or a dependency, or must be attempted again. */
+export async function advanceRestore(application: Application, name: string): Promise<void> {
   const { client, clock } = application;
   // A cached copy may lack the last stored step.
   let request = await client.get("ApplicationRestoreRequest", name);
@@ -174,9 +171,6 @@ export async function advanceRestore(
   const attempts = (status?.attempts ?? 0) + 1;
   async function store(next: RestoreStatus): Promise<void> {
     request = await storeRestoreStatus(client, request, next, clock.wall());
-  }
-  function requireWanted(): void {
-    if (!isWanted(requestUid)) throw new ConditionError("Withdrawn", "the request was deleted");
   }
 
   async function advance(): Promise<RestoreStatus> {
@@ -196,17 +190,35 @@ export async function advanceRestore(
         );
       const message = `restoring backup ${backup.id}; see 'kubectl get applicationbackup ${application.name} -o wide'`;
       await store({ ...progress("Running", "Restoring", message), attempts });
-      await restoreClaims(application, backup, spec, { epoch, requestUid, requireWanted });
-      await store(
-        progress("Running", "Starting", "the claims are restored, and their workloads are starting"),
-      );
+      await restoreClaims(application, backup, spec, { epoch, requestUid });
+      await store(STARTING);
     }
-    return await startApplication(application, requestUid, requireWanted);
+    const hasStarted = (application.state().heldClaims ?? []).length === 0;
+    const awaited = hasStarted
+      ? null
+      : await awaitedDependency(application, request).catch(
+          (cause: unknown) => `the API server: ${problemOf(cause).message}`,
+        );
+    // The other cluster must not go on taking backups during a long wait. A failure is retried after it.
+    if (awaited !== null && status.reason !== "Starting")
+      await recordTakeover(application).catch((cause: unknown) => {
+        if (problemOf(cause).reason === SUPERSEDED) throw cause;
+        return application.update({ failure: problemOf(cause) });
+      });
+    if (awaited !== null)
+      return isOlderThan(request, RUNNING_MAX_MS, clock.wall())
+        ? progress("Failed", "DependencyNotReady", `gave up waiting for ${awaited}`)
+        : progress(
+            "Running",
+            "Starting",
+            `the claims are restored; waiting for ${awaited}. To start anyway, remove it from spec.after`,
+          );
+    await store(STARTING);
+    return await startApplication(application, requestUid);
   }
 
   const next = await advance().catch((cause: unknown): RestoreStatus => {
     application.signal.throwIfAborted();
-    requireWanted();
     const { reason, message } = problemOf(cause);
     const stored = restoreStatusOf(request);
     const isRetried = reason === INTERRUPTED && stored?.phase === "Running" && attempts < ATTEMPTS_MAX;

@@ -7,6 +7,7 @@ import { type ConditionState, falseCondition, type KubernetesObject } from "../k
 import { commonStatus, storedConditions } from "../plan-status.ts";
 import { problemOf } from "./condition-error.ts";
 import { applicationConditions } from "./conditions.ts";
+import { checkDependencies } from "./dependencies.ts";
 import type { NamespaceClient } from "./namespace-client.ts";
 import {
   type ApplicationState,
@@ -50,9 +51,12 @@ export function openStatusStore({ resource, neighbours, client, clock }: StatusS
         (each) => applicationSpecSchema.safeParse(each["spec"]).data ?? [],
       );
       const claims = await client.list("PersistentVolumeClaim");
+      const obstacle =
+        problem ??
+        (await checkDependencies(client, current.metadata.name, neighbours()).then(() => null, problemOf));
       return {
         ...applicationConditions({ spec, allSpecs, claims, state, now: clock.wall() }),
-        ...(problem && notReady(problem)),
+        ...(obstacle && notReady(obstacle)),
       };
     } catch (cause) {
       return notReady(problemOf(cause));

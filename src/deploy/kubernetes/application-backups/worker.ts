@@ -2,7 +2,7 @@
 //
 //    clean up ─► advance a restore request, or take a backup that is due ─► clean up ─► wait
 //
-// Cleaning up deletes the Jobs and scales the workloads up. It needs no memory of the operation, so it also follows a crash.
+// Cleaning up deletes the Jobs, scales the workloads up and thaws the pods. It needs no memory of the operation, so it also follows a crash.
 import { createHash } from "node:crypto";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
@@ -16,8 +16,9 @@ import { type Application, POLL_MS } from "./application.ts";
 import { attemptBackup } from "./backup.ts";
 import { incompleteClaims, isBound, isSelected } from "./claims.ts";
 import { INTERRUPTED, problemOf } from "./condition-error.ts";
+import { thawApplication } from "./hooks/freeze.ts";
 import { NOT_ENABLED, namespaceClient } from "./namespace-client.ts";
-import { BACKUP_KEYS, parseApplicationSpec, type StatusProblem } from "./resources.ts";
+import { applicationSpecSchema, BACKUP_KEYS, parseApplicationSpec, type StatusProblem } from "./resources.ts";
 import { advanceRestore, canAdvance, restoreStatusOf, storeRestoreStatus } from "./restore-request.ts";
 import { openStatusStore, type StatusStoreOptions } from "./status-store.ts";
 import { startWorkloads } from "./workloads.ts";
@@ -68,7 +69,7 @@ export async function runWorker(options: WorkerOptions, signal: AbortSignal): Pr
   const nextRequest = (): KubernetesObject | undefined =>
     requests().find((request) => restoreStatusOf(request)?.phase === "Running") ??
     requests().find((request) => canAdvance(request, clock.wall()));
-  /** Whether Jobs or scaled-down workloads may exist. */
+  /** Whether Jobs, scaled-down workloads or frozen pods may exist. */
   let needsCleanUp = true;
 
   async function cleanUp(): Promise<void> {
@@ -86,9 +87,12 @@ export async function runWorker(options: WorkerOptions, signal: AbortSignal): Pr
       ...(signal.aborted && isBackingUp() && { failure: RESTARTED }),
     });
     await startWorkloads(client, name, heldClaims);
-    // Without the ApplicationBackup, the admission gate would let pods start on incomplete claims.
-    await store.setFinalizer(heldClaims.length > 0);
-    needsCleanUp = heldClaims.length > 0;
+    const spec = applicationSpecSchema.safeParse(resource()["spec"]).data;
+    await thawApplication({ client, state, update }, { spec, isDeleted: isDeleted() });
+    // Without the ApplicationBackup, the admission gate would let pods start on incomplete claims, and nothing would repeat a thaw.
+    const isUnfinished = heldClaims.length > 0 || state().freeze !== undefined;
+    await store.setFinalizer(isUnfinished);
+    needsCleanUp = isUnfinished;
   }
 
   function applicationUntil(operationSignal: AbortSignal): Application {
@@ -110,15 +114,18 @@ export async function runWorker(options: WorkerOptions, signal: AbortSignal): Pr
   /** A restore request interrupts a backup, and no backup begins while one waits: it would record the data to be replaced. */
   async function operate(): Promise<void> {
     const request = nextRequest();
-    const isObsolete = (): boolean => isDeleted() || (request === undefined && requests().length > 0);
-    if (isObsolete() || (request === undefined && (state().heldClaims ?? []).length > 0)) return;
-    const isWanted = (uid: string): boolean => requests().some(({ metadata }) => metadata.uid === uid);
+    const isObsolete = (): boolean =>
+      isDeleted() ||
+      (request === undefined
+        ? requests().length > 0
+        : !requests().some(({ metadata }) => metadata.uid === request.metadata.uid));
+    if (isObsolete() || (request === undefined && needsCleanUp)) return;
     await runUntilObsolete(isObsolete, { clock, intervalMs: POLL_MS, signal }, async (operationSignal) => {
       const application = applicationUntil(operationSignal);
       try {
         await (request === undefined
           ? backUpIfDue(application)
-          : advanceRestore(application, request.metadata.name, isWanted));
+          : advanceRestore(application, request.metadata.name));
       } catch (cause) {
         if (!operationSignal.aborted) throw cause;
       }

@@ -8,6 +8,7 @@ import type { KubernetesObject } from "../kubernetes-object.ts";
 import { type Application, POLL_MS } from "./application.ts";
 import { type ClaimUser, claimNamesOf, claimUsers, namesOf, podSpecSchema } from "./claims.ts";
 import { ConditionError } from "./condition-error.ts";
+import type { Quiescence } from "./history.ts";
 import type { NamespaceClient } from "./namespace-client.ts";
 import { BACKUP_KEYS } from "./resources.ts";
 
@@ -59,6 +60,11 @@ export const listClaimUsers = async (
   claims: readonly string[],
 ): Promise<ClaimUser[]> => claimUsers(await client.list("Pod"), claims);
 
+export async function isScaledDown(client: NamespaceClient, claims: readonly string[]): Promise<boolean> {
+  const workloads = await workloadsUsing(client, claims);
+  return workloads.length > 0 && workloads.every(({ spec }) => spec.replicas === 0);
+}
+
 function requireStoppable(workload: Workload, application: string): void {
   const { metadata, spec } = workload;
   if (spec.replicas > 0 && spec.persistentVolumeClaimRetentionPolicy?.whenScaled === "Delete")
@@ -87,13 +93,6 @@ export async function setFinalizer(
   await client.patch("ApplicationBackup", application, { metadata });
 }
 
-export interface StoppedWorkloads {
-  /** Whether there were pods, and all were ready and then exited before the kubelet would have killed them. */
-  readonly wereStoppedGracefully: boolean;
-  /** Throws a ConditionError if a pod has used the claims since, or may have. */
-  readonly requireStopped: () => Promise<void>;
-}
-
 const stillInUse = (users: readonly string[]): Error =>
   new ConditionError(
     "ClaimsInUse",
@@ -105,7 +104,7 @@ export async function stopWorkloads(
   application: Application,
   claims: readonly string[],
   timeoutMs: number,
-): Promise<StoppedWorkloads> {
+): Promise<Quiescence> {
   const { name, client, clock, signal } = application;
   // A pod on a failed node never finishes terminating, so the others are not stopped before it has.
   const isEnding = ({ isTerminating, isBackupJob }: ClaimUser): boolean => isTerminating || isBackupJob;
@@ -140,10 +139,12 @@ export async function stopWorkloads(
   );
   if (remaining.length > 0) throw stillInUse(namesOf(remaining));
   const tookMs = clock.nowMs() - startedMs;
+  // After its grace period, the kubelet kills a pod.
+  const hasShutDown =
+    running.length > 0 && running.every(({ graceMs, isReady }) => isReady && tookMs < graceMs);
   return {
-    wereStoppedGracefully:
-      running.length > 0 && running.every(({ graceMs, isReady }) => isReady && tookMs < graceMs),
-    async requireStopped() {
+    consistency: hasShutDown ? "ApplicationConsistent" : "CrashConsistent",
+    async requireQuiet() {
       const changed = (await workloadsUsing(client, claims)).filter(
         (workload) => generations.get(workloadTitle(workload)) !== workload.metadata.generation,
       );

@@ -5,6 +5,7 @@ const script = {
 exec postgres -D /data/pg -k /socket -c fsync=off`,
   uploader: `trap exit TERM
 while sleep 0.5; do
+  if [ -e /socket/pause ]; then touch /socket/paused; continue; fi
   name=$(date +%s%3N)
   echo $name >/uploads/$name
   psql -qc "create table if not exists uploads (name text); insert into uploads values ($name)" 2>/dev/null
@@ -62,4 +63,30 @@ export function shop(image: string): object[] {
     volumeClaimTemplates: [claim("data")],
   };
   return [{ apiVersion: "apps/v1", kind: "StatefulSet", metadata: { name: "shop" }, spec }, claim("uploads")];
+}
+
+export const PAUSE_UPLOADS = {
+  matchLabels: labels,
+  container: "uploader",
+  freeze:
+    "rm -f /socket/paused; touch /socket/pause; until [ -e /socket/paused ]; do sleep 0.1; done; psql -c checkpoint",
+  thaw: "rm -f /socket/pause",
+};
+
+/** A second application, which runs as root and has files of several owners. */
+export function wiki(image: string): object[] {
+  const matchLabels = { app: "wiki" };
+  const command = ["sh", "-c", "trap exit TERM; sleep infinity & wait"];
+  const containers = [
+    { name: "wiki", image, command, volumeMounts: [{ name: "pages", mountPath: "/pages" }] },
+  ];
+  const volumes = [{ name: "pages", persistentVolumeClaim: { claimName: "pages" } }];
+  const spec = {
+    selector: { matchLabels },
+    template: { metadata: { labels: matchLabels }, spec: { containers, volumes } },
+  };
+  return [
+    { apiVersion: "apps/v1", kind: "Deployment", metadata: { name: "wiki" }, spec },
+    claim("pages", matchLabels),
+  ];
 }

@@ -10,7 +10,7 @@ import { commandOnLabHost } from "../../../../src/verify/sessions/running-lab.ts
 import { BACKUP_SECRET_DIRECTORY } from "../../../../src/verify/sites/kubernetes/backup-server.ts";
 import { eventually } from "../../../support/until.ts";
 import { type BareClusters, startBareClusters } from "../bare-clusters.ts";
-import { CHECK_SHOP, claim, shop } from "../claims/shop.ts";
+import { CHECK_SHOP, claim, PAUSE_UPLOADS, shop, wiki } from "../claims/shop.ts";
 import { KEPT_LOGS } from "../cluster-access.ts";
 
 const CONTROLLER = "outlast-application-backups";
@@ -63,7 +63,7 @@ async function openTeam(clusters: BareClusters, site: string, namespace: string,
   await apply({ apiVersion: "v1", kind: "Secret", metadata: { name: "vault" }, stringData });
   const spec = {
     selector: { matchLabels: { app: "shop" } },
-    repository: `sftp:vault@${stringData.known_hosts.split(" ")[0]}:/repository/shop`,
+    repository: `sftp:vault@${stringData.known_hosts.split(" ")[0]}:/repository/`,
     secretName: "vault",
     every: "1h",
     rpo: "2h",
@@ -80,7 +80,8 @@ async function openTeam(clusters: BareClusters, site: string, namespace: string,
       admin(
         `create rolebinding backups --clusterrole=${CONTROLLER} --serviceaccount=outlast-system:${CONTROLLER} -n=${namespace}`,
       ),
-    protect: () => apply(resource("ApplicationBackup", "shop", spec)),
+    protect: (change: object = {}, name = "shop") =>
+      apply(resource("ApplicationBackup", name, { ...spec, repository: spec.repository + name, ...change })),
     inPod: (script: string) => run(["exec", "shop-0", "-c=uploader", "--", "sh", "-ec", script]),
     status: async () => JSON.parse(await kubectl(`get ${BACKUP} -o=json`)).status,
     trigger: () => kubectl(`annotate --overwrite ${BACKUP} outlast.dev/backup-now=${(triggers += 1)}`),
@@ -92,15 +93,15 @@ async function openTeam(clusters: BareClusters, site: string, namespace: string,
       return () => shows(`applicationrestorerequest/${name}`, /Succeeded|Failed|Unknown/);
     },
     /** The site's PID namespace contains only its own cluster. */
-    async kill(process: "controller" | "job") {
+    async kill(process: "controller" | "job", signal = "KILL") {
       const argv = await commandOnLabHost(clusters.lab, site, [
         "pkill",
-        "-KILL",
+        `-${signal}`,
         "-f",
         `main.js application-backup[s] ${process}`,
       ]);
       await eventually(
-        `the ${process} is killed`,
+        `the ${process} gets SIG${signal}`,
         60_000,
         async () => (await runCommand(argv)).code === 0,
         200,
@@ -188,6 +189,42 @@ test("an application's claims move between clusters through their backups", { ti
   await fresh.apply(...manifests);
   await fresh.shows("pod/shop-0", /2\/2/);
   await assertRestored(fresh);
+
+  // A freeze ends without the controller, and a hook that fails leaves nothing frozen.
+  const withHook = (limit: string, change: object = {}) =>
+    fresh.protect({ scaleDown: undefined, hooks: { limit, commands: [{ ...PAUSE_UPLOADS, ...change }] } });
+  const untilInPod = (script: string) => eventually(script, 90_000, () => fresh.inPod(script), 500);
+  await withHook("15s", { freeze: `${PAUSE_UPLOADS.freeze}; sleep 5` });
+  await untilInPod("test -e /socket/pause");
+  await fresh.kill("controller", "STOP");
+  await fresh.inPod("test -e /socket/pause");
+  await untilInPod("test ! -e /socket/pause");
+  await fresh.kill("controller", "CONT");
+  await fresh.shows(BACKUP, /False +(HookFailed|DowntimeLimit)/);
+  await withHook("5m", { freeze: "touch /socket/pause; echo no such table; false" });
+  await fresh.shows(BACKUP, /False +HookFailed.*no such table/);
+  await untilInPod("test ! -e /socket/pause");
+  await withHook("5m");
+  await fresh.apply(...wiki(clusters.image));
+  await fresh.shows("deployment/wiki", /1\/1/);
+  await fresh.kubectl("exec deployment/wiki -- install -o 33 -g 44 -m 2750 /etc/passwd /pages/home");
+  await fresh.protect(
+    { selector: { matchLabels: { app: "wiki" } }, scaleDown: undefined, after: [{ name: "shop" }] },
+    "wiki",
+  );
+  await fresh.shows(BACKUP, /True +ApplicationConsistent/);
+  await fresh.inPod("test ! -e /socket/pause");
+  await fresh.shows("applicationbackup/wiki", /True +LiveFiles/);
+
+  // An application starts only after the one that it needs.
+  await fresh.kubectl("scale statefulset/shop --replicas=0");
+  const dependent = await fresh.request("wiki", { application: "wiki", overwrite: true });
+  await fresh.shows("applicationrestorerequest/wiki", /waiting for ApplicationBackup shop/);
+  await fresh.shows("deployment/wiki", /0\/0/);
+  await fresh.kubectl("scale statefulset/shop --replicas=1");
+  assert.match(await dependent(), /Succeeded.*Deployment wiki/);
+  assert.match(await fresh.kubectl("get pod/shop-0"), /2\/2/);
+  assert.equal(await fresh.kubectl("exec deployment/wiki -- stat -c %u:%g:%a /pages/home"), "33:44:2750");
 
   // One claim loses its files, and is restored alone.
   await fresh.inPod("touch /data/newer");

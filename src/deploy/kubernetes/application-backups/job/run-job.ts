@@ -77,6 +77,7 @@ export async function runJob<Task extends JobTask>(
   options: RunJobOptions = {},
 ): Promise<JobResult<Task["kind"]>> {
   const { client, clock, signal } = application;
+  signal.throwIfAborted();
   const job = await client.create(buildJob(application, task, options));
   const { name, uid } = job.metadata;
   const startedMs = clock.nowMs();
