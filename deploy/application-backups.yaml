@@ -424,7 +424,7 @@ spec:
                   required:
                     - id
                     - hooks
-                takeover:
+                unrecordedRestore:
                   type: object
                   description: A completed restore that the repository has yet to record.
                   properties:

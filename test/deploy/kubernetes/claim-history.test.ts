@@ -77,9 +77,9 @@ test("only committed backups count, a restore shuts out earlier writers, and a f
     "nested/lost+found",
   ]);
 
-  await perform({ kind: "takeOver", backup: { ...first, id: "restored", epoch: 2 } });
+  await perform({ kind: "record", backup: { ...first, id: "restored", epoch: 2 } });
   await assert.rejects(commit(late, "first"), { reason: "Superseded" });
-  await assert.rejects(perform({ kind: "takeOver", backup: { ...first, id: "rival", epoch: 2 } }), {
+  await assert.rejects(perform({ kind: "record", backup: { ...first, id: "rival", epoch: 2 } }), {
     reason: "Superseded",
   });
   assert.deepEqual(await commit({ ...late, epoch: 2 }, "restored"), { recentBackups: ["late"] });

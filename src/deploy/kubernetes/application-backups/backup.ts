@@ -35,21 +35,21 @@ export function nextAttemptTime({ spec, clock }: Application, withinMs = Infinit
 }
 
 /** Tells the repository of a completed restore, if it does not know yet. */
-export async function recordTakeover(application: Application): Promise<void> {
-  const { takeover } = application.state();
-  if (takeover === undefined) return;
+export async function recordRestore(application: Application): Promise<void> {
+  const { unrecordedRestore } = application.state();
+  if (unrecordedRestore === undefined) return;
   const claims = (await application.client.list("PersistentVolumeClaim")).map(claimIdentity);
   // Claims that were deleted since must not shut out another cluster.
-  if (historyRefusal(takeover, claims, namesOf(takeover.claims)) !== null)
-    return await application.update({ takeover: undefined });
-  await runJob(application, { kind: "takeOver", backup: takeover }).catch(async (cause: unknown) => {
-    if (problemOf(cause).reason === SUPERSEDED) await application.update({ takeover: undefined });
+  if (historyRefusal(unrecordedRestore, claims, namesOf(unrecordedRestore.claims)) !== null)
+    return await application.update({ unrecordedRestore: undefined });
+  await runJob(application, { kind: "record", backup: unrecordedRestore }).catch(async (cause: unknown) => {
+    if (problemOf(cause).reason === SUPERSEDED) await application.update({ unrecordedRestore: undefined });
     throw cause;
   });
   await application.update({
-    takeover: undefined,
+    unrecordedRestore: undefined,
     failure: undefined,
-    latestBackup: takeover,
+    latestBackup: unrecordedRestore,
     repository: application.spec.repository,
   });
 }
@@ -144,7 +144,7 @@ async function copyClaims(
 
 async function takeBackup(application: Application): Promise<void> {
   const { spec, update } = application;
-  await recordTakeover(application);
+  await recordRestore(application);
   const latest = await readLatest(application);
   const selected = await selectedClaims(application);
   // The status reports the refusal for as long as it applies.

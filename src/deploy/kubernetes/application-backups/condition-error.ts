@@ -1,9 +1,12 @@
 // An expected failure of a backup or restore, in the form in which a status reports it.
+import * as z from "zod";
 import { OutlastError } from "../../../core/outcome.ts";
 import { reasonFromCode } from "../kubernetes-object.ts";
 import { describeError } from "../multicluster/problem-log.ts";
 
 const MESSAGE_MAX = 2_000;
+
+export const problemSchema = z.object({ reason: z.string(), message: z.string() });
 
 export class ConditionError extends Error {
   readonly reason: string;

@@ -45,7 +45,7 @@ function activeCondition({ spec, claims, state }: ApplicationFacts): ConditionSt
   if (state.failure !== undefined) return failed(state.failure);
   if (state.repository !== spec.repository)
     return unknownCondition("RepositoryNotRead", "the repository has not been read yet");
-  if (state.takeover !== undefined)
+  if (state.unrecordedRestore !== undefined)
     return unknownCondition("NotRecorded", "the repository has yet to record the restore");
   const selected = claims.filter((claim) => isSelected(claim, spec)).map(claimIdentity);
   const refusal = historyRefusal(state.latestBackup, selected, spec.ignoredClaims);

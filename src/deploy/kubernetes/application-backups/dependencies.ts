@@ -75,8 +75,8 @@ async function whyApplicationUnready(
   const [last] = requests;
   if (last !== undefined && createdMs(last) >= sinceMs && requestStatusOf(last)?.phase === "Failed")
     return `its request ${last.metadata.name} failed, and has been neither repeated nor deleted`;
-  const { takeover, latestBackup } = applicationStateSchema.parse(status ?? {});
-  const latest = takeover ?? latestBackup;
+  const { unrecordedRestore, latestBackup } = applicationStateSchema.parse(status ?? {});
+  const latest = unrecordedRestore ?? latestBackup;
   const claims = await client.list("PersistentVolumeClaim");
   if (
     latest === undefined ||

@@ -9,7 +9,7 @@ import { longestCronIntervalMs } from "../../../platform/runtime/cron.ts";
 import type { KubernetesObject } from "../kubernetes-object.ts";
 import { requestStatusSchema } from "../teams/requests/request-status.ts";
 import { CLAIMS_MAX, claimBackupSchema } from "./history.ts";
-import { ConditionError } from "./condition-error.ts";
+import { ConditionError, problemSchema } from "./condition-error.ts";
 
 export const CONTROLLER_NAME = "outlast-application-backups";
 
@@ -134,8 +134,7 @@ export function parseApplicationSpec({ spec }: KubernetesObject): ApplicationSpe
   return data;
 }
 
-const problem = z.object({ reason: z.string(), message: z.string() });
-export type StatusProblem = z.output<typeof problem>;
+export type StatusProblem = z.output<typeof problemSchema>;
 
 /** The status without its conditions. The controller has no other state. */
 export const applicationStateSchema = z.object({
@@ -146,8 +145,10 @@ export const applicationStateSchema = z.object({
     .optional()
     .describe("The IDs of the newest backups, which begin with their time in UTC."),
   activity: z.string().optional().describe("What the controller is doing."),
-  failure: problem.optional().describe("Why the last attempt failed."),
-  maintenanceFailure: problem.optional().describe("Why retention or the renewal of object locks failed."),
+  failure: problemSchema.optional().describe("Why the last attempt failed."),
+  maintenanceFailure: problemSchema
+    .optional()
+    .describe("Why retention or the renewal of object locks failed."),
   nextAttemptTime: z.string().optional(),
   attemptedFor: z.string().optional().describe("A digest of the settings and claims at the last attempt."),
   heldClaims: z
@@ -158,7 +159,7 @@ export const applicationStateSchema = z.object({
     .object({ id: z.string(), hooks: z.array(hook), thawFailure: z.string().optional() })
     .optional()
     .describe("A freeze that has yet to be undone."),
-  takeover: claimBackupSchema
+  unrecordedRestore: claimBackupSchema
     .optional()
     .describe("A completed restore that the repository has yet to record."),
 });

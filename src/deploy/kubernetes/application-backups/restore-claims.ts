@@ -154,7 +154,7 @@ export async function restoreClaims(
 
   const identities = new Map(claims.map((claim) => [claim.metadata.name, claimIdentity(claim)]));
   const restored = backup.claims.map((claim) => ({ ...claim, ...identities.get(claim.name) }));
-  await update({ takeover: { ...backup, id: newBackupId(clock.wall()), epoch, claims: restored } });
+  await update({ unrecordedRestore: { ...backup, id: newBackupId(clock.wall()), epoch, claims: restored } });
 }
 
 /** Removes the annotations that the request has set, and returns the claims that are still incomplete. */

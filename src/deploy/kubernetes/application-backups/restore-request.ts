@@ -16,7 +16,7 @@ import {
   START_DEADLINE_MS,
 } from "../teams/requests/request-status.ts";
 import { type Application, POLL_MS } from "./application.ts";
-import { nextAttemptTime, recordTakeover } from "./backup.ts";
+import { nextAttemptTime, recordRestore } from "./backup.ts";
 import { namesOf } from "./claims.ts";
 import { ConditionError, INTERRUPTED, problemOf, SUPERSEDED } from "./condition-error.ts";
 import { awaitedDependency, checkDependencies } from "./dependencies.ts";
@@ -108,8 +108,8 @@ async function offer(
 
 async function startApplication(application: Application, requestUid: string): Promise<RestoreStatus> {
   const { name, client, clock, signal, update } = application;
-  const { takeover, latestBackup } = application.state();
-  const claims = namesOf((takeover ?? latestBackup)?.claims ?? []);
+  const { unrecordedRestore, latestBackup } = application.state();
+  const claims = namesOf((unrecordedRestore ?? latestBackup)?.claims ?? []);
   const heldClaims = await releaseClaims(application, requestUid);
   await update({
     heldClaims,
@@ -117,7 +117,7 @@ async function startApplication(application: Application, requestUid: string): P
     nextAttemptTime: nextAttemptTime(application, FIRST_BACKUP_WITHIN_MS),
   });
   await startWorkloads(client, name, heldClaims);
-  const unrecorded = await recordTakeover(application).then(() => null, problemOf);
+  const unrecorded = await recordRestore(application).then(() => null, problemOf);
   await update({ failure: unrecorded ?? undefined, activity: "waiting for the workloads" });
   // If the admission gate has refused a workload's pods, Kubernetes backs off for up to 17 minutes, or until it changes.
   for (const { kind, metadata } of (await workloadsUsing(client, claims)).filter(
@@ -201,7 +201,7 @@ export async function advanceRestore(application: Application, name: string): Pr
         );
     // The other cluster must not go on taking backups during a long wait. A failure is retried after it.
     if (awaited !== null && status.reason !== "Starting")
-      await recordTakeover(application).catch((cause: unknown) => {
+      await recordRestore(application).catch((cause: unknown) => {
         if (problemOf(cause).reason === SUPERSEDED) throw cause;
         return application.update({ failure: problemOf(cause) });
       });

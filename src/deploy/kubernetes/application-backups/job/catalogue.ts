@@ -152,10 +152,7 @@ export async function commitBackup(
 }
 
 /** Records a completed restore. Idempotent. */
-export async function takeOverHistory(
-  context: CatalogueContext,
-  { backup }: Task<"takeOver">,
-): Promise<void> {
+export async function commitRestore(context: CatalogueContext, { backup }: Task<"record">): Promise<void> {
   const records = await listBackups(context);
   if (records[0]?.id === backup.id) return;
   if ((records[0]?.line ?? 0) >= backup.epoch) throw superseded();

@@ -8,7 +8,7 @@ import { printProgress } from "../../../../platform/runtime/print.ts";
 import { connectRepository } from "../../../../storage/backup/repository/connect.ts";
 import { POD_DIRECTORIES } from "../../site/pod-files.ts";
 import { ConditionError, problemOf } from "../condition-error.ts";
-import { type CatalogueContext, commitBackup, inspectHistory, takeOverHistory } from "./catalogue.ts";
+import { type CatalogueContext, commitBackup, inspectHistory, commitRestore } from "./catalogue.ts";
 import { copyClaim, installStaged, removeStaged, requireEmptyClaim, stageClaim } from "./claim-files.ts";
 import { CLAIMS_DIRECTORY, encodeJobMessage, type JobInput, type JobResult, type JobTask } from "./tasks.ts";
 
@@ -25,8 +25,8 @@ export async function performTask(
       return await inspectHistory(context, task);
     case "commit":
       return await commitBackup(context, task);
-    case "takeOver":
-      await takeOverHistory(context, task);
+    case "record":
+      await commitRestore(context, task);
       return {};
     case "copy": {
       const contents: JobResult<"copy"> = {};

@@ -4,7 +4,7 @@
 import { deflateRawSync, inflateRawSync } from "node:zlib";
 import * as z from "zod";
 import type { RetentionPolicy } from "../../../../core/backup.ts";
-import { ConditionError, INTERRUPTED } from "../condition-error.ts";
+import { ConditionError, INTERRUPTED, problemSchema } from "../condition-error.ts";
 import { type ClaimBackup, claimBackupSchema, claimContentsSchema } from "../history.ts";
 
 export const CLAIMS_DIRECTORY = "/claims";
@@ -25,7 +25,7 @@ export type JobTask =
       readonly after: string | null;
       readonly keep: RetentionPolicy;
     }
-  | { readonly kind: "takeOver"; readonly backup: ClaimBackup }
+  | { readonly kind: "record"; readonly backup: ClaimBackup }
   | {
       readonly kind: "stage";
       readonly mustBeEmpty: readonly string[];
@@ -39,20 +39,19 @@ export interface JobInput {
   readonly task: JobTask;
 }
 
-const problem = z.object({ reason: z.string(), message: z.string() });
 const recentBackups = z.array(z.string());
 
 const RESULTS = {
   inspect: z.object({ backup: claimBackupSchema.optional(), latestEpoch: z.number(), recentBackups }),
   copy: z.record(z.string(), claimContentsSchema),
-  commit: z.object({ maintenanceFailure: problem.optional(), recentBackups }),
-  takeOver: z.object({}),
+  commit: z.object({ maintenanceFailure: problemSchema.optional(), recentBackups }),
+  record: z.object({}),
   stage: z.object({}),
   install: z.object({}),
 } as const satisfies Record<JobTask["kind"], z.ZodType>;
 export type JobResult<Kind extends JobTask["kind"]> = z.output<(typeof RESULTS)[Kind]>;
 
-const messageSchema = z.object({ failure: problem.optional(), result: z.unknown().optional() });
+const messageSchema = z.object({ failure: problemSchema.optional(), result: z.unknown().optional() });
 const PREFIX = "deflated:";
 const INFLATED_MAX_BYTES = 256 * 1024;
 /** The kubelet keeps 4096 bytes. The rest is for the other fields of an inspection. */
