@@ -48,7 +48,7 @@ export function testFiles({ timeoutMs, isStrict, progress }: TestFilesOptions): 
     let hasFailed = false;
     const fail = (reason: string) => {
       hasFailed = true;
-      failures.push(`${name}: ${reason}\n`);
+      failures.push(`${name}: ${reason.replaceAll(/\s*\n\s*/g, " ")}\n`);
       print(`failed: ${name}: ${reason}\n`); // at once, because an interrupted run prints no summary
     };
     // Node has no timeout for a process that keeps running after its tests are over.

@@ -75,6 +75,9 @@ export async function startFakeApiServer(): Promise<FakeApiServer> {
     submitted: StoredObject,
   ): { status: number; body: object } {
     const old = all.get(path);
+    const expected = (submitted as StoredObject).metadata?.["resourceVersion"];
+    if (old !== undefined && expected && expected !== old.metadata["resourceVersion"])
+      return { status: 409, body: { reason: "Conflict", message: "the object has been modified" } };
     const next = merged(old ?? {}, submitted) as StoredObject;
     if (old !== undefined && isDeepStrictEqual(next, old)) return { status: 200, body: old };
     version += 1;

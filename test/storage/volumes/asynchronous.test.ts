@@ -11,6 +11,7 @@ import { provideSystemTools } from "../../../src/platform/provisioning/system-to
 import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
 import { runCommandOk } from "../../../src/platform/runtime/process.ts";
 import { btrfsDiskObstacle } from "../../../src/storage/volumes/asynchronous/disk.ts";
+import { readAsyncMetadata } from "../../../src/storage/volumes/asynchronous/metadata.ts";
 import { type AsyncReplica, serveAsyncReplica } from "../../../src/storage/volumes/asynchronous/replica.ts";
 import { asynchronousVolumeMode } from "../../../src/storage/volumes/member/asynchronous-mode.ts";
 import { volumeMemberLayout } from "../../../src/storage/volumes/member/layout.ts";
@@ -266,15 +267,12 @@ test("a snapshot that the secondary has confirmed survives a power failure there
 
 const RECORD = ".outlast-moment.json";
 
-/** Overwrites the record of the newest snapshot of a running replica, and returns the snapshot's name. */
+/** Overwrites the record of the current snapshot of a running replica, and returns the snapshot's name. */
 async function overwriteRecord(volume: string, text: string): Promise<string> {
   const { btrfs } = await btrfsTools();
   const top = join(volume, "moments");
-  const name =
-    readdirSync(top)
-      .filter((each) => /^\d.*Z$/.test(each))
-      .toSorted()
-      .at(-1) ?? "";
+  // A newer directory may be a transfer that was cut short.
+  const name = (await readAsyncMetadata(volume))?.current ?? assert.fail("the replica has no snapshot");
   const [snapshot, clone] = [join(top, name), join(top, "clone")];
   await runCommandOk([btrfs, "subvolume", "snapshot", snapshot, clone]);
   writeFileSync(join(clone, RECORD), text);
