@@ -186,6 +186,125 @@ spec:
                   required:
                     - limit
                     - commands
+                snapshots:
+                  type: object
+                  description: Whether the files are copied from VolumeSnapshots.
+                  properties:
+                    use:
+                      type: string
+                      description: The default is IfAvailable.
+                      enum:
+                        - IfAvailable
+                        - Always
+                        - Never
+                    classNames:
+                      type: array
+                      description: The VolumeSnapshotClasses to choose from.
+                      minItems: 1
+                      maxItems: 16
+                      items:
+                        type: string
+                        minLength: 1
+                        maxLength: 253
+                temporaryStorageClassName:
+                  type: string
+                  description: For the claims of snapshots and restore tests. The default is each claim's own class.
+                  minLength: 1
+                  maxLength: 253
+                restoreTest:
+                  type: object
+                  description: Restores the latest backup into temporary claims.
+                  properties:
+                    every:
+                      type: string
+                      description: The pause between tests.
+                      pattern: ^\s*(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?\s*$
+                      allOf:
+                        - pattern: ^(?:.*[1-9])
+                        - pattern: ^(?:\s*\d)
+                    limit:
+                      type: string
+                      description: After this time, the test fails. The default is 1h.
+                      pattern: ^\s*(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?\s*$
+                      allOf:
+                        - pattern: ^(?:.*[1-9])
+                        - pattern: ^(?:\s*\d)
+                    check:
+                      type: object
+                      description: Runs without a network, with each restored claim at /claims/NAME. It passes with exit code 0.
+                      properties:
+                        image:
+                          type: string
+                          minLength: 1
+                          maxLength: 512
+                        command:
+                          type: array
+                          minItems: 1
+                          maxItems: 64
+                          items:
+                            type: string
+                            maxLength: 16384
+                      required:
+                        - image
+                        - command
+                    records:
+                      type: string
+                      description: "Where proof records are stored: s3:https://HOST/BUCKET/PREFIX."
+                      maxLength: 1024
+                      pattern: ^s3:https?:\/\/[^\s/@]+\/\S+$
+                  required:
+                    - every
+                standby:
+                  type: string
+                  description: With Warm, a cluster without the claims creates them and downloads each backup. The default is Cold.
+                  enum:
+                    - Cold
+                    - Warm
+                services:
+                  type: array
+                  description: The Services whose DNS names follow the data to the cluster that restores it.
+                  maxItems: 16
+                  items:
+                    type: string
+                    minLength: 1
+                    maxLength: 253
+                rto:
+                  type: string
+                  description: The RTO objective, from the confirmation of the requests. Only 'outlast check' uses it.
+                  pattern: ^\s*(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?\s*$
+                  allOf:
+                    - pattern: ^(?:.*[1-9])
+                    - pattern: ^(?:\s*\d)
+                estimate:
+                  type: object
+                  description: What 'outlast check' predicts the RTO from.
+                  properties:
+                    dataSize:
+                      type: string
+                      description: Such as 20GB. The default is the size of status.latestBackup.
+                      pattern: ^(\d{1,16}(?:\.\d{1,3})?) ?([MGT]i?B|KiB|kB|B)$
+                      allOf:
+                        - pattern: ^(?:[\d.]*[1-9])
+                    restoreRate:
+                      type: string
+                      description: The default is 50MB/s.
+                      pattern: ^(\d{1,16}(?:\.\d{1,3})?) ?([MGT]i?B|KiB|kB|B)\/(s|min|h|d|day)$
+                      allOf:
+                        - pattern: ^(?:[\d.]*[1-9])
+                    jobStart:
+                      type: string
+                      description: How long a Job takes to start, with its volumes. The default is 5s.
+                      pattern: ^\s*(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?\s*$
+                      allOf:
+                        - pattern: ^(?:.*[1-9])
+                        - pattern: ^(?:\s*\d)
+                    startup:
+                      type: string
+                      description: How long the workloads take to become ready. The default is 15s.
+                      pattern: ^\s*(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:d|day|days))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:h|hr|hrs|hour|hours))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:m|min|mins|minute|minutes))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:s|sec|secs|second|seconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:ms|msec|millisecond|milliseconds))? ?(?:(\d{1,9}(?:\.\d{1,3})?) ?(?:us|µs|μs|usec|microsecond|microseconds))?\s*$
+                      allOf:
+                        - pattern: ^(?:.*[1-9])
+                        - pattern: ^(?:\s*\d)
                 after:
                   type: array
                   description: What must be ready in this namespace before a restore starts the workloads. The default kind is ApplicationBackup.
@@ -279,6 +398,7 @@ spec:
                       enum:
                         - ApplicationConsistent
                         - CrashConsistent
+                        - CrashConsistentPerClaim
                         - LiveFiles
                     claims:
                       type: array
@@ -379,6 +499,117 @@ spec:
                 attemptedFor:
                   type: string
                   description: A digest of the settings and claims at the last attempt.
+                triggeredFor:
+                  type: string
+                  description: The annotation outlast.dev/backup-now at the last attempt.
+                whyNoSnapshots:
+                  type: string
+                  description: Why the last attempt could not use snapshots.
+                neighbours:
+                  type: array
+                  description: The ApplicationBackups of this namespace, for the admission policy.
+                  items:
+                    type: string
+                isTesting:
+                  type: boolean
+                latestTest:
+                  type: object
+                  properties:
+                    backup:
+                      type: string
+                    start:
+                      type: string
+                    end:
+                      type: string
+                    outcome:
+                      type: string
+                      enum:
+                        - passed
+                        - failed
+                        - not-started
+                    problem:
+                      type: object
+                      properties:
+                        reason:
+                          type: string
+                        message:
+                          type: string
+                      required:
+                        - reason
+                        - message
+                    restoreSeconds:
+                      type: number
+                    hasCheck:
+                      type: boolean
+                    configuration:
+                      type: string
+                  required:
+                    - backup
+                    - start
+                    - end
+                    - outcome
+                    - hasCheck
+                    - configuration
+                testPassedTime:
+                  type: string
+                nextTestTime:
+                  type: string
+                testedFor:
+                  type: string
+                  description: A digest of the settings at the last restore test.
+                unsentTests:
+                  type: array
+                  description: The tests whose proof records are not stored yet.
+                  items:
+                    type: object
+                    properties:
+                      backup:
+                        type: string
+                      start:
+                        type: string
+                      end:
+                        type: string
+                      outcome:
+                        type: string
+                        enum:
+                          - passed
+                          - failed
+                          - not-started
+                      problem:
+                        type: object
+                        properties:
+                          reason:
+                            type: string
+                          message:
+                            type: string
+                        required:
+                          - reason
+                          - message
+                      restoreSeconds:
+                        type: number
+                      hasCheck:
+                        type: boolean
+                      configuration:
+                        type: string
+                    required:
+                      - backup
+                      - start
+                      - end
+                      - outcome
+                      - hasCheck
+                      - configuration
+                recordFailure:
+                  type: object
+                  properties:
+                    reason:
+                      type: string
+                    message:
+                      type: string
+                  required:
+                    - reason
+                    - message
+                nextRecordTime:
+                  type: string
                 heldClaims:
                   type: array
                   description: The claims that no pod may use, because their restore is incomplete.
@@ -406,9 +637,6 @@ spec:
                             maxLength: 253
                           freeze:
                             type: string
-                            description: A shell command that returns once the application has flushed its files and stopped writing.
-                            minLength: 1
-                            maxLength: 2048
                           thaw:
                             type: string
                             description: A shell command that undoes the freeze. It must also succeed if there is none.
@@ -441,6 +669,7 @@ spec:
                       enum:
                         - ApplicationConsistent
                         - CrashConsistent
+                        - CrashConsistentPerClaim
                         - LiveFiles
                     claims:
                       type: array
@@ -666,6 +895,9 @@ spec:
                 backup:
                   type: string
                   description: The ID of the backup that is restored.
+                pointInTime:
+                  type: string
+                  description: The time of its data, for the targetTime of a RestoreRequest.
                 attempts:
                   type: integer
                   minimum: 0
@@ -732,6 +964,18 @@ rules:
       - list
       - watch
   - apiGroups:
+      - storage.k8s.io
+    resources:
+      - storageclasses
+    verbs:
+      - list
+  - apiGroups:
+      - snapshot.storage.k8s.io
+    resources:
+      - volumesnapshotclasses
+    verbs:
+      - list
+  - apiGroups:
       - outlast.dev
     resources:
       - applicationbackups
@@ -786,6 +1030,31 @@ rules:
       - list
       - create
       - patch
+      - delete
+  - apiGroups:
+      - ""
+    resources:
+      - services
+    verbs:
+      - get
+      - patch
+  - apiGroups:
+      - networking.k8s.io
+    resources:
+      - networkpolicies
+    verbs:
+      - get
+      - list
+      - create
+  - apiGroups:
+      - snapshot.storage.k8s.io
+    resources:
+      - volumesnapshots
+    verbs:
+      - get
+      - list
+      - create
+      - delete
   - apiGroups:
       - ""
     resources:
@@ -893,6 +1162,10 @@ spec:
             - application-backups
             - controller
             - --image=outlast:0.1.0
+            - --listen=0.0.0.0:7441
+          ports:
+            - name: metrics
+              containerPort: 7441
           resources:
             requests:
               cpu: 20m
@@ -951,6 +1224,59 @@ spec:
   paramRef:
     selector: {}
     parameterNotFoundAction: Allow
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: outlast-application-backups-labelled-persistentvolumeclaims
+  labels:
+    app.kubernetes.io/name: outlast-application-backups
+spec:
+  failurePolicy: Fail
+  paramKind:
+    apiVersion: outlast.dev/v1alpha1
+    kind: ApplicationBackup
+  matchConstraints:
+    objectSelector:
+      matchExpressions:
+        - key: outlast.dev/application-backup
+          operator: Exists
+    resourceRules:
+      - apiGroups:
+          - ""
+        apiVersions:
+          - v1
+        operations:
+          - CREATE
+        resources:
+          - persistentvolumeclaims
+  matchConditions:
+    - name: not-outlast
+      expression: request.userInfo.username != 'system:serviceaccount:outlast-system:outlast-application-backups'
+  validations:
+    - expression: "!(!(object.metadata.name in params.spec.?ignoredClaims.orValue([])) && params.?status.?latestBackup.?claims.orValue([]).exists(c, c.name == object.metadata.name))"
+      messageExpression: "'ApplicationBackup ' + params.metadata.name + ' has a backup of this claim, so it must not be created empty: create an ApplicationRestoreRequest, or list the claim in spec.ignoredClaims'"
+      reason: Forbidden
+    - expression: "!(!(object.metadata.name in params.spec.?ignoredClaims.orValue([])) && params.spec.selector.?matchLabels.orValue({}).all(k, k in object.metadata.?labels.orValue({}) && object.metadata.labels[k] == params.spec.selector.matchLabels[k]) && params.?status.?repository.orValue('') != params.spec.repository)"
+      messageExpression: "'ApplicationBackup ' + params.metadata.name + ' has not read its repository yet, which may have a backup of this claim: check its status, and try again'"
+      reason: Forbidden
+    - expression: "!(!(object.metadata.labels['outlast.dev/application-backup'] in params.?status.?neighbours.orValue([]) + [params.metadata.name]))"
+      messageExpression: "'ApplicationBackup ' + params.metadata.name + ' does not know the one that the label outlast.dev/application-backup names: apply that first'"
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: outlast-application-backups-labelled-persistentvolumeclaims
+  labels:
+    app.kubernetes.io/name: outlast-application-backups
+spec:
+  policyName: outlast-application-backups-labelled-persistentvolumeclaims
+  validationActions:
+    - Deny
+  paramRef:
+    selector: {}
+    parameterNotFoundAction: Deny
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

@@ -20,6 +20,9 @@ watchNamespaces:
 # Run plans with a workload and without spec.eastWest. Their pods are privileged, so the operator can then take over a node.
 hostNetwork: false
 
+# Run the controller of ApplicationBackups. It needs Kubernetes 1.30.
+applicationBackups: false
+
 # Run the CSI driver on every node, and plans with replicated claims. Their sites' pods are privileged, so the operator can then take over a node. It needs Kubernetes 1.30.
 csiDriver: false
 

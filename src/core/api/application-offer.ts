@@ -21,6 +21,7 @@ const applicationList = (addresses: z.ZodArray<z.ZodString>) =>
         addresses: addresses.min(1).max(OFFER_ADDRESSES_MAX),
         ready: z.boolean(),
         partlyReady: z.boolean().optional(),
+        dataEpoch: z.int().min(0).optional(),
         probePort: z.int().min(1).max(65_535).optional(),
       }),
     )

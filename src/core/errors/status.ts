@@ -40,6 +40,11 @@ export const STATUS_ERRORS = {
     remedy:
       "Give each its own --workload, and remove the wrong one's backups with `outlast backup expire --cluster ID`.",
   },
+  APPLICATION_NOT_PROTECTED: {
+    exitCodes: [],
+    meaning: "A condition of an ApplicationBackup is not true, or its status is out of date.",
+    remedy: "Run `kubectl describe applicationbackup`, whose conditions have the cause and the remedy.",
+  },
   BACKUP_RPO_EXCEEDED: {
     exitCodes: [],
     meaning: "The latest restorable point is older than the RPO objective allows.",

@@ -14,6 +14,8 @@ export interface OfferedApplication {
   readonly partlyReady?: boolean | undefined;
   /** The TCP port on which the other sites' DNS servers probe the addresses. */
   readonly probePort?: number | undefined;
+  /** Set if the data is at one site only. It begins at 1, each restore increases it, and 0 means that the data is elsewhere. */
+  readonly dataEpoch?: number | undefined;
 }
 
 /** All applications of one site. Each offer replaces the previous one entirely. */

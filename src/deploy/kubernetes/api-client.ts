@@ -45,6 +45,8 @@ const RESOURCES = {
   ConfigMap: "/api/v1 configmaps",
   PersistentVolume: "/api/v1 persistentvolumes",
   PersistentVolumeClaim: "/api/v1 persistentvolumeclaims",
+  StorageClass: "/apis/storage.k8s.io/v1 storageclasses",
+  VolumeSnapshotClass: "/apis/snapshot.storage.k8s.io/v1 volumesnapshotclasses",
   VolumeSnapshot: "/apis/snapshot.storage.k8s.io/v1 volumesnapshots",
   VolumeSnapshotContent: "/apis/snapshot.storage.k8s.io/v1 volumesnapshotcontents",
   Service: "/api/v1 services",

@@ -63,6 +63,8 @@ export const POD_ROLES = {
 export const FIELD_MANAGER = "outlast-operator";
 
 export const OPERATOR_ANNOTATIONS = {
+  /** On a Service: the epoch of its ApplicationBackup if this cluster has the data, and otherwise 0. */
+  dataEpoch: "outlast.dev/data-epoch",
   /** On the site pods' NetworkPolicy: a digest of the network plugin's own policies, which an administrator has reviewed. */
   reviewedPolicies: "outlast.dev/reviewed-policies",
   /** On a pod: its plan, which is mounted as a file. */

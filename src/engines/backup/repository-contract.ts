@@ -69,8 +69,14 @@ export interface BackupRepository {
   ): Promise<StoredSnapshot & { readonly unreadableFiles: string | null }>;
   /**
    * Restores a `storeLiveDirectory` snapshot under its own name in `targetDirectory`, which may contain files from an interrupted attempt.
+   * With `deletesOthers`, those may be from another snapshot.
    */
-  restoreDirectory(snapshot: string, targetDirectory: string, signal: AbortSignal): Promise<void>;
+  restoreDirectory(
+    snapshot: string,
+    targetDirectory: string,
+    signal: AbortSignal,
+    options?: { readonly deletesOthers: boolean },
+  ): Promise<void>;
   /** Adds a record to the catalogue. Stored data without a record is not a backup. */
   storeRecord(record: BackupRecord, signal: AbortSignal): Promise<void>;
   /** The records on this host only, for when `storeRecord` fails. `records` lists them too. */

@@ -10,7 +10,7 @@ import type {
 } from "../../../src/deploy/kubernetes/application-backups/history.ts";
 import { inspectHistory } from "../../../src/deploy/kubernetes/application-backups/job/catalogue.ts";
 import { performTask } from "../../../src/deploy/kubernetes/application-backups/job/perform-task.ts";
-import type { JobTask } from "../../../src/deploy/kubernetes/application-backups/job/tasks.ts";
+import type { RepositoryTask } from "../../../src/deploy/kubernetes/application-backups/job/tasks.ts";
 import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
 import { connectRepository } from "../../../src/storage/backup/repository/connect.ts";
 
@@ -28,7 +28,7 @@ test("only committed backups count, a restore shuts out earlier writers, and a f
     t.signal,
   );
   const context = { repository, application: "shop", clock, signal: t.signal, progress: () => undefined };
-  const perform = (task: JobTask) => performTask(context, task, root);
+  const perform = (task: RepositoryTask) => performTask(context, task, root);
   const inspect = (application = "shop") => inspectHistory({ ...context, application }, { kind: "inspect" });
   const commit = (backup: ClaimBackup, after: string | null) =>
     perform({ kind: "commit", backup, after, keep: { last: 1, days: 0 } });

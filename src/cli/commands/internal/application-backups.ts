@@ -14,6 +14,7 @@ export function build(): Command {
     new Command("controller").description("Run the controller of a cluster"),
   )
     .requiredOption("--image <image>", "the image of the Jobs")
+    .option("--listen <address>", "serve Prometheus metrics on ADDRESS:PORT", "127.0.0.1:7441")
     .action((options: BackupControllerOptions) =>
       runBackupController(withApiServerUrl(options), interruptSignal()),
     );

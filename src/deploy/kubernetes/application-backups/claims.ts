@@ -7,14 +7,16 @@ import { type ApplicationSpec, BACKUP_KEYS } from "./resources.ts";
 
 type Selection = Pick<ApplicationSpec, "selector" | "ignoredClaims">;
 
-const claimSchema = z.object({
+export const claimSchema = z.object({
   spec: z.object({
     accessModes: z.array(z.string()),
     storageClassName: z.string().optional(),
     volumeMode: z.string().optional(),
     resources: z.object({ requests: z.object({ storage: z.string() }) }),
   }),
-  status: z.object({ phase: z.string().default("Pending") }).prefault({}),
+  status: z
+    .object({ phase: z.string().default("Pending"), capacity: z.object({ storage: z.string() }).optional() })
+    .prefault({}),
 });
 
 export const podSpecSchema = z.object({
@@ -24,8 +26,13 @@ export const podSpecSchema = z.object({
     .array(z.object({ persistentVolumeClaim: z.object({ claimName: z.string() }).optional() }))
     .default([]),
 });
+const secured = z.object({
+  securityContext: z
+    .object({ seLinuxOptions: z.object({ level: z.string().optional() }).optional() })
+    .optional(),
+});
 const podSchema = z.object({
-  spec: podSpecSchema,
+  spec: podSpecSchema.extend({ ...secured.shape, containers: z.array(secured).default([]) }),
   status: z
     .object({
       phase: z.string().optional(),
@@ -40,9 +47,15 @@ export const claimNamesOf = ({ volumes }: z.output<typeof podSpecSchema>): strin
 export const isBound = (claim: KubernetesObject): boolean =>
   claimSchema.parse(claim).status.phase === "Bound";
 
+/** Undefined unless a warm standby has created the claim, and no restore has installed its files. */
+export const standbyBackupOf = ({ metadata }: Pick<KubernetesObject, "metadata">): string | undefined =>
+  metadata.annotations?.[BACKUP_KEYS.standby];
+
 /** A generic ephemeral volume ends with its pod, and a RecoveryPlan protects its own claims. */
 const needsBackup = ({ metadata }: KubernetesObject, { ignoredClaims }: Selection): boolean =>
   !ignoredClaims.includes(metadata.name) &&
+  standbyBackupOf({ metadata }) === undefined &&
+  (metadata.labels?.[BACKUP_KEYS.temporary] === undefined || metadata.ownerReferences === undefined) &&
   metadata.labels?.[OPERATOR_LABELS.manager] !== FIELD_MANAGER &&
   metadata.ownerReferences?.some((owner) => "kind" in owner && owner.kind === "Pod") !== true;
 
@@ -67,11 +80,19 @@ export const incompleteClaims = (claims: readonly KubernetesObject[], applicatio
     metadata.annotations?.[BACKUP_KEYS.restoringFor] === application ? [metadata.name] : [],
   );
 
+export const standbyClaims = (claims: readonly KubernetesObject[], application: string): string[] =>
+  incompleteClaims(
+    claims.filter((claim) => standbyBackupOf(claim) !== undefined),
+    application,
+  );
+
 export interface ClaimUser {
   readonly name: string;
   readonly node: string | undefined;
   readonly claims: readonly string[];
   readonly graceMs: number;
+  /** Of each container, or "" if the runtime chooses it. */
+  readonly seLinuxLevels: readonly string[];
   readonly isBackupJob: boolean;
   readonly isReady: boolean;
   readonly isTerminating: boolean;
@@ -103,10 +124,35 @@ export const claimUsers = (pods: readonly KubernetesObject[], claims: readonly s
       isReady: status.phase === "Running" && status.containerStatuses.every(({ ready }) => ready),
       isTerminating: pod.metadata.deletionTimestamp !== undefined,
       workload: workloadOf(pod),
+      seLinuxLevels: spec.containers.map(
+        ({ securityContext }) =>
+          (securityContext?.seLinuxOptions ?? spec.securityContext?.seLinuxOptions)?.level ?? "",
+      ),
       graceMs: spec.terminationGracePeriodSeconds * 1_000,
       isBackupJob: pod.metadata.labels?.[BACKUP_KEYS.job] !== undefined,
     };
   });
+
+/** The kernel sorts a level's categories. */
+const normalisedLevel = (level: string): string => level.split(/[:,]/).sort().join();
+
+/** Mounting a volume relabels its files with the pod's SELinux level, which locks out running pods of any other level. */
+export function relabelRefusal(
+  users: readonly ClaimUser[],
+  jobLevel: string | undefined,
+): ConditionError | null {
+  if (jobLevel === undefined) return null;
+  const other = users.find(
+    ({ isBackupJob, seLinuxLevels }) =>
+      !isBackupJob && seLinuxLevels.some((level) => normalisedLevel(level) !== normalisedLevel(jobLevel)),
+  );
+  return other === undefined
+    ? null
+    : new ConditionError(
+        "SeLinuxLevel",
+        `the nodes use SELinux, so a Job would lock pod ${other.name} out of its files: give the pod and spec.job the same seLinuxOptions.level, or use scaleDown or snapshots`,
+      );
+}
 
 function describeClaim(claim: KubernetesObject): ClaimDescription {
   const { accessModes, storageClassName, volumeMode, resources } = claimSchema.parse(claim).spec;

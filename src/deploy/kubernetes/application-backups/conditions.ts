@@ -6,7 +6,7 @@ import {
   type KubernetesObject,
   unknownCondition,
 } from "../kubernetes-object.ts";
-import { claimIdentity, isSelected, isUnprotected, namesOf } from "./claims.ts";
+import { claimIdentity, isSelected, isUnprotected, namesOf, standbyBackupOf } from "./claims.ts";
 import { type ClaimBackup, claimsWithOtherOwners, historyRefusal } from "./history.ts";
 import {
   type ApplicationSpec,
@@ -14,6 +14,7 @@ import {
   durationMsOf,
   type StatusProblem,
 } from "./resources.ts";
+import { testedCondition } from "./restore-tests/result.ts";
 
 export interface ApplicationFacts {
   readonly spec: ApplicationSpec;
@@ -31,7 +32,12 @@ const met = (reason: string, message: string): ConditionState => ({ status: "Tru
 const failed = ({ reason, message }: StatusProblem): ConditionState => falseCondition(reason, message);
 
 function activeCondition({ spec, claims, state }: ApplicationFacts): ConditionState {
-  const { heldClaims = [] } = state;
+  const warm = claims.filter(
+    (claim) => standbyBackupOf(claim) !== undefined && state.heldClaims?.includes(claim.metadata.name),
+  );
+  const heldClaims = (state.heldClaims ?? []).filter(
+    (name) => !warm.some(({ metadata }) => metadata.name === name),
+  );
   if (heldClaims.length > 0)
     return falseCondition(
       "RestoreIncomplete",
@@ -49,6 +55,14 @@ function activeCondition({ spec, claims, state }: ApplicationFacts): ConditionSt
     return unknownCondition("NotRecorded", "the repository has yet to record the restore");
   const selected = claims.filter((claim) => isSelected(claim, spec)).map(claimIdentity);
   const refusal = historyRefusal(state.latestBackup, selected, spec.ignoredClaims);
+  if (refusal?.reason === "Standby" && warm.length > 0) {
+    const id = state.latestBackup?.id;
+    const isFilled = warm.every((claim) => standbyBackupOf(claim) === id);
+    return falseCondition(
+      "Standby",
+      `the claims here ${isFilled ? "hold" : "have yet to receive"} backup ${id}. To start the application on them, create an ApplicationRestoreRequest`,
+    );
+  }
   return refusal === null ? met("Active", "this cluster takes the backups") : failed(refusal);
 }
 
@@ -104,6 +118,9 @@ export function applicationConditions(facts: ApplicationFacts): Record<string, C
       maintenanceFailure === undefined
         ? met("NoFailure", "retention has not failed")
         : failed(maintenanceFailure),
+    ...(facts.spec.restoreTest && {
+      Tested: testedCondition(facts.spec, facts.spec.restoreTest, facts.state, facts.now),
+    }),
   };
   return { Ready: firstUnmet(Object.values(conditions)) ?? conditions.RpoMet, ...conditions };
 }

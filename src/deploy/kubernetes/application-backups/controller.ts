@@ -11,12 +11,17 @@ import { namespaceClient } from "./namespace-client.ts";
 import type { RestoreSpec } from "./resources.ts";
 import { restoreStatusOf, storeRestoreStatus } from "./restore-request.ts";
 import { runWorker } from "./worker.ts";
+import { serveMetrics } from "../../../platform/protocols/metrics-server.ts";
+import type { MetricSample } from "../../../core/api/metrics-text.ts";
+import { applicationSamples } from "./metrics.ts";
 
 /** A request may be applied just before its ApplicationBackup. */
 const ORPHAN_GRACE_MS = 15_000;
 
 export interface BackupControllerOptions extends ApiServerAccess {
   readonly image: string;
+  /** The address of the metrics. */
+  readonly listen: string;
 }
 
 const applicationKeyOf = ({ metadata, spec }: KubernetesObject): string =>
@@ -77,6 +82,19 @@ export async function runBackupController(
     );
   }
 
+  function collect(): Promise<MetricSample[]> {
+    const unsynced = applications.unsyncedReason();
+    return unsynced === null
+      ? Promise.resolve(
+          [...applications.objects.values()].flatMap((each) => applicationSamples(each, clock.wall())),
+        )
+      : Promise.reject(new Error(`the ApplicationBackups cannot be read: ${unsynced}`));
+  }
+  // Backups go on without metrics, whose absence has an alert.
+  const serving = serveMetrics("application backups", options.listen, collect, signal).catch(
+    (cause: unknown) => log.error(errorMessage(cause)),
+  );
+
   logStarted(log);
   for (; !signal.aborted; await clock.sleep(POLL_MS, signal)) {
     if (applications.unsyncedReason() !== null || requests.unsyncedReason() !== null) continue;
@@ -87,5 +105,6 @@ export async function runBackupController(
   }
   for (const { stop } of workers.values()) stop.abort();
   await Promise.all([...workers.values()].map(({ ended }) => ended));
+  await serving;
   log.emit({ event: "stopping", because: String(signal.reason) });
 }

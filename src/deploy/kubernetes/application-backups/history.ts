@@ -39,7 +39,7 @@ export const claimBackupSchema = z.object({
   id: z.string(),
   epoch: z.number().describe("Each restore increases it."),
   time: z.string().describe("The backup has everything that was written before this time."),
-  consistency: z.enum(["ApplicationConsistent", "CrashConsistent", "LiveFiles"]),
+  consistency: z.enum(["ApplicationConsistent", "CrashConsistent", "CrashConsistentPerClaim", "LiveFiles"]),
   claims: z.array(claimDescriptionSchema.extend(claimContentsSchema.shape)),
 });
 export type ClaimBackup = z.output<typeof claimBackupSchema>;
@@ -111,3 +111,7 @@ export function emptinessRefusal(
 /** Only root can create another user's files. */
 export const claimsWithOtherOwners = ({ claims }: ClaimBackup, user: number): string[] =>
   claims.filter(({ users }) => user !== 0 && users.some((each) => each !== user)).map(({ name }) => name);
+
+export const fileGroupsOf = ({ claims }: ClaimBackup): number[] => [
+  ...new Set(claims.flatMap(({ groups }) => groups)),
+];

@@ -2,26 +2,26 @@
 import * as z from "zod";
 import { RESTRICTED_POD } from "../container/restricted-pod.ts";
 import { OPERATOR_LABELS } from "../kubernetes-object.ts";
-import { ADMISSION_API } from "../manifests/confirmation-policy.ts";
-import { CRD_GROUP, CRD_PLURAL, CRD_VERSION } from "../manifests/crd.ts";
+import { CRD_GROUP, CRD_PLURAL } from "../manifests/crd.ts";
 import { OPERATOR_DEFAULTS, OPERATOR_NAMESPACE } from "../manifests/operator-manifests.ts";
 import { IMMUTABLE, namespacedCrd, REQUEST_COLUMNS, teamRoles } from "../manifests/request-crds.ts";
 import {
   applicationSpecSchema,
   applicationStateSchema,
-  BACKUP_KEYS,
   CONTROLLER_NAME,
   restoreSpecSchema,
   restoreStatusSchema,
 } from "./resources.ts";
+import { admissionGates } from "./admission-gates.ts";
+import { SNAPSHOT_GROUP } from "./snapshots.ts";
 
 const PLURALS = ["applicationbackups", "applicationrestorerequests"];
 const RBAC_GROUP = "rbac.authorization.k8s.io";
 const labels = { [OPERATOR_LABELS.name]: CONTROLLER_NAME };
-const account = { name: CONTROLLER_NAME, namespace: OPERATOR_NAMESPACE };
+const METRICS_PORT = 7441;
 const READY = '.status.conditions[?(@.type=="Ready")]';
 
-const crds = (): object[] => [
+export const applicationBackupCrds = (): object[] => [
   namespacedCrd({
     kind: "ApplicationBackup",
     description:
@@ -49,7 +49,7 @@ const crds = (): object[] => [
   }),
 ];
 
-function roles(): object[] {
+function roles(namespace: string): object[] {
   const rule = (group: string, resources: readonly string[], ...verbs: string[]): object => ({
     apiGroups: [group],
     resources,
@@ -66,19 +66,24 @@ function roles(): object[] {
     rbac("ClusterRole", watchRole, {
       rules: [
         rule(CRD_GROUP, PLURALS, "get", "list", "watch"),
+        rule("storage.k8s.io", ["storageclasses"], "list"),
+        rule(SNAPSHOT_GROUP, ["volumesnapshotclasses"], "list"),
         rule(CRD_GROUP, ["applicationbackups", ...PLURALS.map((plural) => `${plural}/status`)], "patch"),
       ],
     }),
     rbac("ClusterRoleBinding", watchRole, {
       roleRef: { apiGroup: RBAC_GROUP, kind: "ClusterRole", name: watchRole },
-      subjects: [{ kind: "ServiceAccount", ...account }],
+      subjects: [{ kind: "ServiceAccount", name: CONTROLLER_NAME, namespace }],
     }),
-    // Apart from reading plans, a subset of the role `edit`. An administrator binds it in each namespace.
+    // Apart from reading plans and taking snapshots, a subset of the role `edit`. An administrator binds it in each namespace.
     rbac("ClusterRole", CONTROLLER_NAME, {
       rules: [
         rule("batch", ["jobs"], "list", "create", "delete"),
         rule("apps", ["deployments", "statefulsets"], "list", "patch"),
-        rule("", ["persistentvolumeclaims"], "list", "create", "patch"),
+        rule("", ["persistentvolumeclaims"], "list", "create", "patch", "delete"),
+        rule("", ["services"], "get", "patch"),
+        rule("networking.k8s.io", ["networkpolicies"], "get", "list", "create"),
+        rule(SNAPSHOT_GROUP, ["volumesnapshots"], "get", "list", "create", "delete"),
         rule("", ["pods", "events"], "list"),
         rule("", ["pods/exec"], "get", "create"),
         rule(CRD_GROUP, [CRD_PLURAL], "get"),
@@ -88,11 +93,18 @@ function roles(): object[] {
   ];
 }
 
-function deployment(image: string): object {
+function deployment(image: string, namespace: string, podFields: object): object {
   const container = {
     name: "controller",
     image,
-    command: ["outlast", "application-backups", "controller", `--image=${image}`],
+    command: [
+      "outlast",
+      "application-backups",
+      "controller",
+      `--image=${image}`,
+      `--listen=0.0.0.0:${METRICS_PORT}`,
+    ],
+    ports: [{ name: "metrics", containerPort: METRICS_PORT }],
     resources: OPERATOR_DEFAULTS.resources,
     securityContext: {
       allowPrivilegeEscalation: false,
@@ -106,11 +118,12 @@ function deployment(image: string): object {
     securityContext,
     tolerations: OPERATOR_DEFAULTS.tolerations,
     containers: [container],
+    ...podFields,
   };
   return {
     apiVersion: "apps/v1",
     kind: "Deployment",
-    metadata: { ...account, labels },
+    metadata: { name: CONTROLLER_NAME, namespace, labels },
     spec: {
       replicas: 1,
       strategy: { type: "Recreate" },
@@ -120,72 +133,19 @@ function deployment(image: string): object {
   };
 }
 
-/** The API server evaluates the rules once for each ApplicationBackup (`params`) in the namespace of a new object. */
-function gate(
-  resource: string,
-  condition: string,
-  rules: readonly (readonly [isRefused: string, message: string])[],
-): object[] {
-  const metadata = { name: `${CONTROLLER_NAME}-${resource}`, labels };
-  const policy = {
-    // Otherwise, deleting the CRD would block the pods and claims of every namespace.
-    failurePolicy: "Ignore",
-    paramKind: { apiVersion: `${CRD_GROUP}/${CRD_VERSION}`, kind: "ApplicationBackup" },
-    matchConstraints: {
-      resourceRules: [
-        { apiGroups: [""], apiVersions: ["v1"], operations: ["CREATE"], resources: [resource] },
-      ],
-    },
-    matchConditions: [{ name: "not-outlast", expression: condition }],
-    validations: rules.map(([isRefused, message]) => ({
-      expression: `!(${isRefused})`,
-      messageExpression: `'ApplicationBackup ' + params.metadata.name + ' ${message}'`,
-      reason: "Forbidden",
-    })),
-  };
-  const binding = {
-    policyName: metadata.name,
-    validationActions: ["Deny"],
-    paramRef: { selector: {}, parameterNotFoundAction: "Allow" },
-  };
-  return [
-    { apiVersion: ADMISSION_API, kind: "ValidatingAdmissionPolicy", metadata, spec: policy },
-    { apiVersion: ADMISSION_API, kind: "ValidatingAdmissionPolicyBinding", metadata, spec: binding },
-  ];
-}
-
-const NOT_IGNORED = "!(object.metadata.name in params.spec.?ignoredClaims.orValue([]))";
-const MATCHES_SELECTOR =
-  "params.spec.selector.?matchLabels.orValue({}).all(k, k in object.metadata.?labels.orValue({}) && object.metadata.labels[k] == params.spec.selector.matchLabels[k])";
-
-const gates = (): object[] => [
-  ...gate(
-    "persistentvolumeclaims",
-    `request.userInfo.username != 'system:serviceaccount:${OPERATOR_NAMESPACE}:${CONTROLLER_NAME}'`,
-    [
-      [
-        `${NOT_IGNORED} && params.?status.?latestBackup.?claims.orValue([]).exists(c, c.name == object.metadata.name)`,
-        "has a backup of this claim, so it must not be created empty: create an ApplicationRestoreRequest, or list the claim in spec.ignoredClaims",
-      ],
-      [
-        `${NOT_IGNORED} && ${MATCHES_SELECTOR} && params.?status.?repository.orValue('') != params.spec.repository`,
-        "has not read its repository yet, which may have a backup of this claim: check its status, and try again",
-      ],
-    ],
-  ),
-  ...gate("pods", `!('${BACKUP_KEYS.job}' in object.metadata.?labels.orValue({}))`, [
-    [
-      "object.spec.?volumes.orValue([]).exists(v, has(v.persistentVolumeClaim) && v.persistentVolumeClaim.claimName in params.?status.?heldClaims.orValue([]))",
-      "has not finished restoring a claim of this pod",
-    ],
-  ]),
+export const backupControllerManifests = (
+  image: string,
+  namespace: string,
+  podFields: object = {},
+): readonly object[] => [
+  { apiVersion: "v1", kind: "ServiceAccount", metadata: { name: CONTROLLER_NAME, namespace, labels } },
+  ...roles(namespace),
+  deployment(image, namespace, podFields),
+  ...admissionGates(namespace),
 ];
 
 /** The namespace is not included, so that deleting these objects does not delete the operator. */
 export const applicationBackupManifests = (image: string): readonly object[] => [
-  ...crds(),
-  { apiVersion: "v1", kind: "ServiceAccount", metadata: { ...account, labels } },
-  ...roles(),
-  deployment(image),
-  ...gates(),
+  ...applicationBackupCrds(),
+  ...backupControllerManifests(image, OPERATOR_NAMESPACE),
 ];

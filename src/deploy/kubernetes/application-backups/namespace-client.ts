@@ -7,11 +7,14 @@ import {
   resourcePath,
 } from "../api-client.ts";
 import type { KubernetesObject } from "../kubernetes-object.ts";
-import { OPERATOR_NAMESPACE } from "../manifests/operator-manifests.ts";
 import { ConditionError, INTERRUPTED, problemOf } from "./condition-error.ts";
 import { CONTROLLER_NAME } from "./resources.ts";
 
 export const NOT_ENABLED = "NamespaceNotEnabled";
+
+const CLUSTER_KINDS: readonly ResourceKind[] = ["StorageClass", "VolumeSnapshotClass"];
+/** A cluster need not have their CRDs. */
+const OPTIONAL_KINDS: readonly ResourceKind[] = ["VolumeSnapshot", "VolumeSnapshotClass"];
 
 interface ExecTarget {
   readonly pod: string;
@@ -32,8 +35,8 @@ export interface NamespaceClient {
   patch(kind: ResourceKind, name: string, patch: object): Promise<KubernetesObject>;
   /** Fails if the object has been replaced by another of the same name. */
   setStatus(object: KubernetesObject, status: object): Promise<KubernetesObject>;
-  /** Also deletes the Job's pods. A missing Job is no error. */
-  deleteJob(name: string): Promise<void>;
+  /** Also deletes a Job's pods. A missing object is no error. */
+  delete(kind: ResourceKind, name: string): Promise<void>;
 }
 
 function refusal(
@@ -41,10 +44,11 @@ function refusal(
   namespace: string,
 ): ConditionError {
   const message = z.object({ message: z.string() }).safeParse(body).data?.message ?? `HTTP ${status}`;
+  const account = /"system:serviceaccount:([^"]+)"/.exec(message)?.[1] ?? `NAMESPACE:${CONTROLLER_NAME}`;
   if (status === 403 && /cannot \w+ resource/.test(message))
     return new ConditionError(
       NOT_ENABLED,
-      `${message}. An administrator must run: kubectl create rolebinding ${CONTROLLER_NAME} --clusterrole=${CONTROLLER_NAME} --serviceaccount=${OPERATOR_NAMESPACE}:${CONTROLLER_NAME} --namespace=${namespace}`,
+      `${message}. An administrator must run: kubectl create rolebinding ${CONTROLLER_NAME} --clusterrole=${CONTROLLER_NAME} --serviceaccount=${account} --namespace=${namespace}`,
     );
   if (status === 403 && message.includes("quota"))
     return new ConditionError(
@@ -61,16 +65,17 @@ export function namespaceClient(
   namespace: string,
   signal: AbortSignal,
 ): NamespaceClient {
-  const path = (kind: ResourceKind, name?: string): string => resourcePath(kind, namespace, name);
+  const path = (kind: ResourceKind, name?: string): string =>
+    resourcePath(kind, CLUSTER_KINDS.includes(kind) ? null : namespace, name);
   const bodyOf = (response: KubernetesResponse): KubernetesObject => {
     if (response.status >= 300) throw refusal(response, namespace);
     return response.body as KubernetesObject;
   };
   return {
     async list(kind, selector = "") {
-      const { items } = bodyOf(
-        await api.get(`${path(kind)}?labelSelector=${encodeURIComponent(selector)}`, signal),
-      );
+      const response = await api.get(`${path(kind)}?labelSelector=${encodeURIComponent(selector)}`, signal);
+      if (response.status === 404 && OPTIONAL_KINDS.includes(kind)) return [];
+      const { items } = bodyOf(response);
       return (items as KubernetesObject[]).map((item) => ({ ...item, kind }));
     },
     get: (kind, name) => api.get(path(kind, name), signal).then(bodyOf),
@@ -99,8 +104,8 @@ export function namespaceClient(
         .apply({ apiVersion, kind, metadata: { name, namespace, uid }, status }, signal, options)
         .then(bodyOf);
     },
-    async deleteJob(name) {
-      const response = await api.delete(path("Job", name), signal, { propagationPolicy: "Background" });
+    async delete(kind, name) {
+      const response = await api.delete(path(kind, name), signal, { propagationPolicy: "Background" });
       if (response.status !== 404) bodyOf(response);
     },
   };

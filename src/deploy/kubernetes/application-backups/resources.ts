@@ -2,7 +2,7 @@
 // and validate what the controller reads.
 import * as z from "zod";
 import { parseRepositoryLocation } from "../../../core/backup.ts";
-import { formatDurationMs } from "../../../core/text/units.ts";
+import { CHANGE_RATE_PATTERN, DATA_SIZE_PATTERN, formatDurationMs } from "../../../core/text/units.ts";
 import { backupFields, toBackupSchedule } from "../../../plan/schema/backup.ts";
 import { validatedDurationMs } from "../../../plan/schema/validated.ts";
 import { longestCronIntervalMs } from "../../../platform/runtime/cron.ts";
@@ -16,6 +16,14 @@ export const CONTROLLER_NAME = "outlast-application-backups";
 export const BACKUP_KEYS = {
   /** An annotation on an ApplicationBackup. Each new value requests a backup. */
   trigger: "outlast.dev/backup-now",
+  /** The same for a restore test. */
+  testTrigger: "outlast.dev/test-now",
+  /** A label that a team puts on a claim: the ApplicationBackup without which it must not be created. */
+  protectedBy: "outlast.dev/application-backup",
+  /** A label on temporary claims and snapshots: the name of the ApplicationBackup. */
+  temporary: "outlast.dev/temporary-for",
+  /** A label on the pod of a restore test's check. */
+  isolated: "outlast.dev/isolated",
   /** A label on Jobs and their pods: the name of the ApplicationBackup. */
   job: "outlast.dev/backup-job",
   /** Annotations on a workload that is scaled down: the name of the ApplicationBackup, and the earlier replica count. */
@@ -24,6 +32,8 @@ export const BACKUP_KEYS = {
   /** Annotations on a claim whose restore is incomplete: the name of the ApplicationBackup, and the UID of the request that replaces its files. */
   restoringFor: "outlast.dev/restoring-for",
   restoreBegun: "outlast.dev/restore-begun",
+  /** An annotation on a warm standby's claim: the ID of the backup that it holds, or "" if none is complete. */
+  standby: "outlast.dev/standby-backup",
   /** An annotation on a workload that was not ready after a restore: the UID of the request. */
   restoredBy: "outlast.dev/restored-by",
   finalizer: "outlast.dev/restart-workloads",
@@ -54,6 +64,24 @@ const dependency = z.object({
   name,
 });
 export type Dependency = z.output<typeof dependency>;
+
+const restoreTest = z.object({
+  every: duration.describe("The pause between tests."),
+  limit: duration.default("1h").describe("After this time, the test fails. The default is 1h."),
+  check: z
+    .object({ image: z.string().min(1).max(512), command: z.array(z.string().max(16_384)).min(1).max(64) })
+    .optional()
+    .describe(
+      "Runs without a network, with each restored claim at /claims/NAME. It passes with exit code 0.",
+    ),
+  records: z
+    .string()
+    .max(1_024)
+    .regex(/^s3:https?:\/\/[^\s/@]+\/\S+$/)
+    .optional()
+    .describe("Where proof records are stored: s3:https://HOST/BUCKET/PREFIX."),
+});
+export type RestoreTest = z.output<typeof restoreTest>;
 
 export const applicationSpecSchema = z.object({
   selector: z
@@ -90,6 +118,56 @@ export const applicationSpecSchema = z.object({
     })
     .optional()
     .describe("Freezes the application for the copy, instead of scaleDown."),
+  snapshots: z
+    .object({
+      use: z
+        .enum(["IfAvailable", "Always", "Never"])
+        .default("IfAvailable")
+        .describe("The default is IfAvailable."),
+      classNames: z
+        .array(name)
+        .min(1)
+        .max(CLAIMS_MAX)
+        .optional()
+        .describe("The VolumeSnapshotClasses to choose from."),
+    })
+    .prefault({})
+    .describe("Whether the files are copied from VolumeSnapshots."),
+  temporaryStorageClassName: name
+    .optional()
+    .describe("For the claims of snapshots and restore tests. The default is each claim's own class."),
+  restoreTest: restoreTest.optional().describe("Restores the latest backup into temporary claims."),
+  standby: z
+    .enum(["Cold", "Warm"])
+    .default("Cold")
+    .describe(
+      "With Warm, a cluster without the claims creates them and downloads each backup. The default is Cold.",
+    ),
+  services: z
+    .array(name)
+    .max(16)
+    .default([])
+    .describe("The Services whose DNS names follow the data to the cluster that restores it."),
+  rto: duration
+    .optional()
+    .describe("The RTO objective, from the confirmation of the requests. Only 'outlast check' uses it."),
+  estimate: z
+    .object({
+      dataSize: z
+        .string()
+        .regex(DATA_SIZE_PATTERN)
+        .optional()
+        .describe("Such as 20GB. The default is the size of status.latestBackup."),
+      restoreRate: z.string().regex(CHANGE_RATE_PATTERN).default("50MB/s").describe("The default is 50MB/s."),
+      jobStart: duration
+        .default("5s")
+        .describe("How long a Job takes to start, with its volumes. The default is 5s."),
+      startup: duration
+        .default("15s")
+        .describe("How long the workloads take to become ready. The default is 15s."),
+    })
+    .prefault({})
+    .describe("What 'outlast check' predicts the RTO from."),
   after: z
     .array(dependency)
     .max(16)
@@ -136,6 +214,18 @@ export function parseApplicationSpec({ spec }: KubernetesObject): ApplicationSpe
 
 export type StatusProblem = z.output<typeof problemSchema>;
 
+const restoreTestResult = z.object({
+  backup: z.string(),
+  start: z.string(),
+  end: z.string(),
+  outcome: z.enum(["passed", "failed", "not-started"]),
+  problem: problemSchema.optional(),
+  restoreSeconds: z.number().optional(),
+  hasCheck: z.boolean(),
+  configuration: z.string(),
+});
+export type RestoreTestResult = z.output<typeof restoreTestResult>;
+
 /** The status without its conditions. The controller has no other state. */
 export const applicationStateSchema = z.object({
   repository: z.string().optional().describe("The repository that was last read."),
@@ -151,12 +241,33 @@ export const applicationStateSchema = z.object({
     .describe("Why retention or the renewal of object locks failed."),
   nextAttemptTime: z.string().optional(),
   attemptedFor: z.string().optional().describe("A digest of the settings and claims at the last attempt."),
+  triggeredFor: z.string().optional().describe("The annotation outlast.dev/backup-now at the last attempt."),
+  whyNoSnapshots: z.string().optional().describe("Why the last attempt could not use snapshots."),
+  neighbours: z
+    .array(z.string())
+    .optional()
+    .describe("The ApplicationBackups of this namespace, for the admission policy."),
+  isTesting: z.boolean().optional(),
+  latestTest: restoreTestResult.optional(),
+  testPassedTime: z.string().optional(),
+  nextTestTime: z.string().optional(),
+  testedFor: z.string().optional().describe("A digest of the settings at the last restore test."),
+  unsentTests: z
+    .array(restoreTestResult)
+    .optional()
+    .describe("The tests whose proof records are not stored yet."),
+  recordFailure: problemSchema.optional(),
+  nextRecordTime: z.string().optional(),
   heldClaims: z
     .array(z.string())
     .optional()
     .describe("The claims that no pod may use, because their restore is incomplete."),
   freeze: z
-    .object({ id: z.string(), hooks: z.array(hook), thawFailure: z.string().optional() })
+    .object({
+      id: z.string(),
+      hooks: z.array(hook.extend({ freeze: z.string() })),
+      thawFailure: z.string().optional(),
+    })
     .optional()
     .describe("A freeze that has yet to be undone."),
   unrecordedRestore: claimBackupSchema
@@ -199,6 +310,10 @@ export const restoreStatusSchema = requestStatusSchema
   })
   .extend({
     backup: z.string().optional().describe("The ID of the backup that is restored."),
+    pointInTime: z
+      .string()
+      .optional()
+      .describe("The time of its data, for the targetTime of a RestoreRequest."),
     attempts: id.optional(),
   });
 export type RestoreStatus = z.output<typeof restoreStatusSchema>;

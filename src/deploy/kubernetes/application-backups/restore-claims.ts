@@ -3,13 +3,21 @@
 //    hold, scale down ─► create missing claims ─► download all, if empty ─► replace the files
 //
 // A claim is annotated from when it is created or its files are replaced. Its workloads stay scaled down until the
-// annotation is gone, so they never start on an empty or partial claim.
+// annotation is gone, so they never start on an empty or partial claim. A warm standby does all but the last step in advance.
 import { newBackupId } from "../../../engines/backup/backup-id.ts";
 import type { KubernetesObject } from "../kubernetes-object.ts";
 import type { Application } from "./application.ts";
-import { claimGroups, claimIdentity, incompleteClaims, isBound, namesOf } from "./claims.ts";
+import {
+  claimGroups,
+  claimIdentity,
+  incompleteClaims,
+  isBound,
+  namesOf,
+  standbyBackupOf,
+  standbyClaims,
+} from "./claims.ts";
 import { ConditionError } from "./condition-error.ts";
-import { type ClaimBackup, type ClaimDescription, claimsWithOtherOwners } from "./history.ts";
+import { type ClaimBackup, type ClaimDescription, claimsWithOtherOwners, fileGroupsOf } from "./history.ts";
 import { runJobs } from "./job/run-job.ts";
 import type { JobTask } from "./job/tasks.ts";
 import { BACKUP_KEYS, type RestoreSpec } from "./resources.ts";
@@ -44,6 +52,24 @@ export async function checkRestore(
       "NoBackup",
       `backup ${backup.id} has no claim ${unknown}: choose from ${namesOf(backup.claims).join(", ")}`,
     );
+  const surplus = standbyClaims(await client.list(CLAIM), application.name).find(
+    (name) => !names.includes(name),
+  );
+  if (surplus !== undefined)
+    throw new ConditionError(
+      "ClaimUnusable",
+      `the standby's claim ${surplus} is not restored from backup ${backup.id}, and would keep its workloads stopped: delete it`,
+    );
+  const reclassed = (await existingClaims(application, names)).find(
+    (claim) =>
+      standbyBackupOf(claim) !== undefined &&
+      (request.storageClassName !== undefined || Object.hasOwn(request.storage ?? {}, claim.metadata.name)),
+  );
+  if (reclassed !== undefined)
+    throw new ConditionError(
+      "ClaimUnusable",
+      `the standby has already created claim ${reclassed.metadata.name}: to change its class or size, set spec.standby to Cold and delete it`,
+    );
   const kept = backup.claims.filter(({ name }) => !names.includes(name));
   const keptUids = (await existingClaims(application, namesOf(kept))).map(({ metadata }) => metadata.uid);
   const replaced = kept.find(({ uid }) => !keptUids.includes(uid));
@@ -70,49 +96,61 @@ export async function checkRestore(
     );
 }
 
-function newClaim(claim: ClaimDescription, application: string, request: RestoreSpec): KubernetesObject {
+function newClaim(
+  claim: ClaimDescription,
+  marks: Readonly<Record<string, string>>,
+  request: RestoreSpec,
+): KubernetesObject {
   const { name, labels, annotations, accessModes } = claim;
   const storage = new Map(Object.entries(request.storage ?? {})).get(name) ?? claim.storage;
   const storageClassName = request.storageClassName ?? claim.storageClassName;
   return {
     apiVersion: "v1",
     kind: CLAIM,
-    metadata: { name, labels, annotations: { ...annotations, [BACKUP_KEYS.restoringFor]: application } },
+    metadata: { name, labels, annotations: { ...annotations, ...marks } },
     spec: { accessModes, storageClassName, resources: { requests: { storage } } },
   };
 }
 
-const stageTask = (claims: ClaimBackup["claims"], unchecked: readonly string[]): JobTask => ({
+export const stageTask = (claims: ClaimBackup["claims"], unchecked: readonly string[]): JobTask => ({
   kind: "stage",
   mustBeEmpty: namesOf(claims).filter((name) => unchecked.includes(name)),
   snapshots: Object.fromEntries(claims.map(({ name, snapshot }) => [name, snapshot])),
 });
 
-/** Leaves the claims annotated and the workloads scaled down. */
-export async function restoreClaims(
+/** Runs one Job for each group that has one of the claims. */
+function runForGroups(
+  application: Application,
+  backup: ClaimBackup,
+  names: readonly string[],
+  taskOf: (claims: ClaimBackup["claims"]) => JobTask,
+  hasNewClaims = false,
+): Promise<unknown> {
+  const guard = (): Promise<void> => requireUnused(application.client, names);
+  const jobs = claimGroups(backup.claims).flatMap((group) => {
+    const included = group.filter(({ name }) => names.includes(name));
+    return included.length === 0
+      ? []
+      : {
+          task: taskOf(included),
+          colocatedClaims: namesOf(group),
+          hasNewClaims,
+          groups: fileGroupsOf(backup),
+          guard,
+        };
+  });
+  return runJobs(application, jobs);
+}
+
+/** Stops the claims' workloads, and returns the claims. Those that it creates get `annotations`. */
+async function holdClaims(
   application: Application,
   backup: ClaimBackup,
   request: RestoreSpec,
-  { epoch, requestUid }: { readonly epoch: number; readonly requestUid: string },
-): Promise<void> {
-  const { client, clock, update } = application;
+  annotations: Readonly<Record<string, string>> = {},
+): Promise<KubernetesObject[]> {
+  const { client, update } = application;
   const names = request.claims ?? namesOf(backup.claims);
-  const groups = [...new Set(backup.claims.flatMap((claim) => claim.groups))];
-  const guard = (): Promise<void> => requireUnused(client, names);
-  function runForGroups(
-    includes: (claim: string) => boolean,
-    taskOf: (claims: ClaimBackup["claims"]) => JobTask,
-    hasNewClaims = false,
-  ): Promise<unknown> {
-    const jobs = claimGroups(backup.claims).flatMap((group) => {
-      const included = group.filter(({ name }) => names.includes(name) && includes(name));
-      return included.length === 0
-        ? []
-        : { task: taskOf(included), colocatedClaims: namesOf(group), hasNewClaims, groups, guard };
-    });
-    return runJobs(application, jobs);
-  }
-
   await checkRestore(application, backup, request);
   await update({
     activity: "scaling down",
@@ -123,7 +161,45 @@ export async function restoreClaims(
   const claims = await existingClaims(application, names);
   for (const claim of backup.claims)
     if (names.includes(claim.name) && !claims.some(({ metadata }) => metadata.name === claim.name))
-      claims.push(await client.create(newClaim(claim, application.name, request)));
+      claims.push(
+        await client.create(
+          newClaim(claim, { ...annotations, [BACKUP_KEYS.restoringFor]: application.name }, request),
+        ),
+      );
+  return claims;
+}
+
+/** Downloads the backup to claims that it has created, and never to any other. */
+export async function fillStandbyClaims(application: Application, backup: ClaimBackup): Promise<void> {
+  const { name, client } = application;
+  const names = namesOf(backup.claims);
+  const other = (await existingClaims(application, names)).find(
+    (claim) => standbyClaims([claim], name).length === 0,
+  );
+  if (other !== undefined)
+    throw new ConditionError(
+      "ForeignClaims",
+      `claim ${other.metadata.name} exists but is not selected, so it is neither backed up nor filled: correct spec.selector, or delete the claim`,
+    );
+  const claims = await holdClaims(application, backup, { application: name }, { [BACKUP_KEYS.standby]: "" });
+  if (claims.every((claim) => standbyBackupOf(claim) === backup.id)) return;
+  await runForGroups(application, backup, names, (group) => stageTask(group, names), true);
+  for (const claim of claims.map(claimIdentity))
+    await client.patch(CLAIM, claim.name, {
+      metadata: { uid: claim.uid, annotations: { [BACKUP_KEYS.standby]: backup.id } },
+    });
+}
+
+/** Leaves the claims annotated and the workloads scaled down. */
+export async function restoreClaims(
+  application: Application,
+  backup: ClaimBackup,
+  request: RestoreSpec,
+  { epoch, requestUid }: { readonly epoch: number; readonly requestUid: string },
+): Promise<void> {
+  const { client, clock, update } = application;
+  const claims = await holdClaims(application, backup, request);
+  const names = namesOf(claims.map(claimIdentity));
 
   // Even a new claim can bind to a volume that holds data.
   const unchecked = claims.flatMap(({ metadata }) =>
@@ -137,20 +213,20 @@ export async function restoreClaims(
     .map(({ metadata }) => metadata.name);
   for (const hasNewClaims of [true, false])
     await runForGroups(
-      (name) => newClaims.includes(name) === hasNewClaims,
+      application,
+      backup,
+      names.filter((name) => newClaims.includes(name) === hasNewClaims),
       (group) => stageTask(group, unchecked),
       hasNewClaims,
     );
   const annotations = {
     [BACKUP_KEYS.restoringFor]: application.name,
     [BACKUP_KEYS.restoreBegun]: requestUid,
+    [BACKUP_KEYS.standby]: null,
   };
   for (const { name, uid } of claims.map(claimIdentity))
     await client.patch(CLAIM, name, { metadata: { uid, annotations } });
-  await runForGroups(
-    () => true,
-    (group) => ({ kind: "install", claims: namesOf(group) }),
-  );
+  await runForGroups(application, backup, names, (group) => ({ kind: "install", claims: namesOf(group) }));
 
   const identities = new Map(claims.map((claim) => [claim.metadata.name, claimIdentity(claim)]));
   const restored = backup.claims.map((claim) => ({ ...claim, ...identities.get(claim.name) }));

@@ -16,7 +16,7 @@ import {
   START_DEADLINE_MS,
 } from "../teams/requests/request-status.ts";
 import { type Application, POLL_MS } from "./application.ts";
-import { nextAttemptTime, recordRestore } from "./backup.ts";
+import { recordRestore } from "./backup.ts";
 import { namesOf } from "./claims.ts";
 import { ConditionError, INTERRUPTED, problemOf, SUPERSEDED } from "./condition-error.ts";
 import { awaitedDependency, checkDependencies } from "./dependencies.ts";
@@ -32,6 +32,8 @@ import {
 } from "./resources.ts";
 import { checkRestore, releaseClaims, restoreClaims } from "./restore-claims.ts";
 import { isWorkloadReady, startWorkloads, workloadsUsing, workloadTitle } from "./workloads.ts";
+import { nextAttemptTime } from "./schedule.ts";
+import { publishDataEpoch } from "./services.ts";
 
 const ATTEMPTS_MAX = 5;
 const READY_TIMEOUT_MS = 600_000;
@@ -103,7 +105,12 @@ async function offer(
   const expectedLoss = `everything that was written after ${backup.time}, ${age} before this request`;
   const command = `kubectl annotate --namespace=${metadata.namespace} applicationrestorerequest/${metadata.name} ${CONFIRMATION_ANNOTATIONS.uid}=${metadata.uid}`;
   const message = `backup ${backup.id} (${backup.consistency}) of ${(spec.claims ?? namesOf(backup.claims)).join(", ")} lacks ${expectedLoss}. Make sure that the application is stopped in other clusters, then confirm with: ${command}`;
-  return { ...progress("Pending", "AwaitingConfirmation", message), backup: backup.id, expectedLoss };
+  return {
+    ...progress("Pending", "AwaitingConfirmation", message),
+    backup: backup.id,
+    expectedLoss,
+    pointInTime: backup.time,
+  };
 }
 
 async function startApplication(application: Application, requestUid: string): Promise<RestoreStatus> {
@@ -119,6 +126,7 @@ async function startApplication(application: Application, requestUid: string): P
   await startWorkloads(client, name, heldClaims);
   const unrecorded = await recordRestore(application).then(() => null, problemOf);
   await update({ failure: unrecorded ?? undefined, activity: "waiting for the workloads" });
+  const unpublished = await publishDataEpoch(application).then(() => null, problemOf);
   // If the admission gate has refused a workload's pods, Kubernetes backs off for up to 17 minutes, or until it changes.
   for (const { kind, metadata } of (await workloadsUsing(client, claims)).filter(
     (each) => !isWorkloadReady(each),
@@ -146,6 +154,8 @@ async function startApplication(application: Application, requestUid: string): P
       `the claims are restored and their workloads started, but backups have not moved here: ${unrecorded.message}`,
     );
   const running = workloads.filter(({ spec }) => spec.replicas > 0).map(workloadTitle);
+  if (running.length > 0 && unpublished !== null)
+    throw new ConditionError(unpublished.reason, `the workloads are ready, but ${unpublished.message}`);
   return running.length === 0
     ? progress(
         "Succeeded",

@@ -73,7 +73,14 @@ export function openStatusStore({ resource, neighbours, client, clock }: StatusS
       site: null,
       version: outlastVersion(),
     });
-    const status = { ...state, observedGeneration, conditions };
+    const status = {
+      ...state,
+      neighbours: neighbours()
+        .map(({ metadata }) => metadata.name)
+        .sort(),
+      observedGeneration,
+      conditions,
+    };
     if (isDeepStrictEqual(status, written)) return;
     written = null; // A write that fails may still have taken effect.
     stored = await client.setStatus(current, status);

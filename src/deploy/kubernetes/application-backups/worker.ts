@@ -1,9 +1,9 @@
 // Serves one ApplicationBackup, one operation at a time.
 //
-//    clean up ─► advance a restore request, or take a backup that is due ─► clean up ─► wait
+//    clean up ─► advance a restore request, or take a backup or run a restore test that is due ─► clean up ─► wait
 //
-// Cleaning up deletes the Jobs, scales the workloads up and thaws the pods. It needs no memory of the operation, so it also follows a crash.
-import { createHash } from "node:crypto";
+// Cleaning up deletes the Jobs and temporary objects, scales the workloads up and thaws the pods. It needs no memory of the operation, so it also follows a crash.
+import { digestOf } from "../../../storage/proof/encoding.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { runUntilObsolete, waitUntil } from "../../../platform/runtime/poll.ts";
@@ -14,7 +14,7 @@ import { problemLog } from "../multicluster/problem-log.ts";
 import { progress } from "../teams/requests/request-status.ts";
 import { type Application, POLL_MS } from "./application.ts";
 import { attemptBackup } from "./backup.ts";
-import { incompleteClaims, isBound, isSelected } from "./claims.ts";
+import { incompleteClaims, isBound, isSelected, standbyClaims } from "./claims.ts";
 import { INTERRUPTED, problemOf } from "./condition-error.ts";
 import { thawApplication } from "./hooks/freeze.ts";
 import { NOT_ENABLED, namespaceClient } from "./namespace-client.ts";
@@ -22,6 +22,9 @@ import { applicationSpecSchema, BACKUP_KEYS, parseApplicationSpec, type StatusPr
 import { advanceRestore, canAdvance, restoreStatusOf, storeRestoreStatus } from "./restore-request.ts";
 import { openStatusStore, type StatusStoreOptions } from "./status-store.ts";
 import { startWorkloads } from "./workloads.ts";
+import { testIfDue } from "./restore-tests/run-test.ts";
+import { publishDataEpoch } from "./services.ts";
+import { deleteTemporaryObjects } from "./temporary-claims.ts";
 
 const RESYNC_MS = 15_000;
 const RETRY_MS = 5_000;
@@ -45,14 +48,14 @@ async function backUpIfDue(application: Application): Promise<void> {
   const claims = (await client.list("PersistentVolumeClaim")).filter(
     (claim) => isSelected(claim, spec) && isBound(claim),
   );
-  const inputs = [
-    spec,
-    resource.metadata.annotations?.[BACKUP_KEYS.trigger],
-    claims.map(({ metadata }) => metadata.uid),
-  ];
-  const digest = createHash("sha256").update(JSON.stringify(inputs)).digest("hex").slice(0, 16);
-  const { attemptedFor = digest, nextAttemptTime = clock.wall() } = application.state();
-  if (attemptedFor !== digest || nextAttemptTime <= clock.wall()) await attemptBackup(application, digest);
+  // A backup can stop the application, so settings that do not affect it must not start one.
+  const settings = { ...spec, restoreTest: null, after: null, services: null, rto: null, estimate: null };
+  const digest = digestOf([settings, claims.map(({ metadata }) => metadata.uid)]).slice(-16);
+  const trigger = resource.metadata.annotations?.[BACKUP_KEYS.trigger];
+  const { attemptedFor = digest, triggeredFor, nextAttemptTime = clock.wall() } = application.state();
+  const isTriggered = trigger !== undefined && trigger !== triggeredFor;
+  if (isTriggered || attemptedFor !== digest || nextAttemptTime <= clock.wall())
+    await attemptBackup(application, { attemptedFor: digest, triggeredFor: trigger });
   else await application.update({ attemptedFor });
 }
 
@@ -65,7 +68,8 @@ export async function runWorker(options: WorkerOptions, signal: AbortSignal): Pr
   const store = openStatusStore({ ...options, client });
   const { state, update } = store;
   const isDeleted = (): boolean => resource().metadata.deletionTimestamp !== undefined;
-  const isBackingUp = (): boolean => state().activity !== undefined && requests().length === 0;
+  const isBackingUp = (): boolean =>
+    state().activity !== undefined && state().isTesting !== true && requests().length === 0;
   const nextRequest = (): KubernetesObject | undefined =>
     requests().find((request) => restoreStatusOf(request)?.phase === "Running") ??
     requests().find((request) => canAdvance(request, clock.wall()));
@@ -73,10 +77,11 @@ export async function runWorker(options: WorkerOptions, signal: AbortSignal): Pr
   let needsCleanUp = true;
 
   async function cleanUp(): Promise<void> {
-    if (!needsCleanUp) return;
-    const heldClaims = incompleteClaims(await client.list("PersistentVolumeClaim"), name);
+    if (!needsCleanUp && !isDeleted()) return;
+    const claims = await client.list("PersistentVolumeClaim");
+    const heldClaims = incompleteClaims(claims, name);
     for (const job of await client.list("Job", `${BACKUP_KEYS.job}=${name}`))
-      await client.deleteJob(job.metadata.name);
+      await client.delete("Job", job.metadata.name);
     // A restore that will be repeated keeps its workloads stopped, or they would write to claims that it found empty.
     const isRestoring =
       !isDeleted() && requests().some((request) => restoreStatusOf(request)?.reason === "Restoring");
@@ -84,15 +89,17 @@ export async function runWorker(options: WorkerOptions, signal: AbortSignal): Pr
     await update({
       heldClaims,
       activity: undefined,
+      isTesting: undefined,
       ...(signal.aborted && isBackingUp() && { failure: RESTARTED }),
     });
     await startWorkloads(client, name, heldClaims);
     const spec = applicationSpecSchema.safeParse(resource()["spec"]).data;
     await thawApplication({ client, state, update }, { spec, isDeleted: isDeleted() });
+    await deleteTemporaryObjects(client, resource());
     // Without the ApplicationBackup, the admission gate would let pods start on incomplete claims, and nothing would repeat a thaw.
-    const isUnfinished = heldClaims.length > 0 || state().freeze !== undefined;
-    await store.setFinalizer(isUnfinished);
-    needsCleanUp = isUnfinished;
+    const isFrozen = state().freeze !== undefined;
+    await store.setFinalizer(isFrozen || heldClaims.length > 0);
+    needsCleanUp = isFrozen || heldClaims.length > standbyClaims(claims, name).length;
   }
 
   function applicationUntil(operationSignal: AbortSignal): Application {
@@ -112,7 +119,7 @@ export async function runWorker(options: WorkerOptions, signal: AbortSignal): Pr
   }
 
   /** A restore request interrupts a backup, and no backup begins while one waits: it would record the data to be replaced. */
-  async function operate(): Promise<void> {
+  async function operate(routine: (application: Application) => Promise<void>): Promise<void> {
     const request = nextRequest();
     const isObsolete = (): boolean =>
       isDeleted() ||
@@ -124,7 +131,7 @@ export async function runWorker(options: WorkerOptions, signal: AbortSignal): Pr
       const application = applicationUntil(operationSignal);
       try {
         await (request === undefined
-          ? backUpIfDue(application)
+          ? routine(application)
           : advanceRestore(application, request.metadata.name));
       } catch (cause) {
         if (!operationSignal.aborted) throw cause;
@@ -151,13 +158,19 @@ export async function runWorker(options: WorkerOptions, signal: AbortSignal): Pr
       )
       .then(logStatusProblem);
 
+  const publishEpoch = async (): Promise<void> => await publishDataEpoch(applicationUntil(signal));
+
   async function turn(): Promise<void> {
     await cleanUp();
-    try {
-      await operate();
-    } finally {
-      await cleanUp();
+    for (const routine of [backUpIfDue, testIfDue]) {
+      try {
+        await operate(routine);
+      } finally {
+        await cleanUp();
+      }
+      if (signal.aborted || requests().length > 0) break;
     }
+    await publishEpoch();
   }
 
   async function work(): Promise<void> {
@@ -178,7 +191,7 @@ export async function runWorker(options: WorkerOptions, signal: AbortSignal): Pr
   /** A backup can become too old during a long operation. */
   async function refreshStatus(): Promise<void> {
     for (await clock.sleep(RESYNC_MS, signal); !signal.aborted; await clock.sleep(RESYNC_MS, signal))
-      if (needsCleanUp) await logFailure(update({}));
+      if (needsCleanUp) await logFailure(update({}).then(publishEpoch));
   }
 
   if (isBackingUp()) await logFailure(update({ failure: RESTARTED }));

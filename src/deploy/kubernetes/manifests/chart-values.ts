@@ -55,6 +55,11 @@ export const chartValues = (version: string): Readonly<Record<string, ChartValue
     false,
     BOOLEAN,
   ),
+  applicationBackups: value(
+    "Run the controller of ApplicationBackups. It needs Kubernetes 1.30.",
+    false,
+    BOOLEAN,
+  ),
   csiDriver: value(
     "Run the CSI driver on every node, and plans with replicated claims. Their sites' pods are privileged, so the operator can then take over a node. It needs Kubernetes 1.30.",
     false,

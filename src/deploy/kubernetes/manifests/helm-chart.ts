@@ -17,6 +17,7 @@ import { MONITORING_PORTS, operatorNetworkPolicy, siteNetworkPolicy } from "./ne
 import { OPERATOR_DEFAULTS, operatorManifests, siteNamespaceManifests } from "./operator-manifests.ts";
 import { aggregatedRoles } from "./request-crds.ts";
 import { GENERATED_HEAD, toYaml } from "./yaml-files.ts";
+import { backupControllerManifests } from "../application-backups/manifests.ts";
 
 const RELEASE_NAMESPACE = "{{ .Release.Namespace }}";
 const SITES = "{{ .Values.siteNamespace }}";
@@ -113,6 +114,20 @@ const csiDriverTemplate = (): string =>
     csiPlansBinding(namespace, "{{ $.Values.siteNamespace }}"),
   );
 
+const backupControllerTemplate = (): string =>
+  templateOf((templated) =>
+    backupControllerManifests(
+      IMAGE,
+      RELEASE_NAMESPACE,
+      Object.fromEntries(
+        ["imagePullSecrets", "nodeSelector", "tolerations", "priorityClassName"].map((name) => [
+          name,
+          templated(`with .Values.${name}`, "{{ toJson . }}"),
+        ]),
+      ),
+    ),
+  );
+
 const NOTES = `The Outlast operator runs in namespace ${RELEASE_NAMESPACE}.
 It may run the plans of these namespaces: {{ join ", " ${RIGHTS}.plans | default "none" }}. The value "namespaces" lists them.
 {{- if .Release.IsUpgrade }}
@@ -177,6 +192,10 @@ export function helmChartFiles(version: string): Readonly<Record<string, string>
       siteNetworkPolicyTemplate(),
     ),
     "templates/csi-driver.yaml": templateIf(".Values.csiDriver", csiDriverTemplate()),
+    "templates/application-backups.yaml": templateIf(
+      ".Values.applicationBackups",
+      backupControllerTemplate(),
+    ),
     "templates/operator.yaml": operatorTemplate(),
     "templates/site-namespace.yaml": onlyIf("and .Values.siteNamespace .Values.createSiteNamespace", [
       namespace,

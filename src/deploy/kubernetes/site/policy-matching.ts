@@ -25,6 +25,7 @@ export const networkPolicySchema = z.object({
           matchExpressions: z.array(requirementSchema).default([]),
         })
         .prefault({}),
+      egress: z.array(z.unknown()).default([]),
       policyTypes: z.array(z.string()).default(["Ingress"]),
       ingress: z.array(z.object({ ports: z.array(portRuleSchema).default([]) })).default([]),
     })
@@ -46,14 +47,17 @@ function covers({ protocol, port, endPort }: z.output<typeof portRuleSchema>, ta
     : port === undefined || port === target.name;
 }
 
+export const selectsPod = ({ spec: { podSelector } }: NetworkPolicy, labels: Labels): boolean =>
+  Object.entries(podSelector.matchLabels).every(([key, value]) => labels[key] === value) &&
+  podSelector.matchExpressions.every((requirement) => meets(labels, requirement));
+
 export const admitsConnections = (
-  { spec: { podSelector, policyTypes, ingress } }: NetworkPolicy,
+  policy: NetworkPolicy,
   labels: Labels,
   targets: readonly GatewayPort[],
 ): boolean =>
-  policyTypes.includes("Ingress") &&
-  Object.entries(podSelector.matchLabels).every(([key, value]) => labels[key] === value) &&
-  podSelector.matchExpressions.every((requirement) => meets(labels, requirement)) &&
-  ingress.some(
+  policy.spec.policyTypes.includes("Ingress") &&
+  selectsPod(policy, labels) &&
+  policy.spec.ingress.some(
     ({ ports }) => ports.length === 0 || ports.some((rule) => targets.some((target) => covers(rule, target))),
   );

@@ -48,6 +48,18 @@ function stateOf(
   return slices.some(serves) ? "ready" : "unready";
 }
 
+/** The highest epoch of the name's Services, or undefined if no ApplicationBackup lists one of them. */
+export function dataEpochOf(
+  hostname: string,
+  backends: readonly Backend[],
+  { services }: ClusterServices,
+): number | undefined {
+  const epochs = servicesBehind(hostname, backends).flatMap(
+    ({ service }) => services.get(service)?.dataEpoch ?? [],
+  );
+  return epochs.length === 0 ? undefined : Math.max(...epochs);
+}
+
 export function assessBackends(
   hostname: string,
   backends: readonly Backend[],

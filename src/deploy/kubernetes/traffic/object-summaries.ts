@@ -56,6 +56,7 @@ export interface ServiceSummary {
   /** The name of an unnamed port is "". */
   readonly ports: readonly { readonly name: string; readonly port: number }[];
   readonly isExternalName: boolean;
+  readonly dataEpoch?: number;
 }
 
 /** An EndpointSlice's Service, and whether any of its endpoints is ready. */
@@ -287,9 +288,14 @@ const serviceSpec = z.object({
   type: z.string().optional(),
   ports: z.array(z.object({ name: portName, port: z.number() })).default([]),
 });
-export function summarizeService({ spec = {} }: KubernetesObject): ServiceSummary {
+export function summarizeService({ spec = {}, metadata }: KubernetesObject): ServiceSummary {
   const { type, ports } = serviceSpec.parse(spec);
-  return { ports, isExternalName: type === "ExternalName" };
+  const epoch = metadata.annotations?.[OPERATOR_ANNOTATIONS.dataEpoch] ?? "";
+  return {
+    ports,
+    isExternalName: type === "ExternalName",
+    ...(/^\d{1,9}$/.test(epoch) && { dataEpoch: Number(epoch) }),
+  };
 }
 
 const flag = z.boolean().nullish();

@@ -13,7 +13,7 @@ import { canonicalAddress } from "../../../platform/protocols/ip-address.ts";
 import type { RoutingPlan } from "../../../core/plan/plan.ts";
 import { OPERATOR_ANNOTATIONS, type ConditionState, falseCondition } from "../kubernetes-object.ts";
 import { type AnnotatedObject, type GatewaySummary, type EndpointSliceSummary } from "./object-summaries.ts";
-import { assessBackends, type ClusterServices } from "./backend-readiness.ts";
+import { assessBackends, type ClusterServices, dataEpochOf } from "./backend-readiness.ts";
 import type { Reachability } from "./reachability.ts";
 import { assessRoute, combineProblems } from "./route-acceptance.ts";
 
@@ -130,12 +130,14 @@ export function computeOffers(cluster: ClusterTrafficState): ClusterOffers {
         isProbed && readyBackends !== "none" ? cluster.reachability(key, hostname) : {};
       if (unreached !== null) problems.push(unreached);
       const isServing = !isGone && route.isServing && (isPartial || unreached?.status !== "False");
+      const dataEpoch = dataEpochOf(hostname, object.backends, clusterServices);
       applications.push({
         hostname,
         addresses,
         ready: isServing && readyBackends === "all" && !isPartial,
         ...(isServing && (readyBackends === "some" || isPartial) && { partlyReady: true }),
         ...(isProbed && { probePort }),
+        ...(dataEpoch !== undefined && { dataEpoch }),
       });
     }
     const condition: ConditionState = combineProblems(problems) ?? {

@@ -7,7 +7,8 @@
 //
 // An unready application therefore loses its clients only to a site that is otherwise as healthy. This matters because
 // a cluster briefly reports everything as unready after an API server outage. The plan's policy breaks ties. While it
-// is unknown which sites can commit, the last route applies. A site that fails a commit check is not ranked at all.
+// is unknown which sites can commit, the last route applies. A site that fails a commit check is not ranked at all,
+// and neither is one whose data a restore elsewhere has superseded.
 import {
   type OfferedApplication,
   applicationHostnameValidator,
@@ -135,7 +136,16 @@ function routeApplication(
     (committingSites.includes(site) ? 4 : 0) +
     (reachableSites.includes(site) ? 2 : 0) +
     (ready ? 1 : partlyReady === true ? 0.5 : 0);
-  const allowed = [...offered].filter(([site]) => !excludedSites.includes(site));
+  const epochOf = ({ dataEpoch = 1 }: OfferedApplication): number => dataEpoch;
+  const latestEpoch = Math.max(1, ...Array.from(offered.values(), epochOf));
+  const current = [...offered].filter(([, offer]) => epochOf(offer) === latestEpoch);
+  if (current.length === 0)
+    return {
+      weights: {},
+      because: "unavailable: no site that runs the application has its data",
+      isUncacheable: true,
+    };
+  const allowed = current.filter(([site]) => !excludedSites.includes(site));
   if (allowed.length === 0) return { weights: {}, because: `unavailable: ${NO_COMMIT}`, isUncacheable: true };
   // A wrong password must not move an application to a site of the last route where it is not ready.
   const readySites = allowed.filter(([, { ready, partlyReady }]) => ready || partlyReady === true);
@@ -150,6 +160,7 @@ function routeApplication(
       ? { ...regionRoute, because: `it follows the route of ${plan.balancer.hostname}` }
       : applyRoutingPolicy(plan, region, candidates, latency);
   const caveats = [
+    ...(current.length < offered.size ? ["the other sites lack the application's latest data"] : []),
     ...(bestScore >= 4 ? [] : [NO_COMMIT]),
     ...(isHeld ? ["it is currently unknown which site can commit"] : []),
     ...(bestScore % 2 === 1 ? [] : ["the application is not ready, and no healthier site runs it"]),

@@ -193,13 +193,15 @@ export function openResticRepository(
         unreadableFiles: result.code === 0 ? null : result.stderr,
       };
     },
-    async restoreDirectory(snapshot, into, signal) {
+    async restoreDirectory(snapshot, into, signal, options) {
       // Before 0.17, restic fetches everything again and fails on existing files.
       const hasFiles = (await listDirectory(into)).length > 0;
       const { stdout: version } = await call(["version"], signal);
       if (hasFiles && !hasParallelRestore(version)) await clearDirectory(into);
       const sparse = restoresSparseFiles(version) ? ["--sparse"] : [];
-      await call(["restore", "--no-lock", ...sparse, "--target", into, snapshot], signal, {
+      const deletion =
+        options?.deletesOthers === true && hasFiles && hasParallelRestore(version) ? ["--delete"] : [];
+      await call(["restore", "--no-lock", ...sparse, ...deletion, "--target", into, snapshot], signal, {
         timeoutMs: TRANSFER_TIMEOUT_MS,
         diesWithParent: true,
         isTransfer: true,

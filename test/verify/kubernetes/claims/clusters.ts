@@ -5,7 +5,7 @@ import { labClusterManifests } from "../../../../src/deploy/kubernetes/lab/lab-m
 import { provisionClusters } from "../../../../src/deploy/kubernetes/provision-lab-clusters.ts";
 import { SITE_NAMESPACE, siteNamespaceName } from "../../../../src/deploy/kubernetes/teams/placement.ts";
 import { loadPlan } from "../../../../src/plan/load.ts";
-import { runCommand } from "../../../../src/platform/runtime/process.ts";
+import { runCommand, startProcess } from "../../../../src/platform/runtime/process.ts";
 import { outlastVersion } from "../../../../src/platform/runtime/version.ts";
 import { newLabName } from "../../../../src/verify/sessions/lab-drill.ts";
 import { openLab, provisionLab } from "../../../../src/verify/sessions/open-lab.ts";
@@ -14,6 +14,7 @@ import { helmOk, provisionHelm, RELEASE } from "../../../deploy/kubernetes/helm.
 import { eventually } from "../../../support/until.ts";
 import { clusterAccess, KEPT_LOGS } from "../cluster-access.ts";
 import { application, CREATE_TABLE, DATA_SITES, planOf, psqlCommand } from "./application.ts";
+import { adminKubeconfigOf } from "../../../../src/verify/sites/kubernetes/cluster.ts";
 
 export const STEP_MS = 300_000;
 
@@ -102,6 +103,24 @@ export async function startClaimClusters(mode: string, signal: AbortSignal) {
     async query(site: string, service: string, ...statements: string[]) {
       const { code, stdout } = await run(`clients/${site}`, psqlCommand(psql, service, statements));
       return code === 0 ? stdout.trim() : null;
+    },
+    async enableSnapshots(site: string, controller: string) {
+      await access.kubectl(site, "apply", "--server-side", `-k=${join(dirname(controller), "crd")}`);
+      await access.kubectl(site, "wait", "--for=condition=Established", "crd", "--all");
+      await access.apply(site, [
+        {
+          apiVersion: "snapshot.storage.k8s.io/v1",
+          kind: "VolumeSnapshotClass",
+          metadata: { name: "replicated" },
+          driver: "volumes.outlast.dev",
+          deletionPolicy: "Delete",
+        },
+      ]);
+      // It ends with the lab.
+      await startProcess(
+        await commandOnLabHost(lab, site, [controller, `--kubeconfig=${adminKubeconfigOf(site)}`]),
+        { stdio: ["ignore", "ignore", "ignore"] },
+      );
     },
     async untilReady() {
       for (const site of DATA_SITES)

@@ -1,131 +1,21 @@
 // A team with the role `edit` backs up an application's claims, moves it to a second cluster, and moves it back.
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
-import { join } from "node:path";
 import { test } from "node:test";
-import { applicationBackupManifests } from "../../../../src/deploy/kubernetes/application-backups/manifests.ts";
-import { runCommand } from "../../../../src/platform/runtime/process.ts";
-import { LAB_DIRECTORY } from "../../../../src/verify/lab/disks/disks.ts";
-import { commandOnLabHost } from "../../../../src/verify/sessions/running-lab.ts";
-import { BACKUP_SECRET_DIRECTORY } from "../../../../src/verify/sites/kubernetes/backup-server.ts";
 import { eventually } from "../../../support/until.ts";
-import { type BareClusters, startBareClusters } from "../bare-clusters.ts";
 import { CHECK_SHOP, claim, PAUSE_UPLOADS, shop, wiki } from "../claims/shop.ts";
-import { KEPT_LOGS } from "../cluster-access.ts";
+import { BACKUP, openTeam, sftpVault, startBackupClusters } from "../claims/team.ts";
 
-const CONTROLLER = "outlast-application-backups";
-const BACKUP = "applicationbackup/shop";
 const ODD_FILES = `mkdir /uploads/odd; cd /uploads/odd; echo a >"$(printf 'a\\377 b')"; echo b >b; ln b hard; ln -s /nowhere soft; chmod 4510 b; chmod 500 .`;
 const LIST_ODD_FILES = "find /uploads/odd -printf '%p %U %G %m %n %l %T@\\n' | sort";
-
-const resource = (kind: string, name: string, spec: object) => ({
-  apiVersion: "outlast.dev/v1alpha1",
-  kind,
-  metadata: { name },
-  spec,
-});
-
-async function openTeam(clusters: BareClusters, site: string, namespace: string, level = "restricted") {
-  const admin = (args: string) => clusters.kubectl(site, ...args.split(" "));
-  await admin(`create namespace ${namespace}`);
-  await admin(`label namespace ${namespace} pod-security.kubernetes.io/enforce=${level}`);
-  await admin(`create rolebinding team --clusterrole=edit --user=team -n=${namespace}`);
-  async function run(args: readonly string[], input = "") {
-    const argv = await commandOnLabHost(clusters.lab, site, [
-      "kubectl",
-      "--as=team",
-      `-n=${namespace}`,
-      ...args,
-    ]);
-    const { code, stdout, stderr } = await runCommand(argv, { input, timeoutMs: 120_000 });
-    assert.equal(code, 0, stderr);
-    return stdout.trim();
-  }
-  const kubectl = (args: string) => run(args.split(" "));
-  const apply = (...items: object[]) =>
-    run(["apply", "-f", "-"], JSON.stringify({ apiVersion: "v1", kind: "List", items }));
-  function shows(object: string, pattern: RegExp) {
-    console.error(`${new Date().toISOString()} ${site}/${namespace} ${object} ${pattern}`);
-    const matching = async () => {
-      const text = await kubectl(`get ${object} -o=wide --no-headers`);
-      assert.match(text, pattern);
-      return text;
-    };
-    return eventually(`${object} shows ${pattern}`, 150_000, matching, 2_000);
-  }
-  const secret = (name: string) =>
-    readFile(clusters.lab.pathOf(join(LAB_DIRECTORY, BACKUP_SECRET_DIRECTORY, name)), "utf8");
-  const stringData = {
-    password: "secret",
-    "ssh-privatekey": await secret("ssh-privatekey"),
-    known_hosts: await secret("known_hosts"),
-  };
-  await apply({ apiVersion: "v1", kind: "Secret", metadata: { name: "vault" }, stringData });
-  const spec = {
-    selector: { matchLabels: { app: "shop" } },
-    repository: `sftp:vault@${stringData.known_hosts.split(" ")[0]}:/repository/`,
-    secretName: "vault",
-    every: "1h",
-    rpo: "2h",
-    keep: { last: 2, days: 0 },
-    scaleDown: { limit: "5m" },
-    job: { runAsUser: level === "restricted" ? 7400 : 0 },
-  };
-  let triggers = 0;
-  return {
-    kubectl,
-    apply,
-    shows,
-    enable: () =>
-      admin(
-        `create rolebinding backups --clusterrole=${CONTROLLER} --serviceaccount=outlast-system:${CONTROLLER} -n=${namespace}`,
-      ),
-    protect: (change: object = {}, name = "shop") =>
-      apply(resource("ApplicationBackup", name, { ...spec, repository: spec.repository + name, ...change })),
-    inPod: (script: string) => run(["exec", "shop-0", "-c=uploader", "--", "sh", "-ec", script]),
-    status: async () => JSON.parse(await kubectl(`get ${BACKUP} -o=json`)).status,
-    trigger: () => kubectl(`annotate --overwrite ${BACKUP} outlast.dev/backup-now=${(triggers += 1)}`),
-    async request(name: string, options: object = {}) {
-      await apply(resource("ApplicationRestoreRequest", name, { application: "shop", ...options }));
-      const offer = await shows(`applicationrestorerequest/${name}`, /Pending|Failed/);
-      const confirmation = /kubectl (annotate \S+ \S+ \S+)/.exec(offer)?.[1];
-      if (confirmation !== undefined) await kubectl(confirmation);
-      return () => shows(`applicationrestorerequest/${name}`, /Succeeded|Failed|Unknown/);
-    },
-    /** The site's PID namespace contains only its own cluster. */
-    async kill(process: "controller" | "job", signal = "KILL") {
-      const argv = await commandOnLabHost(clusters.lab, site, [
-        "pkill",
-        `-${signal}`,
-        "-f",
-        `main.js application-backup[s] ${process}`,
-      ]);
-      await eventually(
-        `the ${process} gets SIG${signal}`,
-        60_000,
-        async () => (await runCommand(argv)).code === 0,
-        200,
-      );
-    },
-  };
-}
 
 test("an application's claims move between clusters through their backups", { timeout: 2_400_000 }, async ({
   signal,
 }) => {
-  const system = { apiVersion: "v1", kind: "Namespace", metadata: { name: "outlast-system" } };
-  await using clusters = await startBareClusters({
-    signal,
-    sites: ["paris", "frankfurt"],
-    hasBackupServer: true,
-    manifests: (_cluster, image) => [system, ...applicationBackupManifests(image)],
-  });
-  await using _logs = {
-    [Symbol.asyncDispose]: async () => (KEPT_LOGS === undefined ? undefined : clusters.describe(KEPT_LOGS)),
-  };
+  await using clusters = await startBackupClusters(signal);
+  const vault = await sftpVault(clusters);
   const manifests = shop(clusters.image);
-  const paris = await openTeam(clusters, "paris", "shop");
-  const frankfurt = await openTeam(clusters, "frankfurt", "shop");
+  const paris = await openTeam(clusters, vault, "paris", "shop");
+  const frankfurt = await openTeam(clusters, vault, "frankfurt", "shop");
   await paris.apply(...manifests, claim("forgotten", {}));
   await paris.shows("pod/shop-0", /2\/2/);
   const oddFiles = await paris.inPod(`${ODD_FILES}; ${LIST_ODD_FILES}`);
@@ -182,7 +72,7 @@ test("an application's claims move between clusters through their backups", { ti
   await assertRestored(paris);
 
   // The restore comes before the manifests, and its Jobs run as root.
-  const fresh = await openTeam(clusters, "frankfurt", "fresh", "baseline");
+  const fresh = await openTeam(clusters, vault, "frankfurt", "fresh", "baseline");
   await fresh.enable();
   await fresh.protect();
   assert.match(await (await fresh.request("first"))(), /Succeeded +ClaimsRestored/);

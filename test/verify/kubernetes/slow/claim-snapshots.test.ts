@@ -1,10 +1,6 @@
 // Uses replicated claims as a team does between disasters, in three real clusters with the Kubernetes snapshot controller.
 import assert from "node:assert/strict";
-import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { startProcess } from "../../../../src/platform/runtime/process.ts";
-import { commandOnLabHost } from "../../../../src/verify/sessions/running-lab.ts";
-import { adminKubeconfigOf } from "../../../../src/verify/sites/kubernetes/cluster.ts";
 import { provideSnapshotController } from "../../../deploy/kubernetes/csi/tools.ts";
 import { DATA_SITES } from "../claims/application.ts";
 import { STEP_MS, startClaimClusters } from "../claims/clusters.ts";
@@ -68,16 +64,7 @@ test("asynchronous claims between disasters", {
     await kubectl(site, "delete", "pod/reader", "pvc/restored");
     return text;
   }
-  for (const site of DATA_SITES) {
-    await kubectl(site, "apply", "--server-side", `-k=${join(dirname(controller), "crd")}`);
-    await kubectl(site, "wait", "--for=condition=Established", "crd", "--all");
-    await apply(site, [object("VolumeSnapshotClass", "replicated", { driver, deletionPolicy: "Delete" })]);
-    // It ends with the lab.
-    await startProcess(
-      await commandOnLabHost(clusters.lab, site, [controller, `--kubeconfig=${adminKubeconfigOf(site)}`]),
-      { stdio: ["ignore", "ignore", "ignore"] },
-    );
-  }
+  for (const site of DATA_SITES) await clusters.enableSnapshots(site, controller);
   await clusters.deploy("paris");
   await apply("paris", [
     {

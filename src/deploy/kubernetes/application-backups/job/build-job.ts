@@ -7,6 +7,7 @@ import { type ApplicationSpec, BACKUP_KEYS } from "../resources.ts";
 import { CLAIMS_DIRECTORY, type JobInput, type JobTask } from "./tasks.ts";
 
 export const JOB_CONTAINER = "outlast";
+export const CHECK_CONTAINER = "check";
 export const JOB_DEADLINE_S = 72 * 3_600;
 const PASSWD_ANNOTATION = "outlast.dev/passwd";
 const READ_CAPABILITIES = ["DAC_OVERRIDE"];
@@ -21,10 +22,21 @@ export interface JobOptions {
   readonly hasNewClaims?: boolean;
   /** Claims that are not mounted, but decide where the pod runs, and so where new volumes are created. */
   readonly colocatedClaims?: readonly string[];
+  /** The temporary claim that is mounted in the place of each of the task's claims. */
+  readonly substitutes?: ReadonlyMap<string, string>;
 }
 
 export const claimsOf = (task: JobTask): readonly string[] =>
   task.kind === "stage" ? Object.keys(task.snapshots) : "claims" in task ? task.claims : [];
+
+/** Kubernetes expands $(NAME), and reduces $$ to $. */
+const literal = (argument: string): string => argument.replaceAll("$", () => "$$");
+
+export const jobPodLabels = (application: string, kind: JobTask["kind"]): Record<string, string> => ({
+  [BACKUP_KEYS.job]: application,
+  "sidecar.istio.io/inject": "false",
+  ...(kind === "check" && { [BACKUP_KEYS.isolated]: "true", "istio.io/dataplane-mode": "none" }),
+});
 
 const onNode = (node: string): object => ({
   nodeAffinity: {
@@ -38,23 +50,19 @@ function podSpec(
   input: JobInput,
   spec: ApplicationSpec,
   image: string,
-  { node, groups, hasNewClaims = false, colocatedClaims = [] }: JobOptions,
+  { node, groups, hasNewClaims = false, colocatedClaims = [], substitutes }: JobOptions,
 ): object {
   const { runAsUser, runAsGroup = runAsUser, seLinuxOptions, resources, ...placement } = spec.job;
   const { task } = input;
   const isRoot = runAsUser === 0;
-  const writes = task.kind === "stage" || task.kind === "install";
+  const writes = ["stage", "install", "check"].includes(task.kind);
+  const check = task.kind === "check" ? spec.restoreTest?.check : undefined;
   const claims = claimsOf(task);
   const container = {
     name: JOB_CONTAINER,
     image,
-    // Kubernetes expands $(NAME), and reduces $$ to $. The image's own entry point would give up root.
-    command: [
-      "/usr/lib/outlast/bin/outlast",
-      "application-backups",
-      "job",
-      JSON.stringify(input).replaceAll("$", () => "$$"),
-    ],
+    // The image's own entry point would give up root.
+    command: ["/usr/lib/outlast/bin/outlast", "application-backups", "job", literal(JSON.stringify(input))],
     env: ["HOME", "OUTLAST_CACHE"].map((name) => ({ name, value: "/tmp" })),
     resources: resources ?? { requests: { cpu: "100m", memory: "256Mi" } },
     terminationMessagePolicy: "FallbackToLogsOnError",
@@ -77,6 +85,21 @@ function podSpec(
       })),
     ],
   };
+  // The team's container gets no credentials. It keeps its image's users and, as root, can become one of them.
+  const checkContainer = check && {
+    ...container,
+    name: CHECK_CONTAINER,
+    image: check.image,
+    command: check.command.map(literal),
+    securityContext: {
+      allowPrivilegeEscalation: false,
+      capabilities: {
+        drop: ["ALL"],
+        ...(isRoot && { add: [...WRITE_CAPABILITIES, "SETUID", "SETGID", "KILL"] }),
+      },
+    },
+    volumeMounts: container.volumeMounts.filter(({ name }) => name !== "backup" && name !== "passwd"),
+  };
   const passwd = { path: "passwd", fieldRef: { fieldPath: `metadata.annotations['${PASSWD_ANNOTATION}']` } };
   return {
     ...RESTRICTED_POD,
@@ -92,7 +115,9 @@ function podSpec(
       seLinuxOptions,
       ...(hasNewClaims && !isRoot && { fsGroup: runAsGroup, fsGroupChangePolicy: "OnRootMismatch" }),
     },
-    containers: [container],
+    ...(checkContainer === undefined
+      ? { containers: [container] }
+      : { initContainers: [container], containers: [checkContainer] }),
     volumes: [
       // The files belong to root, and ssh refuses a key of its own user that others can read.
       {
@@ -103,7 +128,7 @@ function podSpec(
       { name: "passwd", downwardAPI: { items: [passwd] } },
       ...[...new Set([...claims, ...colocatedClaims])].map((claimName, at) => ({
         name: `claim-${at}`,
-        persistentVolumeClaim: { claimName },
+        persistentVolumeClaim: { claimName: substitutes?.get(claimName) ?? claimName },
       })),
     ],
   };
@@ -130,7 +155,7 @@ export function buildJob(
   };
   const template = {
     metadata: {
-      labels: { ...labels, "sidecar.istio.io/inject": "false" },
+      labels: jobPodLabels(name, task.kind),
       annotations: {
         "linkerd.io/inject": "disabled",
         // ssh needs an entry for its user.

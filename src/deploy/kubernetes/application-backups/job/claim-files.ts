@@ -1,12 +1,12 @@
 // Copies the files of a mounted claim to the repository, and back.
-import { chmod, readdir, rm, stat } from "node:fs/promises";
+import { chmod, readdir, rm, stat, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { translateDiskFull } from "../../../../engines/backup/full-disk.ts";
 import type { BackupRepository } from "../../../../engines/backup/repository-contract.ts";
 import { moveContents, moveRestoredUp, removeDefaultAcl } from "../../../../engines/files/backup/move-up.ts";
 import { parseUnreadableFiles } from "../../../../engines/files/backup/unreadable-files.ts";
 import { walkDirectoryTree } from "../../../../engines/files/backup/walk.ts";
-import { makeDirectory } from "../../../../platform/runtime/files/files.ts";
+import { makeDirectory, readText } from "../../../../platform/runtime/files/files.ts";
 import { runCommandOk } from "../../../../platform/runtime/process.ts";
 import { ConditionError, problemOf } from "../condition-error.ts";
 import type { ClaimContents } from "../history.ts";
@@ -14,6 +14,8 @@ import type { ClaimContents } from "../history.ts";
 /** It belongs to the file system, and only root can read it. */
 const LOST_AND_FOUND = "lost+found";
 const STAGING = ".outlast-restore";
+/** In the staging directory, while it holds a complete download. */
+const MARKER = ".complete";
 const FLUSH_TIMEOUT_MS = 3_600_000;
 const OWNERS_MAX = 16;
 const OWNER_ACCESS = 0o700;
@@ -75,44 +77,70 @@ async function removeEntries(directory: string, isRemoved: (name: string) => boo
 }
 
 /** restic does not sync the files that it restores, and unmounting a local volume does not either. */
-const flush = (directory: string, signal: AbortSignal): Promise<unknown> =>
+export const flush = (directory: string, signal: AbortSignal): Promise<unknown> =>
   runCommandOk(["sync", "--file-system", directory], { signal, timeoutMs: FLUSH_TIMEOUT_MS });
 
-/** Downloads a snapshot beside the claim's files, which stay as they are. */
+/** restic cannot write to a read-only directory, and leaves files linked if their contents match. */
+async function prepareForUpdate(staging: string): Promise<void> {
+  for await (const { path, stats } of walkDirectoryTree(staging, { withDirectories: true }))
+    if (stats.isDirectory()) await chmod(path, OWNER_ACCESS);
+    else if (stats.nlink > 1 || !stats.isFile()) await rm(path);
+}
+
+/** The marker must be gone from the disk before any staged file changes. */
+async function removeMarker(directory: string, signal: AbortSignal): Promise<void> {
+  await rm(join(directory, STAGING, MARKER), { force: true });
+  await flush(directory, signal);
+}
+
+/** Downloads a snapshot beside the claim's files, which stay as they are. What an earlier download has left is reused. */
 export async function stageClaim(
   repository: BackupRepository,
   directory: string,
   snapshot: string,
   signal: AbortSignal,
 ): Promise<void> {
-  await removeStaged(directory);
   const staging = await makeDirectory(join(directory, STAGING), OWNER_ACCESS).catch((cause: unknown) => {
     throw new ConditionError(
       "ClaimNotWritable",
       `cannot write to claim ${basename(directory)}: ${problemOf(cause).message}. Check spec.job.runAsUser. If the claim is empty, delete it, so that a new request creates it`,
     );
   });
+  // Another user or group restores other owners.
+  const marker = `${snapshot} ${process.getuid?.()} ${process.getgid?.()}`;
+  if ((await readText(join(staging, MARKER))) === marker) return;
+  await removeMarker(directory, signal);
+  await prepareForUpdate(staging);
   await removeDefaultAcl(staging, signal);
-  await translateDiskFull(directory, repository.restoreDirectory(snapshot, staging, signal)).catch(
-    (cause: unknown) => {
-      if (problemOf(cause).reason !== "DiskFull") throw cause;
-      throw new ConditionError(
-        "DiskFull",
-        `claim ${basename(directory)} lacks space for the backup beside its own files. Expand it, or delete it and give its size as storage in a new request`,
-      );
-    },
-  );
+  await translateDiskFull(
+    directory,
+    repository.restoreDirectory(snapshot, staging, signal, { deletesOthers: true }),
+  ).catch((cause: unknown) => {
+    if (problemOf(cause).reason !== "DiskFull") throw cause;
+    throw new ConditionError(
+      "DiskFull",
+      `claim ${basename(directory)} lacks space for the backup beside its own files. Expand it, or delete it and give its size as storage in a new request`,
+    );
+  });
   await flush(directory, signal);
+  await writeFile(join(staging, MARKER), marker);
 }
 
-export const removeStaged = (directory: string): Promise<void> =>
+const removeStaged = (directory: string): Promise<void> =>
   removeEntries(directory, (name) => name === STAGING);
+
+/** After a failed download, an application needs its space back. A claim without files keeps the download for the next attempt. */
+export async function releaseSpace(directory: string): Promise<void> {
+  if ((await readdir(directory)).some(isApplicationEntry)) await removeStaged(directory);
+}
 
 /** Replaces the claim's files with the staged ones. */
 export async function installStaged(directory: string, signal: AbortSignal): Promise<void> {
   const staging = join(directory, STAGING);
   const restored = join(staging, basename(directory));
-  await stat(restored); // Nothing is deleted unless the snapshot was one of this claim.
+  // Nothing is deleted unless the download is complete, and its snapshot was one of this claim.
+  await Promise.all([stat(restored), stat(join(staging, MARKER))]);
+  await removeMarker(directory, signal);
   await removeEntries(directory, isApplicationEntry);
   const ownsRoot = [0, (await stat(directory)).uid].includes(process.getuid?.() ?? -1);
   await (ownsRoot ? moveRestoredUp(staging, directory, signal) : moveContents(restored, directory));

@@ -6,35 +6,60 @@ import { latestWarning } from "../../site/warning-events.ts";
 import { type Application, POLL_MS } from "../application.ts";
 import { isBound } from "../claims.ts";
 import { ConditionError, INTERRUPTED, problemOf } from "../condition-error.ts";
-import { buildJob, claimsOf, JOB_CONTAINER, JOB_DEADLINE_S, type JobOptions } from "./build-job.ts";
-import { decodeJobMessage, type JobResult, type JobTask } from "./tasks.ts";
+import {
+  buildJob,
+  CHECK_CONTAINER,
+  claimsOf,
+  JOB_CONTAINER,
+  JOB_DEADLINE_S,
+  type JobOptions,
+} from "./build-job.ts";
+import { decodeJobMessage, encodeJobMessage, type JobResult, type JobTask } from "./tasks.ts";
+import { BACKUP_KEYS } from "../resources.ts";
 
 /** It includes provisioning a volume and pulling the image. */
 const START_TIMEOUT_MS = 600_000;
 const EXPLAIN_AFTER_MS = 10_000;
 const API_OUTAGE_MAX_MS = 120_000;
+const CHECK_OUTPUT_MAX = 1_000;
 const POLL_MAX_MS = 5_000;
 
 const text = z.string().default("");
 const terminated = z.object({ exitCode: z.number(), reason: text, message: text });
+const containers = z
+  .array(z.object({ name: z.string(), state: z.object({ terminated: terminated.optional() }).prefault({}) }))
+  .default([]);
 const podStatusSchema = z
   .object({
     phase: text,
     message: text,
     conditions: z.array(z.object({ type: z.string(), message: text })).default([]),
-    containerStatuses: z
-      .array(
-        z.object({ name: z.string(), state: z.object({ terminated: terminated.optional() }).prefault({}) }),
-      )
-      .default([]),
+    containerStatuses: containers,
+    initContainerStatuses: containers,
   })
   .prefault({});
 
 /** Returns the termination message, or null if the pod has not ended. */
 function finalMessage(pod: KubernetesObject): string | null {
-  const { phase, message, containerStatuses } = podStatusSchema.parse(pod["status"]);
-  const ended = containerStatuses.find(({ name }) => name === JOB_CONTAINER)?.state.terminated;
+  const { phase, message, containerStatuses, initContainerStatuses } = podStatusSchema.parse(pod["status"]);
+  const failedInit = initContainerStatuses.filter(({ state }) => state.terminated?.exitCode !== 0);
+  const container = [...failedInit, ...containerStatuses].find(
+    ({ name }) => name === JOB_CONTAINER || name === CHECK_CONTAINER,
+  );
+  const ended = container?.state.terminated;
   if (ended?.reason === "OOMKilled") return "it ran out of memory. Raise the limit in spec.job.resources";
+  if (ended !== undefined && container?.name === CHECK_CONTAINER) {
+    // A check may exit with code 0 when it is asked to stop.
+    if (pod.metadata.deletionTimestamp !== undefined || (ended.exitCode === 0 && phase === "Failed"))
+      return "its pod was stopped";
+    if (ended.exitCode === 0) return encodeJobMessage({ result: {} });
+    return encodeJobMessage({
+      failure: {
+        reason: "CheckFailed",
+        message: `the check exited with code ${ended.exitCode}: ${ended.message.trim().slice(-CHECK_OUTPUT_MAX)}`,
+      },
+    });
+  }
   if (ended !== undefined) return ended.message || `exit code ${ended.exitCode} ${message}`;
   if (pod.metadata.deletionTimestamp !== undefined) return "its pod was deleted";
   return phase === "Failed" ? message : null;
@@ -43,7 +68,7 @@ function finalMessage(pod: KubernetesObject): string | null {
 /** Throws if admission rejects the pod. */
 async function whyPending(
   { api, client, signal }: Application,
-  task: JobTask,
+  claims: readonly string[],
   job: KubernetesObject,
   pod: KubernetesObject | undefined,
 ): Promise<string> {
@@ -54,8 +79,10 @@ async function whyPending(
       `${warning.message}. Correct spec.job, or ask an administrator to change the namespace's quota or Pod Security level`,
     );
   for (const claim of await client.list("PersistentVolumeClaim")) {
-    if (!claimsOf(task).includes(claim.metadata.name) || isBound(claim)) continue;
+    if (!claims.includes(claim.metadata.name) || isBound(claim)) continue;
     const claimWarning = await latestWarning(api, claim, signal);
+    if (claimWarning !== null && claim.metadata.labels?.[BACKUP_KEYS.temporary] !== undefined)
+      return `claim ${claim.metadata.name}: ${claimWarning.message}. Check spec.temporaryStorageClassName`;
     if (claimWarning !== null)
       return `claim ${claim.metadata.name}: ${claimWarning.message}. For another storage class, delete the request and this claim, and set storageClassName in a new request`;
   }
@@ -81,6 +108,7 @@ export async function runJob<Task extends JobTask>(
   const job = await client.create(buildJob(application, task, options));
   const { name, uid } = job.metadata;
   const startedMs = clock.nowMs();
+  const claims = claimsOf(task).map((claim) => options.substitutes?.get(claim) ?? claim);
   let hadPod = false;
 
   async function poll(): Promise<string | null> {
@@ -92,7 +120,7 @@ export async function runJob<Task extends JobTask>(
     const waitedMs = clock.nowMs() - startedMs;
     const isLate = waitedMs > EXPLAIN_AFTER_MS && podStatusSchema.parse(pod?.["status"]).phase !== "Running";
     const activity = isLate
-      ? `Job ${name} has not started: ${await whyPending(application, task, job, pod)}`
+      ? `Job ${name} has not started: ${await whyPending(application, claims, job, pod)}`
       : `running the ${task.kind} Job`;
     if (isLate && waitedMs > START_TIMEOUT_MS) throw new ConditionError("JobNotStarted", activity);
     if (activity !== application.state().activity) await application.update({ activity });
@@ -111,7 +139,7 @@ export async function runJob<Task extends JobTask>(
         throw cause;
     }
   }
-  await client.deleteJob(name);
+  await client.delete("Job", name);
   return decodeJobMessage<Task["kind"]>(task.kind, message);
 }
 

@@ -6,10 +6,15 @@ import * as z from "zod";
 import type { RetentionPolicy } from "../../../../core/backup.ts";
 import { ConditionError, INTERRUPTED, problemSchema } from "../condition-error.ts";
 import { type ClaimBackup, claimBackupSchema, claimContentsSchema } from "../history.ts";
+import type { ProofRecord } from "../../../../core/api/proof-record.ts";
+import type { ScheduledTest } from "../../../../storage/proof/subject.ts";
 
 export const CLAIMS_DIRECTORY = "/claims";
 
-export type JobTask =
+const probeTarget = z.object({ host: z.string(), port: z.number() });
+export type ProbeTarget = z.output<typeof probeTarget>;
+
+export type RepositoryTask =
   /** Reads the backup with this ID, or the latest. `prepares` also makes the repository ready for a backup. */
   | {
       readonly kind: "inspect";
@@ -31,7 +36,23 @@ export type JobTask =
       readonly mustBeEmpty: readonly string[];
       readonly snapshots: Readonly<Record<string, string>>;
     }
-  | { readonly kind: "install"; readonly claims: readonly string[] };
+  | { readonly kind: "install" | "flush"; readonly claims: readonly string[] };
+
+export type JobTask =
+  | RepositoryTask
+  | { readonly kind: "probe" }
+  /** Verifies the pod's isolation, after which the team's container runs. */
+  | {
+      readonly kind: "check";
+      readonly claims: readonly string[];
+      readonly unreachable: readonly ProbeTarget[];
+    }
+  | {
+      readonly kind: "report";
+      readonly location: string;
+      readonly records: readonly ProofRecord[];
+      readonly scheduled: ScheduledTest;
+    };
 
 export interface JobInput {
   readonly application: string;
@@ -42,12 +63,21 @@ export interface JobInput {
 const recentBackups = z.array(z.string());
 
 const RESULTS = {
-  inspect: z.object({ backup: claimBackupSchema.optional(), latestEpoch: z.number(), recentBackups }),
+  inspect: z.object({
+    backup: claimBackupSchema.optional(),
+    latestEpoch: z.number(),
+    seLinuxLevel: z.string().optional(),
+    recentBackups,
+  }),
   copy: z.record(z.string(), claimContentsSchema),
   commit: z.object({ maintenanceFailure: problemSchema.optional(), recentBackups }),
   record: z.object({}),
   stage: z.object({}),
   install: z.object({}),
+  flush: z.object({}),
+  probe: z.object({ reachable: z.array(probeTarget).min(1) }),
+  check: z.object({}),
+  report: z.object({}),
 } as const satisfies Record<JobTask["kind"], z.ZodType>;
 export type JobResult<Kind extends JobTask["kind"]> = z.output<(typeof RESULTS)[Kind]>;
 

@@ -1,0 +1,16 @@
+// Computes when an ApplicationBackup makes its next attempt.
+import { toBackupSchedule } from "../../../plan/schema/backup.ts";
+import { nextCronRunMs } from "../../../platform/runtime/cron.ts";
+import type { Application } from "./application.ts";
+
+export const RETRY_MS = 60_000;
+/** After an attempt that has caused downtime. */
+export const DOWNTIME_RETRY_MS = 3_600_000;
+/** How often a cluster that takes no backups reads the repository. */
+export const STANDBY_POLL_MS = 300_000;
+
+/** Returns the time of the next scheduled backup, but at most `withinMs` from now. */
+export function nextAttemptTime({ spec, clock }: Application, withinMs = Infinity): string {
+  const nowMs = Date.parse(clock.wall());
+  return new Date(Math.min(nextCronRunMs(toBackupSchedule(spec), nowMs), nowMs + withinMs)).toISOString();
+}
