@@ -61,3 +61,17 @@ export function rejectOptionsForPlan(isRecipe: boolean, explicitOptions: readonl
     { profiles: "use --clients instead", clients: "use --profiles instead" }[option] ?? "omit this option",
   );
 }
+
+const FOR_APPLICATIONS =
+  /^(?:file|kubernetes|manifests|image|target|application|clients|rate|deadline|before|after|seed|evidence|verbose|output)$/;
+
+/** Throws USAGE (exit 2). */
+export function rejectOptionsForApplications(explicitOptions: readonly string[]): void {
+  const option = explicitOptions.find((one) => !FOR_APPLICATIONS.test(one));
+  if (option !== undefined)
+    throw usageError(
+      `${flag(option)} does not apply to the drill of an ApplicationBackup`,
+      flag(option),
+      "omit this option",
+    );
+}

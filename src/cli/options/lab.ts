@@ -21,7 +21,7 @@ export const kubernetesOption = (): Option =>
 export const manifestsOption = (): Option =>
   new Option(
     "--manifests <file>",
-    "for a plan with claims: the application's Kubernetes objects (repeatable)",
+    "for a plan with claims or an ApplicationBackup: the application's Kubernetes objects (repeatable)",
   ).argParser(collect);
 
 export const imageOption = (): Option =>

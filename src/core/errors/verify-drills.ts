@@ -59,6 +59,13 @@ export const VERIFY_DRILLS_ERRORS = {
     remedy:
       "Check 'journalctl -u outlast-agent' on that host, then confirm with 'outlast status' that the workload is healthy.",
   },
+  DRILL_STEP_FAILED: {
+    exitCodes: [3],
+    meaning:
+      "In the drill of an ApplicationBackup, the application did not start, or its backup or restore failed.",
+    remedy:
+      "Correct what the message names. The logs in the evidence list the pods and events of each cluster.",
+  },
   DRILL_FROM_WITHIN: {
     exitCodes: [2],
     meaning:

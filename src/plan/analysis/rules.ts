@@ -31,4 +31,16 @@ export const UNUSABLE_HOST_NAME = {
   summary: "A site's host name does not resolve to exactly one usable IP address.",
 } as const satisfies RuleDescription;
 
-export const RULE_DESCRIPTIONS: readonly RuleDescription[] = [INVALID_PLAN, UNUSABLE_HOST_NAME, ...RULES];
+export const UNKNOWN_APPLICATION_RTO = {
+  id: "unknown-application-rto",
+  severity: "warning",
+  summary:
+    "An ApplicationBackup has an RTO objective, but its recovery time or that of a dependency cannot be predicted.",
+} as const satisfies RuleDescription;
+
+export const RULE_DESCRIPTIONS: readonly RuleDescription[] = [
+  INVALID_PLAN,
+  UNUSABLE_HOST_NAME,
+  ...RULES,
+  UNKNOWN_APPLICATION_RTO,
+];

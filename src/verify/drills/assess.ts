@@ -25,6 +25,7 @@ import {
   type MeasuredLoss,
   objectiveMet,
   objectiveResults,
+  OTHER_WRITES_OBJECTIVE,
   type MeasuredRecovery,
   measuredRecovery,
   timeObjectiveResult,
@@ -101,6 +102,7 @@ export function assessDrill(input: AssessInput): DrillStatus {
     ...objectiveResults(objectives, recovery, loss, verdicts),
     ...timeObjectiveResult("pool recovery time", objectives.poolRecoveryTimeMs ?? null, poolRecovery),
     ...restoredResults(criteria, restoredAgeMs, recovery),
+    ...otherWritesResult(criteria, journal, loss.lostWrites !== null),
     ...(restoredAgeMs !== null && input.redundancyRestoredAtMs === null ? [BACKUPS_NOT_RESUMED] : []),
     ...(shards === undefined ? [] : shardObjectives(shards, criteria.load.deadlineMs, longestStallMs)),
     ...(criteria.unmetRequirements ?? []),
@@ -283,6 +285,30 @@ const restoredResults = (
           met: restoredAgeMs === null ? null : restoredAgeMs <= restoredBackup.rpoObjectiveMs,
         },
       ];
+
+function otherWritesResult(
+  { restoredBackup, load }: DrillCriteria,
+  journal: JournalSummary,
+  isLossKnown: boolean,
+): ObjectiveResult[] {
+  if (restoredBackup?.checksOtherWrites !== true) return [];
+  let count = 0;
+  for (const { acknowledgedAtNs } of journal.writes("lost")) {
+    const atNs = acknowledgedAtNs ?? 0;
+    if (atNs <= restoredBackup.recoveryPointNs || atNs > restoredBackup.requestedAtNs + load.deadlineMs * 1e6)
+      count += 1;
+  }
+  const measured = isLossKnown || count > 0 ? count : null;
+  return [
+    {
+      name: OTHER_WRITES_OBJECTIVE,
+      unit: "writes",
+      asked: 0,
+      measured,
+      met: measured === null ? null : measured === 0,
+    },
+  ];
+}
 
 function newestLoss(journal: JournalSummary, faultAtNs: number | null): Partial<DrillStatus> {
   let newestAckNs = 0;

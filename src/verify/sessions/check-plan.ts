@@ -9,7 +9,7 @@ import { analyseBalancerOnlyPlan, balancerExplanationLines } from "../../plan/ba
 import { isBalancerOnly } from "../../plan/balancer-only/detect.ts";
 import { parseBalancerOnlyPlan } from "../../plan/balancer-only/parse.ts";
 import { assertHostsResolved, resolveHosts } from "../../plan/hosts/resolve-hosts.ts";
-import { invalidPlanError, readPlanText } from "../../plan/load.ts";
+import { invalidPlanError } from "../../plan/load.ts";
 import { parsePlanSource } from "../../plan/parse.ts";
 import { namesRecipe } from "../../plan/recipe/names-recipe.ts";
 import { systemClock } from "../../platform/runtime/clock.ts";
@@ -30,7 +30,7 @@ export interface CheckPlanOptions {
   readonly evidence?: string;
 }
 
-const STRICT_FAILURE = "failed, because --strict allows no warnings";
+export const STRICT_FAILURE = "failed, because --strict allows no warnings";
 
 /** A misspelt directory would hide failed drills. The default directory need not exist. */
 async function assertEvidenceDirectory(path: string): Promise<void> {
@@ -46,7 +46,7 @@ async function assertEvidenceDirectory(path: string): Promise<void> {
     );
 }
 
-async function printDocument(
+export async function printCheckDocument(
   analysis: CheckedFile,
   text: string,
   { output, strict = false }: CheckPlanOptions,
@@ -80,12 +80,12 @@ async function checkRecipePlan(
   const analysis = await analyseRecipePlan(text, file, evidence, readProofProblems).catch(
     async (error: unknown) => {
       if (error instanceof OutlastError)
-        await printDocument(unusableRecipeAnalysis(text, file, error), text, options);
+        await printCheckDocument(unusableRecipeAnalysis(text, file, error), text, options);
       throw error;
     },
   );
   const { plan, errors, explanation, findings } = analysis;
-  await printDocument(analysis, text, options);
+  await printCheckDocument(analysis, text, options);
   if (plan === null) throw invalidPlanError(file, errors);
   const passes = passesCheck(analysis, options.strict === true);
   if (options.output !== "text") return passes;
@@ -110,7 +110,7 @@ async function checkBalancerOnlyPlan(
     source.plan === null ? [] : await resolveHosts(source.plan, { addresses: {}, pinnedIn: null });
   const analysis = analyseBalancerOnlyPlan(source, file, hosts);
   const { plan, explanation, findings } = analysis;
-  await printDocument(analysis, text, options);
+  await printCheckDocument(analysis, text, options);
   if (plan === null || explanation === null) throw invalidPlanError(file, source.errors);
   assertHostsResolved(hosts, file);
   const passes = passesCheck(analysis, options.strict === true);
@@ -130,10 +130,10 @@ const engineOf = ({ workload: { engine, version } }: Plan): CurrentEngine => ({
 /** An invalid plan is an error (exit 2) in every format. Returns false if `strict` and the plan has a warning. */
 export async function checkPlanFile(
   file: string,
+  text: string,
   { output, strict = false, ...options }: CheckPlanOptions,
 ): Promise<boolean> {
   if (options.evidence !== undefined) await assertEvidenceDirectory(options.evidence);
-  const text = await readPlanText(file);
   if (isBalancerOnly(text)) return await checkBalancerOnlyPlan(text, file, { output, strict });
   const evidence = await readDrillEvidence(options.evidence ?? evidenceDirectory(), systemClock);
   if (namesRecipe(text)) return await checkRecipePlan(text, file, evidence, { output, strict });
@@ -143,7 +143,7 @@ export async function checkPlanFile(
   const proof =
     "plan" in parsed ? await readProofStatus(planProofSubject(parsed.plan), engineOf(parsed.plan)) : null;
   const analysis = await analysePlan(source, file, { hosts, evidence, proofProblems: proof?.problems ?? [] });
-  await printDocument(analysis, text, { output, strict });
+  await printCheckDocument(analysis, text, { output, strict });
   if (analysis.plan === null) throw invalidPlanError(file, "errors" in parsed ? parsed.errors : []);
   assertHostsResolved(hosts, file);
   const passes = passesCheck(analysis, strict);

@@ -68,7 +68,16 @@ export interface OpenLabOptions {
 
 export const LAB_CERTIFICATES = `${LAB_DIRECTORY}/${LAB_CERTIFICATES_SUBDIRECTORY}`;
 
-const LAB_TOOLS = ["ip", "ss", "nft", "ethtool", "conntrack", "unbound", "nsenter", "unshare"] as const;
+export const LAB_TOOLS = [
+  "ip",
+  "ss",
+  "nft",
+  "ethtool",
+  "conntrack",
+  "unbound",
+  "nsenter",
+  "unshare",
+] as const;
 
 export const DRIVER_TOOLS = { relay: [], netem: ["tc", "ping"] } as const;
 

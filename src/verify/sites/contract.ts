@@ -154,6 +154,8 @@ export interface RestoredBackup {
   /** When the data was back in the live database, in ns since time 0. Absent if the restored database itself serves. */
   readonly dataAvailableAtNs?: number;
   readonly rpoObjectiveMs: number;
+  /** Makes it an objective that no write before the backup or after the restore is lost, for a drill without a consistency objective that implies it. */
+  readonly checksOtherWrites?: boolean;
 }
 
 /** A progress update to display during the drill. */

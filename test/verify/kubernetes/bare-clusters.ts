@@ -1,17 +1,13 @@
 // Starts managed Kubernetes clusters without a plan or an operator, for tests of what runs in them.
 import { provisionClusters } from "../../../src/deploy/kubernetes/provision-lab-clusters.ts";
 import { loadPlan } from "../../../src/plan/load.ts";
-import { removeCgroupsCommand } from "../../../src/platform/linux/cgroups.ts";
-import { toolDirectories } from "../../../src/platform/provisioning/system-tools.ts";
-import { systemClock } from "../../../src/platform/runtime/clock.ts";
-import { outlastCommand } from "../../../src/platform/runtime/process.ts";
-import { startLab } from "../../../src/verify/lab/start-lab.ts";
+import { startBareClusterLab } from "../../../src/deploy/kubernetes/lab/bare-clusters.ts";
+import { newLabName } from "../../../src/verify/sessions/lab-drill.ts";
 import { topologyOf } from "../../../src/verify/lab/topology.ts";
 import { provisionLab } from "../../../src/verify/sessions/open-lab.ts";
 import type { PodNetworks } from "../../../src/verify/sites/kubernetes/cloud/network.ts";
 import { type LabCluster, labClustersOf } from "../../../src/verify/sites/kubernetes/cluster.ts";
-import { waitForClusters, withClusters } from "../../../src/verify/sites/kubernetes/lab-with-clusters.ts";
-import { bareConfig } from "../lab/bare-lab.ts";
+import { waitForClusters } from "../../../src/verify/sites/kubernetes/lab-with-clusters.ts";
 import { type ClusterAccess, clusterAccess } from "./cluster-access.ts";
 
 export interface BareClusterOptions {
@@ -45,36 +41,19 @@ export async function startBareClusters(options: BareClusterOptions): Promise<Ba
   const parts = await provisionClusters(fullPlan, signal, () => undefined);
   if (parts.managed === null) throw new RangeError("the example has no eastWest");
   const image = parts.outlast.name;
-  const config = await withClusters(
-    { ...(await bareConfig()), topology },
-    {
-      ...parts,
-      managed: { ...parts.managed, podNetworks },
-      inputsOf(cluster) {
-        const items = manifests(cluster, image);
-        const list = JSON.stringify({ apiVersion: "v1", kind: "List", items });
-        return {
-          manifests: items.length === 0 ? {} : { "added.json": list },
-          nodeFiles: {},
-          ready: [],
-          followedContainers: {},
-        };
-      },
-    },
-    { token: "", agentArguments: [], outlast: outlastCommand, now: new Date(systemClock.wall()) },
-  );
+  const { tools } = await provisionLab(fullPlan, signal);
   await using stack = new AsyncDisposableStack();
   const lab = stack.use(
-    await startLab(config, {
-      detached: false,
-      toolDirectories: [
-        ...toolDirectories((await provisionLab(fullPlan, signal)).tools),
-        parts.kubernetes.bin,
-      ],
-      cleanupCommand: removeCgroupsCommand(parts.hierarchies, config.name),
-      path: process.env["PATH"] ?? "",
+    await startBareClusterLab(
+      {
+        name: newLabName({ name: "test" }),
+        topology,
+        tools,
+        parts: { ...parts, managed: { ...parts.managed, podNetworks } },
+        manifests: (cluster) => manifests(cluster, image),
+      },
       signal,
-    }),
+    ),
   );
   const access = clusterAccess(lab, topology);
   await waitForClusters(

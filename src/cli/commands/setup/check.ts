@@ -11,6 +11,7 @@ import { volumeMountObstacle } from "../../../storage/volumes/mount.ts";
 import { defaultCacheDirectory } from "../../../platform/runtime/directories.ts";
 import { evidenceOption, givenOptions, outputOption } from "../../options/shared.ts";
 import type { CheckPlanOptions } from "../../../verify/sessions/check-plan.ts";
+import { hasApplicationBackups } from "../../../deploy/kubernetes/application-backups/check/detect.ts";
 
 const printMissing = ({ code, what, where, next }: Failure): void =>
   printLine(`missing ${code} ${what}\n  at: ${where}\n  do: ${next}`);
@@ -81,7 +82,10 @@ interface Options extends CheckPlanOptions {
 export function build(): Command {
   let fileCount = 0;
   return new Command("check")
-    .option("-f, --file <plan>", "validate and explain this plan file")
+    .option(
+      "-f, --file <plan>",
+      "validate and explain this plan, or the recovery order of these ApplicationBackups",
+    )
     .on("option:file", () => (fileCount += 1))
     .addOption(outputOption(["text", "json", "sarif"]))
     .option("--strict", "exit with code 1 if the plan has a warning")
@@ -114,8 +118,12 @@ export function build(): Command {
           "run them separately, without -o",
         );
       if (file !== undefined) {
-        const { checkPlanFile } = await import("../../../verify/sessions/check-plan.ts");
-        if (!(await checkPlanFile(file, options))) process.exitCode = 1;
+        const text = await (await import("../../../plan/load.ts")).readPlanText(file);
+        const check = hasApplicationBackups(text)
+          ? (await import("../../../deploy/kubernetes/application-backups/check/print.ts"))
+              .checkApplicationsFile
+          : (await import("../../../verify/sessions/check-plan.ts")).checkPlanFile;
+        if (!(await check(file, text, options))) process.exitCode = 1;
       }
       if (isPreflight === true) await checkMachine();
       if (pair !== undefined) await (await import("./check-pair.ts")).checkPair(pair);

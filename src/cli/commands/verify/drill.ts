@@ -9,7 +9,7 @@ import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { type DrillSeriesOptions, runDrillSeries } from "../../../verify/sessions/drill-series.ts";
 import type { LabFault } from "../../../verify/sites/lab/faults/fault.ts";
 import { DRILL_SCENARIOS, scenarioNamed } from "../../../verify/sites/lab/scenarios.ts";
-import { loadLabPlan, loadPlan } from "../../../plan/load.ts";
+import { loadLabPlan, loadPlan, readPlanText } from "../../../plan/load.ts";
 import { MEASUREMENT_CLIENT_KINDS } from "../../../verify/sites/external/measurement.ts";
 import { interruptSignal, persistentInterruptSignal } from "../../../platform/runtime/process.ts";
 import { rejectUnknownSites } from "../../../core/plan/known-sites.ts";
@@ -45,10 +45,13 @@ import {
   DRILL_LOCATIONS,
   type DrillLocation,
   rejectInapplicableOptions,
+  rejectOptionsForApplications,
   rejectOptionsForPlan,
 } from "../../options/drill-locations.ts";
 import { withDrillProofs } from "../../../verify/proof/drill.ts";
 import { noProofRecordsError } from "../../../verify/proof/load-subject.ts";
+import { hasApplicationBackups } from "../../../deploy/kubernetes/application-backups/check/detect.ts";
+import { fileSize } from "../../../platform/runtime/files/files.ts";
 
 interface RunOptions
   extends ServerDrillOptions,
@@ -126,6 +129,16 @@ async function runInLabs(
 async function runScenario(name: string, options: RunOptions, command: Command): Promise<void> {
   const fault = scenarioNamed(name);
   const explicitOptions = givenOptions(command);
+  // A pipe can be read only once, and a missing file is reported after a mistake in the options.
+  const text = ((await fileSize(options.file)) ?? 0) > 0 ? await readPlanText(options.file) : "";
+  if (hasApplicationBackups(text)) {
+    rejectOptionsForApplications(explicitOptions);
+    const { runApplicationDrill } = await import(
+      "../../../deploy/kubernetes/application-backups/drill/start.ts"
+    );
+    process.exitCode = await runApplicationDrill(name, text, options, interruptSignal());
+    return;
+  }
   rejectInapplicableOptions(options.on, explicitOptions);
   const plan = await (options.on === "servers" ? loadPlan : loadLabPlan)(options.file);
   if (options.clearFailures === true && plan.proof === undefined) throw noProofRecordsError(options.file);
@@ -196,16 +209,16 @@ export function build(): Command {
     .addOption(verboseOption())
     .option(
       "--target <url>",
-      "with --on servers: URL that the clients connect to (default: the plan's host name)",
+      "with --on servers or an ApplicationBackup: URL that the clients connect to (default: the plan's host name)",
     )
     .option(
       "--application <file>",
-      "with --on servers: YAML description of an http:// target, as for 'outlast measure'",
+      "with --target: YAML description of an http:// target, as for 'outlast measure'",
     )
     .addOption(
       new Option(
         "--clients <list>",
-        `with --on servers or a recipe: client types, separated by commas: ${MEASUREMENT_CLIENT_KINDS.join(", ")}`,
+        `with --on servers, a recipe or an ApplicationBackup: client types, separated by commas: ${MEASUREMENT_CLIENT_KINDS.join(", ")}`,
       )
         .argParser(listOf("client type", MEASUREMENT_CLIENT_KINDS))
         .default(["new-connection", "pool"]),

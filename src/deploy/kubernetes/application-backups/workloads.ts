@@ -44,7 +44,7 @@ const usesClaim = ({ metadata, spec }: Workload, claim: string): boolean =>
     (template) => /^(.+)-\d+$/.exec(claim)?.[1] === `${template.metadata.name}-${metadata.name}`,
   );
 
-const listWorkloads = async (client: NamespaceClient): Promise<Workload[]> =>
+export const listWorkloads = async (client: NamespaceClient): Promise<Workload[]> =>
   (await Promise.all(KINDS.map((kind) => client.list(kind))))
     .flat()
     .map((each) => workloadSchema.parse(each));

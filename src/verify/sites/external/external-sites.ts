@@ -212,7 +212,7 @@ function sitesOf(measurement: NewMeasurement, originNs: bigint): DrillSites {
         // oxlint-disable-next-line outlast/no-discarded-error -- The run has already ended or failed.
         await running.log.close().catch(() => undefined);
       }
-      await finisher.cleanUp();
+      if (measurement.isDisposable !== true) await finisher.cleanUp();
     },
   };
 

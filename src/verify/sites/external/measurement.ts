@@ -75,6 +75,8 @@ export interface OtherLocations {
 /** A measurement that has not started yet. */
 export interface NewMeasurement extends Measurement {
   readonly exercise: Exercise;
+  /** The target ends with the measurement, so its test data need not be removed. */
+  readonly isDisposable?: boolean;
   readonly onOperation?: (operation: Operation) => void;
   /** Null if all clients are on this machine. */
   readonly otherLocations: OtherLocations | null;

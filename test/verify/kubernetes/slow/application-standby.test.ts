@@ -9,7 +9,7 @@ import { eventually } from "../../../support/until.ts";
 import { CHECK_SHOP, claim, shop } from "../claims/shop.ts";
 import { BACKUP, openTeam, startBackupClusters, startS3Vault } from "../claims/team.ts";
 
-const CHECK = `test ! -e /etc/outlast/backup/password
+const CHECK = `test ! -e /etc/outlast/secrets/backup/password
 export PATH=$(echo /usr/lib/postgresql/*/bin):$PATH PGHOST=/tmp PGDATABASE=postgres
 pg_ctl start -D /claims/data-shop-0/pg -o '-k /tmp'
 psql -Atc 'select name from uploads' | grep -q .

@@ -9,7 +9,7 @@ import { provideSystemTools, toolDirectories } from "../../../../src/platform/pr
 import { defaultCacheDirectory } from "../../../../src/platform/runtime/directories.ts";
 import { removeTree } from "../../../../src/platform/runtime/files/files.ts";
 import { outlastCommand, runCommand } from "../../../../src/platform/runtime/process.ts";
-import { saveRedisImage } from "../claims/redis-image.ts";
+import { saveRedisImage } from "../claims/images.ts";
 import { KEPT_LOGS } from "../cluster-access.ts";
 
 const EXAMPLE = "examples/replicated-claims";

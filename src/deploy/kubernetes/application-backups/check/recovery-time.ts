@@ -1,10 +1,10 @@
 // Predicts when each application is ready again if all are recovered at once. Pure.
 //
 //    ready(application) = max(restore(application), max ready(dependency)) + startup(application)
-import { parseChangeRate, parseDataSize } from "../../../core/text/units.ts";
-import { requireParsed } from "../../../plan/schema/validated.ts";
-import type { ClaimBackup } from "./history.ts";
-import { type ApplicationSpec, type Dependency, durationMsOf } from "./resources.ts";
+import { parseChangeRate, parseDataSize } from "../../../../core/text/units.ts";
+import { requireParsed } from "../../../../plan/schema/validated.ts";
+import type { ClaimBackup } from "../history.ts";
+import { type ApplicationSpec, type Dependency, durationMsOf } from "../resources.ts";
 
 /** Inspect, stage and install. */
 const JOBS_BEFORE_START = 3;

@@ -1,0 +1,36 @@
+// Prints what `outlast check` finds in a file with ApplicationBackups.
+import { formatPlural } from "../../../../core/text/quantities.ts";
+import { passesCheck } from "../../../../plan/analysis/analyse.ts";
+import { findingLines } from "../../../../plan/analysis/output/text.ts";
+import { printLine } from "../../../../platform/runtime/print.ts";
+import {
+  type CheckPlanOptions,
+  printCheckDocument,
+  STRICT_FAILURE,
+} from "../../../../verify/sessions/check-plan.ts";
+import { analyseApplications, recoveryLines, requireValidApplications } from "./analyse.ts";
+
+/** Throws PLAN_INVALID. Returns false if the check is strict and has a warning. */
+export async function checkApplicationsFile(
+  file: string,
+  text: string,
+  options: CheckPlanOptions,
+): Promise<boolean> {
+  const analysis = await analyseApplications(text, file);
+  await printCheckDocument(analysis, text, options);
+  requireValidApplications(analysis);
+  const passes = passesCheck(analysis, options.strict === true);
+  if (options.output !== "text") return passes;
+  printLine(
+    [
+      `ok ${file}: ${formatPlural(analysis.applications.length, "application")}`,
+      "",
+      "Predicted RTO, from the confirmation of all requests",
+      ...recoveryLines(analysis).map((line) => `  ${line}`),
+      ...(analysis.plans.length > 0 ? ["For a plan's own warnings, check it in a file by itself."] : []),
+      ...findingLines(file, analysis.findings),
+      ...(passes ? [] : [STRICT_FAILURE]),
+    ].join("\n"),
+  );
+  return passes;
+}
