@@ -510,7 +510,14 @@ spec:
                   description: The ApplicationBackups of this namespace, for the admission policy.
                   items:
                     type: string
-                isTesting:
+                firstEpoch:
+                  type: number
+                  description: The epoch with which a new repository continues.
+                annotatedServices:
+                  type: array
+                  items:
+                    type: string
+                isBackingUp:
                   type: boolean
                 latestTest:
                   type: object

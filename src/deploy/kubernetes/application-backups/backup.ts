@@ -43,7 +43,10 @@ async function readLatest(application: Application): Promise<JobResult<"inspect"
   const state = application.state();
   const known = state.repository === repository ? state.latestBackup : undefined;
   const selected = (await selectedClaims(application)).map(claimIdentity);
-  const prepares = historyRefusal(known, selected, application.spec.ignoredClaims) === null;
+  const earlier = state.latestBackup;
+  const hasData =
+    earlier === undefined || historyRefusal(earlier, selected, namesOf(earlier.claims)) === null;
+  const prepares = hasData && historyRefusal(known, selected, application.spec.ignoredClaims) === null;
   const inspection = await runJob(application, {
     kind: "inspect",
     prepares,
@@ -56,7 +59,14 @@ async function readLatest(application: Application): Promise<JobResult<"inspect"
       "BackupsMissing",
       `the repository had backup ${known.id}, and now has none. Find out what deleted them. To begin a new history, recreate the ApplicationBackup`,
     );
-  await application.update({ repository, latestBackup: backup, recentBackups });
+  // A change of spec.repository reaches all clusters, and must not let one with old data begin the history.
+  if (backup === undefined && !hasData)
+    throw new ConditionError(
+      "ForeignClaims",
+      `the new repository is empty, and backup ${earlier?.id} belongs to other claims: wait for a backup from their cluster. To begin a new history here, recreate the ApplicationBackup`,
+    );
+  const firstEpoch = backup === undefined ? (earlier?.epoch ?? state.firstEpoch) : undefined;
+  await application.update({ repository, latestBackup: backup, recentBackups, firstEpoch });
   return inspection;
 }
 
@@ -70,6 +80,7 @@ async function takeBackup(application: Application): Promise<void> {
   // The status reports the refusal for as long as it applies.
   if (historyRefusal(latest, selected.map(claimIdentity), spec.ignoredClaims) !== null)
     return await update({
+      isBackingUp: undefined,
       failure: undefined,
       nextAttemptTime: nextAttemptTime(application, STANDBY_POLL_MS),
     });
@@ -86,7 +97,7 @@ async function takeBackup(application: Application): Promise<void> {
     keep: spec.keep,
   });
   await update({
-    activity: undefined,
+    isBackingUp: undefined,
     latestBackup: backup,
     recentBackups,
     failure: undefined,
@@ -101,12 +112,20 @@ export async function attemptBackup(
   inputs: Pick<ApplicationState, "attemptedFor" | "triggeredFor">,
 ): Promise<void> {
   const retryTime = nextAttemptTime(application, RETRY_MS);
-  await application.update({ ...inputs, nextAttemptTime: retryTime, activity: "starting a backup" });
+  await application.update({
+    ...inputs,
+    isBackingUp: true,
+    nextAttemptTime: retryTime,
+    activity: "starting a backup",
+  });
   await takeBackup(application).catch(async (cause: unknown) => {
     application.signal.throwIfAborted();
+    // The attempt has succeeded, and only its status must be written again.
+    if (application.state().isBackingUp !== true) throw cause;
     const hasScaledDown = application.state().nextAttemptTime !== retryTime;
     const pauseMs = hasScaledDown ? DOWNTIME_RETRY_MS : RETRY_MS;
     await application.update({
+      isBackingUp: undefined,
       failure: problemOf(cause),
       nextAttemptTime: nextAttemptTime(application, pauseMs),
     });

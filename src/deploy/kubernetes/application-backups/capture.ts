@@ -16,6 +16,9 @@ import { chooseSnapshotClasses, cloneSnapshots, takeSnapshots } from "./snapshot
 import { listStorageClasses } from "./temporary-claims.ts";
 import { isScaledDown, listClaimUsers, startWorkloads, stopWorkloads } from "./workloads.ts";
 
+/** Some drivers copy all data before they bind a clone. */
+const CLONE_TIMEOUT_MS = 6 * 3_600_000;
+
 /** Returns null if the claims are to be copied directly. */
 async function snapshotClassesOf(
   { spec, client, update }: Application,
@@ -91,12 +94,13 @@ export async function captureClaims(
   const relabelled = sharesVolumes ? relabelRefusal(users, seLinuxLevel) : null;
   if (relabelled !== null) throw relabelled;
   const groups = claimGroups(claims).map(namesOf);
-  // The snapshot of a local volume also exists on only one node.
-  const nodeOf = (group: readonly string[]): string | undefined =>
-    sharesVolumes || classes !== null
-      ? users.find((user) => user.node !== undefined && user.claims.some((name) => group.includes(name)))
-          ?.node
-      : undefined;
+  function placementOf(group: readonly string[]): RunJobOptions {
+    const node = users.find(
+      (user) => user.node !== undefined && user.claims.some((name) => group.includes(name)),
+    )?.node;
+    // The snapshot of a local volume is on the same node, but another driver may put its clone in any zone.
+    return sharesVolumes ? { node } : { preferredNode: node };
+  }
 
   const quiescence = await quiesce(application, names, classes !== null);
   const guard = quiescence.requireQuiet;
@@ -108,17 +112,17 @@ export async function captureClaims(
       groups.map((group) => ({
         ...options,
         task: { kind: "copy", id, claims: group } as const,
-        node: nodeOf(group),
+        ...placementOf(group),
       })),
     );
   // A pod is gone before its volume has been unmounted from the node.
-  if (classes !== null && spec.scaleDown !== undefined)
+  if (classes !== null && (await isScaledDown(client, names)))
     await runJobs(
       application,
       groups.map((group) => ({
         guard,
         task: { kind: "flush", claims: group } as const,
-        node: nodeOf(group),
+        ...placementOf(group),
       })),
     );
   const captured =
@@ -128,13 +132,23 @@ export async function captureClaims(
     quiescence.consistency === "LiveFiles" ? 0 : Date.parse(clock.wall()) - Date.parse(startTime);
   await startWorkloads(client, application.name);
   await thawApplication(application);
+  const thawFailure = application.state().freeze?.thawFailure;
+  // The thaw is repeated only after this attempt, and must not wait for the copy.
+  if (classes !== null && thawFailure !== undefined)
+    throw new ConditionError(
+      "HookFailed",
+      `the thaw hook failed: ${thawFailure}. Check it, and take another backup`,
+    );
   const results = Array.isArray(captured)
     ? captured
-    : await copy({ substitutes: await cloneSnapshots(application, claims, captured) });
+    : await copy({
+        startTimeoutMs: CLONE_TIMEOUT_MS,
+        substitutes: await cloneSnapshots(application, claims, captured),
+      });
   const contents = new Map(results.flatMap((result) => Object.entries(result)));
   return {
     id,
-    epoch: latest?.epoch ?? 1,
+    epoch: latest?.epoch ?? application.state().firstEpoch ?? 1,
     time: new Date(Date.parse(startTime) + pausedMs / 2).toISOString(),
     consistency: classes === null ? quiescence.consistency : snapshotConsistency(quiescence, claims.length),
     claims: claims.map((claim) => ({ ...claim, ...claimContentsSchema.parse(contents.get(claim.name)) })),

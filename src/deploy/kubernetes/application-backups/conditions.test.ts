@@ -1,9 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { claimGroups, claimUsers, describeClaims, namesOf } from "./claims.ts";
+import { claimGroups, claimUsers, describeClaims, namesOf, relabelRefusal } from "./claims.ts";
 import { type ApplicationFacts, applicationConditions } from "./conditions.ts";
 import { type ClaimBackup, emptinessRefusal } from "./history.ts";
 import { parseApplicationSpec } from "./resources.ts";
+import { applicationSamples } from "./metrics.ts";
+import { testConfiguration } from "./restore-tests/result.ts";
+import { chooseSnapshotClasses } from "./snapshots.ts";
+import { repositoryTarget } from "./job/network-probes.ts";
 
 const repository = "s3:https://s3.example.test/shop";
 const specWith = (change: object = {}) =>
@@ -109,4 +113,114 @@ test("claims are grouped by the pods that share them, also while the pods are st
   );
   assert.deepEqual(claimGroups(described).map(namesOf), [["a", "b", "c"], ["d"], ["shared"]]);
   assert.deepEqual(describeClaims(all, [], described), described);
+});
+
+test("with restore tests, an application is ready only after a recent, recorded pass with its current settings", () => {
+  const spec = specWith({ restoreTest: { every: "1d", records: "s3:https://s3.example.test/proof" } });
+  const now = state.latestBackup.time;
+  const passed = {
+    backup: "1",
+    start: now,
+    end: now,
+    outcome: "passed",
+    hasCheck: false,
+    configuration: testConfiguration(spec, state),
+  } as const;
+  const cases: Record<string, ApplicationFacts["state"]> = {
+    LiveFiles: { latestTest: passed },
+    NotTested: {},
+    TestFailed: { latestTest: { ...passed, outcome: "failed" } },
+    TestOverdue: { latestTest: { ...passed, end: "2026-12-30T09:00:00Z" } },
+    TestOutdated: { latestTest: { ...passed, configuration: "" } },
+    RecordNotStored: { latestTest: passed, unsentTests: [passed] },
+  };
+  for (const [reason, change] of Object.entries(cases))
+    assert.equal(
+      applicationConditions({ spec, allSpecs: [], claims, now, state: { ...state, ...change } })["Ready"]
+        ?.reason,
+      reason,
+    );
+});
+
+test("a standby is no problem in the metrics, but an outdated status is", () => {
+  const conditions = [
+    { type: "Ready", status: "False", reason: "Standby" },
+    { type: "Observed", status: "True", lastTransitionTime: "2027-01-01T10:00:00Z" },
+  ];
+  const severities = (now: string) =>
+    applicationSamples({ ...claim("shop"), spec: specWith(), status: { ...state, conditions } }, now).flatMap(
+      ({ labels }) => labels?.["severity"] ?? [],
+    );
+  assert.deepEqual(
+    [severities("2027-01-01T10:01:00Z"), severities("2027-01-01T10:09:00Z")],
+    [[], ["unknown"]],
+  );
+});
+
+test("under SELinux, a Job shares a volume only with pods of its own level", () => {
+  const isRefused = (level: string | undefined, jobLevel: string | undefined) => {
+    const spec = {
+      securityContext: { seLinuxOptions: { level } },
+      containers: [{}],
+      volumes: [{ persistentVolumeClaim: { claimName: "a" } }],
+    };
+    return relabelRefusal(claimUsers([{ ...claim("pod"), spec }], ["a"]), jobLevel) !== null;
+  };
+  assert.deepEqual(
+    [
+      isRefused(undefined, undefined),
+      isRefused("s0:c26,c5", "s0:c5,c26"),
+      isRefused(undefined, "s0:c5,c26"),
+      isRefused("s0:c1,c2", "s0:c5,c26"),
+    ],
+    [false, false, true, true],
+  );
+});
+
+test("snapshots need one class of the claim's driver, and classes that delete their copies", () => {
+  const storageClasses = [
+    ["disk", "a", "Delete"],
+    ["kept", "a", "Retain"],
+    ["other", "b", "Delete"],
+  ].map(([name = "", provisioner = "", reclaimPolicy = ""]) => ({
+    metadata: { name },
+    provisioner,
+    reclaimPolicy,
+  }));
+  function choose(storageClassName: string, policies: string[], change: object = {}) {
+    const classes = policies.map((deletionPolicy, index) => ({
+      ...claim(String(index)),
+      driver: "a",
+      deletionPolicy,
+    }));
+    const chosen = chooseSnapshotClasses(
+      [{ ...claim("a"), spec: { ...claim("a").spec, storageClassName } }],
+      specWith(change),
+      storageClasses,
+      classes,
+    );
+    return "reason" in chosen ? chosen.reason : chosen.get("a");
+  }
+  assert.equal(choose("disk", ["Retain", "Delete"]), "1");
+  assert.equal(choose("other", ["Delete"]), "SnapshotClassMissing");
+  assert.equal(choose("disk", ["Delete", "Delete"]), "SnapshotClassMissing");
+  assert.equal(choose("disk", ["Delete", "Delete"], { snapshots: { classNames: ["1"] } }), "1");
+  assert.equal(choose("kept", ["Delete"]), "StorageClassRetains");
+  assert.equal(choose("disk", ["Delete"], { temporaryStorageClassName: "kept" }), "StorageClassRetains");
+  assert.equal(choose("kept", ["Delete"], { temporaryStorageClassName: "disk" }), "0");
+  assert.equal(choose("kept", ["Delete"], { temporaryStorageClassName: "other" }), "StorageClassMissing");
+});
+
+test("the isolation probe finds the repository's address in each spelling", () => {
+  const spellings = [
+    "sftp:u@h:/d",
+    "sftp://u@h:2222//d",
+    "s3:h/b",
+    "s3:http://h/b",
+    "s3:https://[::1]:9000/b",
+  ];
+  assert.deepEqual(
+    spellings.map((each) => Object.values(repositoryTarget(each)).join(" ")),
+    ["h 22", "h 2222", "h 443", "h 80", "::1 9000"],
+  );
 });

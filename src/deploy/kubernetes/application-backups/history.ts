@@ -77,7 +77,7 @@ export function historyRefusal(
   if (absent.length === latest.claims.length)
     return new ConditionError(
       "ForeignClaims",
-      `backup ${latest.id} belongs to other claims: these were recreated, or the application was restored elsewhere. They are not backed up. Replace their data with an ApplicationRestoreRequest, or back them up to another repository`,
+      `backup ${latest.id} belongs to other claims: these were recreated, or the application was restored elsewhere. They are not backed up. Replace their data with an ApplicationRestoreRequest, or recreate the ApplicationBackup with another repository`,
     );
   const missing = absent.map(({ name }) => name).filter((name) => !ignoredClaims.includes(name));
   return missing.length === 0

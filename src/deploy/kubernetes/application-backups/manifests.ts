@@ -9,6 +9,7 @@ import {
   applicationSpecSchema,
   applicationStateSchema,
   CONTROLLER_NAME,
+  NAME_RULE,
   restoreSpecSchema,
   restoreStatusSchema,
 } from "./resources.ts";
@@ -26,8 +27,7 @@ export const applicationBackupCrds = (): object[] => [
     kind: "ApplicationBackup",
     description:
       "Backs up an application's claims on a schedule. In another cluster, the same object waits for an ApplicationRestoreRequest.",
-    // The name becomes a label value, and the start of each Job's name.
-    name: { type: "string", maxLength: 40, pattern: "^[a-z0-9-]+$" },
+    name: NAME_RULE,
     spec: applicationSpecSchema,
     status: applicationStateSchema.extend({ observedGeneration: z.int().optional() }),
     columns: [

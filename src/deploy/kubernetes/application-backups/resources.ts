@@ -13,6 +13,9 @@ import { ConditionError, problemSchema } from "./condition-error.ts";
 
 export const CONTROLLER_NAME = "outlast-application-backups";
 
+/** An ApplicationBackup's name becomes a label value, and the start of each Job's name. */
+export const NAME_RULE = { type: "string", maxLength: 40, pattern: "^[a-z0-9-]+$" } as const;
+
 export const BACKUP_KEYS = {
   /** An annotation on an ApplicationBackup. Each new value requests a backup. */
   trigger: "outlast.dev/backup-now",
@@ -155,10 +158,14 @@ export const applicationSpecSchema = z.object({
     .object({
       dataSize: z
         .string()
-        .regex(DATA_SIZE_PATTERN)
+        .regex(DATA_SIZE_PATTERN, "expected a size such as 20GB")
         .optional()
         .describe("Such as 20GB. The default is the size of status.latestBackup."),
-      restoreRate: z.string().regex(CHANGE_RATE_PATTERN).default("50MB/s").describe("The default is 50MB/s."),
+      restoreRate: z
+        .string()
+        .regex(CHANGE_RATE_PATTERN, "expected a rate such as 50MB/s")
+        .default("50MB/s")
+        .describe("The default is 50MB/s."),
       jobStart: duration
         .default("5s")
         .describe("How long a Job takes to start, with its volumes. The default is 5s."),
@@ -247,7 +254,9 @@ export const applicationStateSchema = z.object({
     .array(z.string())
     .optional()
     .describe("The ApplicationBackups of this namespace, for the admission policy."),
-  isTesting: z.boolean().optional(),
+  firstEpoch: z.number().optional().describe("The epoch with which a new repository continues."),
+  annotatedServices: z.array(z.string()).optional(),
+  isBackingUp: z.boolean().optional(),
   latestTest: restoreTestResult.optional(),
   testPassedTime: z.string().optional(),
   nextTestTime: z.string().optional(),

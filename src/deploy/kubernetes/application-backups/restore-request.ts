@@ -65,6 +65,18 @@ export function canAdvance(request: KubernetesObject, now: string): boolean {
     : !isFinished(phase);
 }
 
+/** For a step that changes no claim, whose Job may be evicted. */
+async function repeatIfInterrupted<T>({ clock, signal }: Application, step: () => Promise<T>): Promise<T> {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await step();
+    } catch (cause) {
+      if (problemOf(cause).reason !== INTERRUPTED || attempt === ATTEMPTS_MAX || signal.aborted) throw cause;
+      await clock.sleep(POLL_MS, signal);
+    }
+  }
+}
+
 async function readBackup(
   application: Application,
   id: string | undefined,
@@ -124,7 +136,10 @@ async function startApplication(application: Application, requestUid: string): P
     nextAttemptTime: nextAttemptTime(application, FIRST_BACKUP_WITHIN_MS),
   });
   await startWorkloads(client, name, heldClaims);
-  const unrecorded = await recordRestore(application).then(() => null, problemOf);
+  const unrecorded = await repeatIfInterrupted(application, () => recordRestore(application)).then(
+    () => null,
+    problemOf,
+  );
   await update({ failure: unrecorded ?? undefined, activity: "waiting for the workloads" });
   const unpublished = await publishDataEpoch(application).then(() => null, problemOf);
   // If the admission gate has refused a workload's pods, Kubernetes backs off for up to 17 minutes, or until it changes.
@@ -186,7 +201,8 @@ export async function advanceRestore(application: Application, name: string): Pr
   async function advance(): Promise<RestoreStatus> {
     if (status?.phase !== "Running" && isLate(request, clock.wall()))
       return expired("it was not confirmed, or the controller was not running");
-    if (status === null) return await offer(application, request, spec);
+    if (status === null)
+      return await repeatIfInterrupted(application, () => offer(application, request, spec));
     if (status.reason !== "Starting") {
       const { backup, epoch } = await readBackup(
         application,
@@ -231,7 +247,7 @@ export async function advanceRestore(application: Application, name: string): Pr
     application.signal.throwIfAborted();
     const { reason, message } = problemOf(cause);
     const stored = restoreStatusOf(request);
-    const isRetried = reason === INTERRUPTED && stored?.phase === "Running" && attempts < ATTEMPTS_MAX;
+    const isRetried = reason === INTERRUPTED && stored !== null && attempts < ATTEMPTS_MAX;
     return isRetried
       ? { ...stored, attempts, message: `trying again, because ${message}` }
       : progress("Failed", reason, message);

@@ -8,8 +8,23 @@ export async function publishDataEpoch({
   client,
   spec,
   state,
-}: Pick<Application, "client" | "spec" | "state">): Promise<void> {
-  const { unrecordedRestore, latestBackup, heldClaims = [] } = state();
+  update,
+}: Pick<Application, "client" | "spec" | "state" | "update">): Promise<void> {
+  const { unrecordedRestore, latestBackup, heldClaims = [], annotatedServices = [] } = state();
+  /** Returns false if the Service does not exist. */
+  async function annotate(name: string, epoch: string | null): Promise<boolean> {
+    const service = await client.find("Service", name);
+    if (
+      service !== null &&
+      (service.metadata.annotations?.[OPERATOR_ANNOTATIONS.dataEpoch] ?? null) !== epoch
+    )
+      await client.patch("Service", name, {
+        metadata: { annotations: { [OPERATOR_ANNOTATIONS.dataEpoch]: epoch } },
+      });
+    return service !== null;
+  }
+  for (const name of annotatedServices) if (!spec.services.includes(name)) await annotate(name, null);
+  if (annotatedServices.join() !== spec.services.join()) await update({ annotatedServices: spec.services });
   const latest = unrecordedRestore ?? latestBackup;
   if (spec.services.length === 0 || latest === undefined) return;
   const hasData = (await client.list("PersistentVolumeClaim")).some(({ metadata }) =>
@@ -18,14 +33,7 @@ export async function publishDataEpoch({
   if (hasData && heldClaims.length > 0) return;
   const epoch = String(hasData ? latest.epoch : 0);
   const missing: string[] = [];
-  for (const name of spec.services) {
-    const service = await client.find("Service", name);
-    if (service === null) missing.push(name);
-    else if (service.metadata.annotations?.[OPERATOR_ANNOTATIONS.dataEpoch] !== epoch)
-      await client.patch("Service", name, {
-        metadata: { annotations: { [OPERATOR_ANNOTATIONS.dataEpoch]: epoch } },
-      });
-  }
+  for (const name of spec.services) if (!(await annotate(name, epoch))) missing.push(name);
   if (hasData && missing.length > 0)
     throw new ConditionError(
       "ServiceMissing",

@@ -4,7 +4,7 @@ import { growingInterval, waitUntil } from "../../../platform/runtime/poll.ts";
 import type { KubernetesObject } from "../kubernetes-object.ts";
 import { type Application, POLL_MS } from "./application.ts";
 import { claimSchema } from "./claims.ts";
-import { ConditionError } from "./condition-error.ts";
+import { ConditionError, problemOf } from "./condition-error.ts";
 import type { ClaimDescription } from "./history.ts";
 import type { ApplicationSpec } from "./resources.ts";
 import {
@@ -13,13 +13,14 @@ import {
   temporaryClaimRefusal,
   temporaryMetadata,
 } from "./temporary-claims.ts";
+import { CSI_DRIVER } from "../csi/names.ts";
 
 export const SNAPSHOT_GROUP = "snapshot.storage.k8s.io";
 const DEFAULT_CLASS = "snapshot.storage.kubernetes.io/is-default-class";
 /** It names the CSI driver even if the storage class names the in-tree plugin that the driver replaced. */
 const PROVISIONER = "volume.kubernetes.io/storage-provisioner";
 /** The snapshot controller also reports errors that its next attempt overcomes. */
-const ERROR_MAX_MS = 60_000;
+const ERROR_MAX_MS = { creationTime: 60_000, readyToUse: 1_800_000 };
 const CUT_TIMEOUT_MS = 1_800_000;
 /** Some clouds upload a first snapshot for hours. */
 const READY_TIMEOUT_MS = 12 * 3_600_000;
@@ -44,13 +45,13 @@ export function chooseSnapshotClasses(
   storageClasses: readonly StorageClass[],
   snapshotClasses: readonly KubernetesObject[],
 ): Names | ConditionError {
+  const provisionerOf = (name: string | undefined): string | undefined =>
+    storageClasses.find(({ metadata }) => metadata.name === name)?.provisioner;
   const chosen = new Map<string, string>();
   for (const claim of claims) {
     const { name, annotations } = claim.metadata;
     const { storageClassName } = claimSchema.parse(claim).spec;
-    const driver =
-      annotations?.[PROVISIONER] ??
-      storageClasses.find(({ metadata }) => metadata.name === storageClassName)?.provisioner;
+    const driver = annotations?.[PROVISIONER] ?? provisionerOf(storageClassName);
     const usable = snapshotClasses
       .filter((each) => each["driver"] === driver && each["deletionPolicy"] === "Delete")
       .map(({ metadata }) => metadata)
@@ -65,7 +66,18 @@ export function chooseSnapshotClasses(
           : `claim ${name} has several VolumeSnapshotClasses and no default: list one in spec.snapshots.classNames`,
       );
     const refusal = temporaryClaimRefusal({ name, storageClassName }, spec, storageClasses);
-    if (refusal !== null) return refusal;
+    // Outlast's own driver deletes a clone despite its class.
+    if (refusal !== null && driver !== CSI_DRIVER) return refusal;
+    // Another provisioner may ignore the snapshot, and create an empty volume.
+    if (
+      ![driver, provisionerOf(storageClassName)].includes(
+        provisionerOf(spec.temporaryStorageClassName ?? storageClassName),
+      )
+    )
+      return new ConditionError(
+        "StorageClassMissing",
+        `spec.temporaryStorageClassName cannot restore a snapshot of claim ${name}: choose a class of the driver ${driver}`,
+      );
     chosen.set(name, found.name);
   }
   return chosen;
@@ -79,13 +91,16 @@ async function waitForSnapshot(
 ): Promise<void> {
   let healthyMs = clock.nowMs();
   async function isDone(): Promise<boolean> {
-    const status = statusSchema.parse((await client.get("VolumeSnapshot", name))["status"]);
+    const snapshot = await client
+      .get("VolumeSnapshot", name)
+      .catch((cause: unknown) => ({ status: { error: problemOf(cause) } }));
+    const status = statusSchema.parse(snapshot.status);
     await guard?.();
     if (status !== undefined && status.error === undefined) {
       healthyMs = clock.nowMs();
       return Boolean(status[field]) || status.readyToUse === true;
     }
-    if (clock.nowMs() - healthyMs < ERROR_MAX_MS) return false;
+    if (clock.nowMs() - healthyMs < ERROR_MAX_MS[field]) return false;
     throw status === undefined
       ? new ConditionError(
           "SnapshotControllerMissing",

@@ -31,7 +31,7 @@ export function temporaryClaimRefusal(
       "StorageClassMissing",
       `a temporary copy of claim ${claim.name} needs the storage class "${name}", which does not exist: set spec.temporaryStorageClassName to one that does`,
     );
-  return policy === "Delete" || temporaryStorageClassName !== undefined
+  return policy === "Delete"
     ? null
     : new ConditionError(
         "StorageClassRetains",

@@ -28,6 +28,20 @@ import { deleteTemporaryObjects } from "./temporary-claims.ts";
 
 const RESYNC_MS = 15_000;
 const RETRY_MS = 5_000;
+/** A backup can stop the application, so only a change of these starts one. */
+const BACKUP_SETTINGS = [
+  "repository",
+  "secretName",
+  "ignoredClaims",
+  "mayBeEmpty",
+  "every",
+  "schedule",
+  "scaleDown",
+  "hooks",
+  "snapshots",
+  "temporaryStorageClassName",
+  "job",
+] as const;
 const RESTARTED = {
   reason: INTERRUPTED,
   message: `the controller restarted during the last attempt. Wait for status.nextAttemptTime, or change the annotation ${BACKUP_KEYS.trigger}`,
@@ -48,11 +62,12 @@ async function backUpIfDue(application: Application): Promise<void> {
   const claims = (await client.list("PersistentVolumeClaim")).filter(
     (claim) => isSelected(claim, spec) && isBound(claim),
   );
-  // A backup can stop the application, so settings that do not affect it must not start one.
-  const settings = { ...spec, restoreTest: null, after: null, services: null, rto: null, estimate: null };
+  const settings = claims.length === 0 ? spec : BACKUP_SETTINGS.map((key) => spec[key] ?? null);
   const digest = digestOf([settings, claims.map(({ metadata }) => metadata.uid)]).slice(-16);
   const trigger = resource.metadata.annotations?.[BACKUP_KEYS.trigger];
-  const { attemptedFor = digest, triggeredFor, nextAttemptTime = clock.wall() } = application.state();
+  const { repository, triggeredFor, nextAttemptTime = clock.wall() } = application.state();
+  // A restore removes the digest, so that its new claims do not count as a change.
+  const { attemptedFor = repository === spec.repository ? digest : "" } = application.state();
   const isTriggered = trigger !== undefined && trigger !== triggeredFor;
   if (isTriggered || attemptedFor !== digest || nextAttemptTime <= clock.wall())
     await attemptBackup(application, { attemptedFor: digest, triggeredFor: trigger });
@@ -68,8 +83,7 @@ export async function runWorker(options: WorkerOptions, signal: AbortSignal): Pr
   const store = openStatusStore({ ...options, client });
   const { state, update } = store;
   const isDeleted = (): boolean => resource().metadata.deletionTimestamp !== undefined;
-  const isBackingUp = (): boolean =>
-    state().activity !== undefined && state().isTesting !== true && requests().length === 0;
+  const isBackingUp = (): boolean => state().isBackingUp === true && requests().length === 0;
   const nextRequest = (): KubernetesObject | undefined =>
     requests().find((request) => restoreStatusOf(request)?.phase === "Running") ??
     requests().find((request) => canAdvance(request, clock.wall()));
@@ -89,7 +103,7 @@ export async function runWorker(options: WorkerOptions, signal: AbortSignal): Pr
     await update({
       heldClaims,
       activity: undefined,
-      isTesting: undefined,
+      isBackingUp: undefined,
       ...(signal.aborted && isBackingUp() && { failure: RESTARTED }),
     });
     await startWorkloads(client, name, heldClaims);

@@ -9,6 +9,7 @@ const WEB = "web.example.test";
 const at = (address: string, ready = true): readonly OfferedApplication[] => [
   { hostname: WEB, addresses: [address], ready },
 ];
+const inEpoch = (dataEpoch: number, ready = true) => at("a", ready).map((each) => ({ ...each, dataEpoch }));
 const region = (committingSites: readonly string[], more: Partial<RegionSites> = {}): RegionSites => ({
   region: "eu-west",
   committingSites,
@@ -38,6 +39,14 @@ const cases: readonly [
     "paris",
     false,
   ],
+  [
+    "a superseded site is out, however healthy",
+    region(["paris"]),
+    { paris: inEpoch(1), london: inEpoch(2, false) },
+    "london",
+    true,
+  ],
+  ["a site without the data is never chosen", region(["paris"]), { paris: inEpoch(0) }, "", true],
   ["one that can't commit is out", region(["london"]), { paris: at("a"), london: at("b") }, "london", false],
   [
     "one that is not ready is out while a better one is there",

@@ -122,6 +122,25 @@ export async function startClaimClusters(mode: string, signal: AbortSignal) {
         { stdio: ["ignore", "ignore", "ignore"] },
       );
     },
+    /** Queries the site's DNS server from within its pod. */
+    async resolve(site: string, hostname: string): Promise<string[]> {
+      const server = topology.plan.sites.find(({ name }) => name === site)?.address;
+      const script = `dns.setServers(["${server}"]); dns.promises.resolve4("${hostname}").then((all) => console.log(all.join()))`;
+      const pod = `${siteNamespaceName("default", plan.name)}-0`;
+      return (
+        await access.kubectl(
+          site,
+          "exec",
+          `-n=${SITE_NAMESPACE}`,
+          pod,
+          "-c=agent",
+          "--",
+          "node",
+          "-e",
+          script,
+        )
+      ).split(",");
+    },
     async untilReady() {
       for (const site of DATA_SITES)
         await retry(`${site} is ready`, () =>

@@ -74,19 +74,27 @@ export const PAUSE_UPLOADS = {
 };
 
 /** A second application, which runs as root and has files of several owners. */
-export function wiki(image: string): object[] {
-  const matchLabels = { app: "wiki" };
+export function wiki(image: string, name = "wiki"): object[] {
+  const matchLabels = { app: name };
   const command = ["sh", "-c", "trap exit TERM; sleep infinity & wait"];
   const containers = [
-    { name: "wiki", image, command, volumeMounts: [{ name: "pages", mountPath: "/pages" }] },
+    {
+      name,
+      image,
+      command,
+      readinessProbe: {
+        exec: { command: ["true"] },
+        initialDelaySeconds: 10,
+        periodSeconds: 3,
+        timeoutSeconds: 9,
+      },
+      volumeMounts: [{ name: "pages", mountPath: "/pages" }],
+    },
   ];
-  const volumes = [{ name: "pages", persistentVolumeClaim: { claimName: "pages" } }];
+  const volumes = [{ name: "pages", persistentVolumeClaim: { claimName: name } }];
   const spec = {
     selector: { matchLabels },
     template: { metadata: { labels: matchLabels }, spec: { containers, volumes } },
   };
-  return [
-    { apiVersion: "apps/v1", kind: "Deployment", metadata: { name: "wiki" }, spec },
-    claim("pages", matchLabels),
-  ];
+  return [{ apiVersion: "apps/v1", kind: "Deployment", metadata: { name }, spec }, claim(name, matchLabels)];
 }

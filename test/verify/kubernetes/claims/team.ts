@@ -76,10 +76,8 @@ export async function openTeam(
   level = "restricted",
 ) {
   const admin = (args: string) => clusters.kubectl(site, ...args.split(" "));
-  if (namespace !== "default") {
-    await admin(`create namespace ${namespace}`);
-    await admin(`label namespace ${namespace} pod-security.kubernetes.io/enforce=${level}`);
-  }
+  if (namespace !== "default") await admin(`create namespace ${namespace}`);
+  await admin(`label --overwrite namespace ${namespace} pod-security.kubernetes.io/enforce=${level}`);
   await admin(`create rolebinding team --clusterrole=edit --user=${namespace} -n=${namespace}`);
   async function run(args: readonly string[], input = "") {
     const argv = await commandOnLabHost(clusters.lab, site, [

@@ -26,7 +26,7 @@ test("a backup has what the claims held during the freeze, and leaves no snapsho
     freeze: "echo frozen >/data/state",
     thaw: "echo thawed >/data/state",
   };
-  const spec = { selector: {}, scaleDown: undefined, temporaryStorageClassName: "outlast-replicated" };
+  const spec = { selector: {}, scaleDown: undefined };
   await team.protect({ ...spec, hooks: { limit: "3m", commands: [hook] } });
   await team.shows(BACKUP, /snapshots/);
   await team.shows(BACKUP, /copy/);

@@ -8,6 +8,7 @@ import { commandOnLabHost } from "../../../../src/verify/sessions/running-lab.ts
 import { eventually } from "../../../support/until.ts";
 import { CHECK_SHOP, claim, shop } from "../claims/shop.ts";
 import { BACKUP, openTeam, startBackupClusters, startS3Vault } from "../claims/team.ts";
+import { STORAGE_CLASS } from "../../../../src/verify/sites/kubernetes/cloud/cloud-setup.ts";
 
 const CHECK = `test ! -e /etc/outlast/secrets/backup/password
 export PATH=$(echo /usr/lib/postgresql/*/bin):$PATH PGHOST=/tmp PGDATABASE=postgres
@@ -33,7 +34,9 @@ test("an application's backups are tested, and kept ready in a second cluster", 
   await Promise.all([paris.enable(), frankfurt.enable()]);
   const inParis = async (script: string) =>
     (await runCommandOk(await commandOnLabHost(clusters.lab, "paris", ["sh", "-ec", script]))).stdout;
-  const common = { standby: "Warm", services: ["shop"], temporaryStorageClassName: "standard" };
+  const common = { standby: "Warm", services: ["shop"] };
+  await clusters.kubectl("paris", "delete", "storageclass/standard");
+  await clusters.apply("paris", [{ ...STORAGE_CLASS, reclaimPolicy: "Delete" }]);
   await paris.apply(...manifests);
   await paris.shows("pod/shop-0", /2\/2/);
   await paris.protect({ ...common, snapshots: { use: "Always" } });

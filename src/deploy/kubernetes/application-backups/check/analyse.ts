@@ -1,6 +1,6 @@
 // Checks the recovery order of a file's applications, and their RTO objectives, for `outlast check`.
 import { formatDurationMs } from "../../../../core/text/units.ts";
-import { compareFindings, invalidPlanFinding } from "../../../../plan/analysis/analyse.ts";
+import { analysePlan, compareFindings, invalidPlanFinding } from "../../../../plan/analysis/analyse.ts";
 import type { CheckedFile } from "../../../../plan/analysis/output/documents.ts";
 import type { Finding } from "../../../../plan/analysis/rule.ts";
 import { UNKNOWN_APPLICATION_RTO } from "../../../../plan/analysis/rules.ts";
@@ -18,6 +18,7 @@ import {
 } from "./recovery-time.ts";
 import { definiteError } from "../../../../core/outcome.ts";
 import { formatPlural } from "../../../../core/text/quantities.ts";
+import { parsePlanSource } from "../../../../plan/parse.ts";
 
 export interface ApplicationsAnalysis extends CheckedFile, ApplicationObjects {
   readonly explanation: { readonly recoveries: Readonly<Record<string, PredictedRecovery>> } | null;
@@ -63,11 +64,20 @@ async function recoverySteps({ applications, plans }: ApplicationObjects): Promi
   return steps;
 }
 
+async function planWarnings({ plans }: ApplicationObjects, file: string): Promise<Finding[]> {
+  const warnings: Finding[] = [];
+  for (const { object, locate } of plans) {
+    const source = parsePlanSource(JSON.stringify(object), file);
+    warnings.push(...(await analysePlan({ ...source, locate: (path) => locate(...path) }, file)).findings);
+  }
+  return warnings;
+}
+
 export async function analyseApplications(text: string, file: string): Promise<ApplicationsAnalysis> {
   const objects = readApplicationObjects(text, file);
   const errors = objects.errors.length > 0 ? [...objects.errors] : orderErrors(objects, file);
   const recoveries = errors.length > 0 ? null : predictRecoveries(await recoverySteps(objects));
-  const warnings: Finding[] = [];
+  const warnings = await planWarnings(objects, file);
   for (const { object, spec, locate } of objects.applications) {
     const recovery = recoveries?.get(titleOf({ kind: "ApplicationBackup", name: object.metadata.name }));
     if (recovery === undefined || spec.rto === undefined) continue;

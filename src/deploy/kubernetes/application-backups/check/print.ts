@@ -9,6 +9,7 @@ import {
   STRICT_FAILURE,
 } from "../../../../verify/sessions/check-plan.ts";
 import { analyseApplications, recoveryLines, requireValidApplications } from "./analyse.ts";
+import { usageError } from "../../../../core/outcome.ts";
 
 /** Throws PLAN_INVALID. Returns false if the check is strict and has a warning. */
 export async function checkApplicationsFile(
@@ -16,6 +17,8 @@ export async function checkApplicationsFile(
   text: string,
   options: CheckPlanOptions,
 ): Promise<boolean> {
+  if (options.evidence !== undefined)
+    throw usageError("--evidence does not apply to ApplicationBackups", file, "omit this option");
   const analysis = await analyseApplications(text, file);
   await printCheckDocument(analysis, text, options);
   requireValidApplications(analysis);
@@ -27,7 +30,9 @@ export async function checkApplicationsFile(
       "",
       "Predicted RTO, from the confirmation of all requests",
       ...recoveryLines(analysis).map((line) => `  ${line}`),
-      ...(analysis.plans.length > 0 ? ["For a plan's own warnings, check it in a file by itself."] : []),
+      ...(analysis.plans.length > 0
+        ? ["For a plan's drills, proof records and host names, check it in a file by itself."]
+        : []),
       ...findingLines(file, analysis.findings),
       ...(passes ? [] : [STRICT_FAILURE]),
     ].join("\n"),

@@ -3,12 +3,18 @@ import * as z from "zod";
 import type { Plan } from "../../../../core/plan/plan.ts";
 import { isBalancerOnly } from "../../../../plan/balancer-only/detect.ts";
 import { parsePlan } from "../../../../plan/parse.ts";
-import { isMap } from "../../../../platform/yaml/fields.ts";
+import { type Fields, isMap } from "../../../../platform/yaml/fields.ts";
 import type { YamlFinding, YamlPath } from "../../../../platform/yaml/finding.ts";
 import { type KeyPosition, normalisedYaml, readYaml } from "../../../../platform/yaml/read-yaml.ts";
 import type { KubernetesObject } from "../../kubernetes-object.ts";
 import { problemOf } from "../condition-error.ts";
-import { type ApplicationSpec, parseApplicationSpec } from "../resources.ts";
+import {
+  type ApplicationSpec,
+  applicationSpecSchema,
+  NAME_RULE,
+  parseApplicationSpec,
+} from "../resources.ts";
+import { API_VERSION } from "../../../../core/results/drill-result.ts";
 
 const OBJECTS_MAX = 200;
 
@@ -33,6 +39,19 @@ function unknownKeys(written: unknown, parsed: unknown, path: YamlPath): YamlPat
   );
 }
 
+/** An unknown kind of Outlast's API group is a misspelling. */
+const isChecked = ({ apiVersion, kind }: Fields): boolean =>
+  kind === "ApplicationBackup" ||
+  (String(apiVersion).startsWith("outlast.dev/") && !/(?:Request|^ClusterSet)$/.test(String(kind)));
+
+const applicationSchema = z.object({
+  apiVersion: z.literal(API_VERSION),
+  kind: z.literal("ApplicationBackup"),
+  metadata: z.looseObject({ name: z.string().max(NAME_RULE.maxLength).regex(new RegExp(NAME_RULE.pattern)) }),
+  spec: applicationSpecSchema,
+  status: z.unknown().optional(),
+});
+
 function locateObjects(text: string, file: string, errors: YamlFinding[]): LocatedObject[] {
   let nextLine = 0;
   return normalisedYaml(text)
@@ -40,7 +59,11 @@ function locateObjects(text: string, file: string, errors: YamlFinding[]): Locat
     .flatMap((document) => {
       const linesBefore = nextLine;
       nextLine += document.split("\n").length - 1;
-      if (!/\b(?:ApplicationBackup|RecoveryPlan)\b/.test(document.replaceAll(/^(?:---)? *#.*/gm, "")))
+      if (
+        !/\b(?:ApplicationBackup|RecoveryPlan|outlast\.dev\/v\w+)\b/.test(
+          document.replaceAll(/^(?:---)? *#.*/gm, ""),
+        )
+      )
         return [];
       const inFile = <T extends KeyPosition>(position: T): T => ({
         ...position,
@@ -50,8 +73,7 @@ function locateObjects(text: string, file: string, errors: YamlFinding[]): Locat
       errors.push(...yaml.findings().map(inFile));
       const items = isMap(yaml.raw) && Array.isArray(yaml.raw["items"]) ? yaml.raw["items"] : null;
       return (items ?? [yaml.raw]).flatMap((object: unknown, index) => {
-        if (!isMap(object) || (object["kind"] !== "ApplicationBackup" && object["kind"] !== "RecoveryPlan"))
-          return [];
+        if (!isMap(object) || !isChecked(object)) return [];
         const locate = (...path: YamlPath): KeyPosition =>
           inFile(yaml.locate(items === null ? path : ["items", index, ...path]));
         if (isMap(object["metadata"]) && typeof object["metadata"]["name"] === "string")
@@ -85,11 +107,15 @@ export function readApplicationObjects(text: string, file: string): ApplicationO
       all.slice(0, index).some(({ object }) => object.kind === kind && object.metadata.name === metadata.name)
     )
       refuse(`${kind} ${metadata.name} is defined twice`, "metadata", "name");
-    else if (kind === "ApplicationBackup") {
+    else if (kind !== "RecoveryPlan") {
+      const { data, error } = applicationSchema.safeParse(located.object);
+      for (const { message, path } of error?.issues ?? []) refuse(message, ...(path as YamlPath));
+      if (data === undefined) continue;
+      for (const path of unknownKeys(located.object, data, [])) refuse("unknown key", ...path);
+      if (applications.some(({ spec }) => spec.repository === data.spec.repository))
+        refuse("each application needs its own repository", "spec", "repository");
       try {
         const spec = parseApplicationSpec(located.object);
-        for (const path of unknownKeys(located.object["spec"], spec, ["spec"]))
-          refuse("unknown key", ...path);
         applications.push({ ...located, spec });
       } catch (cause) {
         refuse(problemOf(cause).message, "spec");

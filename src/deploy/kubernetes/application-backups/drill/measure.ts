@@ -36,6 +36,7 @@ const SERVED = { clock, intervalMs: 500, timeoutMs: 120_000 };
 const INSPECT_TIMEOUT_MS = 5_000;
 const FAULT_MAX_MS = 3_600_000;
 const NOTES = [
+  "the lab has no volume snapshots, so the claims were copied directly",
   "the drill takes a backup shortly before the fault, so a real failure can lose up to a whole interval of the schedule",
   "the claims hold only the drill's data, and the RTO includes neither a person's decision nor a change of DNS",
 ];
@@ -120,6 +121,7 @@ export async function measureApplicationDrill(
     let criteria: Partial<DrillCriteria> = {};
     const failOver: Exercise["run"] = async (onMarker) => {
       await clock.sleep(options.before * 1_000, signal);
+      const backupRequestedAtNs = nowNs();
       await first.backUp();
       if (Object.values(specs).some(({ standby }) => standby === "Warm")) await second.backUp();
       await first.waitForWorkloads();
@@ -147,8 +149,10 @@ export async function measureApplicationDrill(
       notes.push(
         `the requests succeeded ${Math.round((clock.nowMs() - confirmedMs) / 1_000)} s after their confirmation; 'outlast check' predicts ${drill.predictions.join("; ")}`,
       );
-      const recoveryPointNs =
+      const reportedNs =
         (Math.min(...restores.map(({ pointInTime = "" }) => Date.parse(pointInTime))) - originMs) * 1e6;
+      // If an older backup was restored, what it lacks must count as lost.
+      const recoveryPointNs = Math.max(reportedNs, backupRequestedAtNs);
       criteria = restoreCriteria(drill, {
         backupId: restores.map(({ backup }) => backup).join(", "),
         recoveryPointNs,

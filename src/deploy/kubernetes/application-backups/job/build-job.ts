@@ -16,6 +16,7 @@ const WRITE_CAPABILITIES = [...READ_CAPABILITIES, "CHOWN", "FOWNER", "FSETID", "
 export interface JobOptions {
   /** The node to which the claims are attached. */
   readonly node?: string | undefined;
+  readonly preferredNode?: string | undefined;
   /** The groups of the files that it creates. */
   readonly groups?: readonly number[];
   /** Sets fsGroup, which makes a new volume writable. On a volume with data, it would change the files' modes. */
@@ -38,19 +39,23 @@ export const jobPodLabels = (application: string, kind: JobTask["kind"]): Record
   ...(kind === "check" && { [BACKUP_KEYS.isolated]: "true", "istio.io/dataplane-mode": "none" }),
 });
 
-const onNode = (node: string): object => ({
-  nodeAffinity: {
-    requiredDuringSchedulingIgnoredDuringExecution: {
-      nodeSelectorTerms: [{ matchFields: [{ key: "metadata.name", operator: "In", values: [node] }] }],
-    },
-  },
-});
+function affinityOf({ node, preferredNode }: JobOptions): object | undefined {
+  const name = node ?? preferredNode;
+  if (name === undefined) return undefined;
+  const term = { matchFields: [{ key: "metadata.name", operator: "In", values: [name] }] };
+  return {
+    nodeAffinity:
+      node === undefined
+        ? { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 100, preference: term }] }
+        : { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [term] } },
+  };
+}
 
 function podSpec(
   input: JobInput,
   spec: ApplicationSpec,
   image: string,
-  { node, groups, hasNewClaims = false, colocatedClaims = [], substitutes }: JobOptions,
+  { groups, hasNewClaims = false, colocatedClaims = [], substitutes, ...nodes }: JobOptions,
 ): object {
   const { runAsUser, runAsGroup = runAsUser, seLinuxOptions, resources, ...placement } = spec.job;
   const { task } = input;
@@ -104,7 +109,7 @@ function podSpec(
   return {
     ...RESTRICTED_POD,
     ...placement,
-    ...(node !== undefined && { affinity: onNode(node) }),
+    affinity: affinityOf(nodes),
     restartPolicy: "Never",
     securityContext: {
       seccompProfile: RESTRICTED_POD.securityContext.seccompProfile,

@@ -16,6 +16,7 @@ const LOST_AND_FOUND = "lost+found";
 const STAGING = ".outlast-restore";
 /** In the staging directory, while it holds a complete download. */
 const MARKER = ".complete";
+const MARKER_MODE = 0o600;
 const FLUSH_TIMEOUT_MS = 3_600_000;
 const OWNERS_MAX = 16;
 const OWNER_ACCESS = 0o700;
@@ -108,22 +109,32 @@ export async function stageClaim(
   });
   // Another user or group restores other owners.
   const marker = `${snapshot} ${process.getuid?.()} ${process.getgid?.()}`;
-  if ((await readText(join(staging, MARKER))) === marker) return;
+  const markerFile = join(staging, MARKER);
+  // If the kubelet has applied an fsGroup since, the modes of all files have changed.
+  if ((await readText(markerFile)) === marker && ((await stat(markerFile)).mode & 0o777) === MARKER_MODE)
+    return;
+  const isUpdate = (await readdir(staging)).length > 0;
   await removeMarker(directory, signal);
   await prepareForUpdate(staging);
   await removeDefaultAcl(staging, signal);
   await translateDiskFull(
     directory,
     repository.restoreDirectory(snapshot, staging, signal, { deletesOthers: true }),
-  ).catch((cause: unknown) => {
-    if (problemOf(cause).reason !== "DiskFull") throw cause;
+  ).catch(async (cause: unknown) => {
+    const { reason } = problemOf(cause);
+    // restic deletes old files only at the end, and cannot replace a directory with a link.
+    if (isUpdate && (reason === "DiskFull" || reason === "RepositoryFailed")) {
+      await removeStaged(directory);
+      return await stageClaim(repository, directory, snapshot, signal);
+    }
+    if (reason !== "DiskFull") throw cause;
     throw new ConditionError(
       "DiskFull",
       `claim ${basename(directory)} lacks space for the backup beside its own files. Expand it, or delete it and give its size as storage in a new request`,
     );
   });
   await flush(directory, signal);
-  await writeFile(join(staging, MARKER), marker);
+  await writeFile(markerFile, marker, { mode: MARKER_MODE });
 }
 
 const removeStaged = (directory: string): Promise<void> =>

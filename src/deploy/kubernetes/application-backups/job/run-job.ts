@@ -95,6 +95,7 @@ async function whyPending(
 export interface RunJobOptions extends JobOptions {
   /** Called at each poll, and once more after the Job has ended. It throws to abandon the Job. */
   readonly guard?: () => Promise<void>;
+  readonly startTimeoutMs?: number;
 }
 
 /** Throws a ConditionError. A Job that is abandoned stays until the operation is cleaned up. */
@@ -122,7 +123,8 @@ export async function runJob<Task extends JobTask>(
     const activity = isLate
       ? `Job ${name} has not started: ${await whyPending(application, claims, job, pod)}`
       : `running the ${task.kind} Job`;
-    if (isLate && waitedMs > START_TIMEOUT_MS) throw new ConditionError("JobNotStarted", activity);
+    if (isLate && waitedMs > (options.startTimeoutMs ?? START_TIMEOUT_MS))
+      throw new ConditionError("JobNotStarted", activity);
     if (activity !== application.state().activity) await application.update({ activity });
     return waitedMs > JOB_DEADLINE_S * 1_000 ? "it reached its time limit" : null;
   }

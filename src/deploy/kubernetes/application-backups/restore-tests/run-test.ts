@@ -113,7 +113,7 @@ async function deliverRecords(application: Application, test: RestoreTest): Prom
   const { name, spec, clock, state, update } = application;
   const { unsentTests = [], nextRecordTime = clock.wall() } = state();
   if (test.records === undefined || unsentTests.length === 0 || nextRecordTime > clock.wall()) return;
-  await update({ isTesting: true, nextRecordTime: timeIn(application, RETRY_MS) });
+  await update({ nextRecordTime: timeIn(application, RETRY_MS) });
   const recordFailure = await runJob(application, {
     kind: "report",
     location: test.records,
@@ -142,7 +142,7 @@ export async function testIfDue(application: Application): Promise<void> {
     const isRecorded =
       test.records !== undefined &&
       historyRefusal(latestBackup, claims, namesOf(latestBackup.claims)) === null;
-    await update({ isTesting: true, testedFor, nextTestTime: timeIn(application, RETRY_MS) });
+    await update({ testedFor, nextTestTime: timeIn(application, RETRY_MS) });
     const latestTest = await runTest(application, test, latestBackup);
     const hasPassed = latestTest.outcome === "passed";
     await update({

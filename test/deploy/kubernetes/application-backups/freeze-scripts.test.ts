@@ -8,9 +8,9 @@ import { type TestContext, test } from "node:test";
 import {
   freezeCommand,
   thawCommand,
-} from "../../../src/deploy/kubernetes/application-backups/hooks/scripts.ts";
-import { runCommand } from "../../../src/platform/runtime/process.ts";
-import { until } from "../../support/until.ts";
+} from "../../../../src/deploy/kubernetes/application-backups/hooks/scripts.ts";
+import { runCommand } from "../../../../src/platform/runtime/process.ts";
+import { until } from "../../../support/until.ts";
 
 const HOOK = { freeze: "echo frozen >>log", thaw: "echo thawed >>log" };
 

@@ -7,12 +7,12 @@ import { test } from "node:test";
 import type {
   ClaimBackup,
   ClaimContents,
-} from "../../../src/deploy/kubernetes/application-backups/history.ts";
-import { inspectHistory } from "../../../src/deploy/kubernetes/application-backups/job/catalogue.ts";
-import { performTask } from "../../../src/deploy/kubernetes/application-backups/job/perform-task.ts";
-import type { RepositoryTask } from "../../../src/deploy/kubernetes/application-backups/job/tasks.ts";
-import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
-import { connectRepository } from "../../../src/storage/backup/repository/connect.ts";
+} from "../../../../src/deploy/kubernetes/application-backups/history.ts";
+import { inspectHistory } from "../../../../src/deploy/kubernetes/application-backups/job/catalogue.ts";
+import { performTask } from "../../../../src/deploy/kubernetes/application-backups/job/perform-task.ts";
+import type { RepositoryTask } from "../../../../src/deploy/kubernetes/application-backups/job/tasks.ts";
+import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
+import { connectRepository } from "../../../../src/storage/backup/repository/connect.ts";
 
 test("only committed backups count, a restore shuts out earlier writers, and a failed download deletes nothing", {
   timeout: 300_000,
