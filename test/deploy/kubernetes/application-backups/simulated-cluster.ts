@@ -151,7 +151,7 @@ export function simulatedCluster(repository: Repository, spec: object, initialCo
   function runJobs(): void {
     for (const [pod, steps] of running) {
       const step = !objects.has(pod) || strikes("job") ? null : steps.next();
-      if (step?.done === false) continue;
+      if (step !== null && step.done !== true) continue;
       running.delete(pod);
       const terminated =
         step === null ? { exitCode: 137 } : { exitCode: 0, message: encodeJobMessage(step.value) };
