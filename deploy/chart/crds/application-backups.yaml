@@ -517,6 +517,19 @@ spec:
                   type: array
                   items:
                     type: string
+                readTime:
+                  type: string
+                readFailure:
+                  type: object
+                  description: Why the repository could not be read between backups.
+                  properties:
+                    reason:
+                      type: string
+                    message:
+                      type: string
+                  required:
+                    - reason
+                    - message
                 isBackingUp:
                   type: boolean
                 latestTest:

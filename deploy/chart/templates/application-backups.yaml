@@ -120,6 +120,12 @@ rules:
       - ""
     resources:
       - pods
+    verbs:
+      - list
+      - watch
+  - apiGroups:
+      - ""
+    resources:
       - events
     verbs:
       - list

@@ -13,7 +13,13 @@ import { runJob } from "./job/run-job.ts";
 import type { JobResult } from "./job/tasks.ts";
 import type { ApplicationState } from "./resources.ts";
 import { fillStandbyClaims } from "./restore-claims.ts";
-import { DOWNTIME_RETRY_MS, nextAttemptTime, RETRY_MS, STANDBY_POLL_MS } from "./schedule.ts";
+import {
+  DOWNTIME_RETRY_MS,
+  nextAttemptTime,
+  READ_INTERVAL_MS,
+  RETRY_MS,
+  STANDBY_POLL_MS,
+} from "./schedule.ts";
 
 /** Tells the repository of a completed restore, if it does not know yet. */
 export async function recordRestore(application: Application): Promise<void> {
@@ -31,6 +37,8 @@ export async function recordRestore(application: Application): Promise<void> {
     unrecordedRestore: undefined,
     failure: undefined,
     latestBackup: unrecordedRestore,
+    readFailure: undefined,
+    readTime: application.clock.wall(),
     repository: application.spec.repository,
   });
 }
@@ -38,7 +46,7 @@ export async function recordRestore(application: Application): Promise<void> {
 const selectedClaims = async ({ client, spec }: Application): Promise<KubernetesObject[]> =>
   (await client.list("PersistentVolumeClaim")).filter((claim) => isSelected(claim, spec));
 
-async function readLatest(application: Application): Promise<JobResult<"inspect">> {
+async function readLatest(application: Application, isForBackup: boolean): Promise<JobResult<"inspect">> {
   const { repository } = application.spec;
   const state = application.state();
   const known = state.repository === repository ? state.latestBackup : undefined;
@@ -46,7 +54,8 @@ async function readLatest(application: Application): Promise<JobResult<"inspect"
   const earlier = state.latestBackup;
   const hasData =
     earlier === undefined || historyRefusal(earlier, selected, namesOf(earlier.claims)) === null;
-  const prepares = hasData && historyRefusal(known, selected, application.spec.ignoredClaims) === null;
+  const prepares =
+    isForBackup && hasData && historyRefusal(known, selected, application.spec.ignoredClaims) === null;
   const inspection = await runJob(application, {
     kind: "inspect",
     prepares,
@@ -66,14 +75,22 @@ async function readLatest(application: Application): Promise<JobResult<"inspect"
       `the new repository is empty, and backup ${earlier?.id} belongs to other claims: wait for a backup from their cluster. To begin a new history here, recreate the ApplicationBackup`,
     );
   const firstEpoch = backup === undefined ? (earlier?.epoch ?? state.firstEpoch) : undefined;
-  await application.update({ repository, latestBackup: backup, recentBackups, firstEpoch });
+  await application.update({
+    repository,
+    latestBackup: backup,
+    recentBackups,
+    firstEpoch,
+    readFailure: undefined,
+    readTime: application.clock.wall(),
+    ...(inspection.dataLoss && { maintenanceFailure: inspection.dataLoss }),
+  });
   return inspection;
 }
 
 async function takeBackup(application: Application): Promise<void> {
   const { spec, update } = application;
   await recordRestore(application);
-  const { backup: latest, seLinuxLevel } = await readLatest(application);
+  const { backup: latest, seLinuxLevel, dataLoss } = await readLatest(application, true);
   const selected = await selectedClaims(application);
   if (spec.standby === "Warm" && latest !== undefined && selected.length === 0)
     await fillStandbyClaims(application, latest);
@@ -101,7 +118,7 @@ async function takeBackup(application: Application): Promise<void> {
     latestBackup: backup,
     recentBackups,
     failure: undefined,
-    maintenanceFailure,
+    maintenanceFailure: dataLoss ?? maintenanceFailure,
     nextAttemptTime: nextAttemptTime(application),
   });
 }
@@ -129,5 +146,21 @@ export async function attemptBackup(
       failure: problemOf(cause),
       nextAttemptTime: nextAttemptTime(application, pauseMs),
     });
+  });
+}
+
+/** Between backups, this finds that another cluster has restored the application, or that the repository is gone. */
+export async function readHistoryIfDue(application: Application): Promise<void> {
+  const { clock, signal, state, update } = application;
+  const { readTime, unrecordedRestore } = state();
+  if (
+    readTime === undefined ||
+    unrecordedRestore !== undefined ||
+    Date.parse(clock.wall()) - Date.parse(readTime) < READ_INTERVAL_MS
+  )
+    return;
+  await readLatest(application, false).catch((cause: unknown) => {
+    signal.throwIfAborted();
+    return update({ readFailure: problemOf(cause), readTime: clock.wall() });
   });
 }

@@ -21,7 +21,6 @@ export const claimSchema = z.object({
 
 export const podSpecSchema = z.object({
   nodeName: z.string().optional(),
-  terminationGracePeriodSeconds: z.number().default(30),
   volumes: z
     .array(z.object({ persistentVolumeClaim: z.object({ claimName: z.string() }).optional() }))
     .default([]),
@@ -90,7 +89,6 @@ export interface ClaimUser {
   readonly name: string;
   readonly node: string | undefined;
   readonly claims: readonly string[];
-  readonly graceMs: number;
   /** Of each container, or "" if the runtime chooses it. */
   readonly seLinuxLevels: readonly string[];
   readonly isBackupJob: boolean;
@@ -128,7 +126,6 @@ export const claimUsers = (pods: readonly KubernetesObject[], claims: readonly s
         ({ securityContext }) =>
           (securityContext?.seLinuxOptions ?? spec.securityContext?.seLinuxOptions)?.level ?? "",
       ),
-      graceMs: spec.terminationGracePeriodSeconds * 1_000,
       isBackupJob: pod.metadata.labels?.[BACKUP_KEYS.job] !== undefined,
     };
   });

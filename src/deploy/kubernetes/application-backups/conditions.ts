@@ -48,7 +48,8 @@ function activeCondition({ spec, claims, state }: ApplicationFacts): ConditionSt
       "ThawFailed",
       `the application may still be frozen, and backups wait until the thaw hook succeeds: ${state.freeze.thawFailure}. Correct the hook, or thaw the application yourself and remove the hook`,
     );
-  if (state.failure !== undefined) return failed(state.failure);
+  const failure = state.failure ?? state.readFailure;
+  if (failure !== undefined) return failed(failure);
   if (state.repository !== spec.repository)
     return unknownCondition("RepositoryNotRead", "the repository has not been read yet");
   if (state.unrecordedRestore !== undefined)
@@ -57,7 +58,9 @@ function activeCondition({ spec, claims, state }: ApplicationFacts): ConditionSt
   const refusal = historyRefusal(state.latestBackup, selected, spec.ignoredClaims);
   if (refusal?.reason === "Standby" && warm.length > 0) {
     const id = state.latestBackup?.id;
-    const isFilled = warm.every((claim) => standbyBackupOf(claim) === id);
+    const isFilled =
+      warm.length === state.latestBackup?.claims.length &&
+      warm.every((claim) => standbyBackupOf(claim) === id);
     return falseCondition(
       "Standby",
       `the claims here ${isFilled ? "hold" : "have yet to receive"} backup ${id}. To start the application on them, create an ApplicationRestoreRequest`,
@@ -73,7 +76,12 @@ function rpoCondition({ spec, now }: ApplicationFacts, latest: ClaimBackup | und
   if (!(ageMs >= -CLOCK_SKEW_MAX_MS))
     return unknownCondition("ClockSkew", `${description}, which is in the future: check the clocks`);
   return ageMs <= durationMsOf(spec.rpo)
-    ? met(latest.consistency, description)
+    ? met(
+        latest.consistency,
+        latest.consistency === "LiveFiles"
+          ? `${description}. It is a copy of live files, which is not safe for a database`
+          : description,
+      )
     : falseCondition(
         "RpoMissed",
         `${description}, more than ${spec.rpo} ago: check the cluster that takes the backups, or back up more often`,

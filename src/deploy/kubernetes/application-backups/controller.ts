@@ -88,7 +88,7 @@ export async function runBackupController(
       ? Promise.resolve(
           [...applications.objects.values()].flatMap((each) => applicationSamples(each, clock.wall())),
         )
-      : Promise.reject(new Error(`the ApplicationBackups cannot be read: ${unsynced}`));
+      : Promise.reject(new Error(`the ApplicationBackups cannot be read: ${unsynced.message}`));
   }
   // Backups go on without metrics, whose absence has an alert.
   const serving = serveMetrics("application backups", options.listen, collect, signal).catch(

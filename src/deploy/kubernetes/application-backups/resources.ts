@@ -256,6 +256,8 @@ export const applicationStateSchema = z.object({
     .describe("The ApplicationBackups of this namespace, for the admission policy."),
   firstEpoch: z.number().optional().describe("The epoch with which a new repository continues."),
   annotatedServices: z.array(z.string()).optional(),
+  readTime: z.string().optional(),
+  readFailure: problemSchema.optional().describe("Why the repository could not be read between backups."),
   isBackingUp: z.boolean().optional(),
   latestTest: restoreTestResult.optional(),
   testPassedTime: z.string().optional(),

@@ -52,6 +52,14 @@ export async function checkRestore(
       "NoBackup",
       `backup ${backup.id} has no claim ${unknown}: choose from ${namesOf(backup.claims).join(", ")}`,
     );
+  const kept = backup.claims.filter(({ name }) => !names.includes(name));
+  const keptUids = (await existingClaims(application, namesOf(kept))).map(({ metadata }) => metadata.uid);
+  const replaced = kept.find(({ uid }) => !keptUids.includes(uid));
+  if (replaced !== undefined)
+    throw new ConditionError(
+      "ClaimsMissing",
+      `the claim ${replaced.name} that was backed up does not exist here: restore it too`,
+    );
   const surplus = standbyClaims(await client.list(CLAIM), application.name).find(
     (name) => !names.includes(name),
   );
@@ -69,14 +77,6 @@ export async function checkRestore(
     throw new ConditionError(
       "ClaimUnusable",
       `the standby has already created claim ${reclassed.metadata.name}: to change its class or size, set spec.standby to Cold and delete it`,
-    );
-  const kept = backup.claims.filter(({ name }) => !names.includes(name));
-  const keptUids = (await existingClaims(application, namesOf(kept))).map(({ metadata }) => metadata.uid);
-  const replaced = kept.find(({ uid }) => !keptUids.includes(uid));
-  if (replaced !== undefined)
-    throw new ConditionError(
-      "ClaimsMissing",
-      `the claim ${replaced.name} that was backed up does not exist here: restore it too`,
     );
   const deleted = (await existingClaims(application, names)).find(
     ({ metadata }) => metadata.deletionTimestamp !== undefined,

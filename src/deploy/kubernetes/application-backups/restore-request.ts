@@ -116,7 +116,7 @@ async function offer(
   const age = formatLongDuration(Date.parse(application.clock.wall()) - Date.parse(backup.time));
   const expectedLoss = `everything that was written after ${backup.time}, ${age} before this request`;
   const command = `kubectl annotate --namespace=${metadata.namespace} applicationrestorerequest/${metadata.name} ${CONFIRMATION_ANNOTATIONS.uid}=${metadata.uid}`;
-  const message = `backup ${backup.id} (${backup.consistency}) of ${(spec.claims ?? namesOf(backup.claims)).join(", ")} lacks ${expectedLoss}. Make sure that the application is stopped in other clusters, then confirm with: ${command}`;
+  const message = `backup ${backup.id} (${backup.consistency}) of ${(spec.claims ?? namesOf(backup.claims)).join(", ")} lacks ${expectedLoss}${spec.overwrite === true ? ", and replaces the files that these claims hold" : ""}. Make sure that the application is stopped in other clusters, then confirm with: ${command}`;
   return {
     ...progress("Pending", "AwaitingConfirmation", message),
     backup: backup.id,

@@ -8,6 +8,8 @@ export const RETRY_MS = 60_000;
 export const DOWNTIME_RETRY_MS = 3_600_000;
 /** How often a cluster that takes no backups reads the repository. */
 export const STANDBY_POLL_MS = 300_000;
+/** The same for the cluster that takes them. */
+export const READ_INTERVAL_MS = 600_000;
 
 /** Returns the time of the next scheduled backup, but at most `withinMs` from now. */
 export function nextAttemptTime({ spec, clock }: Application, withinMs = Infinity): string {

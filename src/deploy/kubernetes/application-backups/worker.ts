@@ -13,9 +13,9 @@ import type { KubernetesObject } from "../kubernetes-object.ts";
 import { problemLog } from "../multicluster/problem-log.ts";
 import { progress } from "../teams/requests/request-status.ts";
 import { type Application, POLL_MS } from "./application.ts";
-import { attemptBackup } from "./backup.ts";
+import { attemptBackup, readHistoryIfDue } from "./backup.ts";
 import { incompleteClaims, isBound, isSelected, standbyClaims } from "./claims.ts";
-import { INTERRUPTED, problemOf } from "./condition-error.ts";
+import { ConditionError, INTERRUPTED, problemOf } from "./condition-error.ts";
 import { thawApplication } from "./hooks/freeze.ts";
 import { NOT_ENABLED, namespaceClient } from "./namespace-client.ts";
 import { applicationSpecSchema, BACKUP_KEYS, parseApplicationSpec, type StatusProblem } from "./resources.ts";
@@ -27,6 +27,7 @@ import { publishDataEpoch } from "./services.ts";
 import { deleteTemporaryObjects } from "./temporary-claims.ts";
 
 const RESYNC_MS = 15_000;
+const BEING_DELETED = "BeingDeleted";
 const RETRY_MS = 5_000;
 /** A backup can stop the application, so only a change of these starts one. */
 const BACKUP_SETTINGS = [
@@ -157,8 +158,8 @@ export async function runWorker(options: WorkerOptions, signal: AbortSignal): Pr
     // Deleting a namespace also deletes the role binding, and must not wait for it.
     if (isDeleted() && reason === NOT_ENABLED) return await store.setFinalizer(false);
     await update({});
-    if (reason !== NOT_ENABLED && reason !== "InvalidSpec") return;
-    for (const request of requests().filter((each) => restoreStatusOf(each) === null))
+    if (![NOT_ENABLED, "InvalidSpec", BEING_DELETED].includes(reason)) return;
+    for (const request of requests().filter((each) => isDeleted() || restoreStatusOf(each) === null))
       await storeRestoreStatus(client, request, progress("Failed", reason, message), clock.wall());
   }
 
@@ -176,7 +177,12 @@ export async function runWorker(options: WorkerOptions, signal: AbortSignal): Pr
 
   async function turn(): Promise<void> {
     await cleanUp();
-    for (const routine of [backUpIfDue, testIfDue]) {
+    if (isDeleted() && (state().heldClaims ?? []).length > 0)
+      throw new ConditionError(
+        BEING_DELETED,
+        `ApplicationBackup ${name} is being deleted, and waits until you delete the claims ${state().heldClaims?.join(", ")}. To restore them instead, remove its finalizer, apply it again, and create a new request`,
+      );
+    for (const routine of [backUpIfDue, readHistoryIfDue, testIfDue]) {
       try {
         await operate(routine);
       } finally {

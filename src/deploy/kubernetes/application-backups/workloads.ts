@@ -11,6 +11,7 @@ import { ConditionError } from "./condition-error.ts";
 import type { Quiescence } from "./history.ts";
 import type { NamespaceClient } from "./namespace-client.ts";
 import { BACKUP_KEYS } from "./resources.ts";
+import { watchPodExits } from "./pod-exits.ts";
 
 const KINDS = ["StatefulSet", "Deployment"] as const;
 
@@ -121,7 +122,8 @@ export async function stopWorkloads(
   );
   if (unstoppable.length > 0) throw stillInUse(namesOf(unstoppable));
   await application.addFinalizer();
-  const startedMs = clock.nowMs();
+  const mayShutDown = running.length > 0 && running.every(({ isReady }) => isReady);
+  using exits = await watchPodExits(application, mayShutDown ? namesOf(running) : []);
   const generations = new Map<string, number | undefined>();
   for (const workload of workloads) {
     const { kind, metadata, spec } = workload;
@@ -138,10 +140,7 @@ export async function stopWorkloads(
     { clock, intervalMs: POLL_MS, timeoutMs, signal },
   );
   if (remaining.length > 0) throw stillInUse(namesOf(remaining));
-  const tookMs = clock.nowMs() - startedMs;
-  // After its grace period, the kubelet kills a pod.
-  const hasShutDown =
-    running.length > 0 && running.every(({ graceMs, isReady }) => isReady && tookMs < graceMs);
+  const hasShutDown = mayShutDown && (await exits.wereClean());
   return {
     consistency: hasShutDown ? "ApplicationConsistent" : "CrashConsistent",
     async requireQuiet() {

@@ -21,15 +21,19 @@ export function parseUnreadableFiles(stderr: string | null): UnreadableFiles {
   if (stderr === null) return { vanished: [], unreadable: [] };
   const vanished: string[] = [];
   const unreadable: string[] = [];
+  let isExplained = false;
   for (const line of stderr.split("\n")) {
     const message = parseLine(line);
     if (message?.message_type !== "error") continue;
     const { item = "something", error } = message;
+    isExplained = true;
+    // After the repository has lost data, restic reports each file that it stores again as an error.
+    if (error?.message?.endsWith("; storing the file again") === true) continue;
     const hasVanished = error?.Err === ENOENT || /no such file or directory/.test(error?.message ?? "");
     (hasVanished ? vanished : unreadable).push(item);
   }
   // At least one file was unreadable, even if a newer restic reports it in an unknown format.
-  return { vanished, unreadable: vanished.length + unreadable.length === 0 ? ["something"] : unreadable };
+  return { vanished, unreadable: isExplained ? unreadable : ["something"] };
 }
 
 function parseLine(line: string): ResticMessage | null {

@@ -79,7 +79,7 @@ const KNOWN_FAILURES: readonly KnownFailure[] = [
   },
   {
     pattern:
-      /repository contains errors|does not match|invalid data returned|ciphertext verification failed|pack .* (?:is damaged|not found|does not exist)|unexpected EOF|blob not found|not found in (?:the )?index/i,
+      /repository contains errors|does not match|invalid data returned|ciphertext verification failed|pack .* (?:is damaged|not found|does not exist)|unexpected EOF|blob not found|Unknown blob|not found in (?:the )?index/i,
     code: "REPOSITORY_DAMAGED",
     what: "the repository is corrupt",
     next: "take a new backup into another repository now, then check this repository's storage; its undamaged backups can still be restored",

@@ -13,6 +13,8 @@ import { performTask } from "../../../../src/deploy/kubernetes/application-backu
 import type { RepositoryTask } from "../../../../src/deploy/kubernetes/application-backups/job/tasks.ts";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
 import { connectRepository } from "../../../../src/storage/backup/repository/connect.ts";
+import { randomBytes } from "node:crypto";
+import { runCommandOk } from "../../../../src/platform/runtime/process.ts";
 
 test("only committed backups count, a restore shuts out earlier writers, and a failed download deletes nothing", {
   timeout: 300_000,
@@ -84,4 +86,18 @@ test("only committed backups count, a restore shuts out earlier writers, and a f
   });
   assert.deepEqual(await commit({ ...late, epoch: 2 }, "restored"), { recentBackups: ["late"] });
   assert.deepEqual((await inspect()).recentBackups, ["late"]);
+
+  // The repository loses the data of a file that has not changed.
+  await writeFile(join(data, "large"), randomBytes(900_000));
+  const damaged = await copy("damaged");
+  await commit({ ...damaged, epoch: 2 }, "late");
+  await runCommandOk(["find", join(root, "repository/data"), "-type", "f", "-size", "+100k", "-delete"]);
+  assert.partialDeepStrictEqual(await perform({ kind: "inspect", prepares: true }), {
+    dataLoss: { reason: "RepositoryDamaged" },
+  });
+  await assert.rejects(
+    perform({ kind: "stage", mustBeEmpty: [], snapshots: { data: damaged.claims[0]?.snapshot ?? "" } }),
+    /REPOSITORY_DAMAGED/,
+  );
+  await commit({ ...(await copy("repaired")), epoch: 2 }, "damaged");
 });

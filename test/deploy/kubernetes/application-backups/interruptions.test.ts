@@ -144,3 +144,31 @@ test("in a new repository, only the cluster with the data continues, and keeps i
     [2],
   );
 });
+
+test("a shutdown that fails gives only a crash-consistent backup", async () => {
+  using cluster = simulatedCluster(newRepository(), { scaleDown }, 0);
+  cluster.state.exitCode = 1;
+  await cluster.until(120, () => cluster.ready().reason === "CrashConsistent");
+});
+
+test("a cluster learns of a restore elsewhere long before its next backup", async () => {
+  const repository = newRepository();
+  using old = simulatedCluster(repository, { scaleDown, services: ["web"] }, 0);
+  await old.until(120, () => old.ready().status === "True");
+  using next = simulatedCluster(repository, { scaleDown });
+  const request = await confirmedRequest(next);
+  await next.until(120, () => isFinished(request.status.phase));
+  await old.until(660, () => old.ready().reason === "ForeignClaims");
+  assert.equal(old.all("Service")[0].metadata.annotations["outlast.dev/data-epoch"], "0");
+});
+
+test("a request to a warm standby that is being deleted fails with the remedy", async () => {
+  using cluster = simulatedCluster(await backedUp(), { standby: "Warm" });
+  await cluster.until(120, () => /hold backup/.test(cluster.ready().message));
+  cluster.resource.metadata.deletionTimestamp = "now";
+  const request = cluster.add("ApplicationRestoreRequest", "failover", { spec: { application: "shop" } });
+  await cluster.until(
+    30,
+    () => request.status?.reason === "BeingDeleted" && cluster.ready().reason === "BeingDeleted",
+  );
+});

@@ -98,6 +98,7 @@ export function simulatedCluster(repository: Repository, spec: object, initialCo
       });
   const state = {
     isFrozen: false,
+    exitCode: 0,
     hasSnapshotController: true,
     fault: null as Fault | null,
     steps: 0,
@@ -261,7 +262,12 @@ export function simulatedCluster(repository: Repository, spec: object, initialCo
         ),
       ),
       exec: (target, argv) => exec(target, argv).then(() => ({ stdout: "", stderr: "", failure: null })),
-      follow: () => assert.fail(),
+      async *follow(_path, signal) {
+        yield { type: "BOOKMARK" };
+        while (named("Pod", "web") !== undefined && !signal.aborted) await clock.sleep(1_000, signal);
+        const status = { containerStatuses: [{ state: { terminated: { exitCode: state.exitCode } } }] };
+        yield { type: "DELETED", object: { metadata: { name: "web" }, status } };
+      },
       close: () => undefined,
     };
     const requests = () =>

@@ -3,7 +3,7 @@ const script = {
   postgres: `PATH=$(echo /usr/lib/postgresql/*/bin):$PATH
 [ -d /data/pg ] || initdb -D /data/pg --no-sync
 exec postgres -D /data/pg -k /socket -c fsync=off`,
-  uploader: `trap exit TERM
+  uploader: `trap 'exit 0' TERM
 while sleep 0.5; do
   if [ -e /socket/pause ]; then touch /socket/paused; continue; fi
   name=$(date +%s%3N)

@@ -108,7 +108,7 @@ test("an application's backups are tested, and kept ready in a second cluster", 
   await t.test("another team can neither read the backups nor reach the application", async () => {
     const other = await openTeam(
       clusters,
-      { ...vault, keys: { ...vault.keys, password: "guess" } },
+      { prefix: vault.prefix, keys: { ...vault.keys, password: "guess" } },
       "paris",
       "other",
     );

@@ -87,7 +87,7 @@ export async function analyseApplications(text: string, file: string): Promise<A
         level: "error",
         file,
         ...position,
-        message: `the objective is ${spec.rto}, but ${recovery.path.join(" → ")} takes ${formatRto(recovery.rtoMs)}: raise it, or shorten this path, for example with standby: Warm`,
+        message: `the objective is ${spec.rto}, but ${recovery.path.join(" → ")} takes ${recovery.unknown.length > 0 ? "at least " : ""}${formatRto(recovery.rtoMs)}: raise it, or shorten this path`,
       });
     else if (recovery.unknown.length > 0)
       warnings.push({

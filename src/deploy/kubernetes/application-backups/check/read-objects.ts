@@ -112,7 +112,11 @@ export function readApplicationObjects(text: string, file: string): ApplicationO
       for (const { message, path } of error?.issues ?? []) refuse(message, ...(path as YamlPath));
       if (data === undefined) continue;
       for (const path of unknownKeys(located.object, data, [])) refuse("unknown key", ...path);
-      if (applications.some(({ spec }) => spec.repository === data.spec.repository))
+      if (
+        applications.some(
+          ({ spec }) => spec.repository.replace(/\/$/, "") === data.spec.repository.replace(/\/$/, ""),
+        )
+      )
         refuse("each application needs its own repository", "spec", "repository");
       try {
         const spec = parseApplicationSpec(located.object);

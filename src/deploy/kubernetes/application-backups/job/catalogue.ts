@@ -20,6 +20,11 @@ import { fitsJobMessage, type JobResult, type JobTask } from "./tasks.ts";
 
 const DESCRIPTION_FILE = "claims.json";
 const RECENT_MAX = 20;
+const DATA_LOSS = {
+  reason: "RepositoryDamaged",
+  message:
+    "the repository has lost files, so earlier backups may not be restorable: check its storage. New backups store that data again",
+};
 
 export interface CatalogueContext {
   readonly repository: BackupRepository;
@@ -57,12 +62,16 @@ export async function inspectHistory(
       "OtherApplication",
       `the repository has the backups of ${other}: give the ApplicationBackup that name, or its own repository`,
     );
+  const hasLostData = task.prepares === true && (await repairAfterDataLoss(context));
   if (task.prepares === true) {
-    await repairAfterDataLoss(context);
     // This finds a lock or missing permission before the application stops. Retention deletes data that has no record.
     await repository.storeText("\n", { id: newBackupId(context.clock.wall()), file: "write-check" }, signal);
   }
-  const summary = { latestEpoch: records[0]?.line ?? 0, recentBackups: recentIds(records) };
+  const summary = {
+    ...(hasLostData && { dataLoss: DATA_LOSS }),
+    latestEpoch: records[0]?.line ?? 0,
+    recentBackups: recentIds(records),
+  };
   const record = task.backup === undefined ? records[0] : records.find(({ id }) => id === task.backup);
   if (record === undefined) return summary;
   if (record.version !== CLAIMS_FORMAT || record.config == null)

@@ -31,7 +31,7 @@ async function inventory(directory: string): Promise<Omit<ClaimContents, "snapsh
     if (!isApplicationEntry(name)) continue;
     if (users.size < OWNERS_MAX) users.add(stats.uid);
     if (groups.size < OWNERS_MAX) groups.add(stats.gid);
-    if (stats.isDirectory()) continue;
+    if (!stats.isFile()) continue;
     files += 1;
     bytes += stats.size;
   }

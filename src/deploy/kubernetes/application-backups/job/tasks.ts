@@ -66,6 +66,7 @@ const RESULTS = {
   inspect: z.object({
     backup: claimBackupSchema.optional(),
     latestEpoch: z.number(),
+    dataLoss: problemSchema.optional(),
     seLinuxLevel: z.string().optional(),
     recentBackups,
   }),
