@@ -1,6 +1,6 @@
 // Generates the files of deploy/ as a map from path to text. Pure. scripts/generate-deploy.ts writes them, and a test
 // fails if they are stale.
-import { applicationBackupCrds, applicationBackupManifests } from "../application-backups/manifests.ts";
+import { applicationBackupManifests } from "../application-backups/manifests.ts";
 import { clusterSetCrds } from "../multicluster/crds.ts";
 import { clusterSetManifests } from "../multicluster/manifests.ts";
 import { SITE_NAMESPACE } from "../teams/placement.ts";
@@ -25,7 +25,6 @@ export function deployFiles(version: string): Readonly<Record<string, string>> {
   const chart = {
     ...helmChartFiles(version),
     "crds/recoveryplans.yaml": toYaml([recoveryPlanCrd()]),
-    "crds/application-backups.yaml": toYaml(applicationBackupCrds()),
     "crds/requests.yaml": toYaml(requestCrds()),
   };
   return {

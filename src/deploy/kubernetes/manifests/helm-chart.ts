@@ -17,7 +17,8 @@ import { MONITORING_PORTS, operatorNetworkPolicy, siteNetworkPolicy } from "./ne
 import { OPERATOR_DEFAULTS, operatorManifests, siteNamespaceManifests } from "./operator-manifests.ts";
 import { aggregatedRoles } from "./request-crds.ts";
 import { GENERATED_HEAD, toYaml } from "./yaml-files.ts";
-import { backupControllerManifests } from "../application-backups/manifests.ts";
+import { applicationBackupCrds, backupControllerManifests } from "../application-backups/manifests.ts";
+import type { KubernetesObject } from "../kubernetes-object.ts";
 
 const RELEASE_NAMESPACE = "{{ .Release.Namespace }}";
 const SITES = "{{ .Values.siteNamespace }}";
@@ -114,7 +115,15 @@ const csiDriverTemplate = (): string =>
     csiPlansBinding(namespace, "{{ $.Values.siteNamespace }}"),
   );
 
+/** The CRDs are not in crds/, which Helm would install even without their controller. Removing them would delete the teams' objects. */
 const backupControllerTemplate = (): string =>
+  toYaml(
+    (applicationBackupCrds() as KubernetesObject[]).map((crd) => ({
+      ...crd,
+      metadata: { ...crd.metadata, annotations: { "helm.sh/resource-policy": "keep" } },
+    })),
+  ) +
+  "---\n" +
   templateOf((templated) =>
     backupControllerManifests(
       IMAGE,

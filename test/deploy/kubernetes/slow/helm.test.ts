@@ -23,6 +23,7 @@ const EVERY_VALUE = [
   "site=no",
   "siteNamespace=databases",
   "selfService=true",
+  "applicationBackups=true",
   "allow={hooks,service-account:backup}",
   "storage=100Gi",
   "storageClass=fast",
