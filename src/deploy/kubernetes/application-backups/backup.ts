@@ -6,9 +6,9 @@
 import type { KubernetesObject } from "../kubernetes-object.ts";
 import type { Application } from "./application.ts";
 import { captureClaims } from "./capture.ts";
-import { claimIdentity, isSelected, namesOf } from "./claims.ts";
+import { claimIdentity, isSelected } from "./claims.ts";
 import { ConditionError, problemOf, SUPERSEDED } from "./condition-error.ts";
-import { emptinessRefusal, historyRefusal } from "./history.ts";
+import { emptinessRefusal, historyRefusal, holdsBackupData } from "./history.ts";
 import { runJob } from "./job/run-job.ts";
 import type { JobResult } from "./job/tasks.ts";
 import type { ApplicationState } from "./resources.ts";
@@ -27,7 +27,7 @@ export async function recordRestore(application: Application): Promise<void> {
   if (unrecordedRestore === undefined) return;
   const claims = (await application.client.list("PersistentVolumeClaim")).map(claimIdentity);
   // Claims that were deleted since must not shut out another cluster.
-  if (historyRefusal(unrecordedRestore, claims, namesOf(unrecordedRestore.claims)) !== null)
+  if (!holdsBackupData(unrecordedRestore, claims))
     return await application.update({ unrecordedRestore: undefined });
   await runJob(application, { kind: "record", backup: unrecordedRestore }).catch(async (cause: unknown) => {
     if (problemOf(cause).reason === SUPERSEDED) await application.update({ unrecordedRestore: undefined });
@@ -52,8 +52,7 @@ async function readLatest(application: Application, isForBackup: boolean): Promi
   const known = state.repository === repository ? state.latestBackup : undefined;
   const selected = (await selectedClaims(application)).map(claimIdentity);
   const earlier = state.latestBackup;
-  const hasData =
-    earlier === undefined || historyRefusal(earlier, selected, namesOf(earlier.claims)) === null;
+  const hasData = earlier === undefined || holdsBackupData(earlier, selected);
   const prepares =
     isForBackup && hasData && historyRefusal(known, selected, application.spec.ignoredClaims) === null;
   const inspection = await runJob(application, {

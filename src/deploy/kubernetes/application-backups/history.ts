@@ -56,6 +56,12 @@ export const latestFirst = (records: readonly BackupRecord[]): BackupRecord[] =>
     .filter(({ kind, engine }) => kind === "whole" && engine === CLAIMS_ENGINE)
     .sort((a, b) => b.line - a.line || Date.parse(b.at) - Date.parse(a.at) || (a.id < b.id ? 1 : -1));
 
+/** Whether one of the claims is one that the backup was taken from, or restored to. */
+export const holdsBackupData = (
+  backup: ClaimBackup,
+  claims: readonly Pick<ClaimDescription, "uid">[],
+): boolean => backup.claims.some(({ uid }) => claims.some((claim) => claim.uid === uid));
+
 /** Returns why these claims may not extend the history, or null if they may. */
 export function historyRefusal(
   latest: ClaimBackup | undefined,

@@ -52,23 +52,23 @@ export async function checkRestore(
       "NoBackup",
       `backup ${backup.id} has no claim ${unknown}: choose from ${namesOf(backup.claims).join(", ")}`,
     );
+  const all = await client.list(CLAIM);
+  const existing = all.filter(({ metadata }) => names.includes(metadata.name));
   const kept = backup.claims.filter(({ name }) => !names.includes(name));
-  const keptUids = (await existingClaims(application, namesOf(kept))).map(({ metadata }) => metadata.uid);
-  const replaced = kept.find(({ uid }) => !keptUids.includes(uid));
+  const uids = all.map(({ metadata }) => metadata.uid);
+  const replaced = kept.find(({ uid }) => !uids.includes(uid));
   if (replaced !== undefined)
     throw new ConditionError(
       "ClaimsMissing",
       `the claim ${replaced.name} that was backed up does not exist here: restore it too`,
     );
-  const surplus = standbyClaims(await client.list(CLAIM), application.name).find(
-    (name) => !names.includes(name),
-  );
+  const surplus = standbyClaims(all, application.name).find((name) => !names.includes(name));
   if (surplus !== undefined)
     throw new ConditionError(
       "ClaimUnusable",
       `the standby's claim ${surplus} is not restored from backup ${backup.id}, and would keep its workloads stopped: delete it`,
     );
-  const reclassed = (await existingClaims(application, names)).find(
+  const reclassed = existing.find(
     (claim) =>
       standbyBackupOf(claim) !== undefined &&
       (request.storageClassName !== undefined || Object.hasOwn(request.storage ?? {}, claim.metadata.name)),
@@ -78,9 +78,7 @@ export async function checkRestore(
       "ClaimUnusable",
       `the standby has already created claim ${reclassed.metadata.name}: to change its class or size, set spec.standby to Cold and delete it`,
     );
-  const deleted = (await existingClaims(application, names)).find(
-    ({ metadata }) => metadata.deletionTimestamp !== undefined,
-  );
+  const deleted = existing.find(({ metadata }) => metadata.deletionTimestamp !== undefined);
   if (deleted !== undefined)
     throw new ConditionError(
       "ClaimUnusable",

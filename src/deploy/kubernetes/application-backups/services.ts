@@ -2,6 +2,8 @@
 import { OPERATOR_ANNOTATIONS } from "../kubernetes-object.ts";
 import type { Application } from "./application.ts";
 import { ConditionError } from "./condition-error.ts";
+import { claimIdentity } from "./claims.ts";
+import { holdsBackupData } from "./history.ts";
 
 /** Throws a ConditionError if this cluster has the data and lacks one of the Services. */
 export async function publishDataEpoch({
@@ -27,9 +29,7 @@ export async function publishDataEpoch({
   if (annotatedServices.join() !== spec.services.join()) await update({ annotatedServices: spec.services });
   const latest = unrecordedRestore ?? latestBackup;
   if (spec.services.length === 0 || latest === undefined) return;
-  const hasData = (await client.list("PersistentVolumeClaim")).some(({ metadata }) =>
-    latest.claims.some(({ uid }) => uid === metadata.uid),
-  );
+  const hasData = holdsBackupData(latest, (await client.list("PersistentVolumeClaim")).map(claimIdentity));
   if (hasData && heldClaims.length > 0) return;
   const epoch = String(hasData ? latest.epoch : 0);
   const missing: string[] = [];

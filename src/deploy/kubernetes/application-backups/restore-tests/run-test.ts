@@ -5,7 +5,7 @@ import { digestOf } from "../../../../storage/proof/encoding.ts";
 import type { Application } from "../application.ts";
 import { claimIdentity, namesOf } from "../claims.ts";
 import { ConditionError, INTERRUPTED, problemOf } from "../condition-error.ts";
-import { type ClaimBackup, fileGroupsOf, historyRefusal } from "../history.ts";
+import { type ClaimBackup, fileGroupsOf, holdsBackupData } from "../history.ts";
 import { jobPodLabels } from "../job/build-job.ts";
 import { type RunJobOptions, runJob } from "../job/run-job.ts";
 import { BACKUP_KEYS, durationMsOf, type RestoreTest, type RestoreTestResult } from "../resources.ts";
@@ -139,9 +139,7 @@ export async function testIfDue(application: Application): Promise<void> {
   if (testedFor !== state().testedFor || nextTestTime <= clock.wall()) {
     // Only the active cluster writes records, or a pass in one cluster would hide a failure in another.
     const claims = (await client.list("PersistentVolumeClaim")).map(claimIdentity);
-    const isRecorded =
-      test.records !== undefined &&
-      historyRefusal(latestBackup, claims, namesOf(latestBackup.claims)) === null;
+    const isRecorded = test.records !== undefined && holdsBackupData(latestBackup, claims);
     await update({ testedFor, nextTestTime: timeIn(application, RETRY_MS) });
     const latestTest = await runTest(application, test, latestBackup);
     const hasPassed = latestTest.outcome === "passed";
