@@ -132,8 +132,8 @@ function consistencyResult(
   ];
 }
 
-/** The objectives that limit the data loss, as opposed to those that check an estimate of it. */
 export const OTHER_WRITES_OBJECTIVE = "loss before the backup or after the restore";
+/** The objectives that limit the data loss, as opposed to those that check an estimate of it. */
 const LOSS_OBJECTIVES = [OTHER_WRITES_OBJECTIVE, "recovery point", "age of what was restored"];
 
 /** Whether the objective was missed by a time that late instruments can lengthen. */
