@@ -27,6 +27,7 @@ import { clientKindsFor } from "../../../../verify/sites/external/start-clients.
 import { isSelected } from "../claims.ts";
 import { durationMsOf } from "../resources.ts";
 import { LOAD_BALANCER_PORT } from "./lab-objects.ts";
+import { recoveryPointMsOf } from "./recovery-point.ts";
 import { APPLICATION_SCENARIO, type ApplicationDrill } from "./start.ts";
 import { openLabTeam } from "./team.ts";
 
@@ -149,8 +150,7 @@ export async function measureApplicationDrill(
       notes.push(
         `the requests succeeded ${Math.round((clock.nowMs() - confirmedMs) / 1_000)} s after their confirmation; 'outlast check' predicts ${drill.predictions.join("; ")}`,
       );
-      const reportedNs =
-        (Math.min(...restores.map(({ pointInTime = "" }) => Date.parse(pointInTime))) - originMs) * 1e6;
+      const reportedNs = (recoveryPointMsOf(drill.target, specs, restores) - originMs) * 1e6;
       // If an older backup was restored, what it lacks must count as lost.
       const recoveryPointNs = Math.max(reportedNs, backupRequestedAtNs);
       criteria = restoreCriteria(drill, {

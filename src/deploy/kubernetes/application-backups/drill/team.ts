@@ -42,7 +42,7 @@ export interface LabTeam extends Disposable {
   /** Requests a backup or, in a standby, a read of the repository. */
   backUp(): Promise<void>;
   /** Returns the requests' status once all have succeeded. */
-  restore(onConfirmed: () => void): Promise<RestoreStatus[]>;
+  restore(onConfirmed: () => void): Promise<(RestoreStatus & { readonly application: string })[]>;
   describe(): Promise<string>;
 }
 
@@ -157,7 +157,10 @@ export async function openLabTeam(
         });
       onConfirmed();
       await waitForRequests("Succeeded");
-      return (await client.list(REQUEST)).flatMap((request) => restoreStatusOf(request) ?? []);
+      return (await client.list(REQUEST)).flatMap((request) => {
+        const status = restoreStatusOf(request);
+        return status ? { ...status, application: request.metadata.name } : [];
+      });
     },
     async describe() {
       const { stdout, stderr } = await kubectl(
