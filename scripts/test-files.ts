@@ -38,16 +38,21 @@ export function testFiles({ timeoutMs, isStrict, progress }: TestFilesOptions): 
   let passed = progress.earlier.reduce((sum, result) => sum + result.passed, 0);
   const failures: string[] = [];
   const skipped: string[] = [];
+  for (const result of progress.earlier) {
+    const line = `${result.file}: in an earlier part of this run\n`;
+    failures.push(...Array.from({ length: result.failed }, () => line));
+    (isStrict ? failures : skipped).push(...Array.from({ length: result.skipped }, () => line));
+  }
   const durations = new Map<string, number>();
 
   async function runOnce(files: readonly string[], isolation: "none" | "process"): Promise<void> {
     const name = files.length === 1 ? (files[0] ?? "") : `${files.length} files together`;
     const fromMs = performance.now();
     const passedIn = new Map<string, number>();
-    const withSkips = new Set<string>();
-    let hasFailed = false;
+    const skippedIn = new Map<string, number>();
+    let failed = 0;
     const fail = (reason: string) => {
-      hasFailed = true;
+      failed += 1;
       failures.push(`${name}: ${reason.replaceAll(/\s*\n\s*/g, " ")}\n`);
       print(`failed: ${name}: ${reason}\n`); // at once, because an interrupted run prints no summary
     };
@@ -85,7 +90,7 @@ export function testFiles({ timeoutMs, isStrict, progress }: TestFilesOptions): 
       passed += Number(isPassedTest);
       if (why === undefined) return;
       const skip = `${event.name}: ${why === true ? "no reason given" : String(why)}`;
-      withSkips.add(file);
+      skippedIn.set(file, (skippedIn.get(file) ?? 0) + 1);
       if (isStrict) fail(`a test was skipped: ${skip}`);
       else skipped.push(`  ${file}: ${skip}\n`);
     });
@@ -103,18 +108,24 @@ export function testFiles({ timeoutMs, isStrict, progress }: TestFilesOptions): 
     const seconds = (performance.now() - fromMs) / 1_000;
     durations.set(name, Math.round(seconds));
     // Node drops the error of a file that throws after it has declared a test. Importing the file again only repeats that error.
-    if (!hasFailed && isolation === "none")
+    if (failed === 0 && isolation === "none")
       for (const file of files)
         await import(pathToFileURL(resolve(file)).href).catch((cause: unknown) =>
           fail(`${file} could not be loaded completely: ${String(cause)}`),
         );
-    if (!hasFailed)
+    if (failed === 0)
       for (const file of files)
-        if ((passedIn.get(file) ?? 0) === 0 && !withSkips.has(file)) fail(`no test ran in ${file}`);
-    if (!hasFailed && !hasEnded) fail("the process exited before its tests had ended");
-    if (!hasFailed && withSkips.size === 0)
-      for (const file of files)
-        progress.recordPassed(file, { passed: passedIn.get(file) ?? 0, seconds: seconds / files.length });
+        if ((passedIn.get(file) ?? 0) === 0 && !skippedIn.has(file)) fail(`no test ran in ${file}`);
+    if (failed === 0 && !hasEnded) fail("the process exited before its tests had ended");
+    // A failure counts against every file of its process.
+    for (const file of files)
+      progress.record({
+        file,
+        passed: passedIn.get(file) ?? 0,
+        failed,
+        skipped: skippedIn.get(file) ?? 0,
+        seconds: seconds / files.length,
+      });
   }
 
   return {
@@ -139,7 +150,7 @@ export function testFiles({ timeoutMs, isStrict, progress }: TestFilesOptions): 
       if (longest.length > 0)
         print(`\nlongest:\n${longest.map(([name, seconds]) => `  ${seconds} s ${name}\n`).join("")}`);
       for (const [commit, results] of Map.groupBy(progress.earlier, (result) => result.commit))
-        print(`\nresumed: ${results.length} files passed earlier, at commit ${commit}\n`);
+        print(`\nresumed: ${results.length} files ran earlier, at commit ${commit}\n`);
       if (skipped.length > 0) print(`\nskipped:\n${skipped.join("")}`);
       if (failures.length > 0) print(`\nfailures:\n${failures.join("")}`);
       const skips = skipped.length === 0 ? "" : `, ${skipped.length} skipped`;

@@ -4,11 +4,14 @@ import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "
 import { dirname } from "node:path";
 
 export interface FileResult {
+  readonly file: string;
   readonly passed: number;
+  readonly failed: number;
+  readonly skipped: number;
   readonly seconds: number;
 }
 
-interface Recorded extends FileResult {
+export interface RecordedResult extends FileResult {
   readonly commit: string;
 }
 
@@ -16,21 +19,20 @@ export interface TestProgress {
   /** The files that still have to run. */
   readonly remaining: readonly string[];
   /** The results of the other files, from earlier runs. */
-  readonly earlier: readonly Recorded[];
-  /** For a file in which every test ran and passed. */
-  readonly recordPassed: (file: string, result: FileResult) => void;
+  readonly earlier: readonly RecordedResult[];
+  readonly record: (result: FileResult) => void;
 }
 
-function currentCommit(): string {
+export function currentCommit(): string {
   if (!existsSync(".git")) return "unknown";
-  return execFileSync("git", ["describe", "--always", "--dirty"], { encoding: "utf8" }).trim();
+  return execFileSync("git", ["describe", "--always", "--abbrev=8", "--dirty"], { encoding: "utf8" }).trim();
 }
 
-function readResults(path: string): Map<string, Recorded> {
+function readResults(path: string): Map<string, RecordedResult> {
   if (!existsSync(path)) return new Map();
   const text = readFileSync(path, "utf8");
   try {
-    return new Map(Object.entries(JSON.parse(text) as Record<string, Recorded>));
+    return new Map(Object.entries(JSON.parse(text) as Record<string, RecordedResult>));
   } catch (cause) {
     process.stderr.write(`ignoring the corrupt file ${path}: ${String(cause)}\n`);
     return new Map();
@@ -52,8 +54,9 @@ export function testProgress(wanted: readonly string[], resume: boolean): TestPr
   return {
     remaining: wanted.filter((file) => !results.has(file)),
     earlier: wanted.flatMap((file) => results.get(file) ?? []),
-    recordPassed: (file, result) => {
-      results.set(file, { ...result, commit });
+    record: (result) => {
+      if (result.failed + result.skipped > 0) return;
+      results.set(result.file, { ...result, commit });
       save();
     },
   };

@@ -16,7 +16,7 @@ function project(context: TestContext, files: Readonly<Record<string, string>>) 
   writeFileSync(join(root, "package.json"), '{ "type": "module" }');
   const write = (file: string, source: string) => {
     mkdirSync(dirname(join(root, file)), { recursive: true });
-    writeFileSync(join(root, file), HEAD + source);
+    writeFileSync(join(root, file), file.endsWith(".ts") ? HEAD + source : source);
   };
   for (const [file, source] of Object.entries(files)) write(file, source);
   const runner = ["env", "-u", "NODE_TEST_CONTEXT", process.execPath, resolve("scripts/test.ts")];
@@ -101,9 +101,25 @@ test("--resume runs only the files that have not passed, and counts all of them"
   write("test/slow/b.test.ts", 'test("repaired", () => {});');
   const resumed = await runTests("--tier", "all", "--resume");
   assert.deepEqual([resumed.code, resumed.last, runs()], [0, "2 passed, 0 failed", 1]);
-  assert.match(resumed.stdout, /resumed: 1 files passed earlier/);
+  assert.match(resumed.stdout, /resumed: 1 files ran earlier/);
   await runTests("--tier", "all", "--only", "test/a");
   assert.equal(runs(), 2);
+});
+
+test("a recorded run goes on in parts, and keeps its failures and skips", async (context) => {
+  const { runTests, runs, write } = project(context, {
+    "test/a.test.ts": PASSES,
+    "test/b.test.ts": 'test("fails", () => { throw new Error("no"); }); test.skip("skipped");',
+  });
+  assert.equal((await runTests("--record=run.tsv", "--only=b.test")).last, "0 passed, 1 failed, 1 skipped");
+  write("test/b.test.ts", PASSES);
+  const { code, last } = await runTests("--record=run.tsv");
+  assert.deepEqual([code, last, runs()], [1, "1 passed, 1 failed, 1 skipped", 1]);
+
+  write("run.tsv", "file\tcommit\tpassed\tfailed\tskipped\tseconds\ntest/b.test.ts\t0123abcd\t1\t0\t0\t1\n");
+  const other = await runTests("--record=run.tsv");
+  assert.equal(other.code, 2);
+  assert.match(other.stderr, /is of commit 0123abcd/);
 });
 
 test("a pattern that matches no file is refused", async (context) => {
