@@ -530,6 +530,20 @@ spec:
                   required:
                     - reason
                     - message
+                searchTime:
+                  type: string
+                  description: When the repository was last searched for missing files.
+                dataLoss:
+                  type: object
+                  description: What that search found.
+                  properties:
+                    reason:
+                      type: string
+                    message:
+                      type: string
+                  required:
+                    - reason
+                    - message
                 isBackingUp:
                   type: boolean
                 latestTest:

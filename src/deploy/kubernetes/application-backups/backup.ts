@@ -18,6 +18,7 @@ import {
   nextAttemptTime,
   READ_INTERVAL_MS,
   RETRY_MS,
+  SEARCH_INTERVAL_MS,
   STANDBY_POLL_MS,
 } from "./schedule.ts";
 
@@ -55,9 +56,12 @@ async function readLatest(application: Application, isForBackup: boolean): Promi
   const hasData = earlier === undefined || holdsBackupData(earlier, selected);
   const prepares =
     isForBackup && hasData && historyRefusal(known, selected, application.spec.ignoredClaims) === null;
+  const searchAgeMs = Date.parse(application.clock.wall()) - Date.parse(state.searchTime ?? "");
+  const searches = prepares || state.dataLoss !== undefined || !(searchAgeMs < SEARCH_INTERVAL_MS);
   const inspection = await runJob(application, {
     kind: "inspect",
     prepares,
+    searches,
     // Without claims, this may be a standby with a mistyped repository, which must not let the application start empty.
     mayInitialise: prepares && known === undefined,
   });
@@ -81,7 +85,7 @@ async function readLatest(application: Application, isForBackup: boolean): Promi
     firstEpoch,
     readFailure: undefined,
     readTime: application.clock.wall(),
-    ...(inspection.dataLoss && { maintenanceFailure: inspection.dataLoss }),
+    ...(searches && { dataLoss: inspection.dataLoss, searchTime: application.clock.wall() }),
   });
   return inspection;
 }
@@ -148,7 +152,7 @@ export async function attemptBackup(
   });
 }
 
-/** Between backups, this finds that another cluster has restored the application, or that the repository is gone. */
+/** Between backups, this finds that another cluster has restored the application, or that the repository has lost files. */
 export async function readHistoryIfDue(application: Application): Promise<void> {
   const { clock, signal, state, update } = application;
   const { readTime, unrecordedRestore } = state();

@@ -116,7 +116,8 @@ function coverageCondition(
 }
 
 export function applicationConditions(facts: ApplicationFacts): Record<string, ConditionState> {
-  const { repository, latestBackup, maintenanceFailure } = facts.state;
+  const { repository, latestBackup } = facts.state;
+  const maintenanceFailure = facts.state.dataLoss ?? facts.state.maintenanceFailure;
   const latest = repository === facts.spec.repository ? latestBackup : undefined;
   const conditions = {
     Active: activeCondition(facts),

@@ -258,6 +258,8 @@ export const applicationStateSchema = z.object({
   annotatedServices: z.array(z.string()).optional(),
   readTime: z.string().optional(),
   readFailure: problemSchema.optional().describe("Why the repository could not be read between backups."),
+  searchTime: z.string().optional().describe("When the repository was last searched for missing files."),
+  dataLoss: problemSchema.optional().describe("What that search found."),
   isBackingUp: z.boolean().optional(),
   latestTest: restoreTestResult.optional(),
   testPassedTime: z.string().optional(),

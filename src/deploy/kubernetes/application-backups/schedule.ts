@@ -10,6 +10,8 @@ export const DOWNTIME_RETRY_MS = 3_600_000;
 export const STANDBY_POLL_MS = 300_000;
 /** The same for the cluster that takes them. */
 export const READ_INTERVAL_MS = 600_000;
+/** A search for missing files downloads the index and all directory listings. */
+export const SEARCH_INTERVAL_MS = 3_600_000;
 
 /** Returns the time of the next scheduled backup, but at most `withinMs` from now. */
 export function nextAttemptTime({ spec, clock }: Application, withinMs = Infinity): string {

@@ -15,7 +15,7 @@ import { referencedSnapshots } from "./snapshot-references.ts";
 type DamageTask = Pick<BackupContext, "repository" | "signal" | "progress">;
 
 const DAMAGE_CODES = ["REPOSITORY_DAMAGED", "BACKUP_DATA_MISSING"];
-const SEARCH_TIMEOUT_MS = 120_000;
+export const LOSS_SEARCH_TIMEOUT_MS = 120_000;
 
 /**
  * restic deduplicates against its index, so a backup taken after a pack file was lost would succeed and be unrestorable. This runs before
@@ -23,7 +23,7 @@ const SEARCH_TIMEOUT_MS = 120_000;
  */
 export async function repairAfterDataLoss(task: DamageTask): Promise<boolean> {
   const { repository, signal, progress } = task;
-  const loss = await repository.findMissingFiles(SEARCH_TIMEOUT_MS, signal).catch((cause: unknown) => {
+  const loss = await repository.findMissingFiles(LOSS_SEARCH_TIMEOUT_MS, signal).catch((cause: unknown) => {
     if (signal.aborted || !(cause instanceof OutlastError)) throw cause;
     // An unreadable old file must not prevent a new backup.
     progress(`warning: ${cause.failure.code} the search for missing files failed: ${cause.failure.what}`);

@@ -92,9 +92,10 @@ test("only committed backups count, a restore shuts out earlier writers, and a f
   const damaged = await copy("damaged");
   await commit({ ...damaged, epoch: 2 }, "late");
   await runCommandOk(["find", join(root, "repository/data"), "-type", "f", "-size", "+100k", "-delete"]);
-  assert.partialDeepStrictEqual(await perform({ kind: "inspect", prepares: true }), {
-    dataLoss: { reason: "RepositoryDamaged" },
-  });
+  for (const purpose of [{ searches: true }, { prepares: true }])
+    assert.partialDeepStrictEqual(await perform({ kind: "inspect", ...purpose }), {
+      dataLoss: { reason: "RepositoryDamaged" },
+    });
   await assert.rejects(
     perform({ kind: "stage", mustBeEmpty: [], snapshots: { data: damaged.claims[0]?.snapshot ?? "" } }),
     /REPOSITORY_DAMAGED/,

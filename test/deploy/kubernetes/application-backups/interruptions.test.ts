@@ -172,3 +172,17 @@ test("a request to a warm standby that is being deleted fails with the remedy", 
     () => request.status?.reason === "BeingDeleted" && cluster.ready().reason === "BeingDeleted",
   );
 });
+
+test("both clusters report lost files long before the next backup, and until they are back", async () => {
+  const repository = newRepository();
+  for (const initialCount of [0, undefined]) {
+    using cluster = simulatedCluster(repository, { scaleDown }, initialCount);
+    const isDamaged = () => JSON.stringify(cluster.resource.status.conditions).includes("RepositoryDamaged");
+    await cluster.until(120, () => /ApplicationConsistent|Standby/.test(cluster.ready().reason));
+    repository.dataLoss = { reason: "RepositoryDamaged", message: "" };
+    await cluster.until(4_300, isDamaged);
+    repository.dataLoss = undefined;
+    await cluster.until(660, () => !isDamaged());
+  }
+  assert.equal(repository.backups.length, 1);
+});

@@ -23,6 +23,7 @@ const copyOf = (value: unknown): Json => JSON.parse(JSON.stringify(value));
 export interface Repository {
   readonly backups: ClaimBackup[];
   readonly snapshots: (number | undefined)[];
+  dataLoss?: object | undefined;
 }
 
 /** `at` counts the controller's writes, or for "job", the steps of all Jobs. */
@@ -143,6 +144,7 @@ export function simulatedCluster(repository: Repository, spec: object, initialCo
               backup,
               latestEpoch: latest?.epoch ?? 0,
               recentBackups: [],
+              dataLoss: task.kind === "inspect" && task.searches ? repository.dataLoss : undefined,
               reachable: [{ host: "", port: 0 }],
             },
     };

@@ -7,7 +7,11 @@ import { readStoredFile } from "../../../../engines/backup/stored-file.ts";
 import type { Clock } from "../../../../platform/runtime/clock.ts";
 import { outdatedRecords } from "../../../../storage/backup/catalogue/retention.ts";
 import { warnIfLockUnknown } from "../../../../storage/backup/on-demand.ts";
-import { readBackIfDamaged, repairAfterDataLoss } from "../../../../storage/backup/repository/verify.ts";
+import {
+  LOSS_SEARCH_TIMEOUT_MS,
+  readBackIfDamaged,
+  repairAfterDataLoss,
+} from "../../../../storage/backup/repository/verify.ts";
 import { ConditionError, problemOf, SUPERSEDED } from "../condition-error.ts";
 import {
   CLAIMS_ENGINE,
@@ -16,14 +20,17 @@ import {
   claimBackupSchema,
   latestFirst,
 } from "../history.ts";
+import type { StatusProblem } from "../resources.ts";
 import { fitsJobMessage, type JobResult, type JobTask } from "./tasks.ts";
 
 const DESCRIPTION_FILE = "claims.json";
 const RECENT_MAX = 20;
+/** The result must also have room for the backup's description. */
+const CAUSE_CHARACTERS_MAX = 150;
 const DATA_LOSS = {
   reason: "RepositoryDamaged",
   message:
-    "the repository has lost files, so earlier backups may not be restorable: check its storage. New backups store that data again",
+    "the repository has lost files, so its backups may not be restorable: check its storage, and request a backup, which stores that data again",
 };
 
 export interface CatalogueContext {
@@ -45,6 +52,27 @@ const recentIds = (records: readonly BackupRecord[]): string[] =>
 const hasCode = (cause: unknown, code: string): boolean =>
   cause instanceof OutlastError && cause.failure.code === code;
 
+/** Only the cluster that is about to take a backup may repair the index. */
+async function findDataLoss(
+  context: CatalogueContext,
+  { prepares, searches }: Task<"inspect">,
+): Promise<StatusProblem | undefined> {
+  if (prepares === true) return (await repairAfterDataLoss(context)) ? DATA_LOSS : undefined;
+  if (searches !== true) return undefined;
+  try {
+    const loss = await context.repository.findMissingFiles(LOSS_SEARCH_TIMEOUT_MS, context.signal);
+    return loss === null || loss === "unfinished" ? undefined : DATA_LOSS;
+  } catch (cause) {
+    context.signal.throwIfAborted();
+    // The catalogue was readable, and a standby must still follow it.
+    const { reason, message } = problemOf(cause);
+    return {
+      reason,
+      message: `the search for missing files failed: ${message.slice(0, CAUSE_CHARACTERS_MAX)}`,
+    };
+  }
+}
+
 export async function inspectHistory(
   context: CatalogueContext,
   task: Task<"inspect">,
@@ -62,13 +90,13 @@ export async function inspectHistory(
       "OtherApplication",
       `the repository has the backups of ${other}: give the ApplicationBackup that name, or its own repository`,
     );
-  const hasLostData = task.prepares === true && (await repairAfterDataLoss(context));
+  const dataLoss = await findDataLoss(context, task);
   if (task.prepares === true) {
     // This finds a lock or missing permission before the application stops. Retention deletes data that has no record.
     await repository.storeText("\n", { id: newBackupId(context.clock.wall()), file: "write-check" }, signal);
   }
   const summary = {
-    ...(hasLostData && { dataLoss: DATA_LOSS }),
+    ...(dataLoss && { dataLoss }),
     latestEpoch: records[0]?.line ?? 0,
     recentBackups: recentIds(records),
   };

@@ -20,6 +20,8 @@ export type RepositoryTask =
       readonly kind: "inspect";
       readonly backup?: string | undefined;
       readonly prepares?: boolean;
+      /** Looks for missing files, which `prepares` does too. */
+      readonly searches?: boolean;
       readonly mayInitialise?: boolean;
     }
   | { readonly kind: "copy"; readonly id: string; readonly claims: readonly string[] }
