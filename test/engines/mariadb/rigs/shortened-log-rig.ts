@@ -1,5 +1,6 @@
 // Runs inside the namespaces of test/support/rig/run-rig.ts: a MariaDB primary with real agents loses part of its binlog.
 // The last argument names the scenario. Prints one JSON line.
+import assert from "node:assert/strict";
 import { join } from "node:path";
 import type { Plan } from "../../../../src/core/plan/plan.ts";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
@@ -71,7 +72,11 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>
     });
     await agents.comeBack(second);
     await acceptLoss(agents, RIG_SITES);
-    await agents.untilHealthy(180_000);
+    const serving = await agents.untilHealthy(180_000);
+    // A synchronous replica has received the transactions, but need not have applied them.
+    const position = String(await administer(serving.primary, "SELECT @@gtid_binlog_pos"));
+    for (const site of standbysOf(serving.primary))
+      assert.equal(await administer(site, `SELECT MASTER_GTID_WAIT('${position}', 60)`), 0, site);
     return await Promise.all(RIG_SITES.map((site) => administer(site, "SELECT COUNT(*) FROM shop.notes")));
   },
   async asynchronous(agents) {
