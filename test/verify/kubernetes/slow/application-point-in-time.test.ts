@@ -26,7 +26,8 @@ while [ -z "$stopped" ]; do
 done`;
 
 test("the restored database has exactly the rows of the restored files", async ({ signal }) => {
-  const { plan } = await loadWithSlowerTimings("test/verify/kubernetes/east-west-backups.yaml");
+  // Certificates would cost CPU time that two cores do not have.
+const { certificates: _certificates, ...plan } = (await loadWithSlowerTimings("test/verify/kubernetes/east-west-backups.yaml")).plan;
   const parts = await provisionClusters(plan, signal, console.error);
   const opened = await openLab(plan, await provisionLab(plan, signal), {
     name: newLabName(plan),
