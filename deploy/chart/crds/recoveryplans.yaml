@@ -1525,7 +1525,7 @@ spec:
                       properties:
                         agent:
                           type: object
-                          description: "The container of the agent and the database. A CPU limit can stall the lease and cause a failover. Default: requests of 500m and 512Mi."
+                          description: "The container of the agent and the database. A CPU limit can stall the lease and cause a failover. Default: requests of 500m and 512Mi; 300m beside a tunnel with default resources."
                           properties:
                             requests:
                               type: object
@@ -1567,7 +1567,7 @@ spec:
                                 x-kubernetes-preserve-unknown-fields: true
                         tunnel:
                           type: object
-                          description: "The tunnel's container, in the site's pod and in each gateway pod. If the node's kernel has no WireGuard, it encrypts all traffic. Default: requests of 50m and 96Mi."
+                          description: "The tunnel's container, in the site's pod and in each gateway pod. If the node's kernel has no WireGuard, it encrypts all traffic. Then request at least half the agent's CPU, or a busy node can stall the lease. Default: requests of 250m and 96Mi; 50m in a gateway pod."
                           properties:
                             requests:
                               type: object

@@ -7,7 +7,7 @@ const BASE = "spec.kubernetes";
 const CONTAINERS = {
   agent: keyDescription(
     "The container of the agent and the database. A CPU limit can stall the lease and cause a failover.",
-    "requests of 500m and 512Mi",
+    "requests of 500m and 512Mi; 300m beside a tunnel with default resources",
   ),
   dns: keyDescription("The DNS server's container.", "requests of 50m and 96Mi"),
   backup: keyDescription(
@@ -15,8 +15,8 @@ const CONTAINERS = {
     "requests of 50m and 96Mi",
   ),
   tunnel: keyDescription(
-    "The tunnel's container, in the site's pod and in each gateway pod. If the node's kernel has no WireGuard, it encrypts all traffic.",
-    "requests of 50m and 96Mi",
+    "The tunnel's container, in the site's pod and in each gateway pod. If the node's kernel has no WireGuard, it encrypts all traffic. Then request at least half the agent's CPU, or a busy node can stall the lease.",
+    "requests of 250m and 96Mi; 50m in a gateway pod",
   ),
   gateway: keyDescription("The gateway's container.", "requests of 50m and 96Mi"),
 } as const satisfies Record<ContainerRole, KeyDescription>;

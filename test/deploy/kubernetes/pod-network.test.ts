@@ -742,3 +742,21 @@ test("a plan is never isolated if the operator cannot list the plugin's rules, a
   settings.gatewayProbe = () => ({ kind: "connected" });
   assert.deepEqual(await statusesWith(waived), ["False", "False"]);
 });
+
+test("a site's tunnel takes its CPU request out of the agent's, unless the plan sets it", async () => {
+  async function requestsWith(resources: object) {
+    const cluster = newCluster();
+    await cluster.apply({ kubernetes: { resources } });
+    const containers = ["initContainers", "containers"].flatMap((list) =>
+      cluster.field("StatefulSet", NAME, `spec.template.spec.${list}`),
+    );
+    return ["agent", "tunnel"].map((name) =>
+      at(
+        containers.find((each) => at(each, "name") === name),
+        "resources.requests.cpu",
+      ),
+    );
+  }
+  assert.deepEqual(await requestsWith({}), ["300m", "250m"]);
+  assert.deepEqual(await requestsWith({ tunnel: { requests: { cpu: "1" } } }), ["500m", "1"]);
+});

@@ -32,6 +32,9 @@ export interface PodOptions {
  */
 const DEFAULT_RESOURCES = {
   agent: { requests: { cpu: "500m", memory: "512Mi" } }, // Includes the database and the front-end.
+  // On a busy node, CPU time follows the requests. The lease and replication pass through the tunnel, so the database must not starve it.
+  agentBesideTunnel: { requests: { cpu: "300m", memory: "512Mi" } },
+  siteTunnel: { requests: { cpu: "250m", memory: "96Mi" } },
   other: { requests: { cpu: "50m", memory: "96Mi" } },
 };
 
@@ -41,9 +44,16 @@ const asStrings = (quantities: ResourceQuantities = {}) =>
 /** Suits a plan without a workload too. */
 type RoutingPodOptions = Pick<PodOptions, "site"> & { readonly plan: RoutingPlan };
 
-export function containerResources({ plan, site }: RoutingPodOptions, role: ContainerRole): object {
-  const configured = siteKubernetes(plan, site).resources?.[role];
-  if (configured === undefined) return DEFAULT_RESOURCES[role === "agent" ? "agent" : "other"];
+export function containerResources(
+  { plan, site }: RoutingPodOptions,
+  role: ContainerRole,
+  defaults = DEFAULT_RESOURCES.other,
+): object {
+  const { resources } = siteKubernetes(plan, site);
+  const configured = resources?.[role];
+  const sharesWithTunnel = plan.eastWest !== undefined && resources?.tunnel === undefined;
+  if (configured === undefined)
+    return role === "agent" ? DEFAULT_RESOURCES[sharesWithTunnel ? "agentBesideTunnel" : "agent"] : defaults;
   return Object.fromEntries(Object.entries(configured).map(([kind, each]) => [kind, asStrings(each)]));
 }
 
@@ -114,6 +124,9 @@ export function buildTunnelSidecar(options: PodOptions, member: string, env: rea
       settings: containerSettings("network"),
       env,
       mounts: [readOnlyMount("east-west"), TUN_MOUNT],
+    }),
+    ...(member === options.site && {
+      resources: containerResources(options, "tunnel", DEFAULT_RESOURCES.siteTunnel),
     }),
     restartPolicy: "Always",
     startupProbe: {
