@@ -65,6 +65,7 @@ const clientIdentity = (): LoadedIdentity | null => {
 };
 const servers = new Set<TlsServer>();
 const installedCrls = new Map<string, Crl>();
+let installedCrlCount = 0;
 
 const pems = ({ authority, certificate, key }: TlsIdentity) => ({ ca: authority, cert: certificate, key });
 
@@ -94,8 +95,12 @@ export function installCrls(lists: readonly Crl[]): boolean {
     ({ authority, issuedAt }) => issuedAt > (installedCrls.get(authority)?.issuedAt ?? new Date(0)),
   );
   for (const list of newer) installedCrls.set(list.authority, list);
+  installedCrlCount += newer.length;
   return newer.length > 0;
 }
+
+/** Changes whenever a CRL is installed. */
+export const crlGeneration = (): number => installedCrlCount;
 
 export const isRevoked = ({
   issuer,

@@ -7,11 +7,13 @@ import { ANONYMOUS_OPERATORS, type CertificateHolder } from "../../../src/platfo
 import { issueCa, issueCertificate } from "../../../src/platform/certificates/issue.ts";
 import { requestJson } from "../../../src/platform/protocols/http/client.ts";
 import {
+  installCrls,
   withClientIdentity,
   type TlsIdentity,
   componentUrl,
 } from "../../../src/platform/certificates/tls-identity.ts";
 import { NET } from "../../support/loopback.ts";
+import { systemClock } from "../../../src/platform/runtime/clock.ts";
 
 const PORT = 7400;
 const term = { from: new Date(), days: 1 };
@@ -59,7 +61,11 @@ async function encrypted(workload: string, address: string): Promise<TestServer>
     endsAt: "",
   };
   const options = { cert: site.certificate, key: site.key, ca: authority.certificate, requestCert: true };
-  const server = https.createServer(options, (_, answer) => void answer.end(JSON.stringify(workload)));
+  const server = https.createServer(
+    options,
+    ({ url, socket }, answer) =>
+      void answer.end(JSON.stringify(url === "/port" ? socket.remotePort : workload)),
+  );
   return await listening(server, address, identity);
 }
 
@@ -78,4 +84,22 @@ test("each workload is queried concurrently with its own certificate, and one wi
   assert.deepEqual(bodies, ["one", "other", "clear", "one", "other", "clear"]);
   await using stranger = await encrypted("stranger", `127.${NET}.61.4`);
   await assert.rejects(ask(stranger, one.identity), /certificate/);
+});
+
+test("a connection is reused for a few seconds, but not with another certificate or after a new CRL", async (t) => {
+  await using one = await encrypted("one", `127.${NET}.61.5`);
+  await using other = await encrypted("other", `127.${NET}.61.6`);
+  let nowMs = 0;
+  t.mock.method(systemClock, "nowMs", () => nowMs);
+  const ports = new Set();
+  const connectionCount = async () =>
+    ports.add((await requestJson(`${componentUrl(one.address, PORT)}/port`, t.signal)).body).size;
+  await withClientIdentity(one.identity, async () => {
+    assert.deepEqual([await connectionCount(), await connectionCount()], [1, 1]);
+    nowMs += 10_000;
+    assert.equal(await connectionCount(), 2);
+    installCrls([{ authority: "", issuer: "", serials: new Map(), issuedAt: new Date() }]);
+    assert.equal(await connectionCount(), 3);
+  });
+  await assert.rejects(withClientIdentity(other.identity, connectionCount), /certificate/);
 });

@@ -6,23 +6,16 @@ import { connect as connectTcp, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { hostPort, unbracketed } from "../../../core/text/host-port.ts";
 import { checkServerCertificate, clientTlsContext } from "../../certificates/tls-identity.ts";
-import { http, type HttpRequestOptions, type HttpResponse, https, jsonPost, requestText } from "./request.ts";
+import { systemClock } from "../../runtime/clock.ts";
+import { http, type HttpRequestOptions, type HttpResponse, jsonPost, requestText } from "./request.ts";
 import { type PersistentConnection, persistentConnection } from "./socket-requests.ts";
+import { newTlsAgent, sharedTlsAgent } from "./tls-pool.ts";
 
 /** Connections are reused. Idle ones do not keep the process alive. */
 const agent = new http.Agent({ keepAlive: true });
-/** TLS sessions are not cached, so that every new connection is checked for a revoked certificate. */
-const secureAgent = new https.Agent({ keepAlive: true, maxCachedSessions: 0 });
-/**
- * An agent with a single connection, for requests that the server must recognise as one session. The identity check is
- * set on the agent, because Node.js does not reuse the connection of a request that has its own.
- */
-export function singleConnectionAgent(url: string): Agent {
-  const agentOptions = { keepAlive: true, maxSockets: 1 };
-  return url.startsWith("https:")
-    ? new https.Agent({ ...agentOptions, maxCachedSessions: 0, checkServerIdentity: checkServerCertificate })
-    : new http.Agent(agentOptions);
-}
+/** An agent with a single connection, for requests that the server must recognise as one session. */
+export const singleConnectionAgent = (url: string): Agent =>
+  url.startsWith("https:") ? newTlsAgent(1) : new http.Agent({ keepAlive: true, maxSockets: 1 });
 const RESPONSE_MAX_BYTES = 4 * 1024 * 1024;
 
 /** A connection for frequent requests to one component. It uses TLS if this process has a certificate. */
@@ -83,9 +76,8 @@ export function requestComponent(
   if (connector !== undefined) return requestThrough(connector, new URL(url), options, maxBytes);
   if (!url.startsWith("https:")) return requestText(url, { agent, ...options }, maxBytes);
   const secureContext = clientTlsContext() ?? undefined;
-  const tlsOptions =
-    options.agent === undefined ? { agent: secureAgent, checkServerIdentity: checkServerCertificate } : {};
-  return requestText(url, { ...tlsOptions, ...options, secureContext }, maxBytes);
+  const tlsAgent = options.agent ?? sharedTlsAgent(systemClock.nowMs());
+  return requestText(url, { ...options, agent: tlsAgent, secureContext }, maxBytes);
 }
 
 /**
