@@ -28,7 +28,7 @@ const addressAt = (site: string) => `192.0.2.${DATA_SITES.indexOf(site) + 1}`;
 
 /** A second plan in the same clusters, with its own tunnel. */
 async function deployAccounts({ topology, apply }: ClaimClusters) {
-  const plan = parse((await loadWithSlowerTimings("examples/east-west.yaml")).planText);
+  const plan = parse((await loadWithSlowerTimings("examples/east-west.yaml", 3)).planText);
   plan.metadata.name = "accounts";
   plan.spec.eastWest = { tunnel: "wireguard", gatewayPods: 1 };
   plan.spec.workload.databases = "yours";

@@ -27,7 +27,9 @@ done`;
 
 test("the restored database has exactly the rows of the restored files", async ({ signal }) => {
   // Certificates would cost CPU time that two cores do not have.
-const { certificates: _certificates, ...plan } = (await loadWithSlowerTimings("test/verify/kubernetes/east-west-backups.yaml")).plan;
+  const { certificates: _certificates, ...plan } = (
+    await loadWithSlowerTimings("test/verify/kubernetes/east-west-backups.yaml", 4)
+  ).plan;
   const parts = await provisionClusters(plan, signal, console.error);
   const opened = await openLab(plan, await provisionLab(plan, signal), {
     name: newLabName(plan),
@@ -45,7 +47,9 @@ const { certificates: _certificates, ...plan } = (await loadWithSlowerTimings("t
     await retry(`${name} has the password`, () =>
       clusters.kubectl(name, "patch", "secret", "outlast-shop-roles", '-p={"stringData":{"shop":"secret"}}'),
     );
-  await retry("the database has a backup", () => clusters.kubectl("paris", "outlast", "status", "shop"));
+  await retry("the database has a backup", () =>
+    clusters.kubectl("paris", "wait", "--for=condition=BackedUp", "rplan/shop"),
+  );
   await clusters.apply("paris", applicationBackupManifests(parts.outlast.name));
   const team = await openTeam(clusters, await sftpVault(clusters), "paris", "default", "baseline");
   await team.enable();
