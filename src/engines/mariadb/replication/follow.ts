@@ -17,6 +17,7 @@ import { isApplierStopped } from "../status/problems.ts";
 import { requireCredentials, writeReplicationSource } from "../config/managed-files.ts";
 import { type ActionContext, currentProof, waitForStatus } from "./action-context.ts";
 import { followStatements } from "../config/settings.ts";
+import { lacksOwnTransactions } from "./own-transactions.ts";
 
 /**
  * Applies the whole relay log. Restarting the replication threads would discard it and fetch it again from the source,
@@ -106,6 +107,18 @@ async function switchSource(
     return done("");
   const applied = await applyRelayLog(context, before);
   if (applied.kind !== "done") return applied;
+  const lacksOwn =
+    applied.value.wasLastPrimary === true
+      ? await lacksOwnTransactions(context, source, applied.value.written)
+      : done(false);
+  if (lacksOwn.kind !== "done") return lacksOwn;
+  if (lacksOwn.value)
+    return definiteFailure(
+      "WAL_REMOVED",
+      `${member.name} has lost transactions that it wrote as the primary, and MariaDB would skip them when ${source.name} sends them`,
+      describeMemberData(member),
+      "reseed this member",
+    );
   const asAcknowledging = await streamFrom(context, source, true);
   if (asAcknowledging.kind !== "done" || asAcknowledging.value === "streams")
     return mapOutcome(asAcknowledging, () => "");

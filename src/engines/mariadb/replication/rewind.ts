@@ -44,6 +44,7 @@ import { queryMariadbStatus, isMariadbStandby } from "../status/member.ts";
 import { hasDiverged } from "../status/replica-position.ts";
 import { writeReplicationSource } from "../config/managed-files.ts";
 import type { ActionContext } from "./action-context.ts";
+import { lacksOwnTransactions } from "./own-transactions.ts";
 
 interface SourceStatus {
   readonly system: string;
@@ -197,13 +198,21 @@ export async function rewindMariadb(
     position <= gtidForkPoint(recovered.value.timelines, { timelines, position: until }) &&
     gtidsAhead(lastGtids, sourceStatus.value.gtidPosition).length === 0 &&
     !hasDiverged(recovered.value);
-  if (position > 0 && !isShared) {
+  const lacksOwn = await lacksOwnTransactions(context, source, lastGtids);
+  if (lacksOwn.kind !== "done") {
+    await removeTree(rewindMarker);
+    return lacksOwn;
+  }
+  if (position > 0 && (!isShared || lacksOwn.value)) {
+    const obstacle = isShared
+      ? `this member has lost its own transactions after ${lastGtids}`
+      : `${lastGtids} was committed on this member and cannot be rolled back`;
     // The data is consistent again, so after a failed clone the member starts on it and the rewind is repeated.
     await removeTree(rewindMarker);
     if (keepsData === true)
       return definiteFailure(
         "HISTORIES_ALIKE" satisfies RecoverableReplicationError,
-        `${lastGtids} was committed on this member and cannot be rolled back; ${savedSummary}`,
+        `${obstacle}; ${savedSummary}`,
         where,
         "reseed this member",
       );
@@ -215,7 +224,7 @@ export async function rewindMariadb(
     }
     return done({
       ...reseeded.value,
-      what: `${lastGtids} was committed on this member and cannot be rolled back, so the member was reseeded: ${reseeded.value.what}; ${savedSummary}`,
+      what: `${obstacle}, so the member was reseeded: ${reseeded.value.what}; ${savedSummary}`,
       divergentTransactionCount,
     });
   }
