@@ -74,13 +74,9 @@ export const PAUSE_UPLOADS = {
 };
 
 /** A second application, which runs as root and has files of several owners. */
-export function wiki(
-  image: string,
-  name = "wiki",
-  shellScript = "trap exit TERM; sleep infinity & wait",
-): object[] {
+export function wiki(image: string, name = "wiki"): object[] {
   const matchLabels = { app: name };
-  const command = ["sh", "-c", shellScript];
+  const command = ["sh", "-c", "trap exit TERM; sleep infinity & wait"];
   const containers = [
     {
       name,

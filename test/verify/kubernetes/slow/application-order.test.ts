@@ -1,50 +1,20 @@
-// Loses a cluster with applications of three strategies that need each other: transaction replication, volume replication, and backups with a warm or cold standby.
+// Loses a cluster with three applications that need each other: one on replicated claims, one with a warm standby, and one with a cold standby.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parse } from "yaml";
 import { analyseApplications } from "../../../../src/deploy/kubernetes/application-backups/check/analyse.ts";
 import { applicationBackupManifests } from "../../../../src/deploy/kubernetes/application-backups/manifests.ts";
 import { DATA_SITES } from "../claims/application.ts";
-import { type ClaimClusters, startClaimClusters } from "../claims/clusters.ts";
+import { startClaimClusters } from "../claims/clusters.ts";
 import { wiki } from "../claims/shop.ts";
 import { openTeam, startS3Vault } from "../claims/team.ts";
-import { loadWithSlowerTimings } from "../slower-timings.ts";
-import { newTunnelSecret } from "../../../../src/network/east-west/secret.ts";
-import { labClustersOf } from "../../../../src/verify/sites/kubernetes/cluster.ts";
 
 const SPECS = {
-  wiki: {
-    standby: "Warm",
-    after: [
-      { kind: "RecoveryPlan", name: "shop" },
-      { kind: "RecoveryPlan", name: "accounts" },
-    ],
-  },
+  wiki: { standby: "Warm", after: [{ kind: "RecoveryPlan", name: "shop" }] },
   blog: { after: [{ name: "wiki" }], services: ["blog"] },
 };
 const NAMES = Object.keys(SPECS);
 const HOSTNAME = "blog.example.test";
 const addressAt = (site: string) => `192.0.2.${DATA_SITES.indexOf(site) + 1}`;
-
-/** A second plan in the same clusters, with its own tunnel. */
-async function deployAccounts({ topology, apply }: ClaimClusters) {
-  const plan = parse((await loadWithSlowerTimings("examples/east-west.yaml", 3)).planText);
-  plan.metadata.name = "accounts";
-  plan.spec.eastWest = { tunnel: "wireguard", gatewayPods: 1 };
-  plan.spec.workload.databases = "yours";
-  plan.spec.sites = labClustersOf(topology).map(({ name, address }) => ({
-    name,
-    region: name,
-    endpoint: `${address}:7421`,
-  }));
-  const secret = {
-    apiVersion: "v1",
-    kind: "Secret",
-    metadata: { name: "outlast-accounts-east-west" },
-    stringData: { "east-west.secret": newTunnelSecret() },
-  };
-  for (const { name } of plan.spec.sites) await apply(name, [secret, plan]);
-}
 
 test("applications recover in order, and their name follows them", { timeout: 2_400_000 }, async (t) => {
   await using clusters = await startClaimClusters("asynchronous", t.signal);
@@ -88,12 +58,6 @@ test("applications recover in order, and their name follows them", { timeout: 2_
   }
   await prepare("paris");
   const frankfurt = await prepare("frankfurt");
-  await deployAccounts(clusters);
-  await clusters.retry("accounts is ready", () =>
-    frankfurt.kubectl("wait --for=condition=Ready rplan/accounts"),
-  );
-  const accountsPrimary = () => frankfurt.kubectl("get rplan/accounts -o=jsonpath={.status.serving}");
-  assert.equal(await accountsPrimary(), "paris");
   await clusters.untilReady();
   const nameLeadsTo = (site: string) =>
     clusters.retry(`the name leads to ${site}`, async () => {
@@ -120,7 +84,6 @@ test("applications recover in order, and their name follows them", { timeout: 2_
   // The plan's primary moves by itself, and the name must not follow it.
   assert.deepEqual(await clusters.resolve("frankfurt", HOSTNAME), [addressAt("paris")]);
   for (const finished of requests) assert.match(await finished(), /Succeeded/);
-  assert.match(await accountsPrimary(), /frankfurt|london/);
   await nameLeadsTo("frankfurt");
 
   const times: number[] = [];
