@@ -7,7 +7,7 @@ import type { KubernetesObject } from "../kubernetes-object.ts";
 import type { Application } from "./application.ts";
 import { captureClaims } from "./capture.ts";
 import { claimIdentity, isSelected } from "./claims.ts";
-import { ConditionError, problemOf, SUPERSEDED } from "./condition-error.ts";
+import { ConditionError, problemOf, REPOSITORY_DAMAGED, SUPERSEDED } from "./condition-error.ts";
 import { emptinessRefusal, historyRefusal, holdsBackupData } from "./history.ts";
 import { runJob } from "./job/run-job.ts";
 import type { JobResult } from "./job/tasks.ts";
@@ -57,11 +57,13 @@ async function readLatest(application: Application, isForBackup: boolean): Promi
   const prepares =
     isForBackup && hasData && historyRefusal(known, selected, application.spec.ignoredClaims) === null;
   const searchAgeMs = Date.parse(application.clock.wall()) - Date.parse(state.searchTime ?? "");
-  const searches = prepares || state.dataLoss !== undefined || !(searchAgeMs < SEARCH_INTERVAL_MS);
+  const searches =
+    prepares || known === undefined || state.dataLoss !== undefined || !(searchAgeMs < SEARCH_INTERVAL_MS);
   const inspection = await runJob(application, {
     kind: "inspect",
     prepares,
     searches,
+    suspectsLoss: known !== undefined && state.dataLoss?.reason === REPOSITORY_DAMAGED,
     // Without claims, this may be a standby with a mistyped repository, which must not let the application start empty.
     mayInitialise: prepares && known === undefined,
   });
@@ -85,7 +87,9 @@ async function readLatest(application: Application, isForBackup: boolean): Promi
     firstEpoch,
     readFailure: undefined,
     readTime: application.clock.wall(),
-    ...(searches && { dataLoss: inspection.dataLoss, searchTime: application.clock.wall() }),
+    ...(searches && { dataLoss: inspection.dataLoss }),
+    // The search before a backup does not report its own failure, so it replaces no other.
+    ...(searches && !prepares && { searchTime: application.clock.wall() }),
   });
   return inspection;
 }
@@ -121,6 +125,7 @@ async function takeBackup(application: Application): Promise<void> {
     latestBackup: backup,
     recentBackups,
     failure: undefined,
+    dataLoss: undefined, // The index has been repaired, and this backup was read back.
     maintenanceFailure: dataLoss ?? maintenanceFailure,
     nextAttemptTime: nextAttemptTime(application),
   });

@@ -31,3 +31,5 @@ export function problemOf(cause: unknown): { readonly reason: string; readonly m
     message,
   };
 }
+
+export const REPOSITORY_DAMAGED = "RepositoryDamaged";

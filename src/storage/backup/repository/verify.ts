@@ -20,23 +20,25 @@ export const LOSS_SEARCH_TIMEOUT_MS = 120_000;
 /**
  * restic deduplicates against its index, so a backup taken after a pack file was lost would succeed and be unrestorable. This runs before
  * every base backup: it records a loss and removes the lost files from the index. Returns whether there was one.
+ * With `isSuspected`, only a complete search avoids the repair.
  */
-export async function repairAfterDataLoss(task: DamageTask): Promise<boolean> {
+export async function repairAfterDataLoss(task: DamageTask, isSuspected = false): Promise<boolean> {
   const { repository, signal, progress } = task;
   const loss = await repository.findMissingFiles(LOSS_SEARCH_TIMEOUT_MS, signal).catch((cause: unknown) => {
     if (signal.aborted || !(cause instanceof OutlastError)) throw cause;
     // An unreadable old file must not prevent a new backup.
     progress(`warning: ${cause.failure.code} the search for missing files failed: ${cause.failure.what}`);
-    return null;
+    return "failed" as const;
   });
   if (loss === "unfinished") progress(UNFINISHED_LOSS_CHECK);
-  if (loss === null || loss === "unfinished") {
+  if (loss === null || (typeof loss === "string" && !isSuspected)) {
     await shareLocalDamageOrWarn(task);
     return false;
   }
-  progress(
-    `warning: ${loss.code} ${loss.what}; earlier backups may be unrestorable, and new ones store that data again`,
-  );
+  if (typeof loss !== "string")
+    progress(
+      `warning: ${loss.code} ${loss.what}; earlier backups may be unrestorable, and new ones store that data again`,
+    );
   const [recorded] = await Promise.allSettled([recordDamage(task, true)]);
   await repository.repairIndex(signal);
   // The loss is recorded before the repair hides it, but nothing can be stored while an index file is unreadable.

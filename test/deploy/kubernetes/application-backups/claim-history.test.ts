@@ -100,5 +100,13 @@ test("only committed backups count, a restore shuts out earlier writers, and a f
     perform({ kind: "stage", mustBeEmpty: [], snapshots: { data: damaged.claims[0]?.snapshot ?? "" } }),
     /REPOSITORY_DAMAGED/,
   );
+  const slowRepository = { ...context.repository, findMissingFiles: async () => "unfinished" as const };
+  for (const purpose of [{ searches: true }, { prepares: true }]) {
+    const { dataLoss } = await inspectHistory(
+      { ...context, repository: slowRepository },
+      { kind: "inspect", suspectsLoss: true, ...purpose },
+    );
+    assert.equal(dataLoss?.reason, "RepositoryDamaged");
+  }
   await commit({ ...(await copy("repaired")), epoch: 2 }, "damaged");
 });

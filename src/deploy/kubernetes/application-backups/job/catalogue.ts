@@ -12,7 +12,7 @@ import {
   readBackIfDamaged,
   repairAfterDataLoss,
 } from "../../../../storage/backup/repository/verify.ts";
-import { ConditionError, problemOf, SUPERSEDED } from "../condition-error.ts";
+import { ConditionError, problemOf, REPOSITORY_DAMAGED, SUPERSEDED } from "../condition-error.ts";
 import {
   CLAIMS_ENGINE,
   CLAIMS_FORMAT,
@@ -28,7 +28,7 @@ const RECENT_MAX = 20;
 /** The result must also have room for the backup's description. */
 const CAUSE_CHARACTERS_MAX = 150;
 const DATA_LOSS = {
-  reason: "RepositoryDamaged",
+  reason: REPOSITORY_DAMAGED,
   message:
     "the repository has lost files, so its backups may not be restorable: check its storage, and request a backup, which stores that data again",
 };
@@ -55,15 +55,16 @@ const hasCode = (cause: unknown, code: string): boolean =>
 /** Only the cluster that is about to take a backup may repair the index. */
 async function findDataLoss(
   context: CatalogueContext,
-  { prepares, searches }: Task<"inspect">,
+  { prepares, searches, suspectsLoss = false }: Task<"inspect">,
 ): Promise<StatusProblem | undefined> {
-  if (prepares === true) return (await repairAfterDataLoss(context)) ? DATA_LOSS : undefined;
+  if (prepares === true) return (await repairAfterDataLoss(context, suspectsLoss)) ? DATA_LOSS : undefined;
   if (searches !== true) return undefined;
   try {
     const loss = await context.repository.findMissingFiles(LOSS_SEARCH_TIMEOUT_MS, context.signal);
-    return loss === null || loss === "unfinished" ? undefined : DATA_LOSS;
+    return loss === null || (loss === "unfinished" && !suspectsLoss) ? undefined : DATA_LOSS;
   } catch (cause) {
     context.signal.throwIfAborted();
+    if (suspectsLoss) return DATA_LOSS;
     // The catalogue was readable, and a standby must still follow it.
     const { reason, message } = problemOf(cause);
     return {

@@ -22,6 +22,8 @@ export type RepositoryTask =
       readonly prepares?: boolean;
       /** Looks for missing files, which `prepares` does too. */
       readonly searches?: boolean;
+      /** An earlier search found a loss, which only a complete one can disprove. */
+      readonly suspectsLoss?: boolean;
       readonly mayInitialise?: boolean;
     }
   | { readonly kind: "copy"; readonly id: string; readonly claims: readonly string[] }
