@@ -10,9 +10,10 @@ const POOL_AGE_MAX_MS = 10_000;
  * TLS sessions are not cached, so that every new connection is checked for a revoked certificate. That check is set on
  * the agent, because Node.js does not reuse the connection of a request that has its own.
  */
-export const newTlsAgent = (maxSockets = Infinity): Agent =>
+export const newTlsAgent = (maxSockets: number, idleMs?: number): Agent =>
   new https.Agent({
     keepAlive: true,
+    timeout: idleMs, // Without it, Node.js ignores the server's Keep-Alive timeout.
     maxSockets,
     maxCachedSessions: 0,
     checkServerIdentity: checkServerCertificate,
@@ -39,6 +40,6 @@ export function sharedTlsAgent(nowMs: number): Agent {
   const [context, crls] = [clientTlsContext(), crlGeneration()];
   if (pool?.context === context && pool.crls === crls && nowMs < pool.expiresMs) return pool.agent;
   if (pool !== null) retire(pool.agent);
-  pool = { agent: newTlsAgent(), context, crls, expiresMs: nowMs + POOL_AGE_MAX_MS };
+  pool = { agent: newTlsAgent(Infinity, POOL_AGE_MAX_MS), context, crls, expiresMs: nowMs + POOL_AGE_MAX_MS };
   return pool.agent;
 }
