@@ -53,6 +53,9 @@ export function testFiles({ timeoutMs, isStrict, progress }: TestFilesOptions): 
     let failed = 0;
     const fail = (reason: string) => {
       failed += 1;
+      // An interruption must not erase it. The final result supersedes this one.
+      if (failed === 1)
+        for (const file of files) progress.record({ file, passed: 0, failed, skipped: 0, seconds: 0 });
       failures.push(`${name}: ${reason.replaceAll(/\s*\n\s*/g, " ")}\n`);
       print(`failed: ${name}: ${reason}\n`); // at once, because an interrupted run prints no summary
     };
