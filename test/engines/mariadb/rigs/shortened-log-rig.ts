@@ -73,6 +73,7 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>
     await agents.comeBack(second);
     await acceptLoss(agents, RIG_SITES);
     const serving = await agents.untilHealthy(180_000);
+    assert.notEqual(serving.primary, primary, "the site with the shortest log was promoted");
     // A synchronous replica has received the transactions, but need not have applied them.
     const position = String(await administer(serving.primary, "SELECT @@gtid_binlog_pos"));
     for (const site of standbysOf(serving.primary))
