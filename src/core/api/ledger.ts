@@ -171,3 +171,8 @@ export type LedgerRouteName = keyof typeof LEDGER_ROUTES;
 export const EPOCH_HEADER = "outlast-epoch";
 /** Names the front-end's site on every response. */
 export const SITE_HEADER = "outlast-site";
+/**
+ * A request's optional time limit in milliseconds, after which its client no longer needs the response. It can only shorten
+ * the front-end's own limit.
+ */
+export const TIMEOUT_HEADER = "outlast-timeout-ms";

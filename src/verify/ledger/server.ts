@@ -11,6 +11,7 @@ import {
   type LedgerRouteName,
   type ApiRoute,
   SITE_HEADER,
+  TIMEOUT_HEADER,
 } from "../../core/api/ledger.ts";
 import { probeKey } from "../../core/api/ledger-keys.ts";
 import { buildOpenApiDocument } from "../../core/api/openapi.ts";
@@ -168,7 +169,7 @@ function buildServer(
         // The table's types guarantee that each handler receives what its route's schemas parsed.
         const handle = handlers[name] as (input: Input, signal: AbortSignal) => Promise<LedgerReply>;
         if (!route.path.startsWith(CLIENT_PATHS)) return send(reply, await handle(input, NEVER_ABORTED));
-        using wait = requestWait(reply, deadlineMs);
+        using wait = requestWait(reply, Math.min(deadlineMs, clientTimeoutMs(request)));
         await nextTurn();
         if (wait.signal.aborted) return send(reply, CLIENT_GONE);
         return send(reply, await handle(input, wait.signal));
@@ -228,6 +229,12 @@ const CLIENT_GONE = rejectionReply(
   "the client closed its connection, or the deadline passed, before the request was processed",
   "no action is needed; the request was not executed",
 );
+
+/** A missing or malformed header sets no limit. */
+function clientTimeoutMs({ headers }: FastifyRequest): number {
+  const timeoutMs = Number(headers[TIMEOUT_HEADER]);
+  return timeoutMs > 0 ? timeoutMs : Number.POSITIVE_INFINITY;
+}
 
 /** Aborts at the deadline or when the client disconnects. The engine call is then abandoned, never retried. */
 function requestWait(reply: FastifyReply, deadlineMs: number): { signal: AbortSignal } & Disposable {

@@ -2,8 +2,10 @@
 //
 // A request ends at its deadline, but its connection waits a little longer for the response, and is then reused. Opening
 // and closing a connection costs more than a request. If every timeout caused that, a machine that was briefly overloaded
-// would have more work than before, and would stay overloaded.
+// would have more work than before, and would stay overloaded. The front-end thus sees no closed connection, so each request
+// states its time limit. Otherwise a front-end with a backlog would work only for requests that have already timed out.
 import { connect, type Socket } from "node:net";
+import { TIMEOUT_HEADER } from "../../core/api/ledger.ts";
 import { hostPort } from "../../core/text/host-port.ts";
 import { type SendRequest, socketRequests } from "../../platform/protocols/http/socket-requests.ts";
 import type { Clock } from "../../platform/runtime/clock.ts";
@@ -12,6 +14,8 @@ import type { LedgerHttpExchange, LedgerHttpRequest } from "./classify-http.ts";
 const HTTP_CONNECTIONS_MAX = 4_096;
 /** How long after the deadline a connection waits for its response. */
 const LINGER_MS = 3_000;
+/** The front-end gives up this much later than the client, so that a timeout is recorded as the client's. */
+const TIMEOUT_MARGIN_MS = 50;
 
 export interface HttpConnections extends AsyncDisposable {
   /** Resolves by the deadline (Clock.nowMs) and never rejects. */
@@ -69,10 +73,15 @@ export function startHttpConnections(port: number, clock: Clock): HttpConnection
     return connection;
   };
 
-  async function send(connection: Connection, request: LedgerHttpRequest): Promise<LedgerHttpExchange> {
+  async function send(
+    connection: Connection,
+    request: LedgerHttpRequest,
+    deadlineAtMs: number,
+  ): Promise<LedgerHttpExchange> {
     connection.busy = true;
+    const timeoutMs = Math.max(0, Math.ceil(deadlineAtMs - clock.nowMs())) + TIMEOUT_MARGIN_MS;
     try {
-      const response = await connection.send(request);
+      const response = await connection.send({ ...request, headers: { [TIMEOUT_HEADER]: timeoutMs } });
       connection.busy = false;
       lingering.delete(connection);
       if (connection.dropped || !connection.socket.writable) discard(connection);
@@ -104,7 +113,7 @@ export function startHttpConnections(port: number, clock: Clock): HttpConnection
         resolve(notSent("CONNECT_TIMEOUT"));
       };
       let timer = setTimeout(giveUp, Math.max(0, deadlineAtMs - clock.nowMs()));
-      void send(connection, request).then((result) => {
+      void send(connection, request, deadlineAtMs).then((result) => {
         clearTimeout(timer);
         resolve(result);
       });

@@ -12,14 +12,17 @@ export interface JsonRequest {
   readonly path: string;
   /** A JSON text. */
   readonly body: string | null;
+  /** Numbers only, so that nothing needs escaping. */
+  readonly headers?: Readonly<Record<string, number>>;
 }
 
 /** Rejects with the socket's error. After any failure, the socket is destroyed. Destroying it ends a pending request. */
 export type SendRequest = (request: JsonRequest) => Promise<HttpResponse>;
 
-function formatRequest({ method, path, body }: JsonRequest, host: string): string {
+function formatRequest({ method, path, body, headers = {} }: JsonRequest, host: string): string {
   const target = path.replaceAll(/[^!-~]+/g, encodeURIComponent);
-  const head = `${method} ${target} HTTP/1.1\r\nhost: ${host}\r\naccept: application/json\r\n`;
+  let head = `${method} ${target} HTTP/1.1\r\nhost: ${host}\r\naccept: application/json\r\n`;
+  for (const [name, value] of Object.entries(headers)) head += `${name}: ${value}\r\n`;
   return body === null
     ? `${head}\r\n`
     : `${head}content-type: application/json\r\ncontent-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`;
