@@ -38,8 +38,8 @@ test("the same seed yields the same operations, and another seed yields differen
   assert.deepEqual(run(settings, "dns", 200), run(settings, "dns", 200));
   assert.notDeepEqual(run(settings, "dns", 200), run({ ...settings, seed: 8 }, "dns", 200));
   assert.notDeepEqual(
-    run(settings, "dns", 200).map(({ scheduledNs }) => scheduledNs),
-    run(settings, "kernel", 200).map(({ scheduledNs }) => scheduledNs),
+    run(settings, "dns", 200).map(({ intent }) => intent.op),
+    run(settings, "kernel", 200).map(({ intent }) => intent.op),
   );
 });
 
@@ -66,6 +66,13 @@ test("one operation in each slot of 1/rate seconds, in order", () => {
       }
     }),
   );
+});
+
+test("the profiles of a region send at the same instants, and other regions at their own", () => {
+  const times = (region: string, profile: string) =>
+    run({ ...settings, region }, profile, 50).map((each) => each.scheduledNs);
+  assert.deepEqual(times("eu", "dns"), times("eu", "kernel"));
+  assert.equal(new Set([...times("eu", "dns"), ...times("us", "dns")]).size, 100);
 });
 
 test("a run that starts late schedules exactly the remaining operations", () => {

@@ -102,12 +102,14 @@ function dueNs({ ratePerSecond, rampMs, startNs }: ScheduleSettings, n: number):
 
 /**
  * Returns operation `index` of a profile. Each operation falls at a random point in its slot (1/rate seconds, after the
- * ramp), so that no probe or timer of the system can synchronise with the clients.
+ * ramp), so that no probe or timer of the system can synchronise with the clients. The profiles of a region share that
+ * point: they are compared at the same instants, and every process on their path wakes once instead of once for each.
  */
 export function operationAt(settings: ScheduleSettings, profile: string, index: number): ScheduledOperation {
   const { seed, region, tag } = settings;
   const random = seededRandom(hash(`${region}/${profile}/${index}`, seed));
-  const scheduledNs = Math.floor(dueNs(settings, index + random.next()));
+  const offset = seededRandom(hash(`${region}/${index}`, seed)).next();
+  const scheduledNs = Math.floor(dueNs(settings, index + offset));
   const uniqueValue = `${tag}-${region}-${profile}-${index}`;
   const roll = random.next();
   if (settings.probesOnly === true)
