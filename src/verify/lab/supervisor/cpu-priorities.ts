@@ -1,62 +1,140 @@
 // Sets CPU priorities for when the machine is overloaded (docs/adr/0002). The processes that every request or lease
-// renewal passes through come first.
+// renewal passes through come first, and those of a host that is just returning come last.
 //
 // An unprivileged user can only lower priorities. With sched_autogroup, a process's niceness counts only within its
 // session, so the session's niceness is set instead. The kernel limits unprivileged users to ten such changes per
-// second, and engines and front-ends keep starting new sessions, so a loop adjusts them one at a time. Without
+// second, and engines and front-ends keep starting new sessions, so a loop keeps adjusting them. Without
 // autogroups nothing is done. The scheduling delay is measured in either case.
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
+import { passScheduler } from "../../../platform/runtime/alarm.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
+import { ifProcessHidden } from "../../../platform/runtime/files/expected-errors.ts";
 import { matchesProcessName } from "./host.ts";
 
 const PREFERRED_PROCESSES = ["relay", "keeper", "ledger", "wireguard-go", "agent", "etcd"];
 const OTHER_NICENESS = 4;
+const RETURNING_NICENESS = 8;
 const RECIPE_GENERATOR_NICENESS = 10;
+/** Long enough for a site to start its processes, recover its database and rewind it. */
+const RETURNING_MS = 20_000;
+/** A younger process may still be running a wrapper, such as nsenter or a shell. */
+const SETTLED_MS = 1_500;
 const NEXT_CHANGE_MS = 110;
+const RETURNING_POLL_MS = 400;
 const POLL_MS = 1_000;
 
-/** 0 leaves the priority unchanged. */
 function nicenessOf(argv: readonly string[]): number {
   if (PREFERRED_PROCESSES.some((name) => matchesProcessName(argv, name))) return 0;
   return matchesProcessName(argv, "recipe-load") ? RECIPE_GENERATOR_NICENESS : OTHER_NICENESS;
 }
 
-export function startCpuPriorities(clock: Clock): AsyncDisposable {
+export interface CpuPriorities extends AsyncDisposable {
+  /**
+   * Lowers the priority of the host with this init for a while. On a machine of its own, its start would take no CPU time
+   * from the sites that serve clients.
+   */
+  markReturning(initPid: number): void;
+}
+
+interface LabProcess {
+  readonly firstSeenAtMs: number;
+  /** Identifies its session. */
+  readonly autogroup: string;
+  /** Identifies its host. */
+  readonly networkNamespace: string;
+  /** What it needs unless its host is returning. */
+  readonly usualNiceness: number;
+}
+
+function networkNamespaceOf(pid: string | number): string {
+  try {
+    return readlinkSync(`/proc/${pid}/ns/net`);
+  } catch (cause) {
+    return ifProcessHidden(`hidden ${pid}`)(cause);
+  }
+}
+
+const groupOf = (pid: string): string => readFileSync(`/proc/${pid}/autogroup`, "utf8").split(" ")[0] ?? "";
+
+export function startCpuPriorities(clock: Clock): CpuPriorities {
   const stopped = new AbortController();
+  const scheduler = passScheduler(clock);
+  let processes = new Map<string, LabProcess>();
+  /** Autogroup → the niceness that it was given. */
+  const nicenesses = new Map<string, number>();
+  /** Network namespace → when its host stops counting as returning. */
+  const returningUntilMs = new Map<string, number>();
+
+  /** Returns null if the process has exited. */
+  function readProcess(pid: string): LabProcess | null {
+    const known = processes.get(pid);
+    if (known !== undefined && clock.nowMs() - known.firstSeenAtMs > SETTLED_MS) return known;
+    try {
+      return {
+        firstSeenAtMs: known?.firstSeenAtMs ?? clock.nowMs(),
+        autogroup: groupOf(pid),
+        networkNamespace: networkNamespaceOf(pid),
+        usualNiceness: nicenessOf(readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0")),
+      };
+    } catch (cause) {
+      return ifProcessHidden(null)(cause);
+    }
+  }
+
+  /** The supervisor's /proc shows only its own lab. */
+  function refreshProcesses(): void {
+    const pids = readdirSync("/proc").filter((name) => /^\d+$/.test(name));
+    processes = new Map(
+      pids.flatMap((pid) => {
+        const labProcess = readProcess(pid);
+        return labProcess === null ? [] : [[pid, labProcess] as const];
+      }),
+    );
+  }
+
+  /** Returns false if the kernel's rate limit has left sessions unadjusted. A session's first process decides for it. */
+  function adjustSessions(ownGroup: string): boolean {
+    const visitedGroups = new Set([ownGroup]);
+    for (const [pid, { autogroup, networkNamespace, usualNiceness }] of processes) {
+      if (visitedGroups.has(autogroup)) continue;
+      visitedGroups.add(autogroup);
+      const floor = returningUntilMs.has(networkNamespace) ? RETURNING_NICENESS : 0;
+      const niceness = Math.max(usualNiceness, floor);
+      if (niceness === (nicenesses.get(autogroup) ?? 0)) continue;
+      try {
+        writeFileSync(`/proc/${pid}/autogroup`, String(niceness));
+        nicenesses.set(autogroup, niceness);
+      } catch (cause) {
+        if ((cause as NodeJS.ErrnoException).code === "EAGAIN") return false;
+        // Otherwise the process has exited, or belongs to another user.
+      }
+    }
+    for (const autogroup of nicenesses.keys())
+      if (!visitedGroups.has(autogroup)) nicenesses.delete(autogroup);
+    return true;
+  }
+
   const loop = (async () => {
     if (!existsSync("/proc/self/autogroup")) return;
-    const adjustedGroups = new Set([groupOf("self")]);
-    while (!stopped.signal.aborted)
-      await clock.sleep(deprioritiseNext(adjustedGroups) ? NEXT_CHANGE_MS : POLL_MS, stopped.signal);
+    const ownGroup = groupOf("self");
+    for (let isDone = true; !stopped.signal.aborted; ) {
+      for (const [namespace, untilMs] of returningUntilMs)
+        if (clock.nowMs() >= untilMs) returningUntilMs.delete(namespace);
+      const idleMs = returningUntilMs.size > 0 ? RETURNING_POLL_MS : POLL_MS;
+      if (isDone) refreshProcesses();
+      isDone = adjustSessions(ownGroup);
+      scheduler.begin(isDone ? idleMs : NEXT_CHANGE_MS);
+      await scheduler.wait(stopped.signal);
+    }
   })();
   return {
+    markReturning(initPid) {
+      returningUntilMs.set(networkNamespaceOf(initPid), clock.nowMs() + RETURNING_MS);
+      scheduler.scheduleWithin(NEXT_CHANGE_MS);
+    },
     [Symbol.asyncDispose]: async () => {
       stopped.abort();
       await loop;
     },
   };
-}
-
-const groupOf = (pid: string) => readFileSync(`/proc/${pid}/autogroup`, "utf8").split(" ")[0] ?? "";
-
-/**
- * Lowers the priority of one more session, or returns false if none is left. The supervisor's /proc shows only its own
- * lab.
- */
-function deprioritiseNext(adjustedGroups: Set<string>): boolean {
-  for (const pid of readdirSync("/proc")) {
-    if (!/^\d+$/.test(pid)) continue;
-    try {
-      const group = groupOf(pid);
-      if (adjustedGroups.has(group)) continue;
-      const niceness = nicenessOf(readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0"));
-      if (niceness > 0) writeFileSync(`/proc/${pid}/autogroup`, String(niceness));
-      adjustedGroups.add(group);
-      if (niceness > 0) return true;
-    } catch (cause) {
-      if ((cause as NodeJS.ErrnoException).code === "EAGAIN") return true; // rate-limited by the kernel
-      // Otherwise the process has exited.
-    }
-  }
-  return false;
 }

@@ -148,7 +148,7 @@ export async function startLabSupervisor(
   }
 
   const driver = stack.use(await startLinks(config, log));
-  stack.use(startCpuPriorities(clock));
+  const priorities = stack.use(startCpuPriorities(clock));
   const runningHosts = new Map<string, RunningLabHost>();
   stack.defer(() =>
     Promise.all([...runningHosts.values()].map((runningHost) => runningHost.kill())).then(() => undefined),
@@ -258,7 +258,9 @@ export async function startLabSupervisor(
         const host = labHostOf(topology, name);
         const isBare = change.kind === "lose-host" && change.returnsBare === true;
         await attachNetwork(host);
-        await (isBare ? bootHost(host) : bootWithPrograms(host));
+        const running = await bootHost(host);
+        if (change.kind === "lose-host") priorities.markReturning(running.initPid);
+        if (!isBare) await startAll(running);
       }),
     );
     if (change.kind === "freeze-process") await runningHosts.get(change.host)?.resume(change.process);
