@@ -1,5 +1,6 @@
 // Measures how much of the machine other work is using, so that no benchmark records a time beside it.
 import { readdirSync, readFileSync } from "node:fs";
+import { machineCpuTicks } from "../../src/platform/linux/cpu-time.ts";
 import { systemClock } from "../../src/platform/runtime/clock.ts";
 
 /** An idle machine with its usual daemons stays well below this. */
@@ -74,10 +75,6 @@ function readProcesses(): ReadonlyMap<number, ProcessTimes> {
   return processes;
 }
 
-/** The first line of /proc/stat: user, nice, system, idle, iowait, irq, softirq, steal. */
-const machineTicks = (): number[] =>
-  (readFileSync("/proc/stat", "utf8").split("\n")[0] ?? "").split(/ +/).slice(1, 9).map(Number);
-
 /** Returns a function that gives the average number of cores used since this call. */
 function meter(ticks: () => number): () => number {
   const [fromTicks, fromMs] = [ticks(), systemClock.nowMs()];
@@ -87,10 +84,9 @@ function meter(ticks: () => number): () => number {
 
 /** Counts other processes, and the time that the hypervisor gave to other machines. */
 export const meterOtherWork = (): (() => number) =>
-  meter(() => otherTicks(readProcesses(), process.pid) + (machineTicks()[7] ?? 0));
+  meter(() => otherTicks(readProcesses(), process.pid) + machineCpuTicks().stolen);
 
-const usedTicks = (): number =>
-  machineTicks().reduce((sum, ticks, at) => (at === 3 || at === 4 ? sum : sum + ticks), 0);
+const usedTicks = (): number => machineCpuTicks().busy;
 
 /** The CPU time that the whole machine has used since it started. */
 export const machineCpuMs = (): number => usedTicks() * TICK_MS;

@@ -132,6 +132,8 @@ export interface DrillEnvironment {
   /** Scheduling delays of the relay and the load generator, in ms. */
   readonly relayLatenessMs: SchedulingLateness | null;
   readonly generatorLatenessMs: SchedulingLateness | null;
+  /** In a lab: the share of the machine's CPU time that was in use from the fault until the clients stopped, from 0 to 1. */
+  readonly cpuBusyRatio?: number;
   /** The disks that held the members' data. */
   readonly disks: readonly string[];
   readonly links: readonly {

@@ -31,7 +31,7 @@ import {
   timeObjectiveResult,
 } from "./objectives.ts";
 import { shardObjectives } from "./shards.ts";
-import { imprecisionOf, instrumentFaults } from "./instruments.ts";
+import { cpuShortageNotes, imprecisionOf, instrumentFaults } from "./instruments.ts";
 import { doubtAboutBaseline, doubtAboutRto, marginOfErrorMs } from "./margin-of-error.ts";
 import { type ClientStream, roundedMs, recoveryByRegion, worstRecovery } from "./clients/requests.ts";
 import { applicationRecovery, judgeApplication } from "./application.ts";
@@ -207,6 +207,7 @@ export function assessDrill(input: AssessInput): DrillStatus {
     ...objectiveOutcomes
       .filter(({ met }) => met === false)
       .map((objective) => describeMissedObjective(objective, status)),
+    ...(objectiveOutcomes.some(isMissedTime) ? cpuShortageNotes(input.environment) : []),
     ...(recoveredOnlyByHeal ? [UNTIL_HEALED] : []),
     ...(impact.clients.some(({ state }) => state === "unknown") ? [ENDED_TOO_SOON] : []),
     ...(expectsFailures && fault !== null && impact.errors.length === 0 ? [UNNOTICED] : []),

@@ -1,7 +1,7 @@
 // Checks a run's instruments. An unknown delay, or a link that differs from the plan, makes the run inconclusive. A known
 // delay is allowed for (margin-of-error.ts), but can make the times too imprecise for a benchmark. Pure.
-import type { SchedulingLateness } from "../../core/results/drill-result.ts";
-import { formatDuration } from "../../core/text/quantities.ts";
+import type { DrillEnvironment, SchedulingLateness } from "../../core/results/drill-result.ts";
+import { formatDuration, formatPlural } from "../../core/text/quantities.ts";
 
 export interface InstrumentReadings {
   /** undefined if there was no relay. */
@@ -70,3 +70,17 @@ export function imprecisionOf(input: InstrumentReadings): string[] {
     ),
   ];
 }
+
+/** The average includes the fault itself, during which a site uses no CPU time. */
+const SATURATED_RATIO = 0.92;
+
+/** Explains a missed time in a lab whose machine had no CPU time to spare. It changes no verdict. */
+export const cpuShortageNotes = ({
+  cores,
+  cpuBusyRatio = 0,
+}: Pick<DrillEnvironment, "cores" | "cpuBusyRatio">): string[] =>
+  cpuBusyRatio < SATURATED_RATIO
+    ? []
+    : [
+        `this machine's ${formatPlural(cores, "core")} ran at ${Math.round(cpuBusyRatio * 100)}% after the fault, so a shortage of CPU time may have caused or lengthened the outage; repeat the drill with more cores or a lower --rate`,
+      ];

@@ -283,6 +283,7 @@ const status = z.looseObject({
       linkDriver: z.string().nullable(),
       relayLatenessMs: lateness.nullable(),
       generatorLatenessMs: lateness.nullable(),
+      cpuBusyRatio: z.number().optional(),
       disks: z.array(z.string()),
       links: z.array(
         z.looseObject({

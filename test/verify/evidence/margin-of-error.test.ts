@@ -68,6 +68,22 @@ test("a stall long after the outage counts as a possible outage of its own", asy
   assert.equal(exitCode, 5, result.status.reasons.join());
 });
 
+test("a miss on a machine without spare CPU time names that shortage, and is still a miss", async () => {
+  const runAt = async (cpuBusyRatio: number, outageMs: number) => {
+    const { exitCode, text } = await scriptedRun(root, {
+      lengthMs: 20_000,
+      objective: "rto 5s",
+      cpuBusyRatio,
+      marks: [["fault", FAULT_AT_MS]],
+      fate: ({ atMs }) => (atMs >= FAULT_AT_MS && atMs < FAULT_AT_MS + outageMs ? { error: "DEADLINE" } : {}),
+    });
+    return [exitCode, /2 cores ran at (\d+)%/.exec(text)?.[1]];
+  };
+  assert.deepEqual(await runAt(0.98, 8_000), [1, "98"]);
+  assert.deepEqual(await runAt(0.6, 8_000), [1, undefined]);
+  assert.deepEqual(await runAt(0.98, 2_000), [0, undefined]);
+});
+
 test("a late relay adds to the margin", () => {
   const outage = { fromAtMs: 0, toAtMs: 4_800, lengthMs: 4_800, stallMs: 100 };
   const clients = [

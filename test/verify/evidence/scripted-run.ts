@@ -46,6 +46,7 @@ export interface RunScript {
   readonly regions?: readonly string[];
   readonly marks?: readonly (readonly ["fault" | "heal", number])[];
   readonly objective?: string;
+  readonly cpuBusyRatio?: number;
   readonly failedCommands?: readonly FailedCommand[];
   /** Replaces the criteria of a measurement. */
   readonly criteria?: DrillCriteria;
@@ -104,7 +105,7 @@ function operationsOf(script: RunScript): Operation[] {
 let runs = 0;
 
 export async function scriptedRun(evidenceRoot: string, script: RunScript): Promise<ScriptedReport> {
-  const { ratePerSecond = 10, clients = ["new-connection"], objective } = script;
+  const { ratePerSecond = 10, clients = ["new-connection"], objective, cpuBusyRatio } = script;
   const objectives = objective === undefined ? NO_OBJECTIVES : parseObjectives(objective);
   const settings = { asked: objectives, clients, ratePerSecond, deadlineMs: DEADLINE_MS, replicas: [] };
   const criteria = script.criteria ?? measurementCriteria(settings as unknown as MeasureSettings, {}, [], []);
@@ -118,7 +119,7 @@ export async function scriptedRun(evidenceRoot: string, script: RunScript): Prom
   );
   const lines = [{ history: "outlast/v1", origin: START, uncertaintyNs: 0 }, ...marks, ...operations];
   await writeFile(evidence.historyPath, lines.map((line) => `${JSON.stringify(line)}\n`).join(""));
-  const machine = { versions: {}, cores: 2, kernel: "test", disks: [], links: [] };
+  const machine = { versions: {}, cores: 2, kernel: "test", disks: [], links: [], cpuBusyRatio };
   const sites = {
     planText: "",
     criteria: () => ({ ...criteria, failedCommands: script.failedCommands ?? [] }),

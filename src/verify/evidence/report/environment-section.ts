@@ -47,6 +47,7 @@ ${
     : html`${Object.entries(environment.versions).map(([name, version]) => pair(name, version))}
 ${environment.engineSource === null ? null : pair("Engine source", environment.engineSource)}
 ${pair("Host", `${environment.kernel}, ${environment.cores} cores`)}
+${environment.cpuBusyRatio === undefined ? null : pair("CPU use after the fault", `${Math.round(environment.cpuBusyRatio * 100)}%`)}
 ${environment.linkDriver === null ? null : pair("Link emulation", environment.linkDriver)}
 ${environment.disks.length === 0 ? null : pair("Database disks", environment.disks.join("; "))}`
 }</dl>

@@ -6,6 +6,7 @@
 import type { HistoryMark } from "../../../core/history.ts";
 import { dataSites, type SiteLayout } from "../../../core/plan/plan.ts";
 import type { DrillSpec, SteadyState } from "../../../core/results/drill-result.ts";
+import { cpuBusyRatio, machineCpuTicks } from "../../../platform/linux/cpu-time.ts";
 import { throwIfInterrupted } from "../../../platform/runtime/interrupted.ts";
 import type { LinkFidelity } from "../../lab/link.ts";
 import type { OpenDrillSites } from "../contract.ts";
@@ -40,6 +41,7 @@ export const labSites =
     let loads: readonly LoadProcess[] = [];
     let fidelity: LinkFidelity | null = null;
     let steadyState: SteadyState | null = null;
+    let busyRatio: number | null = null;
     const marks: HistoryMark[] = [];
     const doubts: string[] = [];
     const nowNs = () => Number(clock.nowNs() - originNs);
@@ -93,6 +95,7 @@ export const labSites =
       predict: () => workload.predict(target, hitsLeader),
       async runFault({ id }) {
         const injection = { id, fault, target, longestMs: workload.longestHoldMs };
+        const ticksAtFault = machineCpuTicks();
         const injected = await injectFault(injection, context, (appliedNs) =>
           workload.hold(target, hitsLeader, appliedNs),
         );
@@ -100,6 +103,7 @@ export const labSites =
         const redundancyRestoredAtMs = (await workload.waitUntilRedundant(injected)) ? nowNs() / 1e6 : null;
         await pause(phasesMs.after);
         await workload.waitUntilServedAgain(injected);
+        busyRatio = cpuBusyRatio(ticksAtFault, machineCpuTicks());
         const [faultMark, healMark] = faultMarks(injected, hitsLeader, originNs);
         marks.push(faultMark, ...(workload.marks?.() ?? []), healMark);
         return { redundancyRestoredAtMs };
@@ -119,7 +123,8 @@ export const labSites =
       },
       environment() {
         const measured = labEnvironment(context, fidelity);
-        return { ...measured, versions: { ...measured.versions, ...workload.versions?.() } };
+        const versions = { ...measured.versions, ...workload.versions?.() };
+        return { ...measured, versions, ...(busyRatio === null ? {} : { cpuBusyRatio: busyRatio }) };
       },
       steadyState: () => steadyState,
       saveLogs: (logsDirectory) => saveLabLogs(context, logsDirectory, logsSinceNs),
