@@ -4,6 +4,7 @@ import type { EngineInstallation, LaunchSpec, MemberSpec } from "../contracts/en
 import { type TlsIdentity, ownTlsIdentity, componentUrl } from "../../platform/certificates/tls-identity.ts";
 import { ETCD_PORTS, type EtcdPorts } from "./ports.ts";
 import { etcdTimings } from "./cluster/timings.ts";
+import { withTimerSlack } from "../../platform/linux/timer-slack.ts";
 import { WITHOUT_PROXY } from "../../platform/runtime/child-environment.ts";
 
 export const etcdPeerUrl = (address: string, ports: EtcdPorts = ETCD_PORTS) =>
@@ -91,6 +92,9 @@ export function etcdLaunch(
   const isStore = plan.workload.engine !== "etcd";
   if (isStore) argv.push(`--backend-batch-interval=${STORE_BATCH_INTERVAL}`);
   if (member.unsafeNoFsync === true) argv.push("--unsafe-no-fsync=true");
-  // SIGTERM can take 4.9 s (leadership is handed over first).
-  return { argv, env: { ...WITHOUT_PROXY, ...(isStore && STORE_ENVIRONMENT) }, stopGraceMs: 6_000 };
+  return {
+    argv: isStore ? withTimerSlack(argv) : argv,
+    env: { ...WITHOUT_PROXY, ...(isStore && STORE_ENVIRONMENT) },
+    stopGraceMs: 6_000, // SIGTERM can take 4.9 s, because leadership is handed over first.
+  };
 }

@@ -5,9 +5,9 @@ import type { Clock } from "./clock.ts";
 const TICK_MS = 100;
 
 interface WakeUp {
-  readonly reached: Promise<void>;
+  /** Each sleeper's function that ends its sleep. */
+  readonly sleepers: Set<() => void>;
   readonly unneeded: AbortController;
-  waiting: number;
 }
 
 /** Times count from the process's first `coalescedSleep`, so that the processes of one machine do not wake together. */
@@ -34,22 +34,40 @@ export async function coalescedSleep(clock: Clock, ms: number, signal: AbortSign
     schedule.wakeUps.get(at) ??
     scheduleWakeUp(clock, at * TICK_MS - since, () => schedule.wakeUps.delete(at));
   schedule.wakeUps.set(at, wakeUp);
-  wakeUp.waiting += 1;
+  const sleepers = sleepersOf(signal);
   await new Promise<void>((resolve) => {
-    const leave = () => {
-      wakeUp.waiting -= 1;
-      if (wakeUp.waiting === 0) wakeUp.unneeded.abort();
+    const wake = () => {
+      sleepers.delete(wake);
+      wakeUp.sleepers.delete(wake);
+      if (signal.aborted && wakeUp.sleepers.size === 0) {
+        schedule.wakeUps.delete(at);
+        wakeUp.unneeded.abort();
+      }
       resolve();
     };
-    signal.addEventListener("abort", leave, { once: true });
-    void wakeUp.reached.then(() => {
-      signal.removeEventListener("abort", leave);
-      resolve();
-    });
+    sleepers.add(wake);
+    wakeUp.sleepers.add(wake);
   });
 }
 
-function scheduleWakeUp(clock: Clock, ms: number, onDone: () => void): WakeUp {
-  const unneeded = new AbortController();
-  return { reached: clock.sleep(ms, unneeded.signal).finally(onDone), unneeded, waiting: 0 };
+function scheduleWakeUp(clock: Clock, ms: number, onReached: () => void): WakeUp {
+  const wakeUp: WakeUp = { sleepers: new Set(), unneeded: new AbortController() };
+  void clock.sleep(ms, wakeUp.unneeded.signal).then(() => {
+    if (wakeUp.unneeded.signal.aborted) return;
+    onReached();
+    for (const wake of wakeUp.sleepers) wake();
+  });
+  return wakeUp;
+}
+
+const sleepersBySignal = new WeakMap<AbortSignal, Set<() => void>>();
+
+/** A signal gets one listener for good, because adding or removing one searches all others, and an agent has dozens. */
+function sleepersOf(signal: AbortSignal): Set<() => void> {
+  const known = sleepersBySignal.get(signal);
+  if (known !== undefined) return known;
+  const sleepers = new Set<() => void>();
+  sleepersBySignal.set(signal, sleepers);
+  signal.addEventListener("abort", () => sleepers.forEach((wake) => wake()), { once: true });
+  return sleepers;
 }

@@ -126,20 +126,19 @@ const ledgerOf = ({ name }: LabHost, { outlast }: LabOptions): LabProcessSpec =>
 export const labTunnelSecret = (token: string): string =>
   `${createHash("sha256").update(`east-west ${token}`).digest("base64")}\n`;
 
+/** All hosts share the machine's cores, so further threads of wireguard-go would only spend time waking each other. */
+const WITH_ONE_GO_THREAD = ["env", "GOMAXPROCS=1"];
+
 /** A lab host has the same name as its tunnel member. */
 const tunnelOf = (host: LabHost, { outlast }: LabOptions): LabProcessSpec => ({
   name: "eastwest",
   restart: true,
-  argv: outlast(
-    "eastwest",
-    "run",
-    "-f",
-    LAB_PLAN_FILE,
-    "--member",
-    host.name,
+  argv: [
+    ...WITH_ONE_GO_THREAD,
+    ...outlast("eastwest", "run", "-f", LAB_PLAN_FILE, "--member", host.name),
     "--state",
     `${hostDiskPath(host)}/east-west`,
-  ),
+  ],
 });
 
 function programsOf(host: LabHost, { outlast, agentArguments }: LabOptions): LabProcessSpec[] {

@@ -96,12 +96,12 @@ export function startStoreClient(options: StoreClientOptions): StoreClient {
       const previousFailure = failures[index - 1];
       if (previousFailure !== undefined)
         await Promise.race([clock.sleep(index * retryMs, combinedSignal), previousFailure.promise]);
-      if (combinedSignal.aborted) throw new RangeError("another member has already answered");
+      if (combinedSignal.aborted) throw NOT_ANSWERED;
       const outcome = await request(store, combinedSignal);
       if (outcome.kind === "done") return outcome;
       lastOutcome = outcome;
       failures[index]?.resolve();
-      throw new RangeError("not answered");
+      throw NOT_ANSWERED;
     });
     try {
       return await Promise.any(requests);
@@ -109,7 +109,7 @@ export function startStoreClient(options: StoreClientOptions): StoreClient {
     } catch {
       return lastOutcome;
     } finally {
-      stopController.abort();
+      stopController.abort(null); // An explicit reason avoids building an error.
     }
   }
 
@@ -210,6 +210,9 @@ export function startStoreClient(options: StoreClientOptions): StoreClient {
 
 /** Longer than a quorum write takes over the longest links. A partitioned member does not respond at all. */
 const SWAP_MAX_MS = 250;
+
+/** Only `Promise.any` sees it. It is shared, because every read would otherwise build two stack traces. */
+const NOT_ANSWERED = new RangeError("this member has not answered, or was not needed");
 
 const TIMED_OUT: Failure = {
   code: "STORE_NOT_ANSWERING",

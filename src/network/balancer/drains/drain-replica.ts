@@ -4,6 +4,7 @@
 //                                     merge  ◄─ digest, and the log if it differs
 //
 // An exchange updates both sides, so a drain spreads along any path of balancers, even one that works in one direction.
+// For the same reason, a balancer skips its turn if the peer has just taken one and their logs agree.
 import { BALANCER_ROUTES } from "../../../core/api/balancer.ts";
 import { type DrainExchange, drainExchangeSchema, type DrainStatus } from "../../../core/api/drains.ts";
 import type { MetricSample } from "../../../core/api/metrics-text.ts";
@@ -58,6 +59,8 @@ export async function openDrainReplica(options: DrainReplicaOptions): Promise<Dr
   const digests = new Map(peers.map((peer) => [peer.name, drainLogDigest([])]));
   /** The peers whose failure has been logged. */
   const failing = new Set<string>();
+  /** The peers that have begun an exchange since this balancer's last turn to begin one. */
+  const callers = new Set<string>();
   const stopped = new AbortController();
   /** Aborted and replaced when the log changes, which ends the waits between exchanges. */
   let changed = new AbortController();
@@ -113,7 +116,8 @@ export async function openDrainReplica(options: DrainReplicaOptions): Promise<Dr
   async function exchangeLoop(peer: BalancerLocation): Promise<void> {
     while (!stopped.signal.aborted) {
       const { signal } = changed; // Taken first, so that a change during the exchange is not missed.
-      await exchange(peer, EXCHANGE_TIMEOUT_MS);
+      const hasCalled = callers.delete(peer.name);
+      if (!hasCalled || isBehind(peer.name)) await exchange(peer, EXCHANGE_TIMEOUT_MS);
       await clock.sleep(EXCHANGE_INTERVAL_MS, AbortSignal.any([stopped.signal, signal]));
     }
   }
@@ -130,7 +134,10 @@ export async function openDrainReplica(options: DrainReplicaOptions): Promise<Dr
       await Promise.all(peers.map((peer) => exchange(peer, CATCH_UP_TIMEOUT_MS)));
     },
     answer: async ({ from, digest, records = [] }) => {
-      if (digests.has(from)) digests.set(from, digest);
+      if (digests.has(from)) {
+        digests.set(from, digest);
+        callers.add(from);
+      }
       await merge(records);
       return message(digest !== store.digest());
     },

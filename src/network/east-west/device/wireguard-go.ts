@@ -2,6 +2,7 @@
 import { readlink } from "node:fs/promises";
 import { connect } from "node:net";
 import { definiteError } from "../../../core/outcome.ts";
+import { withTimerSlack } from "../../../platform/linux/timer-slack.ts";
 import { type Clock, systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { listDirectory, readText } from "../../../platform/runtime/files/files.ts";
 import { runCommand, signalProcess, startProcess } from "../../../platform/runtime/process.ts";
@@ -27,7 +28,11 @@ export async function startWireGuardGo(
   const tools = await provideTunnelTools(["wireguard-go"], signal);
   const argv = [tools["wireguard-go"], "--foreground", name];
   // It gets a session of its own and none of our pipes, so that neither a signal to our group nor our exit ends it.
-  const daemon = await startProcess(argv, { detached: true, stdio: "ignore", env: { LOG_LEVEL: "silent" } });
+  const daemon = await startProcess(withTimerSlack(argv), {
+    detached: true,
+    stdio: "ignore",
+    env: { LOG_LEVEL: "silent" },
+  });
   daemon.process.unref();
   const hasExited = () => daemon.process.exitCode !== null || daemon.process.signalCode !== null;
   for (const endMs = clock.nowMs() + START_TIMEOUT_MS; !hasExited() && clock.nowMs() < endMs; ) {
