@@ -1,6 +1,6 @@
 // Tests the lab itself on real namespaces: latency, partitions, site failures, deadlines and clean-up.
 import assert from "node:assert/strict";
-import { readdirSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { mkdtemp, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
@@ -116,6 +116,23 @@ test("a failed site loses all its processes, and returns with its disk, or empty
     );
     assert.equal(stdout.trim(), wipeDisks ? "gone" : "kept");
   }
+});
+
+test("a returning site has a low CPU priority until the next fault", async (t) => {
+  if (!existsSync("/proc/self/autogroup")) return t.skip("this kernel has no autogroups");
+  const untilNiceness = (host: string, niceness: number) =>
+    until(`the echo server at ${host} has niceness ${niceness}`, 30_000, async () => {
+      const script = 'for p in /proc/[0-9]*; do grep -qa "listen(7[,]" $p/cmdline && cat $p/autogroup; done';
+      return (await runOnLabHost(lab, host, "sh", "-c", script)).stdout.endsWith(` nice ${niceness}\n`);
+    });
+  const change = { id: "returns", fault: "lose-site", target: "paris", deadlineMs: 60_000 };
+  await lab.call("apply", { ...change, changes: [{ kind: "lose-host", host: "paris", wipeDisks: false }] });
+  await lab.call("heal", { id: change.id, because: "test" });
+  await untilNiceness("paris", 8);
+  await untilNiceness("frankfurt", 4);
+  await lab.call("apply", { ...change, changes: [] });
+  await untilNiceness("paris", 4);
+  await lab.call("heal", { id: change.id, because: "test" });
 });
 
 test("a site can fail even after the parent of its processes was killed", async () => {

@@ -16,7 +16,7 @@ const OTHER_NICENESS = 4;
 const RETURNING_NICENESS = 8;
 const RECIPE_GENERATOR_NICENESS = 10;
 /** Long enough for a site to start its processes, recover its database and rewind it. */
-const RETURNING_MS = 20_000;
+const RETURNING_MS = 40_000;
 /** A younger process may still be running a wrapper, such as nsenter or a shell. */
 const SETTLED_MS = 1_500;
 const NEXT_CHANGE_MS = 110;
@@ -34,6 +34,8 @@ export interface CpuPriorities extends AsyncDisposable {
    * from the sites that serve clients.
    */
   markReturning(initPid: number): void;
+  /** Ends that for all hosts, because after a new fault any of them may have to serve. */
+  clearReturning(): void;
 }
 
 interface LabProcess {
@@ -131,6 +133,10 @@ export function startCpuPriorities(clock: Clock): CpuPriorities {
     markReturning(initPid) {
       returningUntilMs.set(networkNamespaceOf(initPid), clock.nowMs() + RETURNING_MS);
       scheduler.scheduleWithin(NEXT_CHANGE_MS);
+    },
+    clearReturning() {
+      returningUntilMs.clear();
+      scheduler.scheduleWithin(0);
     },
     [Symbol.asyncDispose]: async () => {
       stopped.abort();

@@ -249,7 +249,7 @@ export async function startLabSupervisor(
     }
   };
 
-  const revertOne = async (change: LabChange) => {
+  const revertOne = async (change: LabChange, hasSurvivingSite: boolean) => {
     if (change.kind === "power-off") await disks.sites.power?.restore(namespacesOf(change.hosts));
     const lostHostNames =
       change.kind === "lose-host" ? [change.host] : change.kind === "power-off" ? change.hosts : [];
@@ -259,7 +259,7 @@ export async function startLabSupervisor(
         const isBare = change.kind === "lose-host" && change.returnsBare === true;
         await attachNetwork(host);
         const running = await bootHost(host);
-        if (change.kind === "lose-host") priorities.markReturning(running.initPid);
+        if (hasSurvivingSite) priorities.markReturning(running.initPid);
         if (!isBare) await startAll(running);
       }),
     );
@@ -274,7 +274,8 @@ export async function startLabSupervisor(
     activeChanges.delete(id);
     clearTimeout(change.timer);
     await setLinks();
-    for (const one of change.request.changes) await revertOne(one);
+    const hasSurvivingSite = [...runningHosts.values()].some(({ host }) => host.kind === "site");
+    for (const one of change.request.changes) await revertOne(one, hasSurvivingSite);
     log.emit({ event: "fault-healed", fault: change.request.fault, target: change.request.target, because });
     return { beforeNs, afterNs: clock.nowNs().toString() };
   };
@@ -285,6 +286,7 @@ export async function startLabSupervisor(
       throw new RangeError(
         "cannot simulate power loss on in-memory disks: they have no unsynced writes to lose",
       );
+    priorities.clearReturning();
     const timer = setTimeout(() => {
       heal(request.id, "its deadline passed").catch((error: unknown) =>
         log.error(`change ${request.id} could not be reverted: ${String(error)}`),
