@@ -131,8 +131,8 @@ export const ENGINES_MEMBERS_ERRORS = {
   HAS_MORE: {
     exitCodes: [],
     meaning:
-      "A PostgreSQL standby has replayed WAL that is not in the history of its new source, so it cannot replicate from that source.",
-    remedy: "No action is normally needed: the agent rewinds the standby.",
+      "A PostgreSQL standby has replayed WAL that is not in the history of its new source, so it cannot replicate from that source. With MariaDB, a former primary has lost transactions of its own that the source has.",
+    remedy: "No action is normally needed: the agent rewinds or reseeds the standby.",
   },
   HISTORIES_ALIKE: {
     exitCodes: [],
@@ -243,7 +243,7 @@ export const ENGINES_MEMBERS_ERRORS = {
   REPLICA_DIVERGED: {
     exitCodes: [],
     meaning:
-      "A MariaDB replica has transactions of its own, a GTID position that the primary does not know, or has used a replication filter, another source, or a setting that skips or alters changes, such as slave_exec_mode=IDEMPOTENT. It is not promoted. A replica whose rows differ from the primary's for another reason is promoted only as a last resort.",
+      "A MariaDB replica has transactions of its own, a GTID position that the primary does not know, or has used a replication filter, another source, or a setting that skips or alters changes, such as slave_exec_mode=IDEMPOTENT. It is not promoted. One that has transactions which the primary's binlog has lost is promoted only as a last resort. A replica whose rows differ from the primary's for another reason is promoted only as a last resort.",
     remedy: "Reseed the replica with `outlast reinitialise`.",
   },
   REPLICATION_SETTING_UNSAFE: {

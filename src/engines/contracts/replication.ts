@@ -91,7 +91,7 @@ export interface EngineDrain {
  * Codes of failures that another action can resolve.
  *
  *   TURNED_AWAY      follow: the member has chosen another primary's timeline but has none of its WAL; repeat while it is stopped
- *   HAS_MORE         follow: the member has WAL that the source lacks; rewind
+ *   HAS_MORE         follow: the member has WAL that the source lacks, or lacks what replication would skip; rewind
  *   HISTORIES_ALIKE  rewind: the two histories cannot be told apart; reseed
  *   WAL_REMOVED      follow, rewind: the source no longer has the WAL that this member needs; fetch it from the archive, or reseed
  */

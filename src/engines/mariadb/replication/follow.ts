@@ -17,7 +17,7 @@ import { isApplierStopped } from "../status/problems.ts";
 import { requireCredentials, writeReplicationSource } from "../config/managed-files.ts";
 import { type ActionContext, currentProof, waitForStatus } from "./action-context.ts";
 import { followStatements } from "../config/settings.ts";
-import { lacksOwnTransactions } from "./own-transactions.ts";
+import { lacksOwnTransactions, readSourceGtids } from "./own-transactions.ts";
 
 /**
  * Applies the whole relay log. Restarting the replication threads would discard it and fetch it again from the source,
@@ -107,14 +107,12 @@ async function switchSource(
     return done("");
   const applied = await applyRelayLog(context, before);
   if (applied.kind !== "done") return applied;
-  const lacksOwn =
-    applied.value.wasLastPrimary === true
-      ? await lacksOwnTransactions(context, source, applied.value.written)
-      : done(false);
-  if (lacksOwn.kind !== "done") return lacksOwn;
-  if (lacksOwn.value)
+  const sourceGtids =
+    applied.value.wasLastPrimary === true ? await readSourceGtids(context, source) : done([]);
+  if (sourceGtids.kind !== "done") return sourceGtids;
+  if (lacksOwnTransactions(member, sourceGtids.value, applied.value.written))
     return definiteFailure(
-      "WAL_REMOVED",
+      "HAS_MORE", // A rewind reseeds it even while the failover waits for this standby.
       `${member.name} has lost transactions that it wrote as the primary, and MariaDB would skip them when ${source.name} sends them`,
       describeMemberData(member),
       "reseed this member",

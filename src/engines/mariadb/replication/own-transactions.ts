@@ -16,12 +16,11 @@ const POSITION_QUERIES = [
   ["SELECT @@global.gtid_binlog_state AS state", "state"],
 ] as const;
 
-/** Returns whether the source has a transaction with this member's server ID beyond `written`. */
-export async function lacksOwnTransactions(
+/** Returns the source's latest GTID of each domain and server. */
+export async function readSourceGtids(
   { member, signal }: ActionContext,
   source: MemberAddress,
-  written: string,
-): Promise<Outcome<boolean>> {
+): Promise<Outcome<readonly string[]>> {
   await using connections = startMariadbAgentPool(mariadbPeerOptions(member, source), 1);
   const deadline = AbortSignal.any([signal, AbortSignal.timeout(STATUS_QUERY_TIMEOUT_MS)]);
   const gtids: string[] = [];
@@ -36,6 +35,15 @@ export async function lacksOwnTransactions(
       );
     gtids.push(...result.value.flatMap((row) => String(row[column]).split(",")));
   }
-  const ahead = gtids.flatMap((gtid) => gtidsAhead(gtid, written));
-  return done(ahead.some(({ server }) => server === serverIdOf(member.address)));
+  return done(gtids);
 }
+
+/** Returns whether the source has a transaction with this member's server ID beyond `written`. Pure. */
+export const lacksOwnTransactions = (
+  member: MemberAddress,
+  sourceGtids: readonly string[],
+  written: string,
+): boolean =>
+  sourceGtids
+    .flatMap((gtid) => gtidsAhead(gtid, written))
+    .some(({ server }) => server === serverIdOf(member.address));

@@ -44,7 +44,7 @@ import { queryMariadbStatus, isMariadbStandby } from "../status/member.ts";
 import { hasDiverged } from "../status/replica-position.ts";
 import { writeReplicationSource } from "../config/managed-files.ts";
 import type { ActionContext } from "./action-context.ts";
-import { lacksOwnTransactions } from "./own-transactions.ts";
+import { lacksOwnTransactions, readSourceGtids } from "./own-transactions.ts";
 
 interface SourceStatus {
   readonly system: string;
@@ -125,6 +125,9 @@ export async function rewindMariadb(
       where,
       "check where this data directory came from; nothing was changed",
     );
+  // This is read first, because a rewind that fails after its rollback finds nothing to count when it is repeated.
+  const sourceGtids = await readSourceGtids(context, source);
+  if (sourceGtids.kind !== "done") return sourceGtids;
 
   // The identity file may be older than the data, so this is only the latest point that is certainly common. Each later
   // transaction is checked by its server ID.
@@ -198,12 +201,7 @@ export async function rewindMariadb(
     position <= gtidForkPoint(recovered.value.timelines, { timelines, position: until }) &&
     gtidsAhead(lastGtids, sourceStatus.value.gtidPosition).length === 0 &&
     !hasDiverged(recovered.value);
-  const lacksOwn = await lacksOwnTransactions(context, source, lastGtids);
-  if (lacksOwn.kind !== "done") {
-    await removeTree(rewindMarker);
-    return lacksOwn;
-  }
-  if (position > 0 && (!isShared || lacksOwn.value)) {
+  if (position > 0 && (!isShared || lacksOwnTransactions(member, sourceGtids.value, lastGtids))) {
     const obstacle = isShared
       ? `this member has lost its own transactions after ${lastGtids}`
       : `${lastGtids} was committed on this member and cannot be rolled back`;

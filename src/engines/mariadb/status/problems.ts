@@ -1,6 +1,7 @@
 // Derives the problems that a MariaDB member's status shows, each with its remedy. Pure.
 import {
   blockingProblem,
+  impairmentProblem,
   type SiteProblem,
   unpromotableProblem,
   warningProblem,
@@ -106,12 +107,17 @@ export function divergenceProblems(status: ReplicaStatus, site: string): SitePro
   const rejected = POSITION_REJECTED.exec(status.slave?.Last_IO_Error ?? "")?.[1];
   const isFromSource = (gtid: Gtid) =>
     gtidText(gtid) === rejected && gtid.server === serverIdOf(status.slave?.Master_Host ?? "");
-  // The replica's binlog shows that it has applied the transaction, so its position was not set by hand.
+  // The replica's binlog shows that it has applied the transaction, so its position was not set by hand. If the
+  // primary's disk was rolled back, the replicas have the only copies of its last commits, so they must stay promotable. After
+  // RESET MASTER, the primary's published positions keep them from counting (docs/adr/0067).
   if (parseGtids(status.logged ?? "").some(isFromSource))
-    return problem(
-      `the primary's binlog has lost GTID ${rejected}, which ${site} received from that server, as happens after RESET MASTER on the primary`,
-      `let the agent reseed ${site}, or ${reinitialise}; to free disk space, use PURGE BINARY LOGS instead`,
-    );
+    return [
+      impairmentProblem(
+        "REPLICA_DIVERGED",
+        `the primary's binlog has lost GTID ${rejected}, which ${site} received from that server, as happens after RESET MASTER on the primary or a rollback of its disk`,
+        `after a rollback, let the failover finish, because ${site} may have the only copy of those commits; otherwise let the agent reseed ${site}, or ${reinitialise}; to free disk space, use PURGE BINARY LOGS instead`,
+      ),
+    ];
   const unknownGtids = list(neverAppliedGtidsOf(status)) || rejected;
   if (unknownGtids === undefined) return [];
   return problem(
