@@ -181,7 +181,7 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
     if (readOutcome.kind !== "done") return null;
     const { lease, epoch, opened } = parseClusterView(readOutcome.value);
     if (lease === null || epoch === null || opened === null) return null;
-    const { leaseSighting } = decisions.state();
+    const { leaseSighting, view } = decisions.state();
     const nowMs = clock.nowMs();
     return assessFailoverLoss(
       {
@@ -192,6 +192,7 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
         ),
         leaseSeenAtMs: leaseSighting?.leaseRevision === lease.revision ? leaseSighting.firstSeenAtMs : nowMs,
         logs: reportedLogs,
+        expectedSites: plan.policy.hasColdSites === true ? [] : promotableSites(plan.candidates, view),
       },
       rpoObjectiveMs,
       nowMs,

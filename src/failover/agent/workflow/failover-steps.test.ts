@@ -153,3 +153,34 @@ test("an automatic failover ends without a swap if the slow epoch opens after al
   const proof = await steps.swap(flow(AUTOMATIC_REQUESTER, null, judgedAt(7, { complete: true })));
   assert.deepEqual(proof, { refused: "not needed: london has meanwhile become the primary of epoch 1" });
 });
+
+const withoutFrankfurt = judgedAt(7, { within: false, unreported: ["frankfurt"] });
+
+test("an accepted loss waits for a standby that reports its log late, and assumes that log", async () => {
+  const late = judgedAt(7, { within: false, highest: { site: "frankfurt", position: 950 } });
+  const proof = await rig([withoutFrankfurt, withoutFrankfurt, late]).steps.assess(flow("ada", "flood"));
+  assert.ok(typeof proof === "object" && "loss" in proof);
+  assert.deepEqual(proof.loss, late);
+});
+
+test("a standby that stays silent is named and given up, and delays no refusal or allowed loss", async () => {
+  const { steps } = rig(Array.from({ length: 100 }, () => withoutFrankfurt));
+  const accepted = await steps.assess(flow("ada", "flood"));
+  assert.match(JSON.stringify(accepted), /frankfurt has not reported its log.*accepted by ada/);
+  // A second estimate would be null, and the outcome unknown.
+  assert.match(JSON.stringify(await rig([withoutFrankfurt]).steps.assess(flow("ada", null))), /"refused"/);
+  const allowed = await rig([{ ...withoutFrankfurt, within: true }]).steps.assess(flow("ada", "flood"));
+  assert.notEqual(allowed, "unknown");
+});
+
+test("a step that is repeated, because another agent took it over, does not wait again", async () => {
+  let sleeps = 0;
+  const estimates = Array.from({ length: 100 }, () => withoutFrankfurt);
+  const { steps } = rig(estimates, (count) => ((sleeps = count), null));
+  await steps.assess(flow("ada", "flood"));
+  const sleepsOfFirstAttempt = sleeps;
+  assert.match(JSON.stringify(await steps.assess(flow("ada", "flood"))), /accepted by ada/);
+  assert.equal(sleeps, sleepsOfFirstAttempt);
+  await steps.assess({ ...flow("ada", "flood"), id: "2-y" });
+  assert.equal(sleeps, 2 * sleepsOfFirstAttempt);
+});

@@ -26,6 +26,9 @@ const SWAP_MAX_MS = 15_000;
 /** The retry interval for a swap that was refused because the lease was renewed. */
 const SWAP_RETRY_MS = 200;
 const POLL_MS = 20;
+/** How long an accepted loss waits for a standby whose database is starting or stalled. */
+const UNREPORTED_WAIT_MS = 10_000;
+const REASSESS_MS = 500;
 
 /** Returns the latest estimate in the record. */
 const latestLossAssessment = ({ proofs }: Pick<WorkflowRecord, "proofs">): LossAssessment | null =>
@@ -54,6 +57,26 @@ export function failoverStepPerformers({
   log,
   signal,
 }: FailoverStepContext) {
+  /** Another agent takes a slow step over. If every attempt waited afresh, two agents would interrupt each other for ever. */
+  let lateSitesWait = { workflowId: "", untilMs: 0 };
+
+  /**
+   * An operator accepts the loss of what no surviving site has. A standby that is silent only for a moment would be passed
+   * over with all that it has, and be rewound afterwards, so it is given time to report its log.
+   */
+  async function assessWithLateSites({ id, allowsLoss }: WorkflowRecord): Promise<LossAssessment | null> {
+    if (lateSitesWait.workflowId !== id)
+      lateSitesWait = { workflowId: id, untilMs: clock.nowMs() + UNREPORTED_WAIT_MS };
+    for (;;) {
+      const assessment = await assessLoss();
+      const mayImprove =
+        allowsLoss === true && assessment?.within === false && assessment.unreported !== undefined;
+      if (!mayImprove || clock.nowMs() >= lateSitesWait.untilMs) return assessment;
+      await clock.sleep(REASSESS_MS, signal);
+      if (signal.aborted) return null;
+    }
+  }
+
   function accept(
     assessment: LossAssessment,
     { request, requestedBy, reason, allowsLoss }: WorkflowRecord,
@@ -83,7 +106,7 @@ export function failoverStepPerformers({
 
   return {
     async assess(workflow: WorkflowRecord): Promise<StepOutcome> {
-      const assessment = await assessLoss();
+      const assessment = await assessWithLateSites(workflow);
       return assessment === null ? "unknown" : accept(assessment, workflow);
     },
 
@@ -105,7 +128,7 @@ export function failoverStepPerformers({
                 refused: "the lease was renewed: the primary is back",
               }
             );
-          assessment = await assessLoss();
+          assessment = await assessWithLateSites(workflow);
           if (assessment === null) {
             await clock.sleep(POLL_MS, signal);
             continue;

@@ -22,6 +22,8 @@ const lossAssessmentSchema = z.object({
   highest: z
     .object({ site: z.string(), position: z.number(), reverted: z.literal(true).optional() })
     .nullable(),
+  rolledBack: z.array(z.string()).optional(),
+  unreported: z.array(z.string()).optional(),
   leaseRevision: z.number().nullable(),
 });
 const recordSchema = z.object({

@@ -47,6 +47,13 @@ test("the loss is bounded on the primary's clock, from the longest log's coverag
   assert.equal(judge({}, 1_349).within, false);
 });
 
+test("a standby that is silent or whose database is down is named, but the old primary is not", () => {
+  const expectedSites = ["paris", "frankfurt", "london", "rome"];
+  const logs = [standby("london", 1_500), { ...standby("rome", 1_900), role: "down" as const }];
+  assert.deepEqual(judge({ expectedSites, logs }).unreported, ["frankfurt", "rome"]);
+  assert.equal(judge({ expectedSites: ["paris", "london"], logs }).unreported, undefined);
+});
+
 test("missing, foreign or too recent log positions make the loss unknown, which exceeds every budget", () => {
   const old = facts.publishedPositions === null ? null : { ...facts.publishedPositions, epoch: 3 };
   for (const unknown of [

@@ -34,6 +34,8 @@ export interface FailoverLossInputs {
   readonly leaseSeenAtMs: number;
   /** The sites that respond, in order of preference. */
   readonly logs: readonly ReportedLog[];
+  /** The promotable sites that normally have a log. */
+  readonly expectedSites?: readonly string[];
 }
 
 /** Whether the logs of the responding sites hold every acknowledged write. */
@@ -55,7 +57,7 @@ export function assessFailoverLoss(
   rpoObjectiveMs: number,
   nowMs: number,
 ): LossAssessment {
-  const { synchronousSet, leaseRevision, leaseSeenAtMs, logs } = inputs;
+  const { synchronousSet, leaseRevision, leaseSeenAtMs, logs, expectedSites = [] } = inputs;
   const primaryPositions =
     inputs.publishedPositions?.epoch === synchronousSet.epoch &&
     inputs.publishedPositions.site === synchronousSet.primary
@@ -121,6 +123,10 @@ export function assessFailoverLoss(
     .filter((log) => log.reverted === true || log.shortened === true)
     .map(({ site }) => site);
   const primaryAnswers = logs.some(({ site }) => site === synchronousSet.primary);
+  const unreported = expectedSites.filter(
+    (name) =>
+      name !== synchronousSet.primary && !logs.some(({ site, role }) => site === name && role !== "down"),
+  );
   return {
     estimate,
     allowedMs: rpoObjectiveMs,
@@ -129,6 +135,7 @@ export function assessFailoverLoss(
     primaryAnswers,
     highest: mostAdvanced,
     ...(rolledBack.length === 0 ? {} : { rolledBack }),
+    ...(unreported.length === 0 ? {} : { unreported }),
     leaseRevision,
   };
 }
@@ -156,6 +163,7 @@ export function describeLoss({
   complete: hasAllWrites,
   highest: mostAdvanced,
   rolledBack = [],
+  unreported = [],
 }: LossAssessment): string {
   if (hasAllWrites) return "no acknowledged writes would be lost (RPO 0)";
   const { ms, bytes, lastKnown } = estimate;
@@ -165,6 +173,7 @@ export function describeLoss({
       : `up to ${Math.ceil(ms)} ms of acknowledged writes would be lost`;
   const details = [
     ...rolledBack.map((site) => `${site} has lost flushed writes`),
+    ...unreported.map((site) => `${site} has not reported its log`),
     ...(bytes === null
       ? []
       : [`the primary was ahead by at least ${bytes} (bytes of WAL; transactions for MariaDB)`]),

@@ -55,6 +55,8 @@ export interface LossAssessment {
   } | null;
   /** The responding sites that have lost flushed writes. Absent if there are none. */
   readonly rolledBack?: readonly string[] | undefined;
+  /** The promotable standbys that have not reported a log, and may have more than `highest`. Absent if there are none. */
+  readonly unreported?: readonly string[] | undefined;
   readonly leaseRevision: number | null;
 }
 

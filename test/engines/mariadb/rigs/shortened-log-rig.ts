@@ -47,38 +47,105 @@ async function rollBack(agents: RigAgents, primary: RigSiteName, running: readon
   await runCommandOk(["cp", "--archive", SNAPSHOT, join(memberOf(primary), "data")]);
 }
 
-/** Waits until the sites need an operator, and returns the exit codes of a failover without and with the flag. */
-async function acceptLoss(agents: RigAgents, sites: readonly RigSiteName[]): Promise<unknown> {
-  const waitingSite = await until("the failover is decided", 90_000, async () => {
+/** Waits until the sites need an operator, and returns one that says so. */
+const untilOperatorIsNeeded = (agents: RigAgents, sites: readonly RigSiteName[]) =>
+  until("the failover is decided", 90_000, async () => {
     const states = (await Promise.all(sites.map(agents.status))).map((status) => status?.recovery);
     if (states.some((state) => state?.fenceOpenFor != null)) throw new Error("promoted without an operator");
     if (states.some((state) => state?.logEpoch == null)) return null;
     return sites[states.findIndex((state) => state?.loss?.within === false)] ?? null;
   });
+
+const ACCEPT_LOSS = ["--allow-data-loss", "--reason", "a test"];
+
+/** Returns the exit codes of a failover without and with the flag. */
+async function acceptLoss(agents: RigAgents, sites: readonly RigSiteName[]): Promise<unknown> {
+  const waitingSite = await untilOperatorIsNeeded(agents, sites);
   const refused = await agents.runCli(waitingSite, "failover", "--reason", "a test");
-  const accepted = await agents.runCli(waitingSite, "failover", "--allow-data-loss", "--reason", "a test");
+  const accepted = await agents.runCli(waitingSite, "failover", ...ACCEPT_LOSS);
   return { exitCodes: [refused.code, accepted.code] };
 }
 
+/** Restarts all sites after the primary's disk was rolled back. Returns the rows at each site after `failOver`. */
+async function recoverRolledBack(agents: RigAgents, failOver: (primary: RigSiteName) => Promise<unknown>) {
+  const primary = await createTable(agents);
+  await rollBack(agents, primary, RIG_SITES);
+  const [first, second] = standbysOf(primary);
+  await Promise.all([primary, first].map(agents.comeBack));
+  await until("the failover waits", 90_000, async () => {
+    const { recovery } = (await agents.status(primary)) ?? {};
+    return recovery?.logShortened === true;
+  });
+  await agents.comeBack(second);
+  await failOver(primary);
+  return await rowsAfterFailover(agents, primary);
+}
+
+async function rowsAfterFailover(agents: RigAgents, primary: RigSiteName) {
+  const serving = await agents.untilHealthy(180_000);
+  assert.notEqual(serving.primary, primary, "the site with the shortest log was promoted");
+  // A synchronous replica has received the transactions, but need not have applied them.
+  const position = String(await administer(serving.primary, "SELECT @@gtid_binlog_pos"));
+  for (const site of standbysOf(serving.primary))
+    assert.equal(await administer(site, `SELECT MASTER_GTID_WAIT('${position}', 60)`), 0, site);
+  return await Promise.all(RIG_SITES.map((site) => administer(site, "SELECT COUNT(*) FROM shop.notes")));
+}
+
+/** Stops the sites' databases, but not their agents. Returns a function that resumes them. */
+async function stallDatabases(agents: RigAgents, sites: readonly RigSiteName[]): Promise<() => void> {
+  await untilOperatorIsNeeded(agents, RIG_SITES);
+  const pids = await Promise.all(sites.map(async (site) => (await agents.status(site))?.member.pid));
+  const signalAll = (name: string) =>
+    sites.forEach((site, index) =>
+      agents.rigSites.get(site)?.runInBackground(`kill -${name} ${pids[index]}`),
+    );
+  signalAll("STOP");
+  for (const site of sites)
+    await until(
+      `${site} is stalled`,
+      30_000,
+      async () => (await agents.status(site))?.recovery?.role === "down",
+    );
+  return () => signalAll("CONT");
+}
+
+const BRIEF_STALL_MS = 3_000;
+
+async function acceptLossDuringBriefStall(agents: RigAgents, primary: RigSiteName): Promise<void> {
+  const resume = await stallDatabases(agents, standbysOf(primary));
+  const accepted = agents.runCli(primary, "failover", ...ACCEPT_LOSS);
+  await until("the failover has begun", 60_000, async () => {
+    const { running, last } = (await agents.status(primary))?.recovery?.workflows ?? {};
+    return running ?? last ?? null;
+  });
+  await clock.sleep(BRIEF_STALL_MS);
+  resume();
+  await accepted;
+}
+
+async function acceptLossWithoutOneStandby(agents: RigAgents, primary: RigSiteName): Promise<void> {
+  const [stalled] = standbysOf(primary);
+  const resume = await stallDatabases(agents, [stalled]);
+  const { stdout, stderr } = await agents.runCli(primary, "failover", ...ACCEPT_LOSS);
+  assert.match(stdout + stderr, new RegExp(`${stalled} has not reported its log.*epoch \\d+ has begun`, "s"));
+  resume();
+}
+
 const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>>> = {
-  async synchronous(agents) {
+  synchronous: (agents) => recoverRolledBack(agents, () => acceptLoss(agents, RIG_SITES)),
+  "stalled-standbys": (agents) =>
+    recoverRolledBack(agents, (primary) => acceptLossDuringBriefStall(agents, primary)),
+  "silent-standby": (agents) =>
+    recoverRolledBack(agents, (primary) => acceptLossWithoutOneStandby(agents, primary)),
+  /** The pause lets the replicas reconnect to the old primary before a failover stops their replication. */
+  async "rejected-standbys"(agents) {
     const primary = await createTable(agents);
-    await rollBack(agents, primary, RIG_SITES);
-    const [first, second] = standbysOf(primary);
-    await Promise.all([primary, first].map(agents.comeBack));
-    await until("the failover waits", 90_000, async () => {
-      const { recovery } = (await agents.status(primary)) ?? {};
-      return recovery?.logShortened === true;
-    });
-    await agents.comeBack(second);
-    await acceptLoss(agents, RIG_SITES);
-    const serving = await agents.untilHealthy(180_000);
-    assert.notEqual(serving.primary, primary, "the site with the shortest log was promoted");
-    // A synchronous replica has received the transactions, but need not have applied them.
-    const position = String(await administer(serving.primary, "SELECT @@gtid_binlog_pos"));
-    for (const site of standbysOf(serving.primary))
-      assert.equal(await administer(site, `SELECT MASTER_GTID_WAIT('${position}', 60)`), 0, site);
-    return await Promise.all(RIG_SITES.map((site) => administer(site, "SELECT COUNT(*) FROM shop.notes")));
+    assert.equal((await agents.runCli(primary, "pause", "--reason", "a test")).code, 0);
+    await rollBack(agents, primary, [primary]);
+    await agents.comeBack(primary);
+    for (const site of standbysOf(primary)) await problemAt(agents, site, "REPLICA_DIVERGED");
+    assert.equal((await agents.runCli(primary, "resume")).code, 0);
+    return await rowsAfterFailover(agents, primary);
   },
   async asynchronous(agents) {
     const primary = await createTable(agents);

@@ -10,6 +10,18 @@ test("a primary that was rolled back does not vouch for restarted replicas, and 
   assert.deepEqual(await runScenario("synchronous"), [[50, 50, 50]]);
 });
 
+test("an accepted loss does not pass over replicas that are stalled for a moment", async () => {
+  assert.deepEqual(await runScenario("stalled-standbys"), [[50, 50, 50]]);
+});
+
+test("an accepted loss gives up a replica that stays silent, although its agent runs", async () => {
+  assert.deepEqual(await runScenario("silent-standby"), [[50, 50, 50]]);
+});
+
+test("replicas that a rolled-back primary has rejected are still promoted, without an operator", async () => {
+  assert.deepEqual(await runScenario("rejected-standbys"), [[50, 50, 50]]);
+});
+
 test("an asynchronous primary that was rolled back while no replica followed needs an operator", async () => {
   assert.deepEqual(await runScenario("asynchronous"), [{ exitCodes: [4, 0] }]);
 });
