@@ -124,7 +124,7 @@ export function forcedRecoveryHandler(
     if (outdated !== null) return outdated;
     const own = siteFactsOf(options.ownStatus());
     if (own === "unreadable") throw new RangeError("a failover agent reported no recovery status");
-    const hasStandbys = plan.policy.hasColdSites !== true;
+    const { hasStandbys } = plan;
     const inputs: ForcedRecoveryInputs = {
       own,
       others: new Map(others),

@@ -192,7 +192,7 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
         ),
         leaseSeenAtMs: leaseSighting?.leaseRevision === lease.revision ? leaseSighting.firstSeenAtMs : nowMs,
         logs: reportedLogs,
-        expectedSites: plan.policy.hasColdSites === true ? [] : promotableSites(plan.candidates, view),
+        expectedSites: plan.hasStandbys ? promotableSites(plan.candidates, view) : [],
       },
       rpoObjectiveMs,
       nowMs,

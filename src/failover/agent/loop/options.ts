@@ -90,6 +90,8 @@ export interface FailoverPlan {
   readonly regions?: EnforcedRegions;
   readonly trigger: "automatic" | "human";
   readonly policy: FailoverPolicy;
+  /** Whether the other data sites normally have a copy of the data. */
+  readonly hasStandbys: boolean;
   readonly whenReplicaLost: WhenReplicaLost;
   readonly whenBehind: WhenBehind | null;
   readonly timings: LeaseTimings;
@@ -131,6 +133,7 @@ export function failoverPlanOf({ plan, site, policy }: FailoverAgentOptions): Fa
     regions: enforcedRegionsOf(plan),
     trigger,
     policy,
+    hasStandbys: policy.hasColdSites !== true,
     whenReplicaLost,
     whenBehind,
     timings,

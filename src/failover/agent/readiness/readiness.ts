@@ -72,9 +72,7 @@ export function startReadinessChecks(context: ReadinessChecksOptions): Readiness
   const peers = plan.voters
     .filter(({ name }) => name !== site)
     .map((peer) =>
-      standbyChecks === undefined ||
-      plan.policy.hasColdSites === true ||
-      !plan.members.some(({ name }) => name === peer.name)
+      standbyChecks === undefined || !plan.hasStandbys || !plan.members.some(({ name }) => name === peer.name)
         ? peer
         : {
             ...peer,
