@@ -5,6 +5,7 @@ import { lossEvent, describeLoss } from "../../state-machine/data-loss/failover-
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
+import { pollUntil } from "../../../platform/runtime/poll.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
 import { epochOfWorkflowId } from "./store.ts";
 import type { LossAssessment } from "../../state-machine/data-loss/loss-budget.ts";
@@ -67,14 +68,16 @@ export function failoverStepPerformers({
   async function assessWithLateSites({ id, allowsLoss }: WorkflowRecord): Promise<LossAssessment | null> {
     if (lateSitesWait.workflowId !== id)
       lateSitesWait = { workflowId: id, untilMs: clock.nowMs() + UNREPORTED_WAIT_MS };
-    for (;;) {
-      const assessment = await assessLoss();
-      const mayImprove =
-        allowsLoss === true && assessment?.within === false && assessment.unreported !== undefined;
-      if (!mayImprove || clock.nowMs() >= lateSitesWait.untilMs) return assessment;
-      await clock.sleep(REASSESS_MS, signal);
-      if (signal.aborted) return null;
-    }
+    const isFinal = (assessment: LossAssessment | null): boolean =>
+      allowsLoss !== true || assessment?.within !== false || assessment.unreported === undefined;
+    const latest = await pollUntil(assessLoss, isFinal, {
+      clock,
+      intervalMs: REASSESS_MS,
+      timeoutMs: lateSitesWait.untilMs - clock.nowMs(),
+      signal,
+    });
+    const wasInterrupted = signal.aborted && !isFinal(latest);
+    return wasInterrupted ? null : latest;
   }
 
   function accept(
