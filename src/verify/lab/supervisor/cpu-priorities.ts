@@ -5,11 +5,11 @@
 // session, so the session's niceness is set instead. The kernel limits unprivileged users to ten such changes per
 // second, and engines and front-ends keep starting new sessions, so a loop keeps adjusting them. Without
 // autogroups nothing is done. The scheduling delay is measured in either case.
-import { existsSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { passScheduler } from "../../../platform/runtime/alarm.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { ifProcessHidden } from "../../../platform/runtime/files/expected-errors.ts";
-import { matchesProcessName } from "./host.ts";
+import { labPids, matchesProcessName } from "./host.ts";
 
 const PREFERRED_PROCESSES = ["relay", "keeper", "ledger", "wireguard-go", "agent", "etcd"];
 const OTHER_NICENESS = 4;
@@ -48,7 +48,7 @@ interface LabProcess {
   readonly usualNiceness: number;
 }
 
-function networkNamespaceOf(pid: string | number): string {
+function networkNamespaceOf(pid: number): string {
   try {
     return readlinkSync(`/proc/${pid}/ns/net`);
   } catch (cause) {
@@ -56,19 +56,20 @@ function networkNamespaceOf(pid: string | number): string {
   }
 }
 
-const groupOf = (pid: string): string => readFileSync(`/proc/${pid}/autogroup`, "utf8").split(" ")[0] ?? "";
+const groupOf = (pid: number | "self"): string =>
+  readFileSync(`/proc/${pid}/autogroup`, "utf8").split(" ")[0] ?? "";
 
 export function startCpuPriorities(clock: Clock): CpuPriorities {
   const stopped = new AbortController();
   const scheduler = passScheduler(clock);
-  let processes = new Map<string, LabProcess>();
+  let processes = new Map<number, LabProcess>();
   /** Autogroup → the niceness that it was given. */
   const nicenesses = new Map<string, number>();
   /** Network namespace → when its host stops counting as returning. */
   const returningUntilMs = new Map<string, number>();
 
   /** Returns null if the process has exited. */
-  function readProcess(pid: string): LabProcess | null {
+  function readProcess(pid: number): LabProcess | null {
     const known = processes.get(pid);
     if (known !== undefined && clock.nowMs() - known.firstSeenAtMs > SETTLED_MS) return known;
     try {
@@ -83,11 +84,9 @@ export function startCpuPriorities(clock: Clock): CpuPriorities {
     }
   }
 
-  /** The supervisor's /proc shows only its own lab. */
   function refreshProcesses(): void {
-    const pids = readdirSync("/proc").filter((name) => /^\d+$/.test(name));
     processes = new Map(
-      pids.flatMap((pid) => {
+      labPids().flatMap((pid) => {
         const labProcess = readProcess(pid);
         return labProcess === null ? [] : [[pid, labProcess] as const];
       }),

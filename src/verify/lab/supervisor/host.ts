@@ -276,6 +276,12 @@ function onlyChildOf(pid: number): number {
   return child;
 }
 
+/** The supervisor's /proc shows only its own lab. */
+export const labPids = (): number[] =>
+  readdirSync("/proc")
+    .filter((name) => /^\d+$/.test(name))
+    .map(Number);
+
 /** Includes processes in nested PID namespaces, such as containers. */
 function pidsIn(processNamespace: string): number[] {
   const ownNamespace = readlinkSync("/proc/self/ns/pid");
@@ -288,10 +294,7 @@ function pidsIn(processNamespace: string): number[] {
       return ifProcessHidden(false)(cause);
     }
   };
-  return readdirSync("/proc")
-    .filter((name) => /^\d+$/.test(name))
-    .map(Number)
-    .filter(isWithin);
+  return labPids().filter(isWithin);
 }
 
 const parentOf = (pid: number): number => statusOf(pid, "PPid")[0] ?? Number.NaN;
