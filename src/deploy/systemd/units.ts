@@ -103,7 +103,7 @@ const HARDENING_OF_MOUNTS = [
   "# No option that creates a private mount namespace, such as ProtectSystem= or PrivateTmp=, may be set: the agent's mounts must be",
   "# visible to the next agent and to the administrator.",
   "NoNewPrivileges=yes",
-  "RestrictNamespaces=user",
+  "RestrictNamespaces=user mnt",
   "RestrictRealtime=yes",
   "RestrictSUIDSGID=yes",
   "LockPersonality=yes",

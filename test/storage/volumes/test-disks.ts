@@ -7,6 +7,7 @@ import { defaultCacheDirectory } from "../../../src/platform/runtime/directories
 import { orThrow } from "../../../src/core/outcome.ts";
 import { provideSystemTools } from "../../../src/platform/provisioning/system-tools.ts";
 import { runCommand, runCommandOk, startProcess } from "../../../src/platform/runtime/process.ts";
+import { formatBtrfsImage } from "../../../src/storage/volumes/asynchronous/format-image.ts";
 
 const MIB = 2 ** 20;
 
@@ -27,8 +28,8 @@ export async function thinDisk(undo: AsyncDisposableStack, kind: "ext4" | "btrfs
   await runCommandOk(["mount", "-t", "tmpfs", "-o", `size=${200 * MIB}`, "pool", pool]);
   undo.defer(async () => void (await runCommandOk(["umount", "--lazy", pool])));
   await runCommandOk(["truncate", "-s", String((kind === "ext4" ? 128 : 300) * MIB), image]);
-  const mkfs = kind === "ext4" ? ["mkfs.ext4", "-b", "4096"] : [(await btrfsTools()).mkfs];
-  await runCommandOk([...mkfs, "-q", image]);
+  if (kind === "ext4") await runCommandOk(["mkfs.ext4", "-b", "4096", "-q", image]);
+  else await formatBtrfsImage((await btrfsTools()).mkfs, image, AbortSignal.timeout(120_000));
   // The journal and the inode tables are allocated, so that only file data is affected by a full pool.
   if (kind === "ext4") await runCommandOk(["fallocate", "-l", String(128 * MIB), image]);
   const mount = () =>

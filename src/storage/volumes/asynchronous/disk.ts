@@ -12,6 +12,7 @@ import { openDiskFile } from "../../../platform/runtime/files/disk-file.ts";
 import { makeDirectory, removeTree, fileSize, readText } from "../../../platform/runtime/files/files.ts";
 import { runCommand, runCommandOk } from "../../../platform/runtime/process.ts";
 import { loopMountObstacle } from "../mount.ts";
+import { formatBtrfsImage } from "./format-image.ts";
 
 export interface BtrfsDiskContext {
   readonly cacheDirectory: string;
@@ -106,7 +107,7 @@ async function makeImage(image: string, bytes: number, mkfs: string, signal: Abo
   const temporary = `${image}.new`;
   await removeTree(temporary);
   await (await openDiskFile(temporary, bytes))[Symbol.asyncDispose]();
-  await runCommandOk([mkfs, "--quiet", temporary], { signal });
+  await formatBtrfsImage(mkfs, temporary, signal);
   await rename(temporary, image);
 }
 

@@ -18,6 +18,7 @@ import {
   runCommandOk,
   startProcess,
 } from "../../../../src/platform/runtime/process.ts";
+import { formatBtrfsImage } from "../../../../src/storage/volumes/asynchronous/format-image.ts";
 import { until } from "../../../support/until.ts";
 import { freePort } from "../free-port.ts";
 import { callVolume } from "../../../../src/storage/volumes/control-socket.ts";
@@ -155,7 +156,11 @@ test("the other site has a directory as of the last complete snapshot", { skip }
   );
   for (const name of ["paris", "rome"]) {
     await runCommandOk(["truncate", "--size=300M", join(root, `${name}.img`)]);
-    await runCommandOk([tools.paths["mkfs.btrfs"] ?? "", "-q", join(root, `${name}.img`)]);
+    await formatBtrfsImage(
+      tools.paths["mkfs.btrfs"] ?? "",
+      join(root, `${name}.img`),
+      AbortSignal.timeout(WITHIN_MS),
+    );
     await runCommandOk(["mkdir", join(root, name)]);
     await runCommandOk(["mount", "-o", "loop", join(root, `${name}.img`), join(root, name)]);
     undo.defer(async () => void (await runCommand(["umount", join(root, name)])));
