@@ -55,6 +55,8 @@ export async function serveSocketRpc<M extends Methods>(
     });
   });
   server.requestTimeout = 0; // some calls wait until a process exits
+  // Only callers close idle connections. One that was stalled would not notice a close before its next call, which is not retried.
+  server.keepAliveTimeout = 0;
   await removeTree(path); // a stale socket of a killed process
   await new Promise<void>((resolve, reject) => {
     server.once("error", reject);
