@@ -23,6 +23,10 @@ export const REMARK_RULES = {
     "Neither a data site nor a gateway has a tunnel endpoint, so they cannot reach each other.",
     "give the site an endpoint, or set spec.regions[].endpoint for those gateways",
   ),
+  "endpoint-port-reserved": warning(
+    "A tunnel endpoint has the port of the tunnel's own probes, so that member does not start.",
+    "use another port, or forward this one to the port of 'outlast eastwest run --listen-port'",
+  ),
   "target-shared": warning(
     "Two sites have the same DNS target, so a failover or drain cannot move clients away from it.",
     "give each site its own address or host name",

@@ -3,7 +3,7 @@
 //   peers ◄─ UDP ─► WireGuard ◄─► interface with the overlay address ◄─► agent, database, gateway
 //              └──► key exchange ─► configures WireGuard; probes each link through it ─► status and metrics
 import type { TunnelStatus } from "../../core/api/tunnel.ts";
-import { orThrow } from "../../core/outcome.ts";
+import { definiteError, orThrow } from "../../core/outcome.ts";
 import { canonicalAddress } from "../../platform/protocols/ip-address.ts";
 import { systemClock as clock } from "../../platform/runtime/clock.ts";
 import { makeDirectory } from "../../platform/runtime/files/files.ts";
@@ -19,7 +19,13 @@ import { type ExchangeState, initialExchangeState } from "./exchange/state.ts";
 import { readIdentityFile, writeIdentityFile } from "./identity-file.ts";
 import { lockInstance } from "./instance-lock.ts";
 import { measurePath, startPinger } from "./measure-path.ts";
-import { areLinked, MEMBER_NAME_MAX, routedPrefixes, type TunnelMember } from "./member.ts";
+import {
+  areLinked,
+  MEMBER_NAME_MAX,
+  routedPrefixes,
+  TUNNEL_STATUS_PORT,
+  type TunnelMember,
+} from "./member.ts";
 import { rotateKey } from "./rotate-key.ts";
 import { checkSecretIsPrivate, isSignedWithSecret, readTunnelSecrets } from "./secret.ts";
 import { openExchangeSocket, openProbeSocket } from "./sockets.ts";
@@ -136,6 +142,14 @@ function identityWriter(
  */
 export async function startTunnel(options: TunnelOptions): Promise<Tunnel> {
   const { network, mtu, listenPort, secretFile, directory, log, signal } = options;
+  if (listenPort === TUNNEL_STATUS_PORT)
+    throw definiteError(
+      "TUNNEL_DEVICE_FAILED",
+      3,
+      `WireGuard cannot listen on UDP port ${listenPort}, which the tunnel uses for its own probes`,
+      options.self,
+      "give this member's endpoint another port, or forward the endpoint to another one and set --listen-port",
+    );
   let { self, peers } = checkedMembers(options.self, options.members);
   let secrets = orThrow(await readTunnelSecrets(secretFile));
   await using stack = new AsyncDisposableStack();

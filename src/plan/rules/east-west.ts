@@ -4,6 +4,7 @@ import { isHostName } from "../../core/plan/site-address.ts";
 import { type PlanPath, type RuleViolation, ruleError, ruleWarning } from "../../core/plan/violation.ts";
 import { hostPort } from "../../core/text/host-port.ts";
 import { formatDurationMs } from "../../core/text/units.ts";
+import { TUNNEL_STATUS_PORT } from "../../network/east-west/member.ts";
 import {
   declaredMembers,
   type EastWestPlan,
@@ -113,6 +114,18 @@ function endpointRules(
   });
 }
 
+/** Only a warning, because a router may forward the endpoint to another port. */
+const reservedPortRules = (members: readonly LocatedMember[]): RuleViolation[] =>
+  members
+    .filter(({ endpoint }) => endpoint?.port === TUNNEL_STATUS_PORT)
+    .map(({ name, path }) =>
+      ruleWarning(
+        "endpoint-port-reserved",
+        [...path, "endpoint"],
+        `the tunnel of ${name} cannot listen on port ${TUNNEL_STATUS_PORT}, which it uses for its own probes`,
+      ),
+    );
+
 /** A link needs an endpoint at one of its ends. A plan without any endpoint is for the lab, which assigns them. */
 function reachabilityRules(plan: EastWestPlan): RuleViolation[] {
   const withoutEndpoint = plan.sites.filter(({ endpoint }) => endpoint === undefined);
@@ -191,6 +204,7 @@ export function eastWestRules(plan: Plan, spec: PlanDocument["spec"]): RuleViola
     ...settingRules(plan),
     ...addressRules(plan, members),
     ...endpointRules(plan, members),
+    ...reservedPortRules(members),
     ...reachabilityRules(plan),
   ];
 }

@@ -219,6 +219,12 @@ export const RULE_CASES: Readonly<Record<string, RuleCase>> = {
   "consistency-level": { triggers: editedExample("cassandra"), nearMiss: editedExample("active-active") },
   "backup-interval-ignored": differing("backup", "backup.every", "1h", undefined),
   "clients-need-gateway": differing(SYNCHRONOUS, "eastWest", { tunnel: "wireguard" }, undefined),
+  "endpoint-port-reserved": differing(
+    "east-west",
+    "sites.2.endpoint",
+    "203.0.113.10:7421",
+    "203.0.113.10:7422",
+  ),
   "site-unreachable-from-gateway": differing("east-west", "sites.2.endpoint", undefined, "203.0.113.10:7420"),
   "no-certificates": differing(SYNCHRONOUS, "certificates", undefined, "required", ADDRESSES),
 };
