@@ -244,7 +244,8 @@ export const ENGINES_MEMBERS_ERRORS = {
     exitCodes: [],
     meaning:
       "A MariaDB replica has transactions of its own, a GTID position that the primary does not know, or has used a replication filter, another source, or a setting that skips or alters changes, such as slave_exec_mode=IDEMPOTENT. It is not promoted. One that has transactions which the primary's binlog has lost is promoted only as a last resort. A replica whose rows differ from the primary's for another reason is promoted only as a last resort.",
-    remedy: "Reseed the replica with `outlast reinitialise`.",
+    remedy:
+      "If the primary's disk was rolled back, let the failover finish, because the replica may have the only copy of the lost commits. Otherwise reseed the replica with `outlast reinitialise`.",
   },
   REPLICATION_SETTING_UNSAFE: {
     exitCodes: [],

@@ -243,6 +243,12 @@ test("an impaired site is chosen rather than losing a write, and the required se
   assert.equal(avoiding([seal("london", on4(100))]), "wait");
 });
 
+test("an impaired site with more log than the old primary is chosen, because that primary has lost writes", () => {
+  const standbys = [impaired("frankfurt", 110), impaired("london", 109)];
+  assert.equal(avoiding([seal("paris", on4(105)), ...standbys]), "frankfurt, loss none");
+  assert.equal(avoiding([seal("paris", on4(110)), ...standbys]), "paris, loss none");
+});
+
 test("with asynchronous replication an impaired site is chosen only if its log is the longest", () => {
   const asynchronous = { ...synchronousSet, standbys: [], acknowledgements: 0 };
   const accepted = { acceptedLoss: { by: "ada", reason: "why" } };

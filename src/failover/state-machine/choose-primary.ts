@@ -125,12 +125,32 @@ export function choosePrimaryAvoidingImpaired(
     sealsWithImpairedBarred,
     preferredSites,
   );
-  if (unimpairedChoice.kind === "chosen" && unimpairedChoice.dataLoss === "none") return unimpairedChoice;
+  if (
+    unimpairedChoice.kind === "chosen" &&
+    unimpairedChoice.dataLoss === "none" &&
+    !isImpairedAheadOfPrimary(rules, synchronousSet, seals)
+  )
+    return unimpairedChoice;
   const sitesImpairedLast = [
     ...preferredSites.filter((site) => !impairedSites.includes(site)),
     ...impairedSites,
   ];
   return choosePrimary(rules, epochRecord, synchronousSet, seals, sitesImpairedLast);
+}
+
+/** If so, the old primary may have lost the end of its log, and its seal does not prove that it has every acknowledged write. */
+function isImpairedAheadOfPrimary(
+  rules: SafetyRules,
+  { epoch, primary }: SynchronousSet,
+  seals: readonly SealRecord[],
+): boolean {
+  const endsOf = (isSelected: (seal: SealRecord) => boolean): number[] =>
+    seals.filter(isSelected).flatMap(({ history }) => rules.branchEndPosition(history, epoch) ?? []);
+  const [primaryEnd] = endsOf(({ site }) => site === primary);
+  return (
+    primaryEnd !== undefined &&
+    endsOf(({ impaired }) => impaired === true).some((end) => rules.isAhead(end, primaryEnd))
+  );
 }
 
 interface SiteLogEnd {
