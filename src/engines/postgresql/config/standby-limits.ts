@@ -11,11 +11,16 @@
 //   room.vain    the same, if that server never responded; later starts do not try these limits
 //   room.promote the next start is for a promotion and uses exactly the requested limits, even if they are lower
 //   room.blind   the running server is such a start, and accepts no connections until it is the primary
-import { join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { done, type Outcome, OutlastError } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { orDiskFailure } from "../../../platform/runtime/files/disk-failure.ts";
-import { readText, removeTree, writeFileAtomic } from "../../../platform/runtime/files/files.ts";
+import {
+  listDirectory,
+  readText,
+  removeTree,
+  writeFileAtomic,
+} from "../../../platform/runtime/files/files.ts";
 import { engineOwnedDirectory } from "../../../platform/runtime/files/file-owner.ts";
 import { runCommand, signalProcess } from "../../../platform/runtime/process.ts";
 import { asUnprivilegedUser } from "../../../platform/linux/unprivileged-user.ts";
@@ -121,6 +126,13 @@ export function startStandbyLimits(
   let isPromoting = false;
   let failedSinceMs: number | null = null;
 
+  /** They are nearly always absent, and one listing costs much less than two removals that fail. */
+  async function removeStartMarkers(): Promise<void> {
+    const names = await listDirectory(dirname(limitsFile));
+    for (const file of [triedFile, noConnectionsFile])
+      if (names.includes(basename(file))) await removeTree(file);
+  }
+
   async function controlData(signal: AbortSignal): Promise<string | null> {
     const argv = [postgresqlBinary(installed, "pg_controldata"), "-D", data];
     const options = { signal, timeoutMs: CONTROL_DATA_TIMEOUT_MS, env: { LC_ALL: "C" } };
@@ -186,7 +198,7 @@ export function startStandbyLimits(
     },
     async recordResponse() {
       // Repeated at every observation, and the readiness checks report the disk.
-      await orDiskFailure(Promise.all([removeTree(triedFile), removeTree(noConnectionsFile)]));
+      await orDiskFailure(removeStartMarkers());
     },
     async promoteWithRequestedLimits(running, signal) {
       const requestedLimits = await readText(requestedFile);

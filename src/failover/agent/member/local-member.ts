@@ -10,6 +10,7 @@ import { fetchEnginePassword } from "../store/engine-password.ts";
 import { type MemberActions, type MemberActionsOptions, startMemberActions } from "./actions.ts";
 import { type MemberBootstrap, startMemberBootstrap } from "./bootstrap.ts";
 import { type MemberPoller, type MemberPollerOptions, startMemberPoller } from "./poller.ts";
+import { standbySkippedPolls } from "./poll-interval.ts";
 import { runCommitProbes } from "./commit-probe.ts";
 import { replicaChangeLogger } from "../standby/replica-events.ts";
 import { DURABLE_LOG, trackLogIntegrity } from "../standby/log-integrity.ts";
@@ -58,6 +59,9 @@ export function startLocalMember(options: LocalMemberOptions): LocalMember {
   const poller = startMemberPoller({
     ...(plan.whenBehind === null ? {} : { intervalMs: WRITERS_POLL_MS }),
     ...options,
+    // Only a poll shows what a relay log held before it was discarded.
+    standbySkippedPolls:
+      logIntegrity !== DURABLE_LOG ? 0 : standbySkippedPolls(acknowledgements, options.fullPlan),
     state: decisions.state,
     dispatch: decisions.dispatch,
     logIntegrity,

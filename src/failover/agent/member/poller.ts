@@ -9,6 +9,7 @@ import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { ProblemBoard } from "../readiness/problem-board.ts";
 import type { LogIntegrity } from "../standby/log-integrity.ts";
 import type { DataMember } from "./data-member.ts";
+import { IDLE_POLL_MS, isSettledStandby } from "./poll-interval.ts";
 import { memberReport } from "./report.ts";
 import type { AgentMetadataFile } from "./metadata.ts";
 
@@ -27,6 +28,8 @@ export interface MemberPollerOptions {
   readonly logIntegrity: Pick<LogIntegrity, "isIncomplete">;
   /** The steady-state interval. Default: 300. */
   readonly intervalMs?: number;
+  /** How many of those polls a settled standby leaves out after each one. */
+  readonly standbySkippedPolls: number;
   /** Called with each observation and the time it was requested. */
   readonly onObservation: (reading: Reading<MemberObservation>, requestedAtMs: number) => void;
 }
@@ -42,7 +45,6 @@ export interface MemberPoller {
 }
 
 const OBSERVE_MAX_MS = 1_000;
-const IDLE_POLL_MS = 300;
 const EPOCH_START_POLL_MS = 40;
 const WAITING_POLL_MS = 10;
 /**
@@ -70,6 +72,8 @@ export function startMemberPoller(options: MemberPollerOptions): MemberPoller {
   let upAtMs = Number.NEGATIVE_INFINITY;
   let nextObservation = Promise.withResolvers<void>();
   let isStopped = false;
+  // The stream may have ended as late as the last skipped poll.
+  const interruptedMs = INTERRUPTED_MS + options.standbySkippedPolls * IDLE_POLL_MS;
   const enqueue = serialQueue();
   const pollNow = () =>
     enqueue(async () => {
@@ -83,7 +87,7 @@ export function startMemberPoller(options: MemberPollerOptions): MemberPoller {
       if (observed.kind === "known" && observed.value.replication?.source != null)
         streamedAtMs = requestedAtMs;
       const isEpochOpen = state().view?.epoch?.value.phase === "opened";
-      const isReconnecting = isEpochOpen && requestedAtMs - streamedAtMs < INTERRUPTED_MS;
+      const isReconnecting = isEpochOpen && requestedAtMs - streamedAtMs < interruptedMs;
       const activity = { isSealing, isChangingSyncSet, isReconnecting, cloneSource: options.cloneSource() };
       const report = memberReport(observed, metadata, process, activity);
       if (report.role !== "down") upAtMs = requestedAtMs;
@@ -124,6 +128,12 @@ export function startMemberPoller(options: MemberPollerOptions): MemberPoller {
         const pauseMs = isPromoted ? WAITING_POLL_MS : EPOCH_START_POLL_MS;
         if (pollsQuickly) await clock.sleep(pauseMs, signal);
         else await coalescedSleep(clock, options.intervalMs ?? IDLE_POLL_MS, signal);
+        for (
+          let skipped = 0;
+          skipped < options.standbySkippedPolls && isSettledStandby(state(), observed);
+          skipped += 1
+        )
+          await coalescedSleep(clock, IDLE_POLL_MS, signal);
       }
       isStopped = true;
       nextObservation.resolve();
