@@ -10,7 +10,7 @@ import { parseArgs } from "node:util";
 import { systemClock as clock } from "../src/platform/runtime/clock.ts";
 import { defaultCacheDirectory, resticReleases } from "../src/platform/runtime/directories.ts";
 import { printProgress } from "../src/platform/runtime/print.ts";
-import { runCommandOk } from "../src/platform/runtime/process.ts";
+import { LOW_MEMORY_FLAGS, runCommandOk } from "../src/platform/runtime/process.ts";
 import { provideRestic } from "../src/storage/backup/repository/restic-binary.ts";
 import type { JobFigures } from "./claim-backups/job.ts";
 import { medianOfAll, ratioBar, report, reported } from "./report.ts";
@@ -50,7 +50,14 @@ async function shell(script: string): Promise<number> {
 }
 
 async function job(operation: string, claims: string): Promise<JobFigures> {
-  const argv = [process.execPath, "bench/claim-backups/job.ts", operation, root, claims];
+  const argv = [
+    process.execPath,
+    ...(LOW_MEMORY_FLAGS["application-backups"] ?? []),
+    "bench/claim-backups/job.ts",
+    operation,
+    root,
+    claims,
+  ];
   return JSON.parse(
     (await runCommandOk(argv, { inheritsEnvironment: true, timeoutMs })).stdout,
   ) as JobFigures;

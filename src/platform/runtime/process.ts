@@ -264,12 +264,13 @@ const MOSTLY_IDLE = ["--max-semi-space-size=1", "--v8-pool-size=1", "--no-opt", 
  * thousands of objects after a change. The balancer and the lab's instruments keep the compilers, because they may have
  * to handle high request rates.
  */
-const LOW_MEMORY_FLAGS: Readonly<Record<string, readonly string[]>> = {
+export const LOW_MEMORY_FLAGS: Readonly<Record<string, readonly string[]>> = {
   agent: MOSTLY_IDLE,
   member: MOSTLY_IDLE,
   eastwest: MOSTLY_IDLE,
   keeper: MOSTLY_IDLE,
   balancer: SMALL_HEAP,
+  "application-backups": SMALL_HEAP,
   ledger: SMALL_HEAP,
   load: SMALL_HEAP,
   relay: SMALL_HEAP,

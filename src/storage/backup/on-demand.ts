@@ -45,7 +45,11 @@ export async function takeBackupNow(
     `${record.id}  ${[formatBackupSize(record.bytes), ...describeIncrement(record)].join(", ")} in ${(record.tookMs / 1_000).toFixed(1)} s, consistent at ${record.at}`,
   );
   await repository.objectLock?.renew(signal).catch(warnIfLockUnknown);
-  await readBackIfDamaged(record, { repository, signal, progress: printProgress });
+  await readBackIfDamaged(record, await repository.records(null, signal), {
+    repository,
+    signal,
+    progress: printProgress,
+  });
   printProgress("next: verify this backup with 'outlast restore', which does not touch the live database");
 }
 

@@ -50,12 +50,13 @@ export async function repairAfterDataLoss(task: DamageTask, isSuspected = false)
 /**
  * No listing reveals a pack file whose contents are corrupt, so restic keeps deduplicating against it. While damage is on record, this
  * reads a new backup and those that it is based on. Throws REPOSITORY_DAMAGED (exit 1) if it cannot be restored.
+ * `records` are those of all workloads.
  */
 export async function readBackIfDamaged(
   backup: BackupRecord,
+  records: readonly BackupRecord[],
   { repository, signal, progress }: DamageTask,
 ): Promise<void> {
-  const records = await repository.records(null, signal);
   if (recordedDamageProblems(records).length === 0) return;
   progress(`reading backup ${backup.id} back, because the repository was found damaged`);
   const chain = new Set([backup]);

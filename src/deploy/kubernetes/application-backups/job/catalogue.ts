@@ -46,6 +46,9 @@ type Task<Kind> = Extract<JobTask, { kind: Kind }>;
 const listBackups = async ({ repository, application, signal }: CatalogueContext): Promise<BackupRecord[]> =>
   latestFirst(await repository.records(application, signal));
 
+const backupsIn = (catalogue: readonly BackupRecord[], { application }: CatalogueContext): BackupRecord[] =>
+  latestFirst(catalogue.filter(({ workload }) => workload === application));
+
 const recentIds = (records: readonly BackupRecord[]): string[] =>
   records.slice(0, RECENT_MAX).map(({ id }) => id);
 
@@ -84,7 +87,7 @@ export async function inspectHistory(
     await repository.initialise(signal);
     return [];
   });
-  const records = latestFirst(all.filter(({ workload }) => workload === context.application));
+  const records = backupsIn(all, context);
   const other = records.length === 0 ? latestFirst(all)[0]?.workload : undefined;
   if (other !== undefined)
     throw new ConditionError(
@@ -112,8 +115,12 @@ export async function inspectHistory(
   return { ...summary, backup: claimBackupSchema.parse(JSON.parse(text.toString())) };
 }
 
-/** The record comes last, so an interrupted backup is never listed. */
-async function storeBackup(context: CatalogueContext, backup: ClaimBackup): Promise<BackupRecord> {
+/** The record comes last, so an interrupted backup is never listed. `catalogue` has the records of all applications. */
+async function storeBackup(
+  context: CatalogueContext,
+  backup: ClaimBackup,
+  catalogue: readonly BackupRecord[],
+): Promise<void> {
   const { repository, application, signal } = context;
   const { id, epoch, time, claims } = backup;
   const { snapshot } = await repository.storeText(
@@ -145,9 +152,8 @@ async function storeBackup(context: CatalogueContext, backup: ClaimBackup): Prom
     config: snapshot,
     parts: claims.map((claim) => claim.snapshot),
   };
-  await readBackIfDamaged(record, context);
+  await readBackIfDamaged(record, catalogue, context);
   await repository.storeRecord(record, signal);
-  return record;
 }
 
 const superseded = (): Error =>
@@ -166,8 +172,9 @@ export async function commitBackup(
       "TooManyClaims",
       "the claims' names and labels are too long: divide the claims among several ApplicationBackups",
     );
-  if (((await listBackups(context))[0]?.id ?? null) !== after) throw superseded();
-  await storeBackup(context, backup);
+  const catalogue = await repository.records(null, signal);
+  if ((backupsIn(catalogue, context)[0]?.id ?? null) !== after) throw superseded();
+  await storeBackup(context, backup, catalogue);
   // The repository has no compare-and-set, so another cluster may have written at the same time.
   const records = await listBackups(context);
   if (records[0]?.id !== backup.id) throw superseded();
@@ -191,13 +198,14 @@ export async function commitBackup(
 
 /** Records a completed restore. Idempotent. */
 export async function commitRestore(context: CatalogueContext, { backup }: Task<"record">): Promise<void> {
-  const records = await listBackups(context);
+  const catalogue = await context.repository.records(null, context.signal);
+  const records = backupsIn(catalogue, context);
   if (records[0]?.id === backup.id) return;
   if ((records[0]?.line ?? 0) >= backup.epoch) throw superseded();
   const isRetained = backup.claims.every(({ snapshot }) =>
     records.some(({ parts }) => parts?.includes(snapshot)),
   );
   if (!isRetained) throw superseded();
-  await storeBackup(context, backup);
+  await storeBackup(context, backup, catalogue);
   if ((await listBackups(context))[0]?.id !== backup.id) throw superseded();
 }

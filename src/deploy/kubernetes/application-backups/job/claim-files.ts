@@ -10,6 +10,7 @@ import { makeDirectory, readText } from "../../../../platform/runtime/files/file
 import { runCommandOk } from "../../../../platform/runtime/process.ts";
 import { ConditionError, problemOf } from "../condition-error.ts";
 import type { ClaimContents } from "../history.ts";
+import { claimInventory } from "./inventory.ts";
 
 /** It belongs to the file system, and only root can read it. */
 const LOST_AND_FOUND = "lost+found";
@@ -18,25 +19,10 @@ const STAGING = ".outlast-restore";
 const MARKER = ".complete";
 const MARKER_MODE = 0o600;
 const FLUSH_TIMEOUT_MS = 3_600_000;
-const OWNERS_MAX = 16;
 const OWNER_ACCESS = 0o700;
 
-const isApplicationEntry = (name: string): boolean => name !== LOST_AND_FOUND && name !== STAGING;
-
-async function inventory(directory: string): Promise<Omit<ClaimContents, "snapshot">> {
-  const [users, groups] = [new Set<number>(), new Set<number>()];
-  let [files, bytes] = [0, 0];
-  const options = { withDirectories: true, enters: isApplicationEntry, skipsForbidden: true };
-  for await (const { name, stats } of walkDirectoryTree(directory, options)) {
-    if (!isApplicationEntry(name)) continue;
-    if (users.size < OWNERS_MAX) users.add(stats.uid);
-    if (groups.size < OWNERS_MAX) groups.add(stats.gid);
-    if (!stats.isFile()) continue;
-    files += 1;
-    bytes += stats.size;
-  }
-  return { files, bytes, users: [...users], groups: [...groups] };
-}
+const FOREIGN_ENTRIES = [LOST_AND_FOUND, STAGING];
+const isApplicationEntry = (name: string): boolean => !FOREIGN_ENTRIES.includes(name);
 
 export async function copyClaim(
   repository: BackupRepository,
@@ -45,8 +31,8 @@ export async function copyClaim(
   signal: AbortSignal,
 ): Promise<ClaimContents> {
   const [{ snapshot, unreadableFiles }, contents] = await Promise.all([
-    repository.storeLiveDirectory(directory, { id, excludedEntries: [LOST_AND_FOUND, STAGING] }, signal),
-    inventory(directory),
+    repository.storeLiveDirectory(directory, { id, excludedEntries: FOREIGN_ENTRIES }, signal),
+    claimInventory(directory, FOREIGN_ENTRIES, signal),
   ]);
   const [unreadable] = parseUnreadableFiles(unreadableFiles).unreadable;
   if (unreadable !== undefined)
