@@ -63,6 +63,8 @@ export interface ClientImpact {
   readonly writeGapMs: number | null;
   /** The longest scheduling delay of a request since the first fault, or in the whole run if none was marked. */
   readonly stallMs?: number;
+  /** The longest outage if the time until the next response counts too, even where no request failed. Absent from older results. */
+  readonly worstCaseOutageMs?: number;
   readonly outageCount: number;
   /** The longest 100, in order of time. */
   readonly outages: readonly ClientOutage[];
@@ -90,6 +92,9 @@ export const longestOutage = (clients: readonly Pick<ClientImpact, "outages">[])
       (longest, outage) => (longest === null || outage.lengthMs > longest.lengthMs ? outage : longest),
       null,
     );
+
+export const worstCaseOutageOf = (clients: readonly Pick<ClientImpact, "worstCaseOutageMs">[]): number =>
+  Math.max(0, ...clients.map(({ worstCaseOutageMs = 0 }) => worstCaseOutageMs));
 
 export const isPooledClient = ({ profile }: Pick<ClientImpact, "profile">): boolean =>
   profile.startsWith("pool");

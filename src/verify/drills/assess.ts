@@ -17,12 +17,12 @@ import { AVAILABILITY_DEFAULTS } from "../../checkers/availability/availability.
 import type { DrillCriteria } from "../sites/contract.ts";
 import { type OutageStart, countsTowardsRto } from "./outage-start.ts";
 import type { RunImpact } from "./clients/impact.ts";
-import { type Disruption, disruptionsOf, longestLossMs } from "./data-loss.ts";
+import { disruptionsOf } from "./data-loss.ts";
+import { doubtAboutLoss, measuredLoss } from "./measured-loss.ts";
 import type { DrillFindings } from "./findings.ts";
 import type { JournalSummary } from "./journal-summary.ts";
 import {
   isMissedTime,
-  type MeasuredLoss,
   objectiveMet,
   objectiveResults,
   OTHER_WRITES_OBJECTIVE,
@@ -78,7 +78,7 @@ export function assessDrill(input: AssessInput): DrillStatus {
   const [recovery, poolRecovery] = [recoveryOf(countedClients), recoveryOf(pooledClients)];
   const faultsAtMs = marks.flatMap(({ mark, at }) => (mark === "fault" ? [roundedMs(at)] : []));
   const loss = {
-    ...lossOf(findings, criteria, disruptionsOf(faultsAtMs, countedClients)),
+    ...measuredLoss(findings, criteria, disruptionsOf(faultsAtMs, countedClients)),
     predictedMs: criteria.checksPredictedRpo === true ? (input.predicted?.recoveryPointMs ?? null) : null,
     failoverEstimateMs: criteria.failoverLossEstimateMs(input.timeline, roundedMs(faultAtNs ?? 0)),
   };
@@ -124,12 +124,15 @@ export function assessDrill(input: AssessInput): DrillStatus {
   const delayReasons = [
     doubtAbout(countedClients, objectives.recoveryTimeMs),
     doubtAbout(pooledClients, objectives.poolRecoveryTimeMs),
+    doubtAboutLoss(findings, criteria, loss) ?? [],
     isOtherTimeMissed ? imprecision : [],
   ].flat();
   const allInconclusiveReasons = [
     ...input.inconclusiveReasons,
     ...(applicationVerdict?.inconclusiveReasons ?? []),
     ...faults,
+    // A miss at another location stands.
+    ...(objectiveOutcomes.some(isMissedTime) ? [] : missingLocationReasons(criteria)),
     ...new Set(delayReasons),
   ];
   const status: DrillStatus = {
@@ -375,27 +378,12 @@ function checkInstruments(
   };
 }
 
-/** Zero loss can be claimed only after a complete read-back, but known losses count even after a partial one. */
-function lossOf(
-  { journal, lostUpdateAcksNs, hasUnreadUpdates }: DrillFindings,
-  { locationsWithoutHistory }: DrillCriteria,
-  disruptions: readonly Disruption[],
-): MeasuredLoss & { readonly lostAppends: number | null } {
-  const isReadBackComplete =
-    journal.missing.length === 0 && locationsWithoutHistory.length === 0 && !hasUnreadUpdates;
-  const lostAppendsAt = Array.from(
-    journal.writes("lost"),
-    ({ acknowledgedAtNs }) => acknowledgedAtNs ?? Number.NaN,
-  );
-  const lostAtMs = Float64Array.from([...lostAppendsAt, ...lostUpdateAcksNs], (at) => at / 1e6);
-  const lostCount = journal.lostOrVanished + lostUpdateAcksNs.length;
-  const rpoMs = longestLossMs(lostAtMs.filter(Number.isFinite), disruptions);
-  return {
-    lostWrites: lostCount > 0 || isReadBackComplete ? lostCount : null,
-    lostAppends: journal.lostOrVanished > 0 || isReadBackComplete ? journal.lostOrVanished : null,
-    recoveryPointMs: isReadBackComplete && journal.recoveryPointMs !== null ? roundedMs(rpoMs * 1e6) : null,
-  };
-}
+const missingLocationReasons = ({ objectives, locationsWithoutHistory }: DrillCriteria): string[] =>
+  (objectives.recoveryTimeMs ?? objectives.poolRecoveryTimeMs) === undefined
+    ? []
+    : locationsWithoutHistory.map(
+        (name) => `the history of ${name} is missing, so its clients may not have recovered`,
+      );
 
 const undecidedReasons = (verdicts: readonly Verdict[]): string[] =>
   verdicts

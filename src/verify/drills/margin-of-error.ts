@@ -6,13 +6,13 @@
 //   |true length - measured length| <= the load generator's stall around the outage + the relay's
 //
 // and an outage as long as any other stall may have gone unnoticed.
-import { type ClientImpact, longestOutage } from "../../core/results/client-impact.ts";
+import { type ClientImpact, longestOutage, worstCaseOutageOf } from "../../core/results/client-impact.ts";
 import type { SchedulingLateness } from "../../core/results/drill-result.ts";
 import { formatDuration } from "../../core/text/quantities.ts";
 
-type MeasuredClient = Pick<ClientImpact, "outages" | "stallMs">;
+type MeasuredClient = Pick<ClientImpact, "outages" | "stallMs" | "worstCaseOutageMs">;
 
-/** The relay's figures cover the whole run. */
+/** The relay's figures cover the run until the heal. A later stall delays responses, so it shows in the worst case. */
 export type RelayLateness = Pick<SchedulingLateness, "p999" | "max">;
 
 /** A request that has lost this share of its timeout to the instruments can fail although the workload serves. */
@@ -37,6 +37,19 @@ const missesOf = (clients: readonly MeasuredClient[], limitMs: number): Measured
     .flatMap(({ outages }) => outages)
     .filter(({ lengthMs, toAtMs }) => lengthMs > limitMs || toAtMs === null);
 
+function doubtAboutWorstCase(clients: readonly MeasuredClient[], limitMs: number): string | null {
+  const worstMs = worstCaseOutageOf(clients);
+  return worstMs <= limitMs
+    ? null
+    : `counting requests that waited and the time between requests, clients were without service for up to ${formatDuration(worstMs)}, which exceeds the objective, ${formatDuration(limitMs)}; repeat the run with a shorter --deadline or a higher --rate`;
+}
+
+/** `stallMs` is the generator's longest delay around the lost writes. A write that it sent late was lost later, which shortens the RPO. */
+export const doubtAboutRpo = (rpoMs: number, stallMs: number, limitMs: number): string | null =>
+  rpoMs > limitMs || rpoMs + stallMs <= limitMs
+    ? null
+    : `the load generator was late by ${formatDuration(stallMs)}, and the RPO, ${formatDuration(rpoMs)}, is within that margin of the objective, ${formatDuration(limitMs)}; repeat the run on a less busy machine`;
+
 /** Returns why delay leaves the result against `limitMs` in doubt, or null if it does not. */
 export function doubtAboutRto(
   clients: readonly MeasuredClient[],
@@ -49,7 +62,8 @@ export function doubtAboutRto(
   const longestMs = longestOutage(clients)?.lengthMs ?? 0;
   const couldChangeVerdict = `the load generator or the relay was late by ${formatDuration(marginMs)}, and the longest outage, ${formatDuration(longestMs)}, is within that margin of the objective, ${formatDuration(limitMs)}; ${advice}`;
   const misses = missesOf(clients, limitMs);
-  if (misses.length === 0) return longestMs + marginMs <= limitMs ? null : couldChangeVerdict;
+  if (misses.length === 0)
+    return longestMs + marginMs <= limitMs ? doubtAboutWorstCase(clients, limitMs) : couldChangeVerdict;
   const hasClearMiss = misses.some(
     ({ lengthMs, toAtMs, stallMs = 0 }) => toAtMs === null || lengthMs - stallMs - relay.max > limitMs,
   );

@@ -1,5 +1,10 @@
 // Compares a drill's measurements with the plan's objectives, giving a result for each and an overall verdict. Pure.
-import { type ClientImpact, longestOutage, rtoOf } from "../../core/results/client-impact.ts";
+import {
+  type ClientImpact,
+  longestOutage,
+  rtoOf,
+  worstCaseOutageOf,
+} from "../../core/results/client-impact.ts";
 import type { ObjectiveResult } from "../../core/results/drill-result.ts";
 import type { Verdict } from "../../core/results/verdict.ts";
 import type { DrillObjectives } from "../sites/contract.ts";
@@ -23,6 +28,7 @@ export interface MeasuredRecovery {
   readonly undecided?: { readonly atLeastMs: number };
   /** How much longer the longest outage may have been. */
   readonly marginOfErrorMs?: number;
+  readonly worstCaseOutageMs?: number;
 }
 
 /** `hadFault`: a fault was marked, or counted clients failed. */
@@ -31,6 +37,7 @@ export function measuredRecovery(clients: readonly ClientImpact[], hadFault: boo
   const longestOutageMs = rtoOf(clients);
   return {
     longestOutageMs,
+    worstCaseOutageMs: worstCaseOutageOf(clients),
     onlyOnceHealed: clients.some(({ outages }) => outages.some(({ untilHealed }) => untilHealed)),
     ...(isAnyFailing || (hadFault && longestOutageMs !== null)
       ? {}
@@ -39,12 +46,20 @@ export function measuredRecovery(clients: readonly ClientImpact[], hadFault: boo
 }
 
 function recoveredInTime(
-  { longestOutageMs, onlyOnceHealed, undecided, marginOfErrorMs = 0 }: MeasuredRecovery,
+  {
+    longestOutageMs,
+    onlyOnceHealed,
+    undecided,
+    marginOfErrorMs = 0,
+    worstCaseOutageMs = 0,
+  }: MeasuredRecovery,
   limitMs: number,
 ): boolean | null {
   if (undecided !== undefined) return undecided.atLeastMs > limitMs ? false : null;
   if (longestOutageMs === null || longestOutageMs > limitMs) return false;
-  return onlyOnceHealed || longestOutageMs + marginOfErrorMs > limitMs ? null : true;
+  return onlyOnceHealed || Math.max(longestOutageMs + marginOfErrorMs, worstCaseOutageMs) > limitMs
+    ? null
+    : true;
 }
 
 export function objectiveResults(

@@ -79,6 +79,7 @@ const client = z.looseObject({
   state: z.enum(["served", "failing", "unknown"]),
   rtoMs: ms,
   writeGapMs: ms,
+  worstCaseOutageMs: z.number().optional(),
   outageCount: z.number(),
   outages: z.array(
     z.looseObject({

@@ -230,6 +230,17 @@ export async function runLoad(options: LoadOptions, signal: AbortSignal): Promis
     pending.add(sent);
   };
 
+  function dispatchUntil(untilNs: number, countMax: number): void {
+    let budget = countMax;
+    for (const lane of lanes)
+      while (budget > 0 && lane.next.scheduledNs <= untilNs && lane.next.scheduledNs < endNs) {
+        budget -= 1;
+        const operation = lane.next;
+        lane.next = operationAt(lane.settings, lane.name, operation.index + 1);
+        dispatch(lane, operation);
+      }
+  }
+
   const progress = setInterval(
     () =>
       log.emit({
@@ -242,19 +253,13 @@ export async function runLoad(options: LoadOptions, signal: AbortSignal): Promis
   );
   try {
     while (!endSignal.aborted) {
-      const now = nowNs();
-      let budget = CONCURRENCY_MAX;
-      for (const lane of lanes)
-        while (budget > 0 && lane.next.scheduledNs <= now && lane.next.scheduledNs < endNs) {
-          budget -= 1;
-          const operation = lane.next;
-          lane.next = operationAt(lane.settings, lane.name, operation.index + 1);
-          dispatch(lane, operation);
-        }
+      dispatchUntil(nowNs(), CONCURRENCY_MAX);
       const next = Math.min(...lanes.map((lane) => lane.next.scheduledNs));
       if (next >= endNs) break;
       await clock.sleep(Math.max(0, (next - nowNs()) / 1e6), endSignal);
     }
+    // A stall that lasts until the stop would otherwise leave no trace. The first of its requests are recorded as not sent.
+    if (!failureController.signal.aborted) dispatchUntil(nowNs() - deadlineNs, CONCURRENCY_MAX);
     await Promise.all(pending);
     failureController.signal.throwIfAborted();
   } finally {

@@ -8,6 +8,7 @@ import fc from "fast-check";
 import { parseObjectives } from "../../../src/cli/options/objective.ts";
 import type { Operation } from "../../../src/core/history.ts";
 import { parseDrillResult } from "../../../src/verify/evidence/result-schema.ts";
+import { drillWarnings } from "../../../src/verify/evidence/text/warnings.ts";
 import { seededRandom } from "../../../src/platform/runtime/random.ts";
 import { MEASUREMENT_CLIENT_KINDS } from "../../../src/verify/sites/external/measurement.ts";
 import {
@@ -248,7 +249,8 @@ test("an uncounted outage beyond the RTO objective, or a failed command, is a wa
     objective: "recovery 500ms",
     fate: (request) => (within(request, 3, 3.95) ? { tookMs: 3_950 - request.atMs } : undefined),
   });
-  assert.match(stalled.text, /^Result +Met, but the write gap exceeds the RTO objective$/m);
+  assert.equal(stalled.exitCode, 5);
+  assert.deepEqual(drillWarnings(stalled.result), ["the write gap exceeds the RTO objective"]);
   const unhealed = await run({
     ...base,
     failedCommands: [{ command: "heal", exitCode: 3 }],
@@ -257,10 +259,8 @@ test("an uncounted outage beyond the RTO objective, or a failed command, is a wa
   assert.match(unhealed.text, /^Result +Met, but the --heal command failed with exit code 3$/m);
   assert.match(unhealed.text, /^Note +no request failed; check that the fault took effect$/m);
   assert.match(unhealed.junit, /name="the heal command succeeded">\n +<failure /);
-  for (const { exitCode, html } of [pools, stalled, unhealed]) {
-    assert.equal(exitCode, 0);
-    assert.doesNotMatch(html, /class="badge met"/);
-  }
+  assert.deepEqual([pools.exitCode, unhealed.exitCode], [0, 0]);
+  for (const { html } of [pools, stalled, unhealed]) assert.doesNotMatch(html, /class="badge met"/);
 });
 
 test("a pool with one bad connection in ten is not green, whatever its last requests return", async () => {

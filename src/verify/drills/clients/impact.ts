@@ -13,6 +13,7 @@ import type { ErrorColumn } from "../../../checkers/history/columns/read-errors.
 import { findBrownouts } from "./brownouts.ts";
 import { type ClientRequests, roundedMs } from "./requests.ts";
 import { type OutageSpan, outageSpans, RECOVERY_WINDOW_NS } from "./outages.ts";
+import { worstCaseOutageNs } from "./worst-case.ts";
 
 export interface ImpactInput {
   /** The marks as recorded. */
@@ -118,6 +119,15 @@ function mayFailAgain({ at, ok }: ClientRequests, marks: readonly HistoryMark[])
   return (at.at(-1) ?? 0) - last < MEDIAN_GAP_FACTOR * (median(gapsNs) ?? 0);
 }
 
+/** Whether these clients stopped well before a heal that others saw, and so missed any outage that it caused. */
+function leftBeforeHeal({ at }: ClientRequests, marks: readonly HistoryMark[], runEndNs: number): boolean {
+  const lastNs = at.at(-1) ?? 0;
+  const nextDueNs = lastNs + (lastNs - (at.at(-2) ?? lastNs));
+  return marks.some(
+    (each) => each.mark === "heal" && each.at <= runEndNs && each.at > nextDueNs + RECOVERY_WINDOW_NS,
+  );
+}
+
 /** The longest scheduling delay of the requests that were due in this span. */
 function stallMs({ at, delayNs }: ClientRequests, fromNs: number, toNs: number): number {
   let longestNs = 0;
@@ -127,7 +137,12 @@ function stallMs({ at, delayNs }: ClientRequests, fromNs: number, toNs: number):
   return roundedMs(longestNs);
 }
 
-function impactOn(requests: ClientRequests, errors: ErrorColumn, input: ImpactInput): ClientImpact {
+function impactOn(
+  requests: ClientRequests,
+  errors: ErrorColumn,
+  input: ImpactInput,
+  runEndNs: number,
+): ClientImpact {
   const { region, profile, at } = requests;
   const faults = input.marks.filter(({ mark }) => mark === "fault");
   const spans = outageSpans(requests, faults);
@@ -148,7 +163,9 @@ function impactOn(requests: ClientRequests, errors: ErrorColumn, input: ImpactIn
   const state =
     spans.at(-1)?.hasRecovered === false
       ? "failing"
-      : watchedAfterFault && !mayFailAgain(requests, input.marks)
+      : watchedAfterFault &&
+          !leftBeforeHeal(requests, input.marks, runEndNs) &&
+          !mayFailAgain(requests, input.marks)
         ? "served"
         : "unknown";
   // An outage that did not end is kept, however short it is.
@@ -163,6 +180,7 @@ function impactOn(requests: ClientRequests, errors: ErrorColumn, input: ImpactIn
     rtoMs: state === "served" ? Math.max(0, ...longestOutages.map(({ lengthMs }) => lengthMs)) : null,
     writeGapMs: writeGapMs([requests]),
     stallMs: stallMs(requests, (faults[0]?.at ?? 0) - deadlineNs, Number.POSITIVE_INFINITY),
+    worstCaseOutageMs: roundedMs(worstCaseOutageNs(requests, spans)),
     outageCount: outages.length,
     outages: longestOutages,
     brownouts: keepLongest(
@@ -178,7 +196,10 @@ export function runImpact(
   input: ImpactInput,
 ): RunImpact {
   const marks = input.marks.toSorted((a, b) => a.at - b.at);
-  const clients = requests.map((clientRequests) => impactOn(clientRequests, errors, { ...input, marks }));
+  const runEndNs = Math.max(0, ...requests.map(({ at }) => at.at(-1) ?? 0));
+  const clients = requests.map((clientRequests) =>
+    impactOn(clientRequests, errors, { ...input, marks }, runEndNs),
+  );
   const gaps = clients.flatMap(({ counted, writeGapMs: gap }) => (counted && gap !== null ? [gap] : []));
   return {
     clients,

@@ -15,6 +15,8 @@ export interface OutageSpan {
   readonly fromNs: number;
   /** The last request of the run if the client did not recover. */
   readonly toNs: number;
+  /** Whether a fault was marked shortly before the first failure, which shows when the outage began. */
+  readonly isMarked: boolean;
   readonly hasRecovered: boolean;
   readonly firstIndex: number;
   readonly endIndex: number;
@@ -98,6 +100,7 @@ export function outageSpans(
       !(lastWriteIndex >= firstIndex && lastWriteIndex < next && ok[lastWriteIndex] === 0);
     outages.push({
       fromNs,
+      isMarked: faults.some((mark) => mark.at === fromNs),
       toNs: hasRecovered ? servedAt : endNs,
       hasRecovered,
       firstIndex,

@@ -1,0 +1,53 @@
+// Measures a drill's data loss, and decides whether a late load generator leaves the RPO objective in doubt. Pure.
+import type { DrillCriteria } from "../sites/contract.ts";
+import { roundedMs } from "./clients/requests.ts";
+import { type Disruption, longestLossMs } from "./data-loss.ts";
+import type { DrillFindings } from "./findings.ts";
+import { doubtAboutRpo } from "./margin-of-error.ts";
+import type { MeasuredLoss } from "./objectives.ts";
+
+/** Zero loss can be claimed only after a complete read-back, but known losses count even after a partial one. */
+export function measuredLoss(
+  findings: DrillFindings,
+  { locationsWithoutHistory }: DrillCriteria,
+  disruptions: readonly Disruption[],
+): MeasuredLoss & { readonly lostAppends: number | null } {
+  const { journal, lostUpdateAcksNs, hasUnreadUpdates } = findings;
+  const isReadBackComplete =
+    journal.missing.length === 0 && locationsWithoutHistory.length === 0 && !hasUnreadUpdates;
+  const lostCount = journal.lostOrVanished + lostUpdateAcksNs.length;
+  const rpoMs = longestLossMs(lostWriteTimesMs(findings), disruptions);
+  return {
+    lostWrites: lostCount > 0 || isReadBackComplete ? lostCount : null,
+    lostAppends: journal.lostOrVanished > 0 || isReadBackComplete ? journal.lostOrVanished : null,
+    recoveryPointMs: isReadBackComplete && journal.recoveryPointMs !== null ? roundedMs(rpoMs * 1e6) : null,
+  };
+}
+
+export function doubtAboutLoss(
+  findings: DrillFindings,
+  criteria: DrillCriteria,
+  { recoveryPointMs }: MeasuredLoss,
+): string | null {
+  const limit = criteria.objectives.loss;
+  const times = lostWriteTimesMs(findings);
+  const [oldestMs, newestMs = 0] = [times[0], times.at(-1)];
+  if (limit?.unit !== "ms" || limit.most === 0 || recoveryPointMs === null || oldestMs === undefined)
+    return null;
+  const lateness = findings.generatorLatenessMs(
+    (oldestMs - limit.most - criteria.load.deadlineMs) * 1e6,
+    newestMs * 1e6,
+  );
+  return doubtAboutRpo(recoveryPointMs, lateness?.max ?? 0, limit.most);
+}
+
+/** When each lost write was acknowledged, oldest first. */
+function lostWriteTimesMs({ journal, lostUpdateAcksNs }: DrillFindings): Float64Array {
+  const appendsNs = Array.from(
+    journal.writes("lost"),
+    ({ acknowledgedAtNs }) => acknowledgedAtNs ?? Number.NaN,
+  );
+  return Float64Array.from([...appendsNs, ...lostUpdateAcksNs], (ns) => ns / 1e6)
+    .filter(Number.isFinite)
+    .sort();
+}

@@ -1,0 +1,168 @@
+// Hides part of an outage or a data loss of known length from the clients, and checks that a missed objective is never met.
+import assert from "node:assert/strict";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import fc from "fast-check";
+import { parseObjectives } from "../../../src/cli/options/objective.ts";
+import type { Operation } from "../../../src/core/history.ts";
+import { type LoadOptions, runLoad } from "../../../src/verify/load/run-load.ts";
+import { measurementCriteria } from "../../../src/verify/sites/external/finish-measurement.ts";
+import { DEADLINE_MS, scriptedRun } from "./scripted-run.ts";
+
+const root = await mkdtemp(join(tmpdir(), "outlast-unobserved-"));
+after(() => rm(root, { recursive: true }));
+
+type Script = Parameters<typeof scriptedRun>[1];
+type Fate = NonNullable<Script["fate"]>;
+
+const run = (fate: Fate, script: Partial<Script> = {}) =>
+  scriptedRun(root, {
+    lengthMs: 20_000,
+    ratePerSecond: 20,
+    objective: "rto 5s",
+    marks: [["fault", 3_000]],
+    fate,
+    ...script,
+  });
+const exitCodeOf = async (...args: Parameters<typeof run>) => (await run(...args)).exitCode;
+
+const refusing =
+  (fromMs: number, toMs: number): Fate =>
+  ({ atMs }) =>
+    atMs >= fromMs && atMs < toMs ? { error: "NO_CONNECTION" } : {};
+/** The server answers every waiting request at `toMs`. */
+const frozen =
+  (fromMs: number, toMs: number, deadlineMs = DEADLINE_MS): Fate =>
+  ({ atMs }) => {
+    if (atMs < fromMs || atMs >= toMs) return {};
+    return toMs - atMs > deadlineMs ? { error: "TIMEOUT", tookMs: deadlineMs } : { tookMs: toMs - atMs };
+  };
+/** The load generator sends the requests of this span at its end. */
+const stalled =
+  (fromMs: number, toMs: number, fate: Fate): Fate =>
+  (request) =>
+    request.atMs >= fromMs && request.atMs < toMs
+      ? { ...fate({ ...request, atMs: toMs }), lateMs: toMs - request.atMs }
+      : fate(request);
+
+function criteriaWith(deadlineMs: number, locationsWithoutHistory: string[] = []) {
+  const settings = {
+    asked: parseObjectives("rto 5s"),
+    clients: ["new-connection"],
+    ratePerSecond: 20,
+    deadlineMs,
+    replicas: [],
+  };
+  return measurementCriteria(settings as never, {} as never, locationsWithoutHistory, []);
+}
+
+test("whether requests wait or fail, and however rare they are, an outage beyond the objective is never met", async () => {
+  const cases = fc.record({
+    fromMs: fc.integer({ min: 4_000, max: 5_000 }),
+    outageMs: fc.integer({ min: 5_001, max: 6_000 }),
+    service: fc.constantFrom(refusing, frozen),
+    ratePerSecond: fc.constantFrom(1, 2, 20),
+    isMarked: fc.boolean(),
+    servesReads: fc.boolean(),
+  });
+  await fc.assert(
+    fc.asyncProperty(cases, async ({ fromMs, outageMs, service, ratePerSecond, isMarked, servesReads }) => {
+      const fate: Fate = (request) =>
+        servesReads && request.op === "read" ? {} : service(fromMs, fromMs + outageMs)(request);
+      assert.notEqual(
+        await exitCodeOf(fate, { ratePerSecond, marks: isMarked ? [["fault", fromMs]] : [] }),
+        0,
+      );
+    }),
+    { numRuns: 60 },
+  );
+  assert.equal(await exitCodeOf(frozen(3_000, 7_800)), 0);
+});
+
+test("a freeze beyond the objective is not met although a long timeout lets every request succeed", async () => {
+  const criteria = criteriaWith(10_000);
+  const { exitCode, result } = await run(frozen(3_000, 12_000, 10_000), { criteria });
+  assert.deepEqual([exitCode, result.status.rtoMs, result.status.objectives[0]?.met], [5, 0, null]);
+  assert.match(result.status.reasons.join(), /without service for up to [89]\./);
+  assert.equal(await exitCodeOf(frozen(3_000, 7_000, 10_000), { criteria }), 0);
+});
+
+test("a stall does not split one outage into two that each meet the objective", async () => {
+  const flapping: Fate = (request) => ({
+    ...refusing(3_000, 6_000)(request),
+    ...refusing(7_800, 11_000)(request),
+  });
+  assert.equal(await exitCodeOf(flapping), 1);
+  assert.equal(await exitCodeOf(stalled(5_650, 6_000, flapping)), 5);
+});
+
+test("a stall does not hide the oldest writes that would have been lost", async () => {
+  const losing: Fate = (request) =>
+    request.atMs >= 3_600 && request.atMs < 6_000 ? { lost: true } : refusing(6_000, 8_000)(request);
+  const against = (rpo: string): Partial<Script> => ({ objective: `rpo ${rpo}`, marks: [["fault", 6_000]] });
+  assert.equal(await exitCodeOf(losing, against("2s")), 1);
+  assert.equal(await exitCodeOf(stalled(3_550, 4_200, losing), against("2s")), 5);
+  assert.equal(await exitCodeOf(stalled(3_550, 4_200, losing), against("3s")), 0);
+});
+
+test("a location that left before the heal, or whose history is missing, leaves the RTO unknown", async () => {
+  const watchingFor = (ms: number): Partial<Script> => ({
+    marks: [
+      ["fault", 3_000],
+      ["heal", 14_000],
+    ],
+    more: Array.from({ length: ms / 50 }, (_, index): Operation => {
+      const times = { scheduled: index * 5e7, invoked: index * 5e7, completed: index * 5e7 + 5e6 };
+      return {
+        ...times,
+        process: 9_000 + index,
+        region: "far",
+        profile: "new-connection",
+        op: "read",
+        key: "unwritten",
+        outcome: "ok",
+        output: null,
+      };
+    }),
+  });
+  assert.equal(await exitCodeOf(refusing(3_000, 5_000), watchingFor(20_000)), 0);
+  assert.equal(await exitCodeOf(refusing(3_000, 5_000), watchingFor(8_000)), 5);
+  assert.equal(await exitCodeOf(refusing(3_000, 5_000), { criteria: criteriaWith(DEADLINE_MS, ["far"]) }), 5);
+});
+
+test("a load generator that is frozen until it is stopped records the requests that it did not send", async () => {
+  const stop = new AbortController();
+  const operations: Operation[] = [];
+  let nowMs = 0;
+  async function sleep(ms: number) {
+    await new Promise(setImmediate);
+    nowMs += Math.ceil(ms);
+    if (nowMs <= 8_000) return;
+    nowMs = 20_000;
+    stop.abort();
+  }
+  const options = {
+    settings: {
+      seed: 1,
+      region: "a",
+      regions: 1,
+      profiles: 1,
+      ratePerSecond: 20,
+      rampMs: 0,
+      tag: "t",
+      appendsOnly: true,
+    },
+    profiles: new Map([["direct", { send: async () => ({ outcome: "ok" }) }]]),
+    deadlineMs: 1_000,
+    originNs: 0n,
+    maxDurationMs: null,
+    history: { append: (operation: Operation) => operations.push(operation) },
+    clock: { nowNs: () => BigInt(nowMs * 1e6), nowMs: () => nowMs, sleep },
+    log: { emit: () => undefined },
+  };
+  await runLoad(options as unknown as LoadOptions, stop.signal);
+  // The timeouts of those due between 8 s and 19 s have passed.
+  assert.equal(operations.filter(({ error }) => error === "NOT_SENT").length, 11 * 20);
+});
