@@ -7,12 +7,18 @@ import { parsePlan } from "../../../src/plan/parse.ts";
 
 export const RTO_MS = 15_000;
 
-export async function loadWithSlowerTimings(file: string) {
+/** `factor` slows the plan further, for a test that runs more beside it. */
+export async function loadWithSlowerTimings(file: string, factor = 1) {
+  const scaled = (ms: number) => `${factor * ms}ms`;
   const document = parseDocument(await readFile(file, "utf8"));
-  document.setIn(["spec", "strategy", "tolerance"], "5s");
-  document.setIn(["spec", "strategy", "lease"], { ticket: "2s", fence: "3s", renewal: "1s" });
-  document.setIn(["spec", "balancer", "health"], { interval: "1s", timeout: "900ms" });
-  document.setIn(["spec", "objectives", 0, "rto"], `${RTO_MS}ms`);
+  document.setIn(["spec", "strategy", "tolerance"], scaled(5_000));
+  document.setIn(["spec", "strategy", "lease"], {
+    ticket: scaled(2_000),
+    fence: scaled(3_000),
+    renewal: scaled(1_000),
+  });
+  document.setIn(["spec", "balancer", "health"], { interval: scaled(1_000), timeout: scaled(900) });
+  document.setIn(["spec", "objectives", 0, "rto"], scaled(RTO_MS));
   if (document.hasIn(["spec", "backup"])) document.setIn(["spec", "backup", "rpo"], "2m");
   const planText = String(document);
   const parsed = parsePlan(planText, file);
