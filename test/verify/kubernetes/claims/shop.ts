@@ -74,9 +74,13 @@ export const PAUSE_UPLOADS = {
 };
 
 /** A second application, which runs as root and has files of several owners. */
-export function wiki(image: string, name = "wiki"): object[] {
+export function wiki(
+  image: string,
+  name = "wiki",
+  shellScript = "trap exit TERM; sleep infinity & wait",
+): object[] {
   const matchLabels = { app: name };
-  const command = ["sh", "-c", "trap exit TERM; sleep infinity & wait"];
+  const command = ["sh", "-c", shellScript];
   const containers = [
     {
       name,
