@@ -18,7 +18,7 @@ import type { DrillCriteria } from "../sites/contract.ts";
 import { type OutageStart, countsTowardsRto } from "./outage-start.ts";
 import type { RunImpact } from "./clients/impact.ts";
 import { disruptionsOf } from "./data-loss.ts";
-import { doubtAboutLoss, measuredLoss } from "./measured-loss.ts";
+import { measuredLoss } from "./measured-loss.ts";
 import type { DrillFindings } from "./findings.ts";
 import type { JournalSummary } from "./journal-summary.ts";
 import {
@@ -124,7 +124,7 @@ export function assessDrill(input: AssessInput): DrillStatus {
   const delayReasons = [
     doubtAbout(countedClients, objectives.recoveryTimeMs),
     doubtAbout(pooledClients, objectives.poolRecoveryTimeMs),
-    doubtAboutLoss(findings, criteria, loss) ?? [],
+    loss.doubt ?? [],
     isOtherTimeMissed ? imprecision : [],
   ].flat();
   const allInconclusiveReasons = [

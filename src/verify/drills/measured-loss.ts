@@ -9,29 +9,34 @@ import type { MeasuredLoss } from "./objectives.ts";
 /** Zero loss can be claimed only after a complete read-back, but known losses count even after a partial one. */
 export function measuredLoss(
   findings: DrillFindings,
-  { locationsWithoutHistory }: DrillCriteria,
+  criteria: DrillCriteria,
   disruptions: readonly Disruption[],
-): MeasuredLoss & { readonly lostAppends: number | null } {
+): MeasuredLoss & { readonly lostAppends: number | null; readonly doubt: string | null } {
   const { journal, lostUpdateAcksNs, hasUnreadUpdates } = findings;
   const isReadBackComplete =
-    journal.missing.length === 0 && locationsWithoutHistory.length === 0 && !hasUnreadUpdates;
+    journal.missing.length === 0 && criteria.locationsWithoutHistory.length === 0 && !hasUnreadUpdates;
   const lostCount = journal.lostOrVanished + lostUpdateAcksNs.length;
-  const rpoMs = longestLossMs(lostWriteTimesMs(findings), disruptions);
+  const lostAtMs = lostWriteTimesMs(findings);
+  const rpoMs =
+    isReadBackComplete && journal.recoveryPointMs !== null
+      ? roundedMs(longestLossMs(lostAtMs, disruptions) * 1e6)
+      : null;
   return {
     lostWrites: lostCount > 0 || isReadBackComplete ? lostCount : null,
     lostAppends: journal.lostOrVanished > 0 || isReadBackComplete ? journal.lostOrVanished : null,
-    recoveryPointMs: isReadBackComplete && journal.recoveryPointMs !== null ? roundedMs(rpoMs * 1e6) : null,
+    recoveryPointMs: rpoMs,
+    doubt: doubtAboutLoss(findings, criteria, lostAtMs, rpoMs),
   };
 }
 
-export function doubtAboutLoss(
+function doubtAboutLoss(
   findings: DrillFindings,
   criteria: DrillCriteria,
-  { recoveryPointMs }: MeasuredLoss,
+  lostAtMs: Float64Array,
+  recoveryPointMs: number | null,
 ): string | null {
   const limit = criteria.objectives.loss;
-  const times = lostWriteTimesMs(findings);
-  const [oldestMs, newestMs = 0] = [times[0], times.at(-1)];
+  const [oldestMs, newestMs = 0] = [lostAtMs[0], lostAtMs.at(-1)];
   if (limit?.unit !== "ms" || limit.most === 0 || recoveryPointMs === null || oldestMs === undefined)
     return null;
   const lateness = findings.generatorLatenessMs(

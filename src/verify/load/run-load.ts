@@ -230,8 +230,8 @@ export async function runLoad(options: LoadOptions, signal: AbortSignal): Promis
     pending.add(sent);
   };
 
-  function dispatchUntil(untilNs: number, countMax: number): void {
-    let budget = countMax;
+  function dispatchUntil(untilNs: number): void {
+    let budget = CONCURRENCY_MAX;
     for (const lane of lanes)
       while (budget > 0 && lane.next.scheduledNs <= untilNs && lane.next.scheduledNs < endNs) {
         budget -= 1;
@@ -253,13 +253,13 @@ export async function runLoad(options: LoadOptions, signal: AbortSignal): Promis
   );
   try {
     while (!endSignal.aborted) {
-      dispatchUntil(nowNs(), CONCURRENCY_MAX);
+      dispatchUntil(nowNs());
       const next = Math.min(...lanes.map((lane) => lane.next.scheduledNs));
       if (next >= endNs) break;
       await clock.sleep(Math.max(0, (next - nowNs()) / 1e6), endSignal);
     }
     // A stall that lasts until the stop would otherwise leave no trace. The first of its requests are recorded as not sent.
-    if (!failureController.signal.aborted) dispatchUntil(nowNs() - deadlineNs, CONCURRENCY_MAX);
+    if (!failureController.signal.aborted) dispatchUntil(nowNs() - deadlineNs);
     await Promise.all(pending);
     failureController.signal.throwIfAborted();
   } finally {
