@@ -1,7 +1,16 @@
 import assert from "node:assert/strict";
+import { tmpdir } from "node:os";
 import { test } from "node:test";
 import { systemClock } from "../../../platform/runtime/clock.ts";
 import { type StandbyAttacherOptions, startStandbyAttacher } from "./attach.ts";
+
+const engineObserving = (replication: object) => ({
+  dataSeries: async () => "17",
+  attach: () => ({
+    observe: async () => ({ kind: "known", value: { replication } }),
+    [Symbol.asyncDispose]: async () => {},
+  }),
+});
 
 /** Follows a primary with data that an interrupted rewind has left, and lists what happens until the clone fails. */
 async function stepsOfFailedClone(mayHaveDivergentData: boolean): Promise<string[]> {
@@ -9,13 +18,7 @@ async function stepsOfFailedClone(mayHaveDivergentData: boolean): Promise<string
   const { signal } = new AbortController();
   const replication = { inRecovery: false, epochs: [{ epoch: 2 }] };
   const attacher = startStandbyAttacher({
-    engine: {
-      dataSeries: async () => "17",
-      attach: () => ({
-        observe: async () => ({ kind: "known", value: { replication } }),
-        [Symbol.asyncDispose]: async () => {},
-      }),
-    },
+    engine: engineObserving(replication),
     member: { hasData: async () => false, stop: async () => {}, start: () => {} },
     metadataFile: {
       current: () => ({ sealedEpoch: 1, following: null, mayHaveDivergentData }),
@@ -39,4 +42,37 @@ test("data from before a forced recovery is reported even if the clone that repl
 
 test("an ordinary reseed reports no divergent writes", async () => {
   assert.deepEqual(await stepsOfFailedClone(false), []);
+});
+
+test("a standby that seemed to hold a prefix but had to be rewound reports its divergent transactions", async () => {
+  async function attachmentAfter(followResult: object) {
+    const { signal } = new AbortController();
+    const replication = { inRecovery: false, epochs: [{ epoch: 1 }, { epoch: 2, begins: 10 }] };
+    const reported: unknown[] = [];
+    const attacher = startStandbyAttacher({
+      engine: engineObserving(replication),
+      member: { hasData: async () => true, process: () => ({}), stop: async () => {}, start: () => {} },
+      metadataFile: {
+        current: () => ({ sealedEpoch: 2, following: { epoch: 1 } }),
+        update: async (change: () => { attached: { how: string } }) => reported.push(change().attached.how),
+      },
+      spec: { name: "paris", members: [{ name: "london", address: "london" }] },
+      requests: {
+        timeoutSignal: () => signal,
+        awaitReplay: async () => ({ inRecovery: true, epochs: [{ epoch: 1 }], replayed: 9, flushed: 9 }),
+        performUnless: async (_codes: unknown, { kind }: { kind: string }) =>
+          kind === "follow" ? followResult : { what: "rewound", divergentTransactionCount: 3 },
+      },
+      rejoin: { failedRewind: () => null, markResolved: () => {} },
+      state: () => ({}),
+      divergentDirectory: tmpdir(),
+      onFollows: ({ divergent }: { divergent: number }) => reported.push(divergent),
+      clock: systemClock,
+      signal,
+    } as unknown as StandbyAttacherOptions);
+    await attacher.follow("london", 2, false);
+    return reported;
+  }
+  assert.deepEqual(await attachmentAfter({ what: "streams" }), [0, "follow"]);
+  assert.deepEqual(await attachmentAfter({ refused: "HAS_MORE" }), [3, "rewind"]);
 });

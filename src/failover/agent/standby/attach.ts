@@ -95,7 +95,10 @@ type Attach = (
   epoch: number,
   method: AttachMethod,
 ) => Promise<
-  Pick<ActionProof, "what" | "copiedBytes" | "divergentTransactionCount"> & { readonly reseeded?: boolean }
+  Pick<ActionProof, "what" | "copiedBytes" | "divergentTransactionCount"> & {
+    /** What was done, which may be more than was planned. */
+    readonly how: "follow" | "rewind" | "seed";
+  }
 >;
 
 export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAttacher {
@@ -176,23 +179,13 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
       await requests.demote();
     try {
       const attached = await ATTACH[method.kind](source, epoch, method);
-      const { what, copiedBytes = null, divergentTransactionCount = null, reseeded = false } = attached;
+      const { what, copiedBytes = null, divergentTransactionCount = null, how } = attached;
       // A volume cannot stream from a demoted primary, so the request repeats until there is a new epoch.
-      if (
-        method.kind === "follow" &&
-        sourceView.inRecovery &&
-        metadataFile.current().following?.epoch === epoch
-      ) {
+      if (how === "follow" && sourceView.inRecovery && metadataFile.current().following?.epoch === epoch) {
         await pauseUnlessSuperseded();
         return what;
       }
-      // A prefix of the primary's log has no divergent transactions. After a reseed, their number is unknown.
-      return await recordAttachment(
-        reseeded ? "seed" : method.kind,
-        what,
-        copiedBytes,
-        method.kind === "follow" ? 0 : divergentTransactionCount,
-      );
+      return await recordAttachment(how, what, copiedBytes, divergentTransactionCount);
     } catch (cause) {
       if (cause instanceof OutlastError && cause.failure.code === "REPLICATION_STOPPED")
         rejoin.reportStopped(`replication from ${primary} has stopped: ${cause.failure.what}`);
@@ -307,7 +300,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
         failedClones = { count: (failedClones?.count ?? 0) + 1, last: cause.failure };
       throw cause;
     });
-    return { ...cloneResult, reseeded: true };
+    return { ...cloneResult, how: "seed" as const };
   };
   /** After a failed clone the old data is still here, and so is its source. */
   const withSourceRestored = async <T>(work: () => Promise<T>): Promise<T> => {
@@ -349,7 +342,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
           ),
         ),
     );
-    if (!("refused" in rewindResult)) return rewindResult;
+    if (!("refused" in rewindResult)) return { ...rewindResult, how: "rewind" };
     const kind = rewindResult.refused === "WAL_REMOVED" ? "not-rewindable" : "unusable";
     return await recover({ kind, cause: `this site cannot be rewound: ${rewindResult.what}` }, source, epoch);
   };
@@ -382,11 +375,13 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     },
     follow: async (source, epoch, method) => {
       const proof = await stream(source);
-      if (!("refused" in proof)) return { ...proof, copiedBytes: 0 };
+      // A prefix of the primary's log has no divergent transactions, even if it is too short to stream.
+      const asPrefix = { divergentTransactionCount: 0 };
+      if (!("refused" in proof)) return { ...proof, ...asPrefix, how: "follow", copiedBytes: 0 };
       if ((await observeSource(source)).epochs.at(-1)?.epoch !== epoch)
         return requests.notYet(`${proof.what}; ${source.name} has not been promoted for epoch ${epoch} yet`);
       return proof.refused === "WAL_REMOVED"
-        ? await recover({ kind: "behind", cause: proof.what }, source, epoch)
+        ? { ...(await recover({ kind: "behind", cause: proof.what }, source, epoch)), ...asPrefix }
         : await rewind(source, epoch, method);
     },
     rewind,
