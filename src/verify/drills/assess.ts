@@ -30,9 +30,14 @@ import {
   measuredRecovery,
   timeObjectiveResult,
 } from "./objectives.ts";
-import { shardObjectives } from "./shards.ts";
+import { doubtAboutShards, shardObjectives } from "./shards.ts";
 import { cpuShortageNotes, imprecisionOf, instrumentFaults } from "./instruments.ts";
-import { doubtAboutBaseline, doubtAboutRto, marginOfErrorMs } from "./margin-of-error.ts";
+import {
+  doubtAboutBaseline,
+  doubtAboutRto,
+  doubtsAboutLocations,
+  marginOfErrorMs,
+} from "./margin-of-error.ts";
 import { type ClientStream, roundedMs, recoveryByRegion, worstRecovery } from "./clients/requests.ts";
 import { applicationRecovery, judgeApplication } from "./application.ts";
 
@@ -71,11 +76,16 @@ export function assessDrill(input: AssessInput): DrillStatus {
   const countedClients = impact.clients.filter((client) => client.counted);
   const pooledClients = impact.clients.filter(isPooledClient);
   const relayLateness = input.environment.relayLatenessMs ?? { p999: 0, max: 0 };
-  const recoveryOf = (clients: readonly ClientImpact[]) => ({
+  const recoveryOf = (clients: readonly ClientImpact[], limitMs: number | null = null) => ({
     ...measuredRecovery(clients, fault !== null),
     marginOfErrorMs: marginOfErrorMs(clients, relayLateness),
+    locationDoubts:
+      limitMs === null
+        ? []
+        : doubtsAboutLocations(clients, criteria.locationsWithoutHistory, impact.leftEarlyByMs, limitMs),
   });
-  const [recovery, poolRecovery] = [recoveryOf(countedClients), recoveryOf(pooledClients)];
+  const recovery = recoveryOf(countedClients, objectives.recoveryTimeMs);
+  const poolRecovery = recoveryOf(pooledClients, objectives.poolRecoveryTimeMs);
   const faultsAtMs = marks.flatMap(({ mark, at }) => (mark === "fault" ? [roundedMs(at)] : []));
   const loss = {
     ...measuredLoss(findings, criteria, disruptionsOf(faultsAtMs, countedClients)),
@@ -98,13 +108,17 @@ export function assessDrill(input: AssessInput): DrillStatus {
       faultLastsUntilHeal: criteria.faultLastsUntilHeal,
       wasDatabaseDown: recovery.longestOutageMs !== 0,
     });
+  const shardDoubt =
+    shards === undefined ? null : doubtAboutShards(shards, impact.clients, criteria.load.deadlineMs);
   const objectiveOutcomes = [
     ...objectiveResults(objectives, recovery, loss, verdicts),
     ...timeObjectiveResult("pool recovery time", objectives.poolRecoveryTimeMs ?? null, poolRecovery),
     ...restoredResults(criteria, restoredAgeMs, recovery),
     ...otherWritesResult(criteria, journal, loss.lostWrites !== null),
     ...(restoredAgeMs !== null && input.redundancyRestoredAtMs === null ? [BACKUPS_NOT_RESUMED] : []),
-    ...(shards === undefined ? [] : shardObjectives(shards, criteria.load.deadlineMs, longestStallMs)),
+    ...(shards === undefined
+      ? []
+      : shardObjectives(shards, criteria.load.deadlineMs, longestStallMs, shardDoubt)),
     ...(criteria.unmetRequirements ?? []),
     ...(applicationVerdict?.objectives ?? []),
   ];
@@ -124,16 +138,17 @@ export function assessDrill(input: AssessInput): DrillStatus {
   const delayReasons = [
     doubtAbout(countedClients, objectives.recoveryTimeMs),
     doubtAbout(pooledClients, objectives.poolRecoveryTimeMs),
-    loss.doubt ?? [],
     isOtherTimeMissed ? imprecision : [],
   ].flat();
+  // These can only hide a miss, so they leave another objective's miss standing.
+  const hiddenMissReasons = objectiveOutcomes.some(isMissedTime)
+    ? []
+    : [recovery.locationDoubts, poolRecovery.locationDoubts, loss.doubt ?? [], shardDoubt ?? []].flat();
   const allInconclusiveReasons = [
     ...input.inconclusiveReasons,
     ...(applicationVerdict?.inconclusiveReasons ?? []),
     ...faults,
-    // A miss at another location stands.
-    ...(objectiveOutcomes.some(isMissedTime) ? [] : missingLocationReasons(criteria)),
-    ...new Set(delayReasons),
+    ...new Set([...hiddenMissReasons, ...delayReasons]),
   ];
   const status: DrillStatus = {
     phase: "complete",
@@ -377,13 +392,6 @@ function checkInstruments(
     imprecision: imprecisionOf(readings),
   };
 }
-
-const missingLocationReasons = ({ objectives, locationsWithoutHistory }: DrillCriteria): string[] =>
-  (objectives.recoveryTimeMs ?? objectives.poolRecoveryTimeMs) === undefined
-    ? []
-    : locationsWithoutHistory.map(
-        (name) => `the history of ${name} is missing, so its clients may not have recovered`,
-      );
 
 const undecidedReasons = (verdicts: readonly Verdict[]): string[] =>
   verdicts

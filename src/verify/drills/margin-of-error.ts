@@ -44,6 +44,26 @@ function doubtAboutWorstCase(clients: readonly MeasuredClient[], limitMs: number
     : `counting requests that waited and the time between requests, clients were without service for up to ${formatDuration(worstMs)}, which exceeds the objective, ${formatDuration(limitMs)}; repeat the run with a shorter --deadline or a higher --rate`;
 }
 
+/** Says which locations nobody observed for long enough to hide a miss of `limitMs`. */
+export function doubtsAboutLocations(
+  clients: readonly Pick<ClientImpact, "region">[],
+  withoutHistory: readonly string[],
+  leftEarlyByMs: ReadonlyMap<string, number>,
+  limitMs: number,
+): string[] {
+  return [
+    ...withoutHistory.map(
+      (name) => `the history of ${name} is missing, so its clients may not have recovered`,
+    ),
+    ...[...leftEarlyByMs]
+      .filter(([name, absentMs]) => absentMs > limitMs && clients.some(({ region }) => region === name))
+      .map(
+        ([name, absentMs]) =>
+          `the clients in ${name} stopped ${formatDuration(absentMs)} before the others, which could hide an outage longer than the objective, ${formatDuration(limitMs)}; keep every location running until the end`,
+      ),
+  ];
+}
+
 /** `stallMs` is the generator's longest delay around the lost writes. A write that it sent late was lost later, which shortens the RPO. */
 export const doubtAboutRpo = (rpoMs: number, stallMs: number, limitMs: number): string | null =>
   rpoMs > limitMs || rpoMs + stallMs <= limitMs

@@ -11,7 +11,7 @@ export function measuredLoss(
   findings: DrillFindings,
   criteria: DrillCriteria,
   disruptions: readonly Disruption[],
-): MeasuredLoss & { readonly lostAppends: number | null; readonly doubt: string | null } {
+): MeasuredLoss & { readonly lostAppends: number | null } {
   const { journal, lostUpdateAcksNs, hasUnreadUpdates } = findings;
   const isReadBackComplete =
     journal.missing.length === 0 && criteria.locationsWithoutHistory.length === 0 && !hasUnreadUpdates;

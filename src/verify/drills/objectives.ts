@@ -17,6 +17,8 @@ export interface MeasuredLoss {
   readonly failoverEstimateMs?: number | null;
   /** The upper bound predicted before the fault; null if there was no prediction. */
   readonly predictedMs?: number | null;
+  /** Why the RPO may be beyond its objective although the measured one is not. */
+  readonly doubt?: string | null;
 }
 
 export interface MeasuredRecovery {
@@ -29,6 +31,8 @@ export interface MeasuredRecovery {
   /** How much longer the longest outage may have been. */
   readonly marginOfErrorMs?: number;
   readonly worstCaseOutageMs?: number;
+  /** Why some location may have had an outage beyond the objective that no history shows. */
+  readonly locationDoubts?: readonly string[];
 }
 
 /** `hadFault`: a fault was marked, or counted clients failed. */
@@ -52,14 +56,14 @@ function recoveredInTime(
     undecided,
     marginOfErrorMs = 0,
     worstCaseOutageMs = 0,
+    locationDoubts = [],
   }: MeasuredRecovery,
   limitMs: number,
 ): boolean | null {
   if (undecided !== undefined) return undecided.atLeastMs > limitMs ? false : null;
   if (longestOutageMs === null || longestOutageMs > limitMs) return false;
-  return onlyOnceHealed || Math.max(longestOutageMs + marginOfErrorMs, worstCaseOutageMs) > limitMs
-    ? null
-    : true;
+  if (onlyOnceHealed || locationDoubts.length > 0) return null;
+  return Math.max(longestOutageMs + marginOfErrorMs, worstCaseOutageMs) > limitMs ? null : true;
 }
 
 export function objectiveResults(
@@ -119,7 +123,7 @@ function lossResults({ loss: lossLimit }: DrillObjectives, loss: MeasuredLoss): 
       met:
         lossLimit.most === 0 && (loss.lostWrites ?? 0) > 0
           ? false
-          : measured === null
+          : measured === null || loss.doubt != null
             ? null
             : measured <= lossLimit.most,
     },

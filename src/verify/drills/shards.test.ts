@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClientOutage } from "../../core/results/client-impact.ts";
-import { shardObjectives, shardResults } from "./shards.ts";
+import { doubtAboutShards, shardObjectives, shardResults } from "./shards.ts";
 
 /** A period in seconds; null means until the end. */
 type Down = readonly [from: number, to: number | null];
@@ -57,4 +57,18 @@ test("the objective is missed if another shard fails too, and unproven if the st
   assert.equal(met({}), null);
   assert.equal(shardObjectives(resultsOf({ "shard-s2": [[10, 20]] }), 1_000, 1_001)[0]?.met, null);
   assert.deepEqual(shardObjectives(resultsOf({}, null), 1_000), []);
+});
+
+test("the objective is unproven if another shard's requests waited beyond the deadline during the fault", () => {
+  const met = (down: Down, worstCaseOutageMs: number) => {
+    const results = resultsOf({ "shard-s2": [[10, 20]], "shard-s1": [down] });
+    const clients = [
+      { profile: "shard-s1", outages: [], worstCaseOutageMs },
+      { profile: "shard-s2", outages: [], worstCaseOutageMs: 10_000 },
+    ];
+    return shardObjectives(results, 1_000, 0, doubtAboutShards(results, clients, 1_000))[0]?.met;
+  };
+  assert.equal(met([12, 12.5], 600), true);
+  assert.equal(met([12, 12.5], 1_500), null);
+  assert.equal(met([2, 2.5], 1_500), true);
 });

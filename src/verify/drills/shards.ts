@@ -2,7 +2,7 @@
 import { loadHistory } from "../../checkers/history/read.ts";
 import { checkBankLedger, lostLedgerWrites } from "../../checkers/workloads/bank-ledger.ts";
 import { checkBank } from "../../checkers/workloads/bank.ts";
-import type { ClientImpact } from "../../core/results/client-impact.ts";
+import { type ClientImpact, worstCaseOutageOf } from "../../core/results/client-impact.ts";
 import type { ObjectiveResult } from "../../core/results/drill-result.ts";
 import {
   BALANCES_PROFILE,
@@ -14,6 +14,7 @@ import {
   TRANSFER_PROFILE,
 } from "../../core/results/shards.ts";
 import type { Verdict } from "../../core/results/verdict.ts";
+import { formatDuration } from "../../core/text/quantities.ts";
 import type { BankCriteria } from "../sites/contract.ts";
 import type { ClientRequests } from "./clients/requests.ts";
 
@@ -71,6 +72,22 @@ export const shardResults = (input: ShardInput): ShardResults => ({
   snapshotReads: availabilityOf(input, BALANCES_PROFILE),
 });
 
+/** Returns why a shard that was not stopped may have been down for longer than its measured outage and the deadline. Pure. */
+export function doubtAboutShards(
+  { byShard, failedShard }: ShardResults,
+  clients: readonly Pick<ClientImpact, "profile" | "outages" | "worstCaseOutageMs">[],
+  deadlineMs: number,
+): string | null {
+  if (failedShard === null) return null;
+  for (const { name, outageMs } of byShard) {
+    if (name === failedShard || outageMs === 0) continue;
+    const worstMs = worstCaseOutageOf(clients.filter(({ profile }) => profile === shardProfile(name)));
+    if (worstMs > deadlineMs)
+      return `counting requests that waited, the shard ${name} was without service for up to ${formatDuration(worstMs)}, which exceeds the clients' deadline; check whether it depends on ${failedShard}`;
+  }
+  return null;
+}
+
 /**
  * If one shard was stopped, only its keys may fail. The others may be late once, but may have no outage longer than the
  * clients' deadline. Nothing is proven if the stopped shard went on serving, or another had no requests. Pure.
@@ -79,13 +96,16 @@ export function shardObjectives(
   { byShard, failedShard }: ShardResults,
   deadlineMs: number,
   marginOfErrorMs = 0,
+  doubt: string | null = null,
 ): ObjectiveResult[] {
   if (failedShard === null) return [];
   const otherShards = byShard.filter(({ name }) => name !== failedShard);
   const worstMs = Math.max(0, ...otherShards.map(({ outageMs }) => outageMs ?? Number.POSITIVE_INFINITY));
-  const isConclusive = byShard.every(({ name, requests, succeeded }) =>
-    name === failedShard ? succeeded < requests / 2 : requests > 0,
-  );
+  const isConclusive =
+    doubt === null &&
+    byShard.every(({ name, requests, succeeded }) =>
+      name === failedShard ? succeeded < requests / 2 : requests > 0,
+    );
   return [
     {
       name: "outage of the other shards",

@@ -230,9 +230,9 @@ export async function runLoad(options: LoadOptions, signal: AbortSignal): Promis
     pending.add(sent);
   };
 
-  function dispatchUntil(untilNs: number): void {
+  function dispatchUntil(untilNs: number, selected: readonly Lane[]): void {
     let budget = CONCURRENCY_MAX;
-    for (const lane of lanes)
+    for (const lane of selected)
       while (budget > 0 && lane.next.scheduledNs <= untilNs && lane.next.scheduledNs < endNs) {
         budget -= 1;
         const operation = lane.next;
@@ -253,13 +253,14 @@ export async function runLoad(options: LoadOptions, signal: AbortSignal): Promis
   );
   try {
     while (!endSignal.aborted) {
-      dispatchUntil(nowNs());
+      dispatchUntil(nowNs(), lanes);
       const next = Math.min(...lanes.map((lane) => lane.next.scheduledNs));
       if (next >= endNs) break;
       await clock.sleep(Math.max(0, (next - nowNs()) / 1e6), endSignal);
     }
-    // A stall that lasts until the stop would otherwise leave no trace. The first of its requests are recorded as not sent.
-    if (!failureController.signal.aborted) dispatchUntil(nowNs() - deadlineNs);
+    // A stall that lasts until the stop would otherwise leave no trace. The first requests of each profile are recorded as not sent.
+    if (!failureController.signal.aborted)
+      for (const lane of lanes) dispatchUntil(nowNs() - deadlineNs, [lane]);
     await Promise.all(pending);
     failureController.signal.throwIfAborted();
   } finally {

@@ -103,11 +103,13 @@ test("a stall does not hide the oldest writes that would have been lost", async 
     request.atMs >= 3_600 && request.atMs < 6_000 ? { lost: true } : refusing(6_000, 8_000)(request);
   const against = (rpo: string): Partial<Script> => ({ objective: `rpo ${rpo}`, marks: [["fault", 6_000]] });
   assert.equal(await exitCodeOf(losing, against("2s")), 1);
-  assert.equal(await exitCodeOf(stalled(3_550, 4_200, losing), against("2s")), 5);
+  const { exitCode, result } = await run(stalled(3_550, 4_200, losing), against("2s"));
+  assert.deepEqual([exitCode, result.status.objectives[0]?.met], [5, null]);
+  assert.equal(await exitCodeOf(stalled(3_550, 4_200, losing), against("2s, rto 1s")), 1);
   assert.equal(await exitCodeOf(stalled(3_550, 4_200, losing), against("3s")), 0);
 });
 
-test("a location that left before the heal, or whose history is missing, leaves the RTO unknown", async () => {
+test("a location that left early, or whose history is missing, leaves the RTO unknown", async () => {
   const watchingFor = (ms: number): Partial<Script> => ({
     marks: [
       ["fault", 3_000],
@@ -129,7 +131,14 @@ test("a location that left before the heal, or whose history is missing, leaves 
   });
   assert.equal(await exitCodeOf(refusing(3_000, 5_000), watchingFor(20_000)), 0);
   assert.equal(await exitCodeOf(refusing(3_000, 5_000), watchingFor(8_000)), 5);
-  assert.equal(await exitCodeOf(refusing(3_000, 5_000), { criteria: criteriaWith(DEADLINE_MS, ["far"]) }), 5);
+  const withoutHeal = (ms: number): Partial<Script> => ({ ...watchingFor(ms), marks: [["fault", 3_000]] });
+  assert.equal(await exitCodeOf(refusing(3_000, 5_000), withoutHeal(16_000)), 0);
+  for (const script of [withoutHeal(14_000), { criteria: criteriaWith(DEADLINE_MS, ["far"]) }]) {
+    const { exitCode, result } = await run(refusing(3_000, 5_000), script);
+    assert.deepEqual([exitCode, result.status.objectives[0]?.met], [5, null]);
+    assert.match(result.status.reasons.join(), /\bfar\b/);
+    assert.equal(await exitCodeOf(refusing(3_000, 9_000), script), 1);
+  }
 });
 
 test("a load generator that is frozen until it is stopped records the requests that it did not send", async () => {
@@ -148,13 +157,13 @@ test("a load generator that is frozen until it is stopped records the requests t
       seed: 1,
       region: "a",
       regions: 1,
-      profiles: 1,
+      profiles: 3,
       ratePerSecond: 20,
       rampMs: 0,
       tag: "t",
       appendsOnly: true,
     },
-    profiles: new Map([["direct", { send: async () => ({ outcome: "ok" }) }]]),
+    profiles: new Map(["a", "b", "c"].map((name) => [name, { send: async () => ({ outcome: "ok" }) }])),
     deadlineMs: 1_000,
     originNs: 0n,
     maxDurationMs: null,
@@ -164,5 +173,9 @@ test("a load generator that is frozen until it is stopped records the requests t
   };
   await runLoad(options as unknown as LoadOptions, stop.signal);
   // The timeouts of those due between 8 s and 19 s have passed.
-  assert.equal(operations.filter(({ error }) => error === "NOT_SENT").length, 11 * 20);
+  for (const name of options.profiles.keys())
+    assert.equal(
+      operations.filter(({ profile, error }) => profile === name && error === "NOT_SENT").length,
+      11 * 20,
+    );
 });

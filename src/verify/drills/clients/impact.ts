@@ -27,6 +27,8 @@ export interface RunImpact {
   readonly clients: readonly ClientImpact[];
   readonly writeGapMs: WriteGap;
   readonly errors: readonly ErrorGroup[];
+  /** For each location whose clients stopped early, how long the others went on. */
+  readonly leftEarlyByMs: ReadonlyMap<string, number>;
 }
 
 const ENTRIES_MAX = 100;
@@ -190,13 +192,25 @@ function impactOn(
   };
 }
 
+const lastRequestNs = (requests: readonly ClientRequests[]): number =>
+  Math.max(0, ...requests.map(({ at }) => at.at(-1) ?? 0));
+
+function leftEarlyByMs(requests: readonly ClientRequests[], runEndNs: number): Map<string, number> {
+  const byLocation = new Map<string, number>();
+  for (const [location, own] of Map.groupBy(requests, ({ region }) => region)) {
+    const absentNs = runEndNs - lastRequestNs(own);
+    if (absentNs > RECOVERY_WINDOW_NS) byLocation.set(location, roundedMs(absentNs));
+  }
+  return byLocation;
+}
+
 export function runImpact(
   requests: readonly ClientRequests[],
   errors: ErrorColumn,
   input: ImpactInput,
 ): RunImpact {
   const marks = input.marks.toSorted((a, b) => a.at - b.at);
-  const runEndNs = Math.max(0, ...requests.map(({ at }) => at.at(-1) ?? 0));
+  const runEndNs = lastRequestNs(requests);
   const clients = requests.map((clientRequests) =>
     impactOn(clientRequests, errors, { ...input, marks }, runEndNs),
   );
@@ -205,6 +219,7 @@ export function runImpact(
     clients,
     writeGapMs: { worst: gaps.length === 0 ? null : Math.max(...gaps), allClients: writeGapMs(requests) },
     errors: errorGroups(requests, errors),
+    leftEarlyByMs: leftEarlyByMs(requests, runEndNs),
   };
 }
 
