@@ -85,6 +85,18 @@ test("a PID file that names this data's postmaster or no process is left to Post
   assert.equal(await keeps(inData.pid), true);
 });
 
+test("a PID file that a crash left empty or zeroed is removed, unless a process still uses the data", async () => {
+  for (const content of ["", "\0".repeat(80)]) {
+    writeFileSync(pidFile, content);
+    const inData = await startProcess(["sleep", "60"], { cwd: data });
+    await cleanUpAndRun("true");
+    const wasKept = existsSync(pidFile);
+    await inData.stop();
+    await cleanUpAndRun("true");
+    assert.deepEqual([wasKept, existsSync(pidFile)], [true, false]);
+  }
+});
+
 test("the server starts without a PID file", async () => {
   rmSync(pidFile, { force: true });
   await cleanUpAndRun("true");

@@ -21,10 +21,11 @@ export function postgresqlBinary(installed: EngineInstallation, name: Postgresql
  * a stopped or hung child may survive, so it is killed, as PostgreSQL's own hint advises. Such processes are recognised
  * by their working directory; those that cannot be inspected are left to PostgreSQL. The script runs before the change
  * to the engine's user, who can inspect fewer processes. The socket's lock file also names the old postmaster, and is
- * on a disk that survives a reboot.
+ * on a disk that survives a reboot. A postmaster that dies while it creates the PID file leaves one without a PID, which
+ * PostgreSQL never removes.
  *   sh -c … sh PID-FILE DATA-DIRECTORY CLUSTER-NAME SOCKET-LOCK PROGRAM…
  */
-export const CLEANUP_SCRIPT = `pid=
+export const CLEANUP_SCRIPT = `pid= used=
 [ -e "$1" ] && IFS= read -r pid <"$1"
 if readlink "/proc/$pid/cwd" >/dev/null 2>&1 && ! [ "/proc/$pid/cwd" -ef "$2" ]
 then rm -f "$1"
@@ -32,10 +33,11 @@ fi
 if ! [ "/proc/$pid/cwd" -ef "$2" ]
 then rm -f "$4"
 for left in /proc/[0-9]*
-do [ "$left/cwd" -ef "$2" ] && case $(tr -d '\\0' 2>/dev/null <"$left/cmdline") in
+do [ "$left/cwd" -ef "$2" ] && used=yes && case $(tr -d '\\0' 2>/dev/null <"$left/cmdline") in
 "postgres: $3: "*) kill -9 "\${left#/proc/}";;
 esac
 done
+[ -n "$pid$used" ] || rm -f "$1"
 fi
 shift 4 && exec "$@"`;
 
