@@ -1,6 +1,6 @@
 // Runs a typical Patroni cluster from packages: three machines, each with etcd, Patroni and PostgreSQL. Patroni
 // performs the failover, and Outlast only measures it.
-import { rm, writeFile } from "node:fs/promises";
+import { readFile, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import pg from "pg";
 import { PATRONI_VERSION, providePatroni } from "../../../bench/patroni/provision.ts";
@@ -132,6 +132,13 @@ export async function startPatroni(synchronous: boolean): Promise<PatroniCluster
     );
     return row?.["both"] === true;
   });
+  // Patroni promotes only a standby that it has recorded in etcd, which it does seconds after PostgreSQL calls it synchronous.
+  if (synchronous)
+    await until("a recorded synchronous standby", async () =>
+      (await readFile(join(root, `patroni${first}.log`), "utf8")).includes(
+        "Synchronous standby status assigned to",
+      ),
+    );
   await sql(first, "CREATE ROLE app LOGIN");
   await sql(first, "CREATE DATABASE shop OWNER app");
   const host = (machine: number) => `127.${NET}.74.${machine}`;
