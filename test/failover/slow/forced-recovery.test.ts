@@ -104,7 +104,7 @@ test("an asynchronous plan recovers from reinstalled sites and from two rival re
 });
 
 test("the drill lose-majority forces the recovery of one site in five, and the other four return", async () => {
-  const { code, status } = await runExampleDrill("two-regions", {
+  const { code, status, progress } = await runExampleDrill("two-regions", {
     scenario: "lose-majority",
     site: "paris",
     holdSeconds: 6,
@@ -118,7 +118,7 @@ test("the drill lose-majority forces the recovery of one site in five, and the o
     [true],
   );
   assert.ok(status.recoveryTimeMs.worst !== null && status.recoveryTimeMs.onlyOnceHealed !== true);
-  assert.notEqual(status.timeToFullRedundancyMs, null);
+  assert.notEqual(status.timeToFullRedundancyMs, null, progress);
 });
 
 test("a recovery is forced beside a serving primary, after a reboot, twice in a row, and without a copy of the store", async (t) => {

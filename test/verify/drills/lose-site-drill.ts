@@ -1,8 +1,8 @@
 // Runs a lose-site drill from the command line, and checks what must hold for every engine.
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import type { ConsistencyLevel } from "../../../src/core/plan/consistency-level.ts";
 import type { DrillResult, DrillResultList } from "../../../src/core/results/drill-result.ts";
 import { outlastCommand, runCommand } from "../../../src/platform/runtime/process.ts";
@@ -22,7 +22,11 @@ interface ExampleDrillOptions {
 export async function runExampleDrill(
   example: string,
   { site, holdSeconds, timeoutMs, rate = 15, level, scenario = "lose-site", edits }: ExampleDrillOptions,
-): Promise<{ readonly code: number | null; readonly status: DrillResult["status"] }> {
+): Promise<{
+  readonly code: number | null;
+  readonly status: DrillResult["status"];
+  readonly progress: string;
+}> {
   const evidence = mkdtempSync(join(tmpdir(), `outlast-${example}-drill-`));
   try {
     // The run outlasts the restart of the lost site, which slows a small machine down for a few seconds.
@@ -42,8 +46,10 @@ export async function runExampleDrill(
     assert.ok(result !== undefined);
     const { status } = result;
     assert.equal(status.phase, "complete");
-    return { code, status };
+    return { code, status, progress: stderr };
   } finally {
+    const keptLogs = process.env["OUTLAST_TEST_LOGS"];
+    if (keptLogs !== undefined) cpSync(evidence, join(keptLogs, basename(evidence)), { recursive: true });
     rmSync(evidence, { recursive: true, force: true });
   }
 }
