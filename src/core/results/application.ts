@@ -37,6 +37,8 @@ export interface CheckRecovery {
   readonly secondOutageMs: number | null;
   /** The longest time from a failed attempt's start to that of another, without a pass between them. */
   readonly longestFailingMs: number;
+  /** The longest attempt from the fault on. The application may have hung for that long although the attempt passed. */
+  readonly longestAttemptMs?: number;
   /** Why it last failed. It contains no user data. */
   readonly lastFailure: string | null;
 }

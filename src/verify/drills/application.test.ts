@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { applicationRecovery, areChecksStable, judgeApplication } from "./application.ts";
 
-/** One attempt per second, which takes 100 ms: "." passes, "x" fails, "s" passes slowly. "|" is the fault, and then the heal. */
+/** One attempt per second, which takes 100 ms: "." passes, "x" fails, "s" passes slowly, "h" after a hang. "|" is the fault, and then the heal. */
 function drill(checks: Record<string, string>, exitedServices: string[] = []) {
   const [before = "", during = ""] = Object.values(checks)[0]?.split("|") ?? [];
   const observations = {
@@ -18,7 +18,7 @@ function drill(checks: Record<string, string>, exitedServices: string[] = []) {
         .split("")
         .map((mark, second) => ({
           startMs: second * 1_000,
-          endMs: second * 1_000 + (mark === "s" ? 900 : 100),
+          endMs: second * 1_000 + ({ s: 900, h: 4_000 }[mark] ?? 100),
           reason: mark === "x" ? "refused" : null,
         })),
     })),
@@ -41,6 +41,7 @@ for (const [title, checks, expected] of [
   ["a pass between two dead connections does not", { http: "..|x.x...|......" }, [3_100, "met"]],
   ["the slowest check decides", { http: "..|x.....|..", sql: "..|xx....|.." }, [2_100, "met"]],
   ["a delay shows an outage as well as a failure does", { http: "..|s.....|.." }, [900, "met"]],
+  ["a later hang beyond the objective is undecided", { http: "..|x..h......|.." }, [1_100, "inconclusive"]],
   ["a failure after the objective misses it", { http: "..|xxxxx..|.." }, [5_100, "missed"]],
   [
     "a limit between the last failure and the next pass is undecided",

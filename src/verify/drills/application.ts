@@ -99,6 +99,9 @@ function checkRecovery(
         ? null
         : Math.round(finalPass.endMs - secondOutage[0].startMs),
     longestFailingMs: longestFailingMs(attempts),
+    longestAttemptMs: Math.round(
+      Math.max(0, ...attempts.map(({ startMs, endMs }) => endMs - Math.max(startMs, faultAtMs))),
+    ),
     lastFailure: failures.at(-1)?.reason ?? null,
   };
 }
@@ -131,7 +134,13 @@ export interface ApplicationVerdict {
 
 function outageObjective({ checks }: ApplicationRecovery, limitMs: number | null): ObjectiveResult[] {
   if (limitMs === null) return [];
-  const atMostMs = Math.max(...checks.flatMap((each) => [each.passedAfterMs ?? 0, each.secondOutageMs ?? 0]));
+  const atMostMs = Math.max(
+    ...checks.flatMap((each) => [
+      each.passedAfterMs ?? 0,
+      each.secondOutageMs ?? 0,
+      each.longestAttemptMs ?? 0,
+    ]),
+  );
   const isKnownLate = checks.some((each) => Math.max(each.failedUntilMs, each.longestFailingMs) > limitMs);
   const met = atMostMs <= limitMs ? true : isKnownLate ? false : null;
   return [{ name: APPLICATION_RTO, unit: "ms", asked: limitMs, measured: atMostMs, met }];

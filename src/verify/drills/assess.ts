@@ -30,7 +30,7 @@ import {
   measuredRecovery,
   timeObjectiveResult,
 } from "./objectives.ts";
-import { doubtAboutShards, shardObjectives } from "./shards.ts";
+import { shardObjectives } from "./shards.ts";
 import { cpuShortageNotes, imprecisionOf, instrumentFaults } from "./instruments.ts";
 import {
   doubtAboutBaseline,
@@ -58,6 +58,7 @@ export interface AssessInput {
   /** What could not be read back, where, and why. */
   readonly readBackFailures: readonly string[];
   readonly shards?: ShardResults | undefined;
+  readonly shardDoubt?: string | null | undefined;
   /** Further reasons why the run is inconclusive. */
   readonly inconclusiveReasons: readonly string[];
 }
@@ -66,7 +67,7 @@ export interface AssessInput {
 const NOT_READ_BACK_LISTED_MAX = 5;
 
 export function assessDrill(input: AssessInput): DrillStatus {
-  const { criteria, findings, outageStart, impact, shards } = input;
+  const { criteria, findings, outageStart, impact, shards, shardDoubt } = input;
   const { objectives, separateReplicas, failedCommands = [] } = criteria;
   const { fault, heal, marks } = outageStart;
   const { clientStreams, journal, verdicts, lostUpdateAcksNs } = findings;
@@ -82,7 +83,7 @@ export function assessDrill(input: AssessInput): DrillStatus {
     locationDoubts:
       limitMs === null
         ? []
-        : doubtsAboutLocations(clients, criteria.locationsWithoutHistory, impact.leftEarlyByMs, limitMs),
+        : doubtsAboutLocations(clients, criteria.locationsWithoutHistory, impact.unobservedMs, limitMs),
   });
   const recovery = recoveryOf(countedClients, objectives.recoveryTimeMs);
   const poolRecovery = recoveryOf(pooledClients, objectives.poolRecoveryTimeMs);
@@ -108,8 +109,6 @@ export function assessDrill(input: AssessInput): DrillStatus {
       faultLastsUntilHeal: criteria.faultLastsUntilHeal,
       wasDatabaseDown: recovery.longestOutageMs !== 0,
     });
-  const shardDoubt =
-    shards === undefined ? null : doubtAboutShards(shards, impact.clients, criteria.load.deadlineMs);
   const objectiveOutcomes = [
     ...objectiveResults(objectives, recovery, loss, verdicts),
     ...timeObjectiveResult("pool recovery time", objectives.poolRecoveryTimeMs ?? null, poolRecovery),
@@ -135,20 +134,32 @@ export function assessDrill(input: AssessInput): DrillStatus {
   const isOtherTimeMissed = objectiveOutcomes.some(
     (result) => isMissedTime(result) && !(result.name.endsWith("recovery time") && result.asked !== "any"),
   );
-  const delayReasons = [
+  const [rtoDoubt, poolDoubt] = [
     doubtAbout(countedClients, objectives.recoveryTimeMs),
     doubtAbout(pooledClients, objectives.poolRecoveryTimeMs),
-    isOtherTimeMissed ? imprecision : [],
-  ].flat();
-  // These can only hide a miss, so they leave another objective's miss standing.
-  const hiddenMissReasons = objectiveOutcomes.some(isMissedTime)
-    ? []
-    : [recovery.locationDoubts, poolRecovery.locationDoubts, loss.doubt ?? [], shardDoubt ?? []].flat();
+  ];
+  const missedTimes = objectiveOutcomes.filter(isMissedTime).map(({ name }) => name);
+  // A miss stands unless it is in doubt itself. Without one, anything that could hide a miss counts.
+  const doubts =
+    missedTimes.length > 0
+      ? [
+          missedTimes.includes("recovery time") ? rtoDoubt : [],
+          missedTimes.includes("pool recovery time") ? poolDoubt : [],
+          isOtherTimeMissed ? imprecision : [],
+        ]
+      : [
+          recovery.locationDoubts,
+          poolRecovery.locationDoubts,
+          rtoDoubt,
+          poolDoubt,
+          loss.doubt ?? [],
+          shardDoubt ?? [],
+        ];
   const allInconclusiveReasons = [
     ...input.inconclusiveReasons,
     ...(applicationVerdict?.inconclusiveReasons ?? []),
     ...faults,
-    ...new Set([...hiddenMissReasons, ...delayReasons]),
+    ...new Set(doubts.flat()),
   ];
   const status: DrillStatus = {
     phase: "complete",

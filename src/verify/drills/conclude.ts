@@ -19,7 +19,7 @@ import { failingBeforeFault } from "./clients/before-fault.ts";
 import { runImpact } from "./clients/impact.ts";
 import { readDrillHistory } from "./findings.ts";
 import { checkPartitionTable } from "./partition-table.ts";
-import { bankFindings, shardResults } from "./shards.ts";
+import { bankFindings, doubtAboutShards, shardResults } from "./shards.ts";
 import { writesCsvLines } from "./journal-summary.ts";
 
 export interface ConcludeInput {
@@ -149,21 +149,20 @@ async function checkRecovery(criteria: DrillCriteria, input: ConcludeInput): Pro
       });
       const isInCountedRegion = ({ region }: { readonly region: string }) =>
         !criteria.excludedFromRto.regions.includes(region);
-      const shards =
-        bank &&
-        shardResults({
-          bank,
-          requests: requests.filter(isInCountedRegion),
-          clients: impact.clients.filter(isInCountedRegion),
-          fromNs: faultAtNs ?? 0,
-          toNs: healAtNs ?? Number.POSITIVE_INFINITY,
-        });
+      const shardInput = bank && {
+        bank,
+        requests: requests.filter(isInCountedRegion),
+        clients: impact.clients.filter(isInCountedRegion),
+        fromNs: faultAtNs ?? 0,
+        toNs: healAtNs ?? Number.POSITIVE_INFINITY,
+      };
       const status = assessDrill({
         criteria,
         outageStart,
         findings,
         impact,
-        shards,
+        shards: shardInput && shardResults(shardInput),
+        shardDoubt: shardInput && doubtAboutShards(shardInput, shardInput.requests, load.deadlineMs),
         inconclusiveReasons,
         originWallTime: history.header.origin,
         countMissingFrom: history.countMissingFrom,

@@ -2,6 +2,7 @@
 import type { ClientImpact } from "../../core/results/client-impact.ts";
 import { AVAILABILITY_DEFAULTS } from "../../checkers/availability/availability.ts";
 import { mergeSpans } from "./clients/outages.ts";
+import type { JournalSummary } from "./journal-summary.ts";
 
 const { windowMs } = AVAILABILITY_DEFAULTS;
 /** A shorter outage is not a failover, so it cannot explain data loss. */
@@ -21,14 +22,17 @@ export function disruptionsOf(faultsAtMs: readonly number[], clients: readonly C
   return mergeSpans([...faultsAtMs.map((atMs) => ({ from: atMs, to: atMs })), ...outages]);
 }
 
+/** The time whose writes were lost. */
+type Loss = Disruption;
+
 /**
- * Returns the longest data loss, measured from its oldest lost write to the disruption that caused it, or to its newest
+ * Returns each data loss, measured from its oldest lost write to the disruption that caused it, or to its newest
  * lost write if that is later. Two losses are separate if a disruption and then a whole window without a lost write lie
  * between them. `lostAtMs` holds the acknowledgement times of the lost writes.
  */
-export function longestLossMs(lostAtMs: Float64Array, disruptions: readonly Disruption[]): number {
+export function lossesOf(lostAtMs: Float64Array, disruptions: readonly Disruption[]): Loss[] {
   const times = lostAtMs.toSorted();
-  let longestMs = 0;
+  const losses: Loss[] = [];
   let oldestMs = times[0] ?? 0;
   for (const [index, newestMs] of times.entries()) {
     const followingMs = times[index + 1];
@@ -41,11 +45,26 @@ export function longestLossMs(lostAtMs: Float64Array, disruptions: readonly Disr
       ({ from, to }) => from <= newestMs && to >= oldestMs - windowMs,
     );
     const nextDisruptionMs = disruptions.find(({ from }) => from >= newestMs)?.from ?? newestMs;
-    longestMs = Math.max(
-      longestMs,
-      (overlapsDisruption && nextDisruptionMs - newestMs > windowMs ? newestMs : nextDisruptionMs) - oldestMs,
-    );
+    const endsByItself = overlapsDisruption && nextDisruptionMs - newestMs > windowMs;
+    losses.push({ from: oldestMs, to: endsByItself ? newestMs : nextDisruptionMs });
     oldestMs = followingMs ?? 0;
   }
-  return longestMs;
+  return losses;
+}
+
+export const longestLossMs = (losses: readonly Loss[]): number =>
+  Math.max(0, ...losses.map(({ from, to }) => to - from));
+
+/**
+ * Bounds what a client that writes without pause could have lost: only a write that survived shows how far replication
+ * had come. So a disruption that lost nothing counts too.
+ */
+export function worstCaseLossMs(
+  losses: readonly Loss[],
+  disruptions: readonly Disruption[],
+  journal: Pick<JournalSummary, "betweenWritesNs">,
+): number {
+  const spans = [...losses, ...disruptions.map(({ from }) => ({ from, to: from }))];
+  const toNs = (ms: number): number => Math.round(ms * 1e6);
+  return Math.max(0, ...spans.map(({ from, to }) => journal.betweenWritesNs(toNs(from), toNs(to)))) / 1e6;
 }

@@ -88,7 +88,7 @@ function fromFile({
   hasUnreadUpdates: _unread,
   ...found
 }: DrillFindings) {
-  const { writes, ...summary } = journal;
+  const { writes, betweenWritesNs: _between, ...summary } = journal;
   return {
     ...found,
     lateness: generatorLatenessMs(...SPAN),

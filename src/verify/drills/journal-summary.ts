@@ -23,6 +23,8 @@ export type JournalSummary = JournalFindings<
   readonly lostOrVanished: number;
   /** Yields a complete list, without truncation. */
   writes(list: ListedWrites): Generator<ListedWrite>;
+  /** Extends a span from the last append acknowledged before it to the first one sent after it, and returns its length. */
+  betweenWritesNs(fromNs: number, toNs: number): number;
 };
 
 export const LISTED_WRITES = ["lost", "duplicated", "resurrected", "failedButVisible", "recovered"] as const;
@@ -61,6 +63,18 @@ export function summarizeJournal(
     acknowledgedAgain: truncate(classification.acknowledgedAgain, idAt),
     foreign: truncate(classification.foreign, idAt),
     lostOrVanished: new Set([...classification.lost, ...classification.vanished]).size,
+    betweenWritesNs(fromNs, toNs) {
+      let beforeNs: number | undefined;
+      let afterNs: number | undefined;
+      for (let row = 0; row < appends.outcome.length; row += 1) {
+        const invokedNs = appends.invoked[row] as number;
+        const completedNs = appends.completed[row] as number;
+        if (appends.outcome[row] === APPEND_ACKNOWLEDGED && completedNs < fromNs)
+          beforeNs = Math.max(beforeNs ?? completedNs, completedNs);
+        if (invokedNs >= toNs) afterNs = Math.min(afterNs ?? invokedNs, invokedNs);
+      }
+      return (afterNs ?? toNs) - (beforeNs ?? fromNs);
+    },
     *writes(list) {
       for (const row of classification[list])
         yield {

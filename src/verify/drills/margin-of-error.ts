@@ -48,27 +48,26 @@ function doubtAboutWorstCase(clients: readonly MeasuredClient[], limitMs: number
 export function doubtsAboutLocations(
   clients: readonly Pick<ClientImpact, "region">[],
   withoutHistory: readonly string[],
-  leftEarlyByMs: ReadonlyMap<string, number>,
+  unobservedMs: ReadonlyMap<string, number>,
   limitMs: number,
 ): string[] {
   return [
     ...withoutHistory.map(
       (name) => `the history of ${name} is missing, so its clients may not have recovered`,
     ),
-    ...[...leftEarlyByMs]
+    ...[...unobservedMs]
       .filter(([name, absentMs]) => absentMs > limitMs && clients.some(({ region }) => region === name))
       .map(
         ([name, absentMs]) =>
-          `the clients in ${name} stopped ${formatDuration(absentMs)} before the others, which could hide an outage longer than the objective, ${formatDuration(limitMs)}; keep every location running until the end`,
+          `the clients in ${name} started late or stopped early, which could hide an outage of ${formatDuration(absentMs)} against an objective of ${formatDuration(limitMs)}; run every location from before the fault until the end`,
       ),
   ];
 }
 
-/** `stallMs` is the generator's longest delay around the lost writes. A write that it sent late was lost later, which shortens the RPO. */
-export const doubtAboutRpo = (rpoMs: number, stallMs: number, limitMs: number): string | null =>
-  rpoMs > limitMs || rpoMs + stallMs <= limitMs
+export const doubtAboutRpo = (rpoMs: number, worstCaseMs: number, limitMs: number): string | null =>
+  rpoMs > limitMs || worstCaseMs <= limitMs
     ? null
-    : `the load generator was late by ${formatDuration(stallMs)}, and the RPO, ${formatDuration(rpoMs)}, is within that margin of the objective, ${formatDuration(limitMs)}; repeat the run on a less busy machine`;
+    : `counting the time in which no write was sent, the RPO is up to ${formatDuration(worstCaseMs)}, which exceeds the objective, ${formatDuration(limitMs)}; repeat the run with a higher --rate, or on a less busy machine`;
 
 /** Returns why delay leaves the result against `limitMs` in doubt, or null if it does not. */
 export function doubtAboutRto(

@@ -1,7 +1,7 @@
-// Measures a drill's data loss, and decides whether a late load generator leaves the RPO objective in doubt. Pure.
+// Measures a drill's data loss, and decides whether a pause between writes leaves the RPO objective in doubt. Pure.
 import type { DrillCriteria } from "../sites/contract.ts";
 import { roundedMs } from "./clients/requests.ts";
-import { type Disruption, longestLossMs } from "./data-loss.ts";
+import { type Disruption, longestLossMs, lossesOf, worstCaseLossMs } from "./data-loss.ts";
 import type { DrillFindings } from "./findings.ts";
 import { doubtAboutRpo } from "./margin-of-error.ts";
 import type { MeasuredLoss } from "./objectives.ts";
@@ -16,34 +16,19 @@ export function measuredLoss(
   const isReadBackComplete =
     journal.missing.length === 0 && criteria.locationsWithoutHistory.length === 0 && !hasUnreadUpdates;
   const lostCount = journal.lostOrVanished + lostUpdateAcksNs.length;
-  const lostAtMs = lostWriteTimesMs(findings);
+  const losses = lossesOf(lostWriteTimesMs(findings), disruptions);
   const rpoMs =
-    isReadBackComplete && journal.recoveryPointMs !== null
-      ? roundedMs(longestLossMs(lostAtMs, disruptions) * 1e6)
-      : null;
+    isReadBackComplete && journal.recoveryPointMs !== null ? roundedMs(longestLossMs(losses) * 1e6) : null;
+  const limit = criteria.objectives.loss;
   return {
     lostWrites: lostCount > 0 || isReadBackComplete ? lostCount : null,
     lostAppends: journal.lostOrVanished > 0 || isReadBackComplete ? journal.lostOrVanished : null,
     recoveryPointMs: rpoMs,
-    doubt: doubtAboutLoss(findings, criteria, lostAtMs, rpoMs),
+    doubt:
+      limit?.unit !== "ms" || limit.most === 0 || rpoMs === null
+        ? null
+        : doubtAboutRpo(rpoMs, worstCaseLossMs(losses, disruptions, journal), limit.most),
   };
-}
-
-function doubtAboutLoss(
-  findings: DrillFindings,
-  criteria: DrillCriteria,
-  lostAtMs: Float64Array,
-  recoveryPointMs: number | null,
-): string | null {
-  const limit = criteria.objectives.loss;
-  const [oldestMs, newestMs = 0] = [lostAtMs[0], lostAtMs.at(-1)];
-  if (limit?.unit !== "ms" || limit.most === 0 || recoveryPointMs === null || oldestMs === undefined)
-    return null;
-  const lateness = findings.generatorLatenessMs(
-    (oldestMs - limit.most - criteria.load.deadlineMs) * 1e6,
-    newestMs * 1e6,
-  );
-  return doubtAboutRpo(recoveryPointMs, lateness?.max ?? 0, limit.most);
 }
 
 /** When each lost write was acknowledged, oldest first. */

@@ -60,15 +60,22 @@ test("the objective is missed if another shard fails too, and unproven if the st
 });
 
 test("the objective is unproven if another shard's requests waited beyond the deadline during the fault", () => {
-  const met = (down: Down, worstCaseOutageMs: number) => {
-    const results = resultsOf({ "shard-s2": [[10, 20]], "shard-s1": [down] });
-    const clients = [
-      { profile: "shard-s1", outages: [], worstCaseOutageMs },
-      { profile: "shard-s2", outages: [], worstCaseOutageMs: 10_000 },
-    ];
-    return shardObjectives(results, 1_000, 0, doubtAboutShards(results, clients, 1_000))[0]?.met;
+  const metIfFrozen = (fromS: number, toS: number) => {
+    const at = Float64Array.from({ length: 300 }, (_, index) => index * 1e8);
+    const answeredNs = at.map((dueNs) => (dueNs >= fromS * 1e9 ? Math.max(dueNs, toS * 1e9) : dueNs));
+    const client = {
+      profile: "shard-s1",
+      at,
+      ok: Uint8Array.from(at, (dueNs, index) => Number((answeredNs[index] ?? 0) - dueNs <= 1e9)),
+      isRead: () => false,
+      isWrite: () => true,
+      succeededAtNs: (index: number) => answeredNs[index],
+    };
+    const bank = { shards: ["s1", "s2"], accounts: [], failedShard: "s2" };
+    const doubt = doubtAboutShards({ bank, fromNs: 10e9, toNs: 20e9 }, [client as never], 1_000);
+    return shardObjectives(resultsOf({ "shard-s2": [[10, 20]] }), 1_000, 0, doubt)[0]?.met;
   };
-  assert.equal(met([12, 12.5], 600), true);
-  assert.equal(met([12, 12.5], 1_500), null);
-  assert.equal(met([2, 2.5], 1_500), true);
+  assert.equal(metIfFrozen(14, 14.8), true);
+  assert.equal(metIfFrozen(14, 15.5), null);
+  assert.equal(metIfFrozen(22, 25), true);
 });

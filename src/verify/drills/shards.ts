@@ -2,7 +2,7 @@
 import { loadHistory } from "../../checkers/history/read.ts";
 import { checkBankLedger, lostLedgerWrites } from "../../checkers/workloads/bank-ledger.ts";
 import { checkBank } from "../../checkers/workloads/bank.ts";
-import { type ClientImpact, worstCaseOutageOf } from "../../core/results/client-impact.ts";
+import type { ClientImpact } from "../../core/results/client-impact.ts";
 import type { ObjectiveResult } from "../../core/results/drill-result.ts";
 import {
   BALANCES_PROFILE,
@@ -16,7 +16,9 @@ import {
 import type { Verdict } from "../../core/results/verdict.ts";
 import { formatDuration } from "../../core/text/quantities.ts";
 import type { BankCriteria } from "../sites/contract.ts";
+import { outageSpans } from "./clients/outages.ts";
 import type { ClientRequests } from "./clients/requests.ts";
+import { worstCaseOutageNs } from "./clients/worst-case.ts";
 
 interface BankFindings {
   readonly verdicts: readonly Verdict[];
@@ -74,14 +76,18 @@ export const shardResults = (input: ShardInput): ShardResults => ({
 
 /** Returns why a shard that was not stopped may have been down for longer than its measured outage and the deadline. Pure. */
 export function doubtAboutShards(
-  { byShard, failedShard }: ShardResults,
-  clients: readonly Pick<ClientImpact, "profile" | "outages" | "worstCaseOutageMs">[],
+  { bank: { shards, failedShard }, fromNs, toNs }: Pick<ShardInput, "bank" | "fromNs" | "toNs">,
+  requests: readonly ClientRequests[],
   deadlineMs: number,
 ): string | null {
   if (failedShard === null) return null;
-  for (const { name, outageMs } of byShard) {
-    if (name === failedShard || outageMs === 0) continue;
-    const worstMs = worstCaseOutageOf(clients.filter(({ profile }) => profile === shardProfile(name)));
+  for (const client of requests) {
+    const name = shards.find((shard) => shardProfile(shard) === client.profile);
+    if (name === undefined || name === failedShard) continue;
+    const outages = outageSpans(client, [{ at: fromNs }]).filter(
+      (outage) => outage.fromNs < toNs && outage.toNs > fromNs,
+    );
+    const worstMs = worstCaseOutageNs(client, outages) / 1e6;
     if (worstMs > deadlineMs)
       return `counting requests that waited, the shard ${name} was without service for up to ${formatDuration(worstMs)}, which exceeds the clients' deadline; check whether it depends on ${failedShard}`;
   }
@@ -89,7 +95,7 @@ export function doubtAboutShards(
 }
 
 /**
- * If one shard was stopped, only its keys may fail. The others may be late once, but may have no outage longer than the
+ * If one shard was stopped, only its keys may fail. The others may fail a request, but may have no outage longer than the
  * clients' deadline. Nothing is proven if the stopped shard went on serving, or another had no requests. Pure.
  */
 export function shardObjectives(

@@ -20,11 +20,16 @@ import { type JunitCase, junitXml } from "./junit-xml.ts";
 const outcomeOf = (met: boolean | null): JunitCase["outcome"] =>
   met === null ? "error" : met ? "passed" : "failure";
 
-/** Whether the journal's only anomaly is data loss within the RPO objective. */
-const isAllowedLoss = (verdict: Verdict, status: DrillStatus): boolean =>
-  verdict.model === "journal" &&
-  describeJournalAnomalies(verdict).length === 0 &&
-  objectiveOf(status, "recovery point")?.met === true;
+/** Whether the journal's only anomaly is data loss within the RPO objective; null if that objective is undecided. */
+function isAllowedLoss(verdict: Verdict, status: DrillStatus): boolean | null {
+  const objective = objectiveOf(status, "recovery point");
+  return (
+    verdict.model === "journal" &&
+    describeJournalAnomalies(verdict).length === 0 &&
+    objective != null &&
+    objective.met
+  );
+}
 
 /** Also fails for clients that no objective counts, so that a suite never passes while a client is still failing. */
 function recoveredCase({ status }: DrillResult): JunitCase[] {

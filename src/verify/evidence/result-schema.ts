@@ -145,6 +145,7 @@ const application = z.looseObject({
       failures: z.number(),
       failuresBeforeFault: z.number(),
       longestFailingMs: z.number(),
+      longestAttemptMs: z.number().exactOptional(),
       wasAffected: z.boolean(),
       passedAfterMs: ms,
       failedUntilMs: z.number(),

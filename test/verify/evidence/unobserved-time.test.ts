@@ -103,14 +103,51 @@ test("a stall does not hide the oldest writes that would have been lost", async 
     request.atMs >= 3_600 && request.atMs < 6_000 ? { lost: true } : refusing(6_000, 8_000)(request);
   const against = (rpo: string): Partial<Script> => ({ objective: `rpo ${rpo}`, marks: [["fault", 6_000]] });
   assert.equal(await exitCodeOf(losing, against("2s")), 1);
-  const { exitCode, result } = await run(stalled(3_550, 4_200, losing), against("2s"));
+  const { exitCode, result, junit } = await run(stalled(3_550, 4_200, losing), against("2s"));
+  assert.doesNotMatch(junit, /<failure/);
   assert.deepEqual([exitCode, result.status.objectives[0]?.met], [5, null]);
   assert.equal(await exitCodeOf(stalled(3_550, 4_200, losing), against("2s, rto 1s")), 1);
   assert.equal(await exitCodeOf(stalled(3_550, 4_200, losing), against("3s")), 0);
 });
 
-test("a location that left early, or whose history is missing, leaves the RTO unknown", async () => {
-  const watchingFor = (ms: number): Partial<Script> => ({
+test("wherever writes pause, and however rare they are, a loss beyond the objective is never met", async () => {
+  const cases = fc.record({
+    limitMs: fc.constantFrom(500, 2_000),
+    excessMs: fc.integer({ min: 10, max: 400 }),
+    stallFromMs: fc.integer({ min: 5_500, max: 8_000 }),
+    stallMs: fc.integer({ min: 0, max: 3_000 }),
+    ratePerSecond: fc.constantFrom(2, 20),
+    isMarked: fc.boolean(),
+  });
+  await fc.assert(
+    fc.asyncProperty(cases, async ({ limitMs, excessMs, stallFromMs, stallMs, ratePerSecond, isMarked }) => {
+      const losing: Fate = (request) =>
+        request.atMs >= 8_000 - limitMs - excessMs && request.atMs < 8_000
+          ? { lost: true }
+          : refusing(8_000, 13_000)(request);
+      const script: Partial<Script> = {
+        ratePerSecond,
+        objective: `rpo ${limitMs}ms`,
+        marks: isMarked ? [["fault", 8_000]] : [],
+      };
+      assert.notEqual(await exitCodeOf(stalled(stallFromMs, stallFromMs + stallMs, losing), script), 0);
+    }),
+    { numRuns: 40 },
+  );
+  assert.equal(await exitCodeOf(refusing(3_000, 5_000), { objective: "rpo 1s" }), 0);
+});
+
+test("a doubt about the pools leaves a clear miss of the RTO standing", async () => {
+  const fate: Fate = (request) =>
+    (request.profile === "pool" ? frozen(3_000, 13_500) : refusing(3_000, 11_000))(request);
+  assert.equal(
+    await exitCodeOf(fate, { clients: ["new-connection", "pool"], objective: "rto 5s, pools 10s" }),
+    1,
+  );
+});
+
+test("a location that came late or left early, or whose history is missing, leaves the RTO unknown", async () => {
+  const watchingFor = (ms: number, fromMs = 0): Partial<Script> => ({
     marks: [
       ["fault", 3_000],
       ["heal", 14_000],
@@ -127,13 +164,17 @@ test("a location that left early, or whose history is missing, leaves the RTO un
         outcome: "ok",
         output: null,
       };
-    }),
+    }).slice(fromMs / 50),
   });
   assert.equal(await exitCodeOf(refusing(3_000, 5_000), watchingFor(20_000)), 0);
   assert.equal(await exitCodeOf(refusing(3_000, 5_000), watchingFor(8_000)), 5);
   const withoutHeal = (ms: number): Partial<Script> => ({ ...watchingFor(ms), marks: [["fault", 3_000]] });
   assert.equal(await exitCodeOf(refusing(3_000, 5_000), withoutHeal(16_000)), 0);
-  for (const script of [withoutHeal(14_000), { criteria: criteriaWith(DEADLINE_MS, ["far"]) }]) {
+  for (const script of [
+    withoutHeal(14_000),
+    watchingFor(20_000, 9_000),
+    { criteria: criteriaWith(DEADLINE_MS, ["far"]) },
+  ]) {
     const { exitCode, result } = await run(refusing(3_000, 5_000), script);
     assert.deepEqual([exitCode, result.status.objectives[0]?.met], [5, null]);
     assert.match(result.status.reasons.join(), /\bfar\b/);

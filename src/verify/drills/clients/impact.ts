@@ -1,11 +1,12 @@
 // Computes what each client type experienced over a whole run: outages, write gaps, brown-outs and errors. Pure.
 import { partitionPoint } from "../../../checkers/sorted-lists.ts";
-import type {
-  ClientImpact,
-  ClientOutage,
-  ErrorGroup,
-  WriteGap,
-  RequestError,
+import {
+  type ClientImpact,
+  type ClientOutage,
+  type ErrorGroup,
+  longestOutage,
+  type WriteGap,
+  type RequestError,
 } from "../../../core/results/client-impact.ts";
 import type { HistoryMark } from "../../../core/history.ts";
 import { median } from "../../evidence/summary.ts";
@@ -27,8 +28,8 @@ export interface RunImpact {
   readonly clients: readonly ClientImpact[];
   readonly writeGapMs: WriteGap;
   readonly errors: readonly ErrorGroup[];
-  /** For each location whose clients stopped early, how long the others went on. */
-  readonly leftEarlyByMs: ReadonlyMap<string, number>;
+  /** For each location whose clients started late or stopped early, the longest outage that this could hide. */
+  readonly unobservedMs: ReadonlyMap<string, number>;
 }
 
 const ENTRIES_MAX = 100;
@@ -195,10 +196,25 @@ function impactOn(
 const lastRequestNs = (requests: readonly ClientRequests[]): number =>
   Math.max(0, ...requests.map(({ at }) => at.at(-1) ?? 0));
 
-function leftEarlyByMs(requests: readonly ClientRequests[], runEndNs: number): Map<string, number> {
+/** For a client that started after the fault, the time from the fault until it was first served. Otherwise 0. */
+function lateStartNs(requests: ClientRequests, faultAtNs: number): number {
+  const firstNs = requests.at[0] ?? 0;
+  if (firstNs <= faultAtNs) return 0;
+  const outage = outageSpans(requests, []).find(({ fromNs }) => fromNs < firstNs + RECOVERY_WINDOW_NS);
+  return (outage?.toNs ?? firstNs) - faultAtNs;
+}
+
+function unobservedMs(
+  requests: readonly ClientRequests[],
+  faultAtNs: number,
+  runEndNs: number,
+): Map<string, number> {
   const byLocation = new Map<string, number>();
   for (const [location, own] of Map.groupBy(requests, ({ region }) => region)) {
-    const absentNs = runEndNs - lastRequestNs(own);
+    const absentNs = Math.max(
+      runEndNs - lastRequestNs(own),
+      ...own.map((client) => lateStartNs(client, faultAtNs)),
+    );
     if (absentNs > RECOVERY_WINDOW_NS) byLocation.set(location, roundedMs(absentNs));
   }
   return byLocation;
@@ -214,12 +230,15 @@ export function runImpact(
   const clients = requests.map((clientRequests) =>
     impactOn(clientRequests, errors, { ...input, marks }, runEndNs),
   );
+  const faultAtNs =
+    marks.find(({ mark }) => mark === "fault")?.at ??
+    (longestOutage(clients)?.fromAtMs ?? Number.POSITIVE_INFINITY) * 1e6;
   const gaps = clients.flatMap(({ counted, writeGapMs: gap }) => (counted && gap !== null ? [gap] : []));
   return {
     clients,
     writeGapMs: { worst: gaps.length === 0 ? null : Math.max(...gaps), allClients: writeGapMs(requests) },
     errors: errorGroups(requests, errors),
-    leftEarlyByMs: leftEarlyByMs(requests, runEndNs),
+    unobservedMs: unobservedMs(requests, faultAtNs, runEndNs),
   };
 }
 
