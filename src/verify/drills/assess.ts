@@ -1,6 +1,6 @@
 // Computes a drill's status from its history: the impact on clients, the data loss, whether the objectives were met,
 // and whether the run is conclusive. Pure.
-import { type ClientImpact, isPooledClient, longestOutage } from "../../core/results/client-impact.ts";
+import { type ClientImpact, isPooledClient } from "../../core/results/client-impact.ts";
 import type {
   DrillEnvironment,
   DrillStatus,
@@ -10,10 +10,8 @@ import type {
 import type { ShardResults } from "../../core/results/shards.ts";
 import type { Verdict } from "../../core/results/verdict.ts";
 import { rtoBreakdown } from "../evidence/breakdown.ts";
-import { describeFailedCommand } from "../evidence/text/warnings.ts";
 import { describeMissedObjective } from "../evidence/text/objectives.ts";
 import { roundTimesInText } from "../../core/text/quantities.ts";
-import { AVAILABILITY_DEFAULTS } from "../../checkers/availability/availability.ts";
 import type { DrillCriteria } from "../sites/contract.ts";
 import { type OutageStart, countsTowardsRto } from "./outage-start.ts";
 import type { RunImpact } from "./clients/impact.ts";
@@ -31,14 +29,15 @@ import {
   timeObjectiveResult,
 } from "./objectives.ts";
 import { shardObjectives } from "./shards.ts";
-import { cpuShortageNotes, imprecisionOf, instrumentFaults } from "./instruments.ts";
+import { checkInstruments } from "./check-instruments.ts";
+import { cpuShortageNotes } from "./instruments.ts";
 import {
   doubtAboutBaseline,
   doubtAboutRto,
   doubtsAboutLocations,
   marginOfErrorMs,
 } from "./margin-of-error.ts";
-import { type ClientStream, roundedMs, recoveryByRegion, worstRecovery } from "./clients/requests.ts";
+import { roundedMs, recoveryByRegion, worstRecovery } from "./clients/requests.ts";
 import { applicationRecovery, judgeApplication } from "./application.ts";
 
 export interface AssessInput {
@@ -347,61 +346,6 @@ function newestLoss(journal: JournalSummary, faultAtNs: number | null): Partial<
   return newestAckNs === 0 || faultAtNs === null
     ? {}
     : { newestLossBeforeFaultMs: roundedMs(faultAtNs - newestAckNs) };
-}
-
-/** `faults` make the run inconclusive. */
-function checkInstruments(
-  {
-    environment,
-    findings,
-    outageStart: { fault, heal },
-    criteria: { load, objectives, failedCommands = [] },
-  }: AssessInput,
-  countedStreams: readonly ClientStream[],
-  clients: readonly ClientImpact[],
-): { readonly faults: string[]; readonly imprecision: string[] } {
-  const recoveryTimesMs = countedStreams.map(({ recoveryTimeMs }) => recoveryTimeMs);
-  const worstRecoveryMs = Math.max(0, ...recoveryTimesMs.map((ms) => ms ?? 0));
-  // An outage is measured from the requests scheduled until all clients have been served for a whole window.
-  const measuredNs = recoveryTimesMs.includes(null)
-    ? Infinity
-    : (worstRecoveryMs + AVAILABILITY_DEFAULTS.windowMs) * 1e6;
-  const longest = longestOutage(clients);
-  const longestMs = longest?.lengthMs ?? 0;
-  const marginMs = objectives.recoveryTimeMs === null ? null : objectives.recoveryTimeMs - longestMs;
-  const isRtoMissed = longest !== null && marginMs !== null && marginMs < 0;
-  const isFaultNoticed = worstRecoveryMs > 0 || (recoveryTimesMs.includes(null) && longest !== null);
-  const failoverEndNs = Math.min(heal?.at ?? Infinity, (fault?.at ?? 0) + measuredNs);
-  // An outage that begins after the failover and lasts until the end of the run also misses the objective.
-  const openOutageStartNs = Math.min(
-    ...clients
-      .flatMap((client) => client.outages.filter(({ toAtMs }) => toAtMs === null))
-      .map(({ fromAtMs }) => fromAtMs * 1e6),
-  );
-  const isMissedAtEnd =
-    marginMs !== null && Number.isFinite(openOutageStartNs) && openOutageStartNs >= failoverEndNs;
-  // If an outage misses the objective, only scheduling delay during that outage could invalidate the result.
-  const [fromNs, untilNs] = isRtoMissed
-    ? [longest.fromAtMs * 1e6, (longest.fromAtMs + longestMs) * 1e6]
-    : isMissedAtEnd
-      ? [openOutageStartNs, Infinity]
-      : [fault?.at ?? 0, failoverEndNs];
-  const failedFaultReasons = failedCommands
-    .filter(({ command }) => command === "fault" && !isFaultNoticed)
-    .map((failed) => `no client noticed a fault, and ${describeFailedCommand(failed)}`);
-  const readings = {
-    relayLatenessMs: environment.linkDriver === null ? undefined : environment.relayLatenessMs,
-    generatorLatenessMs: findings.generatorLatenessMs(fromNs, untilNs),
-    requestIntervalMs: 1000 / load.ratePerSecond,
-    deadlineMs: load.deadlineMs,
-    outageMs: isFaultNoticed || isRtoMissed ? longestMs : 0,
-    marginMs,
-    links: environment.links,
-  };
-  return {
-    faults: [...failedFaultReasons, ...instrumentFaults(readings)],
-    imprecision: imprecisionOf(readings),
-  };
 }
 
 const undecidedReasons = (verdicts: readonly Verdict[]): string[] =>

@@ -31,13 +31,11 @@ export function measuredLoss(
   };
 }
 
-/** When each lost write was acknowledged, oldest first. */
+/** When each lost write was acknowledged. */
 function lostWriteTimesMs({ journal, lostUpdateAcksNs }: DrillFindings): Float64Array {
   const appendsNs = Array.from(
     journal.writes("lost"),
     ({ acknowledgedAtNs }) => acknowledgedAtNs ?? Number.NaN,
   );
-  return Float64Array.from([...appendsNs, ...lostUpdateAcksNs], (ns) => ns / 1e6)
-    .filter(Number.isFinite)
-    .sort();
+  return Float64Array.from([...appendsNs, ...lostUpdateAcksNs], (ns) => ns / 1e6).filter(Number.isFinite);
 }
