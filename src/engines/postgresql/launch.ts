@@ -37,7 +37,7 @@ do [ "$left/cwd" -ef "$2" ] && used=yes && case $(tr -d '\\0' 2>/dev/null <"$lef
 "postgres: $3: "*) kill -9 "\${left#/proc/}";;
 esac
 done
-[ -n "$pid$used" ] || rm -f "$1"
+[ -z "$pid$used" ] && [ -r "$1" ] && rm -f "$1"
 fi
 shift 4 && exec "$@"`;
 
