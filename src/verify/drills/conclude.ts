@@ -143,6 +143,7 @@ async function checkRecovery(criteria: DrillCriteria, input: ConcludeInput): Pro
     async status(environment, timeline) {
       const impact = runImpact(requests, history.errors, {
         marks: history.marks,
+        faultAtNs,
         deadlineMs: load.deadlineMs,
         faultLastsUntilHeal,
         isCounted,

@@ -57,8 +57,11 @@ test("a stall that hides the end of a missed objective makes the run inconclusiv
 });
 
 test("a clear miss stands, unless a stall was long enough to cause it", async () => {
-  assert.equal((await runWith(8_000, [[4_000, 450]])).exitCode, 1);
-  const { result, exitCode } = await runWith(8_000, [[4_000, 1_500]]);
+  const clear = await runWith(8_000, [[4_000, 450]]);
+  assert.equal(clear.exitCode, 1);
+  assert.doesNotMatch(clear.text + clear.page, /possibly missed/);
+  const { result, exitCode, text, page } = await runWith(8_000, [[4_000, 1_500]]);
+  for (const output of [text, page]) assert.match(output, /\(RTO\).*possibly missed/);
   assert.equal(exitCode, 5);
   assert.match(result.status.reasons.join(), /could have caused/);
 });

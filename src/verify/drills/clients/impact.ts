@@ -4,7 +4,6 @@ import {
   type ClientImpact,
   type ClientOutage,
   type ErrorGroup,
-  longestOutage,
   type WriteGap,
   type RequestError,
 } from "../../../core/results/client-impact.ts";
@@ -19,6 +18,8 @@ import { worstCaseOutageNs } from "./worst-case.ts";
 export interface ImpactInput {
   /** The marks as recorded. */
   readonly marks: readonly HistoryMark[];
+  /** The fault from which the outage is measured, which may be inferred from the failures. */
+  readonly faultAtNs: number | null;
   readonly deadlineMs: number;
   readonly faultLastsUntilHeal: boolean;
   isCounted(client: { readonly region: string; readonly profile: string }): boolean;
@@ -230,15 +231,14 @@ export function runImpact(
   const clients = requests.map((clientRequests) =>
     impactOn(clientRequests, errors, { ...input, marks }, runEndNs),
   );
-  const faultAtNs =
-    marks.find(({ mark }) => mark === "fault")?.at ??
-    (longestOutage(clients)?.fromAtMs ?? Number.POSITIVE_INFINITY) * 1e6;
+  const firstFaultAtNs =
+    marks.find(({ mark }) => mark === "fault")?.at ?? input.faultAtNs ?? Number.POSITIVE_INFINITY;
   const gaps = clients.flatMap(({ counted, writeGapMs: gap }) => (counted && gap !== null ? [gap] : []));
   return {
     clients,
     writeGapMs: { worst: gaps.length === 0 ? null : Math.max(...gaps), allClients: writeGapMs(requests) },
     errors: errorGroups(requests, errors),
-    unobservedMs: unobservedMs(requests, faultAtNs, runEndNs),
+    unobservedMs: unobservedMs(requests, firstFaultAtNs, runEndNs),
   };
 }
 

@@ -3,7 +3,12 @@ import type { DrillResult, DrillStatus, ObjectiveResult } from "../../../core/re
 import type { Verdict } from "../../../core/results/verdict.ts";
 import { explainVerdict, verdictLabel } from "../text/consistency.ts";
 import { capitalise, isMeasurement } from "../text/headline.ts";
-import { formatObjectiveLimit, formatObjectiveMeasurement, objectiveName } from "../text/objectives.ts";
+import {
+  formatObjectiveLimit,
+  formatObjectiveMeasurement,
+  objectiveName,
+  objectiveOutcome,
+} from "../text/objectives.ts";
 import { operationSentence } from "../text/operations.ts";
 import { formatCount, roundTimesInText } from "../../../core/text/quantities.ts";
 import { type Html, html } from "../../../core/text/html.ts";
@@ -11,14 +16,10 @@ import { type Html, html } from "../../../core/text/html.ts";
 const WITNESS_MAX = 25;
 
 function objectiveRow(objective: ObjectiveResult, status: DrillStatus): Html {
-  const { met } = objective;
-  const [className, label] =
-    met === null
-      ? (["open", "? inconclusive"] as const)
-      : met
-        ? (["good", "✓ met"] as const)
-        : (["bad", "✕ missed"] as const);
-  return html`<tr><th scope="row">${objectiveName(objective)}</th><td class="number">${formatObjectiveLimit(objective)}</td><td class="number">${formatObjectiveMeasurement(objective, status)}</td><td class="${className} nowrap">${label}</td></tr>`;
+  const outcome = objectiveOutcome(objective, status);
+  const [className, symbol] =
+    outcome === "met" ? ["good", "✓"] : outcome === "missed" ? ["bad", "✕"] : ["open", "?"];
+  return html`<tr><th scope="row">${objectiveName(objective)}</th><td class="number">${formatObjectiveLimit(objective)}</td><td class="number">${formatObjectiveMeasurement(objective, status)}</td><td class="${className} nowrap">${symbol} ${outcome}</td></tr>`;
 }
 
 function counterexample({ model, reason, witness }: Verdict): Html {

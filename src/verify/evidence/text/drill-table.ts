@@ -60,7 +60,7 @@ function objectiveTable({ status }: DrillResult): string {
       objectiveName(objective),
       formatObjectiveLimit(objective),
       formatObjectiveMeasurement(objective, status),
-      objectiveOutcome(objective),
+      objectiveOutcome(objective, status),
     ]),
   );
   return `${table}\n`;

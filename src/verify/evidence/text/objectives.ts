@@ -56,8 +56,12 @@ export function formatObjectiveMeasurement(
   return longest === null ? "unknown" : `at least ${formatDuration(longest.lengthMs)}`;
 }
 
-export const objectiveOutcome = ({ met }: ObjectiveResult): string =>
+const measuredOutcome = ({ met }: ObjectiveResult): string =>
   met === null ? "inconclusive" : met ? "met" : "missed";
+
+/** A miss that stands fails the drill, so a miss in a drill without a verdict is in doubt. */
+export const objectiveOutcome = (objective: ObjectiveResult, { objectiveMet }: DrillStatus): string =>
+  objective.met === false && objectiveMet === null ? "possibly missed" : measuredOutcome(objective);
 
 /** "recovery time (RTO) missed: limit 8.00 s, measured 12.1 s" */
 export function describeMissedObjective(objective: ObjectiveResult, status: DrillStatus): string {
@@ -68,5 +72,5 @@ export function describeMissedObjective(objective: ObjectiveResult, status: Dril
       : measured === NOT_MEASURED
         ? measured
         : `measured ${measured}`;
-  return `${objectiveName(objective)} ${objectiveOutcome(objective)}: limit ${formatObjectiveLimit(objective)}, ${measurement}`;
+  return `${objectiveName(objective)} ${measuredOutcome(objective)}: limit ${formatObjectiveLimit(objective)}, ${measurement}`;
 }
