@@ -44,6 +44,6 @@ export interface EngineLeadership {
   moveLeader(leader: MemberLocation, to: string, signal: AbortSignal): Promise<Outcome>;
   /** Takes one step towards making this member the sole voter. Returns true if no step is left. */
   stepTowardsSoleVoter(member: MemberLocation, signal: AbortSignal): Promise<Outcome<boolean>>;
-  /** At a sole voter, takes one step towards making its learner a voter. Returns true if there are several voters. */
+  /** At a voter, takes one step towards promoting a learner. Returns true if none is waiting or expected. */
   admitLearner(member: MemberLocation, signal: AbortSignal): Promise<boolean>;
 }

@@ -12,7 +12,7 @@ import {
 } from "./cluster/admission.ts";
 import { requireCatchUp } from "./cluster/catch-up.ts";
 import { etcdEngineClient } from "./client.ts";
-import { etcdLearnerAdmission } from "./cluster/second-voter.ts";
+import { etcdLearnerAdmission } from "./cluster/learner-admission.ts";
 import { etcdLaunch } from "./launch.ts";
 import { attachEtcd } from "./member.ts";
 import {
@@ -33,8 +33,8 @@ export interface EtcdOptions extends EtcdProvisionOptions {
   readonly ports?: EtcdPorts;
   /** The other members. A new member will get their data, so it needs a version that suits theirs. */
   readonly peers?: readonly EtcdPeer[];
-  /** A new member joins a cluster with one voter as a learner, which `leadership` can then promote. */
-  readonly joinAsLearners?: boolean;
+  /** Until a majority of this many sites vote, a new member joins as a learner, which `leadership` can then promote. */
+  readonly siteCount?: number;
   /** A follower that lags behind the log has no quorum. A workload's members are checked by commit probes instead. */
   readonly checksCatchUp?: boolean;
   /** For tests: a small quota that is quickly reached. */
@@ -42,7 +42,7 @@ export interface EtcdOptions extends EtcdProvisionOptions {
 }
 
 export function etcdEngine(options: EtcdOptions): Engine {
-  const { clock = systemClock, ports = ETCD_PORTS, joinAsLearners = false, quotaBytes } = options;
+  const { clock = systemClock, ports = ETCD_PORTS, siteCount, quotaBytes } = options;
   return {
     kind: "etcd",
     provision: async (version, signal, dataFolder) =>
@@ -67,7 +67,7 @@ export function etcdEngine(options: EtcdOptions): Engine {
     membership: {
       peerPort: ports.peer,
       membershipState: (member, signal) => readEtcdMembershipState(member, signal, clock, ports),
-      replace: (lostMember, signal) => replaceEtcdMember(lostMember, signal, clock, ports, joinAsLearners),
+      replace: (lostMember, signal) => replaceEtcdMember(lostMember, signal, clock, ports, siteCount),
       registeredSites: (member, sites, signal) => readRegisteredEtcdSites(member, sites, signal, ports),
       startRefusal: (installed, member, reportedVersions, signal) =>
         checkEtcdAdmission(installed, member, reportedVersions, signal, ports),

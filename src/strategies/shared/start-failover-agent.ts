@@ -108,7 +108,7 @@ async function storeParts(
     progress: (line) => log.info(line),
     ports: { client: PORTS.storeClient, peer: PORTS.storePeer },
     peers: addressedSites(plan.sites).filter(({ name }) => name !== site),
-    joinAsLearners: true,
+    siteCount: plan.sites.length,
   });
   return {
     storeEngine,

@@ -119,6 +119,10 @@ test("the drill lose-majority forces the recovery of one site in five, and the o
   );
   assert.ok(status.recoveryTimeMs.worst !== null && status.recoveryTimeMs.onlyOnceHealed !== true);
   assert.notEqual(status.timeToFullRedundancyMs, null, progress);
+  assert.deepEqual(
+    status.clients?.filter(({ counted, state }) => counted && state === "failing"),
+    [],
+  );
 });
 
 test("a recovery is forced beside a serving primary, after a reboot, twice in a row, and without a copy of the store", async (t) => {

@@ -130,12 +130,21 @@ const STATE_TIMEOUT_MS = 500;
 const CALL_TIMEOUT_MS = 2_000;
 const STEPS_MAX = 8;
 
+/**
+ * A new voter counts towards the quorum before it has started, and it cannot start without a quorum. etcd checks each
+ * addition by itself, so additions through different members can pass together and stop the cluster for good. Adding
+ * voters is safe only if the present ones would remain a majority with every site added.
+ */
+export const needsLearners = (members: readonly EtcdMember[], siteCount: number): boolean =>
+  members.filter(({ isLearner }) => !isLearner).length <= siteCount / 2;
+
+/** With `siteCount`, the member joins as a learner if it has to, and another member must then promote it. */
 export async function replaceEtcdMember(
   lostMember: MemberLocation,
   signal: AbortSignal,
   clock: Clock = systemClock,
   ports: EtcdPorts = ETCD_PORTS,
-  joinsSoleVoterAsLearner = false,
+  siteCount?: number,
 ): Promise<Outcome> {
   const url = etcdPeerUrl(lostMember.address, ports);
   const deadlineMs = clock.nowMs() + WAIT_MAX_MS;
@@ -155,9 +164,7 @@ export async function replaceEtcdMember(
       const members = toListedMembers(list.value.members);
       const step = nextReplaceStep(members, { name: lostMember.name, peerUrl: url }, respondingId);
       if (step.kind === "nothing") return done(undefined);
-      // A second voter would stop the cluster until it has started (second-voter.ts).
-      const hasSoleVoter = list.value.members.filter((each) => !each.isLearner).length === 1;
-      const isLearner = joinsSoleVoterAsLearner && hasSoleVoter;
+      const isLearner = siteCount !== undefined && needsLearners(list.value.members, siteCount);
       const changed =
         step.kind === "remove"
           ? await etcd.call(Cluster.method.memberRemove, { ID: step.id }, options())

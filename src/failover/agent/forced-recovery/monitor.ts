@@ -38,6 +38,7 @@ export interface GenerationMonitor {
 }
 
 const POLL_MS = 900;
+const IDLE_POLL_MS = 20 * POLL_MS;
 
 export function startGenerationMonitor(options: GenerationMonitorOptions): GenerationMonitor {
   const { site, peerStores, storeMember, problems, clock, signal } = options;
@@ -86,9 +87,10 @@ export function startGenerationMonitor(options: GenerationMonitorOptions): Gener
     }
   }
 
-  async function admitSecondVoter(): Promise<void> {
-    while (peers.length > 0 && !signal.aborted && !(await storeMember.admitLearner(signal)))
-      await coalescedSleep(clock, POLL_MS, signal);
+  /** A site that has read an outdated member list can still join as a learner when none is expected. */
+  async function admitLearners(): Promise<void> {
+    while (peers.length > 0 && !signal.aborted)
+      await coalescedSleep(clock, (await storeMember.admitLearner(signal)) ? IDLE_POLL_MS : POLL_MS, signal);
   }
 
   return {
@@ -101,6 +103,6 @@ export function startGenerationMonitor(options: GenerationMonitorOptions): Gener
       }
       return true;
     },
-    run: () => Promise.all([...peers.map(poll), callLostSites(), admitSecondVoter()]),
+    run: () => Promise.all([...peers.map(poll), callLostSites(), admitLearners()]),
   };
 }

@@ -11,7 +11,12 @@ import { tryFileLock } from "../../../platform/runtime/files/file-lock.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import { engineOwnedDirectory, foreignOwner } from "../../../platform/runtime/files/file-owner.ts";
 import { type DataMember, startDataMember } from "../member/data-member.ts";
-import { type AgentMetadataFile, openAgentMetadata, type AgentMetadata } from "../member/metadata.ts";
+import {
+  type AgentMetadataFile,
+  isNewlyAdopted,
+  openAgentMetadata,
+  type AgentMetadata,
+} from "../member/metadata.ts";
 import type { ProblemBoard } from "../readiness/problem-board.ts";
 import { startStoreAccess, type StoreAccess } from "../store/access.ts";
 import type { StoreReplacement } from "../store/replacement.ts";
@@ -94,7 +99,8 @@ export async function acquireSiteResources(
       retryMs: plan.timings.retryMs,
       soleVoter: plan.isSingleVoter ? (plan.candidates[0] ?? site) : null,
       isOtherSiteLost: () => metadataFile.current().otherSiteLost,
-      forgetStore: (replacement) => metadataFile.update(() => metadataInNewStore(replacement)),
+      forgetStore: (replacement) =>
+        metadataFile.update((metadata) => metadataInNewStore(metadata, replacement)),
     }),
   );
   // The survivor of a forced recovery goes on without standbys, whatever the plan says.
@@ -103,10 +109,14 @@ export async function acquireSiteResources(
   return { metadataFile, spec: memberSpec, fence, storeMember, storeClient, peerStores, authors, member };
 }
 
-function metadataInNewStore({ kind, recovery }: StoreReplacement): Partial<AgentMetadata> {
+function metadataInNewStore(
+  metadata: AgentMetadata,
+  { kind, recovery }: StoreReplacement,
+): Partial<AgentMetadata> {
   if (recovery === undefined) return { store: null, otherSiteLost: kind === "found" };
   // The operator has chosen this site, and could not have unfenced it without a store.
-  return kind === "found"
-    ? { store: null, fencedBecause: null }
-    : { store: null, mayHaveDivergentData: true };
+  if (kind === "found") return { store: null, fencedBecause: null };
+  // The old primary may have returned too, and must not send more of its log while this site is compared with the new one.
+  const following = isNewlyAdopted(metadata) ? metadata.following : null;
+  return { store: null, mayHaveDivergentData: true, following };
 }

@@ -39,7 +39,7 @@ export interface StoreMember extends ConsensusMember {
   moveLeader(to: string, signal: AbortSignal): Promise<Outcome>;
   /** Takes one step towards being the only voting member. Returns whether that has been reached. */
   voteAlone(signal: AbortSignal): Promise<Outcome<boolean>>;
-  /** Takes one step towards a second voting member. Returns whether there is one. */
+  /** Takes one step towards promoting a learner. Returns true if none is waiting or expected. */
   admitLearner(signal: AbortSignal): Promise<boolean>;
   /** Reclaims space in the store until the signal aborts. It does not defragment during a failover or workflow. */
   reclaimSpace(view: () => ClusterView | null, signal: AbortSignal): Promise<void>;

@@ -1,17 +1,17 @@
-// Grows a cluster that has one voter, as after a forced recovery. A second voter would stop the cluster from the moment it is
-// added until it has started, so it joins as a learner (membership.ts), and the voter promotes it once it has caught up.
+// Grows a cluster whose voters are a minority of its sites, as after a forced recovery. New members then join as learners
+// (membership.ts), and the voters promote each once it has caught up.
 import { startEtcdClient } from "../../../platform/protocols/etcd/client.ts";
 import { Cluster } from "../../../platform/protocols/etcd/generated/etcdserverpb/rpc_pb.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { MemberLocation } from "../../contracts/engine.ts";
 import type { EtcdPorts } from "../ports.ts";
-import { leaderCall, listEtcdMembers } from "./membership.ts";
+import { leaderCall, listEtcdMembers, needsLearners } from "./membership.ts";
 
 const CALL_TIMEOUT_MS = 1_000;
 /** etcd admits one learner at a time, so one whose site has failed again would keep all other sites out. */
 const LEARNER_TIMEOUT_MS = 30_000;
 
-/** Returns a function that takes one step, and returns true once the cluster is known to have two voters. */
+/** Returns a function that takes one step, and returns true if no learner is waiting or expected. */
 export function etcdLearnerAdmission(
   ports: EtcdPorts,
   clock: Clock,
@@ -23,9 +23,8 @@ export function etcdLearnerAdmission(
     const list = await listEtcdMembers(etcd, callOptions());
     if (list.kind !== "done") return false;
     const { members } = list.value;
-    if (members.filter(({ isLearner }) => !isLearner).length > 1) return true;
     const learner = members.find(({ isLearner }) => isLearner);
-    if (learner === undefined) return false;
+    if (learner === undefined) return !needsLearners(members, member.members.length);
     if (waiting?.id !== learner.ID) waiting = { id: learner.ID, sinceMs: clock.nowMs() };
     // The next list shows the outcome of either call.
     if (clock.nowMs() - waiting.sinceMs > LEARNER_TIMEOUT_MS)
