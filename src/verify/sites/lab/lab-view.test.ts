@@ -110,3 +110,26 @@ test("an agent's last warning is reported until its member is ready", async () =
   const ready = at(3, "london", { event: "member-ready", member: "london", role: "follower", term: 1 });
   assert.doesNotMatch(describeNotServing(applyLabEvent(failing, ready), plan), /warning/);
 });
+
+test("redundancy is not restored until a lost site is back in the consensus store", () => {
+  const member = "london's store";
+  const ready = (ms: number) =>
+    at(ms, "london", { event: "member-ready", member, role: "follower", term: 1 });
+  const exited = at(7, "london", { event: "member-exited", member, code: 0, signal: null });
+  const fault = at(4, "lab", { event: "fault-applied", fault: "lose-site", target: "london", detail: {} });
+  const viewAfter = (...events: OutlastEvent[]) =>
+    [
+      at(1, "paris", { event: "term-changed", member: "paris", term: 1, leader: "paris" }),
+      able(2, true),
+      ready(3),
+      at(9, "paris", { event: "replicas-changed", primary: "paris", epoch: 1, keepingUp: [], behind: [] }),
+      ...events,
+    ].reduce(applyLabEvent, EMPTY_LAB_VIEW);
+  assert.deepEqual(
+    [[fault], [fault, ready(6)], [ready(6), fault], [fault, ready(6), exited], [fault, exited, ready(8)]].map(
+      (events) => isLabRedundantSince(viewAfter(...events), replicated, ["london"], 5_000_000n),
+    ),
+    [false, true, true, false, true],
+  );
+  assert.match(describeNotServing(viewAfter(fault), replicated), /london has not rejoined/);
+});

@@ -10,6 +10,8 @@ import { type ClientProgress, withProgressReport } from "./client-progress.ts";
 export interface LabView extends RedundancyView, ClientProgress {
   /** Site → when its member was last ready. */
   readonly memberReadyNs: ReadonlyMap<string, bigint>;
+  /** Site → since when its member of the consensus store has been ready, or null if it has stopped since. */
+  readonly storeReadyNs: ReadonlyMap<string, bigint | null>;
   readonly term: number;
   /** Client region → the sites in its gateway's latest route. */
   readonly routes: ReadonlyMap<string, readonly string[]>;
@@ -20,6 +22,7 @@ export interface LabView extends RedundancyView, ClientProgress {
 export const EMPTY_LAB_VIEW: LabView = {
   commitStatus: new Map(),
   memberReadyNs: new Map(),
+  storeReadyNs: new Map(),
   leader: null,
   term: 0,
   standbyReport: null,
@@ -40,13 +43,35 @@ function withReadiness(view: LabView, site: string, able: boolean, atNs: bigint,
     : { ...view, commitStatus: withEntry(view.commitStatus, site, current) };
 }
 
+/** The workload's member has the name of its site, so any other is the store's. */
+function withStoreMember(
+  view: LabView,
+  event: OutlastEvent & { readonly member: string },
+  readyNs: bigint | null,
+): LabView {
+  const site = eventLocationOf(event);
+  return event.member === site
+    ? view
+    : { ...view, storeReadyNs: withEntry(view.storeReadyNs, site, readyNs) };
+}
+
+function withStoppedSite(view: LabView, site: string, atNs: bigint): LabView {
+  const hasStoreStopped = (view.storeReadyNs.get(site) ?? atNs) < atNs;
+  return {
+    ...withReadiness(view, site, false, atNs),
+    storeReadyNs: hasStoreStopped ? withEntry(view.storeReadyNs, site, null) : view.storeReadyNs,
+  };
+}
+
 export function applyLabEvent(view: LabView, event: OutlastEvent): LabView {
   switch (event.event) {
     case "able-changed":
       return withReadiness(view, eventLocationOf(event), event.able, BigInt(event.at), event.because);
+    case "member-exited":
+      return withStoreMember(view, event, null);
     case "member-ready":
       return {
-        ...view,
+        ...withStoreMember(view, event, BigInt(event.at)),
         memberReadyNs: withEntry(view.memberReadyNs, eventLocationOf(event), BigInt(event.at)),
         agentWarnings: new Map([...view.agentWarnings].filter(([site]) => site !== event.member)),
       };
@@ -82,7 +107,7 @@ export function applyLabEvent(view: LabView, event: OutlastEvent): LabView {
     }
     case "fault-applied":
       return stoppedBy(event).reduce(
-        (updated, site) => withReadiness(updated, site, false, BigInt(event.at)),
+        (updated, site) => withStoppedSite(updated, site, BigInt(event.at)),
         view,
       );
     case "load-progress":
@@ -113,7 +138,7 @@ export function isLabRedundant(view: LabView, plan: Plan): boolean {
   );
 }
 
-/** Like `isLabRedundant`, but the reports about the lost sites must be newer than `sinceNs`. */
+/** Like `isLabRedundant`, but the reports about the lost sites must be newer than `sinceNs`, and they must be back in the store. */
 export function isLabRedundantSince(
   view: LabView,
   plan: Plan,
@@ -121,6 +146,7 @@ export function isLabRedundantSince(
   sinceNs: bigint,
 ): boolean {
   if (!isLabRedundant(view, plan)) return false;
+  if (lostSites.some((site) => view.storeReadyNs.get(site) === null)) return false;
   // A witness does not appear in reports about redundancy.
   if (!dataSites(plan).some(({ name }) => lostSites.includes(name))) return true;
   return strategyOf(plan).drillRules.isReportedSince(view, lostSites, sinceNs);
@@ -144,7 +170,15 @@ export function describeNotServing(view: LabView, plan: Plan, otherwise = "nothi
     .map(([site, { because }]) => `${site}: ${because ?? "lost"}`)
     .join("; ");
   const leader = view.leader === null ? [reasons === "" ? "no leader" : `no leader (${reasons})`] : [];
-  const obstacles = [...leader, ...strategyOf(plan).drillRules.redundancyGaps(view), ...unrouted];
+  const outsideStore = [...view.storeReadyNs]
+    .filter(([, readyNs]) => readyNs === null)
+    .map(([site]) => `${site} has not rejoined the consensus store`);
+  const obstacles = [
+    ...leader,
+    ...strategyOf(plan).drillRules.redundancyGaps(view),
+    ...outsideStore,
+    ...unrouted,
+  ];
   const warnings = [...view.agentWarnings].map(([site, message]) => `last warning at ${site}: ${message}`);
   return [obstacles.join(", ") || otherwise, ...warnings].join("; ");
 }
