@@ -88,7 +88,7 @@ function fromFile({
   hasUnreadUpdates: _unread,
   ...found
 }: DrillFindings) {
-  const { writes, betweenWritesNs: _between, ...summary } = journal;
+  const { writes, betweenWritesNs: _between, hasAcknowledgedBefore: _before, ...summary } = journal;
   return {
     ...found,
     lateness: generatorLatenessMs(...SPAN),

@@ -25,6 +25,7 @@ export type JournalSummary = JournalFindings<
   writes(list: ListedWrites): Generator<ListedWrite>;
   /** Extends a span from the last append acknowledged before it to the first one sent after it, and returns its length. */
   betweenWritesNs(fromNs: number, toNs: number): number;
+  hasAcknowledgedBefore(atNs: number): boolean;
 };
 
 export const LISTED_WRITES = ["lost", "duplicated", "resurrected", "failedButVisible", "recovered"] as const;
@@ -75,6 +76,10 @@ export function summarizeJournal(
       }
       return (afterNs ?? toNs) - (beforeNs ?? fromNs);
     },
+    hasAcknowledgedBefore: (atNs) =>
+      appends.outcome.some(
+        (outcome, row) => outcome === APPEND_ACKNOWLEDGED && (appends.completed[row] as number) < atNs,
+      ),
     *writes(list) {
       for (const row of classification[list])
         yield {

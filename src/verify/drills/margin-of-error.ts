@@ -46,17 +46,18 @@ function doubtAboutWorstCase(clients: readonly MeasuredClient[], limitMs: number
 
 /** Says which locations nobody observed for long enough to hide a miss of `limitMs`. */
 export function doubtsAboutLocations(
-  clients: readonly Pick<ClientImpact, "region">[],
+  clients: readonly ClientImpact[],
   withoutHistory: readonly string[],
-  unobservedMs: ReadonlyMap<string, number>,
+  unobservedMs: ReadonlyMap<ClientImpact, number>,
   limitMs: number,
 ): string[] {
   return [
     ...withoutHistory.map(
       (name) => `the history of ${name} is missing, so its clients may not have recovered`,
     ),
-    ...[...unobservedMs]
-      .filter(([name, absentMs]) => absentMs > limitMs && clients.some(({ region }) => region === name))
+    ...[...Map.groupBy(clients, ({ region }) => region)]
+      .map(([name, own]) => [name, Math.max(...own.map((client) => unobservedMs.get(client) ?? 0))] as const)
+      .filter(([, absentMs]) => absentMs > limitMs)
       .map(
         ([name, absentMs]) =>
           `the clients in ${name} started late or stopped early, which could hide an outage of ${formatDuration(absentMs)} against an objective of ${formatDuration(limitMs)}; run every location from before the fault until the end`,
@@ -64,10 +65,15 @@ export function doubtsAboutLocations(
   ];
 }
 
-export const doubtAboutRpo = (rpoMs: number, worstCaseMs: number, limitMs: number): string | null =>
-  rpoMs > limitMs || worstCaseMs <= limitMs
+/** `worstCaseMs` is null if no surviving write bounds the loss. */
+export function doubtAboutRpo(rpoMs: number, worstCaseMs: number | null, limitMs: number): string | null {
+  if (rpoMs > limitMs) return null;
+  if (worstCaseMs === null)
+    return `even the first write was lost, so the RPO may be far more than ${formatDuration(rpoMs)}; run the load for longer than the objective, ${formatDuration(limitMs)}, before the fault (--before)`;
+  return worstCaseMs <= limitMs
     ? null
-    : `counting the time in which no write was sent, the RPO is up to ${formatDuration(worstCaseMs)}, which exceeds the objective, ${formatDuration(limitMs)}; repeat the run with a higher --rate, or on a less busy machine`;
+    : `counting the time in which no write was acknowledged, the RPO is up to ${formatDuration(worstCaseMs)}, which exceeds the objective, ${formatDuration(limitMs)}; repeat the run with a higher --rate, with more time between faults, or on a less busy machine`;
+}
 
 /** Returns why delay leaves the result against `limitMs` in doubt, or null if it does not. */
 export function doubtAboutRto(

@@ -20,6 +20,10 @@ export function measuredLoss(
   const rpoMs =
     isReadBackComplete && journal.recoveryPointMs !== null ? roundedMs(longestLossMs(losses) * 1e6) : null;
   const limit = criteria.objectives.loss;
+  // If even the first write was lost, the replica may be any age. A restored backup's age is known, and judged separately.
+  const isUnbounded =
+    criteria.restoredBackup === undefined &&
+    losses.some(({ from }) => !journal.hasAcknowledgedBefore(Math.round(from * 1e6)));
   return {
     lostWrites: lostCount > 0 || isReadBackComplete ? lostCount : null,
     lostAppends: journal.lostOrVanished > 0 || isReadBackComplete ? journal.lostOrVanished : null,
@@ -27,7 +31,11 @@ export function measuredLoss(
     doubt:
       limit?.unit !== "ms" || limit.most === 0 || rpoMs === null
         ? null
-        : doubtAboutRpo(rpoMs, worstCaseLossMs(losses, disruptions, journal), limit.most),
+        : doubtAboutRpo(
+            rpoMs,
+            isUnbounded ? null : worstCaseLossMs(losses, disruptions, journal),
+            limit.most,
+          ),
   };
 }
 

@@ -146,25 +146,68 @@ test("a doubt about the pools leaves a clear miss of the RTO standing", async ()
   );
 });
 
+test("a replica that lacks even the first write may be any age", async () => {
+  const losingFrom =
+    (fromMs: number): Fate =>
+    (request) =>
+      request.atMs >= fromMs && request.atMs < 3_000 ? { lost: true } : refusing(3_000, 5_000)(request);
+  assert.equal(await exitCodeOf(losingFrom(500), { objective: "rpo 30s" }), 0);
+  assert.equal(await exitCodeOf(losingFrom(0), { objective: "rpo 1s" }), 1);
+  const { exitCode, result } = await run(losingFrom(0), { objective: "rpo 30s" });
+  assert.equal(exitCode, 5);
+  assert.match(result.status.reasons.join(), /even the first write was lost/);
+});
+
+/** The requests of a second location. */
+const farReads = (fromMs: number, toMs: number, fate: Fate = () => ({}), profile = "new-connection") =>
+  Array.from({ length: (toMs - fromMs) / 50 }, (_, index): Operation => {
+    const atMs = fromMs + index * 50;
+    const { error, tookMs = 5 } = fate({ atMs } as Parameters<Fate>[0]);
+    return {
+      scheduled: atMs * 1e6,
+      invoked: atMs * 1e6,
+      completed: (atMs + tookMs) * 1e6,
+      process: (profile === "pool" ? 10_000 : 9_000) + index,
+      region: "far",
+      profile,
+      op: "read",
+      key: "unwritten",
+      ...(error === undefined ? { outcome: "ok", output: null } : { outcome: "fail", error }),
+    };
+  });
+
+test("whenever a location joins during an outage beyond the objective, the objective is not met", async () => {
+  const cases = fc.record({
+    joinsAtMs: fc.integer({ min: 3_000, max: 7_000 }),
+    endsAtMs: fc.integer({ min: 8_100, max: 9_000 }),
+    outage: fc.constantFrom(refusing, frozen),
+    isMarked: fc.boolean(),
+  });
+  await fc.assert(
+    fc.asyncProperty(cases, async ({ joinsAtMs, endsAtMs, outage, isMarked }) => {
+      const more = farReads(joinsAtMs, 20_000, outage(3_000, endsAtMs));
+      const marks: Script["marks"] = isMarked ? [["fault", 3_000]] : [];
+      assert.notEqual(await exitCodeOf(refusing(3_000, 5_000), { more, marks }), 0);
+    }),
+    { numRuns: 20 },
+  );
+});
+
+test("a late location's pool, which has no objective, puts none in doubt", async () => {
+  const more = [
+    ...farReads(3_500, 20_000, refusing(3_000, 5_000)),
+    ...farReads(3_500, 20_000, refusing(3_000, 15_000), "pool"),
+  ];
+  assert.equal(await exitCodeOf(refusing(3_000, 5_000), { more, clients: ["new-connection", "pool"] }), 0);
+});
+
 test("a location that came late or left early, or whose history is missing, leaves the RTO unknown", async () => {
   const watchingFor = (ms: number, fromMs = 0): Partial<Script> => ({
     marks: [
       ["fault", 3_000],
       ["heal", 14_000],
     ],
-    more: Array.from({ length: ms / 50 }, (_, index): Operation => {
-      const times = { scheduled: index * 5e7, invoked: index * 5e7, completed: index * 5e7 + 5e6 };
-      return {
-        ...times,
-        process: 9_000 + index,
-        region: "far",
-        profile: "new-connection",
-        op: "read",
-        key: "unwritten",
-        outcome: "ok",
-        output: null,
-      };
-    }).slice(fromMs / 50),
+    more: farReads(fromMs, ms),
   });
   assert.equal(await exitCodeOf(refusing(3_000, 5_000), watchingFor(20_000)), 0);
   assert.equal(await exitCodeOf(refusing(3_000, 5_000), watchingFor(8_000)), 5);

@@ -13,6 +13,7 @@ import type { ErrorColumn } from "../../../checkers/history/columns/read-errors.
 import { findBrownouts } from "./brownouts.ts";
 import { type ClientRequests, roundedMs } from "./requests.ts";
 import { type OutageSpan, outageSpans, RECOVERY_WINDOW_NS } from "./outages.ts";
+import { lastRequestNs, unobservedMs } from "./unobserved.ts";
 import { worstCaseOutageNs } from "./worst-case.ts";
 
 export interface ImpactInput {
@@ -29,8 +30,8 @@ export interface RunImpact {
   readonly clients: readonly ClientImpact[];
   readonly writeGapMs: WriteGap;
   readonly errors: readonly ErrorGroup[];
-  /** For each location whose clients started late or stopped early, the longest outage that this could hide. */
-  readonly unobservedMs: ReadonlyMap<string, number>;
+  /** For each of `clients` whose location started late or stopped early, the longest outage that this could hide. */
+  readonly unobservedMs: ReadonlyMap<ClientImpact, number>;
 }
 
 const ENTRIES_MAX = 100;
@@ -194,33 +195,6 @@ function impactOn(
   };
 }
 
-const lastRequestNs = (requests: readonly ClientRequests[]): number =>
-  Math.max(0, ...requests.map(({ at }) => at.at(-1) ?? 0));
-
-/** For a client that started after the fault, the time from the fault until it was first served. Otherwise 0. */
-function lateStartNs(requests: ClientRequests, faultAtNs: number): number {
-  const firstNs = requests.at[0] ?? 0;
-  if (firstNs <= faultAtNs) return 0;
-  const outage = outageSpans(requests, []).find(({ fromNs }) => fromNs < firstNs + RECOVERY_WINDOW_NS);
-  return (outage?.toNs ?? firstNs) - faultAtNs;
-}
-
-function unobservedMs(
-  requests: readonly ClientRequests[],
-  faultAtNs: number,
-  runEndNs: number,
-): Map<string, number> {
-  const byLocation = new Map<string, number>();
-  for (const [location, own] of Map.groupBy(requests, ({ region }) => region)) {
-    const absentNs = Math.max(
-      runEndNs - lastRequestNs(own),
-      ...own.map((client) => lateStartNs(client, faultAtNs)),
-    );
-    if (absentNs > RECOVERY_WINDOW_NS) byLocation.set(location, roundedMs(absentNs));
-  }
-  return byLocation;
-}
-
 export function runImpact(
   requests: readonly ClientRequests[],
   errors: ErrorColumn,
@@ -231,14 +205,14 @@ export function runImpact(
   const clients = requests.map((clientRequests) =>
     impactOn(clientRequests, errors, { ...input, marks }, runEndNs),
   );
-  const firstFaultAtNs =
-    marks.find(({ mark }) => mark === "fault")?.at ?? input.faultAtNs ?? Number.POSITIVE_INFINITY;
+  const markedAtNs = marks.find(({ mark }) => mark === "fault")?.at ?? null;
+  const absencesMs = unobservedMs(requests, { markedAtNs, inferredAtNs: input.faultAtNs });
   const gaps = clients.flatMap(({ counted, writeGapMs: gap }) => (counted && gap !== null ? [gap] : []));
   return {
     clients,
     writeGapMs: { worst: gaps.length === 0 ? null : Math.max(...gaps), allClients: writeGapMs(requests) },
     errors: errorGroups(requests, errors),
-    unobservedMs: unobservedMs(requests, firstFaultAtNs, runEndNs),
+    unobservedMs: new Map(clients.map((client, index) => [client, absencesMs[index] ?? 0])),
   };
 }
 

@@ -12,7 +12,7 @@ type RequestKind = (index: number) => boolean;
 const kindsOf = ({ isRead, isWrite }: ClientRequests): RequestKind[] => [isRead, isWrite];
 
 /** Returns when the first response arrived for a successful request from `fromIndex` on; null if none did. */
-function firstResponseNs(
+export function firstResponseNs(
   { at, ok, succeededAtNs }: ClientRequests,
   isOfKind: RequestKind,
   fromIndex: number,
