@@ -162,7 +162,7 @@ test("a replica that lacks even the first write may be any age", async () => {
 const farReads = (fromMs: number, toMs: number, fate: Fate = () => ({}), profile = "new-connection") =>
   Array.from({ length: (toMs - fromMs) / 50 }, (_, index): Operation => {
     const atMs = fromMs + index * 50;
-    const { error, tookMs = 5 } = fate({ atMs } as Parameters<Fate>[0]);
+    const { error, tookMs = 5 } = fate({ atMs } as Parameters<Fate>[0]) ?? {};
     return {
       scheduled: atMs * 1e6,
       invoked: atMs * 1e6,
