@@ -11,7 +11,8 @@ import {
 import { until } from "../support/until.ts";
 import { blocksIn } from "./markdown.ts";
 
-const WITHIN_MS = 60_000;
+/** `restore --target-query` replays the WAL up to three times, which is slow beside another test. */
+const WITHIN_MS = 180_000;
 /** Commands that run until they are stopped. */
 const SERVICE = /^outlast (backup run|volume (serve|attach|ship)) /;
 
