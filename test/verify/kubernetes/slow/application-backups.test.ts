@@ -50,11 +50,12 @@ test("an application's claims move between clusters through their backups", { ti
   await frankfurt.shows("events", /data-shop-0.*must not be created empty/);
   const failover = await frankfurt.request("failover");
   await frankfurt.shows(BACKUP, /stage/);
+  await frankfurt.kill("job", "STOP"); // so that the restore cannot finish before the pod is refused
+  await frankfurt.kubectl("scale statefulset/shop --replicas=1");
+  await frankfurt.shows("events", /has not finished restoring/);
   await frankfurt.kill("job");
   await frankfurt.shows(BACKUP, /install/);
   await frankfurt.kill("controller");
-  await frankfurt.kubectl("scale statefulset/shop --replicas=1");
-  await frankfurt.shows("events", /has not finished restoring/);
   assert.match(await failover(), /Succeeded.*ready: StatefulSet shop/);
   await frankfurt.apply(...manifests);
   await assertRestored(frankfurt);
