@@ -90,6 +90,13 @@ ready:
       SELECT '<<settings.synchronousMode>>' = 'off' OR pg_is_in_recovery()
       OR EXISTS (SELECT FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')) AS ready
     expect: { json: 0.ready }
+  # It must also have recorded that standby in etcd, which it does seconds later.
+  - command:
+      - sh
+      - -c
+      - '[ "$0" = off ] || python3 -c "$1" | grep -E "(sync|quorum)_standby"'
+      - <<settings.synchronousMode>>
+      - import http.client as h; c = h.HTTPConnection("<<site.address>>:8008"); c.request("GET", "/cluster"); print(c.getresponse().read())
 leader:
   http: http://<<site.address>>:8008/primary
 client:
