@@ -30,7 +30,9 @@ test("three sites that join two voters at once get no vote before they run", asy
   await Promise.all(
     sites
       .slice(2)
-      .map((site) => engine.membership?.replace({ ...site, members: [...running, site] }, soon())),
+      .map(
+        async (site) => await engine.membership?.replace({ ...site, members: [...running, site] }, soon()),
+      ),
   );
 
   await using etcd = startEtcdClient(voter.spec.address, ETCD_PORTS.client);
