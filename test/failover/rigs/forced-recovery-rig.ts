@@ -4,14 +4,16 @@
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { EngineKind, Plan } from "../../../src/core/plan/plan.ts";
+import { type EngineKind, type Plan, PORTS } from "../../../src/core/plan/plan.ts";
 import { loadPlan } from "../../../src/plan/load.ts";
+import { startEtcdClient } from "../../../src/platform/protocols/etcd/client.ts";
+import { Maintenance } from "../../../src/platform/protocols/etcd/generated/etcdserverpb/rpc_pb.ts";
 import { systemClock as clock } from "../../../src/platform/runtime/clock.ts";
 import { outlastCommand, runCommand } from "../../../src/platform/runtime/process.ts";
 import type { RigAgents } from "../../support/rig/agents.ts";
 import { startClientProcess } from "../../support/rig/client-process.ts";
 import { logProgress, missingWritesAt, runRigDrill } from "../../support/rig/rig-drill.ts";
-import { RIG_SITES, type RigSiteName, setRigPartition } from "../../support/rig/sites.ts";
+import { RIG_SITES, rigAddressOf, type RigSiteName, setRigPartition } from "../../support/rig/sites.ts";
 import { type AcknowledgedWrite, printWrittenIds, runWriter } from "../../support/rig/writer.ts";
 import { until } from "../../support/until.ts";
 
@@ -322,6 +324,13 @@ async function rebootPrimary(original: Cast) {
     const [own, other] = await Promise.all([primary, standby].map(agents.status));
     const epoch = own?.recovery?.fenceOpenFor;
     return epoch != null && other?.recovery?.logEpoch === epoch && other.recovery.store.inContact;
+  });
+  // It joins as a learner, whose loss would leave the quorum intact.
+  await until("the standby votes", 60_000, async () => {
+    await using etcd = startEtcdClient(rigAddressOf(standby), PORTS.storeClient);
+    const options = { signal: AbortSignal.timeout(2_000), readOnly: true };
+    const status = await etcd.call(Maintenance.method.status, {}, options);
+    return status.kind === "done" && !status.value.isLearner;
   });
   await agents.lose(standby);
   codes.push(await forceWhenPossible(cast));
