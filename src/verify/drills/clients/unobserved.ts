@@ -1,7 +1,7 @@
 // Bounds the outage that clients can have missed because their location started late or stopped early. Pure.
 import { outageSpans, RECOVERY_WINDOW_NS } from "./outages.ts";
 import { type ClientRequests, roundedMs } from "./requests.ts";
-import { firstResponseNs } from "./worst-case.ts";
+import { firstResponseNs, kindsOf } from "./worst-case.ts";
 
 interface FirstFault {
   readonly markedAtNs: number | null;
@@ -15,11 +15,12 @@ export const lastRequestNs = (requests: readonly ClientRequests[]): number =>
 /** For a client that started after the fault, the time from the fault until it was first served. Otherwise 0. */
 function lateStartNs(requests: ClientRequests, fault: FirstFault, runStartNs: number): number {
   const firstNs = requests.at[0] ?? 0;
+  if (firstNs <= (fault.markedAtNs ?? runStartNs)) return 0;
   const outage = outageSpans(requests, []).find(({ fromNs }) => fromNs < firstNs + RECOVERY_WINDOW_NS);
   // Without a mark, nothing shows when an outage began that a client found on its arrival.
   const faultAtNs = fault.markedAtNs ?? (outage === undefined ? fault.inferredAtNs : runStartNs);
   if (faultAtNs === null || firstNs <= faultAtNs) return 0;
-  const responsesNs = [requests.isRead, requests.isWrite].map(
+  const responsesNs = kindsOf(requests).map(
     (isOfKind) => firstResponseNs(requests, isOfKind, outage?.endIndex ?? 0) ?? 0,
   );
   return Math.max(outage?.toNs ?? firstNs, ...responsesNs) - faultAtNs;

@@ -9,7 +9,7 @@ import type { ClientRequests } from "./requests.ts";
 /** Selects requests by their index. */
 type RequestKind = (index: number) => boolean;
 
-const kindsOf = ({ isRead, isWrite }: ClientRequests): RequestKind[] => [isRead, isWrite];
+export const kindsOf = ({ isRead, isWrite }: ClientRequests): RequestKind[] => [isRead, isWrite];
 
 /** Returns when the first response arrived for a successful request from `fromIndex` on; null if none did. */
 export function firstResponseNs(
