@@ -8,8 +8,6 @@ import { hostsStoppedBy, type StoredLabChange } from "../../lab/stored-change.ts
 import { type ClientProgress, withProgressReport } from "./client-progress.ts";
 
 export interface LabView extends RedundancyView, ClientProgress {
-  /** Site → when its member was last ready. */
-  readonly memberReadyNs: ReadonlyMap<string, bigint>;
   /** Site → since when its member of the consensus store has been ready, or null if it has stopped since. */
   readonly storeReadyNs: ReadonlyMap<string, bigint | null>;
   readonly term: number;
@@ -21,7 +19,6 @@ export interface LabView extends RedundancyView, ClientProgress {
 
 export const EMPTY_LAB_VIEW: LabView = {
   commitStatus: new Map(),
-  memberReadyNs: new Map(),
   storeReadyNs: new Map(),
   leader: null,
   term: 0,
@@ -72,7 +69,6 @@ export function applyLabEvent(view: LabView, event: OutlastEvent): LabView {
     case "member-ready":
       return {
         ...withStoreMember(view, event, BigInt(event.at)),
-        memberReadyNs: withEntry(view.memberReadyNs, eventLocationOf(event), BigInt(event.at)),
         agentWarnings: new Map([...view.agentWarnings].filter(([site]) => site !== event.member)),
       };
     case "log":
