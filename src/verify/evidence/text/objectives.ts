@@ -60,8 +60,11 @@ const measuredOutcome = ({ met }: ObjectiveResult): string =>
   met === null ? "inconclusive" : met ? "met" : "missed";
 
 /** A miss that stands fails the drill, so a miss in a drill without a verdict is in doubt. */
-export const objectiveOutcome = (objective: ObjectiveResult, { objectiveMet }: DrillStatus): string =>
-  objective.met === false && objectiveMet === null ? "possibly missed" : measuredOutcome(objective);
+export const isMissInDoubt = ({ met }: ObjectiveResult, { objectiveMet }: DrillStatus): boolean =>
+  met === false && objectiveMet === null;
+
+export const objectiveOutcome = (objective: ObjectiveResult, status: DrillStatus): string =>
+  isMissInDoubt(objective, status) ? "possibly missed" : measuredOutcome(objective);
 
 /** "recovery time (RTO) missed: limit 8.00 s, measured 12.1 s" */
 export function describeMissedObjective(objective: ObjectiveResult, status: DrillStatus): string {
