@@ -15,6 +15,7 @@ import type {
 import { definiteFailure } from "../../shared/failures.ts";
 import { notObservedFailure } from "../../shared/running-member.ts";
 import { describeMemberData } from "../../shared/stopped-member.ts";
+import { walSegmentName } from "../backup/wal/segments.ts";
 import { postmasterPid, readControlData } from "../data/control-data.ts";
 import { hasPostgresqlData } from "../data/initialise.ts";
 import { DROP_SLOTS_SQL } from "./divergence.ts";
@@ -204,14 +205,6 @@ const requestsPastEndSql = (sourceEndLsn: number): string =>
   `(SELECT at - at % pg_size_bytes(current_setting('wal_segment_size')) > ${sourceEndLsn}
     FROM (SELECT ${lsnBytesSql("pg_last_wal_receive_lsn()")} AS at) AS received)`;
 
-const fileOf = (timeline: number, position: number, bytes: number): string => {
-  const segment = Math.floor(position / bytes);
-  const segmentsPerLog = 2 ** 32 / bytes;
-  return [timeline, Math.floor(segment / segmentsPerLog), segment % segmentsPerLog]
-    .map((part) => part.toString(16).toUpperCase().padStart(8, "0"))
-    .join("");
-};
-
 /**
  * Creates the first segment of the timeline on a stopped standby, unless it exists. As in a promotion, it is a copy of
  * the old timeline's segment up to the switch point.
@@ -226,7 +219,7 @@ async function createFirstTimelineSegment(
   if (fork === undefined || anySegment === undefined) return;
   const { size } = await stat(join(walDirectory, anySegment));
   const [oldSegment, newSegment] = [fork.timeline, timeline].map((each) =>
-    fileOf(each, fork.until, size),
+    walSegmentName(each, fork.until, size),
   ) as [string, string];
   if (!names.includes(oldSegment) || names.includes(newSegment)) return;
   const segment = await readFile(join(walDirectory, oldSegment));

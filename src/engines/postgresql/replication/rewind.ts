@@ -49,6 +49,7 @@ import { postgresqlBinary } from "../launch.ts";
 import { postgresqlLayout } from "../layout.ts";
 import { writeManagedSettings } from "../config/managed-files.ts";
 import { postgresqlPeerOptions } from "../connection/agent-pool.ts";
+import { copyRewindWal } from "./rewind-wal.ts";
 import { attachRunningPostgresql } from "./running-member.ts";
 import { cloneConninfo } from "../config/managed-settings.ts";
 
@@ -226,19 +227,32 @@ export async function rewindPostgresql(
   await forgetProtectedFiles(member.memberDirectory);
   const complete = await completeRewoundWal(member, source, sourceStatus.value.wal, commonSegments);
   if (complete.kind !== "done") return complete;
+  const { stderr } = rewound.value;
+  const wasRewound = !stderr.includes("no rewind required");
+  const copiedBytes = wasRewound ? parseCopiedBytes(stderr) : 0;
+  if (wasRewound) {
+    const onProgress = (bytes: number, totalBytes: number) =>
+      action.onProgress?.((copiedBytes ?? 0) + bytes, (copiedBytes ?? 0) + totalBytes);
+    const copied = await copyRewindWal(
+      installed,
+      member,
+      { source, before: sourceStatus.value, onProgress },
+      clock,
+      signal,
+    );
+    if (copied.kind !== "done") return copied;
+  }
   await dropReplicationSettings(data);
   await writeManagedSettings(member, {
     primaryAddress: source.address,
     acknowledgement: { count: 0, members: [] },
   });
   await removeTree(rewindMarker);
-  const { stderr } = rewound.value;
-  const wasRewound = !stderr.includes("no rewind required");
   return done({
     what: `${wasRewound ? "rewound" : "no rewind needed"} to ${bytesToLsn(forkLsn)} on timeline ${fork.timeline}; ${remark === null ? "" : "of an unknown total, "}${divergent.length} divergent transactions saved to ${divergentFile}, and the WAL to ${rawLogDirectory(divergentFile)}${remark === null ? "" : `. ${remark}`}`,
     timeline: sourceStatus.value.timeline,
     position: forkLsn,
     divergentTransactionCount: remark === null ? divergent.length : null,
-    copiedBytes: wasRewound ? parseCopiedBytes(stderr) : 0,
+    copiedBytes,
   });
 }

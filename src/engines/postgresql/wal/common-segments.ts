@@ -15,7 +15,7 @@ export interface CommonSegments extends AsyncDisposable {
 /** Node.js raises its limit of open files to the hard limit, which is at least 4096 on Linux. */
 const SEGMENTS_MAX = 2_048;
 /** As in a cluster with group access. The data directory's own mode decides whether the group gets that far. */
-const SEGMENT_MODE = 0o640;
+export const SEGMENT_MODE = 0o640;
 
 /** Opens the newest segments that end at or before the fork. */
 export async function keepCommonSegments(

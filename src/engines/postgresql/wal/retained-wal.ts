@@ -77,6 +77,21 @@ export async function readRetainedWal(
   });
 }
 
+/** `name` consists of hexadecimal digits and a fixed suffix. null: the server has no such file. */
+export async function readWalFile(
+  server: Pick<RunningPostgresql, "sql">,
+  name: string,
+  offset: number,
+  length: number,
+  signal: AbortSignal,
+): Promise<Outcome<Buffer | null>> {
+  const text = `SELECT encode(pg_read_binary_file('pg_wal/${name}', ${offset}, ${length}, true), 'base64') AS content`;
+  const reply = await server.sql(text, signal);
+  if (reply.kind !== "done") return reply;
+  const content = reply.value[0]?.["content"];
+  return done(typeof content === "string" ? Buffer.from(content, "base64") : null);
+}
+
 export const walRemovedFailure = (
   member: Pick<MemberSpec, "name" | "memberDirectory">,
   source: string,

@@ -7,7 +7,7 @@ import { orThrow, OutlastError } from "../../../../core/outcome.ts";
 import type { MemberSpec } from "../../../contracts/engine.ts";
 import { postgresqlPeerOptions } from "../../connection/agent-pool.ts";
 import { timelineHistoryFile } from "../../wal/timeline-history.ts";
-import { readRetainedWal } from "../../wal/retained-wal.ts";
+import { readRetainedWal, readWalFile } from "../../wal/retained-wal.ts";
 import { postgresqlLayout } from "../../layout.ts";
 import { ARCHIVE_STAGING } from "../../wal/wal-directory.ts";
 import { type RunningPostgresql, attachRunningPostgresql } from "../../replication/running-member.ts";
@@ -105,7 +105,7 @@ async function chooseRoute(task: CatchUpTask, records: readonly BackupRecord[], 
   // too.
   const histories = new Map<string, Buffer>();
   for (let each = 2; each <= timeline; each += 1) {
-    const content = await readWalFile(primary, timelineHistoryFile(each), 0, 2 ** 20, signal);
+    const content = orThrow(await readWalFile(primary, timelineHistoryFile(each), 0, 2 ** 20, signal));
     if (content !== null) histories.set(timelineHistoryFile(each), content);
   }
   const clusterRecords = records.filter(({ cluster }) => cluster === system);
@@ -129,29 +129,12 @@ async function hasMark(
   // A primary that was cloned or promoted within the segment may have it only under a later timeline's name.
   for (const { timeline } of gap.branch.filter((each) => each.timeline >= line)) {
     const name = walSegmentName(timeline, range.from, gap.segmentBytes);
-    const bytes = await readWalFile(
-      primary,
-      name,
-      range.from % gap.segmentBytes,
-      range.to - range.from,
-      signal,
+    const bytes = orThrow(
+      await readWalFile(primary, name, range.from % gap.segmentBytes, range.to - range.from, signal),
     );
     if (bytes !== null && computeWalMark(bytes, range.from) === mark) return true;
   }
   return false;
-}
-
-/** `name` consists of hexadecimal digits and a fixed suffix. null: the server has no such file. */
-async function readWalFile(
-  server: RunningPostgresql,
-  name: string,
-  offset: number,
-  length: number,
-  signal: AbortSignal,
-) {
-  const text = `SELECT encode(pg_read_binary_file('pg_wal/${name}', ${offset}, ${length}, true), 'base64') AS content`;
-  const content = orThrow(await server.sql(text, signal))[0]?.["content"];
-  return typeof content === "string" ? Buffer.from(content, "base64") : null;
 }
 
 /** Returns the path of each fetched file by its name. Of two files with one name, the later batch's is longer. */
