@@ -220,7 +220,8 @@ export const ENGINES_MEMBERS_ERRORS = {
   },
   OTHER_HISTORY: {
     exitCodes: [],
-    meaning: "The member and its source have no common timeline, so the member cannot be rewound.",
+    meaning:
+      "The member and its source have no common timeline, or the source changed its timeline during the rewind.",
     remedy: "Reseed the member with `outlast reinitialise`.",
   },
   PASSWORD_NOT_KNOWN: {

@@ -241,7 +241,7 @@ export const VERIFY_DRILLS_ERRORS = {
   LAB_NOT_SERVING: {
     exitCodes: [3],
     meaning:
-      "The lab started but did not become ready in time: it has no leader, a site cannot commit, a standby is lagging or a region has no route.",
+      "The lab did not become ready in time, or stopped serving before the fault: it has no leader, a site cannot commit, a standby is lagging or a region has no route.",
     remedy:
       "Read the agents' logs in the aborted drill's evidence, or start the lab with 'outlast lab up' and check 'outlast lab logs SITE agent'.",
   },

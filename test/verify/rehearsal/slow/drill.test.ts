@@ -64,6 +64,11 @@ before(async () => {
      END $$`,
     "shop",
   );
+  await live.sql(
+    `CREATE FUNCTION crash() RETURNS void LANGUAGE sql
+     AS $$ COPY (SELECT) TO PROGRAM 'kill -QUIT $(head -n 1 postmaster.pid)'; SELECT pg_sleep(10) $$`,
+    "shop",
+  );
   const tablespace = join(live.data, "..", "tablespace");
   await live.sql(`COPY (SELECT) TO PROGRAM 'mkdir ${tablespace}'`);
   await live.sql(`CREATE TABLESPACE fast LOCATION '${tablespace}'`);
@@ -211,6 +216,7 @@ test("an application that keeps its connection, or is tied to the lost site, nev
   assert.deepEqual(
     objectives.filter(({ met }) => met === false).map(({ name, measured }) => [name, measured]),
     [["application", "never reconnected"]],
+    result.status.reasons.join("\n"),
   );
   assert.match(stderr, /the log of once/);
   assert.notEqual(result.status.timeToFullRedundancyMs, null, "the adopted site did not rejoin");
@@ -222,6 +228,13 @@ test("a check that fails before the fault ends the drill", async () => {
   assert.equal(code, 1, stderr);
   assert.match(stderr, /REHEARSAL_CHECK_FAILED[^]*there are refunds/);
   assert.doesNotMatch(stderr, /Paris lost/);
+});
+
+test("a check that fails in an outage before the fault is not blamed on the backup", async () => {
+  const checks = [{ name: "the primary crashes", sql: "shop: select crash()" }];
+  const { code, stderr } = await drill("lose-site", "shop.dump", { checks }, []);
+  assert.equal(code, 3, stderr);
+  assert.match(stderr, /LAB_NOT_SERVING the lab had an outage before the fault/);
 });
 
 test("a database that commits asynchronously leaves an RPO of zero unproven", async () => {

@@ -1,5 +1,6 @@
 // Adds the user's data and application to the workload of a lab drill. The ledger's clients still measure the RTO and the RPO.
-import { definiteError } from "../../../../core/outcome.ts";
+import { eventLocationOf, type OutlastEvent } from "../../../../core/event.ts";
+import { definiteError, OutlastError } from "../../../../core/outcome.ts";
 import { throwIfInterrupted } from "../../../../platform/runtime/interrupted.ts";
 import { pollUntil } from "../../../../platform/runtime/poll.ts";
 import { type ApplicationObservations, areChecksStable } from "../../../drills/application.ts";
@@ -14,6 +15,16 @@ const POLL_MS = 250;
 const RECONNECTS_WITHIN_MS = 60_000;
 /** After the heal, a check that is still failing gets this long, so that the length of a short second outage is known. */
 const AFTER_HEAL_MS = 20_000;
+/** A check can fail before the agents and balancers have logged the outage. */
+const OUTAGE_LOGGED_WITHIN_MS = 3_000;
+
+/** Returns null unless the event shows that clients cannot write. */
+function describeOutage(event: OutlastEvent, leader: string): string | null {
+  if (event.event === "able-changed" && !event.able && eventLocationOf(event) === leader)
+    return `${leader}: ${event.because}`;
+  const unrouted = event.event === "route-changed" && event.groups.find(({ sites }) => sites.length === 0);
+  return unrouted ? `${unrouted.region} had no route` : null;
+}
 
 const describeUncountedLoss = (reason: string): string =>
   `${reason}, so a failover can lose its acknowledged writes, which the drill does not count`;
@@ -35,7 +46,12 @@ export const withUserApplication =
   ): OpenLabWorkload =>
   (originNs, onEvent) => {
     const { clock, signal, onProgress } = context;
-    const workload = openWorkload(originNs, onEvent);
+    let firstLeader: string | null = null;
+    let firstOutage: string | null = null;
+    const workload = openWorkload(originNs, (event) => {
+      if (firstLeader !== null) firstOutage ??= describeOutage(event, firstLeader);
+      onEvent(event);
+    });
     const extensionMs = extendsHold ? RECONNECTS_WITHIN_MS : 0;
     let observations: ApplicationObservations | undefined;
 
@@ -52,6 +68,19 @@ export const withUserApplication =
       return observations.exitedServices.length === 0 && isStable(observations);
     }
 
+    /** A failure during an outage of the lab says nothing about the user's backup or application. */
+    async function failBeforeFault(cause: unknown): Promise<never> {
+      if (!(cause instanceof OutlastError) || cause.exitCode !== 1) throw cause;
+      if (!(await workload.watch.until(() => firstOutage !== null, OUTAGE_LOGGED_WITHIN_MS))) throw cause;
+      throw definiteError(
+        "LAB_NOT_SERVING",
+        3,
+        `the lab had an outage before the fault (${firstOutage}), which may explain this failure: ${cause.failure.what}`,
+        cause.failure.where,
+        "read the agents' logs in the drill's evidence; if the machine was busy, run the drill again when it is quiet",
+      );
+    }
+
     return {
       ...workload,
       longestHoldMs: workload.longestHoldMs + extensionMs,
@@ -65,18 +94,21 @@ export const withUserApplication =
       async waitUntilReady() {
         await application.startSites();
         await workload.waitUntilReady();
-        await application.start(originNs);
+        firstLeader = workload.leader();
+        await application.start(originNs).catch(failBeforeFault);
       },
       async afterSteadyPhase(target) {
         await workload.afterSteadyPhase?.(target);
         if (await waitForChecks(originNs, RECONNECTS_WITHIN_MS)) return;
         await application.showLogs();
-        throw definiteError(
-          "SERVICE_NOT_READY",
-          1,
-          "the application exited, or its checks did not keep passing, before the fault was injected",
-          observations?.exitedServices[0] ?? "the application",
-          "read its log; every check must be safe to repeat",
+        await failBeforeFault(
+          definiteError(
+            "SERVICE_NOT_READY",
+            1,
+            "the application exited, or its checks did not keep passing, before the fault was injected",
+            observations?.exitedServices[0] ?? "the application",
+            "read its log; every check must be safe to repeat",
+          ),
         );
       },
       async hold(target, hitsLeader, appliedNs) {
