@@ -5,12 +5,13 @@
 import { newBackupId } from "../../../engines/backup/backup-id.ts";
 import type { KubernetesObject } from "../kubernetes-object.ts";
 import type { Application } from "./application.ts";
-import { formerClaimUsers, relabelRefusal } from "./claim-users.ts";
+import { relabelRefusal } from "./claim-users.ts";
 import { claimGroups, claimIdentity, describeClaims, namesOf } from "./claims.ts";
 import { ConditionError } from "./condition-error.ts";
 import { type ClaimBackup, claimContentsSchema, type Quiescence } from "./history.ts";
 import { freezeApplication, thawApplication } from "./hooks/freeze.ts";
 import { type RunJobOptions, runJobs } from "./job/run-job.ts";
+import { startPodHistory } from "./pod-history.ts";
 import { durationMsOf, type Hook } from "./resources.ts";
 import { SLOW_RETRY_MS, nextAttemptTime } from "./schedule.ts";
 import { chooseSnapshotClasses, cloneSnapshots, takeSnapshots } from "./snapshots.ts";
@@ -50,35 +51,23 @@ async function snapshotClassesOf(
 /** A snapshot of a block device lacks what is still in the node's page cache. */
 const withFlush = (hook: Hook): Hook => ({ ...hook, freeze: `(\n${hook.freeze}\n)\nsync` });
 
-/** A pod, such as a CronJob's, can start, write and finish between two polls. */
-async function shortPodGuard(
-  { client }: Application,
-  claims: readonly string[],
-): Promise<() => Promise<void>> {
-  const finishedPods = async () =>
-    formerClaimUsers(await client.list("Pod"), claims).map(({ metadata }) => metadata);
-  const earlier = new Set((await finishedPods()).map(({ uid }) => uid));
-  return async () => {
-    const pod = (await finishedPods()).find(({ uid }) => !earlier.has(uid));
-    if (pod !== undefined)
-      throw new ConditionError(
-        "ClaimsInUse",
-        `pod ${pod.name} used the claims during the copy: schedule it and the backups for different times`,
-      );
-  };
+interface Pause extends Quiescence {
+  /** Call it once the application has resumed. It throws if a pod came and went during the pause. */
+  readonly requireNoShortPod: () => Promise<void>;
 }
 
 async function quiesce(
   application: Application,
   claims: readonly string[],
   flushes: boolean,
-): Promise<Quiescence> {
+): Promise<Pause> {
   const { clock, spec, client } = application;
   const limit = (spec.scaleDown ?? spec.hooks)?.limit;
   if (limit === undefined) {
     // The last backup before a failback must have what the pods write while they stop.
     await awaitStoppedPods(application, claims, STOP_TIMEOUT_MS);
-    return { consistency: "LiveFiles", requireQuiet: () => Promise.resolve() };
+    const accept = (): Promise<void> => Promise.resolve();
+    return { consistency: "LiveFiles", requireQuiet: accept, requireNoShortPod: accept };
   }
   // An application that its team has scaled down, as before a failback, has no pod for a hook.
   const hooks = (await isScaledDown(client, claims)) ? undefined : spec.hooks?.commands;
@@ -91,9 +80,11 @@ async function quiesce(
   const { consistency, requireQuiet } = await (hooks === undefined
     ? stopWorkloads(application, claims, limitMs)
     : freezeApplication(application, flushes ? hooks.map(withFlush) : hooks, claims, limitMs));
-  const requireNoShortPod = await shortPodGuard(application, claims);
+  const history = await startPodHistory(application, claims);
+  await requireQuiet();
   return {
     consistency,
+    requireNoShortPod: history.check,
     async requireQuiet() {
       if (clock.nowMs() > deadlineMs)
         throw new ConditionError(
@@ -101,7 +92,7 @@ async function quiesce(
           `the copy did not finish within ${limit} (${application.state().activity}). Raise the limit, or take the first backup of live files, so that later ones copy only changes`,
         );
       await requireQuiet();
-      await requireNoShortPod();
+      await history.checkIfDue();
     },
   };
 }
@@ -171,6 +162,7 @@ export async function captureClaims(
       "HookFailed",
       `the thaw hook failed: ${thawFailure}. Check it, and take another backup`,
     );
+  await quiescence.requireNoShortPod();
   const results = Array.isArray(captured)
     ? captured
     : await copy({

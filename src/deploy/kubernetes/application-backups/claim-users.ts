@@ -67,17 +67,19 @@ const hasFinished = ({ status }: Pod): boolean => status.phase === "Succeeded" |
 const isJobPod = ({ metadata }: KubernetesObject): boolean =>
   metadata.labels?.[BACKUP_KEYS.job] !== undefined;
 
-/** Returns the pods that have used one of the claims and ended, except those of Outlast's Jobs. */
-export const formerClaimUsers = (
-  pods: readonly KubernetesObject[],
+/** True if the pod mounted one of the claims and has ended, unless it belongs to one of Outlast's Jobs. */
+export function hasUsedClaims(
+  object: KubernetesObject,
   claims: readonly string[],
-): KubernetesObject[] =>
-  pods.filter((object) => {
-    const pod = podSchema.parse(object);
-    return (
-      hasFinished(pod) && !isJobPod(object) && claimNamesOf(pod.spec).some((name) => claims.includes(name))
-    );
-  });
+  isDeleted: boolean,
+): boolean {
+  const pod = podSchema.parse(object);
+  return (
+    (isDeleted || hasFinished(pod)) &&
+    !isJobPod(object) &&
+    claimNamesOf(pod.spec).some((name) => claims.includes(name))
+  );
+}
 
 export interface ClaimUser {
   readonly name: string;

@@ -16,6 +16,8 @@ const CLUSTER_KINDS: readonly ResourceKind[] = ["StorageClass", "VolumeSnapshotC
 /** A cluster need not have their CRDs. */
 const OPTIONAL_KINDS: readonly ResourceKind[] = ["VolumeSnapshot", "VolumeSnapshotClass"];
 
+const versionedSchema = z.object({ metadata: z.object({ resourceVersion: z.string().min(1) }) });
+
 interface ExecTarget {
   readonly pod: string;
   readonly container: string;
@@ -25,6 +27,10 @@ interface ExecTarget {
 
 export interface NamespaceClient {
   list(kind: ResourceKind, labelSelector?: string): Promise<readonly KubernetesObject[]>;
+  /** A watch from the returned version yields every later change. */
+  listWithVersion(
+    kind: ResourceKind,
+  ): Promise<{ readonly items: readonly KubernetesObject[]; readonly resourceVersion: string }>;
   get(kind: ResourceKind, name: string): Promise<KubernetesObject>;
   /** Returns null if the object or its kind does not exist. */
   find(kind: ResourceKind, name: string): Promise<KubernetesObject | null>;
@@ -71,12 +77,18 @@ export function namespaceClient(
     if (response.status >= 300) throw refusal(response, namespace);
     return response.body as KubernetesObject;
   };
+  const getList = (kind: ResourceKind, selector: string): Promise<KubernetesResponse> =>
+    api.get(`${path(kind)}?labelSelector=${encodeURIComponent(selector)}`, signal);
+  const itemsOf = (kind: ResourceKind, response: KubernetesResponse): KubernetesObject[] =>
+    (bodyOf(response)["items"] as KubernetesObject[]).map((item) => ({ ...item, kind }));
   return {
     async list(kind, selector = "") {
-      const response = await api.get(`${path(kind)}?labelSelector=${encodeURIComponent(selector)}`, signal);
-      if (response.status === 404 && OPTIONAL_KINDS.includes(kind)) return [];
-      const { items } = bodyOf(response);
-      return (items as KubernetesObject[]).map((item) => ({ ...item, kind }));
+      const response = await getList(kind, selector);
+      return response.status === 404 && OPTIONAL_KINDS.includes(kind) ? [] : itemsOf(kind, response);
+    },
+    async listWithVersion(kind) {
+      const response = await getList(kind, "");
+      return { items: itemsOf(kind, response), ...versionedSchema.parse(response.body).metadata };
     },
     get: (kind, name) => api.get(path(kind, name), signal).then(bodyOf),
     find: (kind, name) =>

@@ -30,6 +30,29 @@ for (const [name, spec] of Object.entries({ "scaling down": { scaleDown }, hooks
     await cluster.until(120, () => cluster.ready().reason === "ApplicationConsistent");
   });
 
+for (const [pause, paused] of Object.entries({ "scaling down": { scaleDown }, hooks: { hooks } }))
+  for (const [capture, captured] of Object.entries({ "a direct copy": direct, snapshots: {} }))
+    test(`with ${pause} and ${capture}, a pod that is created and deleted between two polls fails the backup`, async () => {
+      const repository = newRepository();
+      using cluster = simulatedCluster(repository, { ...paused, ...captured }, 0);
+      await cluster.until(120, () => repository.snapshots.length + cluster.all("VolumeSnapshot").length > 0);
+      write(cluster);
+      cluster.remove(addPod(cluster, "cron-1", { kind: "Job", name: "cron" }, { phase: "Running" }));
+      await cluster.until(60, () => cluster.ready().reason === "ClaimsInUse");
+      assert.match(cluster.ready().message, /cron-1/);
+      assert.equal(repository.backups.length, 0);
+      assert.deepEqual([cluster.deployment.spec.replicas, cluster.state.isFrozen], [3, false]);
+    });
+
+test("a paused backup fails if the API server has lost the history of the pods", async () => {
+  const repository = newRepository();
+  using cluster = simulatedCluster(repository, { scaleDown }, 0);
+  cluster.state.hasPodHistory = false;
+  await cluster.until(120, () => cluster.ready().reason === "Interrupted");
+  assert.match(cluster.ready().message, /too old resource version/);
+  assert.equal(repository.backups.length, 0);
+});
+
 for (const [name, spec] of Object.entries({ "live files": direct, snapshots: {} }))
   test(`a backup of ${name} after a scale-down has what the pods wrote while they stopped`, async () => {
     const repository = newRepository();

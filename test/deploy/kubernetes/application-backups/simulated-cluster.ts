@@ -62,6 +62,8 @@ export function simulatedCluster(repository: Repository, spec: object, initialCo
       }),
   };
   const objects = new Set<Json>();
+  /** A list's resourceVersion is the number of these events. */
+  const podEvents: Json[] = [];
   const all = (kind: string) => [...objects].filter((each) => each.kind === kind);
   const named = (kind: string, name: string) => all(kind).find(({ metadata }) => metadata.name === name);
   function add(kind: string, name: string, fields: Json): Json {
@@ -75,7 +77,11 @@ export function simulatedCluster(repository: Repository, spec: object, initialCo
     };
     const object = { ...fields, kind, metadata };
     objects.add(object);
+    if (kind === "Pod") podEvents.push({ type: "ADDED", object: copyOf(object) });
     return object;
+  }
+  function remove(object: Json): void {
+    if (objects.delete(object) && object.kind === "Pod") podEvents.push({ type: "DELETED", object });
   }
   const volumes = CLAIMS.map((name) => ({ name, persistentVolumeClaim: { claimName: name } }));
   const deployment = add("Deployment", "web", { spec: { replicas: 3, template: { spec: { volumes } } } });
@@ -103,6 +109,7 @@ export function simulatedCluster(repository: Repository, spec: object, initialCo
     exitCode: 0,
     sidecar: null as { mounts: string; isReady: boolean; exitCode: number } | null,
     hasSnapshotController: true,
+    hasPodHistory: true,
     fault: null as Fault | null,
     steps: 0,
     hasFailed: false,
@@ -202,7 +209,7 @@ export function simulatedCluster(repository: Repository, spec: object, initialCo
       observedGeneration: deployment.metadata.generation,
       readyReplicas: isRunning ? deployment.spec.replicas : 0,
     };
-    if (!isRunning) return void objects.delete(named("Pod", "web"));
+    if (!isRunning) return remove(named("Pod", "web"));
     assert.ok(
       claims[0].count !== undefined && claims[0].count === claims[1].count,
       "the application runs on empty or partial claims",
@@ -255,6 +262,7 @@ export function simulatedCluster(repository: Repository, spec: object, initialCo
     if (selector === undefined) return at(path);
     const [key = "", value] = decodeURIComponent(selector).split("=");
     return {
+      metadata: { resourceVersion: String(podEvents.length) },
       items: [...objects].filter(
         (each) => collectionOf(each) === path && each.metadata.labels?.[key] === value,
       ),
@@ -286,11 +294,16 @@ export function simulatedCluster(repository: Repository, spec: object, initialCo
       }),
       delete: call(true, (path) =>
         [at(path), at(path.replace("apis/batch", "api").replace("/jobs/", "/pods/"))].map((each) =>
-          objects.delete(each),
+          remove(each),
         ),
       ),
       exec: (target, argv) => exec(target, argv).then(() => ({ stdout: "", stderr: "", failure: null })),
-      async *follow(_path, signal) {
+      async *follow(path, signal) {
+        const since = /resourceVersion=(\d+)/.exec(path)?.[1];
+        if (since !== undefined)
+          return yield* state.hasPodHistory
+            ? copyOf(podEvents.slice(Number(since)))
+            : [{ type: "ERROR", object: { code: 410, message: "too old resource version" } }];
         yield { type: "BOOKMARK" };
         while (named("Pod", "web") !== undefined && !signal.aborted) await clock.sleep(1_000, signal);
         yield { type: "DELETED", object: applicationPod() };
@@ -321,6 +334,7 @@ export function simulatedCluster(repository: Repository, spec: object, initialCo
     resource,
     deployment,
     add,
+    remove,
     all,
     ready: () => resource.status?.conditions.find(({ type }: Json) => type === "Ready") ?? {},
     /** Fails unless `holds` comes true within that virtual time. */
