@@ -11,7 +11,7 @@ import { ConditionError } from "./condition-error.ts";
 import { type ClaimBackup, claimContentsSchema, type Quiescence } from "./history.ts";
 import { freezeApplication, thawApplication } from "./hooks/freeze.ts";
 import { type RunJobOptions, runJobs } from "./job/run-job.ts";
-import { startPodHistory } from "./pod-history.ts";
+import { watchPodHistory } from "./pod-history.ts";
 import { durationMsOf, type Hook } from "./resources.ts";
 import { SLOW_RETRY_MS, nextAttemptTime } from "./schedule.ts";
 import { chooseSnapshotClasses, cloneSnapshots, takeSnapshots } from "./snapshots.ts";
@@ -51,23 +51,20 @@ async function snapshotClassesOf(
 /** A snapshot of a block device lacks what is still in the node's page cache. */
 const withFlush = (hook: Hook): Hook => ({ ...hook, freeze: `(\n${hook.freeze}\n)\nsync` });
 
-interface Pause extends Quiescence {
-  /** Call it once the application has resumed. It throws if a pod came and went during the pause. */
-  readonly requireNoShortPod: () => Promise<void>;
-}
+/** Undefined if the application keeps running during a backup. */
+const pauseLimitOf = ({ spec }: Application): string | undefined => (spec.scaleDown ?? spec.hooks)?.limit;
 
 async function quiesce(
   application: Application,
   claims: readonly string[],
   flushes: boolean,
-): Promise<Pause> {
+): Promise<Quiescence> {
   const { clock, spec, client } = application;
-  const limit = (spec.scaleDown ?? spec.hooks)?.limit;
+  const limit = pauseLimitOf(application);
   if (limit === undefined) {
     // The last backup before a failback must have what the pods write while they stop.
     await awaitStoppedPods(application, claims, STOP_TIMEOUT_MS);
-    const accept = (): Promise<void> => Promise.resolve();
-    return { consistency: "LiveFiles", requireQuiet: accept, requireNoShortPod: accept };
+    return { consistency: "LiveFiles", requireQuiet: () => Promise.resolve() };
   }
   // An application that its team has scaled down, as before a failback, has no pod for a hook.
   const hooks = (await isScaledDown(client, claims)) ? undefined : spec.hooks?.commands;
@@ -80,11 +77,8 @@ async function quiesce(
   const { consistency, requireQuiet } = await (hooks === undefined
     ? stopWorkloads(application, claims, limitMs)
     : freezeApplication(application, flushes ? hooks.map(withFlush) : hooks, claims, limitMs));
-  const history = await startPodHistory(application, claims);
-  await requireQuiet();
   return {
     consistency,
-    requireNoShortPod: history.check,
     async requireQuiet() {
       if (clock.nowMs() > deadlineMs)
         throw new ConditionError(
@@ -92,7 +86,6 @@ async function quiesce(
           `the copy did not finish within ${limit} (${application.state().activity}). Raise the limit, or take the first backup of live files, so that later ones copy only changes`,
         );
       await requireQuiet();
-      await history.checkIfDue();
     },
   };
 }
@@ -126,7 +119,12 @@ export async function captureClaims(
   }
 
   const quiescence = await quiesce(application, names, classes !== null);
-  const guard = quiescence.requireQuiet;
+  using history = pauseLimitOf(application) === undefined ? null : await watchPodHistory(application, names);
+  await quiescence.requireQuiet();
+  async function guard(): Promise<void> {
+    await quiescence.requireQuiet();
+    await history?.poll();
+  }
   const startTime = clock.wall();
   const id = newBackupId(startTime);
   const copy = (options: RunJobOptions) =>
@@ -162,13 +160,13 @@ export async function captureClaims(
       "HookFailed",
       `the thaw hook failed: ${thawFailure}. Check it, and take another backup`,
     );
-  await quiescence.requireNoShortPod();
   const results = Array.isArray(captured)
     ? captured
     : await copy({
         startTimeoutMs: CLONE_TIMEOUT_MS,
         substitutes: await cloneSnapshots(application, claims, captured),
       });
+  await history?.requireComplete();
   const contents = new Map(results.flatMap((result) => Object.entries(result)));
   return {
     id,

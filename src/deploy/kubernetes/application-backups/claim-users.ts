@@ -67,19 +67,9 @@ const hasFinished = ({ status }: Pod): boolean => status.phase === "Succeeded" |
 const isJobPod = ({ metadata }: KubernetesObject): boolean =>
   metadata.labels?.[BACKUP_KEYS.job] !== undefined;
 
-/** True if the pod mounted one of the claims and has ended, unless it belongs to one of Outlast's Jobs. */
-export function hasUsedClaims(
-  object: KubernetesObject,
-  claims: readonly string[],
-  isDeleted: boolean,
-): boolean {
-  const pod = podSchema.parse(object);
-  return (
-    (isDeleted || hasFinished(pod)) &&
-    !isJobPod(object) &&
-    claimNamesOf(pod.spec).some((name) => claims.includes(name))
-  );
-}
+/** Also true of a pod that has ended, but not of one that belongs to Outlast's Jobs. */
+export const mountsClaim = (pod: KubernetesObject, claims: readonly string[]): boolean =>
+  !isJobPod(pod) && claimNamesOf(podSchema.parse(pod).spec).some((name) => claims.includes(name));
 
 export interface ClaimUser {
   readonly name: string;

@@ -44,14 +44,40 @@ for (const [pause, paused] of Object.entries({ "scaling down": { scaleDown }, ho
       assert.deepEqual([cluster.deployment.spec.replicas, cluster.state.isFrozen], [3, false]);
     });
 
-test("a paused backup fails if the API server has lost the history of the pods", async () => {
-  const repository = newRepository();
-  using cluster = simulatedCluster(repository, { scaleDown }, 0);
-  cluster.state.hasPodHistory = false;
-  await cluster.until(120, () => cluster.ready().reason === "Interrupted");
-  assert.match(cluster.ready().message, /too old resource version/);
-  assert.equal(repository.backups.length, 0);
-});
+for (const [what, response, message] of [
+  ["has a gap", [{ type: "ERROR", object: { code: 410, message: "too old resource version" } }], /too old/],
+  ["always ends without an event", [], /lagging/],
+] as const)
+  test(`a paused backup fails without a longer pause if the watch of the pods ${what}`, async () => {
+    const repository = newRepository();
+    using cluster = simulatedCluster(repository, { scaleDown, ...direct }, 0);
+    cluster.state.podWatchResponse = [...response];
+    await cluster.until(120, () => cluster.deployment.spec.replicas === 0);
+    await cluster.until(20, () => cluster.deployment.spec.replicas > 0);
+    await cluster.until(300, () => cluster.ready().reason === "PodsChanged");
+    assert.match(cluster.ready().message, message);
+    assert.equal(repository.backups.length, 0);
+  });
+
+for (const [when, reason] of [
+  ["during", "ClaimsInUse"],
+  ["after", "ApplicationConsistent"],
+])
+  test(`a watch that is refused for a while gives ${reason} for a short pod ${when} the pause`, async () => {
+    const repository = newRepository();
+    using cluster = simulatedCluster(repository, { scaleDown, ...direct }, 0);
+    const runPod = () => cluster.remove(addPod(cluster, "cron-1", { kind: "Job", name: "cron" }, {}));
+    cluster.state.podWatchResponse = [{ code: 429, message: "too many requests" }];
+    await cluster.until(120, () => repository.snapshots.length === 1);
+    if (when === "during") runPod();
+    await cluster.until(20, () => cluster.deployment.spec.replicas > 0);
+    if (when === "after") runPod();
+    let secondsLeft = 30;
+    await cluster.until(60, () => (secondsLeft -= 1) === 0);
+    assert.equal(repository.backups.length, 0);
+    cluster.state.podWatchResponse = null;
+    await cluster.until(60, () => cluster.ready().reason === reason);
+  });
 
 for (const [name, spec] of Object.entries({ "live files": direct, snapshots: {} }))
   test(`a backup of ${name} after a scale-down has what the pods wrote while they stopped`, async () => {

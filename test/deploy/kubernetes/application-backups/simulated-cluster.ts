@@ -4,6 +4,7 @@
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
 import { type KubernetesClient, resourcePath } from "../../../../src/deploy/kubernetes/api-client.ts";
+import { claimNamesOf } from "../../../../src/deploy/kubernetes/application-backups/claim-users.ts";
 import type { ClaimBackup } from "../../../../src/deploy/kubernetes/application-backups/history.ts";
 import {
   encodeJobMessage,
@@ -64,6 +65,10 @@ export function simulatedCluster(repository: Repository, spec: object, initialCo
   const objects = new Set<Json>();
   /** A list's resourceVersion is the number of these events. */
   const podEvents: Json[] = [];
+  function recordPodEvent(type: string, pod: Json): void {
+    const metadata = { ...pod.metadata, resourceVersion: String(podEvents.length + 1) };
+    podEvents.push({ type, object: copyOf({ ...pod, metadata }) });
+  }
   const all = (kind: string) => [...objects].filter((each) => each.kind === kind);
   const named = (kind: string, name: string) => all(kind).find(({ metadata }) => metadata.name === name);
   function add(kind: string, name: string, fields: Json): Json {
@@ -77,11 +82,11 @@ export function simulatedCluster(repository: Repository, spec: object, initialCo
     };
     const object = { ...fields, kind, metadata };
     objects.add(object);
-    if (kind === "Pod") podEvents.push({ type: "ADDED", object: copyOf(object) });
+    if (kind === "Pod") recordPodEvent("ADDED", object);
     return object;
   }
   function remove(object: Json): void {
-    if (objects.delete(object) && object.kind === "Pod") podEvents.push({ type: "DELETED", object });
+    if (objects.delete(object) && object.kind === "Pod") recordPodEvent("DELETED", object);
   }
   const volumes = CLAIMS.map((name) => ({ name, persistentVolumeClaim: { claimName: name } }));
   const deployment = add("Deployment", "web", { spec: { replicas: 3, template: { spec: { volumes } } } });
@@ -109,7 +114,8 @@ export function simulatedCluster(repository: Repository, spec: object, initialCo
     exitCode: 0,
     sidecar: null as { mounts: string; isReady: boolean; exitCode: number } | null,
     hasSnapshotController: true,
-    hasPodHistory: true,
+    /** Replaces the events of a watch from a version. */
+    podWatchResponse: null as object[] | null,
     fault: null as Fault | null,
     steps: 0,
     hasFailed: false,
@@ -222,7 +228,10 @@ export function simulatedCluster(repository: Repository, spec: object, initialCo
   }
 
   function runControllers(): void {
-    for (const claim of all(CLAIM)) claim.status = { phase: "Bound" };
+    const mounted = all("Pod").flatMap(({ spec: podSpec }) => claimNamesOf(podSpec));
+    for (const claim of all(CLAIM))
+      if (claim.waitsForPod !== true || mounted.includes(claim.metadata.name))
+        claim.status = { phase: "Bound" };
     const snapshot =
       state.hasSnapshotController && all("VolumeSnapshot").find(({ status }) => status?.readyToUse !== true);
     if (snapshot) {
@@ -300,10 +309,8 @@ export function simulatedCluster(repository: Repository, spec: object, initialCo
       exec: (target, argv) => exec(target, argv).then(() => ({ stdout: "", stderr: "", failure: null })),
       async *follow(path, signal) {
         const since = /resourceVersion=(\d+)/.exec(path)?.[1];
-        if (since !== undefined)
-          return yield* state.hasPodHistory
-            ? copyOf(podEvents.slice(Number(since)))
-            : [{ type: "ERROR", object: { code: 410, message: "too old resource version" } }];
+        // This watch ends after each batch of events, so the controller must resume it.
+        if (since !== undefined) return yield* state.podWatchResponse ?? podEvents.slice(Number(since));
         yield { type: "BOOKMARK" };
         while (named("Pod", "web") !== undefined && !signal.aborted) await clock.sleep(1_000, signal);
         yield { type: "DELETED", object: applicationPod() };

@@ -1,10 +1,10 @@
-// Checks on a real API server that the history of pods shows one that was created and deleted between two checks.
+// Checks on a real API server that the history of pods shows one that was created and deleted between two polls.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import { type KubernetesClient, kubernetesClient } from "../../../../src/deploy/kubernetes/api-client.ts";
 import { namespaceClient } from "../../../../src/deploy/kubernetes/application-backups/namespace-client.ts";
-import { startPodHistory } from "../../../../src/deploy/kubernetes/application-backups/pod-history.ts";
+import { watchPodHistory } from "../../../../src/deploy/kubernetes/application-backups/pod-history.ts";
 import { systemClock } from "../../../../src/platform/runtime/clock.ts";
 import { type RealApiServer, startRealApiServer } from "../real-api-server.ts";
 
@@ -28,7 +28,7 @@ const createPod = (name: string, claimName: string) =>
   });
 
 const startHistory = (signal: AbortSignal) =>
-  startPodHistory(
+  watchPodHistory(
     {
       api,
       client: namespaceClient(api, "default", signal),
@@ -55,23 +55,35 @@ after(async () => {
   await cluster[Symbol.asyncDispose]();
 });
 
-test("only a new pod that has used the claim and is gone fails the check", async ({ signal }) => {
+test("pods that existed before the pause, began after it or use other claims are ignored", async ({
+  signal,
+}) => {
   await createPod("earlier", "uploads");
-  const history = await startHistory(signal);
+  using history = await startHistory(signal);
   await createPod("unrelated", "cache");
+  await kubectl("delete pod earlier");
+  // The version of a list can be later than that of any pod.
+  await kubectl("create configmap later");
+  await history.poll();
   await createPod("resumed", "uploads");
-  await kubectl("delete pod earlier unrelated");
-  await history.check();
-  await createPod("cron", "uploads");
-  await kubectl("delete pod cron");
-  await assert.rejects(history.check(), { reason: "ClaimsInUse", message: /^pod cron / });
+  await history.requireComplete();
+  await assert.rejects(history.poll(), { reason: "ClaimsInUse", message: /^pod resumed / });
 });
 
-test("a restart of the API server does not hide a pod", async ({ signal }) => {
-  const history = await startHistory(signal);
-  await createPod("cron", "uploads");
-  await kubectl("delete pod cron");
-  await cluster.stop();
-  await cluster.start();
-  await assert.rejects(history.check(), { reason: "Interrupted", message: /too old resource version/ });
-});
+for (const restarts of [false, true])
+  test(`a pod that is deleted before the poll is noticed${restarts ? " after a restart of the API server" : ""}`, async ({
+    signal,
+  }) => {
+    using history = await startHistory(signal);
+    if (restarts) {
+      await cluster.stop();
+      await cluster.start();
+    }
+    await createPod("cron", "uploads");
+    await kubectl("delete pod cron");
+    // A restarted server may no longer have the version from which the watch resumes.
+    await assert.rejects(
+      history.poll().then(() => history.requireComplete()),
+      { message: restarts ? /^pod cron |too old resource version/ : /^pod cron / },
+    );
+  });
