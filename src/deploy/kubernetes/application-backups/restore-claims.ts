@@ -2,10 +2,10 @@
 //
 //    hold, scale down ─► create missing claims ─► download all, if empty ─► replace the files
 //
-// A claim is annotated from when it is created or its files are replaced. Its workloads stay scaled down until the
+// A claim is annotated from when it is created, found unbound, or its files are replaced. Its workloads stay scaled down until the
 // annotation is gone, so they never start on an empty or partial claim. A warm standby does all but the last step in advance.
 import { newBackupId } from "../../../engines/backup/backup-id.ts";
-import type { KubernetesObject } from "../kubernetes-object.ts";
+import type { KubernetesObject, ObjectMetadata } from "../kubernetes-object.ts";
 import type { Application } from "./application.ts";
 import {
   claimGroups,
@@ -203,10 +203,16 @@ const isUnfilled = (claim: KubernetesObject): boolean =>
   !isBound(claim) || BACKUP_KEYS.restoringFor in (claim.metadata.annotations ?? {});
 
 /** A new claim can bind to a volume with another application's data, which the author of the request has not seen. Pure. */
-function mayBeReplaced(claim: KubernetesObject, { overwrite }: RestoreSpec, requestUid: string): boolean {
-  if (begunBy(claim) === requestUid) return true;
-  const isNew = isUnfilled(claim) && begunBy(claim) === undefined;
-  return overwrite === true && (!isNew || claim.metadata.annotations?.[BACKUP_KEYS.overwrite] === "true");
+function mayBeReplaced(
+  claim: KubernetesObject,
+  { overwrite }: RestoreSpec,
+  request: ObjectMetadata,
+): boolean {
+  const { annotations, creationTimestamp = "" } = claim.metadata;
+  if (begunBy(claim) === (request.uid ?? "")) return true;
+  const isOlder = Date.parse(creationTimestamp) < Date.parse(request.creationTimestamp ?? "");
+  const isNew = (isUnfilled(claim) || !isOlder) && begunBy(claim) === undefined;
+  return overwrite === true && (!isNew || annotations?.[BACKUP_KEYS.overwrite] === "true");
 }
 
 function explainDataOnNewClaim(cause: unknown): unknown {
@@ -224,14 +230,19 @@ export async function restoreClaims(
   application: Application,
   backup: ClaimBackup,
   request: RestoreSpec,
-  { epoch, requestUid }: { readonly epoch: number; readonly requestUid: string },
+  { epoch, requestMetadata }: { readonly epoch: number; readonly requestMetadata: ObjectMetadata },
 ): Promise<void> {
   const { client, clock, update } = application;
   const claims = await holdClaims(application, backup, request);
   const names = namesOf(claims.map(claimIdentity));
+  // The first Job binds these claims, and a later attempt must still know that they are new.
+  for (const { name, uid } of claims.filter((claim) => !isBound(claim)).map(claimIdentity))
+    await client.patch(CLAIM, name, {
+      metadata: { uid, annotations: { [BACKUP_KEYS.restoringFor]: application.name } },
+    });
 
   const unchecked = namesOf(
-    claims.filter((claim) => !mayBeReplaced(claim, request, requestUid)).map(claimIdentity),
+    claims.filter((claim) => !mayBeReplaced(claim, request, requestMetadata)).map(claimIdentity),
   );
   const beingReplaced = namesOf(claims.filter((claim) => begunBy(claim) !== undefined).map(claimIdentity));
   // The kubelet applies fsGroup to a local volume only at its first mount, so no other Job may come before this one.
@@ -244,11 +255,11 @@ export async function restoreClaims(
       (group) => stageTask(group, unchecked, beingReplaced),
       hasNewClaims,
     ).catch((cause: unknown) => {
-      throw hasNewClaims ? explainDataOnNewClaim(cause) : cause;
+      throw hasNewClaims || request.overwrite === true ? explainDataOnNewClaim(cause) : cause;
     });
   const annotations = {
     [BACKUP_KEYS.restoringFor]: application.name,
-    [BACKUP_KEYS.restoreBegun]: requestUid,
+    [BACKUP_KEYS.restoreBegun]: requestMetadata.uid,
     [BACKUP_KEYS.standby]: null,
   };
   for (const { name, uid } of claims.map(claimIdentity))

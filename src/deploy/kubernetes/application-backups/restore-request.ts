@@ -216,7 +216,7 @@ export async function advanceRestore(application: Application, name: string): Pr
         );
       const message = `restoring backup ${backup.id}; see 'kubectl get applicationbackup ${application.name} -o wide'`;
       await store({ ...progress("Running", "Restoring", message), attempts });
-      await restoreClaims(application, backup, spec, { epoch, requestUid });
+      await restoreClaims(application, backup, spec, { epoch, requestMetadata: request.metadata });
       await store(STARTING);
     }
     const hasStarted = (application.state().heldClaims ?? []).length === 0;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isFinished } from "../../../../src/deploy/kubernetes/teams/requests/request-status.ts";
 import { simulatedCluster } from "./simulated-cluster.ts";
-import { backedUp, confirmedRequest, scaleDown } from "./simulated-team.ts";
+import { backedUp, type Cluster, confirmedRequest, scaleDown } from "./simulated-team.ts";
 
 const pins = {
   volumeName: "nfs-1",
@@ -50,4 +50,38 @@ test("overwrite replaces the data that a new claim binds to only once that claim
   }
   cluster.all("PersistentVolumeClaim")[0].metadata.annotations["outlast.dev/overwrite"] = "true";
   assert.equal((await outcomeOf("third")).phase, "Succeeded");
+});
+
+const claimSpec = { accessModes: [], storageClassName: "disk", resources: { requests: { storage: "1Gi" } } };
+function addForeignClaims(cluster: Cluster, waitsForPod: boolean): void {
+  cluster.deployment.spec.replicas = 0;
+  for (const name of ["a", "b"])
+    cluster.add("PersistentVolumeClaim", name, { waitsForPod, count: -1, spec: claimSpec });
+}
+async function assertRefused(cluster: Cluster, request: { status: Record<string, string> }): Promise<void> {
+  await cluster.until(300, () => isFinished(request.status["phase"]));
+  assert.match(request.status["message"] ?? "", /outlast\.dev\/overwrite=true/);
+  assert.deepEqual(
+    cluster.all("PersistentVolumeClaim").map(({ count }) => count),
+    [-1, -1],
+  );
+}
+
+test("a team's unbound claim still counts as new after an evicted Job or a failed request has bound it", async () => {
+  using cluster = simulatedCluster(await backedUp(), { scaleDown });
+  addForeignClaims(cluster, true);
+  await cluster.until(60, () => cluster.ready().status === "False");
+  const first = await confirmedRequest(cluster, { overwrite: true }, "first");
+  await cluster.until(120, () => first.status.reason === "Restoring");
+  cluster.state.fault = { kind: "job", at: 1 };
+  await assertRefused(cluster, first);
+  assert.equal(first.status.attempts, 2);
+  await assertRefused(cluster, await confirmedRequest(cluster, { overwrite: true }, "second"));
+});
+
+test("overwrite does not apply to a claim that was created after the request", async () => {
+  using cluster = simulatedCluster(await backedUp(), { scaleDown });
+  const request = await confirmedRequest(cluster, { overwrite: true });
+  addForeignClaims(cluster, false);
+  await assertRefused(cluster, request);
 });
