@@ -59,7 +59,8 @@ function clusterSites(plan: Plan, lab: LabSupervisorClient, topology: LabTopolog
       // After a cluster has restarted, its Service needs longer than its site.
       for (const { name } of plan.sites)
         await kubectl(name, "wait", "--for=condition=Routed", `recoveryplan/${plan.name}`, "--timeout=30s");
-      return await exec("london", "agent", "outlast", "status", "-o", "json");
+      // The three clusters leave restic too little CPU time for the default limit.
+      return await exec("london", "agent", "outlast", "status", "--search-timeout", "2m", "-o", "json");
     },
     async createRole() {
       assert.match(await exec("london", "agent", "psql", "--version"), /PostgreSQL/);
