@@ -171,7 +171,11 @@ test("three clusters: a manual failover, a forced recovery in the last one, and 
   await clusters.heal(primary);
   await clusters.untilReady();
   assert.equal(await write("paris", 4), "1,2,3,4");
-  const { serving, epoch = 0 } = await statusIn("paris");
+  // The status is unknown whenever the primary's agent has answered too late for the operator's last poll.
+  const { serving, epoch = 0 } = await retry("the status in paris is known", async () => {
+    const status = await statusIn("paris");
+    return status.serving !== "unknown" && status;
+  });
   assert.ok(serving === survivor && epoch > 1_000_000, `${serving} in epoch ${epoch}`);
 });
 
