@@ -58,9 +58,9 @@ function addForeignClaims(cluster: Cluster, waitsForPod: boolean): void {
   for (const name of ["a", "b"])
     cluster.add("PersistentVolumeClaim", name, { waitsForPod, count: -1, spec: claimSpec });
 }
-async function assertRefused(cluster: Cluster, request: { status: Record<string, string> }): Promise<void> {
-  await cluster.until(300, () => isFinished(request.status["phase"]));
-  assert.match(request.status["message"] ?? "", /outlast\.dev\/overwrite=true/);
+async function assertRefused(cluster: Cluster, request: ReturnType<Cluster["add"]>): Promise<void> {
+  await cluster.until(300, () => isFinished(request.status.phase));
+  assert.match(request.status.message, /outlast\.dev\/overwrite=true/);
   assert.deepEqual(
     cluster.all("PersistentVolumeClaim").map(({ count }) => count),
     [-1, -1],
