@@ -989,6 +989,11 @@ spec:
                 pointInTime:
                   type: string
                   description: The time of its data, for the targetTime of a RestoreRequest.
+                boundClaims:
+                  type: array
+                  description: The UIDs of the claims that were bound when the request was offered. Only these count as seen for overwrite.
+                  items:
+                    type: string
                 attempts:
                   type: integer
                   minimum: 0

@@ -31,6 +31,9 @@ export const claimSchema = z.object({
 export const isBound = (claim: KubernetesObject): boolean =>
   claimSchema.parse(claim).status.phase === "Bound";
 
+/** Its PersistentVolume has been deleted. */
+export const isLost = (claim: KubernetesObject): boolean => claimSchema.parse(claim).status.phase === "Lost";
+
 /** Undefined unless a warm standby has created the claim, and no restore has installed its files. */
 export const standbyBackupOf = ({ metadata }: Pick<KubernetesObject, "metadata">): string | undefined =>
   metadata.annotations?.[BACKUP_KEYS.standby];

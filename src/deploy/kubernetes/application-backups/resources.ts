@@ -329,6 +329,12 @@ export const restoreStatusSchema = requestStatusSchema
       .string()
       .optional()
       .describe("The time of its data, for the targetTime of a RestoreRequest."),
+    boundClaims: z
+      .array(z.string())
+      .optional()
+      .describe(
+        "The UIDs of the claims that were bound when the request was offered. Only these count as seen for overwrite.",
+      ),
     attempts: id.optional(),
   });
 export type RestoreStatus = z.output<typeof restoreStatusSchema>;

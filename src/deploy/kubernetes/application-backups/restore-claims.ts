@@ -2,16 +2,17 @@
 //
 //    hold, scale down ─► create missing claims ─► download all, if empty ─► replace the files
 //
-// A claim is annotated from when it is created, found unbound, or its files are replaced. Its workloads stay scaled down until the
+// A claim is annotated from when it is created, found to be new, or its files are replaced. Its workloads stay scaled down until the
 // annotation is gone, so they never start on an empty or partial claim. A warm standby does all but the last step in advance.
 import { newBackupId } from "../../../engines/backup/backup-id.ts";
-import type { KubernetesObject, ObjectMetadata } from "../kubernetes-object.ts";
+import type { KubernetesObject } from "../kubernetes-object.ts";
 import type { Application } from "./application.ts";
 import {
   claimGroups,
   claimIdentity,
   incompleteClaims,
   isBound,
+  isLost,
   namesOf,
   standbyBackupOf,
   standbyClaims,
@@ -31,12 +32,12 @@ const existingClaims = async (
 ): Promise<KubernetesObject[]> =>
   (await client.list(CLAIM)).filter(({ metadata }) => names.includes(metadata.name));
 
-/** Changes nothing. Throws a ConditionError. */
+/** Returns those of the claims to restore that exist. Changes nothing, and throws a ConditionError. */
 export async function checkRestore(
   application: Application,
   backup: ClaimBackup,
   request: RestoreSpec,
-): Promise<void> {
+): Promise<KubernetesObject[]> {
   const { client, spec } = application;
   const foreign = claimsWithOtherOwners(backup, spec.job.runAsUser);
   if (foreign.length > 0 && request.ignoreOwners !== true)
@@ -83,6 +84,12 @@ export async function checkRestore(
       "ClaimUnusable",
       `claim ${deleted.metadata.name} is being deleted: stop its pods, and wait until it is gone`,
     );
+  const lost = existing.find(isLost);
+  if (lost !== undefined)
+    throw new ConditionError(
+      "ClaimUnusable",
+      `claim ${lost.metadata.name} has lost its volume: delete it and its pods, so that a restore creates it again`,
+    );
   const user = (await listClaimUsers(client, names)).find(
     ({ node, isBackupJob }) => node !== undefined && !isBackupJob,
   );
@@ -91,6 +98,7 @@ export async function checkRestore(
       "ClaimsInUse",
       `pod ${user.name} uses ${user.claims.join(", ")}. To stop it and replace the data, create a request with overwrite: true`,
     );
+  return existing;
 }
 
 function newClaim(
@@ -203,16 +211,28 @@ const isUnfilled = (claim: KubernetesObject): boolean =>
   !isBound(claim) || BACKUP_KEYS.restoringFor in (claim.metadata.annotations ?? {});
 
 /** A new claim can bind to a volume with another application's data, which the author of the request has not seen. Pure. */
-function mayBeReplaced(
-  claim: KubernetesObject,
-  { overwrite }: RestoreSpec,
-  request: ObjectMetadata,
-): boolean {
-  const { annotations, creationTimestamp = "" } = claim.metadata;
-  if (begunBy(claim) === (request.uid ?? "")) return true;
-  const isOlder = Date.parse(creationTimestamp) < Date.parse(request.creationTimestamp ?? "");
-  const isNew = (isUnfilled(claim) || !isOlder) && begunBy(claim) === undefined;
-  return overwrite === true && (!isNew || annotations?.[BACKUP_KEYS.overwrite] === "true");
+function mayBeReplaced(claim: KubernetesObject, { overwrite }: RestoreSpec, requestUid: string): boolean {
+  if (begunBy(claim) === requestUid) return true;
+  const isNew = isUnfilled(claim) && begunBy(claim) === undefined;
+  return overwrite === true && (!isNew || claim.metadata.annotations?.[BACKUP_KEYS.overwrite] === "true");
+}
+
+/** Annotates the claims that were not bound when the request was offered, so that they stay new for later attempts and requests. */
+async function markNewClaims(
+  { name, client }: Application,
+  claims: readonly KubernetesObject[],
+  boundClaims: readonly string[],
+): Promise<KubernetesObject[]> {
+  const marked: KubernetesObject[] = [];
+  for (const claim of claims) {
+    const { name: claimName, uid } = claimIdentity(claim);
+    const metadata = { uid, annotations: { [BACKUP_KEYS.restoringFor]: name } };
+    const isMarked = incompleteClaims([claim], name).length > 0;
+    marked.push(
+      isMarked || boundClaims.includes(uid) ? claim : await client.patch(CLAIM, claimName, { metadata }),
+    );
+  }
+  return marked;
 }
 
 function explainDataOnNewClaim(cause: unknown): unknown {
@@ -220,7 +240,7 @@ function explainDataOnNewClaim(cause: unknown): unknown {
   return reason === "ClaimNotEmpty"
     ? new ConditionError(
         reason,
-        `${message}. A new claim may have bound to another application's volume, so first check whose data it is, and annotate the claim with ${BACKUP_KEYS.overwrite}=true`,
+        `${message}. A new claim may have bound to another application's volume, so first check whose data it is, and annotate the claim with ${BACKUP_KEYS.overwrite}=true. To keep the data instead, remove its annotation ${BACKUP_KEYS.restoringFor}`,
       )
     : cause;
 }
@@ -230,19 +250,22 @@ export async function restoreClaims(
   application: Application,
   backup: ClaimBackup,
   request: RestoreSpec,
-  { epoch, requestMetadata }: { readonly epoch: number; readonly requestMetadata: ObjectMetadata },
+  {
+    epoch,
+    requestUid,
+    boundClaims,
+  }: { readonly epoch: number; readonly requestUid: string; readonly boundClaims: readonly string[] },
 ): Promise<void> {
   const { client, clock, update } = application;
-  const claims = await holdClaims(application, backup, request);
+  const claims = await markNewClaims(
+    application,
+    await holdClaims(application, backup, request),
+    boundClaims,
+  );
   const names = namesOf(claims.map(claimIdentity));
-  // The first Job binds these claims, and a later attempt must still know that they are new.
-  for (const { name, uid } of claims.filter((claim) => !isBound(claim)).map(claimIdentity))
-    await client.patch(CLAIM, name, {
-      metadata: { uid, annotations: { [BACKUP_KEYS.restoringFor]: application.name } },
-    });
 
   const unchecked = namesOf(
-    claims.filter((claim) => !mayBeReplaced(claim, request, requestMetadata)).map(claimIdentity),
+    claims.filter((claim) => !mayBeReplaced(claim, request, requestUid)).map(claimIdentity),
   );
   const beingReplaced = namesOf(claims.filter((claim) => begunBy(claim) !== undefined).map(claimIdentity));
   // The kubelet applies fsGroup to a local volume only at its first mount, so no other Job may come before this one.
@@ -255,11 +278,11 @@ export async function restoreClaims(
       (group) => stageTask(group, unchecked, beingReplaced),
       hasNewClaims,
     ).catch((cause: unknown) => {
-      throw hasNewClaims || request.overwrite === true ? explainDataOnNewClaim(cause) : cause;
+      throw hasNewClaims ? explainDataOnNewClaim(cause) : cause;
     });
   const annotations = {
     [BACKUP_KEYS.restoringFor]: application.name,
-    [BACKUP_KEYS.restoreBegun]: requestMetadata.uid,
+    [BACKUP_KEYS.restoreBegun]: requestUid,
     [BACKUP_KEYS.standby]: null,
   };
   for (const { name, uid } of claims.map(claimIdentity))

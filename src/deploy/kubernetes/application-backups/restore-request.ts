@@ -17,7 +17,7 @@ import {
 } from "../teams/requests/request-status.ts";
 import { type Application, POLL_MS } from "./application.ts";
 import { recordRestore } from "./backup.ts";
-import { namesOf } from "./claims.ts";
+import { claimIdentity, isBound, namesOf } from "./claims.ts";
 import { ConditionError, INTERRUPTED, problemOf, SUPERSEDED } from "./condition-error.ts";
 import { awaitedDependency, checkDependencies } from "./dependencies.ts";
 import type { ClaimBackup } from "./history.ts";
@@ -112,7 +112,7 @@ async function offer(
   await checkDependencies(client, name, await client.list("ApplicationBackup"));
   const { backup } = await readBackup(application, spec.backup);
   if (spec.backup !== undefined) await requireAllClaims(application, backup);
-  await checkRestore(application, backup, spec);
+  const existing = await checkRestore(application, backup, spec);
   const age = formatLongDuration(Date.parse(application.clock.wall()) - Date.parse(backup.time));
   const expectedLoss = `everything that was written after ${backup.time}, ${age} before this request`;
   const command = `kubectl annotate --namespace=${metadata.namespace} applicationrestorerequest/${metadata.name} ${CONFIRMATION_ANNOTATIONS.uid}=${metadata.uid}`;
@@ -122,6 +122,7 @@ async function offer(
     backup: backup.id,
     expectedLoss,
     pointInTime: backup.time,
+    boundClaims: existing.filter(isBound).map((claim) => claimIdentity(claim).uid),
   };
 }
 
@@ -216,7 +217,11 @@ export async function advanceRestore(application: Application, name: string): Pr
         );
       const message = `restoring backup ${backup.id}; see 'kubectl get applicationbackup ${application.name} -o wide'`;
       await store({ ...progress("Running", "Restoring", message), attempts });
-      await restoreClaims(application, backup, spec, { epoch, requestMetadata: request.metadata });
+      await restoreClaims(application, backup, spec, {
+        epoch,
+        requestUid,
+        boundClaims: status.boundClaims ?? [],
+      });
       await store(STARTING);
     }
     const hasStarted = (application.state().heldClaims ?? []).length === 0;

@@ -231,7 +231,7 @@ export function simulatedCluster(repository: Repository, spec: object, initialCo
     const mounted = all("Pod").flatMap(({ spec: podSpec }) => claimNamesOf(podSpec));
     for (const claim of all(CLAIM))
       if (claim.waitsForPod !== true || mounted.includes(claim.metadata.name))
-        claim.status = { phase: "Bound" };
+        claim.status ??= { phase: "Bound" };
     const snapshot =
       state.hasSnapshotController && all("VolumeSnapshot").find(({ status }) => status?.readyToUse !== true);
     if (snapshot) {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isFinished } from "../../../../src/deploy/kubernetes/teams/requests/request-status.ts";
 import { simulatedCluster } from "./simulated-cluster.ts";
-import { backedUp, type Cluster, confirmedRequest, scaleDown } from "./simulated-team.ts";
+import { backedUp, type Cluster, confirmedRequest, newRepository, scaleDown } from "./simulated-team.ts";
 
 const pins = {
   volumeName: "nfs-1",
@@ -79,9 +79,28 @@ test("a team's unbound claim still counts as new after an evicted Job or a faile
   await assertRefused(cluster, await confirmedRequest(cluster, { overwrite: true }, "second"));
 });
 
-test("overwrite does not apply to a claim that was created after the request", async () => {
-  using cluster = simulatedCluster(await backedUp(), { scaleDown });
-  const request = await confirmedRequest(cluster, { overwrite: true });
-  addForeignClaims(cluster, false);
-  await assertRefused(cluster, request);
+for (const what of ["created", "bound"])
+  test(`no request overwrites a claim that was ${what} after the first was offered, and the team can keep its data`, async () => {
+    using cluster = simulatedCluster(await backedUp(), { scaleDown });
+    if (what === "bound") addForeignClaims(cluster, true);
+    const first = await confirmedRequest(cluster, { overwrite: true }, "first");
+    if (what === "created") addForeignClaims(cluster, false);
+    for (const claim of cluster.all("PersistentVolumeClaim")) claim.waitsForPod = false;
+    await assertRefused(cluster, first);
+    await assertRefused(cluster, await confirmedRequest(cluster, { overwrite: true }, "second"));
+    await cluster.until(60, () => cluster.ready().reason === "RestoreIncomplete");
+    for (const { metadata } of cluster.all("PersistentVolumeClaim"))
+      delete metadata.annotations["outlast.dev/restoring-for"];
+    await cluster.until(120, () => cluster.resource.status.heldClaims.length === 0);
+  });
+
+test("a claim that has lost its volume is refused before anything is scaled down", async () => {
+  using cluster = simulatedCluster(newRepository(), { scaleDown }, 0);
+  await cluster.until(120, () => cluster.ready().status === "True");
+  cluster.all("PersistentVolumeClaim")[0].status.phase = "Lost";
+  const request = cluster.add("ApplicationRestoreRequest", "repair", {
+    spec: { application: "shop", overwrite: true },
+  });
+  await cluster.until(60, () => request.status !== undefined);
+  assert.deepEqual([request.status.reason, cluster.deployment.spec.replicas], ["ClaimUnusable", 3]);
 });
