@@ -120,6 +120,7 @@ export async function captureClaims(
 
   const quiescence = await quiesce(application, names, classes !== null);
   using history = pauseLimitOf(application) === undefined ? null : await watchPodHistory(application, names);
+  // The history ignores the pods that existed when it began, so none of those may have started since the pause did.
   await quiescence.requireQuiet();
   async function guard(): Promise<void> {
     await quiescence.requireQuiet();

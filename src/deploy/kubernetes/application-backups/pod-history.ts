@@ -72,8 +72,11 @@ export async function watchPodHistory(
     const query = `watch=true&allowWatchBookmarks=true&resourceVersion=${watchedVersion}`;
     for await (const line of api.follow(`${path}?${query}`, signal)) {
       const event = eventSchema.safeParse(line).data;
-      failure = event === undefined ? failureSchema.parse(line) : undefined;
-      if (event === undefined) return;
+      if (event === undefined) {
+        failure = failureSchema.parse(line);
+        return;
+      }
+      failure = undefined;
       const pod = event.object as unknown as KubernetesObject;
       const version = BigInt(event.object.metadata.resourceVersion);
       if (event.type !== "BOOKMARK" && isNewUser(pod)) firstUser ??= { pod, version };
