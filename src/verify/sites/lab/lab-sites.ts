@@ -6,25 +6,22 @@
 import type { HistoryMark } from "../../../core/history.ts";
 import { dataSites, type SiteLayout } from "../../../core/plan/plan.ts";
 import type { DrillSpec, SteadyState } from "../../../core/results/drill-result.ts";
-import { formatSeconds } from "../../../core/text/quantities.ts";
 import { cpuBusyRatio, machineCpuTicks } from "../../../platform/linux/cpu-time.ts";
 import { throwIfInterrupted } from "../../../platform/runtime/interrupted.ts";
 import type { LinkFidelity } from "../../lab/link.ts";
 import type { OpenDrillSites } from "../contract.ts";
-import { haveClientsSettled } from "./client-progress.ts";
 import type { LoadProcess } from "./drill-process.ts";
 import { affectsAllSites, faultPeerOf, type FaultTarget } from "./faults/fault.ts";
 import { faultMarks, injectFault, syncSiteDisks } from "./inject-fault.ts";
 import { labEnvironment, saveLabHistory, saveLabLogs } from "./lab-evidence.ts";
 import { firstAcknowledgedId, stopLoadGenerators, trackLoadStartup } from "./load-generators.ts";
+import { postponeFault } from "./postpone-fault.ts";
 import type { AnyDrillRequest, AnyLabContext } from "./request.ts";
 import { benchmarkWrites, countWideAreaTraffic } from "./steady-state.ts";
 import type { OpenLabWorkload } from "./workload.ts";
 
 /** The ramp-up's share of the time before the fault. The rest is steady, so that latencies can be compared. */
 const RAMP_SHARE = 0.6;
-/** How long the fault is postponed for clients that are failing, as they may while a server warms up. */
-const SETTLES_WITHIN_MS = 30_000;
 /** The clients stop by themselves this long after the drill's longest course. */
 const LOAD_SPARE_MS = 600_000;
 
@@ -54,15 +51,6 @@ export const labSites =
       await clock.sleep(ms, signal);
       throwIfInterrupted(signal);
     };
-    async function waitUntilSettled(): Promise<void> {
-      if (await workload.watch.until(haveClientsSettled, 0)) return;
-      onProgress({ kind: "phase", phase: "postponing the fault, because requests are failing" });
-      const sinceMs = clock.nowMs();
-      await workload.watch.until(haveClientsSettled, SETTLES_WITHIN_MS);
-      notes.push(
-        `requests failed before the fault, which was therefore postponed by ${formatSeconds(clock.nowMs() - sinceMs)}`,
-      );
-    }
     const specOf = (chosen: FaultTarget | null): DrillSpec => ({
       scenario: fault.kind,
       site: affectsAllSites(fault) ? null : (chosen ?? request).site,
@@ -100,7 +88,9 @@ export const labSites =
         await workload.beforeSteadyPhase?.();
         await lab.call("fidelity", { reset: true }); // Exclude the effect of process startup on the links.
         await pause(phasesMs.before);
-        await waitUntilSettled();
+        const postponement = await postponeFault(workload.watch, context);
+        notes.push(...postponement.notes);
+        doubts.push(...postponement.doubts);
         await workload.afterSteadyPhase?.(target);
         if (benchmark !== undefined && writes !== null)
           steadyState = { ...writes, wideArea: await countWideAreaTraffic(benchmark.trafficMs, context) };
