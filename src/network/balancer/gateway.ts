@@ -137,7 +137,7 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
   const onProbe = (hasChanged: boolean) => {
     hasView = true;
     const haveReadersMoved = updateReaderPaths();
-    if (hasChanged) decide();
+    if (hasChanged || routeTracker.hasEpochExpired()) decide();
     else if (haveReadersMoved) applyToPlane();
   };
 

@@ -144,13 +144,14 @@ export function startStatusProvider(context: StatusProviderOptions): StatusProvi
     }),
     report,
     async announce() {
-      await waitUntil(() => report().ableToCommit, {
+      const isAbleToCommit = await waitUntil(() => report().ableToCommit, {
         clock,
         intervalMs: ANNOUNCE_POLL_MS,
         timeoutMs: ANNOUNCED_WITHIN_MS,
         signal,
       });
-      notifyGateways(options.plan, site);
+      // The requested probe replaces a scheduled one, so one that is bound to fail would delay the route.
+      if (isAbleToCommit) notifyGateways(options.plan, site);
     },
     async run() {
       const isProgramWorkload = options.plan.workload.program !== undefined;

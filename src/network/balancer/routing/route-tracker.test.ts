@@ -40,8 +40,11 @@ test("clients are not routed back to a former primary while the new one is brief
     tracker.current()?.groups[0]?.because ?? "",
     /epoch 1 is stale: epoch 2 has already served clients/,
   );
+  assert.equal(tracker.hasEpochExpired(), false);
   nowMs = 70_000; // The workload has been bootstrapped again.
+  assert.equal(tracker.hasEpochExpired(), true);
   tracker.decide([serves("paris", 1)]);
+  assert.equal(tracker.hasEpochExpired(), false);
   assert.deepEqual(sites(), ["paris"]);
 });
 

@@ -34,6 +34,8 @@ export interface RouteTracker {
   primaryEpoch(region: string): number | null;
   /** The newest generation of the consensus store whose primary this balancer has seen. */
   storeGeneration(): number;
+  /** Whether the newest epoch would now be forgotten, so that the same views could give another route. */
+  hasEpochExpired(): boolean;
   /** Saves the current route for the next start. Failures are logged, never thrown, and the route stays in effect. */
   save(generation: number): Promise<void>;
 }
@@ -51,12 +53,16 @@ export async function startRouteTracker(options: {
   if (route !== null)
     log.warning(`using the last known good route, serial ${route.serial}, ${stored.because}`);
   let lastViews: readonly RegionView[] = [];
-  let newestEpoch: { readonly epoch: number; readonly atMs: number } | null = null;
+  let newestEpoch: { readonly epoch: number; readonly unreportedSinceMs: number | null } | null = null;
   const hasEpochs = hasSinglePrimary(plan);
   /** Only Outlast's own agents number their epochs by generation. */
   const hasGenerations = hasEpochs && hasWorkload(plan);
   let storeGeneration = hasGenerations ? generationOfEpoch(route?.epoch ?? 0) : 1;
+  const hasEpochExpired = (): boolean =>
+    newestEpoch?.unreportedSinceMs != null &&
+    clock.nowMs() - newestEpoch.unreportedSinceMs > EPOCH_RETENTION_MS;
   return {
+    hasEpochExpired,
     generation: stored.saved?.generation ?? 0,
     current: () => route,
     source: () => source,
@@ -68,11 +74,12 @@ export async function startRouteTracker(options: {
     primaryEpoch: (region) =>
       newestEpoch === null ? null : (lastViews.find((view) => view.region === region)?.epoch ?? null),
     decide: (observedViews, drained = NO_DRAINED_SITES) => {
-      const nowMs = clock.nowMs();
       const observedEpoch = Math.max(-1, ...observedViews.map(({ epoch }) => epoch ?? -1));
-      if (newestEpoch !== null && nowMs - newestEpoch.atMs > EPOCH_RETENTION_MS) newestEpoch = null;
+      if (hasEpochExpired()) newestEpoch = null;
       if (hasEpochs && observedEpoch >= (newestEpoch?.epoch ?? 0))
-        newestEpoch = { epoch: observedEpoch, atMs: nowMs };
+        newestEpoch = { epoch: observedEpoch, unreportedSinceMs: null };
+      else if (newestEpoch?.unreportedSinceMs === null)
+        newestEpoch = { ...newestEpoch, unreportedSinceMs: clock.nowMs() };
       const isNewGeneration = hasGenerations && generationOfEpoch(observedEpoch) > storeGeneration;
       if (isNewGeneration) storeGeneration = generationOfEpoch(observedEpoch);
       const oldestValidEpoch =
