@@ -38,4 +38,43 @@ const noDiscardedError = {
   }),
 };
 
-export default { meta: { name: "outlast" }, rules: { "no-discarded-error": noDiscardedError } };
+const HIDDEN_TEST =
+  "This lets tests count as passed although they did not run or failed. Give every test a body, and select files with --only.";
+const TEST_FUNCTIONS = new Set(["test", "it", "describe", "suite"]);
+const HIDING_NAMES = new Set(["only", "runOnly", "expectFailure"]);
+
+interface TestCall {
+  readonly callee: {
+    readonly name?: string;
+    readonly object?: { readonly name?: string };
+    readonly property?: { readonly name?: string };
+  };
+  readonly arguments: readonly {
+    readonly value?: unknown;
+    readonly properties?: readonly { readonly key?: { readonly name?: string } }[];
+  }[];
+}
+
+function hidesTests({ callee, arguments: values }: TestCall): boolean {
+  const method = callee.property?.name ?? "";
+  if (HIDING_NAMES.has(method)) return method === "runOnly" || TEST_FUNCTIONS.has(callee.object?.name ?? "");
+  if (TEST_FUNCTIONS.has(callee.name ?? "") && values.length === 1)
+    return typeof values[0]?.value === "string";
+  return (
+    TEST_FUNCTIONS.has(callee.name ?? method) &&
+    (values[1]?.properties ?? []).some(({ key }) => HIDING_NAMES.has(key?.name ?? ""))
+  );
+}
+
+const noHiddenTest = {
+  create: (context: Context) => ({
+    CallExpression(call: TestCall) {
+      if (hidesTests(call)) context.report({ node: call, message: HIDDEN_TEST });
+    },
+  }),
+};
+
+export default {
+  meta: { name: "outlast" },
+  rules: { "no-discarded-error": noDiscardedError, "no-hidden-test": noHiddenTest },
+};

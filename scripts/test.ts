@@ -31,6 +31,8 @@ function refuse(message: string): never {
 
 const { tier } = values;
 if (!isTier(tier)) refuse(`--tier ${tier}: expected one of ${TIERS.join(", ")}`);
+if (/--test-/.test(process.env["NODE_OPTIONS"] ?? ""))
+  refuse("NODE_OPTIONS has a --test- option, which could leave tests out unnoticed; remove it");
 const patterns = values.only.split(",");
 const files = filesOf(tier);
 const unmatched = patterns.filter((pattern) => !files.some((file) => file.includes(pattern)));

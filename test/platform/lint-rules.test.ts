@@ -1,9 +1,9 @@
-// Runs the linter, with the project's configuration, on each way to discard an error.
+// Runs the linter, with the project's configuration, on each way to discard an error or to hide a test.
 import assert from "node:assert/strict";
 import { cp, mkdir, mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { test } from "node:test";
+import { test, type TestContext } from "node:test";
 import { removeTree } from "../../src/platform/runtime/files/files.ts";
 import { runCommand } from "../../src/platform/runtime/process.ts";
 
@@ -19,18 +19,30 @@ const REFUSED = [
 ];
 const ACCEPTED = ["try { run(); } catch (cause) { report(cause); }", "run().then(() => null, report);"];
 
-test("the linter refuses a handler that discards its cause", async (t) => {
+async function refusedAmong(t: TestContext, lines: readonly string[]): Promise<string[]> {
   const cwd = await mkdtemp(join(tmpdir(), "outlast-lint-"));
   t.after(() => removeTree(cwd));
   for (const file of [".oxlintrc.json", "package.json", "scripts/lint-rules.ts"])
     await cp(file, join(cwd, file));
   await mkdir(join(cwd, "src"));
-  const lines = [...REFUSED, ...ACCEPTED];
   await writeFile(join(cwd, "src/sample.ts"), lines.join("\n"));
   const oxlint = resolve("node_modules/oxlint/bin/oxlint");
   const { stdout } = await runCommand([process.execPath, oxlint, "--quiet", "--format=unix", "src"], { cwd });
-  assert.deepEqual(
-    lines.filter((_line, index) => stdout.includes(`sample.ts:${index + 1}:`)),
-    REFUSED,
-  );
+  return lines.filter((_line, index) => stdout.includes(`sample.ts:${index + 1}:`));
+}
+
+test("the linter refuses a handler that discards its cause", async (t) => {
+  assert.deepEqual(await refusedAmong(t, [...REFUSED, ...ACCEPTED]), REFUSED);
+});
+
+test("the linter refuses whatever lets a test pass without running", async (t) => {
+  const refused = [
+    'test.only("a", run);',
+    'test("a", { only: true }, run);',
+    't.test("a", { expectFailure: true }, run);',
+    "t.runOnly(true);",
+    'test("a");',
+  ];
+  const accepted = ['test("a", { timeout: 1 }, run);', "pattern.test(text);", "filter.only(text);"];
+  assert.deepEqual(await refusedAmong(t, [...refused, ...accepted]), refused);
 });
