@@ -256,7 +256,7 @@ export async function findExecutable(
 }
 
 const SMALL_HEAP = ["--max-semi-space-size=2", "--v8-pool-size=1"];
-const MOSTLY_IDLE = ["--max-semi-space-size=1", "--v8-pool-size=1", "--no-opt", "--no-maglev"];
+const MOSTLY_IDLE = ["--max-semi-space-size=1", "--v8-pool-size=1", "--no-turbofan", "--no-maglev"];
 
 /**
  * V8 options that reduce memory use, as in bin/outlast. An agent is nearly always idle, so it gets a small young
