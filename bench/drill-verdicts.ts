@@ -3,6 +3,9 @@
 //
 //   npm run -s bench -- drill-verdicts [--example postgresql-synchronous] [--runs 20] [--busy-loop]
 import { parseArgs } from "node:util";
+import { orThrow } from "../src/core/outcome.ts";
+import { provideSystemTools, toolDirectories } from "../src/platform/provisioning/system-tools.ts";
+import { defaultCacheDirectory } from "../src/platform/runtime/directories.ts";
 import { startProcess } from "../src/platform/runtime/process.ts";
 import { progress } from "../test/support/provisioning.ts";
 import { type ExampleDrill, runExampleDrill } from "./drills/example-drill.ts";
@@ -17,6 +20,15 @@ const { values } = parseArgs({
   },
 });
 const isBusy = values["busy-loop"];
+
+if (values.example === "any-program") {
+  const redis = await provideSystemTools(
+    ["redis-server", "redis-cli"],
+    defaultCacheDirectory(),
+    AbortSignal.timeout(120_000),
+  );
+  process.env["PATH"] = [...toolDirectories(orThrow(redis)), process.env["PATH"] ?? ""].join(":");
+}
 
 /** It has its own session, as other work on the machine would, and ends when its input closes. */
 const busyLoop = isBusy
