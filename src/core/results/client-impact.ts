@@ -65,6 +65,8 @@ export interface ClientImpact {
   readonly stallMs?: number;
   /** The longest outage if the time until the next response counts too, even where no request failed. Absent from older results. */
   readonly worstCaseOutageMs?: number;
+  /** Requests waited until the fault was healed, although they may all have succeeded within their timeout. */
+  readonly waitedForHeal?: true;
   readonly outageCount: number;
   /** The longest 100, in order of time. */
   readonly outages: readonly ClientOutage[];

@@ -1,10 +1,13 @@
 // The only module that reads the time. Measurements and waits use the monotonic clock; wall time is only for display.
+import { uptime } from "node:os";
 
 export interface Clock {
   /** CLOCK_MONOTONIC, nanoseconds: the same clock for all processes of a machine. */
   nowNs(): bigint;
   /** CLOCK_MONOTONIC, milliseconds with fraction. */
   nowMs(): number;
+  /** Grows by the time for which the machine is suspended, which CLOCK_MONOTONIC omits. Accurate to a second. */
+  suspendedMs?(): number;
   /** RFC 3339, UTC. */
   wall(): string;
   /** Resolves after `ms`, or when the signal aborts. Never rejects, so check the signal. */
@@ -17,6 +20,7 @@ const TIMER_MAX_MS = 2 ** 31 - 1;
 export const systemClock: Clock = {
   nowNs: () => process.hrtime.bigint(),
   nowMs: () => Number(process.hrtime.bigint()) / 1e6,
+  suspendedMs: () => uptime() * 1_000 - systemClock.nowMs(),
   wall: () => new Date().toISOString(),
   sleep: (ms, signal) =>
     new Promise((resolve) => {

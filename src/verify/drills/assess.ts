@@ -24,12 +24,12 @@ import {
   objectiveMet,
   objectiveResults,
   OTHER_WRITES_OBJECTIVE,
-  type MeasuredRecovery,
   measuredRecovery,
   timeObjectiveResult,
 } from "./objectives.ts";
 import { shardObjectives } from "./shards.ts";
 import { checkInstruments } from "./check-instruments.ts";
+import { clientRecoveryResult, missingRedundancyResult } from "./full-recovery.ts";
 import { cpuShortageNotes } from "./instruments.ts";
 import {
   doubtAboutBaseline,
@@ -75,7 +75,7 @@ export function assessDrill(input: AssessInput): DrillStatus {
   const slowest = worstRecovery(countedStreams);
   const countedClients = impact.clients.filter((client) => client.counted);
   const pooledClients = impact.clients.filter(isPooledClient);
-  const relayLateness = input.environment.relayLatenessMs ?? { p999: 0, max: 0 };
+  const relayLateness = input.environment.relayLatenessMs ?? { max: 0 };
   const recoveryOf = (clients: readonly ClientImpact[], limitMs: number | null = null) => ({
     ...measuredRecovery(clients, fault !== null),
     marginOfErrorMs: marginOfErrorMs(clients, relayLateness),
@@ -111,9 +111,12 @@ export function assessDrill(input: AssessInput): DrillStatus {
   const objectiveOutcomes = [
     ...objectiveResults(objectives, recovery, loss, verdicts),
     ...timeObjectiveResult("pool recovery time", objectives.poolRecoveryTimeMs ?? null, poolRecovery),
-    ...restoredResults(criteria, restoredAgeMs, recovery),
+    ...clientRecoveryResult(criteria, recovery),
+    ...restoredAgeResult(criteria, restoredAgeMs),
     ...otherWritesResult(criteria, journal, loss.lostWrites !== null),
-    ...(restoredAgeMs !== null && input.redundancyRestoredAtMs === null ? [BACKUPS_NOT_RESUMED] : []),
+    ...(input.redundancyRestoredAtMs === null
+      ? missingRedundancyResult(criteria, restoredAgeMs !== null)
+      : []),
     ...(shards === undefined
       ? []
       : shardObjectives(shards, criteria.load.deadlineMs, longestStallMs, shardDoubt)),
@@ -249,14 +252,6 @@ export function assessDrill(input: AssessInput): DrillStatus {
   return { ...status, reasons };
 }
 
-/** A restored database whose new writes reach no repository cannot be restored a second time. */
-const BACKUPS_NOT_RESUMED: ObjectiveResult = {
-  name: "backups after the restore",
-  unit: "verdict",
-  asked: "resumed",
-  measured: "not resumed",
-  met: false,
-};
 export const UNTIL_HEALED =
   "clients recovered only around the time the fault was healed, which does not show that the workload recovers by itself; hold the fault longer";
 const ENDED_TOO_SOON =
@@ -286,32 +281,16 @@ function operatorTimes(
   };
 }
 
-/** A restore fails if clients are never served again, even without an RTO objective. */
-const restoredResults = (
-  { restoredBackup, objectives }: DrillCriteria,
-  restoredAgeMs: number | null,
-  { longestOutageMs }: MeasuredRecovery,
-): ObjectiveResult[] =>
+const restoredAgeResult = ({ restoredBackup }: DrillCriteria, ageMs: number | null): ObjectiveResult[] =>
   restoredBackup === undefined
     ? []
     : [
-        ...(objectives.recoveryTimeMs === null
-          ? [
-              {
-                name: "recovery time",
-                unit: "ms" as const,
-                asked: "any",
-                measured: longestOutageMs,
-                met: longestOutageMs !== null,
-              },
-            ]
-          : []),
         {
           name: "age of what was restored",
           unit: "ms",
           asked: restoredBackup.rpoObjectiveMs,
-          measured: restoredAgeMs,
-          met: restoredAgeMs === null ? null : restoredAgeMs <= restoredBackup.rpoObjectiveMs,
+          measured: ageMs,
+          met: ageMs === null ? null : ageMs <= restoredBackup.rpoObjectiveMs,
         },
       ];
 

@@ -16,6 +16,9 @@ interface MeasuredDrill {
   readonly criteria: DrillCriteria;
 }
 
+/** So few failed requests, as from one reset connection, do not show that a failed fault command took effect. */
+const STRAY_FAILURES_MAX = 2;
+
 /** `faults` make the run inconclusive. */
 export function checkInstruments(
   {
@@ -53,8 +56,11 @@ export function checkInstruments(
     : isMissedAtEnd
       ? [openOutageStartNs, Infinity]
       : [fault?.at ?? 0, failoverEndNs];
+  const hadRealOutage = clients.some(({ outages }) =>
+    outages.some(({ failedRequests }) => failedRequests > STRAY_FAILURES_MAX),
+  );
   const failedFaultReasons = failedCommands
-    .filter(({ command }) => command === "fault" && !isFaultNoticed)
+    .filter(({ command }) => command === "fault" && !(isFaultNoticed && hadRealOutage))
     .map((failed) => `no client noticed a fault, and ${describeFailedCommand(failed)}`);
   const readings = {
     relayLatenessMs: environment.linkDriver === null ? undefined : environment.relayLatenessMs,

@@ -33,6 +33,8 @@ export interface ConcludeInput {
   readonly redundancyRestoredAtMs: number | null;
   /** What could not be read back, where, and why. */
   readonly readBackFailures: readonly string[];
+  /** Reasons why the run is inconclusive, besides those of its sites. */
+  readonly doubts?: readonly string[];
 }
 
 /** The status needs the environment and the events, which are saved after the history has been checked. */
@@ -130,6 +132,7 @@ async function checkRecovery(criteria: DrillCriteria, input: ConcludeInput): Pro
     (client) => isCounted(client) && load.profiles.includes(client.profile),
   );
   const inconclusiveReasons = [
+    ...(input.doubts ?? []),
     ...(criteria.inconclusiveReasons ?? []),
     ...(eventual?.inconclusiveReasons ?? []),
     ...(criteria.requiresHealthyBaseline === true && faultAtNs !== null

@@ -24,6 +24,7 @@ test("scheduling delays within 5% of the outage and 20% of the margin are precis
 test("a late relay or load generator makes a run imprecise, and an unknown delay inconclusive", () => {
   assert.match(firstReason({ ...good, relayLatenessMs: lateness(51) }), /relay was late/);
   assert.match(firstReason({ ...good, generatorLatenessMs: lateness(51) }), /generator was late/);
+  assert.match(firstReason({ ...good, relayLatenessMs: { ...lateness(5), max: 500 } }), /relay stalled/);
   assert.match(firstReason({ ...good, marginMs: 20 }), /tolerates 4.0 ms/);
   assert.match(instrumentFaults({ ...good, relayLatenessMs: null }).join(), /is unknown/);
 });

@@ -2,6 +2,7 @@
 // delay is allowed for (margin-of-error.ts), but can make the times too imprecise for a benchmark. Pure.
 import type { DrillEnvironment, SchedulingLateness } from "../../core/results/drill-result.ts";
 import { formatDuration, formatPlural } from "../../core/text/quantities.ts";
+import { canCauseTimeouts } from "./margin-of-error.ts";
 
 export interface InstrumentReadings {
   /** undefined if there was no relay. */
@@ -46,6 +47,17 @@ export function instrumentFaults(input: InstrumentReadings): string[] {
   return [...unknownDelays, ...linkReasons];
 }
 
+/** Above the resolution of the uptime, which is a second on some systems. */
+const SUSPENSION_MIN_MS = 1_100;
+
+/** The history has no trace of a suspension, although an outage elsewhere goes on meanwhile. */
+export const doubtsAboutSuspension = (suspendedMs: number): string[] =>
+  suspendedMs < SUSPENSION_MIN_MS
+    ? []
+    : [
+        `this machine was suspended for ${formatDuration(suspendedMs)}, which no measured time includes; keep it awake and repeat the run`,
+      ];
+
 /** Returns the reasons why the times are imprecise; empty if they are fit for a benchmark. */
 export function imprecisionOf(input: InstrumentReadings): string[] {
   const marginMs = input.marginMs !== null && input.marginMs > 0 ? input.marginMs * MARGIN_SHARE : Infinity;
@@ -60,8 +72,13 @@ export function imprecisionOf(input: InstrumentReadings): string[] {
       : [
           `the ${component} was late by ${formatDuration(lateness.p999)} (p99.9), and a precise measurement tolerates ${formatDuration(boundMs)}; repeat it on a less busy machine`,
         ];
+  const relayStallMs = input.relayLatenessMs?.max ?? 0;
+  const stallReasons = canCauseTimeouts(relayStallMs, input.deadlineMs)
+    ? [`the relay stalled for ${formatDuration(relayStallMs)}; repeat the run on a less busy machine`]
+    : [];
   return [
     ...delayReasons("relay", input.relayLatenessMs, Math.min(marginMs, outageMs)),
+    ...stallReasons,
     // The resolution of an outage is limited by the request interval.
     ...delayReasons(
       "load generator",

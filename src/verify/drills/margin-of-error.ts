@@ -12,11 +12,14 @@ import { formatDuration } from "../../core/text/quantities.ts";
 
 type MeasuredClient = Pick<ClientImpact, "outages" | "stallMs" | "worstCaseOutageMs">;
 
-/** The relay's figures cover the run until the heal. A later stall delays responses, so it shows in the worst case. */
-export type RelayLateness = Pick<SchedulingLateness, "p999" | "max">;
+/**
+ * The relay's figures cover the run until the heal. A later stall delays responses, so it shows in the worst case. No
+ * percentile shows a stall, because the packets that arrive during it are timed from its end.
+ */
+export type RelayLateness = Pick<SchedulingLateness, "max">;
 
-/** A request that has lost this share of its timeout to the instruments can fail although the workload serves. */
-const TIMEOUT_SHARE = 0.5;
+/** A request that has lost half of its timeout to the instruments can fail although the workload serves. */
+export const canCauseTimeouts = (stallMs: number, deadlineMs: number): boolean => stallMs >= deadlineMs / 2;
 
 /** Applies to the longest outage of these clients, and to the write gap that it causes. */
 export function marginOfErrorMs(clients: readonly MeasuredClient[], relay: RelayLateness): number {
@@ -94,8 +97,8 @@ export function doubtAboutRto(
   );
   if (!hasClearMiss) return couldChangeVerdict;
   // The clients share a machine, so the shortage of CPU time that stalled one of them can have made the others fail.
-  const longestStallMs = Math.max(relay.p999, ...misses.map(({ stallMs = 0 }) => stallMs));
-  return longestStallMs < deadlineMs * TIMEOUT_SHARE
+  const longestStallMs = Math.max(relay.max, ...misses.map(({ stallMs = 0 }) => stallMs));
+  return !canCauseTimeouts(longestStallMs, deadlineMs)
     ? null
     : `the load generator or the relay was late by ${formatDuration(longestStallMs)}, which could have caused the outage that misses the objective; ${advice}`;
 }

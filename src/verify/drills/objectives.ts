@@ -42,7 +42,10 @@ export function measuredRecovery(clients: readonly ClientImpact[], hadFault: boo
   return {
     longestOutageMs,
     worstCaseOutageMs: worstCaseOutageOf(clients),
-    onlyOnceHealed: clients.some(({ outages }) => outages.some(({ untilHealed }) => untilHealed)),
+    onlyOnceHealed: clients.some(
+      ({ outages, waitedForHeal }) =>
+        waitedForHeal === true || outages.some(({ untilHealed }) => untilHealed),
+    ),
     ...(isAnyFailing || (hadFault && longestOutageMs !== null)
       ? {}
       : { undecided: { atLeastMs: longestOutage(clients)?.lengthMs ?? 0 } }),

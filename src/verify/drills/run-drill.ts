@@ -6,7 +6,8 @@ import { createEvidence, drillId, type EvidenceWriter, reopenEvidence } from "..
 import type { Clock } from "../../platform/runtime/clock.ts";
 import { throwIfInterrupted } from "../../platform/runtime/interrupted.ts";
 import type { AnyCriteria, DrillProgress, DrillSites, OpenDrillSites } from "../sites/contract.ts";
-import { concludeDrill } from "./conclude.ts";
+import { concludeDrill, type ConcludeInput } from "./conclude.ts";
+import { doubtsAboutSuspension } from "./instruments.ts";
 
 export interface DrillRunOptions {
   readonly evidenceRoot: string;
@@ -55,6 +56,7 @@ export async function runDrill(
   const { evidence } = drill;
   return await withAbortRecorded(drill, options, async () => {
     onProgress({ kind: "phase", phase: (sites.progressMessages ?? PHASES).startClients, isRoutine: true });
+    const suspendedBeforeMs = clock.suspendedMs?.() ?? 0;
     await sites.startClients(evidence);
     throwIfInterrupted(signal);
     const estimate = sites.predict();
@@ -66,7 +68,8 @@ export async function runDrill(
         phase: `predicted RPO: at most ${(predictedRpoMs / 1_000).toFixed(1)} s`,
       });
     const { redundancyRestoredAtMs } = await sites.runFault(evidence);
-    return await finish(drill, options, { prediction, redundancyRestoredAtMs });
+    const doubts = doubtsAboutSuspension((clock.suspendedMs?.() ?? 0) - suspendedBeforeMs);
+    return await finish(drill, options, { prediction, redundancyRestoredAtMs, doubts });
   });
 }
 
@@ -97,7 +100,7 @@ interface RunningDrill {
 async function finish(
   drill: RunningDrill,
   { onProgress, signal, evidenceRoot }: DrillRunOptions,
-  observations: Pick<Parameters<typeof concludeDrill>[0], "prediction" | "redundancyRestoredAtMs">,
+  observations: Pick<ConcludeInput, "prediction" | "redundancyRestoredAtMs" | "doubts">,
 ): Promise<DrillResult> {
   const { readBack } = drill.sites.progressMessages ?? PHASES;
   if (readBack !== null) onProgress({ kind: "phase", phase: readBack, isRoutine: true });

@@ -258,9 +258,9 @@ export async function runLoad(options: LoadOptions, signal: AbortSignal): Promis
       if (next >= endNs) break;
       await clock.sleep(Math.max(0, (next - nowNs()) / 1e6), endSignal);
     }
-    // A stall that lasts until the stop would otherwise leave no trace. The first requests of each profile are recorded as not sent.
-    if (!failureController.signal.aborted)
-      for (const lane of lanes) dispatchUntil(nowNs() - deadlineNs, [lane]);
+    // A stall that lasts until the stop would otherwise leave no trace. Each profile records its oldest overdue requests.
+    const stopNs = nowNs();
+    if (!failureController.signal.aborted) for (const lane of lanes) dispatchUntil(stopNs, [lane]);
     await Promise.all(pending);
     failureController.signal.throwIfAborted();
   } finally {

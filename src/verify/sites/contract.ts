@@ -125,6 +125,8 @@ export interface DrillCriteria {
   readonly unmetRequirements?: readonly ObjectiveResult[];
   /** Whether the drill is inconclusive if its clients were already failing before the fault. */
   readonly requiresHealthyBaseline?: boolean;
+  /** Whether, whatever the objectives, the clients must be served and the workload be redundant again after the heal. */
+  readonly requiresFullRecovery?: boolean;
   readonly failedCommands?: readonly FailedCommand[];
   /** Set if a backup was restored. Writes acknowledged after its recovery point are lost, and no earlier one may be. */
   readonly restoredBackup?: RestoredBackup;

@@ -59,14 +59,17 @@ export async function runLoseSiteDrill(
   options: ExampleDrillOptions,
 ): Promise<DrillResult["status"]> {
   const { code, status } = await runExampleDrill(example, options);
-  // Exit code 5 (inconclusive) comes from a busy machine. Exit code 1 would be a missed objective.
   const details = JSON.stringify({
     verdicts: status.verdicts.map(({ reason }) => reason),
     errors: status.errors,
     clients: status.clients,
     events: status.events,
   });
-  assert.ok(code === 0 || code === 5, `exit ${code}: ${status.reasons.join("; ")}\n${details}`);
+  // Late instruments cannot put an RTO objective of five minutes in doubt, but another test can slow the emulated links.
+  const hasOnlySlowLinks =
+    status.objectives.every(({ met }) => met === true) &&
+    status.reasons.some((reason) => reason.startsWith("the median round trip of link"));
+  assert.ok(code === 0 || hasOnlySlowLinks, `exit ${code}: ${status.reasons.join("; ")}\n${details}`);
   assert.ok((status.acknowledgedWrites ?? 0) > 50, `${status.acknowledgedWrites} acknowledged`);
   assert.equal(status.lostAcknowledgedWrites, 0);
   for (const { model, verdict, reason } of status.verdicts)

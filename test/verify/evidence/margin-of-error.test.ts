@@ -97,8 +97,8 @@ test("a late relay adds to the margin", () => {
   const clients = [
     { outages: [{ ...outage, failedRequests: 1, requests: 1, untilHealed: false, error: null }] },
   ];
-  assert.equal(doubtAboutRto(clients, { p999: 5, max: 100 }, OBJECTIVE_MS, DEADLINE_MS), null);
-  assert.notEqual(doubtAboutRto(clients, { p999: 5, max: 101 }, OBJECTIVE_MS, DEADLINE_MS), null);
+  assert.equal(doubtAboutRto(clients, { max: 100 }, OBJECTIVE_MS, DEADLINE_MS), null);
+  assert.notEqual(doubtAboutRto(clients, { max: 101 }, OBJECTIVE_MS, DEADLINE_MS), null);
 });
 
 test("a miss is in doubt if any client that missed the objective was stalled, because they share a machine", () => {
@@ -117,9 +117,13 @@ test("a miss is in doubt if any client that missed the objective was stalled, be
     ],
   });
   const doubt = (...stallsMs: number[]) =>
-    doubtAboutRto(stallsMs.map(client), { p999: 5, max: 10 }, OBJECTIVE_MS, DEADLINE_MS);
+    doubtAboutRto(stallsMs.map(client), { max: 10 }, OBJECTIVE_MS, DEADLINE_MS);
   assert.equal(doubt(200, 400), null);
   assert.match(doubt(200, 2_000) ?? "", /late by 2.*could have caused/);
+  assert.match(
+    doubtAboutRto([client(0)], { max: 2_000 }, OBJECTIVE_MS, DEADLINE_MS) ?? "",
+    /could have caused/,
+  );
 });
 
 test("a miss is in doubt if its outage began before any request could have met the fault", () => {

@@ -50,6 +50,8 @@ export interface RunScript {
   readonly failedCommands?: readonly FailedCommand[];
   /** Replaces the criteria of a measurement. */
   readonly criteria?: DrillCriteria;
+  readonly redundancyRestoredAtMs?: number;
+  readonly doubts?: readonly string[];
   readonly fate: (request: ScriptedRequest) => ScriptedOutcome | undefined;
   /** Further operations, such as a stale read. */
   readonly more?: readonly Operation[];
@@ -126,7 +128,8 @@ export async function scriptedRun(evidenceRoot: string, script: RunScript): Prom
     environment: () => ({ ...machine, engineSource: null, linkDriver: null, relayLatenessMs: null }),
     saveLogs: () => Promise.resolve([]),
   } as unknown as DrillSites;
-  const known = { prediction: null, originNs: 0n, redundancyRestoredAtMs: null, readBackFailures: [] };
+  const { redundancyRestoredAtMs = null, doubts = [] } = script;
+  const known = { prediction: null, originNs: 0n, redundancyRestoredAtMs, doubts, readBackFailures: [] };
   const result = await concludeDrill({ sites, spec, evidence, evidenceRoot, ...known });
   const list = drillResultList([result]);
   const html = await readFile(join(evidence.directory, "report.html"), "utf8");

@@ -7,6 +7,7 @@ import { after, test } from "node:test";
 import fc from "fast-check";
 import { parseObjectives } from "../../../src/cli/options/objective.ts";
 import type { Operation } from "../../../src/core/history.ts";
+import { doubtsAboutSuspension } from "../../../src/verify/drills/instruments.ts";
 import { type LoadOptions, runLoad } from "../../../src/verify/load/run-load.ts";
 import { measurementCriteria } from "../../../src/verify/sites/external/finish-measurement.ts";
 import { DEADLINE_MS, scriptedRun } from "./scripted-run.ts";
@@ -87,6 +88,58 @@ test("a freeze beyond the objective is not met although a long timeout lets ever
   assert.deepEqual([exitCode, result.status.rtoMs, result.status.objectives[0]?.met], [5, 0, null]);
   assert.match(result.status.reasons.join(), /without service for up to [89]\./);
   assert.equal(await exitCodeOf(frozen(3_000, 7_000, 10_000), { criteria }), 0);
+});
+
+test("a freeze that only the heal ends is not met, although every request succeeds", async () => {
+  const exitCodeWith = (thawMs: number, healMs: number) =>
+    exitCodeOf(frozen(3_000, thawMs, 10_000), {
+      criteria: criteriaWith(10_000),
+      marks: [
+        ["fault", 3_000],
+        ["heal", healMs],
+      ],
+    });
+  for (const healMs of [4_000, 7_000]) assert.equal(await exitCodeWith(healMs, healMs), 5);
+  assert.equal(await exitCodeWith(7_000, 12_000), 0);
+  assert.equal(await exitCodeWith(3_000, 7_000), 0);
+});
+
+test("a drill without an RTO objective still needs its clients and its redundancy back", async () => {
+  const measured = criteriaWith(DEADLINE_MS);
+  const objectives = {
+    ...measured.objectives,
+    recoveryTimeMs: null,
+    loss: { unit: "writes", most: 0 },
+  } as const;
+  const criteria = { ...measured, objectives, requiresFullRecovery: true };
+  const redundant = { criteria, redundancyRestoredAtMs: 15_000 };
+  assert.equal(await exitCodeOf(refusing(3_000, 12_000), redundant), 0);
+  const neverServed = await run(refusing(3_000, 20_000), redundant);
+  assert.equal(neverServed.exitCode, 1);
+  assert.match(neverServed.result.status.reasons.join(), /clients did not recover/);
+  const degraded = await run(refusing(3_000, 12_000), { criteria });
+  assert.equal(degraded.exitCode, 5);
+  assert.match(degraded.text, /redundancy after the heal .* not restored +inconclusive/);
+});
+
+test("a suspension of the measuring machine leaves no verdict", async () => {
+  const exitCodeAfter = (ms: number) =>
+    exitCodeOf(refusing(3_000, 4_000), { doubts: doubtsAboutSuspension(ms) });
+  assert.deepEqual([await exitCodeAfter(1_000), await exitCodeAfter(60_000)], [0, 5]);
+});
+
+test("an outage that fits between two writes is not met", async () => {
+  const rarely = { ratePerSecond: 1 };
+  const { exitCode, result } = await run(() => ({}), { ...rarely, objective: "rto 900ms" });
+  assert.deepEqual([exitCode, result.status.rtoMs], [5, 0]);
+  assert.match(result.status.reasons.join(), /a higher --rate/);
+  assert.equal(await exitCodeOf(() => ({}), { ...rarely, objective: "rto 10s" }), 0);
+});
+
+test("one stray error does not show that a failed fault command took effect", async () => {
+  const failedCommands = [{ command: "fault", exitCode: 1 }] as const;
+  assert.equal(await exitCodeOf(refusing(3_500, 3_550), { failedCommands }), 5);
+  assert.equal(await exitCodeOf(refusing(3_500, 4_500), { failedCommands }), 0);
 });
 
 test("a stall does not split one outage into two that each meet the objective", async () => {
@@ -225,7 +278,8 @@ test("a location that came late or left early, or whose history is missing, leav
   }
 });
 
-test("a load generator that is frozen until it is stopped records the requests that it did not send", async () => {
+/** Returns the operations of three profiles whose generator is frozen from 8 s until it is stopped at 20 s. */
+async function frozenUntilStopped(deadlineMs: number): Promise<Operation[][]> {
   const stop = new AbortController();
   const operations: Operation[] = [];
   let nowMs = 0;
@@ -248,7 +302,7 @@ test("a load generator that is frozen until it is stopped records the requests t
       appendsOnly: true,
     },
     profiles: new Map(["a", "b", "c"].map((name) => [name, { send: async () => ({ outcome: "ok" }) }])),
-    deadlineMs: 1_000,
+    deadlineMs,
     originNs: 0n,
     maxDurationMs: null,
     history: { append: (operation: Operation) => operations.push(operation) },
@@ -256,10 +310,16 @@ test("a load generator that is frozen until it is stopped records the requests t
     log: { emit: () => undefined },
   };
   await runLoad(options as unknown as LoadOptions, stop.signal);
+  return [...options.profiles.keys()].map((name) => operations.filter(({ profile }) => profile === name));
+}
+
+test("a load generator that is frozen until it is stopped records the requests that it did not send", async () => {
   // The timeouts of those due between 8 s and 19 s have passed.
-  for (const name of options.profiles.keys())
-    assert.equal(
-      operations.filter(({ profile, error }) => profile === name && error === "NOT_SENT").length,
-      11 * 20,
-    );
+  for (const operations of await frozenUntilStopped(1_000))
+    assert.equal(operations.filter(({ error }) => error === "NOT_SENT").length, 11 * 20);
+});
+
+test("with a timeout longer than that freeze, every profile still records its delay", async () => {
+  for (const operations of await frozenUntilStopped(30_000))
+    assert.ok(operations.some(({ scheduled = 0, invoked }) => invoked - scheduled > 11e9));
 });

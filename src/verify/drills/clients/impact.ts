@@ -14,7 +14,7 @@ import { findBrownouts } from "./brownouts.ts";
 import { type ClientRequests, roundedMs } from "./requests.ts";
 import { type OutageSpan, outageSpans, RECOVERY_WINDOW_NS } from "./outages.ts";
 import { lastRequestNs, unobservedMs } from "./unobserved.ts";
-import { worstCaseOutageNs } from "./worst-case.ts";
+import { longestWaitNs, worstCaseOutageNs } from "./worst-case.ts";
 
 export interface ImpactInput {
   /** The marks as recorded. */
@@ -67,6 +67,24 @@ function writeGapMs(clients: readonly ClientRequests[]): number | null {
   return roundedMs(Math.max(longestNs, ...clients.map(({ at }) => (at.at(-1) ?? 0) - previousNs)));
 }
 
+/** The earliest time at which a heal can have taken effect. A user may mark it shortly afterwards. */
+const healEffectNs = ({ at, name, detail }: HistoryMark): number =>
+  name === "told" && detail?.["by"] !== "command" ? at - RECOVERY_WINDOW_NS : at;
+
+/** Whether requests waited for a heal instead of failing: for a whole window, or for most of a shorter fault. */
+const waitedForHeal = (requests: ClientRequests, { marks, faultLastsUntilHeal }: ImpactInput): boolean =>
+  faultLastsUntilHeal &&
+  marks.some((heal) => {
+    if (heal.mark !== "heal") return false;
+    const fault = marks.findLast(({ mark, at }) => mark === "fault" && at <= heal.at);
+    if (fault === undefined) return false;
+    const effectNs = healEffectNs(heal);
+    const waitedNs = longestWaitNs(requests, (dueNs, endNs) =>
+      endNs < effectNs ? 0 : Math.min(endNs, heal.at) - Math.max(dueNs, fault.at),
+    );
+    return waitedNs > Math.min(RECOVERY_WINDOW_NS, (heal.at - fault.at) / 2);
+  });
+
 /** Finds the outages that a fault caused and that ended only when it was healed. */
 function endedByHeal(
   { at, succeededAtNs }: ClientRequests,
@@ -78,9 +96,7 @@ function endedByHeal(
   let previousHealNs = Number.NEGATIVE_INFINITY;
   for (const heal of marks.filter(({ mark }) => mark === "heal")) {
     const healAtNs = heal.at;
-    // A user may mark a heal shortly after it took effect.
-    const effectAt =
-      heal.name === "told" && heal.detail?.["by"] !== "command" ? healAtNs - RECOVERY_WINDOW_NS : healAtNs;
+    const effectAt = healEffectNs(heal);
     const faultAtNs =
       marks.findLast((mark) => mark.mark === "fault" && mark.at <= healAtNs)?.at ?? previousHealNs;
     // Requests in flight may fail because of the heal itself.
@@ -185,7 +201,8 @@ function impactOn(
     rtoMs: state === "served" ? Math.max(0, ...longestOutages.map(({ lengthMs }) => lengthMs)) : null,
     writeGapMs: writeGapMs([requests]),
     stallMs: stallMs(requests, (faults[0]?.at ?? 0) - deadlineNs, Number.POSITIVE_INFINITY),
-    worstCaseOutageMs: roundedMs(worstCaseOutageNs(requests, spans)),
+    worstCaseOutageMs: roundedMs(worstCaseOutageNs(requests, spans, faults[0]?.at)),
+    ...(waitedForHeal(requests, input) ? { waitedForHeal: true } : {}),
     outageCount: outages.length,
     outages: longestOutages,
     brownouts: keepLongest(

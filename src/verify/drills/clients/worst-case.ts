@@ -40,26 +40,50 @@ function widen(requests: ClientRequests, outage: OutageSpan): { from: number; to
   return widened;
 }
 
-/** The longest time for which a request waited while none of its kind succeeded. No request need have failed. */
-function longestWaitNs({ at, ok, succeededAtNs }: ClientRequests, isOfKind: RequestKind): number {
-  const isSelected = (index: number): boolean => ok[index] === 1 && isOfKind(index);
-  const responsesNs = at
-    .map((_, index) => (isSelected(index) ? succeededAtNs(index) : Number.POSITIVE_INFINITY))
-    .sort();
-  return at.reduce((longestNs, dueNs, index) => {
-    if (!isSelected(index)) return longestNs;
-    const nextNs = responsesNs[partitionPoint(responsesNs, (time) => time < dueNs)] as number;
-    return Math.max(longestNs, nextNs - dueNs);
-  }, 0);
+/**
+ * Returns the largest `lengthOf` among the waits of successful requests. A wait lasts from the time at which a request was
+ * due until one of its kind succeeded. No request need have failed.
+ */
+export function longestWaitNs(
+  requests: ClientRequests,
+  lengthOf: (dueNs: number, endNs: number) => number = (dueNs, endNs) => endNs - dueNs,
+): number {
+  const { at, ok, succeededAtNs } = requests;
+  const longestOfKind = (isOfKind: RequestKind): number => {
+    const isSelected = (index: number): boolean => ok[index] === 1 && isOfKind(index);
+    const responsesNs = at
+      .map((_, index) => (isSelected(index) ? succeededAtNs(index) : Number.POSITIVE_INFINITY))
+      .sort();
+    return at.reduce((longestNs, dueNs, index) => {
+      if (!isSelected(index)) return longestNs;
+      const nextNs = responsesNs[partitionPoint(responsesNs, (time) => time < dueNs)] as number;
+      return Math.max(longestNs, lengthOf(dueNs, nextNs));
+    }, 0);
+  };
+  return Math.max(...kindsOf(requests).map(longestOfKind));
 }
 
-export function worstCaseOutageNs(requests: ClientRequests, outages: readonly OutageSpan[]): number {
+/** The longest time after `fromNs` in which no write was due, or no read if the clients only read. An outage could hide in it. */
+function longestPauseNs({ at, isWrite }: ClientRequests, fromNs: number): number {
+  const writesNs = at.filter((_, index) => isWrite(index));
+  return (writesNs.length === 0 ? at : writesNs).reduce(
+    (longestNs, dueNs, index, all) => Math.max(longestNs, dueNs - Math.max(all[index - 1] ?? dueNs, fromNs)),
+    0,
+  );
+}
+
+/** `faultAtNs` is the time of the first marked fault, if there is one. */
+export function worstCaseOutageNs(
+  requests: ClientRequests,
+  outages: readonly OutageSpan[],
+  faultAtNs = 0,
+): number {
   // Two outages may be one, unless a whole window of service was observed between them.
   const withWindows = outages
     .map((outage) => widen(requests, outage))
     .map(({ from, to }) => ({ from, to: to + RECOVERY_WINDOW_NS }));
   return mergeSpans(withWindows).reduce(
     (longestNs, { from, to }) => Math.max(longestNs, to - RECOVERY_WINDOW_NS - from),
-    Math.max(...kindsOf(requests).map((isOfKind) => longestWaitNs(requests, isOfKind))),
+    Math.max(longestWaitNs(requests), longestPauseNs(requests, faultAtNs)),
   );
 }

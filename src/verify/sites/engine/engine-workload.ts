@@ -117,7 +117,7 @@ export const engineWorkload =
         const { objectives, excludedFromRto } = criteria(target);
         const regions = plan.regions.map(({ name }) => name);
         // An outage that outlasts the objective has missed it, whenever it ends.
-        const withinMs = Math.min(objectives.recoveryTimeMs ?? 0, servesWithinMs(context));
+        const withinMs = Math.min(objectives.recoveryTimeMs ?? Infinity, servesWithinMs(context));
         await watch.until(
           (view) => areCountedClientsServed(view, regions, excludedFromRto, healedNs),
           withinMs,

@@ -137,6 +137,7 @@ export const labSites =
         const criteria = workload.criteria(target);
         return {
           ...criteria,
+          requiresFullRecovery: true,
           reportNotes: [...notes, ...criteria.reportNotes],
           inconclusiveReasons: [...doubts, ...(criteria.inconclusiveReasons ?? [])],
         };

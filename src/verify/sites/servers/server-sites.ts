@@ -177,6 +177,7 @@ export const serverSites =
           ...criteria,
           targetSite: chosen.site,
           faultMayBeUnmarked: false,
+          requiresFullRecovery: true,
           reportNotes: [...criteria.reportNotes, ...notes],
         };
       },

@@ -1,0 +1,44 @@
+// Checks what a drill requires whatever the plan's objectives: the clients are served again, and the data is protected again. Pure.
+import type { ObjectiveResult } from "../../core/results/drill-result.ts";
+import type { DrillCriteria } from "../sites/contract.ts";
+import type { MeasuredRecovery } from "./objectives.ts";
+
+/** Applies if there is no RTO objective. A restore always has this result, and another drill only if it is not met. */
+export function clientRecoveryResult(
+  { objectives, restoredBackup, requiresFullRecovery }: DrillCriteria,
+  { longestOutageMs, undecided }: MeasuredRecovery,
+): ObjectiveResult[] {
+  if (objectives.recoveryTimeMs !== null) return [];
+  const hasRecovered = longestOutageMs !== null;
+  const result = { name: "recovery time", unit: "ms", asked: "any", measured: longestOutageMs } as const;
+  if (restoredBackup !== undefined) return [{ ...result, met: hasRecovered }];
+  if (requiresFullRecovery !== true || hasRecovered) return [];
+  return [{ ...result, met: undecided === undefined ? false : null }];
+}
+
+/** A restored database whose new writes reach no repository cannot be restored a second time. */
+const BACKUPS_NOT_RESUMED: ObjectiveResult = {
+  name: "backups after the restore",
+  unit: "verdict",
+  asked: "resumed",
+  measured: "not resumed",
+  met: false,
+};
+
+/** The plan sets no time for this, so a site that is still catching up has missed no objective. */
+const REDUNDANCY_NOT_RESTORED: ObjectiveResult = {
+  name: "redundancy after the heal",
+  unit: "verdict",
+  asked: "restored",
+  measured: "not restored",
+  met: null,
+};
+
+/** For a drill that stopped waiting for redundancy. */
+export function missingRedundancyResult(
+  { requiresFullRecovery }: DrillCriteria,
+  wasRestored: boolean,
+): ObjectiveResult[] {
+  if (wasRestored) return [BACKUPS_NOT_RESUMED];
+  return requiresFullRecovery === true ? [REDUNDANCY_NOT_RESTORED] : [];
+}
