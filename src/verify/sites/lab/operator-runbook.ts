@@ -25,6 +25,8 @@ export const operatorFailoverRunbook: RunbookFactory = (request, context, watch)
     predict: () => (isForced ? { recoveryTimeMs: null, terms: [] } : null),
     longestMs: OPERATOR_DECISION_MS + FAILOVER_WITHIN_MS + automatic.longestMs,
     async duringFault(target) {
+      const hasPrimary = (watch.currentView().leader ?? target.site) !== target.site;
+      if (hasPrimary && !isForced) return await automatic.duringFault(target);
       const to = survivingSite(plan, target.site);
       await clock.sleep(OPERATOR_DECISION_MS, signal);
       throwIfInterrupted(signal);
@@ -49,6 +51,12 @@ export const operatorFailoverRunbook: RunbookFactory = (request, context, watch)
   };
 };
 
-/** Only the loss of a majority needs an operator in every plan. */
-export const runbookForFault: RunbookFactory = (request, context, watch) =>
-  (request.fault.sparesOneSite === true ? operatorFailoverRunbook : defaultRunbook)(request, context, watch);
+/** The loss of a majority needs an operator in every plan. In clusters, a failover is requested with a resource instead. */
+export const runbookForFault: RunbookFactory = (request, context, watch) => {
+  const { effect, domain, sparesOneSite } = request.fault;
+  const losesOneSite = effect === "site-unreachable" && domain === undefined;
+  const isInClusters = context.waitForReturningSites !== undefined;
+  const needsOperator =
+    sparesOneSite === true || (context.plan.strategy.trigger === "human" && losesOneSite && !isInClusters);
+  return (needsOperator ? operatorFailoverRunbook : defaultRunbook)(request, context, watch);
+};
