@@ -40,7 +40,7 @@ export function sameInEveryRun(line: string): string {
     .replace(/ \((the longest of|until the fault)[^)]*\)|, until healed/g, "")
     .replace(/Report: .*\/report\.html/, "Report: FILE")
     .replace(/ The [^.]* did not recover\./, "")
-    .replace(/ (Outage of|Brown-out for|Margin of error) .*$/, "")
+    .replace(/ (Outage of|Brown-out for|Worst case|Margin of error) .*$/, "")
     .replace(/RTO (at least [\d.]+ s|unknown)/, "RTO 0 s")
     .replace(/ (unknown|did not recover)\b/g, " 0 s (0 s)")
     .replace(/paris|frankfurt|london/gi, "SITE")

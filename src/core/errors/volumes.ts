@@ -45,9 +45,9 @@ export const VOLUME_ERRORS = {
   DISKS_NEED_ROOT: {
     exitCodes: [3],
     meaning:
-      "Mounting a volume or a lab disk requires root on the host and loop devices. Synchronous volumes also need `/dev/fuse`.",
+      "Mounting a volume or a lab disk requires root on the host, loop devices, and tools such as `losetup` and `mkfs.ext4` (e2fsprogs). Synchronous volumes also need `/dev/fuse`.",
     remedy:
-      "Run the command with sudo, outside any user namespace, and load the missing kernel module. A container needs access to those devices.",
+      "Run the command with sudo, outside any user namespace, and install the missing tool or load the missing kernel module. A container needs access to those devices.",
   },
   DISK_LOST: {
     exitCodes: [3],

@@ -35,7 +35,7 @@ export interface DrillRecord {
   readonly inLab: boolean;
   /** Null if the drill was inconclusive, checked no objective, or its clients recovered only at the heal. */
   readonly passed: boolean | null;
-  /** For an imprecise run, the worst end of its margin of error. */
+  /** If the margin of error is large, its worst end. */
   readonly rtoMs: number | null;
   /** Absent unless acknowledged writes are known to have been lost. */
   readonly lostWrites?: number;

@@ -10,7 +10,7 @@ import type {
 import type { ShardResults } from "../../core/results/shards.ts";
 import type { Verdict } from "../../core/results/verdict.ts";
 import { rtoBreakdown } from "../evidence/breakdown.ts";
-import { describeMissedObjective } from "../evidence/text/objectives.ts";
+import { describeMissedObjective, objectiveOutcome } from "../evidence/text/objectives.ts";
 import { roundTimesInText } from "../../core/text/quantities.ts";
 import type { DrillCriteria } from "../sites/contract.ts";
 import { type OutageStart, countsTowardsRto } from "./outage-start.ts";
@@ -237,7 +237,7 @@ export function assessDrill(input: AssessInput): DrillStatus {
     ...allInconclusiveReasons,
     ...objectiveOutcomes
       .filter(({ met }) => met === false)
-      .map((objective) => describeMissedObjective(objective, status)),
+      .map((objective) => describeMissedObjective(objective, status, objectiveOutcome(objective, status))),
     ...(objectiveOutcomes.some(isMissedTime) ? cpuShortageNotes(input.environment) : []),
     ...(recoveredOnlyByHeal ? [UNTIL_HEALED] : []),
     ...(impact.clients.some(({ state }) => state === "unknown") ? [ENDED_TOO_SOON] : []),

@@ -12,7 +12,7 @@ import type { Clock } from "../../platform/runtime/clock.ts";
 import { errorMessage } from "../../platform/runtime/error-message.ts";
 import { readText } from "../../platform/runtime/files/files.ts";
 import { type EvidenceEntry, listEvidence } from "./load-evidence.ts";
-import { lostWritesOf, recoveredOnlyAfterHeal, runFigures } from "./run-figures.ts";
+import { lostWritesOf, notableMarginMs, recoveredOnlyAfterHeal, runFigures } from "./run-figures.ts";
 import { isMeasurement } from "./text/headline.ts";
 import { EVIDENCE_FILES, sha256Digest } from "./write-evidence.ts";
 
@@ -95,7 +95,7 @@ async function recordOf(entry: EvidenceEntry): Promise<DrillRecord | DamagedEvid
     promoted: status.breakdownMs.promote !== null,
     inLab: status.environment?.linkDriver != null,
     passed: passedOf(entry.result),
-    rtoMs: rtoMs === null || status.imprecision === undefined ? rtoMs : rtoMs + (status.marginOfErrorMs ?? 0),
+    rtoMs: rtoMs === null ? null : rtoMs + (notableMarginMs(status) ?? 0),
     ...(lostWrites === 0 ? {} : { lostWrites }),
     ...(recipe === null ? {} : { recipe }),
   };

@@ -4,6 +4,7 @@ import {
   type ClientOutage,
   longestOutage,
   rtoOf,
+  worstCaseOutageOf,
 } from "../../core/results/client-impact.ts";
 import type { DrillStatus, ObjectiveResult, Outage } from "../../core/results/drill-result.ts";
 
@@ -71,6 +72,25 @@ export function runFigures(status: DrillStatus): RunFigures {
     failingClients: clients.filter(({ state }) => state === "failing"),
     hadFault: status.marks.some(({ mark }) => mark === "fault"),
   };
+}
+
+const NOTABLE_MARGIN = { ms: 100, shareOfRto: 0.1 } as const;
+const NOTABLE_EXCESS = { ms: 750, shareOfRto: 0.5 } as const;
+
+/** Returns the margin of error if nobody should quote the RTO without it, or else null. */
+export function notableMarginMs({ marginOfErrorMs, imprecision, rtoMs }: DrillStatus): number | null {
+  if (marginOfErrorMs === undefined) return null;
+  const thresholdMs = Math.max(NOTABLE_MARGIN.ms, (rtoMs ?? 0) * NOTABLE_MARGIN.shareOfRto);
+  return imprecision !== undefined || marginOfErrorMs > thresholdMs ? marginOfErrorMs : null;
+}
+
+/** Returns the counted clients' worst case if the RTO and its margin give a far better impression, or else null. */
+export function notableWorstCaseMs(status: DrillStatus): number | null {
+  const { clients, rtoMs, hadFault } = runFigures(status);
+  if (rtoMs === null || !hadFault) return null;
+  const worstMs = worstCaseOutageOf(clients.filter(({ counted }) => counted));
+  const excessMs = worstMs - rtoMs - (status.marginOfErrorMs ?? 0);
+  return excessMs > Math.max(NOTABLE_EXCESS.ms, rtoMs * NOTABLE_EXCESS.shareOfRto) ? worstMs : null;
 }
 
 /** Whether the longest outage lasted until the heal. */

@@ -70,7 +70,7 @@ const RECENT_EVENTS_MAX = 100;
 /** A member that restarts after the heal is expected not to be ready for a while. */
 const NOT_READY_PRINTED_AFTER_MS = 10_000;
 
-function described(event: OutlastEvent): Pick<StoryLine, "text" | "tone"> {
+export function described(event: OutlastEvent): Pick<StoryLine, "text" | "tone"> {
   const { text, tone } = describeEvent({ atMs: 0, ...event });
   return { text: `${eventLocationOf(event)}: ${text}`, tone };
 }
@@ -251,7 +251,7 @@ function followEvent(story: DrillStory, event: OutlastEvent): Step {
   );
 }
 
-export const describeTarget = ({ leader, targetSite }: Extract<DrillProgress, { kind: "target" }>): string =>
+const describeTarget = ({ leader, targetSite }: Extract<DrillProgress, { kind: "target" }>): string =>
   `leader in ${leader ?? "no site"}; the fault will hit ${targetSite}`;
 
 /** Returns the next state, and the lines to print for this update. */

@@ -1,11 +1,8 @@
-// Prints a drill's progress for --verbose: one line per event of note, and the clients' results once a second.
+// Describes what --verbose adds to a drill's progress: one line per event of note, and the clients' results once a second.
 import pc from "picocolors";
 import { type OutlastEvent, eventLocationOf } from "../../core/event.ts";
-import { printProgress } from "../../platform/runtime/print.ts";
-import { describeEvent } from "../evidence/text/events.ts";
 import type { DrillProgress } from "../sites/contract.ts";
-import { describeTarget, isAtGateway, withoutQuotedResponse } from "./drill-story.ts";
-import { progressLine } from "./progress-line.ts";
+import { described, isAtGateway, type StoryLine, withoutQuotedResponse } from "./drill-story.ts";
 
 /** Selects the events that are shown live. */
 function isShownLive(event: OutlastEvent): boolean {
@@ -32,9 +29,10 @@ function isShownLive(event: OutlastEvent): boolean {
   }
 }
 
-export function verboseOutput(): (update: DrillProgress) => void {
+export type DetailLine = Omit<StoryLine, "topic" | "tone"> & Partial<Pick<StoryLine, "tone">>;
+
+export function verboseDetails(): (update: DrillProgress) => DetailLine[] {
   let faultNs: bigint | null = null;
-  let lastLine = "";
   let load = NO_LOAD_PROGRESS;
   const readiness = new Map<string, string>();
   const repeatsReadiness = (event: OutlastEvent): boolean => {
@@ -44,34 +42,15 @@ export function verboseOutput(): (update: DrillProgress) => void {
     readiness.set(eventLocationOf(event), state);
     return isRepeated;
   };
-  const print = (line: string) => {
-    if (line !== lastLine) printProgress(line);
-    lastLine = line;
-  };
   return (update) => {
-    switch (update.kind) {
-      case "phase":
-        return print(progressLine(null, update.phase, "plain"));
-      case "heal":
-        return print(progressLine(null, update.description, "plain"));
-      case "target":
-        return print(progressLine(null, describeTarget(update)));
-      case "fault":
-        faultNs = update.atNs;
-        return print(progressLine(0, update.description, "fault"));
-      case "event": {
-        const { event } = update;
-        const sinceFaultMs = faultNs === null ? null : Number((BigInt(event.at) - faultNs) / 1_000_000n);
-        const counted = countLoad(load, event);
-        load = counted.state;
-        if (counted.line !== null) print(progressLine(sinceFaultMs, counted.line));
-        if (!isShownLive(event) || repeatsReadiness(event)) return;
-        const { text, tone } = describeEvent({ atMs: 0, ...event });
-        return print(progressLine(sinceFaultMs, `${eventLocationOf(event)}: ${text}`, tone));
-      }
-      default:
-        return update satisfies never;
-    }
+    if (update.kind === "fault") faultNs = update.atNs;
+    if (update.kind !== "event") return [];
+    const { event } = update;
+    const sinceFaultMs = faultNs === null ? null : Number((BigInt(event.at) - faultNs) / 1_000_000n);
+    const counted = countLoad(load, event);
+    load = counted.state;
+    if (counted.line !== null) return [{ text: counted.line, sinceFaultMs }];
+    return isShownLive(event) && !repeatsReadiness(event) ? [{ ...described(event), sinceFaultMs }] : [];
   };
 }
 

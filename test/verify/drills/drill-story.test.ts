@@ -87,7 +87,7 @@ test("behind a port check, no route changes and the clients are served only afte
   ]);
 });
 
-test("--verbose prints each site's events and the clients' results", async (t) => {
+test("--verbose adds each site's events and the clients' results", async (t) => {
   const updates = await replay(FAILOVER_RELEASE, "paris");
   const write = t.mock.method(process.stderr, "write", () => true);
   updates.forEach(liveOutput({ verbose: true }));
@@ -98,6 +98,8 @@ test("--verbose prints each site's events and the clients' results", async (t) =
     /connections to paris reset/,
     / \d+ ok/,
     /london: cannot commit/,
+    /is the primary \(epoch 2\)/,
+    /all clients are served again/,
   ])
     assert.match(output, pattern);
 });

@@ -90,6 +90,16 @@ test("a freeze beyond the objective is not met although a long timeout lets ever
   assert.equal(await exitCodeOf(frozen(3_000, 7_000, 10_000), { criteria }), 0);
 });
 
+test("a worst case far above the RTO is shown beside it, and in the table if it decides", async () => {
+  const criteria = criteriaWith(10_000);
+  const met = await run(frozen(3_000, 7_000, 10_000), { criteria });
+  assert.match(met.text, /^RTO 0[^\n]* Worst case 4\.0 s without service\./);
+  assert.match(met.page, /worst case [34]\./);
+  const inDoubt = await run(frozen(3_000, 12_000, 10_000), { criteria });
+  assert.match(inDoubt.text, /, at worst [89]\.\d+ s +inconclusive/);
+  assert.doesNotMatch((await run(refusing(3_000, 7_000))).text, /worst case/i);
+});
+
 test("a freeze that only the heal ends is not met, although every request succeeds", async () => {
   const exitCodeWith = (thawMs: number, healMs: number) =>
     exitCodeOf(frozen(3_000, thawMs, 10_000), {

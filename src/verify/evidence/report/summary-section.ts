@@ -14,7 +14,13 @@ import {
   drillTitle,
 } from "../text/headline.ts";
 import { formatDuration, formatSeconds, formatShortDuration } from "../../../core/text/quantities.ts";
-import { lostWritesOf, type RunFigures, objectiveOf, runFigures } from "../run-figures.ts";
+import {
+  lostWritesOf,
+  type RunFigures,
+  objectiveOf,
+  runFigures,
+  notableWorstCaseMs,
+} from "../run-figures.ts";
 import { type Html, html } from "../../../core/text/html.ts";
 
 const BADGES: Readonly<Record<string, { className: string; text: string }>> = {
@@ -49,9 +55,13 @@ function rtoFact({ status }: DrillResult, figures: RunFigures): Html {
   const worst = clients.filter(
     ({ outages }) => longestCountedOutage !== null && outages.includes(longestCountedOutage),
   );
+  const worstCaseMs = notableWorstCaseMs(status);
   const caption = [
     ...(worst.length === 0 ? [] : [`longest outage of ${describeClients(worst, clients)}`]),
-    ...(status.marginOfErrorMs === undefined ? [] : [`±${formatDuration(status.marginOfErrorMs)}`]),
+    ...(status.marginOfErrorMs === undefined
+      ? []
+      : [`margin of error ±${formatDuration(status.marginOfErrorMs)}`]),
+    ...(worstCaseMs === null ? [] : [`worst case ${formatDuration(worstCaseMs)}`]),
     ...(typeof objective?.asked === "number" ? [`objective ${formatDuration(objective.asked)}`] : []),
   ];
   const failed = failingClients.some(({ counted }) => counted) || objective?.met === false;

@@ -27,7 +27,7 @@ import {
 import { describeDifferences, partitionTableText } from "./partitions.ts";
 import { shardTable } from "./shards.ts";
 import { formatCount, formatDuration, formatPlural, formatRpo } from "../../../core/text/quantities.ts";
-import { lostWritesOf, rpoMsOf, runFigures } from "../run-figures.ts";
+import { lostWritesOf, rpoMsOf, runFigures, notableWorstCaseMs } from "../run-figures.ts";
 import { worstOf } from "../summary.ts";
 import { describeRecipe } from "../../../core/text/describe-recipe.ts";
 import { textTable } from "../../../core/text/text-table.ts";
@@ -147,6 +147,7 @@ export function drillText(result: DrillResult): string {
     ].join("");
   const { ratePerSecond, deadlineMs, profiles } = spec.load;
   const clients = clientTable(status);
+  const worstCaseMs = notableWorstCaseMs(status);
   const workloadTables = [shardTable(status) ?? [], applicationTable(status) ?? []].flat();
   const inTable = new Set(status.objectives.map((objective) => describeMissedObjective(objective, status)));
   return [
@@ -161,6 +162,9 @@ export function drillText(result: DrillResult): string {
     status.marginOfErrorMs === undefined || status.marginOfErrorMs === 0
       ? ""
       : `Margin      ±${formatDuration(status.marginOfErrorMs)} on the RTO and the write gap, from delays in the measurement\n`,
+    worstCaseMs === null
+      ? ""
+      : `Worst case  ${formatDuration(worstCaseMs)}, counting requests that waited instead of failing, and the time between requests\n`,
     predicted === null || (predicted.recoveryTimeMs === null && predictedLossLine(result) === "")
       ? ""
       : `Predicted   RTO ${formatDuration(predicted.recoveryTimeMs)}${predictedLossLine(result)} (recorded before the fault)\n`,

@@ -16,6 +16,8 @@ import {
 } from "../../../core/text/quantities.ts";
 import {
   lostWritesOf,
+  notableMarginMs,
+  notableWorstCaseMs,
   recoveredOnlyAfterHeal,
   type RunFigures,
   rpoMsOf,
@@ -117,11 +119,14 @@ function brownoutSentence({ clients }: RunFigures): string[] {
   ];
 }
 
-/** A small margin is left to the details. */
-const marginSentence = ({ marginOfErrorMs, imprecision }: DrillStatus): string[] =>
-  marginOfErrorMs === undefined || imprecision === undefined
-    ? []
-    : [`Margin of error ±${formatDuration(marginOfErrorMs)}.`];
+/** A small uncertainty is left to the details. */
+function uncertaintySentences(status: DrillStatus): string[] {
+  const [worstMs, marginMs] = [notableWorstCaseMs(status), notableMarginMs(status)];
+  return [
+    ...(worstMs === null ? [] : [`Worst case ${formatSeconds(worstMs)} without service.`]),
+    ...(marginMs === null ? [] : [`Margin of error ±${formatDuration(marginMs)}.`]),
+  ];
+}
 
 export function describeRpo(status: DrillStatus): string {
   const [ms, lost] = [rpoMsOf(status), lostWritesOf(status)];
@@ -191,7 +196,7 @@ export function describeFindings(result: DrillResult): string {
     ...verdictSentences(status),
     ...othersSentence(figures, spec.load.deadlineMs),
     ...brownoutSentence(figures),
-    ...marginSentence(status),
+    ...uncertaintySentences(status),
   ].join(" ");
 }
 

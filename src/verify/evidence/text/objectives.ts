@@ -1,6 +1,6 @@
 // Formats an objective and its result, consistently for the terminal, the HTML report, JUnit and the result's reasons.
 // Pure.
-import { isPooledClient, longestOutage } from "../../../core/results/client-impact.ts";
+import { isPooledClient, longestOutage, worstCaseOutageOf } from "../../../core/results/client-impact.ts";
 import type { DrillStatus, ObjectiveResult } from "../../../core/results/drill-result.ts";
 import { formatDuration, formatPlural, formatRpo } from "../../../core/text/quantities.ts";
 import { lostWritesOf, rpoMsOf, runFigures } from "../run-figures.ts";
@@ -37,7 +37,7 @@ function formatFigure(unit: ObjectiveResult["unit"], value: number | string | nu
 export const formatObjectiveLimit = ({ unit, asked }: ObjectiveResult): string => formatFigure(unit, asked);
 
 export function formatObjectiveMeasurement(
-  { name, unit, measured }: ObjectiveResult,
+  { name, unit, asked, measured, met }: ObjectiveResult,
   status: DrillStatus,
 ): string {
   const [lost, recoveryPointMs] = [lostWritesOf(status), rpoMsOf(status)];
@@ -47,10 +47,15 @@ export function formatObjectiveMeasurement(
       : `${formatRpo(recoveryPointMs, lost)}, ${formatPlural(lost, "write")}`;
   if (!name.includes("recovery time")) return formatFigure(unit, measured);
   const { clients, hadFault } = runFigures(status);
-  if (measured !== null) return hadFault || measured !== 0 ? formatFigure(unit, measured) : NOT_MEASURED;
   const relevantClients = clients.filter((client) =>
     name.startsWith("pool") ? isPooledClient(client) : client.counted,
   );
+  if (measured === 0 && !hadFault) return NOT_MEASURED;
+  if (measured !== null) {
+    const worstMs = worstCaseOutageOf(relevantClients);
+    const isInDoubt = met === null && typeof asked === "number" && worstMs > asked;
+    return `${formatFigure(unit, measured)}${isInDoubt ? `, at worst ${formatDuration(worstMs)}` : ""}`;
+  }
   if (relevantClients.some(({ state }) => state === "failing")) return NOT_RECOVERED;
   const longest = longestOutage(relevantClients);
   return longest === null ? "unknown" : `at least ${formatDuration(longest.lengthMs)}`;

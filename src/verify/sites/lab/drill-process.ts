@@ -95,5 +95,5 @@ export const loadFailedError = ({ host, name }: ProcessName, reason: string): Ou
     definite: false,
     what: `the results of load generator ${name} in ${host} are not reliable: ${reason}`,
     where: `${host}, ${name}`,
-    next: "this run is inconclusive; check the log of that process in the evidence directory",
+    next: "this run has no result; check the log of that process in the evidence directory",
   });
