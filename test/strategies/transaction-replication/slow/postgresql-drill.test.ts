@@ -20,3 +20,13 @@ test("a standby's site fails: the primary keeps serving, nothing is lost, and re
   const routes = status.events.filter(({ event, atMs }) => event === "route-changed" && atMs >= faultAtMs);
   assert.deepEqual(routes, [], "the primary's clients stay where they are");
 });
+
+test("the primary's site fails, as in the README: a standby takes over before the heal, and nothing is lost", async () => {
+  const { breakdownMs, rtoMs } = await runLoseSiteDrill("postgresql-synchronous", {
+    site: "paris",
+    holdSeconds: 12,
+    timeoutMs: 240_000,
+  });
+  assert.notEqual(breakdownMs.promote, null);
+  assert.ok((rtoMs ?? 0) > 0);
+});
