@@ -4,7 +4,7 @@
 // An unprivileged user can only lower priorities. With sched_autogroup, a process's niceness counts only within its
 // session, so the session's niceness is set instead. The kernel limits unprivileged users to ten such changes per
 // second, and engines and front-ends keep starting new sessions, so a loop keeps adjusting them. Without
-// autogroups nothing is done. The scheduling delay is measured in either case.
+// autogroups, or in a CPU cgroup, this has no effect. The scheduling delay is measured in either case.
 import { existsSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { passScheduler } from "../../../platform/runtime/alarm.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
