@@ -5,6 +5,8 @@ import { gunzipSync } from "node:zlib";
 
 interface HistoryLine {
   readonly origin?: string;
+  readonly name?: string;
+  readonly at?: number;
   readonly op?: string;
   readonly input?: unknown;
   readonly outcome?: string;
@@ -20,7 +22,7 @@ export interface RecordedWrites {
   readonly refused: readonly string[];
   /** The ids that writes.csv lists as lost, sorted. */
   readonly listedAsLost: readonly string[];
-  /** When the region's first and last requests were scheduled, in milliseconds on the wall clock. */
+  /** When the region's first and last requests after the warm-up were scheduled, in milliseconds on the wall clock. */
   readonly load: { readonly fromMs: number; readonly toMs: number };
   /** The longest time in which the compared clients had no write scheduled. It is longest during the ramp-up. */
   readonly idleMs: number;
@@ -37,10 +39,12 @@ export function readRecordedWrites(directory: string, region: string, profile: s
   const appends = (wanted: string) =>
     lines.flatMap(({ op, outcome, input }) => (op === "append" && outcome === wanted ? [String(input)] : []));
   const originMs = Date.parse(header?.origin ?? "");
-  const times = lines.flatMap((line) =>
+  const warmUpEndNs = lines.find(({ name }) => name === "end of the warm-up")?.at ?? 0;
+  const measured = lines.filter(({ scheduled = 0 }) => scheduled >= warmUpEndNs);
+  const times = measured.flatMap((line) =>
     line.region === region && line.scheduled !== undefined ? [originMs + line.scheduled / 1e6] : [],
   );
-  const writesAtNs = lines
+  const writesAtNs = measured
     .filter((line) => line.region === region && line.profile === profile)
     .flatMap(({ op, scheduled }) => (op === "append" || op === "write" ? (scheduled ?? []) : []))
     .sort((a, b) => a - b);

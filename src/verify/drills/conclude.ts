@@ -15,7 +15,7 @@ import { assessDrill } from "./assess.ts";
 import { replicationBacklogOf, eventualFindings } from "./eventual.ts";
 import { outageStartOf, countsTowardsRto } from "./outage-start.ts";
 import { requestsByClient } from "./clients/requests.ts";
-import { failingBeforeFault } from "./clients/before-fault.ts";
+import { failingBeforeFault, WARM_UP_END, warmUpEndNs } from "./clients/before-fault.ts";
 import { runImpact } from "./clients/impact.ts";
 import { readDrillHistory } from "./findings.ts";
 import { checkPartitionTable } from "./partition-table.ts";
@@ -93,9 +93,11 @@ async function checkRecovery(criteria: DrillCriteria, input: ConcludeInput): Pro
           restoredAtNs: restoredBackup.dataAvailableAtNs ?? restoredBackup.requestedAtNs,
         };
   const history = await readDrillHistory(evidence.historyPath, restoreGap);
-  const requests = requestsByClient(history.operations, load.deadlineMs);
+  const requests = requestsByClient(history.operations, load.deadlineMs, warmUpEndNs(history.marks));
   const isCounted = (client: Parameters<typeof countsTowardsRto>[0]) => countsTowardsRto(client, criteria);
-  const outageStart = outageStartOf(history.marks, criteria, requests.filter(isCounted));
+  // Scripts expect the fault to be a result's first mark.
+  const reportedMarks = history.marks.filter(({ name }) => name !== WARM_UP_END);
+  const outageStart = outageStartOf(reportedMarks, criteria, requests.filter(isCounted));
   const faultAtNs = outageStart.fault?.at ?? null;
   const healAtNs = outageStart.heal?.at ?? null;
   const baseFindings = await history.findings({

@@ -44,7 +44,7 @@ export interface RunScript {
   readonly ratePerSecond?: number;
   readonly clients?: readonly MeasurementClientKind[];
   readonly regions?: readonly string[];
-  readonly marks?: readonly (readonly ["fault" | "heal", number])[];
+  readonly marks?: readonly (readonly [mark: HistoryMark["mark"], atMs: number, name?: string])[];
   readonly objective?: string;
   readonly cpuBusyRatio?: number;
   readonly failedCommands?: readonly FailedCommand[];
@@ -117,7 +117,7 @@ export async function scriptedRun(evidenceRoot: string, script: RunScript): Prom
   const evidence = await createEvidence(evidenceRoot, { ...about, spec, series: null });
   const operations = operationsOf(script);
   const marks = (script.marks ?? []).map(
-    ([mark, atMs]): HistoryMark => ({ mark, at: ns(atMs), name: "told" }),
+    ([mark, atMs, name = "told"]): HistoryMark => ({ mark, at: ns(atMs), name }),
   );
   const lines = [{ history: "outlast/v1", origin: START, uncertaintyNs: 0 }, ...marks, ...operations];
   await writeFile(evidence.historyPath, lines.map((line) => `${JSON.stringify(line)}\n`).join(""));

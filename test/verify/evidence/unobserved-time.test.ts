@@ -7,6 +7,7 @@ import { after, test } from "node:test";
 import fc from "fast-check";
 import { parseObjectives } from "../../../src/cli/options/objective.ts";
 import type { Operation } from "../../../src/core/history.ts";
+import { WARM_UP_END } from "../../../src/verify/drills/clients/before-fault.ts";
 import { doubtsAboutSuspension } from "../../../src/verify/drills/instruments.ts";
 import { type LoadOptions, runLoad } from "../../../src/verify/load/run-load.ts";
 import { measurementCriteria } from "../../../src/verify/sites/external/finish-measurement.ts";
@@ -150,6 +151,22 @@ test("one stray error does not show that a failed fault command took effect", as
   const failedCommands = [{ command: "fault", exitCode: 1 }] as const;
   assert.equal(await exitCodeOf(refusing(3_500, 3_550), { failedCommands }), 5);
   assert.equal(await exitCodeOf(refusing(3_500, 4_500), { failedCommands }), 0);
+});
+
+test("failures before the end of a warm-up count towards no outage, but its lost writes count", async () => {
+  const marks: Script["marks"] = [
+    ["event", 7_000, WARM_UP_END],
+    ["fault", 9_000],
+  ];
+  const fate: Fate = (request) => ({
+    ...refusing(1_000, 7_000)(request),
+    ...refusing(9_000, 10_000)(request),
+  });
+  const { exitCode, result } = await run(fate, { marks });
+  assert.deepEqual([exitCode, Math.round((result.status.rtoMs ?? 0) / 1_000)], [0, 1]);
+  assert.equal(result.status.marks[0]?.mark, "fault");
+  const losing: Fate = (request) => (request.atMs < 1_000 ? { lost: true } : fate(request));
+  assert.equal(await exitCodeOf(losing, { marks, objective: "rpo 0s" }), 1);
 });
 
 test("a stall does not split one outage into two that each meet the objective", async () => {

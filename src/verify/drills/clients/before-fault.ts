@@ -1,9 +1,16 @@
 // Finds the clients that were already failing when a fault was injected. Their outage says nothing about the fault. Pure.
+import type { HistoryMark } from "../../../core/history.ts";
 import type { ClientRequests } from "./requests.ts";
 
 /** Short enough to leave out the start of the clients, even if the baseline lasts only two seconds. */
 const WINDOW_NS = 1e9;
 const FAILED_SHARE_MAX = 0.1;
+
+/** The name of the event that a lab marks if it has postponed its fault. Earlier requests count towards no outage. */
+export const WARM_UP_END = "end of the warm-up";
+
+export const warmUpEndNs = (marks: readonly HistoryMark[]): number | undefined =>
+  marks.find(({ mark, name }) => mark === "event" && name === WARM_UP_END)?.at;
 
 /** A single late response on a busy machine is tolerated. */
 export const isClientFailing = (failedCount: number, endedCount: number): boolean =>

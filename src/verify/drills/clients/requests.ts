@@ -23,10 +23,14 @@ const isClient = ({ region, profile }: OperationGroup) => region !== null && pro
 const isLoad = ({ from, profile }: OperationGroup) => from === null && profile !== "read-back";
 
 /** Rows of scheduled operations of these groups, in the order of the history. */
-function rowsOf({ group, scheduled }: OperationColumns, isSelectedGroup: readonly boolean[]): Uint32Array {
+function rowsOf(
+  { group, scheduled }: OperationColumns,
+  isSelectedGroup: readonly boolean[],
+  fromNs = Number.NEGATIVE_INFINITY,
+): Uint32Array {
   const forEachRow = (visit: (row: number) => void) => {
     for (let row = 0; row < group.length; row += 1)
-      if (isSelectedGroup[group[row] as number] === true && !Number.isNaN(scheduled[row])) visit(row);
+      if (isSelectedGroup[group[row] as number] === true && (scheduled[row] as number) >= fromNs) visit(row); // NaN if unscheduled
   };
   let count = 0;
   forEachRow(() => {
@@ -100,8 +104,12 @@ export interface ClientRequests extends RequestSamples {
   readonly delayNs: (index: number) => number;
 }
 
-/** Sorted by region and profile. */
-export function requestsByClient(columns: OperationColumns, deadlineMs: number): ClientRequests[] {
+/** Sorted by region and profile. Leaves out the requests that were due before `fromNs`. */
+export function requestsByClient(
+  columns: OperationColumns,
+  deadlineMs: number,
+  fromNs = Number.NEGATIVE_INFINITY,
+): ClientRequests[] {
   const { groups, invoked, completed } = columns;
   const clients = new Map<string, { region: string; profile: string; isOwnGroup: boolean[] }>();
   for (const [index, group] of groups.entries()) {
@@ -114,7 +122,8 @@ export function requestsByClient(columns: OperationColumns, deadlineMs: number):
   }
   return [...clients.values()]
     .map(({ region, profile, isOwnGroup }): ClientRequests => {
-      const { at, ok, historyRow, group } = samplesOf(columns, rowsOf(columns, isOwnGroup), deadlineMs);
+      const rows = rowsOf(columns, isOwnGroup, fromNs);
+      const { at, ok, historyRow, group } = samplesOf(columns, rows, deadlineMs);
       const groupAt = (index: number) => groups[group[index] as number] as OperationGroup;
       const succeededAtNs = (index: number) =>
         groupAt(index).outcome === "ok"

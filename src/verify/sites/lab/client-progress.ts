@@ -33,7 +33,7 @@ function countsByProfile(reports: readonly ProgressReport[], fromNs: bigint) {
 }
 
 /** Longer than the period that `failingBeforeFault` examines, because a server that is warming up has good and bad seconds. */
-const SETTLED_NS = 2_000_000_000n;
+export const SETTLED_NS = 2_000_000_000n;
 
 /** Whether a fault could be injected now without making the drill inconclusive. */
 export const haveClientsSettled = ({ progress }: ClientProgress): boolean =>

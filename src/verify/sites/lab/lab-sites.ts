@@ -8,6 +8,7 @@ import { dataSites, type SiteLayout } from "../../../core/plan/plan.ts";
 import type { DrillSpec, SteadyState } from "../../../core/results/drill-result.ts";
 import { cpuBusyRatio, machineCpuTicks } from "../../../platform/linux/cpu-time.ts";
 import { throwIfInterrupted } from "../../../platform/runtime/interrupted.ts";
+import { WARM_UP_END } from "../../drills/clients/before-fault.ts";
 import type { LinkFidelity } from "../../lab/link.ts";
 import type { OpenDrillSites } from "../contract.ts";
 import type { LoadProcess } from "./drill-process.ts";
@@ -91,6 +92,10 @@ export const labSites =
         const postponement = await postponeFault(workload.watch, context);
         notes.push(...postponement.notes);
         doubts.push(...postponement.doubts);
+        if (postponement.servedSinceNs !== undefined) {
+          marks.push({ mark: "event", at: Number(postponement.servedSinceNs - originNs), name: WARM_UP_END });
+          await lab.call("fidelity", { reset: true });
+        }
         await workload.afterSteadyPhase?.(target);
         if (benchmark !== undefined && writes !== null)
           steadyState = { ...writes, wideArea: await countWideAreaTraffic(benchmark.trafficMs, context) };

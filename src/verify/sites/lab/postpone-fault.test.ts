@@ -32,7 +32,10 @@ async function postponementWith(failsUntilMs: number) {
         return condition(view);
       },
     },
-    { clock: { ...systemClock, nowMs: () => nowMs }, onProgress: () => undefined },
+    {
+      clock: { ...systemClock, nowMs: () => nowMs, nowNs: () => BigInt(nowMs * 1e6) },
+      onProgress: () => undefined,
+    },
   );
   return { ...postponement, postponedMs: nowMs - DUE_AT_MS };
 }
@@ -42,8 +45,8 @@ test("failures that ended two seconds ago do not postpone the fault", async () =
 });
 
 test("the fault waits until the clients have been served for two seconds, and the result says so", async () => {
-  const { notes, doubts, postponedMs } = await postponementWith(9_000);
-  assert.deepEqual([doubts, postponedMs], [[], 6_000]);
+  const { notes, doubts, postponedMs, servedSinceNs } = await postponementWith(9_000);
+  assert.deepEqual([doubts, postponedMs, servedSinceNs], [[], 6_000, 9_000_000_000n]);
   assert.match(notes.join(), /postponed by 6(\.0)? s/);
 });
 
