@@ -15,6 +15,9 @@ for (const scenario of ["lose-site", "isolate-site"])
       // Three JVMs that have just started cannot serve more on two cores.
       profile: "new-connection",
       rate: 20,
+      // A new primary answers its backlog unevenly: in one run, Outlast's own three regions were served again 440 ms apart.
+      // Writes wait for at most their deadline.
+      toleranceMs: 1_000,
     });
     assert.deepEqual(lost, []);
     assert.ok(independentGapMs > CHECK_TIMEOUT_MS, "the fault did not interrupt writes");
