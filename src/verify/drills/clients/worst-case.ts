@@ -46,7 +46,7 @@ function widen(requests: ClientRequests, outage: OutageSpan): { from: number; to
  */
 export function longestWaitNs(
   requests: ClientRequests,
-  lengthOf: (dueNs: number, endNs: number) => number = (dueNs, endNs) => endNs - dueNs,
+  lengthOf: (dueNs: number, endNs: number, index: number) => number,
 ): number {
   const { at, ok, succeededAtNs } = requests;
   const longestOfKind = (isOfKind: RequestKind): number => {
@@ -57,18 +57,34 @@ export function longestWaitNs(
     return at.reduce((longestNs, dueNs, index) => {
       if (!isSelected(index)) return longestNs;
       const nextNs = responsesNs[partitionPoint(responsesNs, (time) => time < dueNs)] as number;
-      return Math.max(longestNs, lengthOf(dueNs, nextNs));
+      return Math.max(longestNs, lengthOf(dueNs, nextNs, index));
     }, 0);
   };
   return Math.max(...kindsOf(requests).map(longestOfKind));
 }
 
-/** The longest time after `fromNs` in which no write was due, or no read if the clients only read. An outage could hide in it. */
-function longestPauseNs({ at, isWrite }: ClientRequests, fromNs: number): number {
-  const writesNs = at.filter((_, index) => isWrite(index));
-  return (writesNs.length === 0 ? at : writesNs).reduce(
-    (longestNs, dueNs, index, all) => Math.max(longestNs, dueNs - Math.max(all[index - 1] ?? dueNs, fromNs)),
-    0,
+/**
+ * For each write, the time since the previous one was due, as far as it lies after `fromNs`. An outage could begin in it
+ * unnoticed. Reads take the place of writes if the clients only read.
+ */
+function pausesBeforeNs({ at, isWrite }: ClientRequests, fromNs: number): Float64Array {
+  const hasWrites = at.some((_, index) => isWrite(index));
+  const pausesNs = new Float64Array(at.length);
+  let previousNs = Number.POSITIVE_INFINITY;
+  for (const [index, dueNs] of at.entries()) {
+    if (hasWrites && !isWrite(index)) continue;
+    pausesNs[index] = Math.max(0, dueNs - Math.max(previousNs, fromNs));
+    previousNs = dueNs;
+  }
+  return pausesNs;
+}
+
+/** The longest outage in which no request need have failed: it can begin in a pause, and then hold the next write. */
+function longestUnnoticedNs(requests: ClientRequests, fromNs: number): number {
+  const pausesNs = pausesBeforeNs(requests, fromNs);
+  return pausesNs.reduce(
+    (longestNs, pauseNs) => Math.max(longestNs, pauseNs),
+    longestWaitNs(requests, (dueNs, endNs, index) => (pausesNs[index] as number) + endNs - dueNs),
   );
 }
 
@@ -84,6 +100,6 @@ export function worstCaseOutageNs(
     .map(({ from, to }) => ({ from, to: to + RECOVERY_WINDOW_NS }));
   return mergeSpans(withWindows).reduce(
     (longestNs, { from, to }) => Math.max(longestNs, to - RECOVERY_WINDOW_NS - from),
-    Math.max(longestWaitNs(requests), longestPauseNs(requests, faultAtNs)),
+    longestUnnoticedNs(requests, faultAtNs),
   );
 }
