@@ -1,5 +1,5 @@
 // Keeps the recent reports of a lab's load generators, and tells from them whether the clients are served. Pure. This
-// decides how long a drill waits; no measurement depends on it.
+// decides how long a drill waits, and whether it had a warm-up.
 import { AVAILABILITY_DEFAULTS } from "../../../checkers/availability/availability.ts";
 import type { OutlastEvent } from "../../../core/event.ts";
 import { isClientFailing } from "../../drills/clients/before-fault.ts";
@@ -35,13 +35,32 @@ function countsByProfile(reports: readonly ProgressReport[], fromNs: bigint) {
 /** Longer than the period that `failingBeforeFault` examines, because a server that is warming up has good and bad seconds. */
 export const SETTLED_NS = 2_000_000_000n;
 
-/** Whether a fault could be injected now without making the drill inconclusive. */
-export const haveClientsSettled = ({ progress }: ClientProgress): boolean =>
-  [...progress.values()].every((reports) =>
-    countsByProfile(reports, atNs(reports.at(-1)) - SETTLED_NS).every(
-      ({ succeeded, failed }) => !isClientFailing(failed, succeeded + failed),
-    ),
+const failingProfiles = (reports: readonly ProgressReport[], fromNs: bigint): string[] =>
+  countsByProfile(reports, fromNs).flatMap(({ profile, succeeded, failed }) =>
+    isClientFailing(failed, succeeded + failed) ? [profile] : [],
   );
+
+/** Whether a fault could be injected now without making the drill inconclusive. By default, all requests count. */
+export const haveClientsSettled = ({ progress }: ClientProgress, profiles?: readonly string[]): boolean =>
+  [...progress.values()]
+    .flatMap((reports) => failingProfiles(reports, atNs(reports.at(-1)) - SETTLED_NS))
+    .every((profile) => profiles?.includes(profile) === false);
+
+/** A server that has served every client for this long is no longer warming up. */
+const WARMED_UP_NS = 5_000_000_000n;
+
+/** Whether the clients of every location have been served for a while at some time. Reports that were dropped may show that. */
+export const haveClientsBeenServed = ({ progress }: ClientProgress): boolean =>
+  [...progress.values()].every((reports) => {
+    const hasSuccess = ({ profiles }: ProgressReport) => profiles.some(({ ok }) => ok > 0);
+    let servedSinceNs = atNs(reports[0]);
+    for (const [index, report] of reports.entries()) {
+      const isFailing = failingProfiles(reports.slice(0, index + 1), atNs(report) - SETTLED_NS).length > 0;
+      if (isFailing || !hasSuccess(report)) servedSinceNs = atNs(report);
+      if (atNs(report) - servedSinceNs >= WARMED_UP_NS) return true;
+    }
+    return reports.length === REPORTS_KEPT_MAX;
+  });
 
 /**
  * Returns, for each profile at a location, the share of its requests that succeeded in the last `forMs`. Returns null if

@@ -89,7 +89,11 @@ export const labSites =
         await workload.beforeSteadyPhase?.();
         await lab.call("fidelity", { reset: true }); // Exclude the effect of process startup on the links.
         await pause(phasesMs.before);
-        const postponement = await postponeFault(workload.watch, context);
+        const postponement = await postponeFault(
+          workload.watch,
+          workload.spec(target).load.profiles,
+          context,
+        );
         notes.push(...postponement.notes);
         doubts.push(...postponement.doubts);
         if (postponement.servedSinceNs !== undefined) {

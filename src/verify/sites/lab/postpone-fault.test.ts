@@ -6,15 +6,18 @@ import { applyLabEvent, EMPTY_LAB_VIEW } from "./lab-view.ts";
 import { postponeFault } from "./postpone-fault.ts";
 
 const WINDOW_MS = 500;
-const DUE_AT_MS = 5_000;
 
-/** The fault is due after 5 s of load, of which half the requests fail until `failsUntilMs`. */
-async function postponementWith(failsUntilMs: number) {
+/** Half the requests of one profile fail until `failsUntilMs`. The drill's only client profile is `dns`. */
+async function postponementWith(
+  failsUntilMs: number,
+  { failsFromMs = 0, dueAtMs = 5_000, profile = "dns" } = {},
+) {
   let nowMs = 0;
   let view = EMPTY_LAB_VIEW;
   function advance() {
     nowMs += WINDOW_MS;
-    const profiles = [{ profile: "dns", ok: 5, fail: nowMs <= failsUntilMs ? 5 : 0, unknown: 0 }];
+    const fail = nowMs > failsFromMs && nowMs <= failsUntilMs ? 5 : 0;
+    const profiles = [{ profile, ok: 5, fail, unknown: 0 }];
     const report = {
       event: "load-progress",
       at: String(nowMs * 1e6),
@@ -24,7 +27,7 @@ async function postponementWith(failsUntilMs: number) {
     };
     view = applyLabEvent(view, report as unknown as OutlastEvent);
   }
-  while (nowMs < DUE_AT_MS) advance();
+  while (nowMs < dueAtMs) advance();
   const postponement = await postponeFault(
     {
       async until(condition, withinMs) {
@@ -32,12 +35,13 @@ async function postponementWith(failsUntilMs: number) {
         return condition(view);
       },
     },
+    ["dns"],
     {
       clock: { ...systemClock, nowMs: () => nowMs, nowNs: () => BigInt(nowMs * 1e6) },
       onProgress: () => undefined,
     },
   );
-  return { ...postponement, postponedMs: nowMs - DUE_AT_MS };
+  return { ...postponement, postponedMs: nowMs - dueAtMs };
 }
 
 test("failures that ended two seconds ago do not postpone the fault", async () => {
@@ -54,4 +58,17 @@ test("clients that are still failing after 30 s make the run inconclusive", asyn
   const { doubts, postponedMs } = await postponementWith(60_000);
   assert.equal(postponedMs, 30_000);
   assert.match(doubts.join(), /still failing after the fault had been postponed by 30(\.0)? s/);
+});
+
+test("an outage of clients that were already being served is no warm-up", async () => {
+  const { notes, servedSinceNs } = await postponementWith(30_000, { failsFromMs: 6_000, dueAtMs: 20_000 });
+  assert.equal(servedSinceNs, undefined);
+  assert.match(notes.join(), /postponed by 12(\.0)? s$/);
+  const shaky = await postponementWith(30_000, { failsFromMs: 3_000, dueAtMs: 20_000 });
+  assert.equal(shaky.servedSinceNs, 30_000_000_000n);
+});
+
+test("requests of no client profile, which may be refused at any time, raise no doubt", async () => {
+  const { doubts, postponedMs } = await postponementWith(60_000, { profile: "transfers" });
+  assert.deepEqual([doubts, postponedMs], [[], 30_000]);
 });
