@@ -5,7 +5,8 @@ export const TOLERANCE_MS = 200;
 /** A client that stalls for longer cannot resolve the tolerance. */
 const DELAY_MAX_MS = TOLERANCE_MS / 2;
 /** The reasons for an inconclusive drill that blame the machine. */
-const SLOW_MACHINE = /was late by|median round trip|already failing before the fault/;
+const SLOW_MACHINE =
+  /was late by|relay stalled|median round trip|already failing before the fault|still failing after the fault had been postponed/;
 
 export interface WriteGapInput {
   readonly record: Pick<IndependentRecord, "acknowledgedAt" | "delays">;

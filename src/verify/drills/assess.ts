@@ -29,7 +29,7 @@ import {
 } from "./objectives.ts";
 import { shardObjectives } from "./shards.ts";
 import { checkInstruments } from "./check-instruments.ts";
-import { clientRecoveryResult, missingRedundancyResult } from "./full-recovery.ts";
+import { clientRecoveryResult, doubtsAboutRedundancy, missingRedundancyResult } from "./full-recovery.ts";
 import { cpuShortageNotes } from "./instruments.ts";
 import {
   doubtAboutBaseline,
@@ -45,6 +45,8 @@ export interface AssessInput {
   readonly outageStart: OutageStart;
   readonly findings: DrillFindings;
   readonly impact: RunImpact;
+  /** Set if `impact` leaves out a warm-up, whose outages can lose data too. */
+  readonly clientsSinceStart?: readonly ClientImpact[] | undefined;
   /** RFC 3339: the wall clock at time 0. */
   readonly originWallTime: string;
   /** The number of ids missing from a separately reported replica; null if it could not be read. */
@@ -87,8 +89,9 @@ export function assessDrill(input: AssessInput): DrillStatus {
   const recovery = recoveryOf(countedClients, objectives.recoveryTimeMs);
   const poolRecovery = recoveryOf(pooledClients, objectives.poolRecoveryTimeMs);
   const faultsAtMs = marks.flatMap(({ mark, at }) => (mark === "fault" ? [roundedMs(at)] : []));
+  const disruptedClients = input.clientsSinceStart?.filter(({ counted }) => counted) ?? countedClients;
   const loss = {
-    ...measuredLoss(findings, criteria, disruptionsOf(faultsAtMs, countedClients)),
+    ...measuredLoss(findings, criteria, disruptionsOf(faultsAtMs, disruptedClients)),
     predictedMs: criteria.checksPredictedRpo === true ? (input.predicted?.recoveryPointMs ?? null) : null,
     failoverEstimateMs: criteria.failoverLossEstimateMs(input.timeline, roundedMs(faultAtNs ?? 0)),
   };
@@ -111,7 +114,7 @@ export function assessDrill(input: AssessInput): DrillStatus {
   const objectiveOutcomes = [
     ...objectiveResults(objectives, recovery, loss, verdicts),
     ...timeObjectiveResult("pool recovery time", objectives.poolRecoveryTimeMs ?? null, poolRecovery),
-    ...clientRecoveryResult(criteria, recovery),
+    ...clientRecoveryResult(criteria, recovery, countedClients.length > 0),
     ...restoredAgeResult(criteria, restoredAgeMs),
     ...otherWritesResult(criteria, journal, loss.lostWrites !== null),
     ...(input.redundancyRestoredAtMs === null
@@ -156,6 +159,7 @@ export function assessDrill(input: AssessInput): DrillStatus {
           poolDoubt,
           loss.doubt ?? [],
           shardDoubt ?? [],
+          doubtsAboutRedundancy(objectiveOutcomes),
         ];
   const allInconclusiveReasons = [
     ...input.inconclusiveReasons,

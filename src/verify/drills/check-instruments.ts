@@ -25,7 +25,7 @@ export function checkInstruments(
     environment,
     findings,
     outageStart: { fault, heal },
-    criteria: { load, objectives, failedCommands = [] },
+    criteria: { load, objectives, requiresFullRecovery, failedCommands = [] },
   }: MeasuredDrill,
   countedStreams: readonly ClientStream[],
   clients: readonly ClientImpact[],
@@ -49,7 +49,9 @@ export function checkInstruments(
       .map(({ fromAtMs }) => fromAtMs * 1e6),
   );
   const isMissedAtEnd =
-    marginMs !== null && Number.isFinite(openOutageStartNs) && openOutageStartNs >= failoverEndNs;
+    (marginMs !== null || requiresFullRecovery === true) &&
+    Number.isFinite(openOutageStartNs) &&
+    openOutageStartNs >= failoverEndNs;
   // If an outage misses the objective, only scheduling delay during that outage could invalidate the result.
   const [fromNs, untilNs] = isRtoMissed
     ? [longest.fromAtMs * 1e6, (longest.fromAtMs + longestMs) * 1e6]

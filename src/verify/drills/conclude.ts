@@ -93,7 +93,8 @@ async function checkRecovery(criteria: DrillCriteria, input: ConcludeInput): Pro
           restoredAtNs: restoredBackup.dataAvailableAtNs ?? restoredBackup.requestedAtNs,
         };
   const history = await readDrillHistory(evidence.historyPath, restoreGap);
-  const requests = requestsByClient(history.operations, load.deadlineMs, warmUpEndNs(history.marks));
+  const warmedUpAtNs = warmUpEndNs(history.marks);
+  const requests = requestsByClient(history.operations, load.deadlineMs, warmedUpAtNs);
   const isCounted = (client: Parameters<typeof countsTowardsRto>[0]) => countsTowardsRto(client, criteria);
   // Scripts expect the fault to be a result's first mark.
   const reportedMarks = history.marks.filter(({ name }) => name !== WARM_UP_END);
@@ -146,13 +147,15 @@ async function checkRecovery(criteria: DrillCriteria, input: ConcludeInput): Pro
     // and heal.
     generatorLatenessMs: findings.generatorLatenessMs(faultAtNs ?? 0, healAtNs ?? Number.POSITIVE_INFINITY),
     async status(environment, timeline) {
-      const impact = runImpact(requests, history.errors, {
-        marks: history.marks,
-        faultAtNs,
-        deadlineMs: load.deadlineMs,
-        faultLastsUntilHeal,
-        isCounted,
-      });
+      const impactOf = (ofClients: typeof requests) =>
+        runImpact(ofClients, history.errors, {
+          marks: history.marks,
+          faultAtNs,
+          deadlineMs: load.deadlineMs,
+          faultLastsUntilHeal,
+          isCounted,
+        });
+      const impact = impactOf(requests);
       const isInCountedRegion = ({ region }: { readonly region: string }) =>
         !criteria.excludedFromRto.regions.includes(region);
       const shardInput = bank && {
@@ -167,6 +170,10 @@ async function checkRecovery(criteria: DrillCriteria, input: ConcludeInput): Pro
         outageStart,
         findings,
         impact,
+        clientsSinceStart:
+          warmedUpAtNs === undefined
+            ? undefined
+            : impactOf(requestsByClient(history.operations, load.deadlineMs)).clients,
         shards: shardInput && shardResults(shardInput),
         shardDoubt: shardInput && doubtAboutShards(shardInput, shardInput.requests, load.deadlineMs),
         inconclusiveReasons,

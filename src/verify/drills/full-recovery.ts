@@ -5,15 +5,18 @@ import type { MeasuredRecovery } from "./objectives.ts";
 
 /** Applies if there is no RTO objective. A restore always has this result, and another drill only if it is not met. */
 export function clientRecoveryResult(
-  { objectives, restoredBackup, requiresFullRecovery }: DrillCriteria,
-  { longestOutageMs, undecided }: MeasuredRecovery,
+  { objectives, restoredBackup, requiresFullRecovery, failoverRequestedAtNs }: DrillCriteria,
+  { longestOutageMs, undecided, onlyOnceHealed }: MeasuredRecovery,
+  hasCountedClients: boolean,
 ): ObjectiveResult[] {
   if (objectives.recoveryTimeMs !== null) return [];
   const hasRecovered = longestOutageMs !== null;
   const result = { name: "recovery time", unit: "ms", asked: "any", measured: longestOutageMs } as const;
   if (restoredBackup !== undefined) return [{ ...result, met: hasRecovered }];
-  if (requiresFullRecovery !== true || hasRecovered) return [];
-  return [{ ...result, met: undecided === undefined ? false : null }];
+  if (requiresFullRecovery !== true || !hasCountedClients) return [];
+  if (!hasRecovered) return [{ ...result, met: undecided === undefined ? false : null }];
+  // An operator's failover is meant to serve the clients without the lost sites.
+  return onlyOnceHealed && failoverRequestedAtNs !== undefined ? [{ ...result, met: null }] : [];
 }
 
 /** A restored database whose new writes reach no repository cannot be restored a second time. */
@@ -42,3 +45,10 @@ export function missingRedundancyResult(
   if (wasRestored) return [BACKUPS_NOT_RESUMED];
   return requiresFullRecovery === true ? [REDUNDANCY_NOT_RESTORED] : [];
 }
+
+export const doubtsAboutRedundancy = (results: readonly ObjectiveResult[]): string[] =>
+  results.includes(REDUNDANCY_NOT_RESTORED)
+    ? [
+        "redundancy had not been restored when the drill stopped waiting; the logs in the evidence show what the returning site was doing",
+      ]
+    : [];

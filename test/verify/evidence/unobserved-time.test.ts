@@ -68,17 +68,21 @@ test("whether requests wait or fail, and however rare they are, an outage beyond
     ratePerSecond: fc.constantFrom(1, 2, 20),
     isMarked: fc.boolean(),
     servesReads: fc.boolean(),
+    deadlineMs: fc.constantFrom(DEADLINE_MS, 10_000),
   });
   await fc.assert(
-    fc.asyncProperty(cases, async ({ fromMs, outageMs, service, ratePerSecond, isMarked, servesReads }) => {
+    fc.asyncProperty(cases, async ({ fromMs, outageMs, service, ratePerSecond, deadlineMs, ...flags }) => {
       const fate: Fate = (request) =>
-        servesReads && request.op === "read" ? {} : service(fromMs, fromMs + outageMs)(request);
+        flags.servesReads && request.op === "read"
+          ? {}
+          : service(fromMs, fromMs + outageMs, deadlineMs)(request);
+      const marks: Script["marks"] = flags.isMarked ? [["fault", fromMs]] : [];
       assert.notEqual(
-        await exitCodeOf(fate, { ratePerSecond, marks: isMarked ? [["fault", fromMs]] : [] }),
+        await exitCodeOf(fate, { ratePerSecond, marks, criteria: criteriaWith(deadlineMs) }),
         0,
       );
     }),
-    { numRuns: 60 },
+    { numRuns: 120 },
   );
   assert.equal(await exitCodeOf(frozen(3_000, 7_800)), 0);
 });
@@ -115,15 +119,20 @@ test("a freeze that only the heal ends is not met, although every request succee
   assert.equal(await exitCodeWith(3_000, 7_000), 0);
 });
 
-test("a drill without an RTO objective still needs its clients and its redundancy back", async () => {
+function withoutRtoObjective(more: object = {}) {
   const measured = criteriaWith(DEADLINE_MS);
   const objectives = {
     ...measured.objectives,
     recoveryTimeMs: null,
     loss: { unit: "writes", most: 0 },
   } as const;
-  const criteria = { ...measured, objectives, requiresFullRecovery: true };
-  const redundant = { criteria, redundancyRestoredAtMs: 15_000 };
+  const criteria = { ...measured, objectives, requiresFullRecovery: true, ...more };
+  return { criteria, redundancyRestoredAtMs: 15_000 };
+}
+
+test("a drill without an RTO objective still needs its clients and its redundancy back", async () => {
+  const redundant = withoutRtoObjective();
+  const { criteria } = redundant;
   assert.equal(await exitCodeOf(refusing(3_000, 12_000), redundant), 0);
   const neverServed = await run(refusing(3_000, 20_000), redundant);
   assert.equal(neverServed.exitCode, 1);
@@ -131,6 +140,33 @@ test("a drill without an RTO objective still needs its clients and its redundanc
   const degraded = await run(refusing(3_000, 12_000), { criteria });
   assert.equal(degraded.exitCode, 5);
   assert.match(degraded.text, /redundancy after the heal .* not restored +inconclusive/);
+  assert.equal(degraded.result.status.conclusive, false);
+  assert.match(degraded.result.status.reasons.join(), /redundancy had not been restored/);
+});
+
+test("without an RTO objective, a load generator that stalls at the end is not a failed recovery", async () => {
+  const fate: Fate = (request) => {
+    const lateMs = 20_000 - request.atMs;
+    if (request.atMs < 17_500) return refusing(3_000, 8_000)(request);
+    return lateMs > DEADLINE_MS ? { error: "NOT_SENT", lateMs, tookMs: 0 } : { lateMs };
+  };
+  assert.equal(await exitCodeOf(fate, withoutRtoObjective()), 5);
+});
+
+test("without an RTO objective, a drill needs no client that counts", async () => {
+  const excludedFromRto = { regions: [], profiles: ["new-connection"] };
+  assert.equal(await exitCodeOf(refusing(3_000, 8_000), withoutRtoObjective({ excludedFromRto })), 0);
+});
+
+test("without an RTO objective, an operator's failover must serve the clients before the heal", async () => {
+  const marks: Script["marks"] = [
+    ["fault", 3_000],
+    ["heal", 12_000],
+  ];
+  const forced = { marks, ...withoutRtoObjective({ failoverRequestedAtNs: 5e9 }) };
+  assert.equal(await exitCodeOf(refusing(3_000, 8_000), forced), 0);
+  assert.equal(await exitCodeOf(refusing(3_000, 12_500), forced), 5);
+  assert.equal(await exitCodeOf(refusing(3_000, 12_500), { marks, ...withoutRtoObjective() }), 0);
 });
 
 test("a suspension of the measuring machine leaves no verdict", async () => {
@@ -167,6 +203,11 @@ test("failures before the end of a warm-up count towards no outage, but its lost
   assert.equal(result.status.marks[0]?.mark, "fault");
   const losing: Fate = (request) => (request.atMs < 1_000 ? { lost: true } : fate(request));
   assert.equal(await exitCodeOf(losing, { marks, objective: "rpo 0s" }), 1);
+  // The loss ends with the outage that caused it, not with the later fault.
+  const losingBriefly: Fate = (request) =>
+    request.atMs >= 700 && request.atMs < 1_000 ? { lost: true } : fate(request);
+  const { rpoMs } = (await run(losingBriefly, { marks, objective: "rpo 2s" })).result.status;
+  assert.ok(rpoMs != null && rpoMs > 0 && rpoMs <= 300, `${rpoMs} ms`);
 });
 
 test("a stall does not split one outage into two that each meet the objective", async () => {

@@ -91,7 +91,7 @@ test("a site returns without its disks, and accepts clients only once it has cau
 });
 
 test("with majority writes, a site failure loses nothing and all writes have one order", async () => {
-  const drillOptions = { site: "paris", holdSeconds: 5, timeoutMs: 280_000, level: "QUORUM" } as const;
+  const drillOptions = { site: "paris", holdSeconds: 20, timeoutMs: 280_000, level: "QUORUM" } as const;
   const { verdicts } = await runLoseSiteDrill("cassandra", drillOptions);
   assert.ok(verdicts.some(({ model }) => model === LINEARIZABLE_REGISTER));
 });
