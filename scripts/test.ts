@@ -79,6 +79,8 @@ process.once("exit", () => {
   process.exitCode = hasPassed ? 0 : 1;
 });
 await together(inOneProcess);
+if (values.only === "" && progress.remaining.some((file) => /^test\/(engines|failover)\//.test(file)))
+  await (await import("./test-etcd.ts")).provideEtcdForTests();
 await each(sideBySide, 2 * availableParallelism()); // they wait for most of their time
 await each(inPairs, 2);
 await each(alone, 1);
