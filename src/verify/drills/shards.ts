@@ -87,7 +87,7 @@ export function doubtAboutShards(
     const outages = outageSpans(client, [{ at: fromNs }]).filter(
       (outage) => outage.fromNs < toNs && outage.toNs > fromNs,
     );
-    const worstMs = worstCaseOutageNs(client, outages) / 1e6;
+    const worstMs = worstCaseOutageNs(client, outages, fromNs, toNs) / 1e6;
     if (worstMs > deadlineMs)
       return `counting requests that waited, the shard ${name} was without service for up to ${formatDuration(worstMs)}, which exceeds the clients' deadline; check whether it depends on ${failedShard}`;
   }

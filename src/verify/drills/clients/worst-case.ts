@@ -64,35 +64,36 @@ export function longestWaitNs(
 }
 
 /**
- * For each write, the time since the previous one was due, as far as it lies after `fromNs`. An outage could begin in it
- * unnoticed. Reads take the place of writes if the clients only read.
+ * For each write, the time since the previous one was due, as far as it lies between `fromNs` and `toNs`. An outage could
+ * begin in it unnoticed. Reads take the place of writes if the clients only read.
  */
-function pausesBeforeNs({ at, isWrite }: ClientRequests, fromNs: number): Float64Array {
+function pausesBeforeNs({ at, isWrite }: ClientRequests, fromNs: number, toNs: number): Float64Array {
   const hasWrites = at.some((_, index) => isWrite(index));
   const pausesNs = new Float64Array(at.length);
   let previousNs = Number.POSITIVE_INFINITY;
   for (const [index, dueNs] of at.entries()) {
     if (hasWrites && !isWrite(index)) continue;
-    pausesNs[index] = Math.max(0, dueNs - Math.max(previousNs, fromNs));
+    pausesNs[index] = Math.max(0, Math.min(dueNs, toNs) - Math.max(previousNs, fromNs));
     previousNs = dueNs;
   }
   return pausesNs;
 }
 
 /** The longest outage in which no request need have failed: it can begin in a pause, and then hold the next write. */
-function longestUnnoticedNs(requests: ClientRequests, fromNs: number): number {
-  const pausesNs = pausesBeforeNs(requests, fromNs);
+function longestUnnoticedNs(requests: ClientRequests, fromNs: number, toNs: number): number {
+  const pausesNs = pausesBeforeNs(requests, fromNs, toNs);
   return pausesNs.reduce(
     (longestNs, pauseNs) => Math.max(longestNs, pauseNs),
     longestWaitNs(requests, (dueNs, endNs, index) => (pausesNs[index] as number) + endNs - dueNs),
   );
 }
 
-/** `faultAtNs` is the time of the first marked fault, if there is one. */
+/** `faultAtNs` is the time of the first marked fault, if there is one. No pause counts before it, or after `untilNs`. */
 export function worstCaseOutageNs(
   requests: ClientRequests,
   outages: readonly OutageSpan[],
   faultAtNs = 0,
+  untilNs = Number.POSITIVE_INFINITY,
 ): number {
   // Two outages may be one, unless a whole window of service was observed between them.
   const withWindows = outages
@@ -100,6 +101,6 @@ export function worstCaseOutageNs(
     .map(({ from, to }) => ({ from, to: to + RECOVERY_WINDOW_NS }));
   return mergeSpans(withWindows).reduce(
     (longestNs, { from, to }) => Math.max(longestNs, to - RECOVERY_WINDOW_NS - from),
-    longestUnnoticedNs(requests, faultAtNs),
+    longestUnnoticedNs(requests, faultAtNs, untilNs),
   );
 }
