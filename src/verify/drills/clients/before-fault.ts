@@ -6,7 +6,7 @@ import type { ClientRequests } from "./requests.ts";
 const WINDOW_NS = 1e9;
 const FAILED_SHARE_MAX = 0.1;
 
-/** The name of the event that a lab marks if it has postponed its fault. Earlier requests count towards no outage. */
+/** The name of the event that a lab marks if a warm-up postponed its fault. Earlier requests count towards no outage. */
 export const WARM_UP_END = "end of the warm-up";
 
 export const warmUpEndNs = (marks: readonly HistoryMark[]): number | undefined =>

@@ -25,12 +25,12 @@ export async function postponeFault(
   profiles: readonly string[],
   { clock, onProgress }: Pick<LabDrillContext, "clock" | "onProgress">,
 ): Promise<Postponement> {
-  if (await watch.until((view) => haveClientsSettled(view), 0)) return { notes: [], doubts: [] };
+  if (await watch.until(haveClientsSettled, 0)) return { notes: [], doubts: [] };
   const isWarmingUp = !(await watch.until(haveClientsBeenServed, 0));
   onProgress({ kind: "phase", phase: "postponing the fault, because requests are failing" });
   const sinceMs = clock.nowMs();
   const hasSettled =
-    (await watch.until((view) => haveClientsSettled(view), SETTLES_WITHIN_MS)) ||
+    (await watch.until(haveClientsSettled, SETTLES_WITHIN_MS)) ||
     (await watch.until((view) => haveClientsSettled(view, profiles), 0));
   const delay = formatSeconds(clock.nowMs() - sinceMs);
   if (!hasSettled)
