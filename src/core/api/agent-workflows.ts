@@ -113,7 +113,7 @@ export const historyEntrySchema = z.object({
   predictedLoss: z
     .object({ ms: z.number().nullable(), bytes: z.number().nullable(), words: z.string() })
     .nullable(),
-  /** Null until the old primary's site returns. */
+  /** Null until the old primary's site and any unchecked voters return, or if they cannot show the loss. */
   reallyLost: z.object({ transactions: z.int(), words: z.string() }).nullable(),
   steps: z.array(z.object({ step: z.string(), what: z.string(), by: z.string() })).readonly(),
 });

@@ -70,6 +70,11 @@ export interface EpochRecord {
   readonly falseAlarms?: number | undefined;
   /** After a handover, a log that reaches this position contains every write acknowledged before this epoch. */
   readonly handedOverAt?: number | undefined;
+  /**
+   * The voters that may have acknowledged writes which a restarted primary had lost, each with that primary's epoch. Every
+   * later epoch inherits the entries, so an entry does not mean that its site has yet to rejoin.
+   */
+  readonly uncheckedVoters?: Readonly<Record<string, number>> | undefined;
 }
 
 /**
@@ -111,6 +116,8 @@ export interface SealRecord {
   readonly shortened?: true | undefined;
   /** The last primary has restarted since it served, so it may have been rolled back by less than `shortened` can show. */
   readonly restarted?: true | undefined;
+  /** Like `restarted`, but the failover neither waits nor chooses differently. It only records the unchecked voters. */
+  readonly restartedWithoutWait?: true | undefined;
 }
 
 /** What each site is known to have had on disk. The primary of `epoch` writes it with its renewals. */

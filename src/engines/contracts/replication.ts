@@ -24,8 +24,11 @@ export interface EngineReplication {
   readonly reloadsAtOnce?: true;
   /** A standby acknowledges commits before it applies them, and a restart discards those that it has not applied. */
   readonly discardsUnappliedLog?: true;
-  /** A failover waits a while for the synchronous standbys' logs before it relies on that of a primary that has restarted. */
-  readonly checksRestartedPrimary?: true;
+  /**
+   * A failover waits a while for the synchronous standbys' logs before it relies on that of a primary that has restarted.
+   * With "afterwards" it does not wait. In both cases, a standby that it did not compare is checked when it rejoins.
+   */
+  readonly checksRestartedPrimary?: true | "afterwards";
   /** A reseed keeps the old data until the clone is complete, and fails with NO_SPACE_FOR_CLONE if both do not fit. */
   readonly clonesBesideData?: true;
   /** The primary can have no standbys, so other sites get the data only from backups. */

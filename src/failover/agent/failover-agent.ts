@@ -269,7 +269,7 @@ function initialState(
     whenReplicaLost,
     trigger,
     regions,
-    checksRestartedPrimary: requireReplication(engine).checksRestartedPrimary === true,
+    checksRestartedPrimary: requireReplication(engine).checksRestartedPrimary ?? false,
   };
   return initialFailoverState(site, settings, MEMBER_DOWN, firstNonce);
 }

@@ -20,7 +20,7 @@ export type PrimaryChoice =
     }
   | { readonly kind: "wait"; readonly reason: string };
 
-const isComplete = ({ incomplete, reverted, shortened }: SealRecord): boolean =>
+export const isCompleteSeal = ({ incomplete, reverted, shortened }: SealRecord): boolean =>
   incomplete !== true && reverted !== true && shortened !== true;
 
 export function choosePrimary(
@@ -71,7 +71,7 @@ export function choosePrimary(
   if (!hasAllWrites && acceptedLoss === null)
     return {
       kind: "wait",
-      reason: `only ${seals.filter(isComplete).length} of ${[synchronousSet.primary, ...synchronousSet.standbys].join(", ")} stopped replication and reported a complete log: not enough to find every acknowledged write`,
+      reason: `only ${seals.filter(isCompleteSeal).length} of ${[synchronousSet.primary, ...synchronousSet.standbys].join(", ")} stopped replication and reported a complete log: not enough to find every acknowledged write`,
     };
   const rank = ({ site }: { readonly site: string }) => {
     const index = preferredSites.indexOf(site);

@@ -819,3 +819,51 @@ test("a restarted primary is not chosen if only a voter that cannot be promoted 
     ]);
   assert.deepEqual([namedWith(100), namedWith(110)], [["paris"], []]);
 });
+
+/** The voters that paris records as unchecked when it names a primary, at the latest once the wait is over. */
+function uncheckedAfterWait(seals: ClusterView["seals"], more: Partial<EpochRecord> = {}, opened = {}) {
+  const sealing = view({
+    lease: { epoch: 2 },
+    epoch: { epoch: 2, phase: "sealing", primary: null, after: { leaseRevision: 9, waitMs: 1_050 }, ...more },
+    seals,
+    opened,
+  });
+  const swap = swapsAfter(site("paris", { ...standby, sealedEpoch: 2, followedEpoch: null }), [
+    [0, sealing],
+    [RESTARTED_PRIMARY_WAIT_MS, sealing],
+  ]).find(({ purpose }) => purpose === "name-primary");
+  return (swap?.write.epoch ?? assert.fail("no primary was named")).uncheckedVoters;
+}
+
+test("a restarted primary that resumes records the voters that may have more acknowledged writes", () => {
+  const two = { ...sealOfParis(down), ...storedSeal("frankfurt", {}) };
+  assert.deepEqual(uncheckedAfterWait(two), { london: 1 });
+  assert.deepEqual(uncheckedAfterWait({ ...two, ...storedSeal("london", { incomplete: true }) }), {
+    london: 1,
+  });
+  assert.equal(uncheckedAfterWait({ ...two, ...storedSeal("london", {}) }), undefined);
+  assert.equal(uncheckedAfterWait(two, {}, { acknowledgements: 2 }), undefined, "frankfurt has every write");
+  assert.equal(uncheckedAfterWait(two, { handedOverAt: 100 }), undefined);
+  assert.equal(uncheckedAfterWait(sealOfParis(firstPrimary)), undefined);
+});
+
+test("an engine that checks a restarted primary afterwards records the voters without waiting for them", () => {
+  const afterwards = { checksRestartedPrimary: "afterwards" };
+  const paris = sealOfParis(down, afterwards);
+  assert.deepEqual(namedByParis([[0, paris]]), ["paris"]);
+  assert.deepEqual(uncheckedAfterWait(paris), { frankfurt: 1, london: 1 });
+  const barred = storedSeal("london", { unpromotable: true, history: [{ branch: 1, upTo: 110 }] });
+  assert.deepEqual(uncheckedAfterWait({ ...paris, ...storedSeal("frankfurt", {}), ...barred }), {
+    london: 1,
+  });
+  assert.equal(uncheckedAfterWait(sealOfParis(firstPrimary, afterwards)), undefined);
+});
+
+test("later epochs keep the unchecked voters, because one may return after any number of failovers", () => {
+  const uncheckedVoters = { london: 1 };
+  const silence = reads(0, silenceMs, { epoch: { uncheckedVoters } });
+  const request = [1, { kind: "start-failover", acceptedLoss: null, leaseRevision: null }] as const;
+  for (const events of [silence, [...silence.slice(0, 1), request]])
+    assert.deepEqual(swapsAfter(site("frankfurt"), events)[0]?.write.epoch?.uncheckedVoters, uncheckedVoters);
+  assert.deepEqual(uncheckedAfterWait(sealOfParis(firstPrimary), { uncheckedVoters }), uncheckedVoters);
+});

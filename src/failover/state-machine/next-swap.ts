@@ -11,7 +11,7 @@ import { choosePrimaryAvoidingImpaired } from "./choose-primary.ts";
 import { isOpeningSet, openingStandbys } from "./opening-standbys.ts";
 import { isImpaired, promotableSites } from "./promotable.ts";
 import { sharesRegion, neighboursOf } from "./regions.ts";
-import { isRestartedPrimary, isRestartedPrimaryUnchecked } from "./restarted-primary.ts";
+import { isRestartedPrimaryUnchecked, restartFlags, withUncheckedVoters } from "./restarted-primary.ts";
 import { isReverted, isShortened } from "./reverted.ts";
 import type { SafetyRules } from "./safety-rules.ts";
 import { type FailoverDecision, type FailoverState, whenReplicaLostNow } from "./site-state.ts";
@@ -103,6 +103,11 @@ function sendSwap(
   };
 }
 
+const inheritedFields = ({ falseAlarms, uncheckedVoters }: EpochRecord): Partial<EpochRecord> => ({
+  ...(falseAlarms === undefined ? {} : { falseAlarms }),
+  ...(uncheckedVoters === undefined ? {} : { uncheckedVoters }),
+});
+
 /** The leader of an epoch that has not opened holds the lease too, but does not serve. */
 export const isServing = ({ view, holder }: FailoverState): boolean =>
   view?.epoch?.value.phase === "opened" && holder.kind !== "none";
@@ -134,7 +139,7 @@ export function startFailover(
     primary: null,
     after: rules.leaseToExpire(epochRecord, view.lease, state.site),
     acceptedLoss,
-    ...(epochRecord.falseAlarms === undefined ? {} : { falseAlarms: epochRecord.falseAlarms }),
+    ...inheritedFields(epochRecord),
   };
   const lease = newLease(nextRecord.epoch, state.site, state.settings.timings);
   const purpose = epochRecord.phase === "opened" ? "start-failover" : "restart-failover";
@@ -229,7 +234,7 @@ function nextEpoch(
     acceptedLoss: epochRecord.phase === "opened" ? null : epochRecord.acceptedLoss,
     ...handoverPosition(epochRecord, lease.value, coordinator),
     ...(epochRecord.phase === "opened" ? {} : { givenUp: (epochRecord.givenUp ?? 0) + 1 }),
-    ...(epochRecord.falseAlarms === undefined ? {} : { falseAlarms: epochRecord.falseAlarms }),
+    ...inheritedFields(epochRecord),
   };
   return {
     purpose,
@@ -303,7 +308,7 @@ function publishSeal(context: SwapContext): ProposedSwap | null {
     ...(member.isLogIncomplete === true ? { incomplete: true } : {}),
     ...(isReverted(state) ? { reverted: true } : {}),
     ...(isShortened(state) ? { shortened: true } : {}),
-    ...(isRestartedPrimary(state) ? { restarted: true } : {}),
+    ...restartFlags(state),
   };
   const storedSeal = view.seals[site]?.value;
   // A failover may be waiting for a delayed standby to have its delay removed or to report the end of its WAL.
@@ -382,10 +387,11 @@ function namePrimary(context: SwapContext): ProposedSwap | null {
   if (isImpaired(choice.primary, view) && awaitsUnimpairedSite(context)) return null;
   const leavesRegion = !sharesRegion(state.settings.regions, choice.primary, synchronousSet.primary);
   if (switchoverTarget === null && leavesRegion && awaitsNeighbour(context, neighbours)) return null;
+  const namedRecord: EpochRecord = { ...epochRecord, phase: "named", primary: choice.primary };
   return {
     purpose: "name-primary",
     write: {
-      epoch: { ...epochRecord, phase: "named", primary: choice.primary },
+      epoch: withUncheckedVoters(rules, namedRecord, synchronousSet, currentSeals(view)),
       lease: newLease(epochRecord.epoch, choice.primary, state.settings.timings),
     },
   };

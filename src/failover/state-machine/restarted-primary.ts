@@ -2,7 +2,11 @@
 //
 // A rollback that ends above the published position does not show at the primary (reverted.ts), but a voter then has the
 // longer log. The wait is bounded, because a primary that has only lost power must be able to resume without a failed voter.
+// A voter that was not compared is recorded as unchecked, and the data loss is unknown until that voter rejoins.
+import type { EpochRecord, SealRecord, SynchronousSet } from "../../core/failover/epoch-records.ts";
+import { isCompleteSeal } from "./choose-primary.ts";
 import { type ClusterView, currentSeals } from "./cluster-view.ts";
+import type { SafetyRules } from "./safety-rules.ts";
 import type { FailoverState } from "./site-state.ts";
 
 export const RESTARTED_PRIMARY_WAIT_MS = 10_000;
@@ -10,16 +14,18 @@ export const RESTARTED_PRIMARY_WAIT_MS = 10_000;
 /** Must see the failover before the member is sealed, because that restarts a primary too. */
 export function recordSurvivingPrimary(state: FailoverState): FailoverState {
   const { settings, view, member } = state;
-  if (settings.checksRestartedPrimary !== true || view?.epoch?.value.phase === "opened") return state;
+  if (!settings.checksRestartedPrimary || view?.epoch?.value.phase === "opened") return state;
   const openedEpoch = view?.opened?.value.epoch;
   return member.promotedEpoch === openedEpoch ? { ...state, survivedEpoch: openedEpoch } : state;
 }
 
-/** Whether this site is the last primary, and its engine or agent has restarted since it served. */
-export const isRestartedPrimary = ({ site, settings, view, survivedEpoch }: FailoverState): boolean =>
-  settings.checksRestartedPrimary === true &&
-  view?.opened?.value.primary === site &&
-  view.opened.value.epoch !== survivedEpoch;
+/** Marks the seal if this site is the last primary, and its engine or agent has restarted since it served. */
+export function restartFlags(state: FailoverState): Pick<SealRecord, "restarted" | "restartedWithoutWait"> {
+  const { site, settings, view, survivedEpoch } = state;
+  const hasRestarted = view?.opened?.value.primary === site && view.opened.value.epoch !== survivedEpoch;
+  if (!hasRestarted || !settings.checksRestartedPrimary) return {};
+  return settings.checksRestartedPrimary === true ? { restarted: true } : { restartedWithoutWait: true };
+}
 
 /** Whether a restarted primary has sealed before one of its voters. After a handover, the end of the log is known anyway. */
 export function isRestartedPrimaryUnchecked(view: ClusterView): boolean {
@@ -30,4 +36,45 @@ export function isRestartedPrimaryUnchecked(view: ClusterView): boolean {
     seals.some(({ restarted, shortened }) => restarted === true && shortened !== true) &&
     voters.some((voter) => !seals.some(({ site }) => site === voter))
   );
+}
+
+/** Adds the voters that may have acknowledged writes which both a restarted primary and the chosen site lack. */
+export function withUncheckedVoters(
+  rules: SafetyRules,
+  namedRecord: EpochRecord,
+  synchronousSet: SynchronousSet,
+  seals: readonly SealRecord[],
+): EpochRecord {
+  const hasRestarted = seals.some((seal) => seal.restarted === true || seal.restartedWithoutWait === true);
+  if (!hasRestarted || namedRecord.handedOverAt !== undefined) return namedRecord;
+  const { epoch, standbys: voters } = synchronousSet;
+  const endOf = (site: string | null) =>
+    rules.branchEndPosition(seals.find((seal) => seal.site === site)?.history ?? [], epoch);
+  const isAhead = (voter: string) => rules.isAhead(endOf(voter) ?? 0, endOf(namedRecord.primary) ?? 0);
+  const checkedSeals = seals.filter(
+    (seal) =>
+      voters.includes(seal.site) && isCompleteSeal(seal) && endOf(seal.site) !== null && !isAhead(seal.site),
+  );
+  if (rules.hasEnoughSeals(synchronousSet, checkedSeals)) return namedRecord;
+  // The chosen site never rejoins, and its log is the one that is kept.
+  const entries = voters
+    .filter((voter) => voter !== namedRecord.primary && !checkedSeals.some(({ site }) => site === voter))
+    .map((voter) => [voter, epoch] as const);
+  if (entries.length === 0) return namedRecord;
+  return {
+    ...namedRecord,
+    uncheckedVoters: { ...namedRecord.uncheckedVoters, ...Object.fromEntries(entries) },
+  };
+}
+
+/** Whether this site has yet to rejoin as an unchecked voter. `joinedEpoch` is the last epoch that it followed or led. */
+export function isUncheckedVoter({ site, view }: FailoverState, joinedEpoch: number): boolean {
+  const uncheckedEpoch = view?.epoch?.value.uncheckedVoters?.[site];
+  return uncheckedEpoch !== undefined && joinedEpoch <= uncheckedEpoch;
+}
+
+/** Whether the local log may lack commits that it acknowledged, so that being a prefix of the primary's proves nothing. */
+export function mayLackAcknowledgedWrites({ site, view, member }: FailoverState): boolean {
+  const ownSeal = view === null ? undefined : currentSeals(view).find((seal) => seal.site === site);
+  return ownSeal === undefined ? member.isLogIncomplete === true : !isCompleteSeal(ownSeal);
 }

@@ -24,8 +24,8 @@ export interface StateMachineSettings {
   readonly whenReplicaLost: "block" | "continue";
   readonly trigger: "automatic" | "human";
   readonly regions?: EnforcedRegions;
-  /** A restarted primary marks its seal, so that the failover waits for its voters (restarted-primary.ts). */
-  readonly checksRestartedPrimary?: boolean;
+  /** A restarted primary marks its seal, so that the failover waits for its voters or checks them afterwards (restarted-primary.ts). */
+  readonly checksRestartedPrimary?: boolean | "afterwards";
 }
 
 /** The agent's view of its local member. The member's driver persists `sealedEpoch` and the branch. */

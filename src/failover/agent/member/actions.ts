@@ -130,8 +130,7 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
     divergentDirectory: join(options.dataDirectory, "divergent"),
     setAside: coldSite.setAside,
     alwaysSetsAside: options.policy.hasColdSites === true,
-    noteDivergence: () =>
-      noteUnreviewedWrites(options, "this site may have had writes that a forced recovery left behind"),
+    noteDivergence: (cause) => noteUnreviewedWrites(options, cause),
     onFollows(rejoinResult) {
       isSealing = false;
       options.onFollows({

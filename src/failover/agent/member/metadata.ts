@@ -25,7 +25,7 @@ const metadataSchema = z.object({
     .nullable(),
   /** Two sites only: an operator has declared the other site down. Cleared when that site joins this site's store. */
   otherSiteLost: z.boolean().default(false),
-  /** The site has joined a forced recovery and not followed its primary yet, so its data may be the only copy of some writes. */
+  /** The site has joined a forced recovery or diverged as an unchecked voter, and not followed its primary yet, so its data may be the only copy of some writes. */
   mayHaveDivergentData: z.boolean().default(false),
   /** Why an operator has fenced this site, or null if it is not fenced. */
   fencedBecause: z.string().nullable().default(null),

@@ -27,6 +27,7 @@ async function stepsOfFailedClone(mayHaveDivergentData: boolean): Promise<string
     spec: { name: "paris", members: [{ name: "london" }] },
     requests: { timeoutSignal: () => signal, perform: () => Promise.reject(new Error("the clone failed")) },
     rejoin: { recover: (...args: ((cancel: AbortSignal) => unknown)[]) => args.at(-1)?.(signal) },
+    state: () => ({}),
     noteDivergence: async () => steps.push("notice"),
     setAside: async () => steps.push("set aside"),
     clock: systemClock,
@@ -75,4 +76,59 @@ test("a standby that seemed to hold a prefix but had to be rewound reports its d
   }
   assert.deepEqual(await attachmentAfter({ what: "streams" }), [0, "follow"]);
   assert.deepEqual(await attachmentAfter({ refused: "HAS_MORE" }), [3, "rewind"]);
+});
+
+/** Attaches paris to a primary whose epoch 2 begins at position 10. Its rewind loses the data, as MariaDB's can. */
+async function stepsOfLateVoter({ flushed = 20, attachedEpoch = 1, isLogIncomplete = false }) {
+  const { signal } = new AbortController();
+  const steps: unknown[] = [];
+  const epochs = [{ epoch: 1 }, { epoch: 2, begins: 10 }];
+  const local = { inRecovery: true, epochs: [{ epoch: 1 }], replayed: flushed, flushed };
+  let metadata = { sealedEpoch: 1, following: { epoch: 1 }, attached: { epoch: attachedEpoch } };
+  const attacher = startStandbyAttacher({
+    engine: engineObserving({ inRecovery: false, epochs, ancestors: [] }),
+    member: { hasData: async () => true, process: () => ({}), stop: async () => {}, start: () => {} },
+    metadataFile: {
+      current: () => metadata,
+      update: async (change: (current: object) => object) => {
+        metadata = { ...metadata, ...change(metadata) };
+      },
+    },
+    spec: { name: "paris", members: [{ name: "london", address: "london" }] },
+    requests: {
+      timeoutSignal: () => signal,
+      awaitReplay: async () => local,
+      perform: async () => ({ what: "cloned" }),
+      performUnless: async (_codes: unknown, { keepsData }: { keepsData?: boolean }) =>
+        keepsData === true ? { refused: "HISTORIES_ALIKE" } : { what: "done", divergentTransactionCount: 0 },
+    },
+    rejoin: {
+      failedRewind: () => null,
+      markResolved: () => {},
+      recover: (...args: ((cancel: AbortSignal) => unknown)[]) => args.at(-1)?.(signal),
+    },
+    state: () => ({
+      site: "paris",
+      member: { isLogIncomplete },
+      view: { epoch: { value: { epoch: 2, uncheckedVoters: { paris: 1 } } }, seals: {} },
+    }),
+    divergentDirectory: tmpdir(),
+    noteDivergence: async () => steps.push("notice"),
+    setAside: async () => steps.push("set aside"),
+    onFollows: ({ divergent }: { divergent: number | null }) => steps.push(divergent),
+    clock: systemClock,
+    signal,
+  } as unknown as StandbyAttacherOptions);
+  await attacher.follow("london", 2, false);
+  return [...new Set(steps)];
+}
+
+test("an unchecked voter that returns with a longer log warns, and keeps its data", async () => {
+  assert.deepEqual(await stepsOfLateVoter({}), ["notice", "set aside", null]);
+  assert.deepEqual(await stepsOfLateVoter({ attachedEpoch: 2 }), [0], "it has been checked since");
+});
+
+test("an unchecked voter's shorter log shows that nothing was lost, unless it may lack what it acknowledged", async () => {
+  assert.deepEqual(await stepsOfLateVoter({ flushed: 10 }), [0]);
+  assert.deepEqual(await stepsOfLateVoter({ flushed: 10, isLogIncomplete: true }), [null]);
 });

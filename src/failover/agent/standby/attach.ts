@@ -20,6 +20,7 @@ import type {
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import { makeDirectory } from "../../../platform/runtime/files/files.ts";
 import { waitUntil, runUntilObsolete } from "../../../platform/runtime/poll.ts";
+import { isUncheckedVoter, mayLackAcknowledgedWrites } from "../../state-machine/restarted-primary.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import {
   type MemberRequests,
@@ -49,10 +50,10 @@ export interface StandbyAttacherOptions {
   readonly divergentDirectory: string;
   /** Preserves the data that a reseed would replace, and says where. */
   readonly setAside: () => Promise<string>;
-  /** Otherwise only data that may have diverged in a forced recovery is set aside. */
+  /** Otherwise only data that may be the only copy of acknowledged writes is set aside. */
   readonly alwaysSetsAside: boolean;
-  /** Called before data from before a forced recovery is rewound or set aside, because a later attempt finds no trace of it. */
-  readonly noteDivergence: () => Promise<void>;
+  /** Called before such data is rewound or set aside, because a later attempt finds no trace of it. */
+  readonly noteDivergence: (cause: string) => Promise<void>;
   readonly clock: Clock;
   readonly signal: AbortSignal;
   /** Called when the member follows again. `divergent` is the number of divergent transactions, or null if unknown. */
@@ -127,6 +128,27 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     return reading.value.replication;
   }
 
+  function isUnchecked(): boolean {
+    const { attached, promoted } = metadataFile.current();
+    return isUncheckedVoter(options.state(), Math.max(attached?.epoch ?? 0, promoted?.epoch ?? 0));
+  }
+
+  /**
+   * A rewind alone can lose an unchecked voter's writes: a MariaDB primary that resumes after a rollback uses their GTIDs
+   * again, so they do not look divergent.
+   */
+  async function protectUncheckedWrites(): Promise<void> {
+    if (isUnchecked() && (await member.hasData()))
+      await metadataFile.update(() => ({ mayHaveDivergentData: true }));
+  }
+
+  const noteDivergence = (): Promise<void> =>
+    options.noteDivergence(
+      isUnchecked()
+        ? "this synchronous standby had writes that the primary lacked after a restart, as when its disk is rolled back; they may have been acknowledged"
+        : "this site may have had writes that a forced recovery left behind",
+    );
+
   /** Returns the source, and a function that records how the member has attached to it. */
   function beginAttaching(primary: string, epoch: number) {
     const source = spec.members.find(({ name }) => name === primary);
@@ -143,7 +165,8 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
       const tookMs = Math.round(clock.nowMs() - startedAtMs);
       const attached = { epoch, source: primary, how: method, what, tookMs, copiedBytes };
       rejoin.markResolved();
-      options.onFollows({ epoch, divergent, what });
+      const isInconclusive = divergent === 0 && isUnchecked() && mayLackAcknowledgedWrites(options.state());
+      options.onFollows({ epoch, divergent: isInconclusive ? null : divergent, what });
       await metadataFile.update(() => ({
         following: { epoch, source: primary },
         attached,
@@ -278,7 +301,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     const keepsData = mayHaveDivergentData
       ? (await member.hasData()) || (await engine.dataSeries?.(spec.memberDirectory)) != null
       : options.alwaysSetsAside && (await member.hasData());
-    if (keepsData && mayHaveDivergentData) await options.noteDivergence();
+    if (keepsData && mayHaveDivergentData) await noteDivergence();
     if (keepsData) setAsideNote = await options.setAside();
     const cloned = await clone({ source }, epoch, cancel);
     const what = setAsideNote === null ? cloned.what : `${cloned.what}; ${setAsideNote}`;
@@ -321,12 +344,13 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     // writes.
     const earlierFailure = rejoin.failedRewind(epoch);
     if (earlierFailure !== null) return await recover(earlierFailure, source, epoch);
+    await protectUncheckedWrites();
     await member.stop(DEMOTE_GRACE_MS);
     await makeDirectory(options.divergentDirectory);
     const name = `${clock.wall().replaceAll(":", "-")}-before-epoch-${epoch}.txt`;
     const divergentFile = join(options.divergentDirectory, name);
     const { mayHaveDivergentData: keepsData } = metadataFile.current();
-    if (keepsData) await options.noteDivergence();
+    if (keepsData) await noteDivergence();
     // A source that hangs causes a failover, which must not wait for this rewind.
     const hasNewerEpoch = () => (options.state().view?.epoch?.value.epoch ?? epoch) > epoch;
     const rewindResult = await runUntilObsolete(
@@ -359,6 +383,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
       });
     },
     seed: async (source, epoch, method) => {
+      await protectUncheckedWrites();
       // The next primary may need this standby before it can commit, so the clone must not wait for a failed source.
       const isSourceReplaced = () =>
         (options.state().view?.epoch?.value.primary ?? source.name) !== source.name;

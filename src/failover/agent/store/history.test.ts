@@ -8,6 +8,7 @@ import {
   startFailoverHistoryRecorder,
 } from "./history.ts";
 import { startStoreClient } from "./client.ts";
+import { parseClusterView, serialiseStateWrites } from "./state-records.ts";
 import { createMemoryStore } from "../../../../test/failover/store/memory-store.ts";
 import type { Log } from "../../../platform/runtime/log.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
@@ -72,4 +73,39 @@ test("an entry that arrives while another is being written is written too", asyn
   await recorder.run();
   const past = await recorder.read(AbortSignal.timeout(10_000));
   assert.deepEqual(past?.rejoins.map(({ what }) => what).sort(), ["first", "second"]);
+});
+
+test("an opened epoch's entry has the unchecked voters of its own failover, and not those of earlier ones", async () => {
+  const store = createMemoryStore().open();
+  await using members = startStoreClient({ memberClients: [store], authors: ["a/past"], retryMs: 60, clock });
+  const earlier = { epoch: 2, at: "now", from: null, to: "a", acceptedLoss: null };
+  await openFailoverHistoryStore(members, "a/past").recordOpened(earlier, signal);
+  const epoch = {
+    epoch: 3,
+    phase: "opened",
+    coordinator: "a",
+    primary: "a",
+    after: null,
+    acceptedLoss: null,
+    uncheckedVoters: { b: 1, c: 2 },
+  } as const;
+  const entries = serialiseStateWrites({ epoch }).map(({ key, value }) => ({
+    key,
+    value: value ?? "",
+    revision: 1,
+  }));
+  const view = parseClusterView({ storeId: "s", revision: 1, entries });
+  const stop = new AbortController();
+  const recorder = startFailoverHistoryRecorder({
+    site: "a",
+    author: "a/past",
+    storeClient: { ...members, swap: (...request) => members.swap(...request).finally(() => stop.abort()) },
+    decisions: { state: () => ({ view, member: { promotedEpoch: 3 } }) } as unknown as DecisionLoop,
+    clock,
+    log: {} as Log,
+    signal: AbortSignal.any([stop.signal, AbortSignal.timeout(10_000)]),
+  });
+  await recorder.run();
+  const past = await recorder.read(AbortSignal.timeout(10_000));
+  assert.deepEqual(past?.openedEpochs.at(-1)?.uncheckedVoters, { c: 2 });
 });

@@ -32,6 +32,7 @@ const openedSchema = z.object({
   from: z.string().nullable(),
   to: z.string(),
   acceptedLoss: z.object({ by: z.string(), reason: z.string(), upTo: z.number().optional() }).nullable(),
+  uncheckedVoters: z.record(z.string(), z.int()).optional(),
 });
 const rejoinedSchema = z.object({
   site: z.string(),
@@ -184,7 +185,18 @@ export function startFailoverHistoryRecorder(options: HistoryRecorderOptions): F
     const previous = stored.openedEpochs
       .filter((each) => each.epoch < epoch)
       .toSorted((a, b) => b.epoch - a.epoch)[0];
-    const entry = { epoch, at: clock.wall(), from: previous?.to ?? null, to: site, acceptedLoss };
+    // Voters of earlier epochs belong to the entries of earlier failovers.
+    const unchecked = Object.entries(epochRecord.uncheckedVoters ?? {}).filter(
+      ([, votedEpoch]) => votedEpoch >= (previous?.epoch ?? 0),
+    );
+    const entry = {
+      epoch,
+      at: clock.wall(),
+      from: previous?.to ?? null,
+      to: site,
+      acceptedLoss,
+      ...(unchecked.length === 0 ? {} : { uncheckedVoters: Object.fromEntries(unchecked) }),
+    };
     if (!(await historyStore.recordOpened(entry, signal))) return;
     recordedEpoch = epoch;
     awaitedStart = { epoch, untilMs: clock.nowMs() + STARTED_WITHIN_MS };

@@ -40,6 +40,7 @@ const epochSchema = z.object({
     })
     .nullable(),
   handedOverAt: z.number().optional(),
+  uncheckedVoters: z.record(z.string(), nonNegativeInt).optional(),
   givenUp: nonNegativeInt.optional(),
   falseAlarms: nonNegativeInt.optional(),
 });
@@ -62,6 +63,7 @@ const sealSchema = z.object({
   reverted: z.literal(true).optional(),
   shortened: z.literal(true).optional(),
   restarted: z.literal(true).optional(),
+  restartedWithoutWait: z.literal(true).optional(),
 });
 
 const flushCountersSchema = z.object({

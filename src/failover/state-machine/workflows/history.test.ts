@@ -213,3 +213,40 @@ test("a switchover whose epoch was never recorded stops running once a later epo
   assert.equal(outcome([], []), "running");
   assert.equal(outcome([flow("2-b", "switchover")], [opened(3, "paris", "london")]), "refused");
 });
+
+/** The entry of a failover from a restarted paris, whose log was not compared with those of its two voters. */
+const uncheckedEntry = (rejoins: RejoinRecord[], to = "paris", workflows: WorkflowRecord[] = []) =>
+  failoverHistory({
+    workflows,
+    openedEpochs: [
+      opened(1, "paris", null),
+      opened(3, to, "paris", { uncheckedVoters: { london: 1, rome: 1 } }),
+    ],
+    rejoins: [returned("london", 1, 0), ...rejoins],
+  }).at(-1);
+
+test("the loss is unknown until every voter that a restarted primary was not compared with has returned", () => {
+  const complete = { ...loss, complete: true, estimate: { bytes: 0, ms: 0, lastKnown: null } };
+  const failover = flow("1-a", "failover", { proofs: [{ what: "RPO 0", by: "rome", loss: complete }] });
+  for (const entry of [
+    uncheckedEntry([]),
+    uncheckedEntry([returned("rome", 3, 0)]),
+    uncheckedEntry([returned("rome", 3, 0), returned("london", 3, null), returned("london", 4, 0)]),
+    uncheckedEntry([returned("paris", 3, 0)], "frankfurt", [failover]),
+  ])
+    assert.deepEqual([entry?.predictedLoss?.ms, entry?.reallyLost], [null, null]);
+  assert.equal(
+    uncheckedEntry([returned("rome", 3, 0), returned("london", 5, 0)])?.reallyLost?.transactions,
+    0,
+  );
+});
+
+test("transactions that only an unchecked voter had are a loss, even if it was rewound in an abandoned epoch", () => {
+  const entry = uncheckedEntry([returned("london", 2, 7), returned("london", 3, 0), returned("rome", 3, 4)]);
+  assert.equal(entry?.reallyLost?.transactions, 7);
+  assert.deepEqual(
+    entry?.steps.map(({ by }) => by),
+    ["london", "rome"],
+  );
+  assert.equal(uncheckedEntry([returned("rome", 3, 4)])?.reallyLost?.transactions, 4);
+});

@@ -17,6 +17,8 @@ export interface EpochOpenedRecord {
   readonly from: string | null;
   readonly to: string;
   readonly acceptedLoss: EpochRecord["acceptedLoss"];
+  /** The voters that this epoch's failover left unchecked. */
+  readonly uncheckedVoters?: EpochRecord["uncheckedVoters"];
 }
 
 /** Written by the primary once an application that it does not start itself has served, or has taken too long. */
@@ -57,7 +59,7 @@ export interface FailoverHistoryEntry {
     readonly bytes: number | null;
     readonly words: string;
   } | null;
-  /** Divergent transactions, counted when the old primary rejoined. Null if unknown. */
+  /** Divergent transactions, counted when the old primary or an unchecked voter rejoined. Null if unknown. */
   readonly reallyLost: { readonly transactions: number; readonly words: string } | null;
   readonly steps: readonly { readonly step: string; readonly what: string; readonly by: string }[];
 }
@@ -106,7 +108,7 @@ export function failoverHistory({
   const automaticEntries = epochs
     .filter(({ epoch }) => !workflowEpochs.has(epoch))
     .map((openedEpoch): FailoverHistoryEntry => {
-      const entry = epochEntry(openedEpoch, rejoins);
+      const entry = withVoterChecks(epochEntry(openedEpoch, rejoins), openedEpoch, rejoins);
       const generation = generationOfEpoch(openedEpoch.epoch);
       const isFirst = epochs.find(({ epoch }) => generationOfEpoch(epoch) === generation) === openedEpoch;
       const recovery = forcedRecoveries.find((each) => isFirst && each.generation === generation);
@@ -114,10 +116,10 @@ export function failoverHistory({
         ? entry
         : { ...entry, kind: "failover", predictedLoss: possibleLossOf(recovery) };
     });
-  const workflowEntries = workflows.map(
-    (workflow): FailoverHistoryEntry =>
-      workflowEntry(workflow, epochByWorkflow.get(workflow.id) ?? null, rejoins),
-  );
+  const workflowEntries = workflows.map((workflow): FailoverHistoryEntry => {
+    const openedEpoch = epochByWorkflow.get(workflow.id) ?? null;
+    return withVoterChecks(workflowEntry(workflow, openedEpoch, rejoins), openedEpoch, rejoins);
+  });
   const recoveryEntries = forcedRecoveries.map((recovery) => forcedRecoveryEntry(recovery, rejoins));
   const entries = [...automaticEntries, ...workflowEntries].map((entry) =>
     awaitsApplication ? withApplicationStart(entry, applicationStarts, epochs.at(-1)) : entry,
@@ -125,6 +127,41 @@ export function failoverHistory({
   return [...entries, ...recoveryEntries].toSorted(
     (a, b) => (a.at ?? "").localeCompare(b.at ?? "") || (a.epoch ?? 0) - (b.epoch ?? 0),
   );
+}
+
+/** A restarted primary may have been rolled back, which only its unchecked voters can show (restarted-primary.ts). */
+function withVoterChecks(
+  entry: FailoverHistoryEntry,
+  openedEpoch: EpochOpenedRecord | null,
+  rejoins: readonly RejoinRecord[],
+): FailoverHistoryEntry {
+  const voters = Object.entries(openedEpoch?.uncheckedVoters ?? {});
+  if (voters.length === 0) return entry;
+  const voterRejoins = voters.flatMap(([voter, votedEpoch]) =>
+    rejoins
+      .filter(({ site, epoch }) => site === voter && epoch > votedEpoch)
+      .toSorted((a, b) => a.epoch - b.epoch)
+      .slice(0, 1),
+  );
+  const isCounted = voterRejoins.filter(({ divergent }) => divergent !== null).length === voters.length;
+  // The voters' logs are prefixes of one log, so their counts overlap.
+  const [longest] = voterRejoins.toSorted((a, b) => (b.divergent ?? 0) - (a.divergent ?? 0));
+  const transactions = longest?.divergent ?? 0;
+  const voterLoss = {
+    transactions,
+    words: `${isCounted ? "" : "at least "}${transactions} transactions on ${longest?.site} were missing from the new primary, and any of them may have been acknowledged to a client: ${longest?.what}`,
+  };
+  const uncheckedLoss = {
+    ms: null,
+    bytes: null,
+    words: `unknown: the primary had restarted, and a rollback of its disk could not be ruled out without a complete log from ${voters.map(([voter]) => voter).join(", ")}`,
+  };
+  return {
+    ...entry,
+    predictedLoss: entry.predictedLoss?.ms === 0 ? uncheckedLoss : entry.predictedLoss,
+    reallyLost: transactions > 0 ? voterLoss : isCounted ? entry.reallyLost : null,
+    steps: [...entry.steps, ...voterRejoins.map(({ site, what }) => ({ step: "rejoin", what, by: site }))],
+  };
 }
 
 /** A change of primary is done only once the application has served there. */
