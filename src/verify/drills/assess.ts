@@ -14,7 +14,7 @@ import { describeMissedObjective, objectiveOutcome } from "../evidence/text/obje
 import { roundTimesInText } from "../../core/text/quantities.ts";
 import type { DrillCriteria } from "../sites/contract.ts";
 import { type OutageStart, countsTowardsRto } from "./outage-start.ts";
-import type { RunImpact } from "./clients/impact.ts";
+import type { OutageTime, RunImpact } from "./clients/impact.ts";
 import { disruptionsOf } from "./data-loss.ts";
 import { measuredLoss } from "./measured-loss.ts";
 import type { DrillFindings } from "./findings.ts";
@@ -45,8 +45,8 @@ export interface AssessInput {
   readonly outageStart: OutageStart;
   readonly findings: DrillFindings;
   readonly impact: RunImpact;
-  /** Set if `impact` leaves out a warm-up, whose outages can lose data too. */
-  readonly clientsSinceStart?: readonly ClientImpact[] | undefined;
+  /** Of the counted clients. Set if `impact` leaves out a warm-up, whose outages can lose data too. */
+  readonly outagesSinceStart?: readonly OutageTime[] | undefined;
   /** RFC 3339: the wall clock at time 0. */
   readonly originWallTime: string;
   /** The number of ids missing from a separately reported replica; null if it could not be read. */
@@ -89,9 +89,9 @@ export function assessDrill(input: AssessInput): DrillStatus {
   const recovery = recoveryOf(countedClients, objectives.recoveryTimeMs);
   const poolRecovery = recoveryOf(pooledClients, objectives.poolRecoveryTimeMs);
   const faultsAtMs = marks.flatMap(({ mark, at }) => (mark === "fault" ? [roundedMs(at)] : []));
-  const disruptedClients = input.clientsSinceStart?.filter(({ counted }) => counted) ?? countedClients;
+  const countedOutages = input.outagesSinceStart ?? countedClients.flatMap(({ outages }) => outages);
   const loss = {
-    ...measuredLoss(findings, criteria, disruptionsOf(faultsAtMs, disruptedClients)),
+    ...measuredLoss(findings, criteria, disruptionsOf(faultsAtMs, countedOutages)),
     predictedMs: criteria.checksPredictedRpo === true ? (input.predicted?.recoveryPointMs ?? null) : null,
     failoverEstimateMs: criteria.failoverLossEstimateMs(input.timeline, roundedMs(faultAtNs ?? 0)),
   };

@@ -15,8 +15,8 @@ import { assessDrill } from "./assess.ts";
 import { replicationBacklogOf, eventualFindings } from "./eventual.ts";
 import { outageStartOf, countsTowardsRto } from "./outage-start.ts";
 import { requestsByClient } from "./clients/requests.ts";
-import { failingBeforeFault, WARM_UP_END, warmUpEndNs } from "./clients/before-fault.ts";
-import { runImpact } from "./clients/impact.ts";
+import { failingBeforeFault, WARM_UP_END, warmUpEndNs, withoutWarmUp } from "./clients/before-fault.ts";
+import { outageTimes, runImpact } from "./clients/impact.ts";
 import { readDrillHistory } from "./findings.ts";
 import { checkPartitionTable } from "./partition-table.ts";
 import { bankFindings, doubtAboutShards, shardResults } from "./shards.ts";
@@ -94,7 +94,8 @@ async function checkRecovery(criteria: DrillCriteria, input: ConcludeInput): Pro
         };
   const history = await readDrillHistory(evidence.historyPath, restoreGap);
   const warmedUpAtNs = warmUpEndNs(history.marks);
-  const requests = requestsByClient(history.operations, load.deadlineMs, warmedUpAtNs);
+  const allRequests = requestsByClient(history.operations, load.deadlineMs);
+  const requests = warmedUpAtNs === undefined ? allRequests : withoutWarmUp(allRequests, warmedUpAtNs);
   const isCounted = (client: Parameters<typeof countsTowardsRto>[0]) => countsTowardsRto(client, criteria);
   // Scripts expect the fault to be a result's first mark.
   const reportedMarks = history.marks.filter(({ name }) => name !== WARM_UP_END);
@@ -147,15 +148,13 @@ async function checkRecovery(criteria: DrillCriteria, input: ConcludeInput): Pro
     // and heal.
     generatorLatenessMs: findings.generatorLatenessMs(faultAtNs ?? 0, healAtNs ?? Number.POSITIVE_INFINITY),
     async status(environment, timeline) {
-      const impactOf = (ofClients: typeof requests) =>
-        runImpact(ofClients, history.errors, {
-          marks: history.marks,
-          faultAtNs,
-          deadlineMs: load.deadlineMs,
-          faultLastsUntilHeal,
-          isCounted,
-        });
-      const impact = impactOf(requests);
+      const impact = runImpact(requests, history.errors, {
+        marks: history.marks,
+        faultAtNs,
+        deadlineMs: load.deadlineMs,
+        faultLastsUntilHeal,
+        isCounted,
+      });
       const isInCountedRegion = ({ region }: { readonly region: string }) =>
         !criteria.excludedFromRto.regions.includes(region);
       const shardInput = bank && {
@@ -170,10 +169,8 @@ async function checkRecovery(criteria: DrillCriteria, input: ConcludeInput): Pro
         outageStart,
         findings,
         impact,
-        clientsSinceStart:
-          warmedUpAtNs === undefined
-            ? undefined
-            : impactOf(requestsByClient(history.operations, load.deadlineMs)).clients,
+        outagesSinceStart:
+          warmedUpAtNs === undefined ? undefined : outageTimes(allRequests.filter(isCounted), history.marks),
         shards: shardInput && shardResults(shardInput),
         shardDoubt: shardInput && doubtAboutShards(shardInput, shardInput.requests, load.deadlineMs),
         inconclusiveReasons,

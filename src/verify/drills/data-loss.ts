@@ -1,6 +1,6 @@
 // Computes the RPO of a run in which more than one fault or outage may have lost writes. Pure.
-import type { ClientImpact } from "../../core/results/client-impact.ts";
 import { AVAILABILITY_DEFAULTS } from "../../checkers/availability/availability.ts";
+import type { OutageTime } from "./clients/impact.ts";
 import { mergeSpans } from "./clients/outages.ts";
 import type { JournalSummary } from "./journal-summary.ts";
 
@@ -14,12 +14,11 @@ export interface Disruption {
   readonly to: number;
 }
 
-export function disruptionsOf(faultsAtMs: readonly number[], clients: readonly ClientImpact[]): Disruption[] {
-  const outages = clients
-    .flatMap((client) => client.outages)
+export function disruptionsOf(faultsAtMs: readonly number[], outages: readonly OutageTime[]): Disruption[] {
+  const spans = outages
     .filter(({ lengthMs }) => lengthMs >= OUTAGE_MIN_MS)
     .map(({ fromAtMs, lengthMs }) => ({ from: fromAtMs, to: fromAtMs + lengthMs }));
-  return mergeSpans([...faultsAtMs.map((atMs) => ({ from: atMs, to: atMs })), ...outages]);
+  return mergeSpans([...faultsAtMs.map((atMs) => ({ from: atMs, to: atMs })), ...spans]);
 }
 
 /** The time whose writes were lost. */

@@ -210,6 +210,31 @@ test("failures before the end of a warm-up count towards no outage, but its lost
   assert.ok(rpoMs != null && rpoMs > 0 && rpoMs <= 300, `${rpoMs} ms`);
 });
 
+test("one client's warm-up does not hide an outage of another that had been served", async () => {
+  const marks: Script["marks"] = [
+    ["event", 14_000, WARM_UP_END],
+    ["fault", 16_000],
+  ];
+  const runWith = (eastFate: Fate) =>
+    run(
+      (request) => ({
+        ...(request.region === "west" ? refusing(0, 14_000) : eastFate)(request),
+        ...refusing(16_000, 17_000)(request),
+      }),
+      { marks, regions: ["east", "west"], lengthMs: 22_000, criteria: criteriaWith(10_000) },
+    );
+  const { exitCode, result } = await runWith(refusing(6_000, 13_000));
+  assert.deepEqual([exitCode, Math.round((result.status.rtoMs ?? 0) / 1_000)], [1, 7]);
+  assert.equal((await runWith(frozen(6_000, 13_000, 10_000))).exitCode, 5);
+  const afterStrayError: Fate = (request) => ({
+    ...refusing(3_000, 3_050)(request),
+    ...refusing(6_000, 13_000)(request),
+  });
+  assert.equal((await runWith(afterStrayError)).exitCode, 1);
+  for (const harmless of [refusing(6_000, 7_000), refusing(4_000, 13_000), refusing(0, 7_000)])
+    assert.equal((await runWith(harmless)).exitCode, 0);
+});
+
 test("a stall does not split one outage into two that each meet the objective", async () => {
   const flapping: Fate = (request) => ({
     ...refusing(3_000, 6_000)(request),

@@ -158,6 +158,16 @@ function stallMs({ at, delayNs }: ClientRequests, fromNs: number, toNs: number):
   return roundedMs(longestNs);
 }
 
+export type OutageTime = Pick<ClientOutage, "fromAtMs" | "lengthMs">;
+
+/** The outages of these clients, without the rest of their impact. */
+export function outageTimes(clients: readonly ClientRequests[], marks: readonly HistoryMark[]): OutageTime[] {
+  const faults = marks.filter(({ mark }) => mark === "fault");
+  return clients
+    .flatMap((client) => outageSpans(client, faults))
+    .map(({ fromNs, toNs }) => ({ fromAtMs: roundedMs(fromNs), lengthMs: roundedMs(toNs - fromNs) }));
+}
+
 function impactOn(
   requests: ClientRequests,
   errors: ErrorColumn,

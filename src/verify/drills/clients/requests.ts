@@ -10,7 +10,7 @@ import {
   type RequestSamples,
 } from "../../../checkers/availability/recovery-time.ts";
 import { sortByTime } from "../../../checkers/sort-by-time.ts";
-import { nearestRank } from "../../../checkers/sorted-lists.ts";
+import { nearestRank, partitionPoint } from "../../../checkers/sorted-lists.ts";
 
 const NS_PER_MS = 1e6;
 export const roundedMs = (ns: number): number => Math.round(ns / 1e3) / 1e3;
@@ -23,14 +23,10 @@ const isClient = ({ region, profile }: OperationGroup) => region !== null && pro
 const isLoad = ({ from, profile }: OperationGroup) => from === null && profile !== "read-back";
 
 /** Rows of scheduled operations of these groups, in the order of the history. */
-function rowsOf(
-  { group, scheduled }: OperationColumns,
-  isSelectedGroup: readonly boolean[],
-  fromNs = Number.NEGATIVE_INFINITY,
-): Uint32Array {
+function rowsOf({ group, scheduled }: OperationColumns, isSelectedGroup: readonly boolean[]): Uint32Array {
   const forEachRow = (visit: (row: number) => void) => {
     for (let row = 0; row < group.length; row += 1)
-      if (isSelectedGroup[group[row] as number] === true && (scheduled[row] as number) >= fromNs) visit(row); // NaN if unscheduled
+      if (isSelectedGroup[group[row] as number] === true && !Number.isNaN(scheduled[row])) visit(row);
   };
   let count = 0;
   forEachRow(() => {
@@ -104,12 +100,8 @@ export interface ClientRequests extends RequestSamples {
   readonly delayNs: (index: number) => number;
 }
 
-/** Sorted by region and profile. Leaves out the requests that were due before `fromNs`. */
-export function requestsByClient(
-  columns: OperationColumns,
-  deadlineMs: number,
-  fromNs = Number.NEGATIVE_INFINITY,
-): ClientRequests[] {
+/** Sorted by region and profile. */
+export function requestsByClient(columns: OperationColumns, deadlineMs: number): ClientRequests[] {
   const { groups, invoked, completed } = columns;
   const clients = new Map<string, { region: string; profile: string; isOwnGroup: boolean[] }>();
   for (const [index, group] of groups.entries()) {
@@ -122,7 +114,7 @@ export function requestsByClient(
   }
   return [...clients.values()]
     .map(({ region, profile, isOwnGroup }): ClientRequests => {
-      const rows = rowsOf(columns, isOwnGroup, fromNs);
+      const rows = rowsOf(columns, isOwnGroup);
       const { at, ok, historyRow, group } = samplesOf(columns, rows, deadlineMs);
       const groupAt = (index: number) => groups[group[index] as number] as OperationGroup;
       const succeededAtNs = (index: number) =>
@@ -144,6 +136,22 @@ export function requestsByClient(
     })
     .filter(({ at }) => at.length > 0)
     .sort((a, b) => a.region.localeCompare(b.region) || a.profile.localeCompare(b.profile));
+}
+
+/** Leaves out the requests that were due before `fromNs`. */
+export function requestsSince(client: ClientRequests, fromNs: number): ClientRequests {
+  const first = partitionPoint(client.at, (time) => time < fromNs);
+  return {
+    ...client,
+    at: client.at.subarray(first),
+    ok: client.ok.subarray(first),
+    historyRow: client.historyRow.subarray(first),
+    isRead: (index) => client.isRead(first + index),
+    isWrite: (index) => client.isWrite(first + index),
+    succeededAtNs: (index) => client.succeededAtNs(first + index),
+    latencyNs: (index) => client.latencyNs(first + index),
+    delayNs: (index) => client.delayNs(first + index),
+  };
 }
 
 export interface ClientStream {

@@ -2,7 +2,7 @@
 // decides how long a drill waits, and whether it had a warm-up.
 import { AVAILABILITY_DEFAULTS } from "../../../checkers/availability/availability.ts";
 import type { OutlastEvent } from "../../../core/event.ts";
-import { isClientFailing } from "../../drills/clients/before-fault.ts";
+import { isClientFailing, WARMED_UP_NS } from "../../drills/clients/before-fault.ts";
 import type { DrillCriteria } from "../contract.ts";
 
 type ProgressReport = Extract<OutlastEvent, { event: "load-progress" }>;
@@ -45,9 +45,6 @@ export const haveClientsSettled = ({ progress }: ClientProgress, profiles?: read
   [...progress.values()]
     .flatMap((reports) => failingProfiles(reports, atNs(reports.at(-1)) - SETTLED_NS))
     .every((profile) => profiles?.includes(profile) === false);
-
-/** A server that has served every client for this long is no longer warming up. */
-const WARMED_UP_NS = 5_000_000_000n;
 
 /** Whether the clients of every location have been served for a while at some time. Reports that were dropped may show that. */
 export const haveClientsBeenServed = ({ progress }: ClientProgress): boolean =>

@@ -44,7 +44,7 @@ export async function postponeFault(
   return isWarmingUp
     ? {
         servedSinceNs: clock.nowNs() - SETTLED_NS,
-        notes: [`${note}; the RTO leaves those failures out`],
+        notes: [`${note}; the RTO leaves out the failures of clients that were still warming up`],
         doubts: [],
       }
     : { notes: [note], doubts: [] };
