@@ -29,7 +29,12 @@ import {
 } from "./objectives.ts";
 import { shardObjectives } from "./shards.ts";
 import { checkInstruments } from "./check-instruments.ts";
-import { clientRecoveryResult, doubtsAboutRedundancy, missingRedundancyResult } from "./full-recovery.ts";
+import {
+  clientRecoveryResult,
+  doubtsAboutExcludedRegions,
+  doubtsAboutRedundancy,
+  missingRedundancyResult,
+} from "./full-recovery.ts";
 import { cpuShortageNotes } from "./instruments.ts";
 import {
   doubtAboutBaseline,
@@ -160,6 +165,7 @@ export function assessDrill(input: AssessInput): DrillStatus {
           loss.doubt ?? [],
           shardDoubt ?? [],
           doubtsAboutRedundancy(objectiveOutcomes),
+          doubtsAboutExcludedRegions(criteria, impact.clients),
         ];
   const allInconclusiveReasons = [
     ...input.inconclusiveReasons,

@@ -1,7 +1,8 @@
 // Checks what a drill requires whatever the plan's objectives: the clients are served again, and the data is protected again. Pure.
+import type { ClientImpact } from "../../core/results/client-impact.ts";
 import type { ObjectiveResult } from "../../core/results/drill-result.ts";
 import type { DrillCriteria } from "../sites/contract.ts";
-import type { MeasuredRecovery } from "./objectives.ts";
+import { type MeasuredRecovery, measuredRecovery } from "./objectives.ts";
 
 /** Applies if there is no RTO objective. A restore always has this result, and another drill only if it is not met. */
 export function clientRecoveryResult(
@@ -17,6 +18,20 @@ export function clientRecoveryResult(
   if (!hasRecovered) return [{ ...result, met: undecided === undefined ? false : null }];
   // An operator's failover is meant to serve the clients without the lost sites.
   return onlyOnceHealed && failoverRequestedAtNs !== undefined ? [{ ...result, met: null }] : [];
+}
+
+/** If the fault hits the only region, no client counts. Its clients must then show that the service resumed. */
+export function doubtsAboutExcludedRegions(
+  criteria: DrillCriteria,
+  clients: readonly ClientImpact[],
+): string[] {
+  if (criteria.restoredBackup !== undefined || clients.some(({ counted }) => counted)) return [];
+  const excluded = clients.filter(({ profile }) => !criteria.excludedFromRto.profiles.includes(profile));
+  return clientRecoveryResult(criteria, measuredRecovery(excluded, true), excluded.length > 0).length === 0
+    ? []
+    : [
+        "no client counts towards the RTO, and those in the region of the fault did not show a recovery; add a region that the fault spares to the plan",
+      ];
 }
 
 /** A restored database whose new writes reach no repository cannot be restored a second time. */

@@ -158,6 +158,20 @@ test("without an RTO objective, a drill needs no client that counts", async () =
   assert.equal(await exitCodeOf(refusing(3_000, 8_000), withoutRtoObjective({ excludedFromRto })), 0);
 });
 
+test("without an RTO objective, a drill does not pass unserved because its only region is excluded", async () => {
+  const excludedFromRto = { regions: ["here"], profiles: [] };
+  const marks: Script["marks"] = [
+    ["fault", 3_000],
+    ["heal", 12_000],
+  ];
+  const forced = { marks, ...withoutRtoObjective({ excludedFromRto, failoverRequestedAtNs: 5e9 }) };
+  const { exitCode, result } = await run(refusing(3_000, 20_000), forced);
+  assert.equal(exitCode, 5);
+  assert.match(result.status.reasons.join(), /no client counts towards the RTO/);
+  assert.equal(await exitCodeOf(refusing(3_000, 12_500), forced), 5);
+  assert.equal(await exitCodeOf(refusing(3_000, 8_000), forced), 0);
+});
+
 test("without an RTO objective, an operator's failover must serve the clients before the heal", async () => {
   const marks: Script["marks"] = [
     ["fault", 3_000],
