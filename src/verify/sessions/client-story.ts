@@ -38,6 +38,7 @@ export interface ClientStory {
   readonly lastOutageEndMs: number;
   /** When to report that nothing has changed. */
   readonly reminderAtMs: number;
+  readonly lastReportTime: EventTime | null;
 }
 
 export const NO_CLIENT_STORY: ClientStory = {
@@ -46,6 +47,7 @@ export const NO_CLIENT_STORY: ClientStory = {
   outage: null,
   lastOutageEndMs: -Infinity,
   reminderAtMs: -Infinity,
+  lastReportTime: null,
 };
 
 const RUNNING_EVERY_MS = 60_000;
@@ -59,11 +61,18 @@ const RELAPSE_WITHIN_MS = 5_000;
 export const timeMsOf = ({ at }: Pick<EventTime, "at">): number => Number(BigInt(at) / 1_000n) / 1_000;
 const keyOf = (region: string, profile: string): string => `${region} ${profile}`;
 
-/** An outage after a new fault is not a relapse of an earlier one. */
+/** A group whose requests hang has reported no failure yet, so every group must have succeeded since the outage began. */
+const areAllServed = ({ groups }: ClientStory, { fromMs }: OpenOutage): boolean =>
+  [...groups.values()].every(({ status, servedAtMs }) => status !== "failing" && servedAtMs >= fromMs);
+
+/** An outage after a new fault is not a relapse of an earlier one, and no recovery before the fault is reported after it. */
 export const clientsAtFault = (story: ClientStory): ClientStory => ({
   ...story,
   lastOutageEndMs: -Infinity,
-  outage: story.outage === null ? null : { ...story.outage, settleMs: 0 },
+  outage:
+    story.outage === null || areAllServed(story, story.outage)
+      ? null
+      : { ...story.outage, settleMs: 0, recovery: null },
 });
 
 function describeFailing({ groups }: ClientStory): string {
@@ -105,18 +114,20 @@ function countWindow(story: ClientStory, event: LoadProgress): ClientStory {
 }
 
 /** The regions' logs are not merged in order of time. */
-const withRecovery = (outage: OpenOutage, { at, wall }: EventTime): OpenOutage =>
-  outage.recovery !== null && BigInt(outage.recovery.at) > BigInt(at)
-    ? outage
-    : { ...outage, recovery: { at, wall } };
+const laterOf = (known: EventTime | null, { at, wall }: EventTime): EventTime =>
+  known !== null && BigInt(known.at) > BigInt(at) ? known : { at, wall };
+
+const withRecovery = (outage: OpenOutage, time: EventTime): OpenOutage => ({
+  ...outage,
+  recovery: laterOf(outage.recovery, time),
+});
 
 type Step = { readonly story: ClientStory; readonly report: ClientReport | null };
 
 function reportOn(story: ClientStory, time: EventTime): Step {
   const nowMs = timeMsOf(time);
   const { outage, succeeded } = story;
-  const groups = [...story.groups.values()];
-  const isFailing = groups.some(({ status }) => status === "failing");
+  const isFailing = [...story.groups.values()].some(({ status }) => status === "failing");
   const report = (kind: ClientReport["kind"], text: string, remindInMs: number, change = {}): Step => ({
     story: { ...story, ...change, reminderAtMs: nowMs + remindInMs },
     report: { kind, time, text },
@@ -131,12 +142,8 @@ function reportOn(story: ClientStory, time: EventTime): Step {
       ? report("failing-again", "requests are failing again", STILL_FAILING_EVERY_MS, { outage: opened })
       : report("failing", "requests are failing", STILL_FAILING_AFTER_MS, { outage: opened });
   }
-  // A group whose requests hang has reported no failure yet, so every group must have succeeded since the outage began.
   const isOver =
-    outage !== null &&
-    !isFailing &&
-    nowMs - outage.lastFailureAtMs >= outage.settleMs &&
-    groups.every(({ servedAtMs }) => servedAtMs >= outage.fromMs);
+    outage !== null && nowMs - outage.lastFailureAtMs >= outage.settleMs && areAllServed(story, outage);
   if (isOver)
     return {
       story: { ...story, outage: null, lastOutageEndMs: nowMs, reminderAtMs: nowMs + RUNNING_EVERY_MS },
@@ -149,9 +156,14 @@ function reportOn(story: ClientStory, time: EventTime): Step {
   return report("running", `requests are succeeding${count}`, RUNNING_EVERY_MS);
 }
 
+function inTimeOrder({ story, report }: Step): Step {
+  if (report === null) return { story, report };
+  const time = laterOf(story.lastReportTime, report.time);
+  return { story: { ...story, lastReportTime: time }, report: { ...report, time } };
+}
+
 export function followClients(story: ClientStory, event: OutlastEvent): Step {
-  if (event.event === "load-progress")
-    return reportOn(countWindow(story, event), { at: event.at, wall: event.wall });
+  if (event.event === "load-progress") return inTimeOrder(reportOn(countWindow(story, event), event));
   if (event.event !== "first-success" || story.outage === null) return { story, report: null };
   const key = keyOf(event.region, event.profile);
   const group = story.groups.get(key);

@@ -211,3 +211,25 @@ test("failures that keep recurring are one relapse", () => {
     "all clients are served again",
   ]);
 });
+
+test("a recovery from before the fault is not printed after it", () => {
+  const linesWith = (failsAfterFault: readonly number[]) => {
+    const updates = load(12_000, (atMs) => ([2_000, 4_000, ...failsAfterFault].includes(atMs) ? BOTH : []));
+    const lines = linesOf(updates.toSpliced(12, 0, fault(6_200)));
+    return lines.slice(lines.indexOf("+0.00 s  Paris lost") + 1);
+  };
+  for (const failsAtMs of [6_500, 7_000])
+    assert.deepEqual(linesWith([failsAtMs]), [
+      `+${((failsAtMs - 6_200) / 1_000).toFixed(2)} s  requests are failing`,
+      `+${((failsAtMs - 5_700) / 1_000).toFixed(2)} s  all clients are served again`,
+    ]);
+});
+
+test("a report about the clients is never dated before the previous one", () => {
+  const updates = load(9_000, (atMs) => (atMs >= 2_000 && atMs <= 7_000 ? ["pool"] : []));
+  const recovered = { event: "first-success", region: "here", profile: "pool", afterFailures: 9 } as const;
+  assert.deepEqual(linesOf([fault(0), ...updates.toSpliced(14, 0, at(6_900, "here", recovered))]).slice(-2), [
+    "+7.00 s  pool clients in here are still failing; the others are served",
+    "+7.00 s  all clients are served again",
+  ]);
+});
