@@ -11,6 +11,7 @@ import type { ShardResults } from "../../core/results/shards.ts";
 import type { Verdict } from "../../core/results/verdict.ts";
 import { rtoBreakdown } from "../evidence/breakdown.ts";
 import { describeMissedObjective, objectiveOutcome } from "../evidence/text/objectives.ts";
+import { UNNOTICED } from "../evidence/text/warnings.ts";
 import { roundTimesInText } from "../../core/text/quantities.ts";
 import type { DrillCriteria } from "../sites/contract.ts";
 import { type OutageStart, countsTowardsRto } from "./outage-start.ts";
@@ -266,7 +267,6 @@ export const UNTIL_HEALED =
   "clients recovered only around the time the fault was healed, which does not show that the workload recovers by itself; hold the fault longer";
 const ENDED_TOO_SOON =
   "the run ended too soon after a fault or after recurring failures to confirm that all clients recovered; let it run longer";
-const UNNOTICED = "no request failed; check that the fault took effect";
 
 /** Returns null if no backup was restored. */
 const restoredDataAgeMs = ({ restoredBackup }: DrillCriteria, faultAtNs: number | null): number | null =>

@@ -250,17 +250,30 @@ test("an uncounted outage beyond the RTO objective, or a failed command, is a wa
     fate: (request) => (within(request, 3, 3.95) ? { tookMs: 3_950 - request.atMs } : undefined),
   });
   assert.equal(stalled.exitCode, 5);
-  assert.deepEqual(drillWarnings(stalled.result), ["the write gap exceeds the RTO objective"]);
+  assert.deepEqual(drillWarnings(stalled.result), [
+    "the write gap exceeds the RTO objective",
+    "no request failed, so no recovery was measured",
+  ]);
   const unhealed = await run({
     ...base,
     failedCommands: [{ command: "heal", exitCode: 3 }],
     fate: () => undefined,
   });
-  assert.match(unhealed.text, /^Result +Met, but the --heal command failed with exit code 3$/m);
+  assert.match(unhealed.text, /^Result +Met, but the --heal command failed with exit code 3; no request/m);
   assert.match(unhealed.text, /^Note +no request failed; check that the fault took effect$/m);
   assert.match(unhealed.junit, /name="the heal command succeeded">\n +<failure /);
   assert.deepEqual([pools.exitCode, unhealed.exitCode], [0, 0]);
   for (const { html } of [pools, stalled, unhealed]) assert.doesNotMatch(html, /class="badge met"/);
+});
+
+test("a fault that no client noticed exits with 0, but is not shown as a proven recovery", async () => {
+  const base = { lengthMs: 10_000, marks: [["fault", 3_000]], objective: "rto 5s" } as const;
+  const { exitCode, text, html } = await run({ ...base, fate: () => undefined });
+  assert.equal(exitCode, 0);
+  assert.match(text, /^Result +Met, but no request failed, so no recovery was measured$/m);
+  assert.doesNotMatch(html, /class="badge met"/);
+  const noticed = await run({ ...base, fate: (request) => (within(request, 3, 4) ? REFUSED : undefined) });
+  assert.match(noticed.text, /^Result +Met$/m);
 });
 
 test("a pool with one bad connection in ten is not green, whatever its last requests return", async () => {

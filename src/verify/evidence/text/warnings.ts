@@ -39,6 +39,15 @@ function redundancyWarnings({ spec, status }: DrillResult): string[] {
   return [status.restoredStateAgeMs === null ? "redundancy was not restored" : "backups did not resume"];
 }
 
+/** Among the reasons of a measurement whose fault should have interrupted the service. */
+export const UNNOTICED = "no request failed; check that the fault took effect";
+
+/** A fault that had no effect looks the same as one that the workload masked. A result without objectives claims nothing. */
+const unnoticedFaultWarnings = ({ status }: DrillResult): string[] =>
+  status.reasons.includes(UNNOTICED) && status.objectives.length > 0
+    ? ["no request failed, so no recovery was measured"]
+    : [];
+
 /** Returns the warnings, most severe first. */
 export function drillWarnings(result: DrillResult): string[] {
   const { phase, partitions, objectives, verdicts, askedAfterMs } = result.status;
@@ -62,5 +71,6 @@ export function drillWarnings(result: DrillResult): string[] {
     ...redundancyWarnings(result),
     ...overLimit(result, figures),
     ...(result.status.failedCommands ?? []).map(describeFailedCommand),
+    ...unnoticedFaultWarnings(result),
   ];
 }
