@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { dnsZoneOf } from "../../core/routing/application-offer.ts";
 import { siteAddress } from "../../core/plan/site-address.ts";
 import { dataSites, type Plan, PORTS } from "../../core/plan/plan.ts";
+import { storeMemberDirectory } from "../../failover/agent/store/local-member.ts";
 import { type DiskKind, LAB_DIRECTORY } from "./disks/disks.ts";
 import { hostDiskPath, type LabConfig, LAB_PLAN_FILE } from "./supervisor/supervisor.ts";
 import { LEDGER_PLAN_FILE, LEDGER_PLAN_NAME, ledgerPlan } from "./standalone-ledger.ts";
@@ -39,6 +40,9 @@ export interface LabOptions {
 export const LAB_CERTIFICATES_SUBDIRECTORY = "certificates";
 const TOKEN = "token";
 export const LAB_TOKEN_FILE = `${LAB_DIRECTORY}/${TOKEN}`;
+
+/** Relative to a site's disk. */
+const AGENT_DATA = "agent";
 
 export const DISK_BYTES_PER_HOST = 1024 ** 3;
 /**
@@ -88,6 +92,7 @@ export function labConfig(
       : {}),
     disks: options.disks,
     diskBytesPerHost: DISK_BYTES_PER_HOST * (options.standaloneLedger === undefined ? 1 : LARGE_DISK_FACTOR),
+    storeLogDirectory: `${storeMemberDirectory(AGENT_DATA)}/member/wal`,
     seed: options.seed,
   };
 }
@@ -156,7 +161,7 @@ function programsOf(host: LabHost, { outlast, agentArguments }: LabOptions): Lab
             "--site",
             host.name,
             "--data",
-            `${disk}/agent`,
+            `${disk}/${AGENT_DATA}`,
             "--token-file",
             LAB_TOKEN_FILE,
             ...agentArguments,

@@ -26,6 +26,7 @@ import {
   SUPERVISOR_DIRECTORY,
   LAB_DIRECTORY,
 } from "../disks/disks.ts";
+import { trimStoreLog } from "../disks/trim-store-log.ts";
 import type { LinkDriverKind, LinkFidelity } from "../link.ts";
 import { storedLabChange } from "../stored-change.ts";
 import {
@@ -55,6 +56,8 @@ export interface LabConfig {
   /** The disks of the sites. Other hosts always use memory disks. */
   readonly disks: DiskKind;
   readonly diskBytesPerHost: number;
+  /** The directory of the consensus store's write-ahead log, relative to a site's disk. */
+  readonly storeLogDirectory?: string;
   /** Where disks of the kind "directory" are. */
   readonly disksDirectory?: string;
   /** The sites start without their services, which `startPrograms` then starts. */
@@ -154,6 +157,7 @@ export async function startLabSupervisor(
     Promise.all([...runningHosts.values()].map((runningHost) => runningHost.kill())).then(() => undefined),
   );
   const activeChanges = new Map<string, ActiveChange>();
+  stack.use(keepTrimmingStoreLogs(config, runningHosts));
 
   const disksOf = (host: LabHost) => (host.kind === "site" ? disks.sites : disks.others);
   const namespacesOf = (names: readonly string[]) => names.map((name) => labHostOf(topology, name).namespace);
@@ -342,6 +346,20 @@ export async function startLabSupervisor(
     }),
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
   };
+}
+
+const TRIM_INTERVAL_MS = 250;
+
+/** Skips the hosts that are down, because their disks may be unmounted at any time. */
+function keepTrimmingStoreLogs(
+  { disks, storeLogDirectory }: LabConfig,
+  runningHosts: ReadonlyMap<string, RunningLabHost>,
+): Disposable | null {
+  if (disks !== "memory" || storeLogDirectory === undefined) return null;
+  return setInterval(() => {
+    for (const { host } of runningHosts.values())
+      if (host.kind === "site") trimStoreLog(hostDiskPath(host), storeLogDirectory);
+  }, TRIM_INTERVAL_MS);
 }
 
 function startLinks({ links, topology, seed }: LabConfig, log: Log): Promise<LinkDriver> {
