@@ -76,6 +76,11 @@ function startFidelityMeter(): FidelityMeter {
 }
 
 const HEADER_BYTES = VXLAN_HEADER_BYTES + 14; // with the inner Ethernet header
+/**
+ * Such packets are freed as soon as they are sent. Otherwise, those of a database's copy would wait for a full garbage
+ * collection, and the process would keep that memory.
+ */
+const LARGE_PACKET_BYTES = 1000;
 const QUEUE_PACKETS_MAX = 20_000; // per direction; a full queue drops, as a router does
 
 interface Direction {
@@ -84,7 +89,7 @@ interface Direction {
   readonly toPort: number;
   link: LinkState;
   readonly lane: LinkLane;
-  queue: { readonly packet: Buffer; readonly dueMs: number; readonly arrivedMs: number }[];
+  queue: { readonly packet: Buffer<ArrayBuffer>; readonly dueMs: number; readonly arrivedMs: number }[];
   head: number;
 }
 
@@ -144,12 +149,14 @@ export async function startVxlanRelay({
   const sender = createSocket("udp4");
   const receiver = createSocket({ type: "udp4", recvBufferSize: 4 * 1024 * 1024 });
 
-  const forward = (direction: Direction, packet: Buffer) => {
+  const forward = (direction: Direction, packet: Buffer<ArrayBuffer>) => {
     packet[4] = 0;
     packet[5] = 0;
     packet[6] = direction.toPort;
     sender.send(packet, (error) => {
       if (error !== null) fidelity.dropped("overflow");
+      if (packet.length >= LARGE_PACKET_BYTES && packet.length === packet.buffer.byteLength)
+        packet.buffer.transfer(0);
     });
   };
 
