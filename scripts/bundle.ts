@@ -61,6 +61,9 @@ try {
     alias: { "@platformatic/wasm-utils": "@platformatic/wasm-utils/bundled" },
     external: UNUSED_PACKAGES,
     banner: { js: REQUIRE },
+    // V8 keeps the text of every loaded module in memory. Names stay as they are, for stack traces.
+    minifyWhitespace: true,
+    lineLimit: 200,
     legalComments: "none",
     metafile: true,
     logLevel: "warning",
