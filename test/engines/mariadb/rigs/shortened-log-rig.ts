@@ -2,10 +2,11 @@
 // The last argument names the scenario. Prints one JSON line.
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import type { AgentHistoryEntry } from "../../../../src/core/api/agent-workflows.ts";
 import type { Plan } from "../../../../src/core/plan/plan.ts";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
-import { removeTree } from "../../../../src/platform/runtime/files/files.ts";
-import { runCommandOk } from "../../../../src/platform/runtime/process.ts";
+import { listDirectory, removeTree } from "../../../../src/platform/runtime/files/files.ts";
+import { outlastCommand, runCommandOk } from "../../../../src/platform/runtime/process.ts";
 import type { RigAgents } from "../../../support/rig/agents.ts";
 import { runRigDrill } from "../../../support/rig/rig-drill.ts";
 import { RIG_SITES, type RigSiteName } from "../../../support/rig/sites.ts";
@@ -131,6 +132,55 @@ async function acceptLossWithoutOneStandby(agents: RigAgents, primary: RigSiteNa
   resume();
 }
 
+const LATE_ROWS = 3;
+const ACKNOWLEDGING_REPLICAS =
+  "SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'rpl_semi_sync_master_clients'";
+
+async function lossOfLastFailover(via: RigSiteName) {
+  const argv = outlastCommand("history", "-f", join(directory, "plan.yaml"), "--via", via, "-o", "json");
+  const { status } = JSON.parse((await runCommandOk(argv)).stdout) as {
+    status: { items: AgentHistoryEntry[] };
+  };
+  const last = status.items.toSorted((a, b) => (a.epoch ?? 0) - (b.epoch ?? 0)).at(-1);
+  return { predictedMs: last?.predictedLoss?.ms, transactions: last?.reallyLost?.transactions ?? null };
+}
+
+/** The primary loses commits that only one replica has, and that its agent never published. That replica's agent returns late. */
+async function resumeWithoutVoter(agents: RigAgents) {
+  const primary = await createTable(agents);
+  const [behind, ahead] = standbysOf(primary);
+  // A replica that is still joining acknowledges nothing, and without its agent it would never start to.
+  await until(
+    "both replicas acknowledge commits",
+    60_000,
+    async () => Number(await administer(primary, ACKNOWLEDGING_REPLICAS)) === 2,
+  );
+  await runCommandOk(["cp", "--archive", join(memberOf(primary), "data"), SNAPSHOT]);
+  for (const site of [behind, ahead]) await killAgentAndWait(agents, site);
+  agents.killAgent(primary);
+  await administer(behind, "STOP SLAVE IO_THREAD");
+  const inserts = Array.from({ length: LATE_ROWS }, (_, id) => `INSERT INTO shop.notes VALUES (${id})`);
+  await administer(primary, ...inserts);
+  await agents.lose(primary);
+  await removeTree(join(memberOf(primary), "data"));
+  await runCommandOk(["cp", "--archive", SNAPSHOT, join(memberOf(primary), "data")]);
+  await Promise.all([agents.comeBack(primary), agents.reviveAgent(behind)]);
+  await until("a primary serves", 120_000, async () => {
+    const states = await Promise.all([primary, behind].map(agents.status));
+    return states.some((status) => status?.recovery?.fenceOpenFor != null);
+  });
+  const whileAway = await lossOfLastFailover(primary);
+  await agents.reviveAgent(ahead);
+  await problemAt(agents, ahead, "DIVERGENT_WRITES_UNREVIEWED");
+  await agents.untilHealthy(180_000);
+  const keptFiles = await listDirectory(join(directory, ahead));
+  return {
+    whileAway,
+    afterRejoin: await lossOfLastFailover(primary),
+    keepsOldData: keptFiles.some((name) => name.startsWith("member-before-")),
+  };
+}
+
 const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>>> = {
   synchronous: (agents) => recoverRolledBack(agents, () => acceptLoss(agents, RIG_SITES)),
   "stalled-standbys": (agents) =>
@@ -147,6 +197,7 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>
     assert.equal((await agents.runCli(primary, "resume")).code, 0);
     return await rowsAfterFailover(agents, primary);
   },
+  "late-voter": resumeWithoutVoter,
   async asynchronous(agents) {
     const primary = await createTable(agents);
     // The standbys' stores keep running, so the primary keeps its lease.

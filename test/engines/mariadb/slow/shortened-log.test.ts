@@ -22,6 +22,13 @@ test("replicas that a rolled-back primary has rejected are still promoted, witho
   assert.deepEqual(await runScenario("rejected-standbys"), [[50, 50, 50]]);
 });
 
+test("a primary that resumes without a voter reports the loss as unknown, and that voter keeps what it has", async () => {
+  const unknown = { predictedMs: null, transactions: null };
+  assert.deepEqual(await runScenario("late-voter"), [
+    { whileAway: unknown, afterRejoin: unknown, keepsOldData: true },
+  ]);
+});
+
 test("an asynchronous primary that was rolled back while no replica followed needs an operator", async () => {
   assert.deepEqual(await runScenario("asynchronous"), [{ exitCodes: [4, 0] }]);
 });
