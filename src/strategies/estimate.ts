@@ -14,7 +14,7 @@ export interface PredictedClients {
   readonly path: "virtual-ip" | "dns";
   /** How long a request may take before it counts as failed. */
   readonly timeoutMs: number;
-  /** Whether the clients in the failed site's own region count. A lab drill does not count them if the site is lost. */
+  /** Whether the clients in the failed site's own region count. A lab drill does not count them if the site is lost, unless there is no other region. */
   readonly regions: "all" | "surviving";
 }
 

@@ -20,7 +20,7 @@ export function clientRecoveryResult(
   return onlyOnceHealed && failoverRequestedAtNs !== undefined ? [{ ...result, met: null }] : [];
 }
 
-/** If the fault hits the only region, no client counts. Its clients must then show that the service resumed. */
+/** If the only region's clients run in a cluster, none counts. They must then show that the service resumed. */
 export function doubtsAboutExcludedRegions(
   criteria: DrillCriteria,
   clients: readonly ClientImpact[],

@@ -85,7 +85,7 @@ export const engineWorkload =
       beforeSteadyPhase: () => runbook.beforeFault(),
       hitsLeader: (target) => sitesHit(fault, target, topology).includes(currentView().leader ?? ""),
       predict(target, hitsLeader) {
-        const clients = worstCountedClients(request);
+        const clients = worstCountedClients(context.plan, request);
         const predicted = runbook.predict(target, clients);
         if (predicted !== null) return predicted;
         if (predictRecovery === null) throw new TypeError("the sites are not ready");

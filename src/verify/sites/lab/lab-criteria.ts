@@ -28,12 +28,17 @@ const losesOwnClients = ({ kind, effect }: LabFault, { profiles }: LabDrillReque
   effect === "site-unreachable" ||
   (profiles.includes("service") && [isolateSite.kind, partitionOneWay.kind].includes(kind));
 
+/** If there is no other region, these are the only clients that can show a recovery, unless they are lost with the site's cluster. */
+const countsOwnRegion = ({ regions }: Plan, { profiles }: LabDrillRequest["load"]): boolean =>
+  regions.length === 1 && !profiles.includes("service");
+
 export function labDrillCriteria(
   plan: Plan,
   { fault, load }: Pick<LabDrillRequest, "fault" | "load">,
   target: FaultTarget,
 ): DrillCriteria {
   const targetRegion = plan.sites.find((site) => site.name === target.site)?.region;
+  const excludesRegion = losesOwnClients(fault, load) && !countsOwnRegion(plan, load);
   return {
     load,
     objectives: objectivesFor(plan, fault),
@@ -42,7 +47,7 @@ export function labDrillCriteria(
     separateReplicas: [],
     // The headline figure is the worst among regions whose site survives, and clients that repeat their lookups.
     excludedFromRto: {
-      regions: losesOwnClients(fault, load) && targetRegion !== undefined ? [targetRegion] : [],
+      regions: excludesRegion && targetRegion !== undefined ? [targetRegion] : [],
       profiles: NEVER_RESOLVES_AGAIN,
     },
     ...strategyOf(plan).drillRules.criteria,
@@ -56,10 +61,13 @@ export function labDrillCriteria(
 }
 
 /** The clients that are expected to determine the drill's RTO. Only those of the virtual IP can wait for a new route. */
-export const worstCountedClients = ({ load }: Pick<LabDrillRequest, "load">): PredictedClients => ({
+export const worstCountedClients = (
+  plan: Plan,
+  { load }: Pick<LabDrillRequest, "load">,
+): PredictedClients => ({
   path: load.profiles.includes("dns") ? "dns" : "virtual-ip",
   timeoutMs: load.profiles.includes("direct") ? 0 : load.deadlineMs,
-  regions: "surviving",
+  regions: countsOwnRegion(plan, load) ? "all" : "surviving",
 });
 
 export const objectivesFor = (
