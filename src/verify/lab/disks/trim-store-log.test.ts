@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { KEPT_BYTES, trimStoreLog } from "./trim-store-log.ts";
+import { KEPT_BYTES, restoreStoreLog, trimStoreLog } from "./trim-store-log.ts";
 
 const SEGMENT_BYTES = 3 * KEPT_BYTES;
 const segmentWith = (writtenBytes: number) => Buffer.concat([randomBytes(writtenBytes)], SEGMENT_BYTES);
@@ -45,4 +45,14 @@ test("a store that has not started is skipped, and so is a file on another file 
   symlinkSync(elsewhere.path, join(disk.path, "wal"));
   trimStoreLog(disk.path, "wal");
   assert.equal(readFileSync(join(elsewhere.path, "0.tmp")).length, SEGMENT_BYTES);
+});
+
+test("before a disk is filled, a trimmed segment gets its space back and keeps its records", async () => {
+  await using disk = await mkdtempDisposable(join(tmpdir(), "outlast-trim-"));
+  const [path, records] = [join(disk.path, "0-0.wal"), randomBytes(40_000)];
+  writeFileSync(path, Buffer.concat([records], SEGMENT_BYTES));
+  trimStoreLog(disk.path, ".");
+  await restoreStoreLog(disk.path, ".");
+  assert.ok(statSync(path).blocks * 512 >= 64_000_000);
+  assert.ok(readFileSync(path).subarray(0, records.length).equals(records));
 });

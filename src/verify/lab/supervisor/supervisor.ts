@@ -26,7 +26,7 @@ import {
   SUPERVISOR_DIRECTORY,
   LAB_DIRECTORY,
 } from "../disks/disks.ts";
-import { trimStoreLog } from "../disks/trim-store-log.ts";
+import { restoreStoreLog, trimStoreLog } from "../disks/trim-store-log.ts";
 import type { LinkDriverKind, LinkFidelity } from "../link.ts";
 import { storedLabChange } from "../stored-change.ts";
 import {
@@ -157,7 +157,8 @@ export async function startLabSupervisor(
     Promise.all([...runningHosts.values()].map((runningHost) => runningHost.kill())).then(() => undefined),
   );
   const activeChanges = new Map<string, ActiveChange>();
-  stack.use(keepTrimmingStoreLogs(config, runningHosts));
+  const trimmedLog = config.disks === "memory" ? config.storeLogDirectory : undefined;
+  if (trimmedLog !== undefined) stack.use(keepTrimmingStoreLogs(trimmedLog, runningHosts, activeChanges));
 
   const disksOf = (host: LabHost) => (host.kind === "site" ? disks.sites : disks.others);
   const namespacesOf = (names: readonly string[]) => names.map((name) => labHostOf(topology, name).namespace);
@@ -245,9 +246,12 @@ export async function startLabSupervisor(
           argv: outlastCommand(...change.args),
         });
         return;
-      case "fill-disk":
-        await fillDisk(fillerFileOf(runningHostNamed(change.host).host));
+      case "fill-disk": {
+        const { host } = runningHostNamed(change.host);
+        if (trimmedLog !== undefined) await restoreStoreLog(hostDiskPath(host), trimmedLog);
+        await fillDisk(fillerFileOf(host));
         return;
+      }
       default:
         change satisfies never;
     }
@@ -350,15 +354,17 @@ export async function startLabSupervisor(
 
 const TRIM_INTERVAL_MS = 250;
 
-/** Skips the hosts that are down, because their disks may be unmounted at any time. */
+/** Skips the hosts that are down, because their disks may be unmounted at any time. Pauses while a disk must stay full. */
 function keepTrimmingStoreLogs(
-  { disks, storeLogDirectory }: LabConfig,
+  logDirectory: string,
   runningHosts: ReadonlyMap<string, RunningLabHost>,
-): Disposable | null {
-  if (disks !== "memory" || storeLogDirectory === undefined) return null;
+  activeChanges: ReadonlyMap<string, ActiveChange>,
+): Disposable {
   return setInterval(() => {
+    const changes = [...activeChanges.values()].flatMap(({ request }) => request.changes);
+    if (changes.some(({ kind }) => kind === "fill-disk")) return;
     for (const { host } of runningHosts.values())
-      if (host.kind === "site") trimStoreLog(hostDiskPath(host), storeLogDirectory);
+      if (host.kind === "site") trimStoreLog(hostDiskPath(host), logDirectory);
   }, TRIM_INTERVAL_MS);
 }
 
