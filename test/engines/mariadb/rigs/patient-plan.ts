@@ -3,8 +3,18 @@ import { DEFAULT_LEASE_TIMINGS } from "../../../../src/core/failover/lease-timin
 import type { Plan } from "../../../../src/core/plan/plan.ts";
 
 /** Timing is not the subject here, so a busy machine must not cause a failover. */
-const LEASE = { ...DEFAULT_LEASE_TIMINGS, ticketMs: 2_000, fenceMs: 2_000, renewalMs: 600, silenceMs: 1_900 };
-export function patient(plan: Plan): Plan {
+export function patient(plan: Plan, factor = 1): Plan {
   if (plan.strategy.kind !== "transaction-replication") throw new RangeError(plan.strategy.kind);
-  return { ...plan, strategy: { ...plan.strategy, lease: LEASE } };
+  const lease = {
+    ...DEFAULT_LEASE_TIMINGS,
+    ticketMs: 2_000 * factor,
+    fenceMs: 2_000 * factor,
+    renewalMs: 600 * factor,
+    silenceMs: 1_900 * factor,
+  };
+  const objectives = plan.objectives.map((objective) => ({
+    ...objective,
+    recoveryTimeMs: objective.recoveryTimeMs * factor,
+  }));
+  return { ...plan, objectives, strategy: { ...plan.strategy, lease } };
 }

@@ -155,9 +155,9 @@ async function resumeWithoutVoter(agents: RigAgents) {
     60_000,
     async () => Number(await administer(primary, ACKNOWLEDGING_REPLICAS)) === 2,
   );
+  for (const site of [behind, ahead, primary]) await killAgentAndWait(agents, site);
+  // An agent commits changes of its own and publishes their positions, so an earlier snapshot could be seen as a rollback.
   await runCommandOk(["cp", "--archive", join(memberOf(primary), "data"), SNAPSHOT]);
-  for (const site of [behind, ahead]) await killAgentAndWait(agents, site);
-  agents.killAgent(primary);
   await administer(behind, "STOP SLAVE IO_THREAD");
   const inserts = Array.from({ length: LATE_ROWS }, (_, id) => `INSERT INTO shop.notes VALUES (${id})`);
   await administer(primary, ...inserts);
@@ -259,13 +259,16 @@ function asynchronous(plan: Plan): Plan {
   };
 }
 
+/** The late voter's primary must stay unfenced without its agent until it has been copied and has committed. */
+const leaseFactor = scenario === "late-voter" ? 5 : 1;
+
 await runRigDrill(
   directory,
   {
     frontend: false,
     listRole: [],
     example: "mariadb-yours",
-    change: (plan) => patient(scenario === "asynchronous" ? asynchronous(plan) : plan),
+    change: (plan) => patient(scenario === "asynchronous" ? asynchronous(plan) : plan, leaseFactor),
   },
   async (agents) => await SCENARIOS[scenario]?.(agents),
 );
