@@ -18,7 +18,13 @@ const [, , directory = "", scenario = ""] = process.argv.slice(2);
 const { administer } = rootSessions(directory);
 const ROWS = 50;
 const SNAPSHOT = join(directory, "snapshot");
-const memberOf = (site: RigSiteName) => join(directory, site, "member");
+const dataOf = (site: RigSiteName) => join(directory, site, "member", "data");
+const takeSnapshot = (site: RigSiteName) => runCommandOk(["cp", "--archive", dataOf(site), SNAPSHOT]);
+
+async function restoreSnapshot(site: RigSiteName): Promise<void> {
+  await removeTree(dataOf(site));
+  await runCommandOk(["cp", "--archive", SNAPSHOT, dataOf(site)]);
+}
 
 async function createTable(agents: RigAgents): Promise<RigSiteName> {
   const { primary } = await agents.untilHealthy(240_000);
@@ -41,11 +47,10 @@ async function killAgentAndWait(agents: RigAgents, site: RigSiteName): Promise<v
 
 /** Leaves every site down, and the primary with its data as it was before the rows were inserted. */
 async function rollBack(agents: RigAgents, primary: RigSiteName, running: readonly RigSiteName[]) {
-  await runCommandOk(["cp", "--archive", join(memberOf(primary), "data"), SNAPSHOT]);
+  await takeSnapshot(primary);
   await insertRows(primary);
   await Promise.all(running.map(agents.lose));
-  await removeTree(join(memberOf(primary), "data"));
-  await runCommandOk(["cp", "--archive", SNAPSHOT, join(memberOf(primary), "data")]);
+  await restoreSnapshot(primary);
 }
 
 /** Waits until the sites need an operator, and returns one that says so. */
@@ -157,13 +162,12 @@ async function resumeWithoutVoter(agents: RigAgents) {
   );
   for (const site of [behind, ahead, primary]) await killAgentAndWait(agents, site);
   // An agent commits changes of its own and publishes their positions, so an earlier snapshot could be seen as a rollback.
-  await runCommandOk(["cp", "--archive", join(memberOf(primary), "data"), SNAPSHOT]);
+  await takeSnapshot(primary);
   await administer(behind, "STOP SLAVE IO_THREAD");
   const inserts = Array.from({ length: LATE_ROWS }, (_, id) => `INSERT INTO shop.notes VALUES (${id})`);
   await administer(primary, ...inserts);
   await agents.lose(primary);
-  await removeTree(join(memberOf(primary), "data"));
-  await runCommandOk(["cp", "--archive", SNAPSHOT, join(memberOf(primary), "data")]);
+  await restoreSnapshot(primary);
   await Promise.all([agents.comeBack(primary), agents.reviveAgent(behind)]);
   await until("a primary serves", 120_000, async () => {
     const states = await Promise.all([primary, behind].map(agents.status));
