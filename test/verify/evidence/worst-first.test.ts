@@ -259,7 +259,10 @@ test("an uncounted outage beyond the RTO objective, or a failed command, is a wa
     failedCommands: [{ command: "heal", exitCode: 3 }],
     fate: () => undefined,
   });
-  assert.match(unhealed.text, /^Result +Met, but the --heal command failed with exit code 3; no request/m);
+  assert.match(
+    unhealed.text,
+    /^Result +Met, but the --heal command failed with exit code 3; no request failed, so no recovery was measured$/m,
+  );
   assert.match(unhealed.text, /^Note +no request failed; check that the fault took effect$/m);
   assert.match(unhealed.junit, /name="the heal command succeeded">\n +<failure /);
   assert.deepEqual([pools.exitCode, unhealed.exitCode], [0, 0]);
