@@ -180,6 +180,8 @@ export const agentStatusSchema = z.object({
       logReverted: z.literal(true).optional(),
       /** The log ends before a position that the site once had on disk, so it does not count in a failover. */
       logShortened: z.literal(true).optional(),
+      /** This site was the last primary and has restarted since, so only its voters can show that it was not rolled back. */
+      primaryRestarted: z.literal(true).optional(),
       /** The flushed log position. */
       position: z.number().nullable(),
       /** Primary only: the connected standbys and their flush lag. */

@@ -19,12 +19,18 @@ export function recordSurvivingPrimary(state: FailoverState): FailoverState {
   return member.promotedEpoch === openedEpoch ? { ...state, survivedEpoch: openedEpoch } : state;
 }
 
-/** Marks the seal if this site is the last primary, and its engine or agent has restarted since it served. */
+/** Whether this site is the last primary, and its engine or agent has restarted since it served. */
+export function isRestartedPrimary({ site, settings, view, member, survivedEpoch }: FailoverState): boolean {
+  const opened = view?.opened?.value;
+  if (!settings.checksRestartedPrimary || opened?.primary !== site) return false;
+  return opened.epoch !== survivedEpoch && opened.epoch !== member.promotedEpoch;
+}
+
 export function restartFlags(state: FailoverState): Pick<SealRecord, "restarted" | "restartedWithoutWait"> {
-  const { site, settings, view, survivedEpoch } = state;
-  const hasRestarted = view?.opened?.value.primary === site && view.opened.value.epoch !== survivedEpoch;
-  if (!hasRestarted || !settings.checksRestartedPrimary) return {};
-  return settings.checksRestartedPrimary === true ? { restarted: true } : { restartedWithoutWait: true };
+  if (!isRestartedPrimary(state)) return {};
+  return state.settings.checksRestartedPrimary === true
+    ? { restarted: true }
+    : { restartedWithoutWait: true };
 }
 
 /** Whether a restarted primary has sealed before one of its voters. After a handover, the end of the log is known anyway. */

@@ -145,7 +145,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
   const noteDivergence = (): Promise<void> =>
     options.noteDivergence(
       isUnchecked()
-        ? "this synchronous standby had writes that the primary lacked after a restart, as when its disk is rolled back; they may have been acknowledged"
+        ? "this synchronous standby may have had acknowledged writes that the primary lacked after a restart, as when its disk is rolled back"
         : "this site may have had writes that a forced recovery left behind",
     );
 

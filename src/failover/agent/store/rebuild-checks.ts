@@ -34,7 +34,9 @@ export function twoSiteLoss(
   const reverted = recovery.logReverted === true;
   const shortened = recovery.logShortened === true;
   if (synchronousSet.primary === site && member.data !== "empty" && !reverted && !shortened)
-    return none(`unless ${lost} has been promoted since: ${site} was the last primary`);
+    return none(
+      `unless ${lost} has been promoted since, or the disk of ${site} was rolled back: ${site} was the last primary`,
+    );
   if (role === "down" && member.data !== "empty")
     return unknown(`the database of ${site} is not running or is still replaying its log`);
   const logs = [

@@ -90,6 +90,21 @@ test("with synchronous replication nothing is lost if enough voters respond; oth
   assert.deepEqual([fewer.complete, fewer.within, fewer.estimate.ms], [false, false, 1_350]);
 });
 
+test("a restarted primary leaves the loss unknown until enough voters report a complete log, but may resume", () => {
+  const set = { ...synchronousSet, standbys: ["frankfurt", "london"], acknowledgements: 1 };
+  const paris = { ...standby("paris", 2_000), restarted: true };
+  const [frankfurt, london] = [standby("frankfurt", 2_000), standby("london", 1_500)];
+  const assess = (...logs: ReportedLog[]) => judge({ synchronousSet: set, logs }, 0);
+  for (const unknown of [assess(paris, london), assess(paris, london, { ...frankfurt, incomplete: true })]) {
+    assert.deepEqual([unknown.estimate.ms, unknown.estimate.bytes], [null, null]);
+    assert.deepEqual([unknown.complete, unknown.within], [true, true]);
+    assert.match(describeLoss(unknown), /^the data loss \(RPO\) is unknown: .* log from frankfurt;/);
+  }
+  assert.equal(assess(paris, london, frankfurt).estimate.ms, 0);
+  assert.equal(assess({ ...paris, restarted: false }, london).estimate.ms, 0);
+  assert.equal(assess({ ...paris, shortened: true }, london).within, false);
+});
+
 test("the responding sites hold every acknowledged write if they include the primary or a quorum of voters", () => {
   const set = { epoch: 1, primary: "a", standbys: ["b", "c"], acknowledgements: 1 };
   assert.equal(holdsAllAcknowledgedWrites(set, ["a"]), true);

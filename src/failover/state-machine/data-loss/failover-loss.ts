@@ -20,6 +20,8 @@ export interface ReportedLog {
   readonly reverted?: boolean;
   /** The same, but `position` shows how much is left. */
   readonly shortened?: boolean;
+  /** The site was the last primary and has restarted since, so its disk may have been rolled back. */
+  readonly restarted?: boolean;
 }
 
 export interface FailoverLossInputs {
@@ -52,6 +54,17 @@ export function holdsAllAcknowledgedWrites(
   );
 }
 
+/** Returns the voters that may have acknowledged writes which a restarted primary has lost. */
+function uncheckedVotersOf(synchronousSet: SynchronousSet, completeLogs: readonly ReportedLog[]): string[] {
+  const { primary, standbys: voters, acknowledgements } = synchronousSet;
+  const hasRestarted = completeLogs.some(({ site, restarted }) => site === primary && restarted === true);
+  if (!hasRestarted || acknowledgements === 0) return [];
+  const otherSites = completeLogs.map(({ site }) => site).filter((site) => site !== primary);
+  return holdsAllAcknowledgedWrites(synchronousSet, otherSites)
+    ? []
+    : voters.filter((voter) => !otherSites.includes(voter));
+}
+
 export function assessFailoverLoss(
   inputs: FailoverLossInputs,
   rpoObjectiveMs: number,
@@ -76,13 +89,14 @@ export function assessFailoverLoss(
     SAFETY_RULES,
     logEnds.filter(({ reverted }) => reverted !== true),
   );
+  const completeLogs = intactLogs
+    .filter(({ shortened }) => shortened !== true)
+    .filter(({ site, incomplete }) => incomplete !== true || site === synchronousSet.primary);
   const hasAllWrites = holdsAllAcknowledgedWrites(
     synchronousSet,
-    intactLogs
-      .filter(({ shortened }) => shortened !== true)
-      .filter(({ site, incomplete }) => incomplete !== true || site === synchronousSet.primary)
-      .map(({ site }) => site),
+    completeLogs.map(({ site }) => site),
   );
+  const uncheckedVoters = uncheckedVotersOf(synchronousSet, completeLogs);
   const countedLogs = hasAllWrites ? intactLogs : usableLogs(SAFETY_RULES, logEnds);
   let mostAdvanced: LossAssessment["highest"] = null;
   const logsIntactFirst = countedLogs.toSorted(
@@ -136,9 +150,15 @@ export function assessFailoverLoss(
     highest: mostAdvanced,
     ...(rolledBack.length === 0 ? {} : { rolledBack }),
     ...(unreported.length === 0 ? {} : { unreported }),
+    ...(uncheckedVoters.length === 0
+      ? {}
+      : { uncheckedVoters, estimate: { ...estimate, ms: null, bytes: null } }),
     leaseRevision,
   };
 }
+
+export const describeUncheckedVoters = (voters: readonly string[]): string =>
+  `the primary has restarted, and a rollback of its disk cannot be ruled out without a complete log from ${voters.join(", ")}`;
 
 /** Builds the log event for an estimate. */
 export const lossEvent = (assessment: LossAssessment, oldPrimary: string) => {
@@ -164,7 +184,10 @@ export function describeLoss({
   highest: mostAdvanced,
   rolledBack = [],
   unreported = [],
+  uncheckedVoters,
 }: LossAssessment): string {
+  if (uncheckedVoters !== undefined)
+    return `the data loss (RPO) is unknown: ${describeUncheckedVoters(uncheckedVoters)}; if it was not rolled back, no acknowledged writes would be lost`;
   if (hasAllWrites) return "no acknowledged writes would be lost (RPO 0)";
   const { ms, bytes, lastKnown } = estimate;
   const summary =

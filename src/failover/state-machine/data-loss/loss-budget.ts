@@ -57,6 +57,11 @@ export interface LossAssessment {
   readonly rolledBack?: readonly string[] | undefined;
   /** The promotable standbys that have not reported a log, and may have more than `highest`. Absent if there are none. */
   readonly unreported?: readonly string[] | undefined;
+  /**
+   * The voters without a complete log, if `complete` relies on a primary that has restarted. The failover proceeds
+   * without them, but the estimate is unknown (restarted-primary.ts). Absent if there are none.
+   */
+  readonly uncheckedVoters?: readonly string[] | undefined;
   readonly leaseRevision: number | null;
 }
 

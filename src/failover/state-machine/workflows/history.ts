@@ -4,7 +4,7 @@ import type { ForcedRecovery } from "../../../core/api/agent-workflows.ts";
 import { generationOfEpoch } from "../../../core/failover/epoch-generations.ts";
 import type { EpochRecord } from "../../../core/failover/epoch-records.ts";
 import type { WorkflowRecord } from "./advance.ts";
-import { describeLoss } from "../data-loss/failover-loss.ts";
+import { describeLoss, describeUncheckedVoters } from "../data-loss/failover-loss.ts";
 import { isHandover, workflowSteps, type WorkflowKind } from "./steps.ts";
 import type { LossAssessment } from "../data-loss/loss-budget.ts";
 
@@ -154,7 +154,7 @@ function withVoterChecks(
   const uncheckedLoss = {
     ms: null,
     bytes: null,
-    words: `unknown: the primary had restarted, and a rollback of its disk could not be ruled out without a complete log from ${voters.map(([voter]) => voter).join(", ")}`,
+    words: `unknown: ${describeUncheckedVoters(voters.map(([voter]) => voter))}`,
   };
   return {
     ...entry,

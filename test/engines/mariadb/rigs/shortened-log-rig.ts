@@ -160,6 +160,7 @@ async function resumeWithoutVoter(agents: RigAgents) {
     60_000,
     async () => Number(await administer(primary, ACKNOWLEDGING_REPLICAS)) === 2,
   );
+  assert.equal((await agents.runCli(primary, "pause", "--reason", "to read the estimate")).code, 0);
   for (const site of [behind, ahead, primary]) await killAgentAndWait(agents, site);
   // An agent commits changes of its own and publishes their positions, so an earlier snapshot could be seen as a rollback.
   await takeSnapshot(primary);
@@ -169,6 +170,16 @@ async function resumeWithoutVoter(agents: RigAgents) {
   await agents.lose(primary);
   await restoreSnapshot(primary);
   await Promise.all([agents.comeBack(primary), agents.reviveAgent(behind)]);
+  const estimatesMs = await Promise.all(
+    [primary, behind].map(async (site) => {
+      const estimate = await until(`${site} counts the restarted primary's log`, 120_000, async () => {
+        const loss = (await agents.status(site))?.recovery?.loss;
+        return loss?.within === true ? loss : null;
+      });
+      return estimate.ms;
+    }),
+  );
+  assert.equal((await agents.runCli(primary, "resume")).code, 0);
   await until("a primary serves", 120_000, async () => {
     const states = await Promise.all([primary, behind].map(agents.status));
     return states.some((status) => status?.recovery?.fenceOpenFor != null);
@@ -179,6 +190,7 @@ async function resumeWithoutVoter(agents: RigAgents) {
   await agents.untilHealthy(180_000);
   const keptFiles = await listDirectory(join(directory, ahead));
   return {
+    estimatesMs,
     whileAway,
     afterRejoin: await lossOfLastFailover(primary),
     keepsOldData: keptFiles.some((name) => name.startsWith("member-before-")),

@@ -25,7 +25,7 @@ test("replicas that a rolled-back primary has rejected are still promoted, witho
 test("a primary that resumes without a voter reports the loss as unknown, and that voter keeps what it has", async () => {
   const unknown = { predictedMs: null, transactions: null };
   assert.deepEqual(await runScenario("late-voter"), [
-    { whileAway: unknown, afterRejoin: unknown, keepsOldData: true },
+    { estimatesMs: [null, null], whileAway: unknown, afterRejoin: unknown, keepsOldData: true },
   ]);
 });
 
