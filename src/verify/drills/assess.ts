@@ -11,7 +11,7 @@ import type { ShardResults } from "../../core/results/shards.ts";
 import type { Verdict } from "../../core/results/verdict.ts";
 import { rtoBreakdown } from "../evidence/breakdown.ts";
 import { describeMissedObjective, objectiveOutcome } from "../evidence/text/objectives.ts";
-import { UNNOTICED } from "../evidence/text/warnings.ts";
+import { UNNOTICED_FAILURES, unnoticedReason } from "../evidence/text/warnings.ts";
 import { roundTimesInText } from "../../core/text/quantities.ts";
 import type { DrillCriteria } from "../sites/contract.ts";
 import { type OutageStart, countsTowardsRto } from "./outage-start.ts";
@@ -29,7 +29,7 @@ import {
   timeObjectiveResult,
 } from "./objectives.ts";
 import { shardObjectives } from "./shards.ts";
-import { checkInstruments } from "./check-instruments.ts";
+import { checkInstruments, hasRealOutage } from "./check-instruments.ts";
 import {
   clientRecoveryResult,
   doubtsAboutExcludedRegions,
@@ -252,7 +252,9 @@ export function assessDrill(input: AssessInput): DrillStatus {
     ...(objectiveOutcomes.some(isMissedTime) ? cpuShortageNotes(input.environment) : []),
     ...(recoveredOnlyByHeal ? [UNTIL_HEALED] : []),
     ...(impact.clients.some(({ state }) => state === "unknown") ? [ENDED_TOO_SOON] : []),
-    ...(expectsFailures && fault !== null && impact.errors.length === 0 ? [UNNOTICED] : []),
+    ...(expectsFailures && fault !== null && !impact.clients.some(hasRealOutage)
+      ? [unnoticedReason(impact.errors.length === 0 ? UNNOTICED_FAILURES.none : UNNOTICED_FAILURES.stray)]
+      : []),
     ...outageStart.caveats,
     ...criteria.reportNotes,
     ...undecidedReasons(verdicts),

@@ -16,8 +16,11 @@ interface MeasuredDrill {
   readonly criteria: DrillCriteria;
 }
 
-/** So few failed requests, as from one reset connection, do not show that a failed fault command took effect. */
+/** So few failed requests, as from one reset connection, do not show that a fault took effect. */
 const STRAY_FAILURES_MAX = 2;
+
+export const hasRealOutage = ({ outages }: ClientImpact): boolean =>
+  outages.some(({ failedRequests }) => failedRequests > STRAY_FAILURES_MAX);
 
 /** `faults` make the run inconclusive. */
 export function checkInstruments(
@@ -58,9 +61,7 @@ export function checkInstruments(
     : isMissedAtEnd
       ? [openOutageStartNs, Infinity]
       : [fault?.at ?? 0, failoverEndNs];
-  const hadRealOutage = clients.some(({ outages }) =>
-    outages.some(({ failedRequests }) => failedRequests > STRAY_FAILURES_MAX),
-  );
+  const hadRealOutage = clients.some(hasRealOutage);
   const failedFaultReasons = failedCommands
     .filter(({ command }) => command === "fault" && !(isFaultNoticed && hadRealOutage))
     .map((failed) => `no client noticed a fault, and ${describeFailedCommand(failed)}`);

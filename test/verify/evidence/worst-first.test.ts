@@ -275,6 +275,13 @@ test("a fault that no client noticed exits with 0, but is not shown as a proven 
   assert.equal(exitCode, 0);
   assert.match(text, /^Result +Met, but no request failed, so no recovery was measured$/m);
   assert.doesNotMatch(html, /class="badge met"/);
+  let failuresLeft = 1;
+  const stray = await run({
+    ...base,
+    fate: (request) => (within(request, 5, 6) && failuresLeft-- > 0 ? REFUSED : undefined),
+  });
+  assert.equal(stray.exitCode, 0);
+  assert.match(stray.text, /^Result +Met, but only isolated requests failed, so no recovery was measured$/m);
   const noticed = await run({ ...base, fate: (request) => (within(request, 3, 4) ? REFUSED : undefined) });
   assert.match(noticed.text, /^Result +Met$/m);
 });

@@ -39,14 +39,19 @@ function redundancyWarnings({ spec, status }: DrillResult): string[] {
   return [status.restoredStateAgeMs === null ? "redundancy was not restored" : "backups did not resume"];
 }
 
+export const UNNOTICED_FAILURES = {
+  none: "no request failed",
+  stray: "only isolated requests failed",
+} as const;
+
 /** Among the reasons of a measurement whose fault should have interrupted the service. */
-export const UNNOTICED = "no request failed; check that the fault took effect";
+export const unnoticedReason = (failures: string): string => `${failures}; check that the fault took effect`;
 
 /** A fault that had no effect looks the same as one that the workload masked. A result without objectives claims nothing. */
 const unnoticedFaultWarnings = ({ status }: DrillResult): string[] =>
-  status.reasons.includes(UNNOTICED) && status.objectives.length > 0
-    ? ["no request failed, so no recovery was measured"]
-    : [];
+  Object.values(UNNOTICED_FAILURES)
+    .filter((failures) => status.reasons.includes(unnoticedReason(failures)) && status.objectives.length > 0)
+    .map((failures) => `${failures}, so no recovery was measured`);
 
 /** Returns the warnings, most severe first. */
 export function drillWarnings(result: DrillResult): string[] {
