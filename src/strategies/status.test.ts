@@ -290,6 +290,9 @@ test("without a primary, the best-informed agent's loss estimate is reported wit
     of(siteResponse("frankfurt", loss(9_000, false))) ?? "",
     /^up to 9000 ms; to accept the data loss, .*--allow-data-loss/,
   );
+  const afterRestart = siteResponse("london", loss(null, true));
+  for (const other of [loss(0, true), loss(1_350, false)])
+    assert.equal(of(siteResponse("frankfurt", other), afterRestart), "up to null ms");
 });
 
 test("etcd: a quorum with a spare, without one, and no quorum", () => {

@@ -27,7 +27,13 @@ import {
   describeTransfer,
 } from "./progress.ts";
 import { canTakeOver, isBlocking, siteProblemsOf } from "./readiness.ts";
-import { siteReportOf, type SiteResponse, agentStatusOf, newestTerm } from "./site-response.ts";
+import {
+  siteReportOf,
+  type SiteResponse,
+  agentStatusOf,
+  bestLossEstimate,
+  newestTerm,
+} from "./site-response.ts";
 import { faultToleranceOf } from "./fault-tolerance.ts";
 import type {
   StatusCondition,
@@ -226,18 +232,12 @@ function cancelledCommits(
   return currentEpoch?.record.acknowledgements === 0 && (cancelled.count ?? 0) === 0 ? null : cancelled;
 }
 
-/** Uses the smallest estimate, because its agent has seen the most logs. */
 function failoverLoss(responses: readonly SiteResponse[]): string | null {
-  const estimates = responses.flatMap(({ status }) =>
-    status.kind === "known" && status.value.recovery?.loss != null ? [status.value.recovery.loss] : [],
-  );
-  const smallest = estimates.toSorted(
-    (a, b) => (a.ms ?? Number.POSITIVE_INFINITY) - (b.ms ?? Number.POSITIVE_INFINITY),
-  )[0];
-  if (smallest === undefined) return null;
-  return smallest.within
-    ? smallest.words
-    : `${smallest.words}; to accept the data loss, run 'outlast failover --allow-data-loss --reason TEXT'`;
+  const estimate = bestLossEstimate(responses);
+  if (estimate === undefined) return null;
+  return estimate.within
+    ? estimate.words
+    : `${estimate.words}; to accept the data loss, run 'outlast failover --allow-data-loss --reason TEXT'`;
 }
 
 function siteStatus(

@@ -33,3 +33,16 @@ export const newestTerm = (responses: readonly SiteResponse[]): number | null =>
   );
   return epochs.length === 0 ? null : Math.max(...epochs);
 };
+
+type AgentLossEstimate = NonNullable<NonNullable<AgentStatus["recovery"]>["loss"]>;
+
+/**
+ * Returns the estimate for a failover from the agent that has seen the most logs, which is the smallest. An unknown loss
+ * that needs no approval comes first: its agent has seen a restarted primary, which an earlier release counts as no loss.
+ */
+export function bestLossEstimate(responses: readonly SiteResponse[]): AgentLossEstimate | undefined {
+  const rank = ({ ms, within }: AgentLossEstimate): number => ms ?? (within ? -1 : Number.MAX_VALUE);
+  return responses
+    .flatMap(({ site }) => agentStatusOf(responses, site)?.recovery?.loss ?? [])
+    .toSorted((a, b) => rank(a) - rank(b))[0];
+}

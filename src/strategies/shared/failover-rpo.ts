@@ -5,7 +5,7 @@ import type { AgentStatus } from "../../core/api/agent.ts";
 import { type StatusAssessment, type RpoEstimate, unknownRpo } from "../../failover/status/conditions.ts";
 import { isEpochFresh } from "../../failover/status/current-epoch.ts";
 import { primaryRule, survivesWithout, type PrimaryQuorum } from "../../failover/status/fault-tolerance.ts";
-import { agentStatusOf, type SiteResponse } from "../../failover/status/site-response.ts";
+import { agentStatusOf, bestLossEstimate, type SiteResponse } from "../../failover/status/site-response.ts";
 
 export interface FailoverFacts extends Pick<StatusAssessment, "currentEpoch" | "phase" | "redundancy"> {
   readonly plan: Plan<FailoverStrategy>;
@@ -17,13 +17,11 @@ export function rpoOfPrimary(facts: FailoverFacts): RpoEstimate {
   const { responses, currentEpoch, phase, redundancy: siteRedundancy, quorum } = facts;
   if (currentEpoch === null) return unknownRpo("no agent reports which site is the primary");
   const { primary, acknowledgements } = currentEpoch.record;
-  const losses = responses.flatMap(({ site }) => agentStatusOf(responses, site)?.recovery?.loss ?? []);
-  if (losses.length > 0) {
-    const lossesMs = losses.flatMap(({ ms }) => ms ?? []);
-    return lossesMs.length === 0
+  const loss = bestLossEstimate(responses);
+  if (loss !== undefined)
+    return loss.ms === null
       ? unknownRpo("no primary is available, and the agents cannot estimate the data loss")
-      : { ms: Math.min(...lossesMs), basis: "no primary is available: the agents' estimate for a failover" };
-  }
+      : { ms: loss.ms, basis: "no primary is available: the agents' estimate for a failover" };
   if (!isEpochFresh(currentEpoch)) return unknownRpo("no agent has read the consensus store recently");
   if (currentEpoch.record.phase !== "opened") return unknownRpo("a failover is in progress");
   if (acknowledgements === 0) return asynchronousRpo(facts, primary);

@@ -184,7 +184,7 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
     if (readOutcome.kind !== "done") return null;
     const { lease, epoch, opened } = parseClusterView(readOutcome.value);
     if (lease === null || epoch === null || opened === null) return null;
-    const { leaseSighting, view } = decisions.state();
+    const { leaseSighting, view, settings } = decisions.state();
     const nowMs = clock.nowMs();
     return assessFailoverLoss(
       {
@@ -196,6 +196,7 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
         leaseSeenAtMs: leaseSighting?.leaseRevision === lease.revision ? leaseSighting.firstSeenAtMs : nowMs,
         logs: reportedLogs,
         expectedSites: plan.hasStandbys ? promotableSites(plan.candidates, view) : [],
+        comparesRestartedPrimary: settings.checksRestartedPrimary === true,
       },
       rpoObjectiveMs,
       nowMs,

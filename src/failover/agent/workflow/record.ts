@@ -24,7 +24,7 @@ const lossAssessmentSchema = z.object({
     .nullable(),
   rolledBack: z.array(z.string()).optional(),
   unreported: z.array(z.string()).optional(),
-  uncheckedVoters: z.array(z.string()).optional(),
+  restartedPrimary: z.object({ uncheckedVoters: z.array(z.string()) }).optional(),
   leaseRevision: z.number().nullable(),
 });
 const recordSchema = z.object({

@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import type { SynchronousSet } from "../../../core/failover/epoch-records.ts";
+import { choosePrimary } from "../choose-primary.ts";
+import { SAFETY_RULES } from "../safety-rules.ts";
 import {
   type FailoverLossInputs,
   holdsAllAcknowledgedWrites,
@@ -103,6 +105,48 @@ test("a restarted primary leaves the loss unknown until enough voters report a c
   assert.equal(assess(paris, london, frankfurt).estimate.ms, 0);
   assert.equal(assess({ ...paris, restarted: false }, london).estimate.ms, 0);
   assert.equal(assess({ ...paris, shortened: true }, london).within, false);
+});
+
+test("if no standby could show that a restarted primary was rolled back, the estimate names that assumption", () => {
+  const logs = [{ ...standby("paris", 2_000), restarted: true }, standby("london", 2_000)];
+  const bypassed = { ...synchronousSet, standbys: ["london"], acknowledgements: 1, bypassed: true } as const;
+  for (const set of [synchronousSet, bypassed])
+    assert.match(describeLoss(judge({ synchronousSet: set, logs })), /RPO 0\), unless .* rolled back/);
+});
+
+test("the estimate needs an accepted loss exactly if the choice of a primary does, after the primary has restarted", () => {
+  const set = { ...synchronousSet, standbys: ["frankfurt", "london"], acknowledgements: 1 };
+  const sites = ["paris", ...set.standbys];
+  const voter = fc.record({ position: fc.integer({ min: 1, max: 3 }), unpromotable: fc.boolean() });
+  const record = {
+    epoch: 5,
+    phase: "sealing",
+    coordinator: "paris",
+    primary: null,
+    after: null,
+    acceptedLoss: null,
+  } as const;
+  fc.assert(
+    fc.property(voter, voter, fc.boolean(), (frankfurt, london, comparesRestartedPrimary) => {
+      const logs = [
+        { ...standby("paris", 2), restarted: true },
+        { ...standby("frankfurt", 0), ...frankfurt },
+        { ...standby("london", 0), ...london },
+      ] as ReportedLog[];
+      const seals = logs.map(({ site, position, unpromotable, restarted }) => ({
+        site,
+        epoch: 5,
+        history: [{ branch: 4, upTo: position ?? 0 }],
+        ...(unpromotable === true && { unpromotable }),
+        ...(restarted === true && comparesRestartedPrimary && { restarted }),
+      }));
+      assert.equal(
+        judge({ synchronousSet: set, logs, comparesRestartedPrimary }).complete,
+        choosePrimary(SAFETY_RULES, record, set, seals, sites).kind === "chosen",
+      );
+    }),
+    { seed: 1, numRuns: 500 },
+  );
 });
 
 test("the responding sites hold every acknowledged write if they include the primary or a quorum of voters", () => {

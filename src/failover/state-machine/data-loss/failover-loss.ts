@@ -38,6 +38,8 @@ export interface FailoverLossInputs {
   readonly logs: readonly ReportedLog[];
   /** The promotable sites that normally have a log. */
   readonly expectedSites?: readonly string[];
+  /** Whether the failover compares a restarted primary's log with its voters' logs before it chooses. */
+  readonly comparesRestartedPrimary?: boolean;
 }
 
 /** Whether the logs of the responding sites hold every acknowledged write. */
@@ -54,15 +56,33 @@ export function holdsAllAcknowledgedWrites(
   );
 }
 
-/** Returns the voters that may have acknowledged writes which a restarted primary has lost. */
-function uncheckedVotersOf(synchronousSet: SynchronousSet, completeLogs: readonly ReportedLog[]): string[] {
-  const { primary, standbys: voters, acknowledgements } = synchronousSet;
+/** Applies the rule of choose-primary.ts: an unpromotable voter's longer log shows that a restarted primary has lost writes. */
+function withShortenedPrimary(
+  { epoch, standbys: voters }: SynchronousSet,
+  logs: readonly ReportedLog[],
+): ReportedLog[] {
+  const barredVoters = logs.filter(
+    ({ site, role, lastEpoch, unpromotable }) =>
+      unpromotable === true && voters.includes(site) && role !== "down" && lastEpoch === epoch,
+  );
+  const isBehind = ({ lastEpoch, position }: ReportedLog): boolean =>
+    lastEpoch === epoch &&
+    position !== null &&
+    barredVoters.some((voter) => SAFETY_RULES.isAhead(voter.position ?? 0, position));
+  return logs.map((log) => (log.restarted === true && isBehind(log) ? { ...log, shortened: true } : log));
+}
+
+/** Returns undefined unless only a restarted primary's log is known to have every acknowledged write. */
+function relianceOnRestartedPrimary(
+  synchronousSet: SynchronousSet,
+  completeLogs: readonly ReportedLog[],
+): LossAssessment["restartedPrimary"] {
+  const { primary, standbys, acknowledgements } = synchronousSet;
   const hasRestarted = completeLogs.some(({ site, restarted }) => site === primary && restarted === true);
-  if (!hasRestarted || acknowledgements === 0) return [];
   const otherSites = completeLogs.map(({ site }) => site).filter((site) => site !== primary);
-  return holdsAllAcknowledgedWrites(synchronousSet, otherSites)
-    ? []
-    : voters.filter((voter) => !otherSites.includes(voter));
+  if (!hasRestarted || holdsAllAcknowledgedWrites(synchronousSet, otherSites)) return undefined;
+  const voters = acknowledgements === 0 ? [] : standbys;
+  return { uncheckedVoters: voters.filter((voter) => !otherSites.includes(voter)) };
 }
 
 export function assessFailoverLoss(
@@ -70,7 +90,11 @@ export function assessFailoverLoss(
   rpoObjectiveMs: number,
   nowMs: number,
 ): LossAssessment {
-  const { synchronousSet, leaseRevision, leaseSeenAtMs, logs, expectedSites = [] } = inputs;
+  const { synchronousSet, leaseRevision, leaseSeenAtMs, expectedSites = [] } = inputs;
+  const logs =
+    inputs.comparesRestartedPrimary === true
+      ? withShortenedPrimary(synchronousSet, inputs.logs)
+      : inputs.logs;
   const primaryPositions =
     inputs.publishedPositions?.epoch === synchronousSet.epoch &&
     inputs.publishedPositions.site === synchronousSet.primary
@@ -96,7 +120,8 @@ export function assessFailoverLoss(
     synchronousSet,
     completeLogs.map(({ site }) => site),
   );
-  const uncheckedVoters = uncheckedVotersOf(synchronousSet, completeLogs);
+  const restartedPrimary = relianceOnRestartedPrimary(synchronousSet, completeLogs);
+  const hasUncheckedVoters = (restartedPrimary?.uncheckedVoters.length ?? 0) > 0;
   const countedLogs = hasAllWrites ? intactLogs : usableLogs(SAFETY_RULES, logEnds);
   let mostAdvanced: LossAssessment["highest"] = null;
   const logsIntactFirst = countedLogs.toSorted(
@@ -142,7 +167,7 @@ export function assessFailoverLoss(
       name !== synchronousSet.primary && !logs.some(({ site, role }) => site === name && role !== "down"),
   );
   return {
-    estimate,
+    estimate: hasUncheckedVoters ? { ...estimate, ms: null, bytes: null } : estimate,
     allowedMs: rpoObjectiveMs,
     within: isWithinRpo,
     complete: hasAllWrites,
@@ -150,9 +175,7 @@ export function assessFailoverLoss(
     highest: mostAdvanced,
     ...(rolledBack.length === 0 ? {} : { rolledBack }),
     ...(unreported.length === 0 ? {} : { unreported }),
-    ...(uncheckedVoters.length === 0
-      ? {}
-      : { uncheckedVoters, estimate: { ...estimate, ms: null, bytes: null } }),
+    ...(restartedPrimary === undefined ? {} : { restartedPrimary }),
     leaseRevision,
   };
 }
@@ -184,10 +207,12 @@ export function describeLoss({
   highest: mostAdvanced,
   rolledBack = [],
   unreported = [],
-  uncheckedVoters,
+  restartedPrimary,
 }: LossAssessment): string {
-  if (uncheckedVoters !== undefined)
-    return `the data loss (RPO) is unknown: ${describeUncheckedVoters(uncheckedVoters)}; if it was not rolled back, no acknowledged writes would be lost`;
+  if (restartedPrimary !== undefined)
+    return restartedPrimary.uncheckedVoters.length === 0
+      ? "no acknowledged writes would be lost (RPO 0), unless the disk of the restarted primary was rolled back, which no standby could show"
+      : `the data loss (RPO) is unknown: ${describeUncheckedVoters(restartedPrimary.uncheckedVoters)}; if it was not rolled back, no acknowledged writes would be lost`;
   if (hasAllWrites) return "no acknowledged writes would be lost (RPO 0)";
   const { ms, bytes, lastKnown } = estimate;
   const summary =

@@ -58,10 +58,10 @@ export interface LossAssessment {
   /** The promotable standbys that have not reported a log, and may have more than `highest`. Absent if there are none. */
   readonly unreported?: readonly string[] | undefined;
   /**
-   * The voters without a complete log, if `complete` relies on a primary that has restarted. The failover proceeds
-   * without them, but the estimate is unknown (restarted-primary.ts). Absent if there are none.
+   * Present if `complete` relies on a primary that has restarted. If voters that could show a rollback have no complete
+   * log, the failover proceeds without them, but the estimate is unknown (restarted-primary.ts).
    */
-  readonly uncheckedVoters?: readonly string[] | undefined;
+  readonly restartedPrimary?: { readonly uncheckedVoters: readonly string[] } | undefined;
   readonly leaseRevision: number | null;
 }
 
