@@ -4,7 +4,7 @@ import type { EpochRecord, LeaseRecord, SynchronousSet } from "../../core/failov
 import { newWorkflow } from "./workflows/advance.ts";
 import { decideFailover, mayOpenFence } from "./decide.ts";
 import { DEFAULT_LEASE_TIMINGS, leaseTimingsOf } from "../../core/failover/lease-timings.ts";
-import { LAST_RESORT_WAIT_MS } from "./next-swap.ts";
+import { LAST_RESORT_WAIT_MS } from "./name-primary.ts";
 import { RESTARTED_PRIMARY_WAIT_MS } from "./restarted-primary.ts";
 import { SAFETY_RULES } from "./safety-rules.ts";
 import {

@@ -1,48 +1,14 @@
 // Chooses an agent's next compare-and-swap, if any, from the epoch's phase. Swaps are sent one at a time, and safety-rules.ts
 // defines the keys that each compares.
 import { newLease, silenceTimeoutMs, failoverTimeoutMs } from "../../core/failover/lease-timings.ts";
-import type {
-  EpochRecord,
-  LeaseRecord,
-  SynchronousSet,
-  SealRecord,
-} from "../../core/failover/epoch-records.ts";
-import { choosePrimaryAvoidingImpaired } from "./choose-primary.ts";
+import type { EpochRecord, LeaseRecord } from "../../core/failover/epoch-records.ts";
+import { type ClusterView, keyRevision, type SwapPurpose } from "./cluster-view.ts";
+import { namePrimary } from "./name-primary.ts";
 import { isOpeningSet, openingStandbys } from "./opening-standbys.ts";
-import { isImpaired, promotableSites } from "./promotable.ts";
-import { sharesRegion, neighboursOf } from "./regions.ts";
-import { isRestartedPrimaryUnchecked, restartFlags, withUncheckedVoters } from "./restarted-primary.ts";
-import { isReverted, isShortened } from "./reverted.ts";
+import { publishPromotionFlags, publishSeal } from "./publish-seal.ts";
 import type { SafetyRules } from "./safety-rules.ts";
 import { type FailoverDecision, type FailoverState, whenReplicaLostNow } from "./site-state.ts";
-import {
-  type Versioned,
-  type ClusterView,
-  keyRevision,
-  currentSeals,
-  type SwapPurpose,
-  type StateWrites,
-} from "./cluster-view.ts";
-
-interface ProposedSwap {
-  readonly purpose: SwapPurpose;
-  readonly write: StateWrites;
-}
-
-interface SwapContext {
-  readonly rules: SafetyRules;
-  readonly state: FailoverState;
-  readonly view: ClusterView;
-  readonly epochRecord: EpochRecord;
-  readonly lease: Versioned<LeaseRecord>;
-  readonly synchronousSet: SynchronousSet;
-  readonly nowMs: number;
-  /**
-   * Whether the store has just been read. Only then may a silence trigger a failover, because it counts only while the
-   * store is available.
-   */
-  readonly isFreshRead: boolean;
-}
+import { isForcedRecovery, type ProposedSwap, type SwapContext } from "./swap-context.ts";
 
 /**
  * After this many renewal intervals, an unanswered swap no longer blocks the next one. If it arrives late, it is
@@ -192,10 +158,6 @@ function restartFailover(context: SwapContext): ProposedSwap | null {
     : null;
 }
 
-/** The loss of a forced recovery was accepted for its coordinator's log. Another site may have less, or no data at all. */
-const isForcedRecovery = ({ synchronousSet, epochRecord: { acceptedLoss } }: SwapContext): boolean =>
-  synchronousSet.degraded === true && acceptedLoss !== null && acceptedLoss.upTo === undefined;
-
 /** Returns when the lease holder will time out unless it renews, or null if no lease has been seen. */
 export function leaseTimeoutAtMs({
   leaseSighting,
@@ -255,146 +217,6 @@ function handoverPosition(
   const position =
     phase !== "opened" ? inheritedPosition : releasedTo === coordinator ? releasePosition : undefined;
   return position === undefined ? {} : { handedOverAt: position };
-}
-
-type PromotionFlags = Pick<SealRecord, "unpromotable" | "impaired">;
-
-function promotionFlags({
-  state: { site, settings, member },
-  view,
-  synchronousSet,
-}: SwapContext): PromotionFlags {
-  const { promotionLimit } = member;
-  // The last primary has no delayed data to protect, so a delay in its settings does not keep it from serving again.
-  const isDelayed = member.isDelayed === true && synchronousSet.primary !== site;
-  const unpromotable =
-    isDelayed ||
-    member.hasDiverged === true ||
-    promotionLimit === "unpromotable" ||
-    !settings.candidateSites.includes(site);
-  // A restarted agent keeps the flag until it has checked the site again.
-  const impaired = promotionLimit === "unchecked" ? isImpaired(site, view) : promotionLimit === "impaired";
-  return { ...(unpromotable ? { unpromotable } : {}), ...(impaired ? { impaired } : {}) };
-}
-
-const haveSameFlags = (storedSeal: PromotionFlags | undefined, flags: PromotionFlags): boolean =>
-  storedSeal?.unpromotable === flags.unpromotable && storedSeal?.impaired === flags.impaired;
-
-/** Between failovers the flags tell the primary to keep this site out of the synchronous set. The rest of the record stays as it is. */
-function publishPromotionFlags(context: SwapContext): ProposedSwap | null {
-  const { site, member } = context.state;
-  const storedSeal = context.view.seals[site]?.value;
-  const flags = promotionFlags(context);
-  if (member.role === "down" || haveSameFlags(storedSeal, flags)) return null;
-  const { epoch = 0, history = [] } = storedSeal ?? {};
-  return { purpose: "seal", write: { seal: { site, epoch, history, ...flags } } };
-}
-
-function publishSeal(context: SwapContext): ProposedSwap | null {
-  const { state, view, epochRecord } = context;
-  const { member, site } = state;
-  if (
-    member.role === "down" ||
-    member.sealedEpoch !== epochRecord.epoch ||
-    member.promotedEpoch === epochRecord.epoch
-  )
-    return null;
-  if (epochRecord.primary === site) return null;
-  const seal: SealRecord = {
-    site,
-    epoch: epochRecord.epoch,
-    history: member.logHistory,
-    ...promotionFlags(context),
-    ...(member.isLogIncomplete === true ? { incomplete: true } : {}),
-    ...(isReverted(state) ? { reverted: true } : {}),
-    ...(isShortened(state) ? { shortened: true } : {}),
-    ...restartFlags(state),
-  };
-  const storedSeal = view.seals[site]?.value;
-  // A failover may be waiting for a delayed standby to have its delay removed or to report the end of its WAL.
-  const hasSealChanged =
-    !haveSameFlags(storedSeal, seal) || (storedSeal?.history.length === 0 && seal.history.length > 0);
-  const isNewlyReverted = seal.reverted === true && storedSeal?.reverted !== true;
-  if (
-    storedSeal?.epoch === epochRecord.epoch &&
-    !(epochRecord.phase === "sealing" && (hasSealChanged || isNewlyReverted))
-  )
-    return null;
-  return { purpose: "seal", write: { seal } };
-}
-
-/** How long a failover waits for a better site, such as a primary that is restarting, before it promotes an impaired one. */
-export const LAST_RESORT_WAIT_MS = 10_000;
-
-function awaitsUnimpairedSite({ state, view, epochRecord, nowMs }: SwapContext): boolean {
-  const impairedSeal = state.impairedSeal;
-  if (impairedSeal?.epoch === epochRecord.epoch && nowMs - impairedSeal.seenAtMs >= LAST_RESORT_WAIT_MS)
-    return false;
-  return promotableSites(state.settings.candidateSites, view).some(
-    (site) => !isImpaired(site, view) && view.seals[site]?.value.epoch !== epochRecord.epoch,
-  );
-}
-
-/**
- * With enforced regions, returns the standbys in the old primary's region. They are preferred, because the primary then
- * stays near its clients. A planned handover has its own target.
- */
-function neighboursOfOldPrimary({ state, view, epochRecord, synchronousSet }: SwapContext): string[] {
-  const { candidateSites, regions } = state.settings;
-  if (epochRecord.handedOverAt !== undefined || synchronousSet.degraded === true) return [];
-  return neighboursOf(regions, synchronousSet.primary, promotableSites(candidateSites, view));
-}
-
-const isWaitRunning = ({ state, nowMs }: SwapContext): boolean =>
-  nowMs < (state.failoverWait?.untilMs ?? nowMs);
-
-/** A neighbour is not a voter, and may have failed with the primary, so the wait for its seal is short. */
-function awaitsNeighbour(context: SwapContext, neighbours: readonly string[]): boolean {
-  const { view, epochRecord } = context;
-  const isUnsealed = (site: string) => view.seals[site]?.value.epoch !== epochRecord.epoch;
-  return isWaitRunning(context) && neighbours.some(isUnsealed);
-}
-
-function namePrimary(context: SwapContext): ProposedSwap | null {
-  const { rules, state, view, epochRecord, synchronousSet } = context;
-  if (epochRecord.coordinator !== state.site) return null;
-  const { candidateSites } = state.settings;
-  const hasOwnSeal = view.seals[state.site]?.value.epoch === epochRecord.epoch;
-  const runningWorkflow = view.runningWorkflow?.value;
-  const switchoverTarget = runningWorkflow?.ended === null ? runningWorkflow.request.to : null;
-  // In a handover, wait for this site's own seal. The old primary or another standby may seal first, and would
-  // otherwise be chosen.
-  const willSeal =
-    state.member.role !== "down" || (state.member.isAliveButSlow === true && switchoverTarget === state.site);
-  if (epochRecord.after === null && !hasOwnSeal && willSeal) return null;
-  if (isForcedRecovery(context) && !hasOwnSeal) return null;
-  if (isRestartedPrimaryUnchecked(view) && isWaitRunning(context)) return null;
-  const neighbours = neighboursOfOldPrimary(context);
-  // Ties go to the switchover's target, whichever site coordinates, and then to the site that received the lease.
-  const preferredSites = [
-    ...(switchoverTarget === null ? neighbours : [switchoverTarget]),
-    ...(epochRecord.after === null ? [epochRecord.coordinator] : []),
-    ...candidateSites,
-  ];
-  const choice = choosePrimaryAvoidingImpaired(
-    rules,
-    epochRecord,
-    synchronousSet,
-    currentSeals(view),
-    preferredSites,
-  );
-  if (choice.kind === "wait") return null;
-  if (isImpaired(choice.primary, view) && awaitsUnimpairedSite(context)) return null;
-  const leavesRegion = !sharesRegion(state.settings.regions, choice.primary, synchronousSet.primary);
-  if (switchoverTarget === null && leavesRegion && awaitsNeighbour(context, neighbours)) return null;
-  const namedRecord: EpochRecord = { ...epochRecord, phase: "named", primary: choice.primary };
-  return {
-    purpose: "name-primary",
-    write: {
-      epoch: withUncheckedVoters(rules, namedRecord, synchronousSet, currentSeals(view)),
-      lease: newLease(epochRecord.epoch, choice.primary, state.settings.timings),
-    },
-  };
 }
 
 /**

@@ -71,7 +71,7 @@ export function forcedRecoveryHandler(
   const startedAtMs = clock.nowMs();
   let begun: ForcedRecovery | null = null;
 
-  /** The same rules as for a seal (../../state-machine/next-swap.ts). Otherwise the new store would never get a primary. */
+  /** The same rules as for a seal (../../state-machine/publish-seal.ts). Otherwise the new store would never get a primary. */
   function promotionObstacle({ member, settings }: FailoverState): string | null {
     if (!settings.candidateSites.includes(site))
       return "the plan does not list it as a candidate; change the plan and restart its agent";

@@ -17,7 +17,7 @@ import { leaseDurationMs } from "../../../core/failover/lease-timings.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
 import type { ClusterView } from "../../state-machine/cluster-view.ts";
 import type { ConsensusMemberStatus } from "../member/consensus-member.ts";
-import type { CloneProgress } from "../standby/attach.ts";
+import type { CloneProgress } from "../standby/transfer-tracker.ts";
 import type { AgentMetadata } from "../member/metadata.ts";
 import { type LagHistory, standbyLags } from "../standby/lag.ts";
 import type { TrackedWorkflows } from "../workflow/tracker.ts";

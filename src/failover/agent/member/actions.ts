@@ -29,9 +29,9 @@ import { memberRequests, CLONE_TIMEOUT_MS, REPLAY_TIMEOUT_MS, REQUEST_TIMEOUT_MS
 import {
   type StandbyAttacher,
   type StandbyAttacherOptions,
-  type CloneProgress,
   startStandbyAttacher,
 } from "../standby/attach.ts";
+import type { CloneProgress } from "../standby/transfer-tracker.ts";
 import type { LogIntegrity } from "../standby/log-integrity.ts";
 import { type ColdSite, startColdSite } from "./cold-site.ts";
 import type { DataMember } from "./data-member.ts";

@@ -9,7 +9,6 @@
 import { join } from "node:path";
 import { type Failure, OutlastError } from "../../../core/outcome.ts";
 import type {
-  TransferProgress,
   RecoverableReplicationError,
   Engine,
   MemberSpec,
@@ -32,8 +31,8 @@ import {
 } from "../member/requests.ts";
 import type { DataMember } from "../member/data-member.ts";
 import { type AgentMetadataFile, isNewlyAdopted } from "../member/metadata.ts";
-import { type ProgressRate, remainingMsAt, trackRate } from "./progress-rate.ts";
 import type { Rejoin, StrandedStandby } from "./rejoin.ts";
+import { type CloneProgress, startTransferTracker } from "./transfer-tracker.ts";
 import { type AttachMethod, chooseAttachMethod } from "../member/report.ts";
 
 export interface StandbyAttacherOptions {
@@ -60,16 +59,6 @@ export interface StandbyAttacherOptions {
   readonly onFollows: (rejoinResult: { epoch: number; divergent: number | null; what: string }) => void;
 }
 
-export interface CloneProgress {
-  readonly source: string;
-  readonly bytes: number;
-  /** The total size, or null if it is not known yet. */
-  readonly ofBytes: number | null;
-  readonly kind: "clone" | "rewind";
-  /** Null if it is not known yet. */
-  readonly remainingMs: number | null;
-}
-
 export interface StandbyAttacher {
   /** `isPrefixOfPrimary` means that the local log is believed to be a prefix of the primary's. */
   follow(primary: string, epoch: number, isPrefixOfPrimary: boolean): Promise<string>;
@@ -83,8 +72,6 @@ export interface StandbyAttacher {
   readonly observeSource: (source: Source) => Promise<ReplicationView>;
 }
 
-/** A transfer that has not reported for this long is considered stalled. */
-const TRANSFER_STALL_MS = 30_000;
 const SLOW_MS = 400;
 const RETRY_MS = 20;
 const REPEAT_PAUSE_MS = 1_000;
@@ -104,7 +91,7 @@ type Attach = (
 
 export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAttacher {
   const { engine, member, metadataFile, spec, requests, rejoin, clock, signal } = options;
-  let transfer: (CloneProgress & { readonly atMs: number }) | null = null;
+  const { trackTransfer, cloneProgress } = startTransferTracker(clock);
   /** Outlives a clone that fails, so that the history names the old data. */
   let setAsideNote: string | null = null;
   let failedClones: ReturnType<StandbyAttacher["failedClones"]> = null;
@@ -274,26 +261,6 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     }
   }
 
-  /** Tracks a transfer's progress. The engine's tools report every second, even before the transfer starts. */
-  const trackTransfer = async <T>(
-    kind: CloneProgress["kind"],
-    source: string,
-    work: (onProgress: TransferProgress) => Promise<T>,
-  ): Promise<T> => {
-    let rate: ProgressRate | undefined;
-    const onProgress = (bytes: number, totalBytes: number | null) => {
-      const atMs = clock.nowMs();
-      rate = trackRate(rate, { position: bytes, isBusy: (rate?.position ?? 0) > 0 }, atMs);
-      const remainingMs = totalBytes === null || bytes === 0 ? null : remainingMsAt(rate, totalBytes - bytes);
-      transfer = { kind, source, bytes, ofBytes: totalBytes, remainingMs, atMs };
-    };
-    onProgress(0, null);
-    try {
-      return await work(onProgress);
-    } finally {
-      transfer = null;
-    }
-  };
   const reseed = async (source: Source, epoch: number, cancel: AbortSignal) => {
     await member.stop(DEMOTE_GRACE_MS);
     const { mayHaveDivergentData } = metadataFile.current();
@@ -417,14 +384,6 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     replace,
     observeSource,
     failedClones: () => failedClones,
-    cloneProgress() {
-      if (transfer === null) return null;
-      // A rewind's crash recovery reports nothing, and neither does the final sync to disk.
-      const { kind, bytes, ofBytes } = transfer;
-      const isSilentPhase = ofBytes === null ? kind === "rewind" : bytes >= ofBytes;
-      if (!isSilentPhase && clock.nowMs() - transfer.atMs > TRANSFER_STALL_MS) return null;
-      const { atMs: _atMs, ...progress } = transfer;
-      return progress;
-    },
+    cloneProgress,
   };
 }
