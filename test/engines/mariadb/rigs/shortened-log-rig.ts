@@ -150,8 +150,11 @@ async function lossOfLastFailover(via: RigSiteName) {
   return { predictedMs: last?.predictedLoss?.ms, transactions: last?.reallyLost?.transactions ?? null };
 }
 
-/** The primary loses commits that only one replica has, and that its agent never published. That replica's agent returns late. */
-async function resumeWithoutVoter(agents: RigAgents) {
+/**
+ * The primary loses commits that only one replica has, and that its agent never published. Leaves the primary down, every
+ * agent stopped, and automatic failover paused.
+ */
+async function loseUnpublishedCommits(agents: RigAgents) {
   const primary = await createTable(agents);
   const [behind, ahead] = standbysOf(primary);
   // A replica that is still joining acknowledges nothing, and without its agent it would never start to.
@@ -169,6 +172,26 @@ async function resumeWithoutVoter(agents: RigAgents) {
   await administer(primary, ...inserts);
   await agents.lose(primary);
   await restoreSnapshot(primary);
+  return { primary, behind, ahead };
+}
+
+/** The only replica with the lost commits has a write of its own, so it cannot be promoted. */
+async function acceptLossOfBarredVoter(agents: RigAgents) {
+  const { primary, behind, ahead } = await loseUnpublishedCommits(agents);
+  await administer(ahead, `INSERT INTO shop.notes VALUES (${LATE_ROWS})`);
+  await Promise.all([agents.comeBack(primary), agents.reviveAgent(behind), agents.reviveAgent(ahead)]);
+  await problemAt(agents, ahead, "REPLICA_DIVERGED");
+  await until("the estimate shows the rollback", 90_000, async () => {
+    const { loss } = (await agents.status(behind))?.recovery ?? {};
+    return loss?.words.includes(`${primary} has lost flushed writes`) === true;
+  });
+  assert.equal((await agents.runCli(primary, "resume")).code, 0);
+  return await acceptLoss(agents, RIG_SITES);
+}
+
+/** The agent of the only replica with the lost commits returns late. */
+async function resumeWithoutVoter(agents: RigAgents) {
+  const { primary, behind, ahead } = await loseUnpublishedCommits(agents);
   await Promise.all([agents.comeBack(primary), agents.reviveAgent(behind)]);
   const estimatesMs = await Promise.all(
     [primary, behind].map(async (site) => {
@@ -214,6 +237,7 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>
     return await rowsAfterFailover(agents, primary);
   },
   "late-voter": resumeWithoutVoter,
+  "barred-voter": acceptLossOfBarredVoter,
   async asynchronous(agents) {
     const primary = await createTable(agents);
     // The standbys' stores keep running, so the primary keeps its lease.

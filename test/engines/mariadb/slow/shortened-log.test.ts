@@ -29,6 +29,10 @@ test("a primary that resumes without a voter reports the loss as unknown, and th
   ]);
 });
 
+test("an operator can accept the loss of commits that only an unpromotable voter has", async () => {
+  assert.deepEqual(await runScenario("barred-voter"), [{ exitCodes: [4, 0] }]);
+});
+
 test("an asynchronous primary that was rolled back while no replica followed needs an operator", async () => {
   assert.deepEqual(await runScenario("asynchronous"), [{ exitCodes: [4, 0] }]);
 });
