@@ -98,7 +98,7 @@ test("without a leader, each site's reason is reported", async () => {
   );
 });
 
-test("an agent's last warning is reported until its member is ready", async () => {
+test("an agent's last warning is reported until its member is ready or the problem is resolved", async () => {
   const plan = await loadPlan("examples/postgresql-synchronous.yaml");
   const logged = (ms: number, level: "info" | "warning", message: string) => ({
     ...at(ms, "london", { event: "log", level, message }),
@@ -109,6 +109,11 @@ test("an agent's last warning is reported until its member is ready", async () =
   assert.match(describeNotServing(failing, plan), /; last warning at london: the disk is full$/);
   const ready = at(3, "london", { event: "member-ready", member: "london", role: "follower", term: 1 });
   assert.doesNotMatch(describeNotServing(applyLabEvent(failing, ready), plan), /warning/);
+  const problem = applyLabEvent(failing, logged(3, "warning", "problem REPLAY_BEHIND: by 9 s"));
+  const resolved = (code: string) =>
+    describeNotServing(applyLabEvent(problem, logged(4, "info", `problem ${code} is resolved`)), plan);
+  assert.match(resolved("REPLAY"), /last warning at london: problem REPLAY_BEHIND/);
+  assert.doesNotMatch(resolved("REPLAY_BEHIND"), /warning/);
 });
 
 test("redundancy is not restored until a lost site is back in the consensus store", () => {

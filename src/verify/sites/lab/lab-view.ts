@@ -31,6 +31,24 @@ export const EMPTY_LAB_VIEW: LabView = {
 const withEntry = <K, V>(map: ReadonlyMap<K, V>, key: K, value: V): ReadonlyMap<K, V> =>
   new Map([...map, [key, value]]);
 
+const withoutWarning = (view: LabView, site: string): LabView => ({
+  ...view,
+  agentWarnings: new Map([...view.agentWarnings].filter(([each]) => each !== site)),
+});
+
+/** Agents log each problem when it appears and when it is resolved (src/failover/agent/readiness/problem-board.ts). */
+function withAgentLog(
+  view: LabView,
+  site: string,
+  { level, message }: { readonly level: string; readonly message: string },
+): LabView {
+  if (level !== "info") return { ...view, agentWarnings: withEntry(view.agentWarnings, site, message) };
+  const resolved = /^(problem \w+) is resolved$/.exec(message)?.[1];
+  const isLastWarning =
+    resolved !== undefined && view.agentWarnings.get(site)?.startsWith(`${resolved}:`) === true;
+  return isLastWarning ? withoutWarning(view, site) : view;
+}
+
 /** Logs are read one after another, so an older event from another log must not override a newer one. */
 function withReadiness(view: LabView, site: string, able: boolean, atNs: bigint, because?: string): LabView {
   const previous = view.commitStatus.get(site);
@@ -67,14 +85,9 @@ export function applyLabEvent(view: LabView, event: OutlastEvent): LabView {
     case "member-exited":
       return withStoreMember(view, event, null);
     case "member-ready":
-      return {
-        ...withStoreMember(view, event, BigInt(event.at)),
-        agentWarnings: new Map([...view.agentWarnings].filter(([site]) => site !== event.member)),
-      };
+      return withoutWarning(withStoreMember(view, event, BigInt(event.at)), event.member);
     case "log":
-      return event.component !== "agent" || event.level === "info"
-        ? view
-        : { ...view, agentWarnings: withEntry(view.agentWarnings, eventLocationOf(event), event.message) };
+      return event.component === "agent" ? withAgentLog(view, eventLocationOf(event), event) : view;
     case "epoch-changed":
       return event.phase === "opened" && event.epoch >= view.term && event.primary !== null
         ? { ...view, term: event.epoch, leader: event.primary }
