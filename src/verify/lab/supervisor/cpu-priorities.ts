@@ -11,12 +11,12 @@ import type { Clock } from "../../../platform/runtime/clock.ts";
 import { ifProcessHidden } from "../../../platform/runtime/files/expected-errors.ts";
 import { labPids, matchesProcessName } from "./host.ts";
 
-const PREFERRED_PROCESSES = ["relay", "keeper", "ledger", "wireguard-go", "agent", "etcd"];
+const PREFERRED_PROCESSES = ["relay", "keeper", "ledger", "wireguard-go", "agent", "etcd", "mariadbd"];
 const OTHER_NICENESS = 4;
 const RETURNING_NICENESS = 8;
 const RECIPE_GENERATOR_NICENESS = 10;
-/** Long enough for a site to start its processes, recover its database and rewind it. */
-const RETURNING_MS = 40_000;
+/** Long enough for a site to start its processes, recover or reseed its database, and catch up. */
+const RETURNING_MS = 120_000;
 /** A younger process may still be running a wrapper, such as nsenter or a shell. */
 const SETTLED_MS = 1_500;
 const NEXT_CHANGE_MS = 110;
