@@ -299,8 +299,8 @@ function asynchronous(plan: Plan): Plan {
   };
 }
 
-/** The late voter's primary must stay unfenced without its agent until it has been copied and has committed. */
-const leaseFactor = scenario === "late-voter" ? 5 : 1;
+/** In `loseUnpublishedCommits`, the primary must stay unfenced without its agent until it has been copied and has committed. */
+const leaseFactor = ["late-voter", "barred-voter"].includes(scenario) ? 5 : 1;
 
 await runRigDrill(
   directory,
