@@ -180,7 +180,7 @@ export const agentStatusSchema = z.object({
       logReverted: z.literal(true).optional(),
       /** The log ends before a position that the site once had on disk, so it does not count in a failover. */
       logShortened: z.literal(true).optional(),
-      /** This site was the last primary and has restarted since, so only its voters can show that it was not rolled back. */
+      /** This site was the last primary and has restarted since, so its disk may have been rolled back. */
       primaryRestarted: z.literal(true).optional(),
       /** The flushed log position. */
       position: z.number().nullable(),

@@ -75,7 +75,16 @@ export interface EpochRecord {
    * later epoch inherits the entries, so an entry does not mean that its site has yet to rejoin.
    */
   readonly uncheckedVoters?: Readonly<Record<string, number>> | undefined;
+  /** This epoch relies on a restarted primary, and no other site can ever show whether that was rolled back. Not inherited. */
+  readonly unverifiableRestart?: true | undefined;
 }
+
+/**
+ * How a restarted primary's log is compared with those of its voters. With "before", a failover waits a while for their
+ * logs, and with "afterwards" it does not. In both cases, a voter that it did not compare is checked when it rejoins.
+ * With "none", the positions are too coarse to show a short rollback.
+ */
+export type RestartedPrimaryCheck = "before" | "afterwards" | "none";
 
 /**
  * The synchronous set, which governs the next promotion. It is written when an epoch opens, and only quorum changes
@@ -116,7 +125,7 @@ export interface SealRecord {
   readonly shortened?: true | undefined;
   /** The last primary has restarted since it served, so it may have been rolled back by less than `shortened` can show. */
   readonly restarted?: true | undefined;
-  /** Like `restarted`, but the failover neither waits nor chooses differently. It only records the unchecked voters. */
+  /** Like `restarted`, but the failover neither waits nor chooses differently. It only records what it could not check. */
   readonly restartedWithoutWait?: true | undefined;
 }
 

@@ -1,5 +1,6 @@
 // Defines how a primary and its standbys are controlled. Only the primary commits, and no member promotes itself. A
 // member always starts as a standby, whatever it was before; only `promote` creates a primary.
+import type { RestartedPrimaryCheck } from "../../core/failover/epoch-records.ts";
 import type { Outcome } from "../../core/outcome.ts";
 import type { Plan } from "../../core/plan/plan.ts";
 import type { CheckedMember, EngineChecks } from "./checks.ts";
@@ -24,11 +25,8 @@ export interface EngineReplication {
   readonly reloadsAtOnce?: true;
   /** A standby acknowledges commits before it applies them, and a restart discards those that it has not applied. */
   readonly discardsUnappliedLog?: true;
-  /**
-   * A failover waits a while for the synchronous standbys' logs before it relies on that of a primary that has restarted.
-   * With "afterwards" it does not wait. In both cases, a standby that it did not compare is checked when it rejoins.
-   */
-  readonly checksRestartedPrimary?: true | "afterwards";
+  /** The default is "none". */
+  readonly restartedPrimaryCheck?: RestartedPrimaryCheck;
   /** A reseed keeps the old data until the clone is complete, and fails with NO_SPACE_FOR_CLONE if both do not fit. */
   readonly clonesBesideData?: true;
   /** The primary can have no standbys, so other sites get the data only from backups. */

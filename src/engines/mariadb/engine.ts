@@ -33,7 +33,7 @@ export function mariadbEngine(options: ProvisionOptions & { readonly clock?: Clo
       maxHealthyLag: 2_000, // transactions
       reloadsAtOnce: true,
       discardsUnappliedLog: true,
-      checksRestartedPrimary: true,
+      restartedPrimaryCheck: "before",
       clonesBesideData: true,
       attach: (spec) => attachReplicatedMariadb(spec, clock),
     },

@@ -38,7 +38,7 @@ export function postgresqlEngine(options: ProvisionOptions & { readonly clock?: 
       rotatesPassword: true,
       checks: (spec) => postgresqlChecks(spec, clock),
       maxHealthyLag: 8 * 1024 * 1024, // bytes
-      checksRestartedPrimary: "afterwards",
+      restartedPrimaryCheck: "afterwards",
       clonesBesideData: true,
       attach: (spec) => attachReplicatedPostgresql(spec, clock),
     },

@@ -269,7 +269,7 @@ function initialState(
     whenReplicaLost,
     trigger,
     regions,
-    checksRestartedPrimary: requireReplication(engine).checksRestartedPrimary ?? false,
+    restartedPrimaryCheck: requireReplication(engine).restartedPrimaryCheck ?? "none",
   };
   return initialFailoverState(site, settings, MEMBER_DOWN, firstNonce);
 }

@@ -759,7 +759,7 @@ test("a failover waits a while for a usable site before it promotes an impaired 
   assert.deepEqual(named(1, { ...standbys, ...storedSeal("paris", impaired, 1) }), ["london"]);
 });
 
-const CHECKS_RESTARTS = { checksRestartedPrimary: true };
+const CHECKS_RESTARTS = { restartedPrimaryCheck: "before" };
 const sealingAtParis = (seals: ClusterView["seals"], more: Partial<EpochRecord> = {}) =>
   view({
     lease: { epoch: 2 },
@@ -820,20 +820,28 @@ test("a restarted primary is not chosen if only a voter that cannot be promoted 
   assert.deepEqual([namedWith(100), namedWith(110)], [["paris"], []]);
 });
 
-/** The voters that paris records as unchecked when it names a primary, at the latest once the wait is over. */
-function uncheckedAfterWait(seals: ClusterView["seals"], more: Partial<EpochRecord> = {}, opened = {}) {
+/** The record with which paris names a primary, at the latest once the wait is over. */
+function namedAfterWait(
+  seals: ClusterView["seals"],
+  more: Partial<EpochRecord> = {},
+  opened = {},
+  settings = {},
+) {
   const sealing = view({
     lease: { epoch: 2 },
     epoch: { epoch: 2, phase: "sealing", primary: null, after: { leaseRevision: 9, waitMs: 1_050 }, ...more },
     seals,
     opened,
   });
-  const swap = swapsAfter(site("paris", { ...standby, sealedEpoch: 2, followedEpoch: null }), [
+  const swap = swapsAfter(site("paris", { ...standby, sealedEpoch: 2, followedEpoch: null }, settings), [
     [0, sealing],
     [RESTARTED_PRIMARY_WAIT_MS, sealing],
   ]).find(({ purpose }) => purpose === "name-primary");
-  return (swap?.write.epoch ?? assert.fail("no primary was named")).uncheckedVoters;
+  return swap?.write.epoch ?? assert.fail("no primary was named");
 }
+
+const uncheckedAfterWait: (...args: Parameters<typeof namedAfterWait>) => unknown = (...args) =>
+  namedAfterWait(...args).uncheckedVoters;
 
 test("a restarted primary that resumes records the voters that may have more acknowledged writes", () => {
   const two = { ...sealOfParis(down), ...storedSeal("frankfurt", {}) };
@@ -848,7 +856,7 @@ test("a restarted primary that resumes records the voters that may have more ack
 });
 
 test("an engine that checks a restarted primary afterwards records the voters without waiting for them", () => {
-  const afterwards = { checksRestartedPrimary: "afterwards" };
+  const afterwards = { restartedPrimaryCheck: "afterwards" };
   const paris = sealOfParis(down, afterwards);
   assert.deepEqual(namedByParis([[0, paris]]), ["paris"]);
   assert.deepEqual(uncheckedAfterWait(paris), { frankfurt: 1, london: 1 });
@@ -857,6 +865,30 @@ test("an engine that checks a restarted primary afterwards records the voters wi
     london: 1,
   });
   assert.equal(uncheckedAfterWait(sealOfParis(firstPrimary, afterwards)), undefined);
+});
+
+test("a restart is unverifiable if the primary may have acknowledged commits that no voter has", () => {
+  const standbys = { ...storedSeal("frankfurt", {}), ...storedSeal("london", {}) };
+  const isUnverifiable = (before: MemberReport, opened: object, more = {}) =>
+    namedAfterWait({ ...sealOfParis(before), ...standbys }, more, opened).unverifiableRestart === true;
+  for (const opened of [{ standbys: [], acknowledgements: 0 }, { bypassed: true }]) {
+    assert.equal(isUnverifiable(down, opened), true);
+    assert.equal(isUnverifiable(firstPrimary, opened), false, "the primary kept running");
+    assert.equal(isUnverifiable(down, opened, { handedOverAt: 100 }), false);
+  }
+  assert.equal(isUnverifiable(down, {}), false);
+});
+
+test("if positions are too coarse to compare, a restart is unverifiable unless the synchronous peer is chosen", () => {
+  const settings = { restartedPrimaryCheck: "none" };
+  const namedWith = (upTo: number) => {
+    const peer = storedSeal("london", { history: [{ branch: 1, upTo }] });
+    const seals = { ...sealOfParis(down, settings), ...peer };
+    const named = namedAfterWait(seals, {}, { standbys: ["london"] }, settings);
+    return [named.primary, named.unverifiableRestart, named.uncheckedVoters];
+  };
+  assert.deepEqual(namedWith(100), ["paris", true, undefined]);
+  assert.deepEqual(namedWith(110), ["london", undefined, undefined]);
 });
 
 test("later epochs keep the unchecked voters, because one may return after any number of failovers", () => {

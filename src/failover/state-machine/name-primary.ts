@@ -5,7 +5,7 @@ import { choosePrimaryAvoidingImpaired } from "./choose-primary.ts";
 import { currentSeals } from "./cluster-view.ts";
 import { isImpaired, promotableSites } from "./promotable.ts";
 import { neighboursOf, sharesRegion } from "./regions.ts";
-import { isRestartedPrimaryUnchecked, withUncheckedVoters } from "./restarted-primary.ts";
+import { isRestartedPrimaryUnchecked, withRestartChecks } from "./restarted-primary.ts";
 import { isForcedRecovery, type ProposedSwap, type SwapContext } from "./swap-context.ts";
 
 /** How long a failover waits for a better site, such as a primary that is restarting, before it promotes an impaired one. */
@@ -76,7 +76,7 @@ export function namePrimary(context: SwapContext): ProposedSwap | null {
   return {
     purpose: "name-primary",
     write: {
-      epoch: withUncheckedVoters(rules, namedRecord, synchronousSet, currentSeals(view)),
+      epoch: withRestartChecks(context, namedRecord),
       lease: newLease(epochRecord.epoch, choice.primary, state.settings.timings),
     },
   };

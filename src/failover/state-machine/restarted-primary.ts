@@ -2,19 +2,25 @@
 //
 // A rollback that ends above the published position does not show at the primary (reverted.ts), but a voter then has the
 // longer log. The wait is bounded, because a primary that has only lost power must be able to resume without a failed voter.
-// A voter that was not compared is recorded as unchecked, and the data loss is unknown until that voter rejoins.
-import type { EpochRecord, SealRecord, SynchronousSet } from "../../core/failover/epoch-records.ts";
+// A voter that was not compared is recorded as unchecked, and the data loss is unknown until that voter rejoins. If no
+// voter could show a rollback, as with asynchronous replication, the loss stays unknown.
+import type {
+  EpochRecord,
+  RestartedPrimaryCheck,
+  SealRecord,
+  SynchronousSet,
+} from "../../core/failover/epoch-records.ts";
 import { isCompleteSeal } from "./choose-primary.ts";
 import { type ClusterView, currentSeals } from "./cluster-view.ts";
-import type { SafetyRules } from "./safety-rules.ts";
 import type { FailoverState } from "./site-state.ts";
+import type { SwapContext } from "./swap-context.ts";
 
 export const RESTARTED_PRIMARY_WAIT_MS = 10_000;
 
 /** Must see the failover before the member is sealed, because that restarts a primary too. */
 export function recordSurvivingPrimary(state: FailoverState): FailoverState {
   const { settings, view, member } = state;
-  if (!settings.checksRestartedPrimary || view?.epoch?.value.phase === "opened") return state;
+  if (settings.restartedPrimaryCheck === undefined || view?.epoch?.value.phase === "opened") return state;
   const openedEpoch = view?.opened?.value.epoch;
   return member.promotedEpoch === openedEpoch ? { ...state, survivedEpoch: openedEpoch } : state;
 }
@@ -22,13 +28,13 @@ export function recordSurvivingPrimary(state: FailoverState): FailoverState {
 /** Whether this site is the last primary, and its engine or agent has restarted since it served. */
 export function isRestartedPrimary({ site, settings, view, member, survivedEpoch }: FailoverState): boolean {
   const opened = view?.opened?.value;
-  if (!settings.checksRestartedPrimary || opened?.primary !== site) return false;
+  if (settings.restartedPrimaryCheck === undefined || opened?.primary !== site) return false;
   return opened.epoch !== survivedEpoch && opened.epoch !== member.promotedEpoch;
 }
 
 export function restartFlags(state: FailoverState): Pick<SealRecord, "restarted" | "restartedWithoutWait"> {
   if (!isRestartedPrimary(state)) return {};
-  return state.settings.checksRestartedPrimary === true
+  return state.settings.restartedPrimaryCheck === "before"
     ? { restarted: true }
     : { restartedWithoutWait: true };
 }
@@ -44,16 +50,23 @@ export function isRestartedPrimaryUnchecked(view: ClusterView): boolean {
   );
 }
 
-/** Adds the voters that may have acknowledged writes which both a restarted primary and the chosen site lack. */
-export function withUncheckedVoters(
-  rules: SafetyRules,
+/** Whether the voters' logs together have every acknowledged write, and can be compared with the primary's. */
+export const canVotersShowRollback = (
+  check: RestartedPrimaryCheck | undefined,
+  { acknowledgements, bypassed }: SynchronousSet,
+): boolean => check !== "none" && acknowledgements > 0 && bypassed !== true;
+
+/** Records why both a restarted primary and the chosen site may lack acknowledged writes. */
+export function withRestartChecks(
+  { rules, state, view, synchronousSet }: SwapContext,
   namedRecord: EpochRecord,
-  synchronousSet: SynchronousSet,
-  seals: readonly SealRecord[],
 ): EpochRecord {
+  const seals = currentSeals(view);
   const hasRestarted = seals.some((seal) => seal.restarted === true || seal.restartedWithoutWait === true);
   if (!hasRestarted || namedRecord.handedOverAt !== undefined) return namedRecord;
-  const { epoch, standbys: voters } = synchronousSet;
+  const check = state.settings.restartedPrimaryCheck;
+  const { epoch, standbys } = synchronousSet;
+  const voters = check === "none" ? standbys.filter((site) => site === namedRecord.primary) : standbys;
   const endOf = (site: string | null) =>
     rules.branchEndPosition(seals.find((seal) => seal.site === site)?.history ?? [], epoch);
   const isAhead = (voter: string) => rules.isAhead(endOf(voter) ?? 0, endOf(namedRecord.primary) ?? 0);
@@ -66,10 +79,12 @@ export function withUncheckedVoters(
   const entries = voters
     .filter((voter) => voter !== namedRecord.primary && !checkedSeals.some(({ site }) => site === voter))
     .map((voter) => [voter, epoch] as const);
-  if (entries.length === 0) return namedRecord;
   return {
     ...namedRecord,
-    uncheckedVoters: { ...namedRecord.uncheckedVoters, ...Object.fromEntries(entries) },
+    ...(entries.length === 0
+      ? {}
+      : { uncheckedVoters: { ...namedRecord.uncheckedVoters, ...Object.fromEntries(entries) } }),
+    ...(canVotersShowRollback(check, synchronousSet) ? {} : { unverifiableRestart: true }),
   };
 }
 

@@ -5,6 +5,7 @@ import type {
   LeaseTimings,
   LogHistory,
   LeaseRecord,
+  RestartedPrimaryCheck,
 } from "../../core/failover/epoch-records.ts";
 import type { LeaseHolder, LeaseHolderAction, RenewalResponse } from "./lease-holder.ts";
 import type { PromotionLimit } from "./promotable.ts";
@@ -24,8 +25,8 @@ export interface StateMachineSettings {
   readonly whenReplicaLost: "block" | "continue";
   readonly trigger: "automatic" | "human";
   readonly regions?: EnforcedRegions;
-  /** A restarted primary marks its seal, so that the failover waits for its voters or checks them afterwards (restarted-primary.ts). */
-  readonly checksRestartedPrimary?: boolean | "afterwards";
+  /** If absent, a restarted primary does not even mark its seal (restarted-primary.ts). */
+  readonly restartedPrimaryCheck?: RestartedPrimaryCheck;
 }
 
 /** The agent's view of its local member. The member's driver persists `sealedEpoch` and the branch. */

@@ -10,6 +10,7 @@ import { runCommandOk } from "../../../src/platform/runtime/process.ts";
 import { type RigAgents, printKeys } from "../../support/rig/agents.ts";
 import { startClientProcess } from "../../support/rig/client-process.ts";
 import { logProgress, runRigDrill } from "../../support/rig/rig-drill.ts";
+import { servedEpochLoss } from "../../support/rig/served-epoch-loss.ts";
 import { type WriteAttempt, writeAtAll } from "../../support/rig/two-clients.ts";
 import { until } from "../../support/until.ts";
 import { disksAreEqual, VOLUME_SITES } from "./volume-sites.ts";
@@ -111,6 +112,16 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>
       hasFailedOverAgain: (await recoveryOf(agents, reverted))?.logEpoch !== epoch,
       areLostWritesSaved: (await readdir(replicaOf(lost))).some((name) => name.startsWith("only-here")),
       disksAreEqual: await disksAreEqual(directory),
+    };
+  },
+  async restarted(agents) {
+    const { primary } = await agents.moveTo(peerOf((await agents.untilHealthy(120_000)).primary));
+    const switchover = await servedEpochLoss(agents, directory, [primary]);
+    await Promise.all(VOLUME_SITES.map((site) => agents.lose(site)));
+    await agents.comeBack(primary);
+    return {
+      switchoverMs: switchover.predictedMs,
+      restart: await servedEpochLoss(agents, directory, [primary]),
     };
   },
   async degraded(agents) {

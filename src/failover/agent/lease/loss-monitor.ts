@@ -196,7 +196,7 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
         leaseSeenAtMs: leaseSighting?.leaseRevision === lease.revision ? leaseSighting.firstSeenAtMs : nowMs,
         logs: reportedLogs,
         expectedSites: plan.hasStandbys ? promotableSites(plan.candidates, view) : [],
-        comparesRestartedPrimary: settings.checksRestartedPrimary === true,
+        restartedPrimaryCheck: settings.restartedPrimaryCheck,
       },
       rpoObjectiveMs,
       nowMs,

@@ -88,6 +88,7 @@ test("an opened epoch's entry has the unchecked voters of its own failover, and 
     after: null,
     acceptedLoss: null,
     uncheckedVoters: { b: 1, c: 2 },
+    unverifiableRestart: true,
   } as const;
   const entries = serialiseStateWrites({ epoch }).map(({ key, value }) => ({
     key,
@@ -108,4 +109,5 @@ test("an opened epoch's entry has the unchecked voters of its own failover, and 
   await recorder.run();
   const past = await recorder.read(AbortSignal.timeout(10_000));
   assert.deepEqual(past?.openedEpochs.at(-1)?.uncheckedVoters, { c: 2 });
+  assert.equal(past?.openedEpochs.at(-1)?.unverifiableRestart, true);
 });

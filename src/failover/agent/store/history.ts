@@ -33,6 +33,7 @@ const openedSchema = z.object({
   to: z.string(),
   acceptedLoss: z.object({ by: z.string(), reason: z.string(), upTo: z.number().optional() }).nullable(),
   uncheckedVoters: z.record(z.string(), z.int()).optional(),
+  unverifiableRestart: z.literal(true).optional(),
 });
 const rejoinedSchema = z.object({
   site: z.string(),
@@ -181,7 +182,7 @@ export function startFailoverHistoryRecorder(options: HistoryRecorderOptions): F
       return;
     const stored = await historyStore.read(signal);
     if (stored === null) return;
-    const { epoch, acceptedLoss } = epochRecord;
+    const { epoch, acceptedLoss, unverifiableRestart } = epochRecord;
     const previous = stored.openedEpochs
       .filter((each) => each.epoch < epoch)
       .toSorted((a, b) => b.epoch - a.epoch)[0];
@@ -196,6 +197,7 @@ export function startFailoverHistoryRecorder(options: HistoryRecorderOptions): F
       to: site,
       acceptedLoss,
       ...(unchecked.length === 0 ? {} : { uncheckedVoters: Object.fromEntries(unchecked) }),
+      ...(unverifiableRestart === undefined ? {} : { unverifiableRestart }),
     };
     if (!(await historyStore.recordOpened(entry, signal))) return;
     recordedEpoch = epoch;

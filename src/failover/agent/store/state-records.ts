@@ -41,6 +41,7 @@ const epochSchema = z.object({
     .nullable(),
   handedOverAt: z.number().optional(),
   uncheckedVoters: z.record(z.string(), nonNegativeInt).optional(),
+  unverifiableRestart: z.literal(true).optional(),
   givenUp: nonNegativeInt.optional(),
   falseAlarms: nonNegativeInt.optional(),
 });

@@ -107,11 +107,19 @@ test("a restarted primary leaves the loss unknown until enough voters report a c
   assert.equal(assess({ ...paris, shortened: true }, london).within, false);
 });
 
-test("if no standby could show that a restarted primary was rolled back, the estimate names that assumption", () => {
+test("if no standby could show that a restarted primary was rolled back, the loss is unknown, but it may resume", () => {
   const logs = [{ ...standby("paris", 2_000), restarted: true }, standby("london", 2_000)];
-  const bypassed = { ...synchronousSet, standbys: ["london"], acknowledgements: 1, bypassed: true } as const;
-  for (const set of [synchronousSet, bypassed])
-    assert.match(describeLoss(judge({ synchronousSet: set, logs })), /RPO 0\), unless .* rolled back/);
+  const withVoter = { ...synchronousSet, standbys: ["london"], acknowledgements: 1 };
+  for (const inputs of [
+    { synchronousSet },
+    { synchronousSet: { ...withVoter, bypassed: true } },
+    { synchronousSet: withVoter, restartedPrimaryCheck: "none" },
+  ] as const) {
+    const assessment = judge({ ...inputs, logs }, 0);
+    const { estimate, complete, within } = assessment;
+    assert.deepEqual([estimate.ms, estimate.bytes, complete, within], [null, null, true, true]);
+    assert.match(describeLoss(assessment), /^the data loss \(RPO\) is unknown: .* no other site can show/);
+  }
 });
 
 test("the estimate needs an accepted loss exactly if the choice of a primary does, after the primary has restarted", () => {
@@ -127,24 +135,29 @@ test("the estimate needs an accepted loss exactly if the choice of a primary doe
     acceptedLoss: null,
   } as const;
   fc.assert(
-    fc.property(voter, voter, fc.boolean(), (frankfurt, london, comparesRestartedPrimary) => {
-      const logs = [
-        { ...standby("paris", 2), restarted: true },
-        { ...standby("frankfurt", 0), ...frankfurt },
-        { ...standby("london", 0), ...london },
-      ] as ReportedLog[];
-      const seals = logs.map(({ site, position, unpromotable, restarted }) => ({
-        site,
-        epoch: 5,
-        history: [{ branch: 4, upTo: position ?? 0 }],
-        ...(unpromotable === true && { unpromotable }),
-        ...(restarted === true && comparesRestartedPrimary && { restarted }),
-      }));
-      assert.equal(
-        judge({ synchronousSet: set, logs, comparesRestartedPrimary }).complete,
-        choosePrimary(SAFETY_RULES, record, set, seals, sites).kind === "chosen",
-      );
-    }),
+    fc.property(
+      voter,
+      voter,
+      fc.constantFrom("before", "afterwards", "none"),
+      (frankfurt, london, restartedPrimaryCheck) => {
+        const logs = [
+          { ...standby("paris", 2), restarted: true },
+          { ...standby("frankfurt", 0), ...frankfurt },
+          { ...standby("london", 0), ...london },
+        ] as ReportedLog[];
+        const seals = logs.map(({ site, position, unpromotable, restarted }) => ({
+          site,
+          epoch: 5,
+          history: [{ branch: 4, upTo: position ?? 0 }],
+          ...(unpromotable === true && { unpromotable }),
+          ...(restarted === true && restartedPrimaryCheck === "before" && { restarted }),
+        }));
+        assert.equal(
+          judge({ synchronousSet: set, logs, restartedPrimaryCheck }).complete,
+          choosePrimary(SAFETY_RULES, record, set, seals, sites).kind === "chosen",
+        );
+      },
+    ),
     { seed: 1, numRuns: 500 },
   );
 });

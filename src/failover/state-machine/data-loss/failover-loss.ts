@@ -1,9 +1,10 @@
 // Estimates the data loss of a failover from the responding sites' log positions and the positions that the primary
 // last published (primary-log.ts). The estimate precedes the epoch swap, which makes the loss irreversible.
-import type { SynchronousSet } from "../../../core/failover/epoch-records.ts";
+import type { RestartedPrimaryCheck, SynchronousSet } from "../../../core/failover/epoch-records.ts";
 import { estimateLoss, checkLossBudget, type LossAssessment } from "./loss-budget.ts";
 import { coveredUntilMs, type PublishedLogPositions } from "./primary-log.ts";
 import { usableLogs } from "../promotable.ts";
+import { canVotersShowRollback } from "../restarted-primary.ts";
 import { SAFETY_RULES } from "../safety-rules.ts";
 
 /** A member's state, as its agent reports it. */
@@ -38,8 +39,7 @@ export interface FailoverLossInputs {
   readonly logs: readonly ReportedLog[];
   /** The promotable sites that normally have a log. */
   readonly expectedSites?: readonly string[];
-  /** Whether the failover compares a restarted primary's log with its voters' logs before it chooses. */
-  readonly comparesRestartedPrimary?: boolean;
+  readonly restartedPrimaryCheck?: RestartedPrimaryCheck | undefined;
 }
 
 /** Whether the logs of the responding sites hold every acknowledged write. */
@@ -72,16 +72,17 @@ function withShortenedPrimary(
   return logs.map((log) => (log.restarted === true && isBehind(log) ? { ...log, shortened: true } : log));
 }
 
-/** Returns undefined unless only a restarted primary's log is known to have every acknowledged write. */
+/** Returns undefined unless the failover may rely on a restarted primary's log without a check against enough voters. */
 function relianceOnRestartedPrimary(
-  synchronousSet: SynchronousSet,
+  { synchronousSet, restartedPrimaryCheck }: FailoverLossInputs,
   completeLogs: readonly ReportedLog[],
 ): LossAssessment["restartedPrimary"] {
-  const { primary, standbys, acknowledgements } = synchronousSet;
+  const { primary, standbys: voters } = synchronousSet;
   const hasRestarted = completeLogs.some(({ site, restarted }) => site === primary && restarted === true);
+  if (!hasRestarted) return undefined;
+  if (!canVotersShowRollback(restartedPrimaryCheck, synchronousSet)) return { uncheckedVoters: [] };
   const otherSites = completeLogs.map(({ site }) => site).filter((site) => site !== primary);
-  if (!hasRestarted || holdsAllAcknowledgedWrites(synchronousSet, otherSites)) return undefined;
-  const voters = acknowledgements === 0 ? [] : standbys;
+  if (holdsAllAcknowledgedWrites(synchronousSet, otherSites)) return undefined;
   return { uncheckedVoters: voters.filter((voter) => !otherSites.includes(voter)) };
 }
 
@@ -92,7 +93,7 @@ export function assessFailoverLoss(
 ): LossAssessment {
   const { synchronousSet, leaseRevision, leaseSeenAtMs, expectedSites = [] } = inputs;
   const logs =
-    inputs.comparesRestartedPrimary === true
+    inputs.restartedPrimaryCheck === "before"
       ? withShortenedPrimary(synchronousSet, inputs.logs)
       : inputs.logs;
   const primaryPositions =
@@ -120,8 +121,7 @@ export function assessFailoverLoss(
     synchronousSet,
     completeLogs.map(({ site }) => site),
   );
-  const restartedPrimary = relianceOnRestartedPrimary(synchronousSet, completeLogs);
-  const hasUncheckedVoters = (restartedPrimary?.uncheckedVoters.length ?? 0) > 0;
+  const restartedPrimary = relianceOnRestartedPrimary(inputs, completeLogs);
   const countedLogs = hasAllWrites ? intactLogs : usableLogs(SAFETY_RULES, logEnds);
   let mostAdvanced: LossAssessment["highest"] = null;
   const logsIntactFirst = countedLogs.toSorted(
@@ -167,7 +167,7 @@ export function assessFailoverLoss(
       name !== synchronousSet.primary && !logs.some(({ site, role }) => site === name && role !== "down"),
   );
   return {
-    estimate: hasUncheckedVoters ? { ...estimate, ms: null, bytes: null } : estimate,
+    estimate: restartedPrimary === undefined ? estimate : { ...estimate, ms: null, bytes: null },
     allowedMs: rpoObjectiveMs,
     within: isWithinRpo,
     complete: hasAllWrites,
@@ -180,8 +180,14 @@ export function assessFailoverLoss(
   };
 }
 
-export const describeUncheckedVoters = (voters: readonly string[]): string =>
-  `the primary has restarted, and a rollback of its disk cannot be ruled out without a complete log from ${voters.join(", ")}`;
+/** `uncheckedVoters` is empty if no site could show a rollback. */
+export function describeUncheckedRestart(uncheckedVoters: readonly string[]): string {
+  const doubt =
+    uncheckedVoters.length === 0
+      ? "no other site can show whether its disk was rolled back"
+      : `a rollback of its disk cannot be ruled out without a complete log from ${uncheckedVoters.join(", ")}`;
+  return `the primary has restarted, and ${doubt}; if it was not rolled back, every acknowledged write is kept`;
+}
 
 /** Builds the log event for an estimate. */
 export const lossEvent = (assessment: LossAssessment, oldPrimary: string) => {
@@ -210,9 +216,7 @@ export function describeLoss({
   restartedPrimary,
 }: LossAssessment): string {
   if (restartedPrimary !== undefined)
-    return restartedPrimary.uncheckedVoters.length === 0
-      ? "no acknowledged writes would be lost (RPO 0), unless the disk of the restarted primary was rolled back, which no standby could show"
-      : `the data loss (RPO) is unknown: ${describeUncheckedVoters(restartedPrimary.uncheckedVoters)}; if it was not rolled back, no acknowledged writes would be lost`;
+    return `the data loss (RPO) is unknown: ${describeUncheckedRestart(restartedPrimary.uncheckedVoters)}`;
   if (hasAllWrites) return "no acknowledged writes would be lost (RPO 0)";
   const { ms, bytes, lastKnown } = estimate;
   const summary =

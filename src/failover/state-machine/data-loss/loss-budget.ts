@@ -58,8 +58,8 @@ export interface LossAssessment {
   /** The promotable standbys that have not reported a log, and may have more than `highest`. Absent if there are none. */
   readonly unreported?: readonly string[] | undefined;
   /**
-   * Present if `complete` relies on a primary that has restarted. If voters that could show a rollback have no complete
-   * log, the failover proceeds without them, but the estimate is unknown (restarted-primary.ts).
+   * Present if `complete` relies on a primary that has restarted. The failover proceeds, but the estimate is unknown
+   * (restarted-primary.ts). The list is empty if no voter could show a rollback.
    */
   readonly restartedPrimary?: { readonly uncheckedVoters: readonly string[] } | undefined;
   readonly leaseRevision: number | null;

@@ -241,6 +241,28 @@ test("the loss is unknown until every voter that a restarted primary was not com
   );
 });
 
+test("after an unverifiable restart, no rejoin shows that nothing was lost, but a counted loss is still given", () => {
+  const entryOf = (to: string, rejoins: RejoinRecord[], more: Partial<EpochOpenedRecord> = {}) =>
+    failoverHistory({
+      workflows: [],
+      openedEpochs: [
+        opened(1, "paris", null),
+        opened(2, to, "paris", { unverifiableRestart: true, ...more }),
+      ],
+      rejoins,
+    }).at(-1);
+  for (const entry of [
+    entryOf("paris", []),
+    entryOf("london", [returned("paris", 2, 0)]),
+    entryOf("paris", [returned("london", 2, 0)], { uncheckedVoters: { london: 1 } }),
+  ]) {
+    assert.deepEqual([entry?.predictedLoss?.ms, entry?.reallyLost], [null, null]);
+    assert.match(entry?.predictedLoss?.words ?? "", /no other site can show/);
+  }
+  const acceptedLoss = { by: "ada", reason: "an outage" };
+  assert.equal(entryOf("london", [returned("paris", 2, 5)], { acceptedLoss })?.reallyLost?.transactions, 5);
+});
+
 test("transactions that only an unchecked voter had are a loss, even if it was rewound in an abandoned epoch", () => {
   const entry = uncheckedEntry([returned("london", 2, 7), returned("london", 3, 0), returned("rome", 3, 4)]);
   assert.equal(entry?.reallyLost?.transactions, 7);

@@ -4,7 +4,7 @@ import type { ForcedRecovery } from "../../../core/api/agent-workflows.ts";
 import { generationOfEpoch } from "../../../core/failover/epoch-generations.ts";
 import type { EpochRecord } from "../../../core/failover/epoch-records.ts";
 import type { WorkflowRecord } from "./advance.ts";
-import { describeLoss, describeUncheckedVoters } from "../data-loss/failover-loss.ts";
+import { describeLoss, describeUncheckedRestart } from "../data-loss/failover-loss.ts";
 import { isHandover, workflowSteps, type WorkflowKind } from "./steps.ts";
 import type { LossAssessment } from "../data-loss/loss-budget.ts";
 
@@ -19,6 +19,7 @@ export interface EpochOpenedRecord {
   readonly acceptedLoss: EpochRecord["acceptedLoss"];
   /** The voters that this epoch's failover left unchecked. */
   readonly uncheckedVoters?: EpochRecord["uncheckedVoters"];
+  readonly unverifiableRestart?: EpochRecord["unverifiableRestart"];
 }
 
 /** Written by the primary once an application that it does not start itself has served, or has taken too long. */
@@ -108,7 +109,7 @@ export function failoverHistory({
   const automaticEntries = epochs
     .filter(({ epoch }) => !workflowEpochs.has(epoch))
     .map((openedEpoch): FailoverHistoryEntry => {
-      const entry = withVoterChecks(epochEntry(openedEpoch, rejoins), openedEpoch, rejoins);
+      const entry = withRestartChecks(epochEntry(openedEpoch, rejoins), openedEpoch, rejoins);
       const generation = generationOfEpoch(openedEpoch.epoch);
       const isFirst = epochs.find(({ epoch }) => generationOfEpoch(epoch) === generation) === openedEpoch;
       const recovery = forcedRecoveries.find((each) => isFirst && each.generation === generation);
@@ -118,7 +119,7 @@ export function failoverHistory({
     });
   const workflowEntries = workflows.map((workflow): FailoverHistoryEntry => {
     const openedEpoch = epochByWorkflow.get(workflow.id) ?? null;
-    return withVoterChecks(workflowEntry(workflow, openedEpoch, rejoins), openedEpoch, rejoins);
+    return withRestartChecks(workflowEntry(workflow, openedEpoch, rejoins), openedEpoch, rejoins);
   });
   const recoveryEntries = forcedRecoveries.map((recovery) => forcedRecoveryEntry(recovery, rejoins));
   const entries = [...automaticEntries, ...workflowEntries].map((entry) =>
@@ -129,21 +130,23 @@ export function failoverHistory({
   );
 }
 
-/** A restarted primary may have been rolled back, which only its unchecked voters can show (restarted-primary.ts). */
-function withVoterChecks(
+/** A restarted primary may have been rolled back, which at most its unchecked voters can show (restarted-primary.ts). */
+function withRestartChecks(
   entry: FailoverHistoryEntry,
   openedEpoch: EpochOpenedRecord | null,
   rejoins: readonly RejoinRecord[],
 ): FailoverHistoryEntry {
   const voters = Object.entries(openedEpoch?.uncheckedVoters ?? {});
-  if (voters.length === 0) return entry;
+  const isVerifiable = openedEpoch?.unverifiableRestart !== true;
+  if (voters.length === 0 && isVerifiable) return entry;
   const voterRejoins = voters.flatMap(([voter, votedEpoch]) =>
     rejoins
       .filter(({ site, epoch }) => site === voter && epoch > votedEpoch)
       .toSorted((a, b) => a.epoch - b.epoch)
       .slice(0, 1),
   );
-  const isCounted = voterRejoins.filter(({ divergent }) => divergent !== null).length === voters.length;
+  const isCounted =
+    isVerifiable && voterRejoins.filter(({ divergent }) => divergent !== null).length === voters.length;
   // The voters' logs are prefixes of one log, so their counts overlap.
   const [longest] = voterRejoins.toSorted((a, b) => (b.divergent ?? 0) - (a.divergent ?? 0));
   const transactions = longest?.divergent ?? 0;
@@ -154,12 +157,13 @@ function withVoterChecks(
   const uncheckedLoss = {
     ms: null,
     bytes: null,
-    words: `unknown: ${describeUncheckedVoters(voters.map(([voter]) => voter))}`,
+    words: `unknown: ${describeUncheckedRestart(isVerifiable ? voters.map(([voter]) => voter) : [])}`,
   };
+  const isOwnCountMeaningful = isCounted || (entry.reallyLost?.transactions ?? 0) > 0;
   return {
     ...entry,
     predictedLoss: entry.predictedLoss?.ms === 0 ? uncheckedLoss : entry.predictedLoss,
-    reallyLost: transactions > 0 ? voterLoss : isCounted ? entry.reallyLost : null,
+    reallyLost: transactions > 0 ? voterLoss : isOwnCountMeaningful ? entry.reallyLost : null,
     steps: [...entry.steps, ...voterRejoins.map(({ site, what }) => ({ step: "rejoin", what, by: site }))],
   };
 }

@@ -2,13 +2,13 @@
 // The last argument names the scenario. Prints one JSON line.
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import type { AgentHistoryEntry } from "../../../../src/core/api/agent-workflows.ts";
 import type { Plan } from "../../../../src/core/plan/plan.ts";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
 import { listDirectory, removeTree } from "../../../../src/platform/runtime/files/files.ts";
-import { outlastCommand, runCommandOk } from "../../../../src/platform/runtime/process.ts";
+import { runCommandOk } from "../../../../src/platform/runtime/process.ts";
 import type { RigAgents } from "../../../support/rig/agents.ts";
 import { runRigDrill } from "../../../support/rig/rig-drill.ts";
+import { servedEpochLoss } from "../../../support/rig/served-epoch-loss.ts";
 import { RIG_SITES, type RigSiteName } from "../../../support/rig/sites.ts";
 import { until } from "../../../support/until.ts";
 import { patient } from "./patient-plan.ts";
@@ -141,13 +141,13 @@ const LATE_ROWS = 3;
 const ACKNOWLEDGING_REPLICAS =
   "SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'rpl_semi_sync_master_clients'";
 
-async function lossOfLastFailover(via: RigSiteName) {
-  const argv = outlastCommand("history", "-f", join(directory, "plan.yaml"), "--via", via, "-o", "json");
-  const { status } = JSON.parse((await runCommandOk(argv)).stdout) as {
-    status: { items: AgentHistoryEntry[] };
-  };
-  const last = status.items.toSorted((a, b) => (a.epoch ?? 0) - (b.epoch ?? 0)).at(-1);
-  return { predictedMs: last?.predictedLoss?.ms, transactions: last?.reallyLost?.transactions ?? null };
+/** The primary's agent must be stopped: it commits changes of its own and publishes their positions, which would show the rollback. */
+async function rollBackLateRows(agents: RigAgents, primary: RigSiteName): Promise<void> {
+  await takeSnapshot(primary);
+  const inserts = Array.from({ length: LATE_ROWS }, (_, id) => `INSERT INTO shop.notes VALUES (${id})`);
+  await administer(primary, ...inserts);
+  await agents.lose(primary);
+  await restoreSnapshot(primary);
 }
 
 /**
@@ -165,13 +165,8 @@ async function loseUnpublishedCommits(agents: RigAgents) {
   );
   assert.equal((await agents.runCli(primary, "pause", "--reason", "to read the estimate")).code, 0);
   for (const site of [behind, ahead, primary]) await killAgentAndWait(agents, site);
-  // An agent commits changes of its own and publishes their positions, so an earlier snapshot could be seen as a rollback.
-  await takeSnapshot(primary);
   await administer(behind, "STOP SLAVE IO_THREAD");
-  const inserts = Array.from({ length: LATE_ROWS }, (_, id) => `INSERT INTO shop.notes VALUES (${id})`);
-  await administer(primary, ...inserts);
-  await agents.lose(primary);
-  await restoreSnapshot(primary);
+  await rollBackLateRows(agents, primary);
   return { primary, behind, ahead };
 }
 
@@ -203,11 +198,7 @@ async function resumeWithoutVoter(agents: RigAgents) {
     }),
   );
   assert.equal((await agents.runCli(primary, "resume")).code, 0);
-  await until("a primary serves", 120_000, async () => {
-    const states = await Promise.all([primary, behind].map(agents.status));
-    return states.some((status) => status?.recovery?.fenceOpenFor != null);
-  });
-  const whileAway = await lossOfLastFailover(primary);
+  const whileAway = await servedEpochLoss(agents, directory, [primary, behind]);
   await agents.reviveAgent(ahead);
   await problemAt(agents, ahead, "DIVERGENT_WRITES_UNREVIEWED");
   await agents.untilHealthy(180_000);
@@ -215,9 +206,21 @@ async function resumeWithoutVoter(agents: RigAgents) {
   return {
     estimatesMs,
     whileAway,
-    afterRejoin: await lossOfLastFailover(primary),
+    afterRejoin: await servedEpochLoss(agents, directory, RIG_SITES),
     keepsOldData: keptFiles.some((name) => name.startsWith("member-before-")),
   };
+}
+
+/** The primary loses commits that no replica has, and that its agent never published. */
+async function resumeAsynchronously(agents: RigAgents) {
+  const primary = await createTable(agents);
+  const standbys = standbysOf(primary);
+  for (const site of [...standbys, primary]) await killAgentAndWait(agents, site);
+  for (const site of standbys) await administer(site, "STOP SLAVE IO_THREAD");
+  await rollBackLateRows(agents, primary);
+  await agents.comeBack(primary);
+  const loss = await servedEpochLoss(agents, directory, [primary]);
+  return { rows: await administer(primary, "SELECT COUNT(*) FROM shop.notes"), loss };
 }
 
 const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>>> = {
@@ -249,6 +252,7 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>
     await Promise.all(RIG_SITES.map(agents.comeBack));
     return await acceptLoss(agents, RIG_SITES);
   },
+  "asynchronous-unnoticed": resumeAsynchronously,
   async reset(agents) {
     const primary = await createTable(agents);
     await insertRows(primary);
@@ -299,8 +303,8 @@ function asynchronous(plan: Plan): Plan {
   };
 }
 
-/** In `loseUnpublishedCommits`, the primary must stay unfenced without its agent until it has been copied and has committed. */
-const leaseFactor = ["late-voter", "barred-voter"].includes(scenario) ? 5 : 1;
+/** In `rollBackLateRows`, the primary must stay unfenced without its agent until it has been copied and has committed. */
+const leaseFactor = ["late-voter", "barred-voter", "asynchronous-unnoticed"].includes(scenario) ? 5 : 1;
 
 await runRigDrill(
   directory,
@@ -308,7 +312,7 @@ await runRigDrill(
     frontend: false,
     listRole: [],
     example: "mariadb-yours",
-    change: (plan) => patient(scenario === "asynchronous" ? asynchronous(plan) : plan, leaseFactor),
+    change: (plan) => patient(scenario.startsWith("asynchronous") ? asynchronous(plan) : plan, leaseFactor),
   },
   async (agents) => await SCENARIOS[scenario]?.(agents),
 );

@@ -37,6 +37,12 @@ test("an asynchronous primary that was rolled back while no replica followed nee
   assert.deepEqual(await runScenario("asynchronous"), [{ exitCodes: [4, 0] }]);
 });
 
+test("an asynchronous primary that was rolled back unnoticed resumes, and the loss is reported as unknown", async () => {
+  assert.deepEqual(await runScenario("asynchronous-unnoticed"), [
+    { rows: 0, loss: { predictedMs: null, transactions: null } },
+  ]);
+});
+
 test("after RESET MASTER, a failover needs an operator", async () => {
   assert.deepEqual(await runScenario("reset"), [{ exitCodes: [4, 0] }]);
 });

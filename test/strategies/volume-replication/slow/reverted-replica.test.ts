@@ -44,6 +44,14 @@ test("a primary that was rolled back in degraded mode is promoted only when an o
   assert.deepEqual(await runScenario("degraded"), [{ exitCodes: [4, 0] }]);
 });
 
+test("a primary that resumes after a restart reports the loss as unknown, because a short rollback does not show", {
+  skip,
+}, async () => {
+  assert.deepEqual(await runScenario("restarted"), [
+    { switchoverMs: 0, restart: { predictedMs: null, transactions: null } },
+  ]);
+});
+
 test("a PostgreSQL primary that was rolled back waits for its standby, which has every write", {
   skip,
 }, async () => {
