@@ -75,14 +75,17 @@ export interface EpochRecord {
    * later epoch inherits the entries, so an entry does not mean that its site has yet to rejoin.
    */
   readonly uncheckedVoters?: Readonly<Record<string, number>> | undefined;
-  /** This epoch relies on a restarted primary, and no other site can ever show whether that was rolled back. Not inherited. */
+  /**
+   * This epoch relies on a restarted primary whose rollback no other site could show. Only an epoch that restarts the
+   * failover inherits it.
+   */
   readonly unverifiableRestart?: true | undefined;
 }
 
 /**
  * How a restarted primary's log is compared with those of its voters. With "before", a failover waits a while for their
  * logs, and with "afterwards" it does not. In both cases, a voter that it did not compare is checked when it rejoins.
- * With "none", the positions are too coarse to show a short rollback.
+ * With "none", there are no standbys, or the positions are too coarse to show a short rollback.
  */
 export type RestartedPrimaryCheck = "before" | "afterwards" | "none";
 

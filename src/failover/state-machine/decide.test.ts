@@ -891,6 +891,39 @@ test("if positions are too coarse to compare, a restart is unverifiable unless t
   assert.deepEqual(namedWith(110), ["london", undefined, undefined]);
 });
 
+test("a handover vouches for a restarted primary only if its log shows that it reaches the handover position", () => {
+  const alone = { standbys: [], acknowledgements: 0 };
+  assert.equal(namedAfterWait(sealOfParis(down), { handedOverAt: 110 }, alone).unverifiableRestart, true);
+  assert.deepEqual(uncheckedAfterWait(sealOfParis(down), { handedOverAt: 110 }), { frankfurt: 1, london: 1 });
+  const coarse = { restartedPrimaryCheck: "none" };
+  const named = namedAfterWait(sealOfParis(down, coarse), { handedOverAt: 100 }, {}, coarse);
+  assert.equal(named.unverifiableRestart, true);
+});
+
+test("an unverifiable restart passes to the epoch that restarts its failover, but not to a new failover", () => {
+  const inherited = (phase: EpochRecord["phase"]) => {
+    const silence = reads(0, 20_000, {
+      epoch: { phase, unverifiableRestart: true },
+      seals: storedSeal("frankfurt", {}, 1),
+    });
+    const [swap] = swapsAfter(site("frankfurt"), silence);
+    return [swap?.purpose, swap?.write.epoch?.unverifiableRestart];
+  };
+  assert.deepEqual(inherited("named"), ["restart-failover", true]);
+  assert.deepEqual(inherited("opened"), ["start-failover", undefined]);
+});
+
+test("a first start that is abandoned does not count as a restart", () => {
+  const sealing = view({
+    lease: { epoch: 2 },
+    epoch: { epoch: 2, phase: "sealing", primary: null },
+    opened: { epoch: 0 },
+  });
+  const member = { ...standby, sealedEpoch: 2, followedEpoch: null };
+  const [swap] = swapsAfter(site("paris", member, CHECKS_RESTARTS), [[0, sealing]]);
+  assert.deepEqual([swap?.purpose, swap?.write.seal?.restarted], ["seal", undefined]);
+});
+
 test("later epochs keep the unchecked voters, because one may return after any number of failovers", () => {
   const uncheckedVoters = { london: 1 };
   const silence = reads(0, silenceMs, { epoch: { uncheckedVoters } });

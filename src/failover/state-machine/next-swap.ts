@@ -69,9 +69,16 @@ function sendSwap(
   };
 }
 
-const inheritedFields = ({ falseAlarms, uncheckedVoters }: EpochRecord): Partial<EpochRecord> => ({
+const inheritedFields = ({
+  phase,
+  falseAlarms,
+  uncheckedVoters,
+  unverifiableRestart,
+}: EpochRecord): Partial<EpochRecord> => ({
   ...(falseAlarms === undefined ? {} : { falseAlarms }),
   ...(uncheckedVoters === undefined ? {} : { uncheckedVoters }),
+  // Standbys may already have been rewound to the primary that an abandoned failover named.
+  ...(unverifiableRestart === undefined || phase === "opened" ? {} : { unverifiableRestart }),
 });
 
 /** The leader of an epoch that has not opened holds the lease too, but does not serve. */

@@ -25,11 +25,12 @@ export function recordSurvivingPrimary(state: FailoverState): FailoverState {
   return member.promotedEpoch === openedEpoch ? { ...state, survivedEpoch: openedEpoch } : state;
 }
 
-/** Whether this site is the last primary, and its engine or agent has restarted since it served. */
+/** Whether this site is the last primary, and since it served, its engine has restarted, or its agent has during the failover. */
 export function isRestartedPrimary({ site, settings, view, member, survivedEpoch }: FailoverState): boolean {
   const opened = view?.opened?.value;
   if (settings.restartedPrimaryCheck === undefined || opened?.primary !== site) return false;
-  return opened.epoch !== survivedEpoch && opened.epoch !== member.promotedEpoch;
+  // Epoch 0 precedes the first start, so it has no acknowledged writes.
+  return opened.epoch !== 0 && opened.epoch !== survivedEpoch && opened.epoch !== member.promotedEpoch;
 }
 
 export function restartFlags(state: FailoverState): Pick<SealRecord, "restarted" | "restartedWithoutWait"> {
@@ -63,12 +64,20 @@ export function withRestartChecks(
 ): EpochRecord {
   const seals = currentSeals(view);
   const hasRestarted = seals.some((seal) => seal.restarted === true || seal.restartedWithoutWait === true);
-  if (!hasRestarted || namedRecord.handedOverAt !== undefined) return namedRecord;
+  if (!hasRestarted) return namedRecord;
   const check = state.settings.restartedPrimaryCheck;
   const { epoch, standbys } = synchronousSet;
   const voters = check === "none" ? standbys.filter((site) => site === namedRecord.primary) : standbys;
   const endOf = (site: string | null) =>
     rules.branchEndPosition(seals.find((seal) => seal.site === site)?.history ?? [], epoch);
+  const { handedOverAt: handoverPosition } = namedRecord;
+  const isPositionProof = check !== "none" || namedRecord.primary !== synchronousSet.primary;
+  if (
+    handoverPosition !== undefined &&
+    isPositionProof &&
+    rules.reachesHandover(endOf(namedRecord.primary) ?? 0, handoverPosition)
+  )
+    return namedRecord;
   const isAhead = (voter: string) => rules.isAhead(endOf(voter) ?? 0, endOf(namedRecord.primary) ?? 0);
   const checkedSeals = seals.filter(
     (seal) =>

@@ -184,7 +184,7 @@ export function assessFailoverLoss(
 export function describeUncheckedRestart(uncheckedVoters: readonly string[]): string {
   const doubt =
     uncheckedVoters.length === 0
-      ? "no other site can show whether its disk was rolled back"
+      ? "no other site can show whether the primary's disk was rolled back"
       : `a rollback of its disk cannot be ruled out without a complete log from ${uncheckedVoters.join(", ")}`;
   return `the primary has restarted, and ${doubt}; if it was not rolled back, every acknowledged write is kept`;
 }
