@@ -87,10 +87,21 @@ test("a request that an earlier release sends leaves the data loss to the failov
   assert.partialDeepStrictEqual(await rebuild({}, { whenReplicaLost: "continue" }), { isChanged: true });
 });
 
+const AT_LAST_PRIMARY: Situation = { whenReplicaLost: "continue", opened: { primary: "frankfurt" } };
+
+test("a last primary that has restarted cannot rule out a rollback, but needs no accepted loss", async () => {
+  const preview = await rebuild({ lost: ["paris"] }, AT_LAST_PRIMARY);
+  assert.ok("what" in preview);
+  assert.match(preview.what, /^unknown: .* has restarted/);
+  assert.partialDeepStrictEqual(await rebuild({ allowDataLoss: false }, AT_LAST_PRIMARY), {
+    isChanged: true,
+  });
+});
+
 const CASES: Record<string, readonly [Situation, RegExp]> = {
   "a synchronous standby": [{}, /^none, because/],
   "a restarted synchronous standby": [{ recovery: { primaryship: null } }, /^none, because/],
-  "the last primary": [{ whenReplicaLost: "continue", opened: { primary: "frankfurt" } }, /^none, unless/],
+  "the last primary": [{ ...AT_LAST_PRIMARY, recovery: { role: "primary" } }, /^none, unless/],
   "a primary that may continue alone": [{ whenReplicaLost: "continue" }, /^unknown: .* log position 900/],
   "an asynchronous standby": [{ opened: { acknowledgements: 0 } }, /^unknown/],
   "commits that bypassed the standby": [{ opened: { bypassed: true } }, /^unknown/],

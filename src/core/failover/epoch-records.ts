@@ -66,6 +66,8 @@ export interface EpochRecord {
   } | null;
   /** The number of failovers abandoned since a site last served. Absent means 0. */
   readonly givenUp?: number | undefined;
+  /** In an opened epoch, the one that was opened before it, if a failover between them was abandoned. */
+  readonly fromEpoch?: number | undefined;
   /** The number of consecutive failovers from a primary that was only slow. Absent means 0. */
   readonly falseAlarms?: number | undefined;
   /** After a handover, a log that reaches this position contains every write acknowledged before this epoch. */

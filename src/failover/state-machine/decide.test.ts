@@ -879,6 +879,48 @@ test("a restart is unverifiable if the primary may have acknowledged commits tha
   assert.equal(isUnverifiable(down, {}), false);
 });
 
+test("a restart is unverifiable if the chosen voter may lack commits that it acknowledged", () => {
+  const namedWith = (flags: object) => {
+    const london = storedSeal("london", { ...flags, history: [{ branch: 1, upTo: 110 }] });
+    const named = namedAfterWait({ ...sealOfParis(down), ...london }, {}, { standbys: ["london"] });
+    return [named.primary, named.unverifiableRestart];
+  };
+  assert.deepEqual(namedWith({ incomplete: true }), ["london", true]);
+  assert.deepEqual(namedWith({}), ["london", undefined]);
+});
+
+test("a named site that was rolled back to before its seal lets its failover time out", () => {
+  const outcomeWith = (sealedEpoch: number) => {
+    const { state, actions } = run(
+      site("london", { ...standby, sealedEpoch }),
+      reads(0, stuckMs, LONDON_NAMED),
+    );
+    return [state.holder.kind, swaps(actions).some(({ purpose }) => purpose === "restart-failover")];
+  };
+  assert.deepEqual(outcomeWith(1), ["none", true]);
+  assert.deepEqual(outcomeWith(2), ["holding", false]);
+});
+
+test("an epoch that opens after an abandoned failover records the last one that served", () => {
+  const fromEpochOf = (epoch: number) => {
+    const primary = {
+      ...secondPrimary,
+      sealedEpoch: epoch,
+      promotedEpoch: epoch,
+      standbysPastPromotion: ["frankfurt"],
+      synchronousStandbys: ["frankfurt"],
+      requiredAcknowledgements: 1,
+    };
+    const named = view({
+      lease: { epoch, holder: "london" },
+      epoch: { epoch, phase: "named", primary: "london" },
+    });
+    const swap = swapsAfter(site("london", primary), [[0, named]]).find(({ purpose }) => purpose === "open");
+    return (swap?.write.epoch ?? assert.fail("not opened")).fromEpoch;
+  };
+  assert.deepEqual([fromEpochOf(2), fromEpochOf(3)], [undefined, 1]);
+});
+
 test("if positions are too coarse to compare, a restart is unverifiable unless the synchronous peer is chosen", () => {
   const settings = { restartedPrimaryCheck: "none" };
   const namedWith = (upTo: number) => {

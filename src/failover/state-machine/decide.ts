@@ -370,9 +370,10 @@ function syncLeaseHolding(state: FailoverState, view: ClusterView, nowMs: number
     return withHolderDecision(state, stopHolding(holder));
   }
   if (!isOwnLease) return decision(state);
+  // A named site that was rolled back to before its seal cannot be promoted, so its failover must time out.
+  const isPromotable = member.role !== "down" && member.sealedEpoch >= epochRecord.epoch;
+  const canLeadFailover = epochRecord.phase === "sealing" || (epochRecord.phase === "named" && isPromotable);
   // A restarted engine never resumes its old epoch. A new failover must establish what is on disk.
-  const canLeadFailover =
-    epochRecord.phase === "sealing" || (epochRecord.phase === "named" && member.role !== "down");
   const isPromotedPrimary = member.role === "primary" && member.promotedEpoch === epochRecord.epoch;
   const isServing = epochRecord.phase === "opened" && isPromotedPrimary;
   if (!canLeadFailover && !isServing) return decision(state);

@@ -256,10 +256,16 @@ function openEpoch(context: SwapContext): ProposedSwap | null {
       ? Math.min(plannedAcknowledgements, synchronousStandbys.length)
       : plannedAcknowledgements;
   if (!rules.isProtected(synchronousStandbys, member.standbysPastPromotion, acknowledgements)) return null;
+  const fromEpoch = context.synchronousSet.epoch;
   return {
     purpose: "open",
     write: {
-      epoch: { ...baseRecord, phase: "opened", ...(falseAlarms === 0 ? {} : { falseAlarms }) },
+      epoch: {
+        ...baseRecord,
+        phase: "opened",
+        ...(falseAlarms === 0 ? {} : { falseAlarms }),
+        ...(fromEpoch === epochRecord.epoch - 1 ? {} : { fromEpoch }),
+      },
       opened: {
         epoch: epochRecord.epoch,
         primary: site,

@@ -84,7 +84,11 @@ export function withRestartChecks(
       voters.includes(seal.site) && isCompleteSeal(seal) && endOf(seal.site) !== null && !isAhead(seal.site),
   );
   if (rules.hasEnoughSeals(synchronousSet, checkedSeals)) return namedRecord;
-  // The chosen site never rejoins, and its log is the one that is kept.
+  // The chosen site never rejoins, so nothing can show later what an incomplete log there had acknowledged.
+  const isIncompleteVoterChosen = seals.some(
+    (seal) => seal.site === namedRecord.primary && voters.includes(seal.site) && !isCompleteSeal(seal),
+  );
+  const isVerifiable = canVotersShowRollback(check, synchronousSet) && !isIncompleteVoterChosen;
   const entries = voters
     .filter((voter) => voter !== namedRecord.primary && !checkedSeals.some(({ site }) => site === voter))
     .map((voter) => [voter, epoch] as const);
@@ -93,7 +97,7 @@ export function withRestartChecks(
     ...(entries.length === 0
       ? {}
       : { uncheckedVoters: { ...namedRecord.uncheckedVoters, ...Object.fromEntries(entries) } }),
-    ...(canVotersShowRollback(check, synchronousSet) ? {} : { unverifiableRestart: true }),
+    ...(isVerifiable ? {} : { unverifiableRestart: true }),
   };
 }
 

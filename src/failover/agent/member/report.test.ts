@@ -21,6 +21,7 @@ const metadataFile: AgentMetadata = {
   store: null,
   otherSiteLost: false,
   mayHaveDivergentData: false,
+  mayHaveDiscardedWrites: false,
   fencedBecause: null,
   attached: null,
   emptiedFor: null,

@@ -55,7 +55,10 @@ test("a standby that seemed to hold a prefix but had to be rewound reports its d
       member: { hasData: async () => true, process: () => ({}), stop: async () => {}, start: () => {} },
       metadataFile: {
         current: () => ({ sealedEpoch: 2, following: { epoch: 1 } }),
-        update: async (change: () => { attached: { how: string } }) => reported.push(change().attached.how),
+        update: async (change: () => { attached?: { how: string } }) => {
+          const { attached } = change();
+          if (attached !== undefined) reported.push(attached.how);
+        },
       },
       spec: { name: "paris", members: [{ name: "london", address: "london" }] },
       requests: {
@@ -76,6 +79,51 @@ test("a standby that seemed to hold a prefix but had to be rewound reports its d
   }
   assert.deepEqual(await attachmentAfter({ what: "streams" }), [0, "follow"]);
   assert.deepEqual(await attachmentAfter({ refused: "HAS_MORE" }), [3, "rewind"]);
+});
+
+test("a rejoin reports its log's end and its previous epoch, and no count after a rewind that was cut short", async () => {
+  const { signal } = new AbortController();
+  const reported: unknown[] = [];
+  let flushed = 20;
+  let metadata = { sealedEpoch: 1, following: null, attached: { epoch: 1 } };
+  const attacher = startStandbyAttacher({
+    engine: engineObserving({
+      inRecovery: false,
+      epochs: [{ epoch: 1 }, { epoch: 2, begins: 10 }],
+      ancestors: [],
+    }),
+    member: { hasData: async () => true, process: () => ({}), stop: async () => {}, start: () => {} },
+    metadataFile: {
+      current: () => metadata,
+      update: async (change: (current: object) => object) => {
+        metadata = { ...metadata, ...change(metadata) };
+      },
+    },
+    spec: { name: "paris", members: [{ name: "london", address: "london" }] },
+    requests: {
+      timeoutSignal: () => signal,
+      awaitReplay: async () => ({ inRecovery: true, epochs: [{ epoch: 1 }], replayed: flushed, flushed }),
+      async performUnless(_codes: unknown, { kind }: { kind: string }) {
+        if (kind === "follow") return { what: "streams" };
+        flushed = 10;
+        throw new Error("the rewind's result was lost");
+      },
+    },
+    rejoin: { failedRewind: () => null, markResolved: () => {} },
+    state: () => ({}),
+    divergentDirectory: tmpdir(),
+    onFollows: (rejoin: object) => reported.push(rejoin),
+    clock: systemClock,
+    signal,
+  } as unknown as StandbyAttacherOptions);
+  await assert.rejects(attacher.follow("london", 2, false), /result was lost/);
+  await attacher.follow("london", 2, false);
+  await attacher.follow("london", 2, false);
+  const rejoin = { epoch: 2, what: "streams", logEnd: { branch: 1, upTo: 10 } };
+  assert.deepEqual(reported, [
+    { ...rejoin, divergent: null, previousEpoch: 1 },
+    { ...rejoin, divergent: 0, previousEpoch: 2 },
+  ]);
 });
 
 /** Attaches paris to a primary whose epoch 2 begins at position 10. Its rewind loses the data, as MariaDB's can. */

@@ -21,6 +21,7 @@ import { makeDirectory } from "../../../platform/runtime/files/files.ts";
 import { waitUntil, runUntilObsolete } from "../../../platform/runtime/poll.ts";
 import { isUncheckedVoter, mayLackAcknowledgedWrites } from "../../state-machine/restarted-primary.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
+import type { RejoinRecord } from "../../state-machine/workflows/history-records.ts";
 import {
   type MemberRequests,
   CLONE_TIMEOUT_MS,
@@ -33,7 +34,7 @@ import type { DataMember } from "../member/data-member.ts";
 import { type AgentMetadataFile, isNewlyAdopted } from "../member/metadata.ts";
 import type { Rejoin, StrandedStandby } from "./rejoin.ts";
 import { type CloneProgress, startTransferTracker } from "./transfer-tracker.ts";
-import { type AttachMethod, chooseAttachMethod } from "../member/report.ts";
+import { type AttachMethod, chooseAttachMethod, logHistoryOf } from "../member/report.ts";
 
 export interface StandbyAttacherOptions {
   readonly engine: Engine;
@@ -55,8 +56,8 @@ export interface StandbyAttacherOptions {
   readonly noteDivergence: (cause: string) => Promise<void>;
   readonly clock: Clock;
   readonly signal: AbortSignal;
-  /** Called when the member follows again. `divergent` is the number of divergent transactions, or null if unknown. */
-  readonly onFollows: (rejoinResult: { epoch: number; divergent: number | null; what: string }) => void;
+  /** Called when the member follows again. */
+  readonly onFollows: (rejoinResult: Omit<RejoinRecord, "site" | "at">) => void;
 }
 
 export interface StandbyAttacher {
@@ -143,21 +144,27 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     if (metadataFile.current().sealedEpoch > epoch)
       return requests.notYet(`this site has already moved to an epoch later than ${epoch}`);
     const startedAtMs = clock.nowMs();
+    const { attached: previous, mayHaveDiscardedWrites } = metadataFile.current();
     const recordAttachment = async (
       method: string,
       what: string,
       copiedBytes: number | null,
       divergent: number | null,
+      logEnd?: RejoinRecord["logEnd"],
     ): Promise<string> => {
       const tookMs = Math.round(clock.nowMs() - startedAtMs);
       const attached = { epoch, source: primary, how: method, what, tookMs, copiedBytes };
       rejoin.markResolved();
-      const isInconclusive = divergent === 0 && isUnchecked() && mayLackAcknowledgedWrites(options.state());
-      options.onFollows({ epoch, divergent: isInconclusive ? null : divergent, what });
+      const isInconclusive =
+        divergent === 0 &&
+        (mayHaveDiscardedWrites || (isUnchecked() && mayLackAcknowledgedWrites(options.state())));
+      const previousEpoch = previous?.epoch ?? 0;
+      options.onFollows({ epoch, divergent: isInconclusive ? null : divergent, what, previousEpoch, logEnd });
       await metadataFile.update(() => ({
         following: { epoch, source: primary },
         attached,
         mayHaveDivergentData: false,
+        mayHaveDiscardedWrites: false,
       }));
       return what;
     };
@@ -195,7 +202,8 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
         await pauseUnlessSuperseded();
         return what;
       }
-      return await recordAttachment(how, what, copiedBytes, divergentTransactionCount);
+      const logEnd = localView === null ? undefined : logHistoryOf(localView).at(-1);
+      return await recordAttachment(how, what, copiedBytes, divergentTransactionCount, logEnd);
     } catch (cause) {
       if (cause instanceof OutlastError && cause.failure.code === "REPLICATION_STOPPED")
         rejoin.reportStopped(`replication from ${primary} has stopped: ${cause.failure.what}`);
@@ -280,6 +288,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     // Persist this before any data arrives, so that a clone of this epoch never follows an older one.
     await metadataFile.update((metadata) => ({
       sealedEpoch: Math.max(metadata.sealedEpoch, epoch),
+      mayHaveDiscardedWrites: true,
       // If the agent dies during the clone, an adopted standby's old data must still be recognised.
       following: isNewlyAdopted(metadata) ? metadata.following : { epoch, source: source.name },
     }));
@@ -318,6 +327,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
     const divergentFile = join(options.divergentDirectory, name);
     const { mayHaveDivergentData: keepsData } = metadataFile.current();
     if (keepsData) await noteDivergence();
+    await metadataFile.update(() => ({ mayHaveDiscardedWrites: true }));
     // A source that hangs causes a failover, which must not wait for this rewind.
     const hasNewerEpoch = () => (options.state().view?.epoch?.value.epoch ?? epoch) > epoch;
     const rewindResult = await runUntilObsolete(

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { EpochRecord } from "../../../core/failover/epoch-records.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import {
   entriesToPrune,
@@ -75,20 +76,19 @@ test("an entry that arrives while another is being written is written too", asyn
   assert.deepEqual(past?.rejoins.map(({ what }) => what).sort(), ["first", "second"]);
 });
 
-test("an opened epoch's entry has the unchecked voters of its own failover, and not those of earlier ones", async () => {
+/** Returns the entry that site a records for an epoch record, when the last entry is that of epoch 2. */
+async function recordedEntry(fields: { epoch: number } & Partial<EpochRecord>) {
   const store = createMemoryStore().open();
   await using members = startStoreClient({ memberClients: [store], authors: ["a/past"], retryMs: 60, clock });
   const earlier = { epoch: 2, at: "now", from: null, to: "a", acceptedLoss: null };
   await openFailoverHistoryStore(members, "a/past").recordOpened(earlier, signal);
   const epoch = {
-    epoch: 3,
     phase: "opened",
     coordinator: "a",
     primary: "a",
     after: null,
     acceptedLoss: null,
-    uncheckedVoters: { b: 1, c: 2 },
-    unverifiableRestart: true,
+    ...fields,
   } as const;
   const entries = serialiseStateWrites({ epoch }).map(({ key, value }) => ({
     key,
@@ -101,13 +101,28 @@ test("an opened epoch's entry has the unchecked voters of its own failover, and 
     site: "a",
     author: "a/past",
     storeClient: { ...members, swap: (...request) => members.swap(...request).finally(() => stop.abort()) },
-    decisions: { state: () => ({ view, member: { promotedEpoch: 3 } }) } as unknown as DecisionLoop,
+    decisions: {
+      state: () => ({ view, member: { promotedEpoch: fields.epoch } }),
+    } as unknown as DecisionLoop,
     clock,
     log: {} as Log,
     signal: AbortSignal.any([stop.signal, AbortSignal.timeout(10_000)]),
   });
   await recorder.run();
   const past = await recorder.read(AbortSignal.timeout(10_000));
-  assert.deepEqual(past?.openedEpochs.at(-1)?.uncheckedVoters, { c: 2 });
-  assert.equal(past?.openedEpochs.at(-1)?.unverifiableRestart, true);
+  return past?.openedEpochs.at(-1);
+}
+
+test("an opened epoch's entry has the unchecked voters of its own failover, and not those of earlier ones", async () => {
+  const entry = await recordedEntry({ epoch: 3, uncheckedVoters: { b: 1, c: 2 }, unverifiableRestart: true });
+  assert.deepEqual([entry?.uncheckedVoters, entry?.unverifiableRestart], [{ c: 2 }, true]);
+});
+
+test("an entry names no previous primary if the epoch that served before it was never recorded", async () => {
+  const records = [{ epoch: 3 }, { epoch: 4, fromEpoch: 2 }, { epoch: 4 }, { epoch: 5, fromEpoch: 3 }];
+  const entries = await Promise.all(records.map(recordedEntry));
+  assert.deepEqual(
+    entries.map((entry) => entry?.from),
+    ["a", "a", null, null],
+  );
 });

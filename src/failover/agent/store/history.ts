@@ -2,11 +2,12 @@
 // of each kind are kept, and the oldest are deleted first.
 import * as z from "zod";
 import { type ForcedRecovery, forcedRecoverySchema } from "../../../core/api/agent-workflows.ts";
+import { generationOfEpoch } from "../../../core/failover/epoch-generations.ts";
 import type {
   ApplicationStartRecord,
   EpochOpenedRecord,
   RejoinRecord,
-} from "../../state-machine/workflows/history.ts";
+} from "../../state-machine/workflows/history-records.ts";
 import { newId } from "../../../platform/runtime/random.ts";
 import type { StoreEntry } from "../../store/contract.ts";
 import { FORCED_RECOVERIES_PREFIX } from "../forced-recovery/record.ts";
@@ -40,6 +41,8 @@ const rejoinedSchema = z.object({
   epoch: z.int(),
   at: z.string(),
   divergent: z.number().nullable(),
+  previousEpoch: z.int().optional(),
+  logEnd: z.object({ branch: z.int(), upTo: z.number() }).optional(),
   what: z.string(),
 });
 
@@ -159,7 +162,7 @@ interface HistoryRecorderOptions {
 export interface FailoverHistoryRecorder {
   readonly read: FailoverHistoryStore["read"];
   /** Records that the local member has rejoined as a standby. */
-  recordRejoin(rejoin: Pick<RejoinRecord, "epoch" | "divergent" | "what">): void;
+  recordRejoin(rejoin: Omit<RejoinRecord, "site" | "at">): void;
   run(): Promise<void>;
 }
 
@@ -182,10 +185,13 @@ export function startFailoverHistoryRecorder(options: HistoryRecorderOptions): F
       return;
     const stored = await historyStore.read(signal);
     if (stored === null) return;
-    const { epoch, acceptedLoss, unverifiableRestart } = epochRecord;
+    const { epoch, fromEpoch = epoch - 1, acceptedLoss, unverifiableRestart } = epochRecord;
     const previous = stored.openedEpochs
       .filter((each) => each.epoch < epoch)
       .toSorted((a, b) => b.epoch - a.epoch)[0];
+    // A primary that fails at once leaves no entry. The epochs of a forced recovery begin with one that never served.
+    const isPreviousMissing =
+      previous?.epoch !== fromEpoch && generationOfEpoch(previous?.epoch ?? 0) === generationOfEpoch(epoch);
     // Voters of earlier epochs belong to the entries of earlier failovers.
     const unchecked = Object.entries(epochRecord.uncheckedVoters ?? {}).filter(
       ([, votedEpoch]) => votedEpoch >= (previous?.epoch ?? 0),
@@ -193,7 +199,7 @@ export function startFailoverHistoryRecorder(options: HistoryRecorderOptions): F
     const entry = {
       epoch,
       at: clock.wall(),
-      from: previous?.to ?? null,
+      from: isPreviousMissing ? null : (previous?.to ?? null),
       to: site,
       acceptedLoss,
       ...(unchecked.length === 0 ? {} : { uncheckedVoters: Object.fromEntries(unchecked) }),

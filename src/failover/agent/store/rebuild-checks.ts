@@ -34,9 +34,12 @@ export function twoSiteLoss(
   const reverted = recovery.logReverted === true;
   const shortened = recovery.logShortened === true;
   if (synchronousSet.primary === site && member.data !== "empty" && !reverted && !shortened)
-    return none(
-      `unless ${lost} has been promoted since, or the disk of ${site} was rolled back: ${site} was the last primary`,
-    );
+    return role === "primary"
+      ? none(`unless ${lost} has been promoted since: ${site} was the last primary`)
+      : {
+          what: `unknown: ${site} was the last primary and has restarted; every acknowledged write is kept, unless its disk was rolled back or ${lost} has been promoted since`,
+          needsLossAccepted: false,
+        };
   if (role === "down" && member.data !== "empty")
     return unknown(`the database of ${site} is not running or is still replaying its log`);
   const logs = [

@@ -42,6 +42,7 @@ const epochSchema = z.object({
   handedOverAt: z.number().optional(),
   uncheckedVoters: z.record(z.string(), nonNegativeInt).optional(),
   unverifiableRestart: z.literal(true).optional(),
+  fromEpoch: nonNegativeInt.optional(),
   givenUp: nonNegativeInt.optional(),
   falseAlarms: nonNegativeInt.optional(),
 });

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { newWorkflow, type WorkflowRecord } from "./advance.ts";
-import { type EpochOpenedRecord, failoverHistory, type RejoinRecord } from "./history.ts";
+import type { EpochOpenedRecord, RejoinRecord } from "./history-records.ts";
+import { failoverHistory } from "./history.ts";
 import type { WorkflowRequest } from "./steps.ts";
 
 const at = (minute: number): string => `2026-11-22T10:${String(minute).padStart(2, "0")}:00.000Z`;
@@ -115,6 +116,68 @@ test("a lossy failover shows the predicted loss, and the actual loss once the ol
   assert.equal(counted?.reallyLost?.transactions, 37);
   const [, uncounted] = failoverHistory({ ...past, rejoins: [returned("paris", 2, null)] });
   assert.equal(uncounted?.reallyLost, null);
+});
+
+/** The actual loss of a failover from paris, whose log was last seen at position 1000. Epoch 2 was abandoned. */
+const lossAfter = (rejoins: RejoinRecord[], isLossless = false) =>
+  failoverHistory({
+    workflows: isLossless
+      ? []
+      : [
+          flow("1-a", "failover", {
+            proofs: [
+              {
+                what: "",
+                by: "london",
+                loss: { ...loss, estimate: { ...loss.estimate, lastKnown: { position: 1_000, ageMs: 0 } } },
+              },
+            ],
+          }),
+        ],
+    openedEpochs: [
+      opened(1, "paris", null),
+      opened(
+        3,
+        "london",
+        "paris",
+        isLossless ? {} : { acceptedLoss: { by: "ada", reason: "flood", upTo: 900 } },
+      ),
+    ],
+    rejoins,
+  }).at(-1)?.reallyLost?.transactions ?? null;
+
+test("the count of an old primary that returns with less log than it had is not the actual loss", () => {
+  const endingAt = (branch: number, upTo: number) => [
+    { ...returned("paris", 3, 0), logEnd: { branch, upTo } },
+  ];
+  assert.deepEqual(
+    [endingAt(0, 5_000), endingAt(1, 800), endingAt(1, 999), endingAt(1, 1_000), endingAt(2, 1)].map((each) =>
+      lossAfter(each),
+    ),
+    [null, null, null, 0, 0],
+  );
+  assert.equal(lossAfter(endingAt(1, 800), true), 0, "a synchronous standby had every write");
+});
+
+test("a later rejoin does not stand in for one whose record is missing", () => {
+  const rejoin = (epoch: number, previousEpoch: number) => [
+    { ...returned("paris", epoch, 0), previousEpoch },
+  ];
+  assert.deepEqual(
+    [rejoin(3, 0), rejoin(9, 0), rejoin(3, 2), rejoin(3, 3), rejoin(9, 8)].map((each) => lossAfter(each)),
+    [0, 0, null, null, null],
+  );
+  assert.equal(lossAfter(rejoin(3, 3), true), 0, "a synchronous standby had every write");
+  const voters = [returned("rome", 3, 0), { ...returned("london", 3, 0), previousEpoch: 3 }];
+  assert.equal(uncheckedEntry(voters)?.reallyLost, null);
+});
+
+test("transactions that the old primary discarded in an abandoned failover count towards the loss", () => {
+  const second = (divergent: number) => ({ ...returned("paris", 3, divergent), previousEpoch: 2 });
+  assert.equal(lossAfter([returned("paris", 2, 7), second(0), returned("paris", 4, 1)]), 7);
+  assert.equal(lossAfter([returned("paris", 2, 7), second(2)]), 9);
+  assert.equal(lossAfter([returned("paris", 2, null), second(0)]), null);
+  assert.equal(lossAfter([returned("paris", 2, 7)]), null, "the next rewind may discard more");
 });
 
 test("a refused workflow has no epoch, which belongs to the one that was completed", () => {

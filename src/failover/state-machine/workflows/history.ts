@@ -2,42 +2,12 @@
 // actual data loss. It joins the agents' records of workflows, opened epochs and rejoined members.
 import type { ForcedRecovery } from "../../../core/api/agent-workflows.ts";
 import { generationOfEpoch } from "../../../core/failover/epoch-generations.ts";
-import type { EpochRecord } from "../../../core/failover/epoch-records.ts";
+import { type ActualLoss, actualLossOf, type EpochChange, rejoinAfter } from "./actual-loss.ts";
 import type { WorkflowRecord } from "./advance.ts";
 import { describeLoss, describeUncheckedRestart } from "../data-loss/failover-loss.ts";
+import type { ApplicationStartRecord, EpochOpenedRecord, RejoinRecord } from "./history-records.ts";
 import { isHandover, workflowSteps, type WorkflowKind } from "./steps.ts";
 import type { LossAssessment } from "../data-loss/loss-budget.ts";
-
-/** Written by the primary when it opens an epoch. */
-export interface EpochOpenedRecord {
-  readonly epoch: number;
-  /** RFC 3339. */
-  readonly at: string;
-  /** The previous primary, or null if there was none or it was not recorded. */
-  readonly from: string | null;
-  readonly to: string;
-  readonly acceptedLoss: EpochRecord["acceptedLoss"];
-  /** The voters that this epoch's failover left unchecked. */
-  readonly uncheckedVoters?: EpochRecord["uncheckedVoters"];
-  readonly unverifiableRestart?: EpochRecord["unverifiableRestart"];
-}
-
-/** Written by the primary once an application that it does not start itself has served, or has taken too long. */
-export interface ApplicationStartRecord {
-  readonly epoch: number;
-  readonly hasStarted: boolean;
-}
-
-/** Written by an agent when its member rejoins as a standby. */
-export interface RejoinRecord {
-  readonly site: string;
-  /** The epoch in which the member rejoined. */
-  readonly epoch: number;
-  readonly at: string;
-  /** The number of divergent transactions, or null if they could not be counted. */
-  readonly divergent: number | null;
-  readonly what: string;
-}
 
 export interface FailoverHistoryEntry {
   readonly at: string | null;
@@ -61,7 +31,7 @@ export interface FailoverHistoryEntry {
     readonly words: string;
   } | null;
   /** Divergent transactions, counted when the old primary or an unchecked voter rejoined. Null if unknown. */
-  readonly reallyLost: { readonly transactions: number; readonly words: string } | null;
+  readonly reallyLost: ActualLoss | null;
   readonly steps: readonly { readonly step: string; readonly what: string; readonly by: string }[];
 }
 
@@ -91,8 +61,12 @@ export function failoverHistory({
   forcedRecoveries = [],
 }: FailoverHistoryRecords): FailoverHistoryEntry[] {
   const workflows = unsortedWorkflows.toSorted((a, b) => (a.askedAt ?? "").localeCompare(b.askedAt ?? ""));
-  const epochs = openedEpochs.toSorted((a, b) => a.epoch - b.epoch);
-  const epochByWorkflow = new Map<string, EpochOpenedRecord>();
+  const epochs = openedEpochs
+    .toSorted((a, b) => a.epoch - b.epoch)
+    .map(
+      (each, index, all): EpochChange => ({ ...each, fromEpoch: all[index - 1]?.epoch ?? each.epoch - 1 }),
+    );
+  const epochByWorkflow = new Map<string, EpochChange>();
   for (const [index, openedEpoch] of epochs.entries()) {
     const previousEpoch = epochs[index - 1]?.epoch ?? 0;
     const causingWorkflow = workflows.findLast(
@@ -139,14 +113,12 @@ function withRestartChecks(
   const voters = Object.entries(openedEpoch?.uncheckedVoters ?? {});
   const isVerifiable = openedEpoch?.unverifiableRestart !== true;
   if (voters.length === 0 && isVerifiable) return entry;
-  const voterRejoins = voters.flatMap(([voter, votedEpoch]) =>
-    rejoins
-      .filter(({ site, epoch }) => site === voter && epoch > votedEpoch)
-      .toSorted((a, b) => a.epoch - b.epoch)
-      .slice(0, 1),
+  const voterRejoins = voters.flatMap(
+    ([voter, votedEpoch]) => rejoinAfter(rejoins, voter, votedEpoch, votedEpoch + 1) ?? [],
   );
   const isCounted =
-    isVerifiable && voterRejoins.filter(({ divergent }) => divergent !== null).length === voters.length;
+    isVerifiable &&
+    voterRejoins.filter(({ divergent, hasGap }) => divergent !== null && !hasGap).length === voters.length;
   // The voters' logs are prefixes of one log, so their counts overlap.
   const [longest] = voterRejoins.toSorted((a, b) => (b.divergent ?? 0) - (a.divergent ?? 0));
   const transactions = longest?.divergent ?? 0;
@@ -230,7 +202,7 @@ function forcedRecoveryEntry(
   };
 }
 
-function epochEntry(openedEpoch: EpochOpenedRecord, rejoins: readonly RejoinRecord[]): FailoverHistoryEntry {
+function epochEntry(openedEpoch: EpochChange, rejoins: readonly RejoinRecord[]): FailoverHistoryEntry {
   const { epoch, at, from, to, acceptedLoss } = openedEpoch;
   const isBootstrap = epoch === 1;
   return {
@@ -252,7 +224,7 @@ function epochEntry(openedEpoch: EpochOpenedRecord, rejoins: readonly RejoinReco
 
 function workflowEntry(
   workflow: WorkflowRecord,
-  openedEpoch: EpochOpenedRecord | null,
+  openedEpoch: EpochChange | null,
   rejoins: readonly RejoinRecord[],
 ): FailoverHistoryEntry {
   const { request, proofs } = workflow;
@@ -286,7 +258,12 @@ function workflowEntry(
     reallyLost:
       openedEpoch === null
         ? null
-        : actualLossOf(openedEpoch, isSwitchover || (loss?.complete ?? false), rejoins),
+        : actualLossOf(
+            openedEpoch,
+            isSwitchover || (loss?.complete ?? false),
+            rejoins,
+            loss?.estimate.lastKnown?.position,
+          ),
     steps: proofs.map(({ what, by }, index) => ({ step: steps[index]?.kind ?? "", what, by })),
   };
 }
@@ -301,32 +278,3 @@ const predictedLossOf = (loss: LossAssessment): FailoverHistoryEntry["predictedL
   bytes: loss.estimate.bytes,
   words: describeLoss(loss),
 });
-
-/**
- * If `hasAllWrites`, the sealed logs held every write that a standby had confirmed. A client can still have been told of
- * another commit, if that did not wait for a standby, and an isolated primary cannot report such commits.
- */
-function actualLossOf(
-  { from, to, epoch, acceptedLoss }: EpochOpenedRecord,
-  hasAllWrites: boolean,
-  rejoins: readonly RejoinRecord[],
-): FailoverHistoryEntry["reallyLost"] {
-  if (from === null) return null;
-  // After an accepted loss, the same site may have had a restored backup or a reverted replica.
-  if (from === to)
-    return acceptedLoss === null
-      ? { transactions: 0, words: "the same site became the primary again" }
-      : null;
-  const rejoin = rejoins
-    .filter((each) => each.site === from && each.epoch >= epoch)
-    .toSorted((a, b) => a.epoch - b.epoch)[0];
-  if (rejoin === undefined || rejoin.divergent === null) return null;
-  if (rejoin.divergent === 0)
-    return { transactions: 0, words: `no transaction existed only on ${from}: ${rejoin.what}` };
-  // A workflow that began without loss may have been completed by a failover that accepted some.
-  const isLossless = hasAllWrites && acceptedLoss === null;
-  const message = isLossless
-    ? `${rejoin.divergent} transactions existed only on ${from}, and no synchronous standby had confirmed them; a client saw one succeed only if its commit was cancelled or did not wait for a standby`
-    : `${rejoin.divergent} transactions existed only on ${from}, and any of them may have been acknowledged to a client`;
-  return { transactions: isLossless ? 0 : rejoin.divergent, words: `${message}: ${rejoin.what}` };
-}

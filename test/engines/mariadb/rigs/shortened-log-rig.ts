@@ -2,14 +2,16 @@
 // The last argument names the scenario. Prints one JSON line.
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import type { Plan } from "../../../../src/core/plan/plan.ts";
+import { orThrow } from "../../../../src/core/outcome.ts";
+import { type Plan, PORTS } from "../../../../src/core/plan/plan.ts";
+import { openEtcdStore } from "../../../../src/failover/store/etcd/store.ts";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
 import { listDirectory, removeTree } from "../../../../src/platform/runtime/files/files.ts";
 import { runCommandOk } from "../../../../src/platform/runtime/process.ts";
 import type { RigAgents } from "../../../support/rig/agents.ts";
 import { runRigDrill } from "../../../support/rig/rig-drill.ts";
 import { servedEpochLoss } from "../../../support/rig/served-epoch-loss.ts";
-import { RIG_SITES, type RigSiteName } from "../../../support/rig/sites.ts";
+import { RIG_SITES, rigAddressOf, type RigSiteName } from "../../../support/rig/sites.ts";
 import { until } from "../../../support/until.ts";
 import { patient } from "./patient-plan.ts";
 import { problemAt, rootSessions, standbysOf } from "./rig-sites.ts";
@@ -223,6 +225,41 @@ async function resumeAsynchronously(agents: RigAgents) {
   return { rows: await administer(primary, "SELECT COUNT(*) FROM shop.notes"), loss };
 }
 
+/** Until then, `history` gives the loss as unknown in any case. */
+async function untilRejoinIsRecorded(site: RigSiteName, epoch: number): Promise<void> {
+  await using store = openEtcdStore(rigAddressOf(site), PORTS.storeClient, { root: "outlast/" });
+  await until(`the rejoin of ${site} is recorded`, 30_000, async () => {
+    const { entries } = orThrow(await store.read({ prefixes: [""] }, AbortSignal.timeout(10_000)));
+    return entries.some(({ key }) => new RegExp(`past/returned/0*${epoch}-${site}$`).test(key));
+  });
+}
+
+/** A standby takes over without the rows, and the old primary returns from a snapshot that lacks them too. */
+async function rejoinRolledBack(agents: RigAgents) {
+  const primary = await createTable(agents);
+  const standbys = standbysOf(primary);
+  await takeSnapshot(primary);
+  await until("the replicas have the snapshot's transactions", 30_000, async () => {
+    const position = String(await administer(primary, "SELECT @@gtid_binlog_pos"));
+    const waits = standbys.map((site) => administer(site, `SELECT MASTER_GTID_WAIT('${position}', 5)`));
+    return (await Promise.all(waits)).every((result) => result === 0);
+  });
+  for (const site of standbys) {
+    await killAgentAndWait(agents, site);
+    await administer(site, "STOP SLAVE IO_THREAD");
+  }
+  await insertRows(primary);
+  await agents.lose(primary);
+  await Promise.all(standbys.map(agents.reviveAgent));
+  await acceptLoss(agents, standbys);
+  await restoreSnapshot(primary);
+  await agents.comeBack(primary);
+  const serving = await agents.untilHealthy(180_000);
+  await untilRejoinIsRecorded(primary, serving.epoch);
+  const { transactions } = await servedEpochLoss(agents, directory, standbys);
+  return { rows: await administer(serving.primary, "SELECT COUNT(*) FROM shop.notes"), transactions };
+}
+
 const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>>> = {
   synchronous: (agents) => recoverRolledBack(agents, () => acceptLoss(agents, RIG_SITES)),
   "stalled-standbys": (agents) =>
@@ -253,6 +290,7 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>
     return await acceptLoss(agents, RIG_SITES);
   },
   "asynchronous-unnoticed": resumeAsynchronously,
+  "asynchronous-rejoin": rejoinRolledBack,
   async reset(agents) {
     const primary = await createTable(agents);
     await insertRows(primary);

@@ -43,6 +43,10 @@ test("an asynchronous primary that was rolled back unnoticed resumes, and the lo
   ]);
 });
 
+test("an old primary that rejoins from a snapshot does not show that nothing was lost", async () => {
+  assert.deepEqual(await runScenario("asynchronous-rejoin"), [{ rows: 0, transactions: null }]);
+});
+
 test("after RESET MASTER, a failover needs an operator", async () => {
   assert.deepEqual(await runScenario("reset"), [{ exitCodes: [4, 0] }]);
 });

@@ -1,0 +1,37 @@
+// Defines the records from which a workload's history is built (history.ts).
+import type { EpochRecord, LogHistory } from "../../../core/failover/epoch-records.ts";
+
+/** Written by the primary when it opens an epoch. */
+export interface EpochOpenedRecord {
+  readonly epoch: number;
+  /** RFC 3339. */
+  readonly at: string;
+  /** The previous primary, or null if there was none or it was not recorded. */
+  readonly from: string | null;
+  readonly to: string;
+  readonly acceptedLoss: EpochRecord["acceptedLoss"];
+  /** The voters that this epoch's failover left unchecked. */
+  readonly uncheckedVoters?: EpochRecord["uncheckedVoters"];
+  readonly unverifiableRestart?: EpochRecord["unverifiableRestart"];
+}
+
+/** Written by the primary once an application that it does not start itself has served, or has taken too long. */
+export interface ApplicationStartRecord {
+  readonly epoch: number;
+  readonly hasStarted: boolean;
+}
+
+/** Written by an agent when its member rejoins as a standby. */
+export interface RejoinRecord {
+  readonly site: string;
+  /** The epoch in which the member rejoined. */
+  readonly epoch: number;
+  readonly at: string;
+  /** The number of divergent transactions, or null if they could not be counted. */
+  readonly divergent: number | null;
+  /** The epoch in which it had last rejoined, or 0. It shows whether an earlier record is missing. */
+  readonly previousEpoch?: number | undefined;
+  /** The end of its log before it rejoined, if that was compared with the primary's. */
+  readonly logEnd?: LogHistory[number] | undefined;
+  readonly what: string;
+}
