@@ -298,7 +298,7 @@ const PRODUCTS = {
       hasConsistencyLevels: true,
       ipv4Only: true,
       memoryMb: 750,
-      startupTimeoutMs: 150_000, // JIT warm-up of three JVMs on two cores
+      startupTimeoutMs: 240_000, // JIT warm-up on two cores, for a returning site at a low CPU priority
       engine: async () => (await import("./cassandra/engine.ts")).cassandraEngine,
       client: async () => (await import("./cassandra/client.ts")).cassandraEngineClient,
       consistencyLevels: async () => (await import("./cassandra/levels.ts")).cassandraLevels,

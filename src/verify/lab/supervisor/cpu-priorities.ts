@@ -12,6 +12,8 @@ import { ifProcessHidden } from "../../../platform/runtime/files/expected-errors
 import { labPids, matchesProcessName } from "./host.ts";
 
 const PREFERRED_PROCESSES = ["relay", "keeper", "ledger", "wireguard-go", "agent", "etcd", "mariadbd"];
+/** Cassandra's process is named "java", like those of many recipes. */
+const PREFERRED_JAVA_CLASS = "org.apache.cassandra.service.CassandraDaemon";
 const OTHER_NICENESS = 4;
 const RETURNING_NICENESS = 8;
 const RECIPE_GENERATOR_NICENESS = 10;
@@ -25,6 +27,7 @@ const POLL_MS = 1_000;
 
 function nicenessOf(argv: readonly string[]): number {
   if (PREFERRED_PROCESSES.some((name) => matchesProcessName(argv, name))) return 0;
+  if (argv.includes(PREFERRED_JAVA_CLASS)) return 0;
   return matchesProcessName(argv, "recipe-load") ? RECIPE_GENERATOR_NICENESS : OTHER_NICENESS;
 }
 
