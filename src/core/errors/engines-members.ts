@@ -263,8 +263,9 @@ export const ENGINES_MEMBERS_ERRORS = {
   REPLICATION_STOPPED: {
     exitCodes: [],
     meaning:
-      "Replication to a standby has stopped with an error and cannot resume, for example because a transaction cannot be applied or the source has purged the binlog.",
-    remedy: "Check the error in the message, then reseed the standby with `outlast reinitialise`.",
+      "Replication to a standby has stopped with an error and cannot resume, for example because a transaction cannot be applied or the source has purged the binlog. On MariaDB, someone may also have run `STOP SLAVE`.",
+    remedy:
+      "If the message has an error, check it and reseed the standby with `outlast reinitialise`. Otherwise start replication as `outlast status` says.",
   },
   WRITES_LOCKED: {
     exitCodes: [],

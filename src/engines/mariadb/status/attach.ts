@@ -9,16 +9,19 @@ import type {
   ReplicationView,
 } from "../../contracts/engine.ts";
 import { mayCommitAlone } from "../../contracts/observation.ts";
+import { trackSustainedCondition } from "../../shared/sustained-condition.ts";
 import { startMariadbAgentPool } from "../connection/agent-pool.ts";
 import type { MariadbPool } from "../connection/pool.ts";
 import type { BinlogResetRepair } from "../replication/binlog-reset-repair.ts";
 import { gtidSequenceOf } from "../replication/gtid.ts";
 import { startBinlogSync } from "./binlog-sync.ts";
-import { binlogResetFrom } from "./problems.ts";
+import { binlogResetFrom, isReplicationSwitchedOff, REPLICATION_SWITCHED_OFF } from "./problems.ts";
 import type { StandbyProgress } from "./standby-progress.ts";
 import { binlogStreamsOf, mariadbObservation, type MariadbStatus, queryMariadbStatus } from "./member.ts";
 
 const OBSERVE_TIMEOUT_MS = 500;
+/** The agent itself stops replication for a moment when it changes the source or promotes. */
+const SWITCHED_OFF_GRACE_MS = 3_000;
 
 export function attachMariadb(
   member: Pick<
@@ -37,6 +40,7 @@ export function attachMariadb(
   let standbyUntil = clock.wall();
   let highest: { readonly timeline: number | undefined; readonly position: number } | null = null;
   const binlogSync = startBinlogSync(startMariadbAgentPool(member, 1));
+  const staysSwitchedOff = trackSustainedCondition(clock, SWITCHED_OFF_GRACE_MS);
   /** A primary sends only what it has synced. The rest matters only if it can acknowledge commits that no standby has. */
   const durablePositionOf = (view: ReplicationView): number =>
     Math.max(
@@ -63,10 +67,12 @@ export function attachMariadb(
         member,
         progress.positionsOf(binlogStreamsOf(result.value)),
       );
+      const isSwitchedOff = staysSwitchedOff(isReplicationSwitchedOff(result.value));
       if (value.role !== "leader") {
         standbyUntil = clock.wall();
         highest = null;
-        return { kind: "known", value, atMs: clock.nowMs() };
+        const problems = [...(value.problems ?? []), ...(isSwitchedOff ? [REPLICATION_SWITCHED_OFF] : [])];
+        return { kind: "known", value: { ...value, problems }, atMs: clock.nowMs() };
       }
       highest = { timeline, position: Math.max(positionIn(highest), gtidSequenceOf(result.value.written)) };
       const resetFrom = binlogResetFrom({ ...result.value, earlierPosition: positionIn(earlier) });

@@ -43,6 +43,20 @@ export function applierProblems(status: ReplicationStatus): SiteProblem[] {
   return [unpromotableProblem("REPLICATION_STOPPED", "the replica's SQL thread is stopped", remedy)];
 }
 
+/** Whether both threads were stopped without an error or a backlog, as by STOP SLAVE. Such a standby never counts as settled. */
+export const isReplicationSwitchedOff = (status: ReplicationStatus): boolean =>
+  status.slave?.Slave_SQL_Running === "No" &&
+  status.slave.Last_SQL_Errno === 0 &&
+  status.slave.Gtid_IO_Pos !== "" &&
+  status.slave.Slave_IO_Running === "No" &&
+  !isApplierStopped(status);
+
+export const REPLICATION_SWITCHED_OFF = blockingProblem(
+  "REPLICATION_STOPPED",
+  "both replication threads are stopped, so this replica receives nothing and a failover cannot use it",
+  "run START SLAVE on this replica, even if the primary is down",
+);
+
 /**
  * MariaDB accepts an acknowledgement from any semi-synchronous binlog client, and reports only their number. Besides a
  * user's own replica, that can be a standby that is still catching up, on which a user has enabled acknowledgements.

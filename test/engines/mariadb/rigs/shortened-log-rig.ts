@@ -291,6 +291,25 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>
   },
   "asynchronous-unnoticed": resumeAsynchronously,
   "asynchronous-rejoin": rejoinRolledBack,
+  async "asynchronous-stopped"(agents) {
+    const primary = await createTable(agents);
+    const standbys = standbysOf(primary);
+    // Without its agent the primary commits nothing more, so the replicas stop without a backlog.
+    for (const site of [...standbys, primary]) await killAgentAndWait(agents, site);
+    const position = String(await administer(primary, "SELECT @@gtid_binlog_pos"));
+    for (const site of standbys) {
+      assert.equal(await administer(site, `SELECT MASTER_GTID_WAIT('${position}', 30)`), 0);
+      await administer(site, "STOP SLAVE");
+    }
+    await agents.lose(primary);
+    await Promise.all(standbys.map(agents.reviveAgent));
+    for (const site of standbys) await problemAt(agents, site, "REPLICATION_STOPPED");
+    for (const site of standbys) await administer(site, "START SLAVE");
+    await until("the replicas report their logs", 30_000, async () =>
+      (await Promise.all(standbys.map(agents.status))).every((status) => status?.recovery?.logEpoch != null),
+    );
+    return await Promise.all(standbys.map((site) => administer(site, "SELECT COUNT(*) FROM shop.notes")));
+  },
   async reset(agents) {
     const primary = await createTable(agents);
     await insertRows(primary);

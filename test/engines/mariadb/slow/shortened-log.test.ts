@@ -47,6 +47,10 @@ test("an old primary that rejoins from a snapshot does not show that nothing was
   assert.deepEqual(await runScenario("asynchronous-rejoin"), [{ rows: 0, transactions: null }]);
 });
 
+test("replicas that keep a failover waiting after STOP SLAVE say so, and START SLAVE makes them usable", async () => {
+  assert.deepEqual(await runScenario("asynchronous-stopped"), [[0, 0]]);
+});
+
 test("after RESET MASTER, a failover needs an operator", async () => {
   assert.deepEqual(await runScenario("reset"), [{ exitCodes: [4, 0] }]);
 });
