@@ -92,7 +92,7 @@ const AT_LAST_PRIMARY: Situation = { whenReplicaLost: "continue", opened: { prim
 test("a last primary that has restarted cannot rule out a rollback, but needs no accepted loss", async () => {
   const preview = await rebuild({ lost: ["paris"] }, AT_LAST_PRIMARY);
   assert.ok("what" in preview);
-  assert.match(preview.what, /^unknown: .* has restarted/);
+  assert.match(preview.what, /^unknown: .* may have restarted/);
   assert.partialDeepStrictEqual(await rebuild({ allowDataLoss: false }, AT_LAST_PRIMARY), {
     isChanged: true,
   });

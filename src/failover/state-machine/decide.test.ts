@@ -899,6 +899,9 @@ test("a named site that was rolled back to before its seal lets its failover tim
   };
   assert.deepEqual(outcomeWith(1), ["none", true]);
   assert.deepEqual(outcomeWith(2), ["holding", false]);
+  const { state: holding } = run(site("london", { ...standby, sealedEpoch: 2 }), reads(0, 0, LONDON_NAMED));
+  const rolledBack = { ...holding, member: { ...standby, sealedEpoch: 1 } };
+  assert.equal(run(rolledBack, reads(50, 50, LONDON_NAMED)).state.holder.kind, "none");
 });
 
 test("an epoch that opens after an abandoned failover records the last one that served", () => {

@@ -364,15 +364,18 @@ function syncLeaseHolding(state: FailoverState, view: ClusterView, nowMs: number
   const lease = view.lease;
   const epochRecord = view.epoch?.value;
   if (lease === null || epochRecord === undefined) return decision(state);
+  // A named site that was rolled back to before its seal cannot be promoted, so its failover must time out.
+  const hasLostSeal =
+    epochRecord.phase === "named" && member.role !== "down" && member.sealedEpoch < epochRecord.epoch;
   const isOwnLease = lease.value.holder === site && lease.value.releasedTo === null;
+  const mayHold = isOwnLease && !hasLostSeal;
   if (holder.kind !== "none") {
-    if (holder.epoch === lease.value.epoch && isOwnLease) return decision(state);
+    if (holder.epoch === lease.value.epoch && mayHold) return decision(state);
     return withHolderDecision(state, stopHolding(holder));
   }
-  if (!isOwnLease) return decision(state);
-  // A named site that was rolled back to before its seal cannot be promoted, so its failover must time out.
-  const isPromotable = member.role !== "down" && member.sealedEpoch >= epochRecord.epoch;
-  const canLeadFailover = epochRecord.phase === "sealing" || (epochRecord.phase === "named" && isPromotable);
+  if (!mayHold) return decision(state);
+  const canLeadFailover =
+    epochRecord.phase === "sealing" || (epochRecord.phase === "named" && member.role !== "down");
   // A restarted engine never resumes its old epoch. A new failover must establish what is on disk.
   const isPromotedPrimary = member.role === "primary" && member.promotedEpoch === epochRecord.epoch;
   const isServing = epochRecord.phase === "opened" && isPromotedPrimary;

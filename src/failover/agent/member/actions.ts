@@ -199,7 +199,11 @@ export function startMemberActions(options: MemberActionsOptions): MemberActions
     const { what, position } = await requests.perform({ kind: "record-epoch", epoch });
     if (process === null || process !== member.process())
       return requests.notYet("the database exited during the promotion");
-    await metadataFile.update(() => ({ promoted: { epoch, process, flushed: position }, following: null }));
+    await metadataFile.update(() => ({
+      promoted: { epoch, process, flushed: position },
+      following: null,
+      mayHaveDiscardedWrites: false,
+    }));
     return what;
   }
 

@@ -110,7 +110,7 @@ test("a rejoin reports its log's end and its previous epoch, and no count after 
       },
     },
     rejoin: { failedRewind: () => null, markResolved: () => {} },
-    state: () => ({}),
+    state: () => ({ member: { logHistory: [{ branch: 1, upTo: flushed }] } }),
     divergentDirectory: tmpdir(),
     onFollows: (rejoin: object) => reported.push(rejoin),
     clock: systemClock,
@@ -118,7 +118,7 @@ test("a rejoin reports its log's end and its previous epoch, and no count after 
   } as unknown as StandbyAttacherOptions);
   await assert.rejects(attacher.follow("london", 2, false), /result was lost/);
   await attacher.follow("london", 2, false);
-  await attacher.follow("london", 2, false);
+  await attacher.follow("london", 2, true);
   const rejoin = { epoch: 2, what: "streams", logEnd: { branch: 1, upTo: 10 } };
   assert.deepEqual(reported, [
     { ...rejoin, divergent: null, previousEpoch: 1 },

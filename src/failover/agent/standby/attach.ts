@@ -186,8 +186,9 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
       return await recordAttachment("seed", what, copiedBytes, null);
     }
     if (isPrefixOfPrimary && member.process() !== null) {
+      const sealedEnd = options.state().member.logHistory.at(-1);
       const proof = await stream(source);
-      if (!("refused" in proof)) return await recordAttachment("follow", proof.what, 0, 0);
+      if (!("refused" in proof)) return await recordAttachment("follow", proof.what, 0, 0, sealedEnd);
     }
     const localView = await ownView();
     const sourceView = await observeSource(source);

@@ -37,7 +37,7 @@ export function twoSiteLoss(
     return role === "primary"
       ? none(`unless ${lost} has been promoted since: ${site} was the last primary`)
       : {
-          what: `unknown: ${site} was the last primary and has restarted; every acknowledged write is kept, unless its disk was rolled back or ${lost} has been promoted since`,
+          what: `unknown: ${site} was the last primary, but may have restarted; every acknowledged write is kept, unless its disk was rolled back or ${lost} has been promoted since`,
           needsLossAccepted: false,
         };
   if (role === "down" && member.data !== "empty")

@@ -47,8 +47,16 @@ export function rejoinAfter(
   };
 }
 
-const endsBefore = ({ logEnd }: RejoinRecord, branch: number, position: number): boolean =>
-  logEnd !== undefined && (logEnd.branch < branch || (logEnd.branch === branch && logEnd.upTo < position));
+/** Whether the log is known to lack `position`, or already has the new epoch from an earlier attempt, which hides its own end. */
+function mayBeRolledBack(
+  { logEnd }: RejoinRecord,
+  { fromEpoch, epoch }: EpochChange,
+  position: number,
+): boolean {
+  if (logEnd === undefined) return false;
+  const { branch, upTo } = logEnd;
+  return branch === fromEpoch ? upTo < position : branch < fromEpoch || branch >= epoch;
+}
 
 /**
  * If `hasAllWrites`, the sealed logs held every write that a standby had confirmed. A client can still have been told of
@@ -56,11 +64,12 @@ const endsBefore = ({ logEnd }: RejoinRecord, branch: number, position: number):
  * `lastKnownPosition` is the last position that the old primary published.
  */
 export function actualLossOf(
-  { from, to, fromEpoch, epoch, acceptedLoss }: EpochChange,
+  change: EpochChange,
   hasAllWrites: boolean,
   rejoins: readonly RejoinRecord[],
   lastKnownPosition = 0,
 ): ActualLoss | null {
+  const { from, to, fromEpoch, epoch, acceptedLoss } = change;
   if (from === null) return null;
   // After an accepted loss, the same site may have had a restored backup or a reverted replica.
   if (from === to)
@@ -79,7 +88,7 @@ export function actualLossOf(
         }
       : null;
   // Writes that were rolled back at the old primary are in no log.
-  if (!isLossless && endsBefore(rejoin, fromEpoch, Math.max(lastKnownPosition, acceptedLoss?.upTo ?? 0)))
+  if (!isLossless && mayBeRolledBack(rejoin, change, Math.max(lastKnownPosition, acceptedLoss?.upTo ?? 0)))
     return null;
   if (rejoin.divergent === 0)
     return { transactions: 0, words: `no transaction existed only on ${from}: ${rejoin.what}` };

@@ -31,7 +31,7 @@ export interface RejoinRecord {
   readonly divergent: number | null;
   /** The epoch in which it had last rejoined, or 0. It shows whether an earlier record is missing. */
   readonly previousEpoch?: number | undefined;
-  /** The end of its log before it rejoined, if that was compared with the primary's. */
+  /** The end of its log before it rejoined, if it had one. */
   readonly logEnd?: LogHistory[number] | undefined;
   readonly what: string;
 }

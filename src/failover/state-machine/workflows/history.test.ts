@@ -156,6 +156,7 @@ test("the count of an old primary that returns with less log than it had is not 
     ),
     [null, null, null, 0, 0],
   );
+  assert.equal(lossAfter(endingAt(3, 2_000)), null, "an earlier attempt has extended its log");
   assert.equal(lossAfter(endingAt(1, 800), true), 0, "a synchronous standby had every write");
 });
 
