@@ -1,7 +1,7 @@
 // Builds a workload's history for `outlast history`: who moved the primary, when, why and where, with the estimated and
 // actual data loss. It joins the agents' records of workflows, opened epochs and rejoined members.
 import type { ForcedRecovery } from "../../../core/api/agent-workflows.ts";
-import { generationOfEpoch } from "../../../core/failover/epoch-generations.ts";
+import { firstEpochOfGeneration, generationOfEpoch } from "../../../core/failover/epoch-generations.ts";
 import { type ActualLoss, actualLossOf, type EpochChange, rejoinAfter } from "./actual-loss.ts";
 import type { WorkflowRecord } from "./advance.ts";
 import { describeLoss, describeUncheckedRestart } from "../data-loss/failover-loss.ts";
@@ -48,6 +48,8 @@ export interface FailoverHistoryRecords {
 const NOTHING_LOST = { ms: 0, bytes: 0, words: "the new primary has every acknowledged write" };
 /** Workflows that start a new epoch. */
 const EPOCH_CHANGING_WORKFLOWS: ReadonlySet<WorkflowKind> = new Set(["failover", "switchover", "failback"]);
+
+const rejoinStep = ({ site, what }: RejoinRecord) => ({ step: "rejoin", what, by: site });
 
 const requestEpochOf = ({ id }: WorkflowRecord): number => Number.parseInt(id, 10);
 
@@ -136,7 +138,7 @@ function withRestartChecks(
     ...entry,
     predictedLoss: entry.predictedLoss?.ms === 0 ? uncheckedLoss : entry.predictedLoss,
     reallyLost: transactions > 0 ? voterLoss : isOwnCountMeaningful ? entry.reallyLost : null,
-    steps: [...entry.steps, ...voterRejoins.map(({ site, what }) => ({ step: "rejoin", what, by: site }))],
+    steps: [...entry.steps, ...voterRejoins.map(rejoinStep)],
   };
 }
 
@@ -177,13 +179,10 @@ function forcedRecoveryEntry(
   rejoins: readonly RejoinRecord[],
 ): FailoverHistoryEntry {
   const { generation, site, lost, by, reason, at } = recovery;
-  const rejoinSteps = lost.flatMap((lostSite) =>
-    rejoins
-      .filter((each) => each.site === lostSite && generationOfEpoch(each.epoch) >= generation)
-      .toSorted((a, b) => a.epoch - b.epoch)
-      .slice(0, 1)
-      .map((rejoin) => ({ step: "rejoin", what: rejoin.what, by: lostSite })),
-  );
+  const firstEpoch = firstEpochOfGeneration(generation);
+  const rejoinSteps = lost
+    .flatMap((lostSite) => rejoinAfter(rejoins, lostSite, firstEpoch - 1, firstEpoch) ?? [])
+    .map(rejoinStep);
   const what = `declared ${lost.join(", ")} lost, and rebuilt the consensus store as generation ${generation}`;
   return {
     at,

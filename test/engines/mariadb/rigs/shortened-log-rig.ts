@@ -89,13 +89,18 @@ async function recoverRolledBack(agents: RigAgents, failOver: (primary: RigSiteN
   return await rowsAfterFailover(agents, primary);
 }
 
+/** Waits until both replicas have applied what the primary has now. */
+async function untilReplicasApply(primary: RigSiteName, withinSeconds: number): Promise<void> {
+  const position = String(await administer(primary, "SELECT @@gtid_binlog_pos"));
+  for (const site of standbysOf(primary))
+    assert.equal(await administer(site, `SELECT MASTER_GTID_WAIT('${position}', ${withinSeconds})`), 0, site);
+}
+
 async function rowsAfterFailover(agents: RigAgents, primary: RigSiteName) {
   const serving = await agents.untilHealthy(180_000);
   assert.notEqual(serving.primary, primary, "the site with the shortest log was promoted");
   // A synchronous replica has received the transactions, but need not have applied them.
-  const position = String(await administer(serving.primary, "SELECT @@gtid_binlog_pos"));
-  for (const site of standbysOf(serving.primary))
-    assert.equal(await administer(site, `SELECT MASTER_GTID_WAIT('${position}', 60)`), 0, site);
+  await untilReplicasApply(serving.primary, 60);
   return await Promise.all(RIG_SITES.map((site) => administer(site, "SELECT COUNT(*) FROM shop.notes")));
 }
 
@@ -239,11 +244,7 @@ async function rejoinRolledBack(agents: RigAgents) {
   const primary = await createTable(agents);
   const standbys = standbysOf(primary);
   await takeSnapshot(primary);
-  await until("the replicas have the snapshot's transactions", 30_000, async () => {
-    const position = String(await administer(primary, "SELECT @@gtid_binlog_pos"));
-    const waits = standbys.map((site) => administer(site, `SELECT MASTER_GTID_WAIT('${position}', 5)`));
-    return (await Promise.all(waits)).every((result) => result === 0);
-  });
+  await untilReplicasApply(primary, 15);
   for (const site of standbys) {
     await killAgentAndWait(agents, site);
     await administer(site, "STOP SLAVE IO_THREAD");
@@ -296,11 +297,8 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>
     const standbys = standbysOf(primary);
     // Without its agent the primary commits nothing more, so the replicas stop without a backlog.
     for (const site of [...standbys, primary]) await killAgentAndWait(agents, site);
-    const position = String(await administer(primary, "SELECT @@gtid_binlog_pos"));
-    for (const site of standbys) {
-      assert.equal(await administer(site, `SELECT MASTER_GTID_WAIT('${position}', 30)`), 0);
-      await administer(site, "STOP SLAVE");
-    }
+    await untilReplicasApply(primary, 30);
+    for (const site of standbys) await administer(site, "STOP SLAVE");
     await agents.lose(primary);
     await Promise.all(standbys.map(agents.reviveAgent));
     for (const site of standbys) await problemAt(agents, site, "REPLICATION_STOPPED");
