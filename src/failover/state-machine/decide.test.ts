@@ -901,7 +901,37 @@ test("a named site that was rolled back to before its seal lets its failover tim
   assert.deepEqual(outcomeWith(2), ["holding", false]);
   const { state: holding } = run(site("london", { ...standby, sealedEpoch: 2 }), reads(0, 0, LONDON_NAMED));
   const rolledBack = { ...holding, member: { ...standby, sealedEpoch: 1 } };
-  assert.equal(run(rolledBack, reads(50, 50, LONDON_NAMED)).state.holder.kind, "none");
+  const { state: stopped } = run(rolledBack, reads(50, 50, LONDON_NAMED));
+  assert.equal(stopped.holder.kind, "none");
+  const sealedAgain = { ...stopped, member: holding.member };
+  assert.equal(run(sealedAgain, reads(100, 100, LONDON_NAMED)).state.holder.kind, "holding");
+});
+
+test("a named site is not promoted if it has less than its seal shows, and lets its failover time out", () => {
+  const outcomeWith = (member: Partial<MemberReport>, seal: object = {}) => {
+    const named = view({ ...LONDON_NAMED, seals: storedSeal("london", seal) });
+    assert.ok(named.kind === "store-read");
+    const read = { ...named, view: { ...named.view, flushCounters: { epoch: 1, counters: { london: 5 } } } };
+    const { state, actions } = run(
+      site("london", { ...standby, sealedEpoch: 2, ...member }),
+      reads(0, stuckMs).map(([nowMs]) => [nowMs, read]),
+    );
+    return {
+      holder: state.holder.kind,
+      promotes: actions.flat().some((action) => action.do === "promote"),
+      restarts: swaps(actions).some(({ purpose }) => purpose === "restart-failover"),
+    };
+  };
+  const yields = { holder: "none", promotes: false, restarts: true };
+  const proceeds = { holder: "holding", promotes: true, restarts: false };
+  const shorter = { logHistory: [{ branch: 1, upTo: 99 }] };
+  assert.deepEqual(outcomeWith(shorter), yields);
+  assert.deepEqual(outcomeWith({ logHistory: [{ branch: 0, upTo: 500 }] }), yields);
+  assert.deepEqual(outcomeWith({ flushCounter: 4 }), yields);
+  assert.deepEqual(outcomeWith({ flushCounter: 5 }), proceeds);
+  assert.deepEqual(outcomeWith({ flushCounter: 4 }, { reverted: true }), proceeds, "the loss was accepted");
+  assert.deepEqual(outcomeWith({}, { history: [] }), proceeds, "a cold site may have sealed without a log");
+  assert.deepEqual(outcomeWith({ ...shorter, role: "primary" }), proceeds, "a promotion drops a torn record");
 });
 
 test("an epoch that opens after an abandoned failover records the last one that served", () => {

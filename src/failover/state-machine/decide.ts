@@ -23,6 +23,7 @@ import {
 } from "./lease-holder.ts";
 import { nextSwap, startFailover } from "./next-swap.ts";
 import { isOpeningSet, openingStandbys, predictStandbys } from "./opening-standbys.ts";
+import { hasLostSeal } from "./reverted.ts";
 import { SAFETY_RULES, type SafetyRules } from "./safety-rules.ts";
 import type { FailoverAction, FailoverDecision, FailoverEvent, FailoverState } from "./site-state.ts";
 import { type ClusterView, currentSeals } from "./cluster-view.ts";
@@ -364,11 +365,9 @@ function syncLeaseHolding(state: FailoverState, view: ClusterView, nowMs: number
   const lease = view.lease;
   const epochRecord = view.epoch?.value;
   if (lease === null || epochRecord === undefined) return decision(state);
-  // A named site that was rolled back to before its seal cannot be promoted, so its failover must time out.
-  const hasLostSeal =
-    epochRecord.phase === "named" && member.role !== "down" && member.sealedEpoch < epochRecord.epoch;
   const isOwnLease = lease.value.holder === site && lease.value.releasedTo === null;
-  const mayHold = isOwnLease && !hasLostSeal;
+  // A named site that has lost its seal is not promoted, so its failover must time out and collect new seals.
+  const mayHold = isOwnLease && !hasLostSeal(state);
   if (holder.kind !== "none") {
     if (holder.epoch === lease.value.epoch && mayHold) return decision(state);
     return withHolderDecision(state, stopHolding(holder));
@@ -433,6 +432,7 @@ function reconcileMember(
   if (epochRecord.primary === site) {
     if (member.promotedEpoch === epochRecord.epoch) return setSynchronousStandbys(rules, state, nowMs);
     if (epochRecord.phase !== "named" || member.sealedEpoch !== epochRecord.epoch) return decision(state);
+    if (hasLostSeal(state)) return decision(state);
     // The sites that sealed are up, and likely to follow.
     const sealedSites = currentSeals(view).map((seal) => seal.site);
     const standbys = predictStandbys(rules, settings, site, sealedSites);

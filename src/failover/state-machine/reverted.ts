@@ -6,6 +6,7 @@
 import type { FlushCountersRecord } from "../../core/failover/epoch-records.ts";
 import type { ReplicationView } from "../../engines/contracts/engine.ts";
 import { mayCommitAlone } from "../../engines/contracts/observation.ts";
+import { isLogPrefix } from "./choose-primary.ts";
 import type { FailoverState } from "./site-state.ts";
 
 type LocalState = Pick<FailoverState, "site" | "member" | "view">;
@@ -108,6 +109,21 @@ export function isShortened(state: LocalState): boolean {
 /** Like `isShortened`, for any member. The report on one whose log is growing can be older than the published position. */
 export const isKnownShortened = (state: LocalState): boolean =>
   state.member.role === "standby" && state.member.followedEpoch === null && isShortened(state);
+
+/**
+ * Whether a site that is about to be promoted no longer has the log for which it was chosen. A restart that drops a torn
+ * record looks the same, and costs one more attempt of the failover.
+ */
+export function hasLostSeal(state: LocalState): boolean {
+  const { site, member, view } = state;
+  const epochRecord = view?.epoch?.value;
+  if (epochRecord?.phase !== "named" || member.role === "down") return false;
+  if (member.sealedEpoch < epochRecord.epoch) return true;
+  const seal = view?.seals[site]?.value;
+  if (member.role !== "standby" || seal?.epoch !== epochRecord.epoch) return false;
+  const isShorter = seal.history.length > 0 && !isLogPrefix(seal.history, member.logHistory);
+  return isShorter || (isReverted(state) && seal.reverted !== true);
+}
 
 /**
  * Returns the number of divergent transactions to record for a rejoin in `epoch`, or null if it is unknown. Writes that
