@@ -1,4 +1,4 @@
-// Labels the kind and the outcome of a history entry for display.
+// Labels the kind, the outcome and the data loss of a history entry for display.
 import type { AgentHistoryEntry } from "./agent-workflows.ts";
 
 /**
@@ -19,3 +19,11 @@ const KIND_LABELS: Readonly<Record<string, string>> = {
 /** JSON keeps the stored kinds. */
 export const historyKindLabel = ({ kind }: Pick<AgentHistoryEntry, "kind">): string =>
   KIND_LABELS[kind] ?? kind;
+
+/** Null for an entry that opened no epoch with existing data, and so cannot have lost any. */
+export const actualLossLabel = ({
+  epoch,
+  kind,
+  reallyLost,
+}: Pick<AgentHistoryEntry, "epoch" | "kind" | "reallyLost">): string | null =>
+  epoch === null || kind === "founding" ? null : (reallyLost?.words ?? "unknown");

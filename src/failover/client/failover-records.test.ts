@@ -58,6 +58,13 @@ test("the data loss is added when it becomes known, and the versions stay those 
   );
 });
 
+test("a stored count of lost transactions is raised, but never lowered or removed", () => {
+  const losing = (transactions: number) => recordsOf({ reallyLost: { transactions, words: "" } });
+  const updated = (current: ReturnType<typeof recordsOf>) =>
+    failoverUpdates(current, losing(3)).map(({ result }) => result.lostWrites);
+  assert.deepEqual([losing(50), losing(0), recordsOf({})].map(updated), [[50], [], []]);
+});
+
 test("a switchover whose request has left the history is not recorded again as an automatic failover", () => {
   assert.deepEqual(failoverUpdates(recordsOf({}), recordsOf({ kind: "switchover" })), []);
 });

@@ -89,7 +89,9 @@ export function failoverUpdates(
     // Once an operator's request has left the history, its epoch is listed as an automatic failover.
     if (earlier === undefined)
       return record.evidence !== null && storedEpochs.has(record.evidence) ? [] : [record];
-    const lostWrites = earlier.result.lostWrites ?? record.result.lostWrites;
+    // A count is a lower bound, which a site that returns later can raise.
+    const counts = [earlier, record].flatMap(({ result }) => result.lostWrites ?? []);
+    const lostWrites = counts.length === 0 ? null : Math.max(...counts);
     const evidence = earlier.evidence ?? record.evidence;
     return lostWrites === earlier.result.lostWrites && evidence === earlier.evidence
       ? []

@@ -1,6 +1,6 @@
 // Fetches a workload's history from its agents (failovers and operations) and its DNS servers (drains), and formats it.
 import type { z } from "zod";
-import { historyKindLabel, historyOutcomeLabel } from "../../core/api/history-labels.ts";
+import { actualLossLabel, historyKindLabel, historyOutcomeLabel } from "../../core/api/history-labels.ts";
 import { definiteError, OutlastError } from "../../core/outcome.ts";
 import { hasWorkload, type Plan, type RoutingPlan } from "../../core/plan/plan.ts";
 import { planBalancers } from "../../network/balancer/balancer-client.ts";
@@ -89,13 +89,13 @@ export function formatFailoverHistory(items: readonly AgentHistoryEntry[]): stri
       `${entry.person == null ? "" : "certified "}by ${entry.by}`, // A prefix, so a typed name cannot fake it.
       historyOutcomeLabel(entry),
     ].join("  ");
-    const isFailover = entry.epoch !== null && entry.kind !== "founding";
+    const actualLoss = actualLossLabel(entry);
     return [
       headline,
       ...(entry.why === null ? [] : [`  reason: ${entry.why}`]),
       ...(entry.because === null ? [] : [`  outcome: ${entry.because}`]),
       ...(entry.predictedLoss === null ? [] : [`  predicted data loss: ${entry.predictedLoss.words}`]),
-      ...(isFailover ? [`  actual data loss: ${entry.reallyLost?.words ?? "unknown"}`] : []),
+      ...(actualLoss === null ? [] : [`  actual data loss: ${actualLoss}`]),
       ...entry.steps.map(({ step, what, by }) => `  ${step} (${by}): ${what}`),
     ];
   });

@@ -105,6 +105,17 @@ test("backups show their age, and count for the verdict", () => {
   assert.match(worstOf({ ...HEALTHY, backups: { kind: "unknown", reason: "" } }), /^unknown/);
 });
 
+test("the page says that a failover's data loss is unknown, but not a bootstrap's", () => {
+  const pageWith = (kind: string) => {
+    const entry = { at, kind, by: "ada", person: null, why: null, from: null, to: "london", epoch: 2 };
+    const result = { outcome: "done", because: null, predictedLoss: null, reallyLost: null, steps: [] };
+    const events = { kind: "known", value: [{ ...entry, ...result }] } as StatusPageSnapshot["events"];
+    return renderStatusPage({ ...HEALTHY, events });
+  };
+  assert.match(pageWith("failover"), /data loss: unknown/);
+  assert.doesNotMatch(pageWith("founding"), /data loss: unknown/);
+});
+
 test("unknown lag and missed polls are gaps in the chart", () => {
   const sample = (seconds: number, ms: number | null) => ({
     ageMs: seconds * 1_000,

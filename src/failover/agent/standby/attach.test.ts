@@ -81,7 +81,7 @@ test("a standby that seemed to hold a prefix but had to be rewound reports its d
   assert.deepEqual(await attachmentAfter({ refused: "HAS_MORE" }), [3, "rewind"]);
 });
 
-test("a rejoin reports its log's end and its previous epoch, and no count after a rewind that was cut short", async () => {
+test("a rejoin reports its previous epoch, and no count after a rewind or clone that was cut short", async () => {
   const { signal } = new AbortController();
   const reported: unknown[] = [];
   let flushed = 20;
@@ -103,6 +103,7 @@ test("a rejoin reports its log's end and its previous epoch, and no count after 
     requests: {
       timeoutSignal: () => signal,
       awaitReplay: async () => ({ inRecovery: true, epochs: [{ epoch: 1 }], replayed: flushed, flushed }),
+      perform: () => Promise.reject(new Error("the clone's result was lost")),
       async performUnless(_codes: unknown, { kind }: { kind: string }) {
         if (kind === "follow") return { what: "streams" };
         flushed = 10;
@@ -110,7 +111,7 @@ test("a rejoin reports its log's end and its previous epoch, and no count after 
       },
     },
     rejoin: { failedRewind: () => null, markResolved: () => {} },
-    state: () => ({ member: { logHistory: [{ branch: 1, upTo: flushed }] } }),
+    state: () => ({}),
     divergentDirectory: tmpdir(),
     onFollows: (rejoin: object) => reported.push(rejoin),
     clock: systemClock,
@@ -119,10 +120,13 @@ test("a rejoin reports its log's end and its previous epoch, and no count after 
   await assert.rejects(attacher.follow("london", 2, false), /result was lost/);
   await attacher.follow("london", 2, false);
   await attacher.follow("london", 2, true);
-  const rejoin = { epoch: 2, what: "streams", logEnd: { branch: 1, upTo: 10 } };
+  await assert.rejects(attacher.replace("london", 2, signal), /result was lost/);
+  await attacher.follow("london", 2, false);
+  const rejoin = { epoch: 2, what: "streams" };
   assert.deepEqual(reported, [
     { ...rejoin, divergent: null, previousEpoch: 1 },
     { ...rejoin, divergent: 0, previousEpoch: 2 },
+    { ...rejoin, divergent: null, previousEpoch: 2 },
   ]);
 });
 

@@ -34,7 +34,7 @@ import type { DataMember } from "../member/data-member.ts";
 import { type AgentMetadataFile, isNewlyAdopted } from "../member/metadata.ts";
 import type { Rejoin, StrandedStandby } from "./rejoin.ts";
 import { type CloneProgress, startTransferTracker } from "./transfer-tracker.ts";
-import { type AttachMethod, chooseAttachMethod, logHistoryOf } from "../member/report.ts";
+import { type AttachMethod, chooseAttachMethod } from "../member/report.ts";
 
 export interface StandbyAttacherOptions {
   readonly engine: Engine;
@@ -150,7 +150,6 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
       what: string,
       copiedBytes: number | null,
       divergent: number | null,
-      logEnd?: RejoinRecord["logEnd"],
     ): Promise<string> => {
       const tookMs = Math.round(clock.nowMs() - startedAtMs);
       const attached = { epoch, source: primary, how: method, what, tookMs, copiedBytes };
@@ -159,7 +158,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
         divergent === 0 &&
         (mayHaveDiscardedWrites || (isUnchecked() && mayLackAcknowledgedWrites(options.state())));
       const previousEpoch = previous?.epoch ?? 0;
-      options.onFollows({ epoch, divergent: isInconclusive ? null : divergent, what, previousEpoch, logEnd });
+      options.onFollows({ epoch, divergent: isInconclusive ? null : divergent, what, previousEpoch });
       await metadataFile.update(() => ({
         following: { epoch, source: primary },
         attached,
@@ -186,9 +185,8 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
       return await recordAttachment("seed", what, copiedBytes, null);
     }
     if (isPrefixOfPrimary && member.process() !== null) {
-      const sealedEnd = options.state().member.logHistory.at(-1);
       const proof = await stream(source);
-      if (!("refused" in proof)) return await recordAttachment("follow", proof.what, 0, 0, sealedEnd);
+      if (!("refused" in proof)) return await recordAttachment("follow", proof.what, 0, 0);
     }
     const localView = await ownView();
     const sourceView = await observeSource(source);
@@ -203,8 +201,7 @@ export function startStandbyAttacher(options: StandbyAttacherOptions): StandbyAt
         await pauseUnlessSuperseded();
         return what;
       }
-      const logEnd = localView === null ? undefined : logHistoryOf(localView).at(-1);
-      return await recordAttachment(how, what, copiedBytes, divergentTransactionCount, logEnd);
+      return await recordAttachment(how, what, copiedBytes, divergentTransactionCount);
     } catch (cause) {
       if (cause instanceof OutlastError && cause.failure.code === "REPLICATION_STOPPED")
         rejoin.reportStopped(`replication from ${primary} has stopped: ${cause.failure.what}`);

@@ -29,7 +29,7 @@ test("each entry is written once and read back, and the oldest are pruned beyond
   for (let epoch = 1; epoch <= HISTORY_ENTRIES_MAX + 3; epoch += 1)
     assert.ok(await past.recordOpened(opened(epoch), signal));
   assert.ok(await past.recordOpened(opened(HISTORY_ENTRIES_MAX + 3, "b"), signal), "it is written already");
-  const back = { site: "c", epoch: 9, at: "now", divergent: null, what: "copied" };
+  const back = { site: "c", epoch: 9, at: "now", divergent: null, previousEpoch: 8, what: "copied" };
   assert.ok(await past.recordRejoin(back, signal));
   const known = await past.read(signal);
   assert.deepEqual([known?.openedEpochs.length, known?.openedEpochs[0]?.epoch], [HISTORY_ENTRIES_MAX, 4]);
@@ -125,4 +125,5 @@ test("an entry names no previous primary if the epoch that served before it was 
     entries.map((entry) => entry?.from),
     ["a", "a", null, null],
   );
+  assert.equal((await recordedEntry({ epoch: 1_020_001 }))?.from, "a", "a forced recovery skips epochs");
 });

@@ -42,7 +42,6 @@ const rejoinedSchema = z.object({
   at: z.string(),
   divergent: z.number().nullable(),
   previousEpoch: z.int().optional(),
-  logEnd: z.object({ branch: z.int(), upTo: z.number() }).optional(),
   what: z.string(),
 });
 

@@ -1,7 +1,7 @@
 // Decides what a site's rejoins prove about the data loss of a failover. Pure.
 //
-// A rejoin counts the transactions that it discards. The count is the loss only if the site still had its whole log, and
-// if no earlier rejoin has discarded some without leaving a record.
+// A rejoin counts the transactions that it discards. Writes that were rolled back with a site's disk are in no log, and a
+// rollback can look like a crash. The count is therefore a lower bound, and a count of 0 proves nothing by itself.
 import type { EpochOpenedRecord, RejoinRecord } from "./history-records.ts";
 
 export interface ActualLoss {
@@ -17,6 +17,8 @@ export interface EpochChange extends EpochOpenedRecord {
 interface CombinedRejoin extends RejoinRecord {
   /** The record of a rejoin was lost or pruned, so the count may be too low. */
   readonly hasGap: boolean;
+  /** The divergent transactions that are known, even if `divergent` is null or there is a gap. */
+  readonly divergentMin: number;
 }
 
 /**
@@ -37,39 +39,29 @@ export function rejoinAfter(
   if (first === undefined) return undefined;
   const isCounted = counted.every(({ divergent }) => divergent !== null);
   const withLoss = counted.filter(({ divergent }) => divergent !== 0);
+  const sumOf = (records: readonly RejoinRecord[]) =>
+    records.reduce((sum, { divergent }) => sum + (divergent ?? 0), 0);
   return {
     ...first,
     hasGap: counted.some(
       ({ previousEpoch = 0 }, index) => previousEpoch > (counted[index - 1]?.epoch ?? fromEpoch),
     ),
-    divergent: isCounted ? counted.reduce((sum, { divergent }) => sum + (divergent ?? 0), 0) : null,
+    divergent: isCounted ? sumOf(counted) : null,
+    // What a site discards after it has followed `toEpoch` belongs to a later failover.
+    divergentMin: sumOf(counted.filter(({ previousEpoch = 0 }) => previousEpoch < toEpoch)),
     what: withLoss.length === 0 ? first.what : withLoss.map(({ what }) => what).join("; "),
   };
-}
-
-/** Whether the log is known to lack `position`, or already has the new epoch from an earlier attempt, which hides its own end. */
-function mayBeRolledBack(
-  { logEnd }: RejoinRecord,
-  { fromEpoch, epoch }: EpochChange,
-  position: number,
-): boolean {
-  if (logEnd === undefined) return false;
-  const { branch, upTo } = logEnd;
-  return branch === fromEpoch ? upTo < position : branch < fromEpoch || branch >= epoch;
 }
 
 /**
  * If `hasAllWrites`, the sealed logs held every write that a standby had confirmed. A client can still have been told of
  * another commit, if that did not wait for a standby, and an isolated primary cannot report such commits.
- * `lastKnownPosition` is the last position that the old primary published.
  */
 export function actualLossOf(
-  change: EpochChange,
+  { from, to, fromEpoch, epoch, acceptedLoss }: EpochChange,
   hasAllWrites: boolean,
   rejoins: readonly RejoinRecord[],
-  lastKnownPosition = 0,
 ): ActualLoss | null {
-  const { from, to, fromEpoch, epoch, acceptedLoss } = change;
   if (from === null) return null;
   // After an accepted loss, the same site may have had a restored backup or a reverted replica.
   if (from === to)
@@ -77,23 +69,27 @@ export function actualLossOf(
       ? { transactions: 0, words: "the same site became the primary again" }
       : null;
   const rejoin = rejoinAfter(rejoins, from, fromEpoch, epoch);
-  if (rejoin === undefined || rejoin.divergent === null) return null;
+  if (rejoin === undefined) return null;
+  const { divergent, divergentMin, hasGap, what } = rejoin;
   // A workflow that began without loss may have been completed by a failover that accepted some.
-  const isLossless = hasAllWrites && acceptedLoss === null;
-  if (rejoin.hasGap)
-    return isLossless
-      ? {
-          transactions: 0,
-          words: `no write that a synchronous standby had confirmed; it is not recorded whether ${from} had others`,
-        }
-      : null;
-  // Writes that were rolled back at the old primary are in no log.
-  if (!isLossless && mayBeRolledBack(rejoin, change, Math.max(lastKnownPosition, acceptedLoss?.upTo ?? 0)))
-    return null;
-  if (rejoin.divergent === 0)
-    return { transactions: 0, words: `no transaction existed only on ${from}: ${rejoin.what}` };
-  const message = isLossless
-    ? `${rejoin.divergent} transactions existed only on ${from}, and no synchronous standby had confirmed them; a client saw one succeed only if its commit was cancelled or did not wait for a standby`
-    : `${rejoin.divergent} transactions existed only on ${from}, and any of them may have been acknowledged to a client`;
-  return { transactions: isLossless ? 0 : rejoin.divergent, words: `${message}: ${rejoin.what}` };
+  if (!hasAllWrites || acceptedLoss !== null)
+    return divergentMin === 0
+      ? null
+      : {
+          transactions: divergentMin,
+          words: `at least ${divergentMin} transactions existed only on ${from}, and any of them may have been acknowledged to a client: ${what}`,
+        };
+  if (divergent === null) return null;
+  if (hasGap)
+    return {
+      transactions: 0,
+      words: `no write that a synchronous standby had confirmed; it is not recorded whether ${from} had others`,
+    };
+  return {
+    transactions: 0,
+    words:
+      divergent === 0
+        ? `no transaction existed only on ${from}: ${what}`
+        : `${divergent} transactions existed only on ${from}, and no synchronous standby had confirmed them; a client saw one succeed only if its commit was cancelled or did not wait for a standby: ${what}`,
+  };
 }

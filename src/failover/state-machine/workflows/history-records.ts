@@ -1,5 +1,5 @@
 // Defines the records from which a workload's history is built (history.ts).
-import type { EpochRecord, LogHistory } from "../../../core/failover/epoch-records.ts";
+import type { EpochRecord } from "../../../core/failover/epoch-records.ts";
 
 /** Written by the primary when it opens an epoch. */
 export interface EpochOpenedRecord {
@@ -31,7 +31,5 @@ export interface RejoinRecord {
   readonly divergent: number | null;
   /** The epoch in which it had last rejoined, or 0. It shows whether an earlier record is missing. */
   readonly previousEpoch?: number | undefined;
-  /** The end of its log before it rejoined, if it had one. */
-  readonly logEnd?: LogHistory[number] | undefined;
   readonly what: string;
 }

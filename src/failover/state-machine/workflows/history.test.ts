@@ -118,65 +118,53 @@ test("a lossy failover shows the predicted loss, and the actual loss once the ol
   assert.equal(uncounted?.reallyLost, null);
 });
 
-/** The actual loss of a failover from paris, whose log was last seen at position 1000. Epoch 2 was abandoned. */
-const lossAfter = (rejoins: RejoinRecord[], isLossless = false) =>
+/** A failover from paris, after epoch 2 was abandoned. */
+const entryAfter = (rejoins: RejoinRecord[], isLossless = false) =>
   failoverHistory({
-    workflows: isLossless
-      ? []
-      : [
-          flow("1-a", "failover", {
-            proofs: [
-              {
-                what: "",
-                by: "london",
-                loss: { ...loss, estimate: { ...loss.estimate, lastKnown: { position: 1_000, ageMs: 0 } } },
-              },
-            ],
-          }),
-        ],
+    workflows: [],
     openedEpochs: [
       opened(1, "paris", null),
-      opened(
-        3,
-        "london",
-        "paris",
-        isLossless ? {} : { acceptedLoss: { by: "ada", reason: "flood", upTo: 900 } },
-      ),
+      opened(3, "london", "paris", isLossless ? {} : { acceptedLoss: { by: "ada", reason: "flood" } }),
     ],
     rejoins,
-  }).at(-1)?.reallyLost?.transactions ?? null;
+  }).at(-1);
+const lossAfter = (...args: Parameters<typeof entryAfter>) =>
+  entryAfter(...args)?.reallyLost?.transactions ?? null;
 
-test("the count of an old primary that returns with less log than it had is not the actual loss", () => {
-  const endingAt = (branch: number, upTo: number) => [
-    { ...returned("paris", 3, 0), logEnd: { branch, upTo } },
-  ];
-  assert.deepEqual(
-    [endingAt(0, 5_000), endingAt(1, 800), endingAt(1, 999), endingAt(1, 1_000), endingAt(2, 1)].map((each) =>
-      lossAfter(each),
-    ),
-    [null, null, null, 0, 0],
-  );
-  assert.equal(lossAfter(endingAt(3, 2_000)), null, "an earlier attempt has extended its log");
-  assert.equal(lossAfter(endingAt(1, 800), true), 0, "a synchronous standby had every write");
+test("after an accepted loss, an old primary without divergent transactions does not prove that none was lost", () => {
+  const entry = entryAfter([returned("paris", 3, 0)]);
+  assert.equal(entry?.reallyLost, null);
+  assert.deepEqual(entry?.steps, [
+    { step: "rejoin", what: "found no divergent transaction: rewound", by: "paris" },
+  ]);
+  assert.match(entryAfter([returned("paris", 3, 40)])?.reallyLost?.words ?? "", /^at least 40 transactions/);
+  assert.deepEqual(entryAfter([returned("paris", 3, null)])?.steps, []);
+  const lossless = entryAfter([returned("paris", 3, 0)], true);
+  assert.deepEqual([lossless?.reallyLost?.transactions, lossless?.steps], [0, []]);
 });
 
 test("a later rejoin does not stand in for one whose record is missing", () => {
-  const rejoin = (epoch: number, previousEpoch: number) => [
-    { ...returned("paris", epoch, 0), previousEpoch },
+  const rejoin = (epoch: number, previousEpoch: number, divergent = 0) => [
+    { ...returned("paris", epoch, divergent), previousEpoch },
   ];
   assert.deepEqual(
-    [rejoin(3, 0), rejoin(9, 0), rejoin(3, 2), rejoin(3, 3), rejoin(9, 8)].map((each) => lossAfter(each)),
-    [0, 0, null, null, null],
+    [rejoin(3, 0), rejoin(9, 0), rejoin(3, 2), rejoin(3, 3), rejoin(9, 8)].map(
+      (each) => entryAfter(each)?.steps.length,
+    ),
+    [1, 1, 0, 0, 0],
   );
+  assert.equal(lossAfter(rejoin(3, 2, 40)), 40, "the missing rejoin can only have discarded more");
+  assert.equal(lossAfter(rejoin(9, 8, 40)), null, "these may be the writes of a later epoch");
   assert.equal(lossAfter(rejoin(3, 3), true), 0, "a synchronous standby had every write");
   const voters = [returned("rome", 3, 0), { ...returned("london", 3, 0), previousEpoch: 3 }];
   assert.equal(uncheckedEntry(voters)?.reallyLost, null);
 });
 
 test("transactions that the old primary discarded in an abandoned failover count towards the loss", () => {
-  const second = (divergent: number) => ({ ...returned("paris", 3, divergent), previousEpoch: 2 });
+  const second = (divergent: number | null) => ({ ...returned("paris", 3, divergent), previousEpoch: 2 });
   assert.equal(lossAfter([returned("paris", 2, 7), second(0), returned("paris", 4, 1)]), 7);
   assert.equal(lossAfter([returned("paris", 2, 7), second(2)]), 9);
+  assert.equal(lossAfter([returned("paris", 2, 7), second(null)]), 7);
   assert.equal(lossAfter([returned("paris", 2, null), second(0)]), null);
   assert.equal(lossAfter([returned("paris", 2, 7)]), null, "the next rewind may discard more");
 });

@@ -85,7 +85,7 @@ export function failoverHistory({
   const automaticEntries = epochs
     .filter(({ epoch }) => !workflowEpochs.has(epoch))
     .map((openedEpoch): FailoverHistoryEntry => {
-      const entry = withRestartChecks(epochEntry(openedEpoch, rejoins), openedEpoch, rejoins);
+      const entry = withRejoins(epochEntry(openedEpoch, rejoins), openedEpoch, rejoins);
       const generation = generationOfEpoch(openedEpoch.epoch);
       const isFirst = epochs.find(({ epoch }) => generationOfEpoch(epoch) === generation) === openedEpoch;
       const recovery = forcedRecoveries.find((each) => isFirst && each.generation === generation);
@@ -95,7 +95,7 @@ export function failoverHistory({
     });
   const workflowEntries = workflows.map((workflow): FailoverHistoryEntry => {
     const openedEpoch = epochByWorkflow.get(workflow.id) ?? null;
-    return withRestartChecks(workflowEntry(workflow, openedEpoch, rejoins), openedEpoch, rejoins);
+    return withRejoins(workflowEntry(workflow, openedEpoch, rejoins), openedEpoch, rejoins);
   });
   const recoveryEntries = forcedRecoveries.map((recovery) => forcedRecoveryEntry(recovery, rejoins));
   const entries = [...automaticEntries, ...workflowEntries].map((entry) =>
@@ -104,6 +104,20 @@ export function failoverHistory({
   return [...entries, ...recoveryEntries].toSorted(
     (a, b) => (a.at ?? "").localeCompare(b.at ?? "") || (a.epoch ?? 0) - (b.epoch ?? 0),
   );
+}
+
+/** Where the loss stays unknown, a step tells the operator that the old primary has returned and nothing was found. */
+function withRejoins(
+  entry: FailoverHistoryEntry,
+  change: EpochChange | null,
+  rejoins: readonly RejoinRecord[],
+): FailoverHistoryEntry {
+  const checked = withRestartChecks(entry, change, rejoins);
+  if (checked.reallyLost !== null || change?.from == null || change.from === change.to) return checked;
+  const rejoin = rejoinAfter(rejoins, change.from, change.fromEpoch, change.epoch);
+  if (rejoin?.divergent !== 0 || rejoin.hasGap) return checked;
+  const step = rejoinStep({ ...rejoin, what: `found no divergent transaction: ${rejoin.what}` });
+  return { ...checked, steps: [...checked.steps, step] };
 }
 
 /** A restarted primary may have been rolled back, which at most its unchecked voters can show (restarted-primary.ts). */
@@ -257,12 +271,7 @@ function workflowEntry(
     reallyLost:
       openedEpoch === null
         ? null
-        : actualLossOf(
-            openedEpoch,
-            isSwitchover || (loss?.complete ?? false),
-            rejoins,
-            loss?.estimate.lastKnown?.position,
-          ),
+        : actualLossOf(openedEpoch, isSwitchover || (loss?.complete ?? false), rejoins),
     steps: proofs.map(({ what, by }, index) => ({ step: steps[index]?.kind ?? "", what, by })),
   };
 }

@@ -1,5 +1,5 @@
 // Renders the sections of the status page below its headline. Pure.
-import { historyKindLabel, historyOutcomeLabel } from "../../../core/api/history-labels.ts";
+import { actualLossLabel, historyKindLabel, historyOutcomeLabel } from "../../../core/api/history-labels.ts";
 import { formatCount, formatDuration } from "../../../core/text/quantities.ts";
 import { type Html, html } from "../../../core/text/html.ts";
 import { isBlocking } from "../readiness.ts";
@@ -117,14 +117,15 @@ ${lagChart(
 )}</section>`;
 
 function eventRow(entry: AgentHistoryEntry): Html {
-  const { at, from, to, epoch, by, why: reason, because, reallyLost } = entry;
+  const { at, from, to, epoch, by, why: reason, because } = entry;
+  const actualLoss = actualLossLabel(entry);
   const direction = [from, to].filter((site) => site !== null).join(" → ");
   const details = [
     `${historyOutcomeLabel(entry)}, by ${by}`,
     epoch === null ? null : `epoch ${epoch}`,
     reason,
     because,
-    reallyLost === null ? null : `data loss: ${reallyLost.words}`,
+    actualLoss === null ? null : `data loss: ${actualLoss}`,
   ];
   return html`<tr><td class="nowrap">${at === null ? "unknown" : timeElement(at)}</td><th scope="row">${historyKindLabel(entry)} ${direction}</th>
 <td>${details.filter((part) => part !== null).join("; ")}</td></tr>`;

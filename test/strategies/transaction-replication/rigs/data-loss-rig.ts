@@ -3,6 +3,7 @@
 // are not replicated. Then its site fails. Prints one JSON line.
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import type { AgentHistoryEntry } from "../../../../src/core/api/agent-workflows.ts";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
 import { outlastCommand, runCommand, runCommandOk } from "../../../../src/platform/runtime/process.ts";
 import { type RigAgents } from "../../../support/rig/agents.ts";
@@ -128,10 +129,11 @@ async function drill(agents: RigAgents): Promise<unknown> {
       outlastCommand("history", "-f", join(directory, "plan.yaml"), "-o", "json"),
     );
     if (result.code !== 0) throw new Error(result.stderr);
-    const { items } = (
-      JSON.parse(result.stdout) as { status: { items: { reallyLost: unknown; kind: string }[] } }
-    ).status;
-    const failover = items.find(({ kind, reallyLost }) => kind === "failover" && reallyLost !== null);
+    const { items } = (JSON.parse(result.stdout) as { status: { items: AgentHistoryEntry[] } }).status;
+    const failover = items.find(
+      ({ kind, reallyLost, steps }) =>
+        kind === "failover" && (reallyLost !== null || steps.at(-1)?.step === "rejoin"),
+    );
     return failover === undefined ? null : items;
   });
   logProgress((await runCommand(outlastCommand("history", "-f", join(directory, "plan.yaml")))).stdout);
