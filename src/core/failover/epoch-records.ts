@@ -118,6 +118,8 @@ export interface SealRecord {
   readonly site: string;
   readonly epoch: number;
   readonly history: LogHistory;
+  /** The highest position of the last branch that the site has replayed in any attempt of this failover. A crash keeps it. */
+  readonly replayed?: number | undefined;
   /** The site must not be promoted (src/failover/state-machine/promotable.ts). The site keeps this flag current between failovers too. */
   readonly unpromotable?: true | undefined;
   /** The site could serve only some clients, so it is promoted only as a last resort. Kept current in the same way. */

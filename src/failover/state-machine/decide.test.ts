@@ -927,11 +927,31 @@ test("a named site is not promoted if it has less than its seal shows, and lets 
   const shorter = { logHistory: [{ branch: 1, upTo: 99 }] };
   assert.deepEqual(outcomeWith(shorter), yields);
   assert.deepEqual(outcomeWith({ logHistory: [{ branch: 0, upTo: 500 }] }), yields);
+  assert.deepEqual(outcomeWith(shorter, { replayed: 100 }), yields);
+  assert.deepEqual(outcomeWith(shorter, { replayed: 99 }), proceeds, "a restart drops a torn record");
+  assert.deepEqual(outcomeWith({}, { replayed: 120, shortened: true }), proceeds, "the loss was accepted");
+  assert.deepEqual(outcomeWith({ logHistory: [] }), proceeds, "the end of its log is not known yet");
   assert.deepEqual(outcomeWith({ flushCounter: 4 }), yields);
   assert.deepEqual(outcomeWith({ flushCounter: 5 }), proceeds);
   assert.deepEqual(outcomeWith({ flushCounter: 4 }, { reverted: true }), proceeds, "the loss was accepted");
   assert.deepEqual(outcomeWith({}, { history: [] }), proceeds, "a cold site may have sealed without a log");
   assert.deepEqual(outcomeWith({ ...shorter, role: "primary" }), proceeds, "a promotion drops a torn record");
+});
+
+test("a site that has less than it replayed in an earlier attempt of the failover seals as shortened", () => {
+  const sealWith = (upTo: number, stored: ClusterView["seals"], member: Partial<MemberReport> = {}) => {
+    const sealed = { sealedEpoch: 3, logHistory: [{ branch: 1, upTo }], replayedPosition: upTo, ...member };
+    const sealing = view({ epoch: { epoch: 3, phase: "sealing", primary: null }, seals: stored });
+    const [swap] = swapsAfter(site("london", { ...standby, ...sealed }), [[0, sealing]]);
+    return [swap?.write.seal?.shortened, swap?.write.seal?.replayed];
+  };
+  const earlier = storedSeal("london", { replayed: 98 });
+  assert.deepEqual(sealWith(95, earlier), [true, 98]);
+  assert.deepEqual(sealWith(98, earlier), [undefined, 98], "a restart drops a torn record");
+  assert.deepEqual(sealWith(95, earlier, { attachedEpoch: 2 }), [undefined, 95], "it was rewound");
+  assert.deepEqual(sealWith(95, storedSeal("london", { replayed: 98 }, 1)), [undefined, 95]);
+  const onLaterBranch = storedSeal("london", { history: [{ branch: 2, upTo: 98 }], replayed: 98 });
+  assert.deepEqual(sealWith(95, onLaterBranch), [undefined, 95]);
 });
 
 test("an epoch that opens after an abandoned failover records the last one that served", () => {

@@ -2,7 +2,7 @@
 import type { SealRecord } from "../../core/failover/epoch-records.ts";
 import { isImpaired } from "./promotable.ts";
 import { restartFlags } from "./restarted-primary.ts";
-import { isReverted, isShortened } from "./reverted.ts";
+import { isReverted, isShortened, replayedBySeal } from "./reverted.ts";
 import type { ProposedSwap, SwapContext } from "./swap-context.ts";
 
 type PromotionFlags = Pick<SealRecord, "unpromotable" | "impaired">;
@@ -52,6 +52,9 @@ export function publishSeal(context: SwapContext): ProposedSwap | null {
     site,
     epoch: epochRecord.epoch,
     history: member.logHistory,
+    ...(member.replayedPosition === undefined
+      ? {}
+      : { replayed: Math.max(member.replayedPosition, replayedBySeal(state)) }),
     ...promotionFlags(context),
     ...(member.isLogIncomplete === true ? { incomplete: true } : {}),
     ...(isReverted(state) ? { reverted: true } : {}),

@@ -97,12 +97,21 @@ export const isReverted = (state: LocalState): boolean => isReportedByPeer(state
 export const isKnownReverted = (state: LocalState): boolean =>
   state.member.followedEpoch === null ? isReverted(state) : isReportedByPeer(state);
 
+/** Returns what the site's stored seal shows it to have replayed in this failover, or 0 if its log may since have been cut on purpose. */
+export function replayedBySeal({ site, member, view }: LocalState): number {
+  const seal = view?.seals[site]?.value;
+  const openedEpoch = view?.opened?.value.epoch ?? 0;
+  if (seal === undefined || seal.epoch <= Math.max(openedEpoch, member.attachedEpoch ?? 0)) return 0;
+  return seal.history.at(-1)?.branch === member.logHistory.at(-1)?.branch ? (seal.replayed ?? 0) : 0;
+}
+
 /** Whether a sealed log ends before a position that it once had. One with a later branch may have been rewound on purpose. */
 export function isShortened(state: LocalState): boolean {
   const published = publishedInOpenedEpoch(state);
   const lastBranch = state.member.logHistory.at(-1);
   return (
-    lastBranch?.branch === published?.epoch && isBelow(lastBranch?.upTo, published?.positions?.[state.site])
+    isBelow(lastBranch?.upTo, replayedBySeal(state)) ||
+    (lastBranch?.branch === published?.epoch && isBelow(lastBranch?.upTo, published?.positions?.[state.site]))
   );
 }
 
@@ -110,10 +119,7 @@ export function isShortened(state: LocalState): boolean {
 export const isKnownShortened = (state: LocalState): boolean =>
   state.member.role === "standby" && state.member.followedEpoch === null && isShortened(state);
 
-/**
- * Whether a site that is about to be promoted no longer has the log for which it was chosen. A restart that drops a torn
- * record looks the same, and costs one more attempt of the failover.
- */
+/** Whether a site that is about to be promoted no longer has the log for which it was chosen. A torn record is no part of that. */
 export function hasLostSeal(state: LocalState): boolean {
   const { site, member, view } = state;
   const epochRecord = view?.epoch?.value;
@@ -121,7 +127,12 @@ export function hasLostSeal(state: LocalState): boolean {
   if (member.sealedEpoch < epochRecord.epoch) return true;
   const seal = view?.seals[site]?.value;
   if (member.role !== "standby" || seal?.epoch !== epochRecord.epoch) return false;
-  const isShorter = seal.history.length > 0 && !isLogPrefix(seal.history, member.logHistory);
+  const end = seal.history.at(-1);
+  // An empty history means that the end of the log is not known yet.
+  const isShorter =
+    end !== undefined &&
+    member.logHistory.length > 0 &&
+    !isLogPrefix([{ ...end, upTo: Math.min(end.upTo, seal.replayed ?? end.upTo) }], member.logHistory);
   return isShorter || (isReverted(state) && seal.reverted !== true);
 }
 

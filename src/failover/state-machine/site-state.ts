@@ -39,6 +39,10 @@ export interface MemberReport {
    */
   readonly promotedEpoch: number | null;
   readonly logHistory: LogHistory;
+  /** Unlike the end of `logHistory`, it is never inside a record. Absent if the member has flush counters. */
+  readonly replayedPosition?: number;
+  /** The last epoch in which the member has attached to a primary, or begun a rewind or clone. Its log may have been cut then. */
+  readonly attachedEpoch?: number;
   /** Primary only: the sites that have flushed its end-of-recovery position. */
   readonly standbysPastPromotion: readonly string[];
   /** Primary only: the engine's configured synchronous standbys, or null while they are being changed. */

@@ -84,7 +84,10 @@ export function memberReport(
     ...(replication.delay === undefined ? {} : { isDelayed: true }),
     ...(replication.diverged === true ? { hasDiverged: true } : {}),
     ...(replication.revertedEpoch === undefined ? {} : { revertedEpoch: replication.revertedEpoch }),
-    ...(counters === undefined ? {} : { flushCounter: counters.own }),
+    attachedEpoch: metadata.mayHaveDiscardedWrites ? metadata.sealedEpoch : (metadata.attached?.epoch ?? 0),
+    ...(counters === undefined
+      ? { replayedPosition: Math.min(replication.replayed, replication.flushed) }
+      : { flushCounter: counters.own }),
     ...(counters?.degraded === undefined ? {} : { degradedFlushCounter: counters.degraded }),
     standbysPastPromotion:
       promotion === null

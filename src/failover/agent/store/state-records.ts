@@ -59,6 +59,7 @@ const sealSchema = z.object({
   site: z.string(),
   epoch: nonNegativeInt,
   history: z.array(z.object({ branch: nonNegativeInt, upTo: z.number().nonnegative() })),
+  replayed: z.number().nonnegative().optional(),
   unpromotable: z.literal(true).optional(),
   impaired: z.literal(true).optional(),
   incomplete: z.literal(true).optional(),
