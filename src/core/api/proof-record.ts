@@ -7,6 +7,9 @@ import { API_VERSION } from "../results/drill-result.ts";
 export const TEST_KINDS = ["restore-test", "rehearsal", "drill"] as const;
 export type TestKind = (typeof TEST_KINDS)[number];
 
+/** The check that a requested failover fails if it may have lost acknowledged writes despite an RPO objective of 0s. */
+export const NO_LOSS_CHECK = "no data loss predicted";
+
 /** A directory or an S3 prefix, which should be outside the sites that the records are about. */
 export type RecordsLocation = Extract<RepositoryLocation, { readonly kind: "folder" | "s3" }>;
 

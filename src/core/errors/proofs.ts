@@ -37,7 +37,8 @@ export const PROOF_ERRORS = {
   },
   PROOF_INCONCLUSIVE: {
     exitCodes: [5],
-    meaning: "The latest attempt of a test could not begin, or showed neither success nor failure.",
+    meaning:
+      "The latest attempt of a test could not begin, or showed neither success nor failure. For a real failover: its data loss is unknown, although the plan has an RPO objective of 0s.",
     remedy:
       "Look up the code in the message with 'outlast explain', remove the cause, and run the test again.",
   },

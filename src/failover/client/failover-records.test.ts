@@ -27,11 +27,17 @@ const workload = {
   electionTimeoutMs: null,
 } as const;
 
-const recordsOf = (changes: Partial<AgentHistoryEntry>, afterMs = 0, engineVersion = "17.2") =>
+const recordsOf = (
+  changes: Partial<AgentHistoryEntry>,
+  afterMs = 0,
+  engineVersion = "17.2",
+  hasZeroRpo = true,
+) =>
   [{ ...TAKEOVER, ...changes }].filter(isEndedFailover).map((entry) =>
     failoverRecord(entry, {
       plan: { name: "shop", workload },
       configuration: "sha256:plan",
+      hasZeroRpo,
       engineVersion,
       nowMs: Date.parse(AT) + afterMs,
     }),
@@ -56,6 +62,15 @@ test("the data loss is added when it becomes known, and the versions stay those 
     [update?.id, update?.result.lostWrites, update?.versions],
     [stored[0]?.id, 3, stored[0]?.versions],
   );
+});
+
+test("a requested failover that may have lost writes records that, even while its loss is unknown", () => {
+  const checksOf = (changes: Partial<AgentHistoryEntry>, ms: number | null) =>
+    recordsOf({ kind: "failover", predictedLoss: { ms, bytes: null, words: "" }, ...changes })[0]?.checks;
+  for (const ms of [null, 400])
+    assert.deepEqual(checksOf({}, ms), [{ name: "no data loss predicted", passed: false }]);
+  assert.deepEqual([checksOf({}, 0), checksOf({ outcome: "refused" }, null)], [[], []]);
+  assert.deepEqual(recordsOf({ kind: "failover" }, 0, "17.2", false)[0]?.checks, []);
 });
 
 test("a stored count of lost transactions is raised, but never lowered or removed", () => {

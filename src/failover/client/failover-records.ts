@@ -1,7 +1,7 @@
 // Copies a workload's failovers and switchovers from its history, which is bounded and lives at its sites, to the proof records.
 import type { AgentHistoryEntry } from "../../core/api/agent-workflows.ts";
 import { historyKindLabel } from "../../core/api/history-labels.ts";
-import type { ProofOutcome, ProofRecord } from "../../core/api/proof-record.ts";
+import { NO_LOSS_CHECK, type ProofOutcome, type ProofRecord } from "../../core/api/proof-record.ts";
 import { hasUserDatabases, type Plan } from "../../core/plan/plan.ts";
 import { maskPasswords } from "../../core/text/mask-passwords.ts";
 import { proofRecord } from "../../storage/proof/record.ts";
@@ -27,6 +27,7 @@ export const isEndedFailover = (entry: AgentHistoryEntry): entry is EndedFailove
 export interface FailoverCircumstances {
   readonly plan: Pick<Plan, "name" | "workload">;
   readonly configuration: string;
+  readonly hasZeroRpo?: boolean | undefined;
   /** Null if unknown. */
   readonly engineVersion: string | null;
   readonly nowMs: number;
@@ -35,10 +36,11 @@ export interface FailoverCircumstances {
 /** No client measures a real failover, so it has no RTO and no objectives. Pure. */
 export function failoverRecord(
   entry: EndedFailover,
-  { plan, configuration, engineVersion, nowMs }: FailoverCircumstances,
+  { plan, configuration, hasZeroRpo = false, engineVersion, nowMs }: FailoverCircumstances,
 ): ProofRecord {
   const { at, kind, by, why, because, from, to, epoch, reallyLost } = entry;
   const isRecent = nowMs - Date.parse(at) < RECENT_MS;
+  const mayHaveLostWrites = kind === "failover" && entry.outcome === "done" && entry.predictedLoss?.ms !== 0;
   const messages = [
     `${[from, to].filter((site) => site !== null).join(" to ") || "requested"}, by ${by}${why === null ? "" : `: ${why}`}`,
     ...(because === null ? [] : [because]),
@@ -69,13 +71,16 @@ export function failoverRecord(
         message: maskPasswords(message).slice(0, TEXT_MAX),
       })),
     },
-    checks: entry.steps.map(({ step }) => ({ name: step, passed: true })),
+    checks: [
+      ...entry.steps.map(({ step }) => ({ name: step, passed: true })),
+      ...(hasZeroRpo && mayHaveLostWrites ? [{ name: NO_LOSS_CHECK, passed: false }] : []),
+    ],
     evidence: epoch === null ? null : `epoch ${epoch}`,
   });
   return { ...record, id: proofId(at, "failover", [kind, from]) };
 }
 
-/** The records to write. One is replaced only to add what became known later: its epoch, or its data loss once the old primary is back. Pure. */
+/** The records to write. One is replaced only with what became known later: its epoch, or a higher data loss. Pure. */
 export function failoverUpdates(
   current: readonly ProofRecord[],
   stored: readonly ProofRecord[],
@@ -101,15 +106,15 @@ export function failoverUpdates(
 
 /** Returns the number of records that were written. Throws RECORDS_UNREADABLE or RECORD_NOT_STORED. */
 export async function storeFailovers(
-  { location, name, configuration }: ProofSubject,
+  { location, name, configuration, hasZeroRpo }: ProofSubject,
   history: readonly AgentHistoryEntry[],
-  circumstances: Omit<FailoverCircumstances, "configuration">,
+  circumstances: Omit<FailoverCircumstances, "configuration" | "hasZeroRpo">,
   signal: AbortSignal,
 ): Promise<number> {
   const updates = failoverUpdates(
     history
       .filter(isEndedFailover)
-      .map((entry) => failoverRecord(entry, { ...circumstances, configuration })),
+      .map((entry) => failoverRecord(entry, { ...circumstances, configuration, hasZeroRpo })),
     (await readProofs(location, signal, name)).records,
   );
   for (const record of updates) await writeProof(location, record, signal);

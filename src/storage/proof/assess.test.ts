@@ -355,3 +355,22 @@ test("a failover that lost writes despite an RPO of zero stands until a switchov
   ]);
   assert.deepEqual(after(strict, exampleFailover("2027-01-03", "switchover", null)), []);
 });
+
+test("a failover whose loss is unknown despite an RPO of zero is inconclusive until a switchover", () => {
+  const unknown = exampleFailover("2027-01-02", "failover", null);
+  const accepted = { ...unknown, checks: [{ name: "no data loss predicted", passed: false }] };
+  const after = (changes: Partial<ProofSubject>, ...failovers: ProofRecord[]) => {
+    const records = [exampleDrill("2027-01-01", "passed"), ...failovers];
+    return problems("2027-02-01", { records, schedules: [] }, { ...PLAN, ...changes });
+  };
+  const strict = { hasZeroRpo: true, isOnlyEvidence: true };
+  assert.deepEqual(after(strict, accepted), ["unknown PROOF_INCONCLUSIVE"]);
+  assert.deepEqual(after({ hasZeroRpo: true }, accepted), ["warning PROOF_INCONCLUSIVE"]);
+  assert.deepEqual(after({ isOnlyEvidence: true }, accepted), []);
+  assert.deepEqual(
+    after(strict, unknown),
+    [],
+    "a standby had every write, and the old primary is still away",
+  );
+  assert.deepEqual(after(strict, accepted, exampleFailover("2027-01-03", "switchover", null)), []);
+});

@@ -37,7 +37,9 @@ export function describeObjective({
 }
 
 /** The figures that no objective has stated already. */
-export function otherFigures({ result: { rtoMs, rpoMs, lostWrites }, objectives }: ProofRecord): string[] {
+export function otherFigures({ type, result, objectives }: ProofRecord): string[] {
+  const { rtoMs, rpoMs, lostWrites } = result;
+  const bound = type === "failover" && lostWrites !== 0 ? "at least " : "";
   const isStated = (name: string) =>
     objectives.some(
       (each) => each.name.toUpperCase() === name && each.unit === "ms" && each.measured !== null,
@@ -45,7 +47,7 @@ export function otherFigures({ result: { rtoMs, rpoMs, lostWrites }, objectives 
   return [
     ...(rtoMs === null || isStated("RTO") ? [] : [`RTO ${formatLongDuration(rtoMs)}`]),
     ...(rpoMs === null || isStated("RPO") ? [] : [`RPO ${formatLongDuration(rpoMs)}`]),
-    ...(lostWrites === null ? [] : [`${formatPlural(lostWrites, "write")} lost`]),
+    ...(lostWrites === null ? [] : [`${bound}${formatPlural(lostWrites, "write")} lost`]),
   ];
 }
 

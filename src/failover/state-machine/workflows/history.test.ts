@@ -134,11 +134,8 @@ const lossAfter = (...args: Parameters<typeof entryAfter>) =>
 test("after an accepted loss, an old primary without divergent transactions does not prove that none was lost", () => {
   const entry = entryAfter([returned("paris", 3, 0)]);
   assert.equal(entry?.reallyLost, null);
-  assert.deepEqual(entry?.steps, [
-    { step: "rejoin", what: "found no divergent transaction: rewound", by: "paris" },
-  ]);
+  assert.deepEqual(entry?.steps, [{ step: "rejoin", what: "rewound", by: "paris" }]);
   assert.match(entryAfter([returned("paris", 3, 40)])?.reallyLost?.words ?? "", /^at least 40 transactions/);
-  assert.deepEqual(entryAfter([returned("paris", 3, null)])?.steps, []);
   const lossless = entryAfter([returned("paris", 3, 0)], true);
   assert.deepEqual([lossless?.reallyLost?.transactions, lossless?.steps], [0, []]);
 });

@@ -106,7 +106,7 @@ export function failoverHistory({
   );
 }
 
-/** Where the loss stays unknown, a step tells the operator that the old primary has returned and nothing was found. */
+/** Where the loss stays unknown, a step shows that the old primary has returned, and what was found there. */
 function withRejoins(
   entry: FailoverHistoryEntry,
   change: EpochChange | null,
@@ -115,9 +115,9 @@ function withRejoins(
   const checked = withRestartChecks(entry, change, rejoins);
   if (checked.reallyLost !== null || change?.from == null || change.from === change.to) return checked;
   const rejoin = rejoinAfter(rejoins, change.from, change.fromEpoch, change.epoch);
-  if (rejoin?.divergent !== 0 || rejoin.hasGap) return checked;
-  const step = rejoinStep({ ...rejoin, what: `found no divergent transaction: ${rejoin.what}` });
-  return { ...checked, steps: [...checked.steps, step] };
+  return rejoin === undefined || rejoin.hasGap
+    ? checked
+    : { ...checked, steps: [...checked.steps, rejoinStep(rejoin)] };
 }
 
 /** A restarted primary may have been rolled back, which at most its unchecked voters can show (restarted-primary.ts). */
