@@ -65,12 +65,17 @@ test("the data loss is added when it becomes known, and the versions stay those 
 });
 
 test("a requested failover that may have lost writes records that, even while its loss is unknown", () => {
-  const checksOf = (changes: Partial<AgentHistoryEntry>, ms: number | null) =>
-    recordsOf({ kind: "failover", predictedLoss: { ms, bytes: null, words: "" }, ...changes })[0]?.checks;
-  for (const ms of [null, 400])
-    assert.deepEqual(checksOf({}, ms), [{ name: "no data loss predicted", passed: false }]);
-  assert.deepEqual([checksOf({}, 0), checksOf({ outcome: "refused" }, null)], [[], []]);
-  assert.deepEqual(recordsOf({ kind: "failover" }, 0, "17.2", false)[0]?.checks, []);
+  const lossy = { kind: "failover", by: "ada", predictedLoss: { ms: null, bytes: null, words: "" } };
+  const checksOf = (changes: Partial<AgentHistoryEntry>) => recordsOf({ ...lossy, ...changes })[0]?.checks;
+  const failed = [{ name: "no data loss predicted", passed: false }];
+  for (const changes of [{}, { kind: "takeover" }, { predictedLoss: { ...lossy.predictedLoss, ms: 400 } }])
+    assert.deepEqual(checksOf(changes), failed);
+  assert.deepEqual(checksOf({ predictedLoss: { ...lossy.predictedLoss, ms: 0 } }), []);
+  assert.deepEqual([checksOf({ outcome: "refused" }), checksOf({ by: "trigger: automatic" })], [[], []]);
+  const withoutZeroRpo = recordsOf(lossy, 0, "17.2", false);
+  assert.deepEqual(withoutZeroRpo[0]?.checks, []);
+  const updates = failoverUpdates(recordsOf(lossy), withoutZeroRpo);
+  assert.deepEqual([updates[0]?.checks, failoverUpdates(recordsOf(lossy), updates)], [failed, []]);
 });
 
 test("a stored count of lost transactions is raised, but never lowered or removed", () => {

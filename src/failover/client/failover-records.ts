@@ -8,6 +8,7 @@ import { proofRecord } from "../../storage/proof/record.ts";
 import { proofId } from "../../storage/proof/schedules.ts";
 import { readProofs, writeProof } from "../../storage/proof/store.ts";
 import type { ProofSubject } from "../../storage/proof/subject.ts";
+import { AUTOMATIC_REQUESTER } from "../state-machine/workflows/steps.ts";
 
 const FAILOVER_KINDS = new Set(["takeover", "failover", "switchover", "failback", "forced-recovery"]);
 const OUTCOMES = {
@@ -40,7 +41,9 @@ export function failoverRecord(
 ): ProofRecord {
   const { at, kind, by, why, because, from, to, epoch, reallyLost } = entry;
   const isRecent = nowMs - Date.parse(at) < RECENT_MS;
-  const mayHaveLostWrites = kind === "failover" && entry.outcome === "done" && entry.predictedLoss?.ms !== 0;
+  // An epoch keeps its accepted loss even if the request has timed out, and is then listed as an automatic failover.
+  const isRequested = ["failover", "takeover"].includes(kind) && by !== AUTOMATIC_REQUESTER;
+  const mayHaveLostWrites = isRequested && entry.outcome === "done" && entry.predictedLoss?.ms !== 0;
   const messages = [
     `${[from, to].filter((site) => site !== null).join(" to ") || "requested"}, by ${by}${why === null ? "" : `: ${why}`}`,
     ...(because === null ? [] : [because]),
@@ -80,7 +83,7 @@ export function failoverRecord(
   return { ...record, id: proofId(at, "failover", [kind, from]) };
 }
 
-/** The records to write. One is replaced only with what became known later: its epoch, or a higher data loss. Pure. */
+/** The records to write. One is replaced only with what became known later: its epoch, or a possible or higher data loss. Pure. */
 export function failoverUpdates(
   current: readonly ProofRecord[],
   stored: readonly ProofRecord[],
@@ -98,9 +101,14 @@ export function failoverUpdates(
     const counts = [earlier, record].flatMap(({ result }) => result.lostWrites ?? []);
     const lostWrites = counts.length === 0 ? null : Math.max(...counts);
     const evidence = earlier.evidence ?? record.evidence;
-    return lostWrites === earlier.result.lostWrites && evidence === earlier.evidence
-      ? []
-      : [{ ...earlier, evidence, result: { ...earlier.result, lostWrites } }];
+    const isNew = ({ name }: ProofRecord["checks"][number]) =>
+      name === NO_LOSS_CHECK && !earlier.checks.some((check) => check.name === name);
+    const checks = [...earlier.checks, ...record.checks.filter(isNew)];
+    const isUnchanged =
+      lostWrites === earlier.result.lostWrites &&
+      evidence === earlier.evidence &&
+      checks.length === earlier.checks.length;
+    return isUnchanged ? [] : [{ ...earlier, evidence, checks, result: { ...earlier.result, lostWrites } }];
   });
 }
 

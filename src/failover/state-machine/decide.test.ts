@@ -930,7 +930,7 @@ test("a named site is not promoted if it has less than its seal shows, and lets 
   assert.deepEqual(outcomeWith(shorter, { replayed: 100 }), yields);
   assert.deepEqual(outcomeWith(shorter, { replayed: 99 }), proceeds, "a restart drops a torn record");
   assert.deepEqual(outcomeWith({}, { replayed: 120, shortened: true }), proceeds, "the loss was accepted");
-  assert.deepEqual(outcomeWith({ logHistory: [] }), proceeds, "the end of its log is not known yet");
+  assert.deepEqual(outcomeWith({ logHistory: [] }), yields, "the end of its log is unknown");
   assert.deepEqual(outcomeWith({ flushCounter: 4 }), yields);
   assert.deepEqual(outcomeWith({ flushCounter: 5 }), proceeds);
   assert.deepEqual(outcomeWith({ flushCounter: 4 }, { reverted: true }), proceeds, "the loss was accepted");

@@ -15,6 +15,7 @@ const stateWith = (member: Partial<MemberReport>, publishedIn = 4, primary = "pa
     site: "paris",
     member: { followedEpoch: null, logHistory: [{ branch: 4, upTo: 100 }], ...member },
     view: {
+      seals: {},
       opened: { value: { epoch: 4, primary } },
       flushCounters: {
         epoch: publishedIn,

@@ -128,10 +128,8 @@ export function hasLostSeal(state: LocalState): boolean {
   const seal = view?.seals[site]?.value;
   if (member.role !== "standby" || seal?.epoch !== epochRecord.epoch) return false;
   const end = seal.history.at(-1);
-  // An empty history means that the end of the log is not known yet.
   const isShorter =
     end !== undefined &&
-    member.logHistory.length > 0 &&
     !isLogPrefix([{ ...end, upTo: Math.min(end.upTo, seal.replayed ?? end.upTo) }], member.logHistory);
   return isShorter || (isReverted(state) && seal.reverted !== true);
 }

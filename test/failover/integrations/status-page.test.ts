@@ -109,7 +109,11 @@ test("the page says that a failover's data loss is unknown, but not a bootstrap'
   const pageWith = (kind: string) => {
     const entry = { at, kind, by: "ada", person: null, why: null, from: null, to: "london", epoch: 2 };
     const result = { outcome: "done", because: null, predictedLoss: null, reallyLost: null, steps: [] };
-    const events = { kind: "known", value: [{ ...entry, ...result }] } as StatusPageSnapshot["events"];
+    const events = {
+      kind: "known",
+      ageMs: 0,
+      value: [{ ...entry, ...result }],
+    } as StatusPageSnapshot["events"];
     return renderStatusPage({ ...HEALTHY, events });
   };
   assert.match(pageWith("failover"), /data loss: unknown/);

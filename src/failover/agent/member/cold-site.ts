@@ -39,7 +39,12 @@ export function startColdSite(options: ColdSiteOptions): ColdSite {
     const asideDirectory = `${spec.memberDirectory}-before-${clock.wall().replaceAll(":", "-")}`;
     await member.stop(DEMOTE_GRACE_MS);
     await clearDataDirectory(engine, spec.memberDirectory, asideDirectory);
-    await metadataFile.update(() => ({ following: null, attached: null, promoted: null }));
+    await metadataFile.update(() => ({
+      following: null,
+      attached: null,
+      promoted: null,
+      mayHaveDiscardedWrites: true,
+    }));
     const what = `the old data directory was moved to ${asideDirectory}: it may contain writes that no other site has`;
     log.warning(what);
     return what;

@@ -27,7 +27,7 @@ const metadataSchema = z.object({
   otherSiteLost: z.boolean().default(false),
   /** The site has joined a forced recovery or diverged as an unchecked voter, and not followed its primary yet, so its data may be the only copy of some writes. */
   mayHaveDivergentData: z.boolean().default(false),
-  /** A rewind or clone has begun since the last attachment or promotion, so divergent transactions may be gone without a count. */
+  /** A rewind or clone has begun, or the data was set aside, since the last attachment or promotion. Divergent transactions may be gone without a count. */
   mayHaveDiscardedWrites: z.boolean().default(false),
   /** Why an operator has fenced this site, or null if it is not fenced. */
   fencedBecause: z.string().nullable().default(null),

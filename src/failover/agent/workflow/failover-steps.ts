@@ -9,9 +9,7 @@ import { pollUntil } from "../../../platform/runtime/poll.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
 import { epochOfWorkflowId } from "./store.ts";
 import type { LossAssessment } from "../../state-machine/data-loss/loss-budget.ts";
-
-/** The requester of an automatic failover. */
-export const AUTOMATIC_REQUESTER = "trigger: automatic";
+import { AUTOMATIC_REQUESTER } from "../../state-machine/workflows/steps.ts";
 
 export interface FailoverStepContext {
   readonly site: string;

@@ -34,7 +34,7 @@ import { driveWorkflows } from "./driver.ts";
 import type { DataMember } from "../member/data-member.ts";
 import type { DecisionLoop } from "../loop/decision-loop.ts";
 import { startPrimaryDrain } from "../member/drain.ts";
-import { AUTOMATIC_REQUESTER } from "./failover-steps.ts";
+import { AUTOMATIC_REQUESTER } from "../../state-machine/workflows/steps.ts";
 import { newWorkflowId, openWorkflowStore } from "./store.ts";
 import { waitForCatchUp } from "../lease/handover.ts";
 import { startLossMonitor } from "../lease/loss-monitor.ts";

@@ -6,7 +6,7 @@ import { type ActualLoss, actualLossOf, type EpochChange, rejoinAfter } from "./
 import type { WorkflowRecord } from "./advance.ts";
 import { describeLoss, describeUncheckedRestart } from "../data-loss/failover-loss.ts";
 import type { ApplicationStartRecord, EpochOpenedRecord, RejoinRecord } from "./history-records.ts";
-import { isHandover, workflowSteps, type WorkflowKind } from "./steps.ts";
+import { AUTOMATIC_REQUESTER, isHandover, workflowSteps, type WorkflowKind } from "./steps.ts";
 import type { LossAssessment } from "../data-loss/loss-budget.ts";
 
 export interface FailoverHistoryEntry {
@@ -221,7 +221,7 @@ function epochEntry(openedEpoch: EpochChange, rejoins: readonly RejoinRecord[]):
   return {
     at,
     kind: isBootstrap ? "founding" : "takeover",
-    by: acceptedLoss?.by ?? "trigger: automatic",
+    by: acceptedLoss?.by ?? AUTOMATIC_REQUESTER,
     person: null,
     why: acceptedLoss?.reason ?? (isBootstrap ? null : "the primary stopped renewing its lease"),
     from,

@@ -11,6 +11,9 @@ export type WorkflowKind =
   | "resume"
   | "reinitialise";
 
+/** The requester of an automatic failover. */
+export const AUTOMATIC_REQUESTER = "trigger: automatic";
+
 export type WorkflowStep =
   /** Restores the newest backup as a standby that follows no primary. */
   | { readonly kind: "restore"; readonly site: string }
