@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { formatBranch } from "../../../../src/engines/backup/timeline-branch.ts";
 import { timestampToMicros } from "../../../../src/engines/backup/timestamp.ts";
+import { streamWal } from "../../../../src/engines/postgresql/backup/archiver/replication-protocol.ts";
+import { openPostgresqlBackupSource } from "../../../../src/engines/postgresql/backup/source.ts";
 import type { BackupRecord } from "../../../../src/core/backup.ts";
 import { OutlastError } from "../../../../src/core/outcome.ts";
 import {
@@ -38,6 +40,25 @@ test("a batch has every commit until its time, and the WAL from the end of the b
   assert.ok(timestampToMicros(batch.at) >= beforeUs - 1_000);
   assert.equal(timestampToMicros(batch.since), Math.min(...commits.values()));
   assert.ok(timestampToMicros(base.since) >= (commits.get(inBackup) ?? Infinity));
+});
+
+test("a stream that is stopped still yields the WAL whose receipt let the server shut down", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  using source = await openPostgresqlBackupSource({ ...archive.task, url: primary.url });
+  const stop = new AbortController();
+  let position = (await primary.position()) - 1;
+  let committed = Infinity;
+  for await (const bytes of streamWal(source, 1, position, stop.signal)) {
+    position += bytes.length;
+    if (stop.signal.aborted) continue;
+    // The reader is busy meanwhile, as it is while a slow disk syncs a segment.
+    await primary.write();
+    committed = await primary.position();
+    await primary.stop();
+    stop.abort();
+  }
+  assert.ok(position >= committed, `${committed - position} bytes of committed WAL were dropped`);
 });
 
 test("after a failover that loses commits, both timelines are archived and the new one from its fork point", async () => {

@@ -91,7 +91,7 @@ export const walStreamError = (reason: string, where: string, next: string): Out
 
 /**
  * Streams the WAL of one timeline from `from` on, without gaps, until the timeline ends or the signal aborts. Throws
- * the server's error, or CONNECTION_LOST, after yielding everything that arrived.
+ * the server's error, or CONNECTION_LOST. In every case it first yields what has arrived, because the server may be gone.
  */
 export async function* streamWal(
   source: PostgresqlBackupSource,
@@ -111,7 +111,7 @@ export async function* streamWal(
   const abort = () => end();
   connection.on("copyData", ({ chunk }: { chunk: Buffer }) => {
     if (chunk[0] === MESSAGE.keepalive) connection.stream.write(statusMessage(state.received));
-    if (chunk[0] !== MESSAGE.wal) return;
+    if (chunk[0] !== MESSAGE.wal || signal.aborted) return;
     queue.push(Buffer.from(chunk.subarray(WAL_HEADER_BYTES))); // The driver reuses its buffer.
     state.received += chunk.length - WAL_HEADER_BYTES;
     if (state.received - state.yielded > QUEUED_MAX_BYTES) connection.stream.pause();
@@ -125,7 +125,7 @@ export async function* streamWal(
   );
   signal.addEventListener("abort", abort);
   try {
-    while (!signal.aborted) {
+    while (queue.length > 0 || !signal.aborted) {
       if (queue.length > 0) {
         const bytes = Buffer.concat(queue.splice(0));
         state.yielded += bytes.length;
