@@ -25,6 +25,8 @@ interface BaseBackupDriver {
 export interface LogBackupDriver extends BaseBackupDriver {
   /** Streams the log until the result is disposed of. Returns "taken" if another archiver is already streaming it. */
   startArchiver(task: LogArchiverTask): Promise<LogArchiver | "taken">;
+  /** Archives what an archiver has left in the directory, without the server. Does nothing while an archiver uses the directory. */
+  archiveSpool(task: SpoolTask): Promise<void>;
   /** Finds the last point in time at which the query returned true. Leaves the directory empty. */
   findLastGood(task: LastGoodSearchTask): Promise<LastGoodResult>;
   /**
@@ -81,6 +83,11 @@ export interface LogArchiverTask extends SchedulerLockTask {
   /** A private spool directory for log data that has been received but not archived yet. */
   readonly directory: string;
 }
+
+export type SpoolTask = Pick<
+  LogArchiverTask,
+  "repository" | "workload" | "directory" | "signal" | "progress"
+>;
 
 export interface LogArchiver extends AsyncDisposable {
   /** The cluster's identity, as stored in records. */

@@ -224,3 +224,31 @@ test("the scheduler finds a loss in the repository, records it and takes a new b
     `only the batch in progress may compete with a repair for the lock: ${batchesDuringRepair.join()}`,
   );
 });
+
+/** Stops the server and then its scheduler, between two batches. Returns the last commit. */
+async function stopBoth(archive: Archive, calls: Partial<BackupRepository> = {}): Promise<number> {
+  const primary = await rig.primary();
+  await using _runner = run(archive, primary, calls, { ...RULES, recoveryPointMs: 3_600_000 }, systemClock);
+  await until("a batch and a base backup are stored", 60_000, () => countOf("whole") === 1);
+  const xid = await primary.write();
+  await primary.stop(); // A fast shutdown waits until the archiver has received everything.
+  return xid;
+}
+
+test("a scheduler that is stopped archives the commits that it has received", async () => {
+  await using archive = await rig.archive();
+  const xid = await stopBoth(archive);
+  assert.ok((await archive.commitsIn(await archive.lastOn("1@0/0"))).has(xid));
+});
+
+test("a scheduler that cannot store its last batch names the spool, from which it can still be archived", async () => {
+  await using archive = await rig.archive();
+  const { repository, directory } = archive.task;
+  const xid = await stopBoth(archive, {
+    storeDirectory: (...args) =>
+      countOf("whole") === 0 ? repository.storeDirectory(...args) : Promise.reject(locked()),
+  });
+  assert.ok(rig.messages.at(-1)?.startsWith(`warning: ${directory} `), rig.messages.join("\n"));
+  await driver.archiveSpool(archive.task);
+  assert.ok((await archive.commitsIn(await archive.lastOn("1@0/0"))).has(xid));
+});

@@ -37,6 +37,8 @@ const RETRY_MS = 10_000;
 const WORK_RETRY_MS = 300_000;
 /** The retry interval if the repository caused that failure, for example because it was locked. */
 const REPOSITORY_RETRY_MS = 60_000;
+/** How long a stop waits for the repository. systemd allows a service 90 s by default. */
+const LAST_BATCH_TIMEOUT_MS = 20_000;
 /** The catalogue is read again at least this often, and always before a decision is acted on. */
 const CATALOGUE_REFRESH_MS = 300_000;
 /** The interval between searches for missing files in the repository. */
@@ -45,7 +47,7 @@ const LOSS_SEARCH_INTERVAL_MS = 900_000;
 const OBJECT_LOCK_INTERVAL_MS = 3_600_000;
 
 /**
- * Runs until the signal aborts. Failures are reported and retried; the age of the last backup shows whether they
+ * Runs until the signal aborts, and then archives what is left in the spool. Failures are reported and retried; the age of the last backup shows whether they
  * persist.
  */
 export async function runBackupScheduler(options: BackupSchedulerTask): Promise<void> {
@@ -93,10 +95,30 @@ export async function runBackupScheduler(options: BackupSchedulerTask): Promise<
         }
       }
     } catch (cause) {
-      if (signal.aborted) return;
+      if (signal.aborted) break;
       logOnce(failureMessage(cause));
     }
     await clock.sleep(RETRY_MS, signal);
+  }
+  await archiveLastBatch(task);
+}
+
+/** The server may have been stopped for good, and no other host can archive this spool. */
+async function archiveLastBatch(task: BackupSchedulerTask): Promise<void> {
+  const { driver, directory, progress } = task;
+  if (!("startArchiver" in driver)) return;
+  const signal = AbortSignal.timeout(LAST_BATCH_TIMEOUT_MS);
+  try {
+    await driver.archiveSpool({ ...task, signal });
+  } catch (cause) {
+    progress(
+      signal.aborted
+        ? `the last archive batch was not stored within ${LAST_BATCH_TIMEOUT_MS / 1_000} s`
+        : failureMessage(cause),
+    );
+    progress(
+      `warning: ${directory} may hold commits that the repository lacks. If the server is lost, run the scheduler again with this work directory before you restore`,
+    );
   }
 }
 

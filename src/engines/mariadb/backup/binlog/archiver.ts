@@ -1,48 +1,59 @@
 // Archives the binlog continuously. mariadb-binlog receives each transaction as it commits, and the files are stored in
 // the repository in batches. A named lock on the server ensures that only one archiver is active.
 //
-//   server ──► FOLDER/received-…/binlog.000012 ──► FOLDER/batch/log/outlast-log.000012 (hard link) ──► repository
-import { link, rm } from "node:fs/promises";
+//   server --mariadb-binlog--> spool.ts --batch.ts--> repository
+//
+// Received binlog is archived before its spool is replaced, also when the server is gone (leftovers.ts).
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { BackupRecord } from "../../../../core/backup.ts";
 import { OutlastError } from "../../../../core/outcome.ts";
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
-import {
-  listDirectory,
-  makeDirectory,
-  removeTree,
-  fileSize,
-} from "../../../../platform/runtime/files/files.ts";
+import { fileSize } from "../../../../platform/runtime/files/files.ts";
 import { startProcess } from "../../../../platform/runtime/process.ts";
-import { newId, newSeed } from "../../../../platform/runtime/random.ts";
+import { newSeed } from "../../../../platform/runtime/random.ts";
 import { LOG_STALL_TIMEOUT_MS, logStalledError } from "../../../backup/tool-errors.ts";
-import type { LogArchiverTask, LogArchiver } from "../../../backup/contract.ts";
+import type { LogArchiverTask, LogArchiver, SpoolTask } from "../../../backup/contract.ts";
+import { lockWorkDirectory, spoolFailure } from "../../../backup/work-directory.ts";
 import { takeArchiverLock } from "./archiver-lock.ts";
-import { OBSERVATIONS_FILE, type BinlogObserver, startBinlogObserver } from "./observer.ts";
+import { removeStagedBatch, storeBinlogBatch } from "./batch.ts";
+import { archiveLeftoverBinlog, removeReplacedSpools } from "./leftovers.ts";
+import { type BinlogObserver, startBinlogObserver } from "./observer.ts";
 import { originStartPosition, type BinlogOrigin } from "./origin.ts";
-import {
-  binlogFileName,
-  archivedBinlogName,
-  BINLOG_BATCH_DIRECTORY,
-  binlogFileNumber,
-  decodeBinlogPosition,
-  encodeBinlogPosition,
-} from "./position.ts";
-import { binlogCreationSecond } from "./scan.ts";
+import { binlogFileName, decodeBinlogPosition, encodeBinlogPosition } from "./position.ts";
 import { trimSpoolToBatch } from "./partial-batch.ts";
+import { type BinlogSpool, createSpoolDirectory, describeSpool, removeSpool, spooledFiles } from "./spool.ts";
 import { requireBinlogSpoolSpace, watchBinlogSpool } from "./spool-watch.ts";
 import { openMariadbBackupSource, type MariadbBackupSource } from "../source.ts";
 import type { BinlogCheckpoint } from "../source-clock.ts";
 
-const SPOOL_PREFIX = "received-";
 const POLL_MS = 20;
 const OUTPUT_MAX = 8_192;
 /** Errors that mean the server no longer has the next part of the binlog. */
 const BINLOG_GAP = /Could not find first log file name|could not find next log|purged|1236/i;
 
 export async function startBinlogArchiver(task: LogArchiverTask): Promise<LogArchiver | "taken"> {
+  try {
+    return await startArchiver(task);
+  } catch (cause) {
+    throw spoolFailure(cause, task.directory, "binlog");
+  }
+}
+
+export async function archiveBinlogSpool(task: SpoolTask): Promise<void> {
+  try {
+    await using cleanup = new AsyncDisposableStack();
+    if (await lockWorkDirectory(task.directory, cleanup)) await archiveLeftoverBinlog(task);
+  } catch (cause) {
+    throw spoolFailure(cause, task.directory, "binlog");
+  }
+}
+
+async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "taken"> {
   const { directory: workDirectory } = task;
   await using cleanup = new AsyncDisposableStack();
+  if (!(await lockWorkDirectory(workDirectory, cleanup))) return "taken";
+  await archiveLeftoverBinlog(task);
   const source = cleanup.use(await openMariadbBackupSource(task));
   const { binlog, binlogProblem, displayName } = source;
   if (binlog === null) throw new OutlastError({ ...(binlogProblem ?? NO_LOG), where: displayName });
@@ -50,7 +61,8 @@ export async function startBinlogArchiver(task: LogArchiverTask): Promise<LogArc
   if (lock === "taken") return "taken";
   cleanup.use(lock);
   const origin = await source.origin();
-  const spoolDirectory = await createSpool(workDirectory);
+  await removeReplacedSpools(task, origin.cluster);
+  const spoolDirectory = await createSpoolDirectory(workDirectory);
   const child = cleanup.use(
     await startProcess(
       [
@@ -89,8 +101,7 @@ export async function startBinlogArchiver(task: LogArchiverTask): Promise<LogArc
     await spoolWatch;
   });
   const observer = cleanup.use(await startBinlogObserver(source, origin.cluster, task));
-  const resources = cleanup.move();
-  return archiverOf(task, {
+  const archiver = await archiverOf(task, cleanup, {
     source,
     binlogBasename: binlog.basename,
     origin,
@@ -99,8 +110,9 @@ export async function startBinlogArchiver(task: LogArchiverTask): Promise<LogArc
     hasExited: () => hasExited,
     stderr: () => stderr,
     overflow: overflow.signal,
-    resources,
   });
+  const resources = cleanup.move();
+  return { ...archiver, [Symbol.asyncDispose]: () => resources.disposeAsync() };
 }
 
 const NO_LOG = {
@@ -109,17 +121,6 @@ const NO_LOG = {
   what: "binary logging is disabled on the server",
   next: "set log_bin in the option file and restart the server",
 };
-
-/**
- * Creates a new spool directory, since each file is received from its beginning. If the receiver of a killed archiver
- * is still running, it exits when it starts another file and finds its directory gone.
- */
-async function createSpool(workDirectory: string): Promise<string> {
-  await makeDirectory(workDirectory, 0o700);
-  for (const name of await listDirectory(workDirectory))
-    if (name.startsWith(SPOOL_PREFIX)) await removeTree(join(workDirectory, name));
-  return await makeDirectory(join(workDirectory, SPOOL_PREFIX + newId().slice(0, 8)), 0o700);
-}
 
 interface Receiver {
   readonly source: MariadbBackupSource;
@@ -131,58 +132,61 @@ interface Receiver {
   readonly stderr: () => string;
   /** Aborted with the error if the receiver was stopped because of its spool. */
   readonly overflow: AbortSignal;
-  readonly resources: AsyncDisposableStack;
 }
 
-function archiverOf(
-  { repository, workload, directory: workDirectory, signal }: LogArchiverTask,
+async function archiverOf(
+  task: LogArchiverTask,
+  cleanup: AsyncDisposableStack,
   receiver: Receiver,
-): LogArchiver {
-  const { source, binlogBasename, origin, observer, spoolDirectory, hasExited, stderr, overflow, resources } =
-    receiver;
+): Promise<Omit<LogArchiver, keyof AsyncDisposable>> {
+  const { repository, workload, directory: workDirectory, signal, progress } = task;
+  const { source, origin, observer, spoolDirectory, hasExited, stderr, overflow } = receiver;
   const { cluster } = origin;
   let batchStart = originStartPosition(origin);
   let shippedPosition = batchStart;
+  const clockOffsetTo = (serverMs: number) => serverMs - Date.parse(clock.wall());
+  let clockOffsetMs = clockOffsetTo(await observer.refresh(batchStart));
+  let isSpoolRemoved = false;
+
+  async function describe(): Promise<BinlogSpool> {
+    const spool = {
+      directory: spoolDirectory,
+      cluster,
+      version: source.version,
+      mark: source.dataCreatedSecond,
+      from: batchStart,
+      clockOffsetMs,
+      observations: [...observer.observations],
+    };
+    await describeSpool(spool);
+    return spool;
+  }
+
+  async function discardSpool(): Promise<void> {
+    isSpoolRemoved = true;
+    await removeSpool(spoolDirectory);
+    await removeStagedBatch(workDirectory);
+  }
 
   async function storeBatch(
     id: string,
-    checkpoint: BinlogCheckpoint,
+    { position, at }: BinlogCheckpoint,
   ): Promise<BackupRecord | "not-contiguous"> {
     // Checked after the position is fixed, so that the batch has nothing from after a change.
-    if (checkpoint.position < shippedPosition || !(await source.isSameServer())) return "not-contiguous";
-    shippedPosition = checkpoint.position;
-    const startedMs = clock.nowMs();
-    const lastFile = decodeBinlogPosition(checkpoint.position).file;
-    const batchDirectory = join(workDirectory, "batch", BINLOG_BATCH_DIRECTORY);
-    const bytes = await stageBatch(spoolDirectory, batchDirectory, lastFile);
-    const seenAt = await observer.save(batchDirectory, batchStart);
-    const { snapshot } = await repository.storeDirectory(batchDirectory, { id }, signal);
-    const record: BackupRecord = {
-      kind: "log",
-      id,
-      workload,
-      engine: "mariadb",
-      version: source.version,
-      cluster,
-      line: await binlogCreationSecond(join(spoolDirectory, binlogFileName(binlogBasename, lastFile))),
-      from: batchStart,
-      to: checkpoint.position,
-      at: checkpoint.at,
-      since: seenAt,
-      bytes,
-      tookMs: Math.round(clock.nowMs() - startedMs),
-      name: null,
-      admin: null,
-      of: null,
-      snapshot,
-      file: OBSERVATIONS_FILE,
-      mark: source.dataCreatedSecond,
-    };
-    await repository.storeRecord(record, signal);
+    if (!(await source.isSameServer())) {
+      await discardSpool();
+      return "not-contiguous";
+    }
+    if (position < shippedPosition) return "not-contiguous";
+    shippedPosition = position;
+    const seenMs = await observer.refresh(batchStart);
+    clockOffsetMs = clockOffsetTo(seenMs);
+    const since = new Date(seenMs).toISOString();
+    const record = await storeBinlogBatch(task, await describe(), { id, to: position, at, since });
     // Earlier files are now completely archived. The next batch contains the last file again in full, and supersedes
     // this batch.
-    for (const name of await listDirectory(spoolDirectory))
-      if ((binlogFileNumber(name) ?? lastFile) < lastFile) await rm(join(spoolDirectory, name));
+    const lastFile = decodeBinlogPosition(position).file;
+    for (const { file, path } of await spooledFiles(spoolDirectory)) if (file < lastFile) await rm(path);
     batchStart = encodeBinlogPosition({ file: lastFile, offset: 0 });
     return record;
   }
@@ -193,50 +197,46 @@ function archiverOf(
       const records = (await repository.records(workload, signal)).filter(
         (record) => record.cluster === cluster,
       );
-      await removeTree(join(workDirectory, "batch"));
+      await removeStagedBatch(workDirectory);
       const end = await trimSpoolToBatch(spoolDirectory, batchStart, records);
       // A batch whose upload failed may have reached further.
       shippedPosition = batchStart;
       if (end !== null) await storeBatch(id, end);
     } finally {
-      for (const directory of [spoolDirectory, join(workDirectory, "batch")]) await removeTree(directory);
+      await discardSpool();
     }
   }
 
+  async function archiveBatch(id: string): Promise<BackupRecord | "not-contiguous"> {
+    const checkpoint = await waitForReceiver(receiver, signal);
+    if (checkpoint !== null) return await storeBatch(id, checkpoint);
+    try {
+      overflow.throwIfAborted();
+      // The receiver may have filled the file system between two polls.
+      await requireBinlogSpoolSpace(spoolDirectory);
+    } catch (cause) {
+      if (!signal.aborted) await releaseFullSpool(id);
+      throw cause;
+    }
+    if (BINLOG_GAP.test(stderr())) return "not-contiguous";
+    throw receiverError(stderr(), source.displayName, hasExited());
+  }
+
+  await describe();
+  cleanup.defer(async () => {
+    if (isSpoolRemoved) return;
+    // An error here would hide the one that ended the archiver, and the earlier description is still valid.
+    await describe().catch((cause: unknown) =>
+      progress(`warning: the commit times of the spooled binlog were not saved: ${String(cause)}`),
+    );
+  });
   return {
     cluster,
-    async archiveBatch(id) {
-      const checkpoint = await waitForReceiver(receiver, signal);
-      if (checkpoint !== null) return await storeBatch(id, checkpoint);
-      try {
-        overflow.throwIfAborted();
-        // The receiver may have filled the file system between two polls.
-        await requireBinlogSpoolSpace(spoolDirectory);
-      } catch (cause) {
-        if (!signal.aborted) await releaseFullSpool(id);
-        throw cause;
-      }
-      if (BINLOG_GAP.test(stderr())) return "not-contiguous";
-      throw receiverError(stderr(), source.displayName, hasExited());
-    },
-    [Symbol.asyncDispose]: () => resources.disposeAsync(),
+    archiveBatch: (id) =>
+      archiveBatch(id).catch((cause: unknown) => {
+        throw spoolFailure(cause, workDirectory, "binlog");
+      }),
   };
-}
-
-/**
- * Hard-links each file up to `lastFile`, so that the batch stays intact while it is read. Returns the total size in bytes.
- */
-async function stageBatch(spoolDirectory: string, batchDirectory: string, lastFile: number): Promise<number> {
-  await removeTree(batchDirectory);
-  await makeDirectory(batchDirectory, 0o700);
-  let bytes = 0;
-  for (const name of await listDirectory(spoolDirectory)) {
-    const file = binlogFileNumber(name);
-    if (file === null || file > lastFile) continue;
-    await link(join(spoolDirectory, name), join(batchDirectory, archivedBinlogName(file)));
-    bytes += (await fileSize(join(spoolDirectory, name))) ?? 0;
-  }
-  return bytes;
 }
 
 /**
@@ -254,8 +254,8 @@ async function waitForReceiver(
   while (!hasExited() && !signal.aborted) {
     if (((await fileSize(join(spoolDirectory, binlogFileName(binlogBasename, file)))) ?? 0) >= offset)
       return checkpoint;
-    const newest = (await listDirectory(spoolDirectory)).sort().at(-1) ?? "";
-    const currentProgress = `${newest} ${await fileSize(join(spoolDirectory, newest))}`;
+    const newest = (await spooledFiles(spoolDirectory)).at(-1);
+    const currentProgress = newest === undefined ? "" : `${newest.file} ${await fileSize(newest.path)}`;
     if (currentProgress !== previousProgress) lastProgressMs = clock.nowMs();
     previousProgress = currentProgress;
     if (clock.nowMs() - lastProgressMs > LOG_STALL_TIMEOUT_MS) throw logStalledError(source.displayName);

@@ -1,7 +1,5 @@
 // Samples the source's binlog position several times a second. The samples are stored with each archive batch, and give every transaction a
 // commit time that no session can influence (stop-points.ts).
-import { writeFile } from "node:fs/promises";
-import { join } from "node:path";
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
 import type { LogArchiverTask } from "../../../backup/contract.ts";
 import type { BinlogObservation } from "./stop-points.ts";
@@ -15,9 +13,14 @@ export const OBSERVATIONS_FILE = "outlast-observed";
 const SAMPLE_MS = 200;
 
 export interface BinlogObserver extends Disposable {
-  /** Writes the observations from position `from` on into `directory`. Returns the source's present time. */
-  save(directory: string, from: number): Promise<string>;
+  /** Oldest first. The samples stay available after the server has failed. */
+  readonly observations: readonly BinlogObservation[];
+  /** Takes one more sample, and forgets those that a batch from position `from` on does not need. Returns the source's present time. */
+  refresh(from: number): Promise<number>;
 }
+
+export const formatBinlogObservations = (observations: readonly BinlogObservation[]): string =>
+  observations.map(({ position, afterMs, seenMs }) => `${position} ${afterMs} ${seenMs}\n`).join("");
 
 export const parseBinlogObservations = (text: string): BinlogObservation[] =>
   [...text.matchAll(/^(\d+) (\d+) (\d+)$/gm)].map(([, position, afterMs, seenMs]) => ({
@@ -68,19 +71,18 @@ export async function startBinlogObserver(
   cluster: string,
   task: LogArchiverTask,
 ): Promise<BinlogObserver> {
-  const earlier = await earlierObservations(cluster, task);
+  const observations = await earlierObservations(cluster, task);
   await source.now(); // finds out whether the source is a replica
-  const observed = await observeBinlogPosition(source, earlier, task.signal);
+  const observed = await observeBinlogPosition(source, observations, task.signal);
   return {
-    async save(directory, from) {
-      const { observations, seenMs } = await observed.current();
+    observations,
+    async refresh(from) {
+      const { seenMs } = await observed.current();
       observations.splice(
         0,
         observations.findLastIndex(({ position }) => position <= from),
       );
-      const lines = observations.map((each) => `${each.position} ${each.afterMs} ${each.seenMs}\n`);
-      await writeFile(join(directory, OBSERVATIONS_FILE), lines.join(""));
-      return new Date(seenMs).toISOString();
+      return seenMs;
     },
     [Symbol.dispose]: observed[Symbol.dispose],
   };

@@ -6,8 +6,8 @@
 //
 //   Event header, little-endian: timestamp (4 bytes), type (1), server ID (4), length (4), position (4), flags (2)
 
-const MAGIC_BYTES = 4;
-const HEADER_BYTES = 19;
+export const MAGIC_BYTES = 4;
+export const HEADER_BYTES = 19;
 /** Every transaction begins with a GTID event. */
 export const GTID_EVENT = 162;
 const SECOND_MS = 1_000;

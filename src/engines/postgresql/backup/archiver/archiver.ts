@@ -7,14 +7,12 @@
 import type { BackupRecord } from "../../../../core/backup.ts";
 import { OutlastError } from "../../../../core/outcome.ts";
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
-import { makeDirectory } from "../../../../platform/runtime/files/files.ts";
-import { tryFileLock } from "../../../../platform/runtime/files/file-lock.ts";
 import { waitUntil } from "../../../../platform/runtime/poll.ts";
-import { findExecutable } from "../../../../platform/runtime/process.ts";
 import { newBackupId } from "../../../backup/backup-id.ts";
 import { lastTimeline } from "../../../backup/timeline-branch.ts";
-import type { LogArchiverTask, LogArchiver } from "../../../backup/contract.ts";
+import type { LogArchiverTask, LogArchiver, SpoolTask } from "../../../backup/contract.ts";
 import { LOG_STALL_TIMEOUT_MS, logStalledError } from "../../../backup/tool-errors.ts";
+import { lockWorkDirectory, spoolFailure } from "../../../backup/work-directory.ts";
 import type { ConfirmedWal } from "./batch.ts";
 import { archiveLeftoverWal, archiveSetAsideWal } from "./leftovers.ts";
 import { type WalClock, walClockOf } from "../source-clock.ts";
@@ -22,7 +20,7 @@ import { type WalReceiver, startWalReceiver } from "./receiver.ts";
 import { segmentStart } from "../wal/segments.ts";
 import { advanceArchiverSlot, ensureArchiverSlot, ARCHIVER_LOCK_WAIT_MS, lockArchiving } from "../slots.ts";
 import { openPostgresqlBackupSource, type PostgresqlBackupSource } from "../source.ts";
-import { spoolFailure, trimSpool } from "./spool.ts";
+import { trimSpool } from "./spool.ts";
 
 const POLL_MS = 20;
 /** A batch that has everything since the last base backup replaces earlier batches, so archived WAL stays in the spool up to this size. */
@@ -39,16 +37,23 @@ export async function startWalArchiver(task: LogArchiverTask): Promise<LogArchiv
   try {
     return await startArchiver(task);
   } catch (cause) {
-    throw spoolFailure(cause, task.directory);
+    throw spoolFailure(cause, task.directory, "WAL");
+  }
+}
+
+export async function archiveWalSpool(task: SpoolTask): Promise<void> {
+  try {
+    await using cleanup = new AsyncDisposableStack();
+    if (await lockWorkDirectory(task.directory, cleanup)) await archiveLeftoverWal(task);
+  } catch (cause) {
+    throw spoolFailure(cause, task.directory, "WAL");
   }
 }
 
 async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "taken"> {
   const { repository, workload, directory, signal, progress } = task;
   await using cleanup = new AsyncDisposableStack();
-  await makeDirectory(directory, 0o700);
-  if ((await findExecutable("flock")) !== null && cleanup.use(await tryFileLock(directory, "r")) === null)
-    return "taken";
+  if (!(await lockWorkDirectory(directory, cleanup))) return "taken";
   await archiveLeftoverWal(task);
   const source = cleanup.use(await openPostgresqlBackupSource(task));
   if (cleanup.use(await lockArchiving(source)) === null) return "taken";
@@ -104,7 +109,7 @@ async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "take
     cluster: source.facts.cluster,
     archiveBatch: (id, spoolFromLsn) =>
       ship(id, spoolFromLsn).catch((cause: unknown) => {
-        throw spoolFailure(cause, directory);
+        throw spoolFailure(cause, directory, "WAL");
       }),
     [Symbol.asyncDispose]: () => resources.disposeAsync(),
   };

@@ -9,7 +9,7 @@ import {
   formatLsn,
   branchesSharedUntil,
 } from "../../../backup/timeline-branch.ts";
-import type { LogArchiverTask } from "../../../backup/contract.ts";
+import type { SpoolTask } from "../../../backup/contract.ts";
 import { microsToTimestamp, timestampToMicros } from "../../../backup/timestamp.ts";
 import { WAL_PAGE_BYTES } from "../../data/control-data.ts";
 import type { BranchRecord } from "./choose-branch.ts";
@@ -40,7 +40,7 @@ export interface SpoolArchive {
 
 /** `clusterRecords`: the catalogue's records of the spool's cluster. */
 export function spoolArchiveOf(
-  task: LogArchiverTask,
+  task: SpoolTask,
   spool: WalSpool,
   clusterRecords: readonly BranchRecord[],
 ): SpoolArchive {

@@ -6,7 +6,7 @@ import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
 import { listDirectory, readText, removeTree, fileSize } from "../../../../platform/runtime/files/files.ts";
 import { newBackupId } from "../../../backup/backup-id.ts";
 import { branchFromHistoryFile } from "../../../backup/timeline-branch.ts";
-import type { LogArchiverTask } from "../../../backup/contract.ts";
+import type { SpoolTask } from "../../../backup/contract.ts";
 import { timestampToMicros } from "../../../backup/timestamp.ts";
 import { spoolArchiveOf } from "./batch.ts";
 import { branchRecordsOf } from "./choose-branch.ts";
@@ -21,7 +21,7 @@ const SET_ASIDE = "set-aside-";
  * A work directory may last have served another database or repository, whose WAL must be neither archived here nor
  * lost. A spool of a cluster without records is therefore set aside for `archiveSetAsideWal`.
  */
-export async function archiveLeftoverWal(task: LogArchiverTask): Promise<void> {
+export async function archiveLeftoverWal(task: SpoolTask): Promise<void> {
   for (const spool of [...(await setAsideSpools(task.directory)), await findSpool(task.directory)]) {
     if (spool === null) continue;
     const records = await task.repository.records(task.workload, task.signal);
@@ -33,7 +33,7 @@ export async function archiveLeftoverWal(task: LogArchiverTask): Promise<void> {
 }
 
 /** Archives the spools of `cluster`, which the server has identified as its own, and reports the others. */
-export async function archiveSetAsideWal(task: LogArchiverTask, cluster: string): Promise<void> {
+export async function archiveSetAsideWal(task: SpoolTask, cluster: string): Promise<void> {
   for (const spool of await setAsideSpools(task.directory))
     if (spool.cluster === cluster)
       await archiveSpool(task, spool, await task.repository.records(task.workload, task.signal));
@@ -50,7 +50,7 @@ async function setAsideSpools(workDirectory: string): Promise<WalSpool[]> {
 }
 
 async function archiveSpool(
-  task: LogArchiverTask,
+  task: SpoolTask,
   spool: WalSpool,
   records: readonly BackupRecord[],
 ): Promise<void> {
@@ -61,7 +61,7 @@ async function archiveSpool(
 }
 
 /** Earlier releases ran pg_receivewal into `log`, and wrote the system identifier to `cluster`. */
-async function archiveLegacySpool(task: LogArchiverTask): Promise<void> {
+async function archiveLegacySpool(task: SpoolTask): Promise<void> {
   const { repository, workload, directory: workDirectory, signal } = task;
   const [directory, clusterFile] = [join(workDirectory, "log"), join(workDirectory, "cluster")];
   const cluster = await readText(clusterFile);

@@ -7,7 +7,6 @@
 import { copyFile, type FileHandle, link, open, rename, rm, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
-import { OutlastError } from "../../../../core/outcome.ts";
 import {
   listDirectory,
   makeDirectory,
@@ -17,6 +16,7 @@ import {
   writeFileAtomic,
 } from "../../../../platform/runtime/files/files.ts";
 import { requireSpoolSpace } from "../../../backup/spool-limit.ts";
+import { spoolFailure } from "../../../backup/work-directory.ts";
 import { historyFileOfBranch, lastTimeline } from "../../../backup/timeline-branch.ts";
 import { timelineHistoryFile } from "../../wal/timeline-history.ts";
 import { segmentFileLsn, parseSegmentFiles, walSegmentName, segmentStart } from "../wal/segments.ts";
@@ -116,24 +116,12 @@ export async function fillSpool(
         }
         onWritten(position);
       }
+    await file?.datasync();
   } catch (cause) {
-    throw spoolFailure(cause, spool.spoolDirectory);
+    throw spoolFailure(cause, spool.spoolDirectory, "WAL");
   } finally {
     await file?.close();
   }
-}
-
-/** An error of the file system, such as a full disk, is a failure to report and retry. */
-export function spoolFailure(cause: unknown, spoolDirectory: string): unknown {
-  if (!(cause instanceof Error) || !("syscall" in cause)) return cause;
-  return new OutlastError({
-    code: "BACKUP_SPOOL_FAILED",
-    definite: false,
-    what: `received WAL cannot be stored: ${cause.message}`,
-    where: spoolDirectory,
-    next: "free space on that file system, or choose another directory with --work-dir",
-    cause,
-  });
 }
 
 export interface StagedBatch {

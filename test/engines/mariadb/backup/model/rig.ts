@@ -102,6 +102,7 @@ export async function openMariadbBackupRig(signal: AbortSignal) {
   return {
     messages,
     repository,
+    task,
     newDirectory,
     restore,
     records: (workload: string) => repository.records(workload, signal),

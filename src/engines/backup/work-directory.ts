@@ -1,0 +1,24 @@
+// The directory in which an archiver spools WAL or binlog.
+import { OutlastError } from "../../core/outcome.ts";
+import { tryFileLock } from "../../platform/runtime/files/file-lock.ts";
+import { makeDirectory } from "../../platform/runtime/files/files.ts";
+import { findExecutable } from "../../platform/runtime/process.ts";
+
+/** Creates the directory, and locks it until `cleanup` is disposed of. Returns false if another archiver has locked it. */
+export async function lockWorkDirectory(directory: string, cleanup: AsyncDisposableStack): Promise<boolean> {
+  await makeDirectory(directory, 0o700);
+  return (await findExecutable("flock")) === null || cleanup.use(await tryFileLock(directory, "r")) !== null;
+}
+
+/** An error of the file system, such as a full disk, is a failure to report and retry. */
+export function spoolFailure(cause: unknown, directory: string, log: "WAL" | "binlog"): unknown {
+  if (!(cause instanceof Error) || !("syscall" in cause)) return cause;
+  return new OutlastError({
+    code: "BACKUP_SPOOL_FAILED",
+    definite: false,
+    what: `received ${log} cannot be stored: ${cause.message}`,
+    where: directory,
+    next: "free space on that file system, or choose another directory with --work-dir",
+    cause,
+  });
+}

@@ -1,0 +1,73 @@
+// The local directory in which received binlog waits to be archived. Each archiver has a new one, since it receives every file from
+// its beginning.
+//
+//   received-…/binlog.000012   what mariadb-binlog has written so far
+//   received-…/spool.json      what is needed to archive the files without the server
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import * as z from "zod";
+import {
+  listDirectory,
+  makeDirectory,
+  readText,
+  removeTree,
+  writeFileAtomic,
+} from "../../../../platform/runtime/files/files.ts";
+import { newId } from "../../../../platform/runtime/random.ts";
+import { binlogFileNumber } from "./position.ts";
+
+const SPOOL_PREFIX = "received-";
+
+const descriptionSchema = z.object({
+  cluster: z.string(),
+  version: z.string(),
+  /** See `SourceBinlog.dataCreatedSecond`. */
+  mark: z.string(),
+  /** The start of the next batch. */
+  from: z.number(),
+  /** The server's clock minus this host's. */
+  clockOffsetMs: z.number(),
+  observations: z
+    .array(z.object({ position: z.number(), afterMs: z.number(), seenMs: z.number() }))
+    .readonly(),
+  /** Why a part could not be archived. */
+  problem: z.string().optional(),
+});
+
+export type BinlogSpool = Readonly<z.infer<typeof descriptionSchema>> & { readonly directory: string };
+
+const descriptionFile = (directory: string) => join(directory, "spool.json");
+
+export const createSpoolDirectory = (workDirectory: string): Promise<string> =>
+  makeDirectory(join(workDirectory, SPOOL_PREFIX + newId().slice(0, 8)), 0o700);
+
+export const spoolDirectoriesIn = async (workDirectory: string): Promise<string[]> =>
+  (await listDirectory(workDirectory))
+    .filter((name) => name.startsWith(SPOOL_PREFIX))
+    .map((name) => join(workDirectory, name));
+
+export const describeSpool = ({ directory, ...description }: BinlogSpool): Promise<void> =>
+  writeFileAtomic(descriptionFile(directory), JSON.stringify(description));
+
+/** Returns null for the spool of an earlier release, and for one that was being created or removed. */
+export async function readSpool(directory: string): Promise<BinlogSpool | null> {
+  const text = await readText(descriptionFile(directory));
+  return text === null ? null : { ...descriptionSchema.parse(JSON.parse(text)), directory };
+}
+
+/** If the receiver of a killed archiver is still running, it exits when it starts another file and finds its directory gone. */
+export async function removeSpool(directory: string): Promise<void> {
+  await rm(descriptionFile(directory), { force: true });
+  await removeTree(directory);
+}
+
+/** The binlog files, oldest first. */
+export const spooledFiles = async (
+  directory: string,
+): Promise<{ readonly file: number; readonly path: string }[]> =>
+  (await listDirectory(directory))
+    .flatMap((name) => {
+      const file = binlogFileNumber(name);
+      return file === null ? [] : [{ file, path: join(directory, name) }];
+    })
+    .sort((a, b) => a.file - b.file);

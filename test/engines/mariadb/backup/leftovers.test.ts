@@ -1,0 +1,173 @@
+// Tests that binlog which has reached the spool of a real MariaDB's archiver survives the server.
+import assert from "node:assert/strict";
+import { readdir, readFile, writeFile } from "node:fs/promises";
+import { basename, join } from "node:path";
+import { after, before, test } from "node:test";
+import { newBackupId } from "../../../../src/engines/backup/backup-id.ts";
+import { findCompleteTransactions } from "../../../../src/engines/mariadb/backup/binlog/complete-transactions.ts";
+import { mariadbBackupDriver as driver } from "../../../../src/engines/mariadb/backup/driver.ts";
+import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
+import { fileSize } from "../../../../src/platform/runtime/files/files.ts";
+import { chooseBackup, type RequestedTarget } from "../../../../src/storage/backup/catalogue/catalogue.ts";
+import { NET } from "../../../support/loopback.ts";
+import { until } from "../../../support/until.ts";
+import { type MysqlServer, startMysqlServer } from "../../targets/servers/mysql-server.ts";
+import { providePlugins } from "./model/plugins.ts";
+import { BACKUP_ACCOUNT, BINLOG, type MariadbBackupRig, openMariadbBackupRig } from "./model/rig.ts";
+
+const signal = AbortSignal.timeout(280_000);
+let rig: MariadbBackupRig;
+before(async () => {
+  rig = await openMariadbBackupRig(signal);
+});
+after(() => rig?.[Symbol.asyncDispose]());
+
+async function startServer(settings: readonly string[] = []): Promise<MysqlServer> {
+  const server = await startMysqlServer(`127.${NET}.8.41`, [...BINLOG, ...settings]);
+  await server.sql(...BACKUP_ACCOUNT);
+  return server;
+}
+
+const spoolsIn = async (directory: string) =>
+  (await readdir(directory)).filter((name) => name.startsWith("received-"));
+
+/** Archives one batch, and then only receives what `write` commits. Returns the last file in the spool. */
+async function leaveSpool(server: MysqlServer, workload: string, write: () => Promise<unknown>) {
+  const task = { ...rig.task(server, workload), directory: await rig.newDirectory() };
+  const archiver = await driver.startArchiver(task);
+  assert.ok(archiver !== "taken");
+  await using _stopped = archiver;
+  await archiver.archiveBatch(newBackupId(clock.wall()), 0);
+  await rig.take(server, workload);
+  await write();
+  const [status] = await server.sql("SHOW MASTER STATUS");
+  const path = join(task.directory, ...(await spoolsIn(task.directory)), String(status?.["File"]));
+  const isReceived = async () => ((await fileSize(path)) ?? 0) >= Number(status?.["Position"]);
+  await until("the spool has every commit", 60_000, isReceived);
+  await driver.archiveSpool(task);
+  assert.ok(await isReceived(), "the spool of a running archiver was touched");
+  return { task, path };
+}
+
+async function restoredOrders(workload: string, target: RequestedTarget = { kind: "latest" }) {
+  const choice = chooseBackup(await rig.records(workload), target);
+  assert.ok("backup" in choice, JSON.stringify(choice));
+  await using server = await (await rig.restore(choice)).run();
+  return (await server.sql("SELECT id FROM shop.orders ORDER BY id")).map(({ id }) => id);
+}
+
+const order = (id: number) => `INSERT INTO shop.orders VALUES (${id})`;
+
+test("binlog that was received after the last batch is archived although the server is gone", async () => {
+  await using server = await startServer();
+  let between = "";
+  const { task } = await leaveSpool(server, "gone", async () => {
+    await server.sql(order(2), "FLUSH BINARY LOGS", order(3));
+    between = clock.wall();
+    await clock.sleep(1_100); // Binlog timestamps have a resolution of one second.
+    await server.sql(order(4));
+  });
+  await server.stop();
+  await assert.rejects(driver.startArchiver(task));
+  assert.deepEqual(await restoredOrders("gone"), [1, 2, 3, 4]);
+  assert.deepEqual(await restoredOrders("gone", { kind: "moment", at: between }), [1, 2, 3]);
+  assert.deepEqual(await spoolsIn(task.directory), []);
+});
+
+test("the next archiver continues the same cluster after a leftover batch", async () => {
+  await using server = await startServer();
+  const { task } = await leaveSpool(server, "continued", () => server.sql(order(2)));
+  await driver.archiveSpool(task);
+  await server.sql(order(3));
+  await using archiver = await rig.follow(server, "continued");
+  await archiver.archiveBatch();
+  assert.deepEqual(await restoredOrders("continued"), [1, 2, 3]);
+});
+
+test("a damaged spool is archived up to the damage, and kept with a warning", async () => {
+  await using server = await startServer();
+  const { task, path } = await leaveSpool(server, "damaged", () => server.sql(order(2), order(3), order(4)));
+  const bytes = await readFile(path);
+  await writeFile(path, bytes.fill(0, bytes.indexOf(order(3)), bytes.indexOf(order(3)) + 8));
+  await driver.archiveSpool(task);
+  assert.deepEqual(await restoredOrders("damaged"), [1, 2]);
+  assert.equal((await spoolsIn(task.directory)).length, 1);
+  assert.ok(rig.messages.some((line) => line.includes(`${path} is damaged`)));
+});
+
+test("files after one that lost its end are not archived", async () => {
+  await using server = await startServer();
+  let [first, cut] = ["", 0];
+  const { task, path } = await leaveSpool(server, "cut", async () => {
+    const [status] = await server.sql(order(2), "SHOW MASTER STATUS");
+    [first, cut] = [String(status?.["File"]), Number(status?.["Position"])];
+    await server.sql(order(3), "FLUSH BINARY LOGS", order(4));
+  });
+  const earlier = path.replace(basename(path), first);
+  await writeFile(earlier, (await readFile(earlier)).subarray(0, cut));
+  await driver.archiveSpool(task);
+  assert.deepEqual(await restoredOrders("cut"), [1, 2]);
+  assert.equal((await spoolsIn(task.directory)).length, 1);
+});
+
+test("the spool of another workload's server is neither archived nor removed", async () => {
+  await using theirs = await startServer();
+  const { task, path } = await leaveSpool(theirs, "theirs", () => theirs.sql(order(2)));
+  await theirs.stop();
+  await using ours = await startServer(["server-id=8"]);
+  {
+    const archiver = await driver.startArchiver({ ...rig.task(ours, "ours"), directory: task.directory });
+    assert.ok(archiver !== "taken");
+    await using _stopped = archiver;
+    assert.deepEqual(await rig.records("ours"), []);
+    assert.ok(rig.messages.some((line) => line.includes(join(path, ".."))));
+  }
+  await driver.archiveSpool(task);
+  assert.deepEqual(await restoredOrders("theirs"), [1, 2]);
+});
+
+const TRANSACTIONS = [
+  ["CREATE TABLE shop.notes (text text) ENGINE=MyISAM"],
+  ["INSERT INTO shop.notes VALUES ('COMMIT')"],
+  ["BEGIN", order(2), "SAVEPOINT a", order(3), "COMMIT"],
+  ["CREATE TABLE shop.copy SELECT * FROM shop.orders"],
+  [`ALTER TABLE shop.copy COMMENT '${"compressed ".repeat(9)}'`],
+  ["XA START 'x'", order(4), "XA END 'x'", "XA PREPARE 'x'"],
+  ["XA COMMIT 'x'"],
+  ["SET binlog_format = STATEMENT, @id = 5", "BEGIN", "INSERT INTO shop.orders VALUES (@id)", "COMMIT"],
+  ["SET binlog_format = STATEMENT", "BEGIN", order(6), "INSERT INTO shop.notes VALUES ('')", "ROLLBACK"],
+];
+
+const VARIANTS: Record<string, (keyFile: string) => string[] | Promise<string[]>> = {
+  "default settings": () => [],
+  "compression and no checksums": () => [
+    "binlog-checksum=NONE",
+    "log-bin-compress",
+    "log-bin-compress-min-len=10",
+  ],
+  encryption: async (keyFile) => [
+    `plugin-dir=${await providePlugins(signal)}`,
+    "plugin-load-add=file_key_management",
+    `file-key-management-filename=${keyFile}`,
+    "encrypt-binlog",
+  ],
+};
+
+for (const [name, settingsWith] of Object.entries(VARIANTS))
+  test(`a binlog with ${name} that is cut at any byte ends where the server says a transaction does`, async () => {
+    const directory = await rig.newDirectory();
+    await writeFile(join(directory, "key"), `1;${"ab".repeat(32)}\n`);
+    await using server = await startServer(await settingsWith(join(directory, "key")));
+    const ends: number[] = [];
+    const { path } = await leaveSpool(server, name.replaceAll(" ", "-"), async () => {
+      for (const statements of [[order(100)], ...TRANSACTIONS])
+        ends.push(Number((await server.sql(...statements, "SHOW MASTER STATUS"))[0]?.["Position"]));
+    });
+    assert.equal(new Set(ends).size, TRANSACTIONS.length + 1);
+    const bytes = await readFile(path);
+    for (let length = ends[0] ?? 0; length <= bytes.length; length += 1) {
+      await writeFile(join(directory, "cut"), bytes.subarray(0, length));
+      const expected = { end: ends.findLast((end) => end <= length), state: "open" };
+      assert.deepEqual(await findCompleteTransactions(join(directory, "cut"), signal), expected, `${length}`);
+    }
+  });
