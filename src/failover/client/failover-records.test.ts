@@ -78,6 +78,13 @@ test("a requested failover that may have lost writes records that, even while it
   assert.deepEqual([updates[0]?.checks, failoverUpdates(recordsOf(lossy), updates)], [failed, []]);
 });
 
+test("a stored 0 becomes unknown if the failover may have lost writes that no rejoin has counted", () => {
+  const lossy = { kind: "failover", by: "ada", predictedLoss: { ms: null, bytes: null, words: "" } };
+  const updatesOf = (transactions: number) =>
+    failoverUpdates(recordsOf(lossy), recordsOf({ ...lossy, reallyLost: { transactions, words: "" } }));
+  assert.deepEqual([updatesOf(0).map(({ result }) => result.lostWrites), updatesOf(3)], [[null], []]);
+});
+
 test("a stored count of lost transactions is raised, but never lowered or removed", () => {
   const losing = (transactions: number) => recordsOf({ reallyLost: { transactions, words: "" } });
   const updated = (current: ReturnType<typeof recordsOf>) =>

@@ -6,6 +6,7 @@ import { hasUserDatabases, type Plan } from "../../core/plan/plan.ts";
 import { maskPasswords } from "../../core/text/mask-passwords.ts";
 import { proofRecord } from "../../storage/proof/record.ts";
 import { proofId } from "../../storage/proof/schedules.ts";
+import { hasUnknownLoss } from "../../storage/proof/failover-problems.ts";
 import { readProofs, writeProof } from "../../storage/proof/store.ts";
 import type { ProofSubject } from "../../storage/proof/subject.ts";
 import { AUTOMATIC_REQUESTER } from "../state-machine/workflows/steps.ts";
@@ -99,7 +100,9 @@ export function failoverUpdates(
       return record.evidence !== null && storedEpochs.has(record.evidence) ? [] : [record];
     // A count is a lower bound, which a site that returns later can raise.
     const counts = [earlier, record].flatMap(({ result }) => result.lostWrites ?? []);
-    const lostWrites = counts.length === 0 ? null : Math.max(...counts);
+    const count = counts.length === 0 ? null : Math.max(...counts);
+    // Earlier releases stored 0 after an accepted loss, which a rejoin cannot prove.
+    const lostWrites = count === 0 && hasUnknownLoss(record) ? null : count;
     const evidence = earlier.evidence ?? record.evidence;
     const isNew = ({ name }: ProofRecord["checks"][number]) =>
       name === NO_LOSS_CHECK && !earlier.checks.some((check) => check.name === name);

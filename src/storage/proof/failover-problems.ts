@@ -15,7 +15,7 @@ function shortfallOf({ result }: ProofRecord, { hasZeroRpo }: ProofSubject): str
     : null;
 }
 
-const hasUnknownLoss = ({ result, checks }: ProofRecord): boolean =>
+export const hasUnknownLoss = ({ result, checks }: ProofRecord): boolean =>
   result.lostWrites === null && checks.some(({ name, passed }) => name === NO_LOSS_CHECK && passed === false);
 
 function problemOf(record: ProofRecord, subject: ProofSubject): Problem | null {

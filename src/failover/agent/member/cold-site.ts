@@ -38,13 +38,9 @@ export function startColdSite(options: ColdSiteOptions): ColdSite {
   async function setAside(): Promise<string> {
     const asideDirectory = `${spec.memberDirectory}-before-${clock.wall().replaceAll(":", "-")}`;
     await member.stop(DEMOTE_GRACE_MS);
+    await metadataFile.update(() => ({ mayHaveDiscardedWrites: true }));
     await clearDataDirectory(engine, spec.memberDirectory, asideDirectory);
-    await metadataFile.update(() => ({
-      following: null,
-      attached: null,
-      promoted: null,
-      mayHaveDiscardedWrites: true,
-    }));
+    await metadataFile.update(() => ({ following: null, attached: null, promoted: null }));
     const what = `the old data directory was moved to ${asideDirectory}: it may contain writes that no other site has`;
     log.warning(what);
     return what;

@@ -78,6 +78,24 @@ test("a switchover that ended in a failover with data loss does not claim that n
   assert.match(entry?.reallyLost?.words ?? "", /may have been acknowledged/);
 });
 
+test("a failover that expected no loss shows the loss that its epoch inherited, and who accepted it", () => {
+  const lossless = { ...loss, estimate: { bytes: 0, ms: 0, lastKnown: null }, within: true, complete: true };
+  const entryOf = (requestedBy: string, acceptedLoss: EpochOpenedRecord["acceptedLoss"]) => {
+    const [, entry] = failoverHistory({
+      workflows: [
+        flow("1-a", "failover", { requestedBy, proofs: [{ what: "", by: "london", loss: lossless }] }),
+      ],
+      openedEpochs: [opened(1, "paris", null), opened(3, "london", "paris", { acceptedLoss })],
+      rejoins: [],
+    });
+    return [entry?.kind, entry?.by, entry?.predictedLoss?.ms];
+  };
+  const accepted = { by: "ada", reason: "flood" };
+  assert.deepEqual(entryOf("bob", null), ["failover", "bob", 0]);
+  assert.deepEqual(entryOf("bob", accepted), ["failover", "bob", null]);
+  assert.deepEqual(entryOf("trigger: automatic", accepted), ["failover", "ada", null]);
+});
+
 test("a site that becomes the primary again has lost nothing, unless a loss was accepted", () => {
   const lostAfter = (acceptedLoss: { by: string; reason: string } | null) =>
     failoverHistory({

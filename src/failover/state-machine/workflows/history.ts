@@ -244,10 +244,15 @@ function workflowEntry(
   const loss = proofs.findLast((proof) => proof.loss !== undefined)?.loss ?? null;
   const steps = workflowSteps(request);
   const isSwitchover = isHandover(request.kind);
+  // An epoch inherits the loss that an earlier request accepted, even if this workflow expected none.
+  const inheritedLoss = loss?.complete === true ? (openedEpoch?.acceptedLoss ?? null) : null;
   return {
     at: workflow.askedAt ?? null,
     kind: request.kind,
-    by: workflow.requestedBy,
+    by:
+      workflow.requestedBy === AUTOMATIC_REQUESTER
+        ? (inheritedLoss?.by ?? AUTOMATIC_REQUESTER)
+        : workflow.requestedBy,
     person: workflow.person ?? null,
     why: workflow.reason,
     from: request.from,
@@ -263,11 +268,11 @@ function workflowEntry(
         because: `${request.to} did not take over, so ${request.from} became the primary again`,
       }),
     predictedLoss:
-      loss === null
-        ? isSwitchover
+      loss !== null && inheritedLoss === null
+        ? predictedLossOf(loss)
+        : isSwitchover || inheritedLoss !== null
           ? acceptedLossOf(openedEpoch?.acceptedLoss ?? null)
-          : null
-        : predictedLossOf(loss),
+          : null,
     reallyLost:
       openedEpoch === null
         ? null
