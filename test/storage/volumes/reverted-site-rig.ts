@@ -4,13 +4,16 @@
 import { open, readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Plan, WhenReplicaLost } from "../../../src/core/plan/plan.ts";
+import { type Plan, PORTS, type WhenReplicaLost } from "../../../src/core/plan/plan.ts";
+import { moveEtcdLeader } from "../../../src/engines/etcd/cluster/membership.ts";
+import { ETCD_PORTS } from "../../../src/engines/etcd/ports.ts";
 import { removeTree } from "../../../src/platform/runtime/files/files.ts";
 import { runCommandOk } from "../../../src/platform/runtime/process.ts";
 import { type RigAgents, printKeys } from "../../support/rig/agents.ts";
 import { startClientProcess } from "../../support/rig/client-process.ts";
 import { logProgress, runRigDrill } from "../../support/rig/rig-drill.ts";
 import { servedEpochLoss } from "../../support/rig/served-epoch-loss.ts";
+import { RIG_SITES, rigAddressOf } from "../../support/rig/sites.ts";
 import { type WriteAttempt, writeAtAll } from "../../support/rig/two-clients.ts";
 import { until } from "../../support/until.ts";
 import { disksAreEqual, VOLUME_SITES } from "./volume-sites.ts";
@@ -88,6 +91,36 @@ async function countMissing(agents: RigAgents, acknowledged: string[]): Promise<
   return { missing: missing.length, disksAreEqual: await disksAreEqual(directory) };
 }
 
+/**
+ * Only a leader that stays in office remembers what a member had acknowledged, which makes that member exit after a rollback. A new
+ * leader sends it the missing entries instead.
+ */
+async function revertWholeStandby(agents: RigAgents, isStoreLeader: boolean): Promise<unknown> {
+  const reverted = peerOf((await agents.untilHealthy(120_000)).primary);
+  const leader = isStoreLeader ? reverted : "london";
+  const ports = { ...ETCD_PORTS, client: PORTS.storeClient };
+  await until(`${leader} leads the store`, 60_000, async () => {
+    for (const name of RIG_SITES) {
+      const member = { name, address: rigAddressOf(name) };
+      // Every member but the leader refuses.
+      if ((await moveEtcdLeader(member, leader, AbortSignal.timeout(5_000), ports)).kind === "done")
+        return true;
+    }
+    return false;
+  });
+  await revert(agents, reverted, ["member", "store"], [reverted], join(directory, reverted));
+  await agents.comeBack(reverted);
+  await agents.untilHealthy(120_000);
+  await until(
+    "its member of the store is back",
+    90_000,
+    async () => (await recoveryOf(agents, reverted))?.store.inContact === true,
+  );
+  return {
+    isReplaced: (await readFile(join(directory, `${reverted}.jsonl`), "utf8")).includes("member-replaced"),
+  };
+}
+
 const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>>> = {
   async primary(agents) {
     const { primary: reverted } = await agents.untilHealthy(120_000);
@@ -162,20 +195,8 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>
     await decisionIsNeeded(agents, reverted);
     return { exitCodes: await acceptLoss(agents) };
   },
-  async "postgresql-whole-site"(agents) {
-    const reverted = peerOf((await agents.untilHealthy(120_000)).primary);
-    await revert(agents, reverted, ["member", "store"], [reverted], join(directory, reverted));
-    await agents.comeBack(reverted);
-    await agents.untilHealthy(120_000);
-    await until(
-      "its member of the store is back",
-      90_000,
-      async () => (await recoveryOf(agents, reverted))?.store.inContact === true,
-    );
-    return {
-      isReplaced: (await readFile(join(directory, `${reverted}.jsonl`), "utf8")).includes("member-replaced"),
-    };
-  },
+  "postgresql-whole-site": (agents) => revertWholeStandby(agents, false),
+  "postgresql-whole-leader": (agents) => revertWholeStandby(agents, true),
   async "postgresql-standby"(agents) {
     const reverted = peerOf((await agents.untilHealthy(120_000)).primary);
     await revert(agents, reverted, ["data"]);

@@ -79,3 +79,9 @@ test("a PostgreSQL primary that was rolled back while it ran alone is promoted o
 test("a standby that was rolled back with its member of the store rejoins by itself", { skip }, async () => {
   assert.deepEqual(await runScenario("postgresql-whole-site"), [{ isReplaced: true }]);
 });
+
+test("a standby that was rolled back while it led the store rejoins with the same member", {
+  skip,
+}, async () => {
+  assert.deepEqual(await runScenario("postgresql-whole-leader"), [{ isReplaced: false }]);
+});
