@@ -80,3 +80,17 @@ test("a tablespace outside the data directory makes it a dump, with the reason",
   assert.equal((await rig.take(server, "shop")).file, "copy.sql");
   assert.match(rig.messages.join("\n"), /far\.isl/);
 });
+
+test("a backup of a server that has logged no transaction is restored", async () => {
+  await server.stop();
+  await using quiet = await startMysqlServer(`127.${NET}.8.24`, BINLOG);
+  await quiet.sql(...BACKUP_ACCOUNT);
+  await allowPhysical(quiet);
+  await quiet.sql("RESET MASTER");
+  const first = await rig.take(quiet, "quiet");
+  assert.equal(first.file, "copy.xbstream");
+  assert.deepEqual(
+    await rig.restoredContents({ backup: first, logs: [], to: null }),
+    await liveContents(quiet),
+  );
+});

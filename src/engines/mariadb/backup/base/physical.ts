@@ -85,9 +85,9 @@ export async function loadPhysicalBackup(
     });
   let gtid = "";
   for (const name of (await listDirectory(directory)).filter((each) => METADATA.test(each))) {
-    // "file TAB offset TAB GTID position"
+    // "file TAB offset TAB GTID position", which is empty until the server has logged a transaction
     if (name.endsWith("_binlog_info"))
-      gtid = /\t([\d,-]*)\s*$/.exec((await readText(join(directory, name))) ?? "")?.[1] ?? "";
+      gtid = /^[^\t]*\t\d+\t([\d,-]*)/.exec((await readText(join(directory, name))) ?? "")?.[1] ?? "";
     await rm(join(directory, name));
   }
   await using server = await startIsolatedMariadb(spec);
