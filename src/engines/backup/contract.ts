@@ -92,6 +92,8 @@ export type SpoolTask = Pick<
 export interface LogArchiver extends AsyncDisposable {
   /** The cluster's identity, as stored in records. */
   readonly cluster: string;
+  /** Aborted once no more log arrives, as when the server has failed. The next batch should then not wait. */
+  streamEnded(): AbortSignal;
   /**
    * Archives everything written so far. Log data before position `spoolFromLsn` no longer has to be spooled. Returns
    * "not-contiguous" if the stream is not contiguous with what was received, in which case a new base backup is required.

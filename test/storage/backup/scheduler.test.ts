@@ -1,10 +1,13 @@
 // Tests the backup scheduler on a real server, with a repository whose calls can be made to fail or block.
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { after, before, beforeEach, test } from "node:test";
 import { latestBackupReach } from "../../../src/storage/backup/catalogue/catalogue.ts";
 import type { BackupScheduleRules } from "../../../src/storage/backup/scheduler/due-work.ts";
 import { postgresqlBackupDriver as driver } from "../../../src/engines/postgresql/backup/driver.ts";
 import type { BackupRepository } from "../../../src/engines/backup/repository-contract.ts";
+import { walSegmentName } from "../../../src/engines/postgresql/backup/wal/segments.ts";
+import { fileSize } from "../../../src/platform/runtime/files/files.ts";
 import { runBackupScheduler } from "../../../src/storage/backup/scheduler/scheduler.ts";
 import { OutlastError } from "../../../src/core/outcome.ts";
 import { type Clock, systemClock } from "../../../src/platform/runtime/clock.ts";
@@ -12,6 +15,7 @@ import {
   recycleSegments,
   type ArchiverRig,
   type ArchiverRigServer,
+  SEGMENT_BYTES,
   startArchiverRig,
 } from "../../engines/postgresql/backup/archiver-rig.ts";
 import { until } from "../../support/until.ts";
@@ -225,26 +229,45 @@ test("the scheduler finds a loss in the repository, records it and takes a new b
   );
 });
 
-/** Stops the server and then its scheduler, between two batches. Returns the last commit. */
-async function stopBoth(archive: Archive, calls: Partial<BackupRepository> = {}): Promise<number> {
+const RARE_BATCHES = { ...RULES, recoveryPointMs: 3_600_000 };
+
+/** Stops a scheduler between two batches. Returns a commit that is only in its spool. */
+async function stopAfterCommit(archive: Archive, calls: Partial<BackupRepository> = {}): Promise<number> {
   const primary = await rig.primary();
-  await using _runner = run(archive, primary, calls, { ...RULES, recoveryPointMs: 3_600_000 }, systemClock);
+  await using _runner = run(archive, primary, calls, RARE_BATCHES, systemClock);
   await until("a batch and a base backup are stored", 60_000, () => countOf("whole") === 1);
   const xid = await primary.write();
-  await primary.stop(); // A fast shutdown waits until the archiver has received everything.
+  const end = await primary.position();
+  const segment = join(archive.task.directory, "wal", walSegmentName(1, end - 1, SEGMENT_BYTES));
+  await until(
+    "the spool has it",
+    60_000,
+    async () => ((await fileSize(segment)) ?? 0) > (end - 1) % SEGMENT_BYTES,
+  );
   return xid;
 }
 
+test("when the server ends its stream, the next batch does not wait for its turn", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  await using _runner = run(archive, primary, {}, RARE_BATCHES, systemClock);
+  await until("a batch and a base backup are stored", 60_000, () => countOf("whole") === 1);
+  const xid = await primary.write();
+  await primary.stop();
+  await until("another batch is stored", 60_000, () => countOf("log") === 2);
+  assert.ok((await archive.commitsIn(await archive.lastOn("1@0/0"))).has(xid));
+});
+
 test("a scheduler that is stopped archives the commits that it has received", async () => {
   await using archive = await rig.archive();
-  const xid = await stopBoth(archive);
+  const xid = await stopAfterCommit(archive);
   assert.ok((await archive.commitsIn(await archive.lastOn("1@0/0"))).has(xid));
 });
 
 test("a scheduler that cannot store its last batch names the spool, from which it can still be archived", async () => {
   await using archive = await rig.archive();
   const { repository, directory } = archive.task;
-  const xid = await stopBoth(archive, {
+  const xid = await stopAfterCommit(archive, {
     storeDirectory: (...args) =>
       countOf("whole") === 0 ? repository.storeDirectory(...args) : Promise.reject(locked()),
   });

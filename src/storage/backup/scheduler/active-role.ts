@@ -12,6 +12,8 @@ export interface ActiveSchedulerRole extends AsyncDisposable {
   readonly intervalMs: number;
   /** Aborted with the reason if another scheduler may have taken over. */
   readonly lost: AbortSignal;
+  /** See `LogArchiver.streamEnded`. Absent if the engine has no log. */
+  streamEnded?(): AbortSignal;
   /** Archives everything written so far. Returns null if the engine has no log. For "not-contiguous", see `Following`. */
   ship(id: string, oldestNeededPosition: number): Promise<BackupRecord | null | "not-contiguous">;
 }
@@ -32,6 +34,7 @@ export async function becomeActiveScheduler(
       activity: "continuous archiving is running",
       intervalMs: recoveryPointMs / ARCHIVE_BATCHES_PER_RPO,
       lost: new AbortController().signal, // the archiver has its own lock on the server
+      streamEnded: () => archiver.streamEnded(),
       ship: (id, oldestNeededPosition) => archiver.archiveBatch(id, oldestNeededPosition),
       [Symbol.asyncDispose]: () => archiver[Symbol.asyncDispose](),
     };

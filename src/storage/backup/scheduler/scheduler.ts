@@ -248,7 +248,7 @@ async function runWhileActive(
     await task.repairEnded();
     if (signal.aborted) return;
     const startedMs = clock.nowMs();
-    let intervalMs = role.intervalMs;
+    let [intervalMs, wakeUp] = [role.intervalMs, signal];
     try {
       const shipped = await role.ship(newBackupId(clock.wall()), oldestNeededPosition(records, cluster));
       if (shipped === "not-contiguous") {
@@ -258,12 +258,13 @@ async function runWhileActive(
       if (shipped !== null) records.push(shipped);
       await doWhatIsDue();
       logOnce(role.activity);
+      wakeUp = AbortSignal.any([signal, role.streamEnded?.() ?? signal]);
     } catch (cause) {
       if (signal.aborted || !isRepositoryError(cause)) throw cause;
       logOnce(failureMessage(cause));
       intervalMs = RETRY_MS;
     }
-    await clock.sleep(Math.max(0, intervalMs - (clock.nowMs() - startedMs)), signal);
+    await clock.sleep(Math.max(0, intervalMs - (clock.nowMs() - startedMs)), wakeUp);
   }
 }
 

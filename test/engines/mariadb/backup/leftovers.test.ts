@@ -34,9 +34,10 @@ const spoolsIn = async (directory: string) =>
 /** Archives one batch, and then only receives what `write` commits. Returns the last file in the spool. */
 async function leaveSpool(server: MysqlServer, workload: string, write: () => Promise<unknown>) {
   const task = { ...rig.task(server, workload), directory: await rig.newDirectory() };
-  const archiver = await driver.startArchiver(task);
+  const stop = new AbortController();
+  const archiver = await driver.startArchiver({ ...task, signal: AbortSignal.any([signal, stop.signal]) });
   assert.ok(archiver !== "taken");
-  await using _stopped = archiver;
+  await using _disposed = archiver;
   await archiver.archiveBatch(newBackupId(clock.wall()), 0);
   await rig.take(server, workload);
   await write();
@@ -46,6 +47,7 @@ async function leaveSpool(server: MysqlServer, workload: string, write: () => Pr
   await until("the spool has every commit", 60_000, isReceived);
   await driver.archiveSpool(task);
   assert.ok(await isReceived(), "the spool of a running archiver was touched");
+  stop.abort();
   return { task, path };
 }
 
@@ -110,6 +112,71 @@ test("files after one that lost its end are not archived", async () => {
   assert.equal((await spoolsIn(task.directory)).length, 1);
 });
 
+test("a file that a crash left unclosed is archived with the next one", async () => {
+  await using server = await startServer();
+  let [first, cut] = ["", 0];
+  const { task, path } = await leaveSpool(server, "crashed", async () => {
+    await server.sql("FLUSH BINARY LOGS", "SET gtid_domain_id = 3, server_id = 9", order(2));
+    const [status] = await server.sql(order(3), "SHOW MASTER STATUS");
+    [first, cut] = [String(status?.["File"]), Number(status?.["Position"])];
+    await server.sql("FLUSH BINARY LOGS", order(4));
+  });
+  const earlier = path.replace(basename(path), first);
+  await writeFile(earlier, (await readFile(earlier)).subarray(0, cut));
+  await driver.archiveSpool(task);
+  assert.deepEqual(await restoredOrders("crashed"), [1, 2, 3, 4]);
+});
+
+test("a late spool fills a gap that another archiver has left, and is dated by its last commit", async () => {
+  await using server = await startServer();
+  let [between, idle] = ["", ""];
+  const { task } = await leaveSpool(server, "late", async () => {
+    await server.sql(order(2));
+    between = clock.wall();
+    await clock.sleep(1_100); // Binlog timestamps have a resolution of one second.
+    await server.sql(order(3));
+    await clock.sleep(1_100);
+    idle = clock.wall();
+    await clock.sleep(500);
+  });
+  await server.sql("FLUSH BINARY LOGS", order(4));
+  await rig.take(server, "late");
+  await using other = await rig.follow(server, "late");
+  await other.archiveBatch();
+  const earlier = new Set((await rig.records("late")).map(({ id }) => id));
+  await driver.archiveSpool(task);
+  assert.deepEqual(await restoredOrders("late", { kind: "moment", at: between }), [1, 2]);
+  const added = (await rig.records("late")).filter(({ id }) => !earlier.has(id));
+  assert.deepEqual(
+    added.map(({ at }) => at < idle),
+    [true],
+  );
+});
+
+test("a stop archives nothing from after the server became unrestorable", async () => {
+  await using server = await startServer([`plugin-dir=${await providePlugins(signal)}`]);
+  const { task } = await leaveSpool(server, "changed", () =>
+    server.sql("INSTALL SONAME 'ha_archive'", "CREATE TABLE shop.old (id int) ENGINE=ARCHIVE", order(2)),
+  );
+  await driver.archiveSpool(task);
+  assert.deepEqual(await restoredOrders("changed"), [1]);
+});
+
+test("a spool with a damaged description is kept, and the archiver runs until its server fails", async () => {
+  await using server = await startServer();
+  const { task, path } = await leaveSpool(server, "undescribed", () => server.sql(order(2)));
+  await writeFile(join(path, "../spool.json"), "");
+  await server.sql("DO GET_LOCK('outlast_backup', 10)", "DO RELEASE_LOCK('outlast_backup')");
+  const archiver = await driver.startArchiver(task);
+  assert.ok(archiver !== "taken");
+  await using _disposed = archiver;
+  await archiver.archiveBatch(newBackupId(clock.wall()), 0);
+  assert.ok(rig.messages.some((line) => line.startsWith(`warning: ${join(path, "..")} `)));
+  assert.deepEqual([(await spoolsIn(task.directory)).length, archiver.streamEnded().aborted], [2, false]);
+  await server.stop();
+  await until("the stream has ended", 60_000, () => archiver.streamEnded().aborted);
+});
+
 test("the spool of another workload's server is neither archived nor removed", async () => {
   await using theirs = await startServer();
   const { task, path } = await leaveSpool(theirs, "theirs", () => theirs.sql(order(2)));
@@ -159,15 +226,21 @@ for (const [name, settingsWith] of Object.entries(VARIANTS))
     await writeFile(join(directory, "key"), `1;${"ab".repeat(32)}\n`);
     await using server = await startServer(await settingsWith(join(directory, "key")));
     const ends: number[] = [];
+    const states: unknown[] = [];
     const { path } = await leaveSpool(server, name.replaceAll(" ", "-"), async () => {
-      for (const statements of [[order(100)], ...TRANSACTIONS])
+      for (const statements of [[order(100)], ...TRANSACTIONS]) {
         ends.push(Number((await server.sql(...statements, "SHOW MASTER STATUS"))[0]?.["Position"]));
+        states.push((await server.sql("SELECT @@gtid_binlog_state AS state"))[0]?.["state"]);
+      }
     });
     assert.equal(new Set(ends).size, TRANSACTIONS.length + 1);
     const bytes = await readFile(path);
     for (let length = ends[0] ?? 0; length <= bytes.length; length += 1) {
       await writeFile(join(directory, "cut"), bytes.subarray(0, length));
-      const expected = { end: ends.findLast((end) => end <= length), state: "open" };
-      assert.deepEqual(await findCompleteTransactions(join(directory, "cut"), signal), expected, `${length}`);
+      const { end, state, gtids } = await findCompleteTransactions(join(directory, "cut"), signal);
+      const last = ends.findLastIndex((each) => each <= length);
+      assert.deepEqual([end, gtids.after], [ends[last], states[last]], `${length}`);
+      if (ends.includes(length)) assert.equal(state, "open");
+      if (ends.includes(length + 1)) assert.equal(state, "damaged");
     }
   });

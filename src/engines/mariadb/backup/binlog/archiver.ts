@@ -10,6 +10,7 @@ import type { BackupRecord } from "../../../../core/backup.ts";
 import { OutlastError } from "../../../../core/outcome.ts";
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
 import { fileSize } from "../../../../platform/runtime/files/files.ts";
+import { withParentDeathSignal } from "../../../../platform/linux/parent-death-signal.ts";
 import { startProcess } from "../../../../platform/runtime/process.ts";
 import { newSeed } from "../../../../platform/runtime/random.ts";
 import { LOG_STALL_TIMEOUT_MS, logStalledError } from "../../../backup/tool-errors.ts";
@@ -17,7 +18,7 @@ import type { LogArchiverTask, LogArchiver, SpoolTask } from "../../../backup/co
 import { lockWorkDirectory, spoolFailure } from "../../../backup/work-directory.ts";
 import { takeArchiverLock } from "./archiver-lock.ts";
 import { removeStagedBatch, storeBinlogBatch } from "./batch.ts";
-import { archiveLeftoverBinlog, removeReplacedSpools } from "./leftovers.ts";
+import { archiveLeftoverBinlog, removeReplacedSpools, warnOfKeptSpools } from "./leftovers.ts";
 import { type BinlogObserver, startBinlogObserver } from "./observer.ts";
 import { originStartPosition, type BinlogOrigin } from "./origin.ts";
 import { binlogFileName, decodeBinlogPosition, encodeBinlogPosition } from "./position.ts";
@@ -28,6 +29,8 @@ import { openMariadbBackupSource, type MariadbBackupSource } from "../source.ts"
 import type { BinlogCheckpoint } from "../source-clock.ts";
 
 const POLL_MS = 20;
+/** How long an archiver that is ending may still query the server. */
+const LAST_QUERIES_MS = 3_000;
 const OUTPUT_MAX = 8_192;
 /** Errors that mean the server no longer has the next part of the binlog. */
 const BINLOG_GAP = /Could not find first log file name|could not find next log|purged|1236/i;
@@ -43,7 +46,9 @@ export async function startBinlogArchiver(task: LogArchiverTask): Promise<LogArc
 export async function archiveBinlogSpool(task: SpoolTask): Promise<void> {
   try {
     await using cleanup = new AsyncDisposableStack();
-    if (await lockWorkDirectory(task.directory, cleanup)) await archiveLeftoverBinlog(task);
+    if (!(await lockWorkDirectory(task.directory, cleanup))) return;
+    await archiveLeftoverBinlog(task);
+    await warnOfKeptSpools(task);
   } catch (cause) {
     throw spoolFailure(cause, task.directory, "binlog");
   }
@@ -54,27 +59,32 @@ async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "take
   await using cleanup = new AsyncDisposableStack();
   if (!(await lockWorkDirectory(workDirectory, cleanup))) return "taken";
   await archiveLeftoverBinlog(task);
-  const source = cleanup.use(await openMariadbBackupSource(task));
+  const lastQueries = cleanup.use(graceAfter(task.signal));
+  const source = cleanup.use(await openMariadbBackupSource({ ...task, signal: lastQueries.signal }));
   const { binlog, binlogProblem, displayName } = source;
   if (binlog === null) throw new OutlastError({ ...(binlogProblem ?? NO_LOG), where: displayName });
   const lock = await takeArchiverLock(source.query);
   if (lock === "taken") return "taken";
   cleanup.use(lock);
   const origin = await source.origin();
-  await removeReplacedSpools(task, origin.cluster);
+  await removeReplacedSpools(workDirectory, origin.cluster);
+  await warnOfKeptSpools(task);
   const spoolDirectory = await createSpoolDirectory(workDirectory);
   const child = cleanup.use(
     await startProcess(
-      [
-        source.programs["mariadb-binlog"] ?? "mariadb-binlog",
-        source.defaultsFileOption,
-        "--read-from-remote-server",
-        "--raw",
-        "--stop-never",
-        `--stop-never-slave-server-id=${newSeed() || 1}`, // receivers with the same ID disconnect each other
-        `--result-file=${spoolDirectory}/`,
-        binlogFileName(binlog.basename, origin.file),
-      ],
+      withParentDeathSignal(
+        [
+          source.programs["mariadb-binlog"] ?? "mariadb-binlog",
+          source.defaultsFileOption,
+          "--read-from-remote-server",
+          "--raw",
+          "--stop-never",
+          `--stop-never-slave-server-id=${newSeed() || 1}`, // receivers with the same ID disconnect each other
+          `--result-file=${spoolDirectory}/`,
+          binlogFileName(binlog.basename, origin.file),
+        ],
+        "KILL",
+      ),
       { stdio: ["ignore", "ignore", "pipe"] },
     ),
   );
@@ -82,10 +92,8 @@ async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "take
   child.process.stderr?.on("data", (chunk: Buffer) => {
     stderr = (stderr + chunk.toString()).slice(-OUTPUT_MAX);
   });
-  let hasExited = false;
-  void child.ended().then(() => {
-    hasExited = true;
-  });
+  const exit = new AbortController();
+  void child.ended().then(() => exit.abort());
   const stop = new AbortController();
   const overflow = new AbortController();
   const spoolWatch = watchBinlogSpool(spoolDirectory, stop.signal).catch(async (cause: unknown) => {
@@ -107,10 +115,11 @@ async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "take
     origin,
     observer,
     spoolDirectory,
-    hasExited: () => hasExited,
+    exited: exit.signal,
     stderr: () => stderr,
     overflow: overflow.signal,
   });
+  cleanup.defer(lastQueries.begin);
   const resources = cleanup.move();
   return { ...archiver, [Symbol.asyncDispose]: () => resources.disposeAsync() };
 }
@@ -122,13 +131,22 @@ const NO_LOG = {
   next: "set log_bin in the option file and restart the server",
 };
 
+/** Its signal aborts LAST_QUERIES_MS after `stop` does or `begin` is called, and at once when it is disposed of. */
+function graceAfter(stop: AbortSignal) {
+  const end = new AbortController();
+  const begin = () => void clock.sleep(LAST_QUERIES_MS, end.signal).then(() => end.abort());
+  if (stop.aborted) end.abort();
+  stop.addEventListener("abort", begin, { signal: end.signal });
+  return { signal: end.signal, begin, [Symbol.dispose]: () => end.abort() };
+}
+
 interface Receiver {
   readonly source: MariadbBackupSource;
   readonly binlogBasename: string;
   readonly origin: BinlogOrigin;
   readonly observer: BinlogObserver;
   readonly spoolDirectory: string;
-  readonly hasExited: () => boolean;
+  readonly exited: AbortSignal;
   readonly stderr: () => string;
   /** Aborted with the error if the receiver was stopped because of its spool. */
   readonly overflow: AbortSignal;
@@ -140,7 +158,7 @@ async function archiverOf(
   receiver: Receiver,
 ): Promise<Omit<LogArchiver, keyof AsyncDisposable>> {
   const { repository, workload, directory: workDirectory, signal, progress } = task;
-  const { source, origin, observer, spoolDirectory, hasExited, stderr, overflow } = receiver;
+  const { source, origin, observer, spoolDirectory, exited, stderr, overflow } = receiver;
   const { cluster } = origin;
   let batchStart = originStartPosition(origin);
   let shippedPosition = batchStart;
@@ -219,12 +237,17 @@ async function archiverOf(
       throw cause;
     }
     if (BINLOG_GAP.test(stderr())) return "not-contiguous";
-    throw receiverError(stderr(), source.displayName, hasExited());
+    throw receiverError(stderr(), source.displayName, exited.aborted);
   }
 
   await describe();
   cleanup.defer(async () => {
     if (isSpoolRemoved) return;
+    const isSameServer = await source.isSameServer().catch((cause: unknown) => {
+      if (cause instanceof OutlastError) return null; // The server is gone, which is when the spool matters.
+      throw cause;
+    });
+    if (isSameServer === false) return await discardSpool();
     // An error here would hide the one that ended the archiver, and the earlier description is still valid.
     await describe().catch((cause: unknown) =>
       progress(`warning: the commit times of the spooled binlog were not saved: ${String(cause)}`),
@@ -232,6 +255,7 @@ async function archiverOf(
   });
   return {
     cluster,
+    streamEnded: () => exited,
     archiveBatch: (id) =>
       archiveBatch(id).catch((cause: unknown) => {
         throw spoolFailure(cause, workDirectory, "binlog");
@@ -244,14 +268,14 @@ async function archiverOf(
  * makes progress. Returns null if the receiver has exited.
  */
 async function waitForReceiver(
-  { source, binlogBasename, spoolDirectory, hasExited }: Receiver,
+  { source, binlogBasename, spoolDirectory, exited }: Receiver,
   signal: AbortSignal,
 ): Promise<BinlogCheckpoint | null> {
   const checkpoint = await source.now();
   const { file, offset } = decodeBinlogPosition(checkpoint.position);
   let previousProgress = "";
   let lastProgressMs = clock.nowMs();
-  while (!hasExited() && !signal.aborted) {
+  while (!exited.aborted && !signal.aborted) {
     if (((await fileSize(join(spoolDirectory, binlogFileName(binlogBasename, file)))) ?? 0) >= offset)
       return checkpoint;
     const newest = (await spooledFiles(spoolDirectory)).at(-1);

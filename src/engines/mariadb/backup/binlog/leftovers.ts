@@ -7,7 +7,7 @@ import { fileSize } from "../../../../platform/runtime/files/files.ts";
 import { newBackupId } from "../../../backup/backup-id.ts";
 import type { SpoolTask } from "../../../backup/contract.ts";
 import { removeStagedBatch, storeBinlogBatch } from "./batch.ts";
-import { findCompleteTransactions } from "./complete-transactions.ts";
+import { type CompleteTransactions, findCompleteTransactions } from "./complete-transactions.ts";
 import { earliestRecoveryPointMs } from "./partial-batch.ts";
 import { decodeBinlogPosition, encodeBinlogPosition } from "./position.ts";
 import { binlogCreationSecond } from "./scan.ts";
@@ -25,7 +25,7 @@ import { HEADER_BYTES } from "./stop-points.ts";
 export async function archiveLeftoverBinlog(task: SpoolTask): Promise<void> {
   for (const directory of await spoolDirectoriesIn(task.directory)) {
     const spool = await readSpool(directory);
-    if (spool === null || spool.problem !== undefined) continue;
+    if (spool === null || spool === "unreadable" || spool.problem !== undefined) continue;
     const records = (await task.repository.records(task.workload, task.signal)).filter(
       ({ kind, cluster }) => kind !== "proof" && cluster === spool.cluster,
     );
@@ -36,23 +36,37 @@ export async function archiveLeftoverBinlog(task: SpoolTask): Promise<void> {
     if (problem === null) await removeSpool(directory);
     else {
       await describeSpool({ ...spool, problem });
-      task.progress(keptWarning(spool, problem));
+      task.progress(keptWarning(directory, problem));
     }
   }
 }
 
-/** Removes the spools whose binlog the server of `cluster` sends again, and those that nothing identifies. Reports the others. */
-export async function removeReplacedSpools(task: SpoolTask, cluster: string): Promise<void> {
-  const noBackups = `it has no backups of "${task.workload}" in this repository`;
-  for (const directory of await spoolDirectoriesIn(task.directory)) {
+/** Removes the spools whose binlog the server of `cluster` sends again, and those of earlier releases. */
+export async function removeReplacedSpools(workDirectory: string, cluster: string): Promise<void> {
+  for (const directory of await spoolDirectoriesIn(workDirectory)) {
     const spool = await readSpool(directory);
-    if (spool === null || spool.cluster === cluster) await removeSpool(directory);
-    else task.progress(keptWarning(spool, spool.problem ?? noBackups));
+    if (spool === null || (spool !== "unreadable" && spool.cluster === cluster)) await removeSpool(directory);
   }
 }
 
-const keptWarning = ({ directory, cluster }: BinlogSpool, reason: string): string =>
-  `warning: ${directory} holds binlog of cluster ${cluster} that was not archived, because ${reason}. Read it with mariadb-binlog if that server is lost; otherwise delete it`;
+/** Call it after `archiveLeftoverBinlog`, and before a new spool is created. */
+export async function warnOfKeptSpools({
+  directory: workDirectory,
+  workload,
+  progress,
+}: SpoolTask): Promise<void> {
+  for (const directory of await spoolDirectoriesIn(workDirectory)) {
+    const spool = await readSpool(directory);
+    if (spool === "unreadable") progress(keptWarning(directory, "its spool.json is damaged"));
+    else if (spool !== null) {
+      const noBackups = `cluster ${spool.cluster} has no backups of "${workload}" in this repository`;
+      progress(keptWarning(directory, spool.problem ?? noBackups));
+    }
+  }
+}
+
+const keptWarning = (directory: string, reason: string): string =>
+  `warning: ${directory} holds binlog that was not archived, because ${reason}. Read it with mariadb-binlog if its server is lost; otherwise delete it`;
 
 /** Archives as much as is intact. Returns why the rest was left out, or null if nothing was. */
 async function archiveSpool(
@@ -63,7 +77,11 @@ async function archiveSpool(
   const files = (await spooledFiles(spool.directory)).filter(
     ({ file }) => file >= decodeBinlogPosition(spool.from).file,
   );
-  const archivedTo = records.reduce((end, { kind, to }) => (kind === "log" ? Math.max(end, to) : end), 0);
+  // Another archiver may have continued after a gap, which this spool can fill.
+  const archivedTo = records
+    .filter(({ kind }) => kind === "log")
+    .sort((a, b) => a.from - b.from)
+    .reduce((end, { from, to }) => (from <= end ? Math.max(end, to) : end), spool.from);
   let receivedTo = 0;
   for (const { file, path } of files) {
     const offset = (await fileSize(path)) ?? 0;
@@ -80,14 +98,16 @@ async function archiveSpool(
   const { to, path } = last;
   const earliestMs = earliestRecoveryPointMs(records, to);
   if (earliestMs === null) return "it is older than every backup";
-  const atMs = spool.observations.reduce(
+  const observedMs = spool.observations.reduce(
     (latestMs, { position, afterMs }) => (position <= to ? Math.max(latestMs, afterMs) : latestMs),
-    earliestMs,
+    0,
   );
-  // The present time would make this the newest record, although another server may have been backed up meanwhile.
+  // The batch is dated by its data. A later time could overlap the backups of the server that replaced an idle, partitioned primary.
+  const receivedMs = Math.ceil((await stat(path)).mtimeMs + spool.clockOffsetMs);
+  const atMs = Math.max(earliestMs, Math.min(observedMs, receivedMs));
   const sinceMs = records.reduce(
     (latestMs, record) => (record.to <= to ? Math.max(latestMs, Date.parse(record.since)) : latestMs),
-    Math.max(atMs, Math.ceil((await stat(path)).mtimeMs + spool.clockOffsetMs)),
+    Math.max(atMs, receivedMs),
   );
   await storeBinlogBatch(
     task,
@@ -104,13 +124,16 @@ async function archiveSpool(
 
 async function lastIntactTransaction(files: Awaited<ReturnType<typeof spooledFiles>>, signal: AbortSignal) {
   let last: { readonly to: number; readonly path: string } | null = null;
-  for (const [index, { file, path }] of files.entries()) {
-    const { end, state } = await findCompleteTransactions(path, signal);
-    if (end !== null) last = { to: encodeBinlogPosition({ file, offset: end }), path };
-    if (state === "damaged") return { last, problem: `${path} is damaged` };
-    const next = files[index + 1];
-    if (next !== undefined && (state === "open" || next.file !== file + 1))
-      return { last, problem: `transactions may be missing after ${path}` };
+  let previous: (CompleteTransactions & { readonly file: number; readonly path: string }) | null = null;
+  for (const { file, path } of files) {
+    const found = await findCompleteTransactions(path, signal);
+    // A file that a crash of the server ended is not closed, but the next one lists its last transactions.
+    const isContinued = previous?.state === "closed" || previous?.gtids.after === found.gtids.before;
+    if (previous !== null && (!isContinued || file !== previous.file + 1))
+      return { last, problem: `transactions may be missing after ${previous.path}` };
+    if (found.end !== null) last = { to: encodeBinlogPosition({ file, offset: found.end }), path };
+    if (found.state === "damaged") return { last, problem: `${path} is damaged or incomplete` };
+    previous = { ...found, file, path };
   }
   return { last, problem: null };
 }

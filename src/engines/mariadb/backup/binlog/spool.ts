@@ -50,12 +50,17 @@ export const describeSpool = ({ directory, ...description }: BinlogSpool): Promi
   writeFileAtomic(descriptionFile(directory), JSON.stringify(description));
 
 /** Returns null for the spool of an earlier release, and for one that was being created or removed. */
-export async function readSpool(directory: string): Promise<BinlogSpool | null> {
+export async function readSpool(directory: string): Promise<BinlogSpool | "unreadable" | null> {
   const text = await readText(descriptionFile(directory));
-  return text === null ? null : { ...descriptionSchema.parse(JSON.parse(text)), directory };
+  if (text === null) return null;
+  try {
+    return { ...descriptionSchema.parse(JSON.parse(text)), directory };
+  } catch (cause) {
+    if (cause instanceof SyntaxError || cause instanceof z.ZodError) return "unreadable";
+    throw cause;
+  }
 }
 
-/** If the receiver of a killed archiver is still running, it exits when it starts another file and finds its directory gone. */
 export async function removeSpool(directory: string): Promise<void> {
   await rm(descriptionFile(directory), { force: true });
   await removeTree(directory);

@@ -107,6 +107,7 @@ async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "take
   const resources = cleanup.move();
   return {
     cluster: source.facts.cluster,
+    streamEnded: () => receiver.endSignal,
     archiveBatch: (id, spoolFromLsn) =>
       ship(id, spoolFromLsn).catch((cause: unknown) => {
         throw spoolFailure(cause, directory, "WAL");

@@ -23,6 +23,8 @@ export interface WalReceiver extends AsyncDisposable {
   received(): number;
   /** Null while it runs. `next` is where the next receiver begins at the earliest: the timeline has ended, or a segment was removed. */
   ended(): { readonly next: number } | { readonly cause: unknown } | null;
+  /** Aborted when `ended` stops being null. */
+  readonly endSignal: AbortSignal;
 }
 
 /** Replaces the spool, which must have been archived. Nothing before `floor` is requested. */
@@ -76,12 +78,15 @@ export async function startWalReceiver(
         );
     },
   );
+  const end = new AbortController();
+  void filling.then(() => end.abort());
   return {
     spool,
     archive: spoolArchiveOf(task, spool, server.clusterRecords),
     isAncestor: branch.length < server.branch.length,
     received: () => received,
     ended: () => ended,
+    endSignal: end.signal,
     async [Symbol.asyncDispose]() {
       stop.abort();
       await filling;
