@@ -13,6 +13,7 @@ import { runCommandOk } from "../../../platform/runtime/process.ts";
 import type { BaseBackupTask } from "../../backup/contract.ts";
 import { writeClientOptionFile } from "./client-options.ts";
 import {
+  hasLeftCluster,
   newestBinlogRecord,
   newBinlogOrigin,
   type BinlogOrigin,
@@ -46,6 +47,8 @@ export interface MariadbBackupSource extends BinlogAccess, BinlogClock, AsyncDis
   origin(): Promise<BinlogOrigin>;
   /** Whether this is still the same server as when it was opened, and its binlog is still complete. */
   isSameServer(): Promise<boolean>;
+  /** `hasLeftCluster` for the server as it was when it was opened. */
+  hasLeft(earlier: { readonly cluster: string; readonly mark: string }): boolean;
 }
 
 /** Overrides the server's defaults. For example, sql_mode = ORACLE changes the grammar. */
@@ -192,6 +195,7 @@ export async function openMariadbBackupSource(task: SourceTask): Promise<Mariadb
         new Set(records.map(({ cluster }) => cluster)),
       );
     },
+    hasLeft: (earlier) => hasLeftCluster(earlier, initialState, binlogProblem === null),
     async isSameServer() {
       const current = await readBinlogState();
       return (

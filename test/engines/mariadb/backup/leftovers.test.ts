@@ -153,14 +153,27 @@ test("a late spool fills a gap that another archiver has left, and is dated by i
   );
 });
 
-test("a stop archives nothing from after the server became unrestorable", async () => {
-  await using server = await startServer([`plugin-dir=${await providePlugins(signal)}`]);
-  const { task } = await leaveSpool(server, "changed", () =>
-    server.sql("INSTALL SONAME 'ha_archive'", "CREATE TABLE shop.old (id int) ENGINE=ARCHIVE", order(2)),
-  );
-  await driver.archiveSpool(task);
-  assert.deepEqual(await restoredOrders("changed"), [1]);
-});
+for (const end of ["stop", "crash"])
+  test(`after a ${end}, a spool whose server became unrestorable is kept with a warning, and not archived`, async () => {
+    await using server = await startServer([`plugin-dir=${await providePlugins(signal)}`]);
+    const { task, path } = await leaveSpool(server, end, () =>
+      server.sql("INSTALL SONAME 'ha_archive'", "CREATE TABLE shop.old (id int) ENGINE=ARCHIVE", order(2)),
+    );
+    if (end === "crash") {
+      // A killed archiver has not noticed the change.
+      const file = join(path, "../spool.json");
+      await writeFile(
+        file,
+        JSON.stringify({ ...JSON.parse(await readFile(file, "utf8")), problem: undefined }),
+      );
+      const next = await driver.startArchiver(task);
+      if (next !== "taken") await next[Symbol.asyncDispose]();
+    }
+    await driver.archiveSpool(task);
+    assert.deepEqual(await restoredOrders(end), [1]);
+    assert.ok((await readFile(path)).includes(order(2)));
+    assert.ok(rig.messages.some((line) => line.startsWith(`warning: ${join(path, "..")} `)));
+  });
 
 test("a spool with a damaged description is kept, and the archiver runs until its server fails", async () => {
   await using server = await startServer();

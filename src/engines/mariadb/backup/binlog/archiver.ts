@@ -18,7 +18,12 @@ import type { LogArchiverTask, LogArchiver, SpoolTask } from "../../../backup/co
 import { lockWorkDirectory, spoolFailure } from "../../../backup/work-directory.ts";
 import { takeArchiverLock } from "./archiver-lock.ts";
 import { removeStagedBatch, storeBinlogBatch } from "./batch.ts";
-import { archiveLeftoverBinlog, removeReplacedSpools, warnOfKeptSpools } from "./leftovers.ts";
+import {
+  archiveLeftoverBinlog,
+  removeReplacedSpools,
+  SERVER_CHANGED,
+  warnOfKeptSpools,
+} from "./leftovers.ts";
 import { type BinlogObserver, startBinlogObserver } from "./observer.ts";
 import { originStartPosition, type BinlogOrigin } from "./origin.ts";
 import { binlogFileName, decodeBinlogPosition, encodeBinlogPosition } from "./position.ts";
@@ -47,7 +52,7 @@ export async function archiveBinlogSpool(task: SpoolTask): Promise<void> {
   try {
     await using cleanup = new AsyncDisposableStack();
     if (!(await lockWorkDirectory(task.directory, cleanup))) return;
-    await archiveLeftoverBinlog(task);
+    await archiveLeftoverBinlog(task, null);
     await warnOfKeptSpools(task);
   } catch (cause) {
     throw spoolFailure(cause, task.directory, "binlog");
@@ -58,9 +63,14 @@ async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "take
   const { directory: workDirectory } = task;
   await using cleanup = new AsyncDisposableStack();
   if (!(await lockWorkDirectory(workDirectory, cleanup))) return "taken";
-  await archiveLeftoverBinlog(task);
   const lastQueries = cleanup.use(graceAfter(task.signal));
-  const source = cleanup.use(await openMariadbBackupSource({ ...task, signal: lastQueries.signal }));
+  const source = cleanup.use(
+    await openMariadbBackupSource({ ...task, signal: lastQueries.signal }).catch(async (cause: unknown) => {
+      if (!task.signal.aborted) await archiveLeftoverBinlog(task, null);
+      throw cause;
+    }),
+  );
+  await archiveLeftoverBinlog(task, source);
   const { binlog, binlogProblem, displayName } = source;
   if (binlog === null) throw new OutlastError({ ...(binlogProblem ?? NO_LOG), where: displayName });
   const lock = await takeArchiverLock(source.query);
@@ -166,7 +176,7 @@ async function archiverOf(
   let clockOffsetMs = clockOffsetTo(await observer.refresh(batchStart));
   let isSpoolRemoved = false;
 
-  async function describe(): Promise<BinlogSpool> {
+  async function describe(problem?: string): Promise<BinlogSpool> {
     const spool = {
       directory: spoolDirectory,
       cluster,
@@ -175,6 +185,7 @@ async function archiverOf(
       from: batchStart,
       clockOffsetMs,
       observations: [...observer.observations],
+      problem,
     };
     await describeSpool(spool);
     return spool;
@@ -247,7 +258,7 @@ async function archiverOf(
       if (cause instanceof OutlastError) return null; // The server is gone, which is when the spool matters.
       throw cause;
     });
-    if (isSameServer === false) return await discardSpool();
+    if (isSameServer === false) return void (await describe(SERVER_CHANGED));
     // An error here would hide the one that ended the archiver, and the earlier description is still valid.
     await describe().catch((cause: unknown) =>
       progress(`warning: the commit times of the spooled binlog were not saved: ${String(cause)}`),

@@ -6,6 +6,7 @@ import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
 import { fileSize } from "../../../../platform/runtime/files/files.ts";
 import { newBackupId } from "../../../backup/backup-id.ts";
 import type { SpoolTask } from "../../../backup/contract.ts";
+import type { MariadbBackupSource } from "../source.ts";
 import { removeStagedBatch, storeBinlogBatch } from "./batch.ts";
 import { type CompleteTransactions, findCompleteTransactions } from "./complete-transactions.ts";
 import { earliestRecoveryPointMs } from "./partial-batch.ts";
@@ -21,8 +22,14 @@ import {
 } from "./spool.ts";
 import { HEADER_BYTES } from "./stop-points.ts";
 
-/** The work directory must be locked. */
-export async function archiveLeftoverBinlog(task: SpoolTask): Promise<void> {
+export const SERVER_CHANGED =
+  "its server has changed its identity or binlog settings, or has tables that cannot be restored";
+
+/** The work directory must be locked. `source` is null if no server can be asked. */
+export async function archiveLeftoverBinlog(
+  task: SpoolTask,
+  source: Pick<MariadbBackupSource, "hasLeft"> | null,
+): Promise<void> {
   for (const directory of await spoolDirectoriesIn(task.directory)) {
     const spool = await readSpool(directory);
     if (spool === null || spool === "unreadable" || spool.problem !== undefined) continue;
@@ -31,7 +38,7 @@ export async function archiveLeftoverBinlog(task: SpoolTask): Promise<void> {
     );
     // The work directory may last have served another database or repository.
     if (records.length === 0) continue;
-    const problem = await archiveSpool(task, spool, records);
+    const problem = source?.hasLeft(spool) ? SERVER_CHANGED : await archiveSpool(task, spool, records);
     await removeStagedBatch(task.directory);
     if (problem === null) await removeSpool(directory);
     else {

@@ -53,15 +53,31 @@ const suffix = ({ unloggedGtidPosition, isUnrestorable }: SourceBinlog): string 
 const isSameData = ({ mark, since }: BackupRecord, { dataCreatedSecond }: SourceBinlog): boolean =>
   mark == null ? Number(dataCreatedSecond) * 1_000 <= Date.parse(since) : mark === dataCreatedSecond;
 
+function parseCluster(cluster: string) {
+  const [, server, rest] = /^(\d+)-\d+-[\d.]+(.*)$/.exec(cluster) ?? [];
+  return { serverId: Number(server), suffix: rest };
+}
+
+/** Whether the server wrote this cluster's binlog, but has changed since, so that the end of that binlog may not be restorable. */
+export function hasLeftCluster(
+  { cluster, mark }: { readonly cluster: string; readonly mark: string },
+  binlog: SourceBinlog,
+  hasValidSettings: boolean,
+): boolean {
+  const named = parseCluster(cluster);
+  const isWriter = named.serverId === binlog.serverId && mark === binlog.dataCreatedSecond;
+  return isWriter && (!hasValidSettings || named.suffix !== suffix(binlog));
+}
+
 /** Returns the number of the file in which the record ends, or null if this server cannot have written that file. */
 export function continuedBinlogFile(newest: BackupRecord, binlog: SourceBinlog): number | null {
   const { file, offset } = decodeBinlogPosition(newest.to);
   const hasFile = binlog.files.some(({ number, bytes }) => number === file && bytes >= offset);
-  const [, server, rest] = /^(\d+)-\d+-[\d.]+(.*)$/.exec(newest.cluster) ?? [];
+  const named = parseCluster(newest.cluster);
   return hasFile &&
     isSameData(newest, binlog) &&
-    server === String(binlog.serverId) &&
-    rest === suffix(binlog)
+    named.serverId === binlog.serverId &&
+    named.suffix === suffix(binlog)
     ? file
     : null;
 }
