@@ -1,11 +1,11 @@
 // While no batch can be stored, an archiver must warn and stop receiving before its spool fills the file system.
 import assert from "node:assert/strict";
-import { statfs } from "node:fs/promises";
+import { readdir, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { newBackupId } from "../../../../src/engines/backup/backup-id.ts";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
-import { makeDirectory } from "../../../../src/platform/runtime/files/files.ts";
+import { makeDirectory, removeTree } from "../../../../src/platform/runtime/files/files.ts";
 import { chooseBackup } from "../../../../src/storage/backup/catalogue/catalogue.ts";
 import { runRestoreTest } from "../../../../src/storage/backup/restore/restore-test.ts";
 import { parseTargetUrl } from "../../../../src/engines/connection-string/target-url.ts";
@@ -80,6 +80,32 @@ if (await rerunInPrivateNamespaces(import.meta.url, provide)) {
     await warned(rig.messages);
     await assert.rejects(archiver.archiveBatch("batch", 0), /BACKUP_SPOOL_FAILED/);
     assert.ok((await freeShare(disk.path)) > 0.9);
+  });
+
+  test("a leftover spool on a full file system does not keep the next archiver from starting", async () => {
+    await using disk = await mountSmallDisk(MEGABYTES);
+    await using rig = await startArchiverRig(4);
+    await using server = await startMysqlServer("127.0.0.1", BINLOG);
+    await server.sql(...BACKUP_ACCOUNT, "CREATE TABLE shop.t (b longblob)");
+    const url = parseTargetUrl(`mysql://backup:pw@${server.host}:${server.port}`);
+    const task = { ...(await rig.archive()).task, url, directory: disk.path };
+    const start = () =>
+      until("the archiver starts", 30_000, async () => {
+        const started = await mariadbBackupDriver.startArchiver(task);
+        return started === "taken" ? null : started;
+      });
+    {
+      await using first = await start();
+      await first.archiveBatch(newBackupId(clock.wall()), 0);
+      await server.sql(`INSERT INTO shop.t VALUES (REPEAT('x', ${2 ** 22}))`, "FLUSH BINARY LOGS");
+      await until("the spool has the row", 30_000, async () =>
+        (await readdir(disk.path, { recursive: true })).some((name) => name.endsWith("binlog.000002")),
+      );
+    }
+    await removeTree(join(disk.path, "batch"));
+    await assert.rejects(writeFile(join(disk.path, "filler"), Buffer.alloc(MEGABYTES * 2 ** 20)), /ENOSPC/);
+    await using _next = await start();
+    assert.ok(rig.messages.some((line) => /an earlier spool.*ENOSPC/.test(line)));
   });
 
   test("a binlog backlog larger than the spool's file system is archived in parts, and restored to any time", async () => {

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import type { BackupRecord } from "../../../../core/backup.ts";
 import { OutlastError } from "../../../../core/outcome.ts";
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
+import { isDiskError } from "../../../../platform/runtime/files/disk-failure.ts";
 import { fileSize } from "../../../../platform/runtime/files/files.ts";
 import { withParentDeathSignal } from "../../../../platform/linux/parent-death-signal.ts";
 import { startProcess } from "../../../../platform/runtime/process.ts";
@@ -70,7 +71,11 @@ async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "take
       throw cause;
     }),
   );
-  await archiveLeftoverBinlog(task, source);
+  await archiveLeftoverBinlog(task, source).catch((cause: unknown) => {
+    // A spool that fills its file system cannot be stored. It is replaced below if this server can send it again.
+    if (!isDiskError(cause)) throw cause;
+    task.progress(`warning: an earlier spool in ${workDirectory} was not archived: ${String(cause)}`);
+  });
   const { binlog, binlogProblem, displayName } = source;
   if (binlog === null) throw new OutlastError({ ...(binlogProblem ?? NO_LOG), where: displayName });
   const lock = await takeArchiverLock(source.query);
@@ -78,8 +83,23 @@ async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "take
   cleanup.use(lock);
   const origin = await source.origin();
   await removeReplacedSpools(workDirectory, origin.cluster);
+  await removeStagedBatch(workDirectory);
   await warnOfKeptSpools(task);
   const spoolDirectory = await createSpoolDirectory(workDirectory);
+  let stderr = "";
+  const [exit, overflow] = [new AbortController(), new AbortController()];
+  const observer = cleanup.use(await startBinlogObserver(source, origin.cluster, task));
+  const archiver = await archiverOf(task, cleanup, {
+    source,
+    binlogBasename: binlog.basename,
+    origin,
+    observer,
+    spoolDirectory,
+    exited: exit.signal,
+    stderr: () => stderr,
+    overflow: overflow.signal,
+  });
+  // The spool has been described by now, because a backlog can fill the file system at once.
   const child = cleanup.use(
     await startProcess(
       withParentDeathSignal(
@@ -98,14 +118,11 @@ async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "take
       { stdio: ["ignore", "ignore", "pipe"] },
     ),
   );
-  let stderr = "";
   child.process.stderr?.on("data", (chunk: Buffer) => {
     stderr = (stderr + chunk.toString()).slice(-OUTPUT_MAX);
   });
-  const exit = new AbortController();
   void child.ended().then(() => exit.abort());
   const stop = new AbortController();
-  const overflow = new AbortController();
   const spoolWatch = watchBinlogSpool(spoolDirectory, stop.signal).catch(async (cause: unknown) => {
     overflow.abort(cause);
     await child.stop();
@@ -117,17 +134,6 @@ async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "take
   cleanup.defer(async () => {
     stop.abort();
     await spoolWatch;
-  });
-  const observer = cleanup.use(await startBinlogObserver(source, origin.cluster, task));
-  const archiver = await archiverOf(task, cleanup, {
-    source,
-    binlogBasename: binlog.basename,
-    origin,
-    observer,
-    spoolDirectory,
-    exited: exit.signal,
-    stderr: () => stderr,
-    overflow: overflow.signal,
   });
   cleanup.defer(lastQueries.begin);
   const resources = cleanup.move();
