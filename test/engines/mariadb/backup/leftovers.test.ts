@@ -257,3 +257,13 @@ for (const [name, settingsWith] of Object.entries(VARIANTS))
       if (ends.includes(length + 1)) assert.equal(state, "damaged");
     }
   });
+
+test("a batch whose binlog ends before its recorded position fails the restore", async () => {
+  await using server = await startServer();
+  const { task } = await leaveSpool(server, "short", () => server.sql(order(2)));
+  await driver.archiveSpool(task);
+  const choice = chooseBackup(await rig.records("short"), { kind: "latest" });
+  assert.ok("backup" in choice);
+  const logs = choice.logs.map((batch) => ({ ...batch, to: batch.to + 1_000 }));
+  await assert.rejects(rig.restore({ ...choice, logs }), /LOG_NOT_REPLAYED.*ends at byte/s);
+});

@@ -1,7 +1,9 @@
 // Rolls a restored server forward to a given position, by having its replication SQL thread apply the archived binlog
 // as relay logs.
+import { join } from "node:path";
 import { OutlastError } from "../../../../core/outcome.ts";
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
+import { fileSize } from "../../../../platform/runtime/files/files.ts";
 import type { IsolatedMariadb } from "../isolated-server.ts";
 import {
   archivedBinlogName,
@@ -32,6 +34,12 @@ export async function replayBinlogUntil(
   dataDirectory: string,
   signal: AbortSignal,
 ): Promise<void> {
+  // The SQL thread would wait for ever for the rest of the file.
+  const target = decodeBinlogPosition(position);
+  const name = archivedBinlogName(target.file);
+  const bytes = await fileSize(join(dataDirectory, name));
+  if (bytes !== null && bytes < target.offset)
+    throw replayError(`${name} ends at byte ${bytes}, before position ${target.offset}`, dataDirectory);
   await server.query(`START SLAVE SQL_THREAD UNTIL ${relayLogClause(position)}`);
   while (!signal.aborted) {
     const [status] = await server.query("SHOW SLAVE STATUS");
