@@ -168,7 +168,7 @@ export const BACKUP_ERRORS = {
   BACKUP_SPOOL_FAILED: {
     exitCodes: [3],
     meaning:
-      "The archiver could not write received WAL or binlog to its local spool directory, or the spool has reached its share of the free space.",
+      "The archiver could not write received WAL or binlog to its local spool directory, the spool has reached its share of the free space, or a scheduler that was stopped could not archive it.",
     remedy:
       "Check that the repository accepts writes. Free space on that file system, or choose another directory with `--work-dir`.",
   },

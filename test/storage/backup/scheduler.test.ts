@@ -1,5 +1,6 @@
 // Tests the backup scheduler on a real server, with a repository whose calls can be made to fail or block.
 import assert from "node:assert/strict";
+import { rename } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, beforeEach, test } from "node:test";
 import { latestBackupReach } from "../../../src/storage/backup/catalogue/catalogue.ts";
@@ -8,6 +9,7 @@ import { postgresqlBackupDriver as driver } from "../../../src/engines/postgresq
 import type { BackupRepository } from "../../../src/engines/backup/repository-contract.ts";
 import { walSegmentName } from "../../../src/engines/postgresql/backup/wal/segments.ts";
 import { fileSize } from "../../../src/platform/runtime/files/files.ts";
+import { outlastCommand, startProcess } from "../../../src/platform/runtime/process.ts";
 import { runBackupScheduler } from "../../../src/storage/backup/scheduler/scheduler.ts";
 import { OutlastError } from "../../../src/core/outcome.ts";
 import { type Clock, systemClock } from "../../../src/platform/runtime/clock.ts";
@@ -231,22 +233,6 @@ test("the scheduler finds a loss in the repository, records it and takes a new b
 
 const RARE_BATCHES = { ...RULES, recoveryPointMs: 3_600_000 };
 
-/** Stops a scheduler between two batches. Returns a commit that is only in its spool. */
-async function stopAfterCommit(archive: Archive, calls: Partial<BackupRepository> = {}): Promise<number> {
-  const primary = await rig.primary();
-  await using _runner = run(archive, primary, calls, RARE_BATCHES, systemClock);
-  await until("a batch and a base backup are stored", 60_000, () => countOf("whole") === 1);
-  const xid = await primary.write();
-  const end = await primary.position();
-  const segment = join(archive.task.directory, "wal", walSegmentName(1, end - 1, SEGMENT_BYTES));
-  await until(
-    "the spool has it",
-    60_000,
-    async () => ((await fileSize(segment)) ?? 0) > (end - 1) % SEGMENT_BYTES,
-  );
-  return xid;
-}
-
 test("when the server ends its stream, the next batch does not wait for its turn", async () => {
   await using archive = await rig.archive();
   const primary = await rig.primary();
@@ -258,20 +244,50 @@ test("when the server ends its stream, the next batch does not wait for its turn
   assert.ok((await archive.commitsIn(await archive.lastOn("1@0/0"))).has(xid));
 });
 
+/** Stops `backup run` between two batches. `xid` is a commit that is only in its spool. */
+async function stopAfterCommit(archive: Archive, beforeStop?: () => Promise<void>) {
+  const primary = await rig.primary();
+  const source = `postgres://backup@${primary.host}:${primary.port}/postgres?sslmode=disable`;
+  const where = ["--repository", archive.path, "--password-file", archive.passwordFile, "--workload", "shop"];
+  await using scheduler = await startProcess(
+    outlastCommand("backup", "run", source, ...where, "--rpo", "30m", "--work-dir", archive.task.directory),
+    { stdio: ["ignore", "ignore", "pipe"] },
+  );
+  let log = "";
+  scheduler.process.stderr?.on("data", (chunk: Buffer) => {
+    log += chunk.toString();
+  });
+  await until("a batch and a base backup are stored", 60_000, () => /backup \S+ completed/.test(log));
+  const xid = await primary.write();
+  const end = await primary.position();
+  const segment = join(archive.task.directory, "wal", walSegmentName(1, end - 1, SEGMENT_BYTES));
+  await until(
+    "the spool has it",
+    60_000,
+    async () => ((await fileSize(segment)) ?? 0) > (end - 1) % SEGMENT_BYTES,
+  );
+  await beforeStop?.();
+  scheduler.process.kill("SIGTERM");
+  const { code } = await scheduler.ended();
+  return { xid, code, log };
+}
+
 test("a scheduler that is stopped archives the commits that it has received", async () => {
   await using archive = await rig.archive();
-  const xid = await stopAfterCommit(archive);
+  const { xid, code, log } = await stopAfterCommit(archive);
+  assert.equal(code, 0, log);
   assert.ok((await archive.commitsIn(await archive.lastOn("1@0/0"))).has(xid));
 });
 
-test("a scheduler that cannot store its last batch names the spool, from which it can still be archived", async () => {
+test("a scheduler that cannot store its last batch fails and names the spool, from which it can still be archived", async () => {
   await using archive = await rig.archive();
-  const { repository, directory } = archive.task;
-  const xid = await stopAfterCommit(archive, {
-    storeDirectory: (...args) =>
-      countOf("whole") === 0 ? repository.storeDirectory(...args) : Promise.reject(locked()),
-  });
-  assert.ok(rig.messages.at(-1)?.startsWith(`warning: ${directory} `), rig.messages.join("\n"));
+  const { xid, code, log } = await stopAfterCommit(archive, () =>
+    rename(archive.path, `${archive.path}.away`),
+  );
+  assert.equal(code, 3, log);
+  assert.match(log, /^outlast: BACKUP_SPOOL_FAILED /m);
+  assert.ok(log.includes(`at: ${archive.task.directory}\n`), log);
+  await rename(`${archive.path}.away`, archive.path);
   await driver.archiveSpool(archive.task);
   assert.ok((await archive.commitsIn(await archive.lastOn("1@0/0"))).has(xid));
 });

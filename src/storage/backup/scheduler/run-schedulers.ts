@@ -1,5 +1,6 @@
 // Runs a backup scheduler for each selected database until the signal aborts.
 import { isExternalLocation } from "../../../core/backup.ts";
+import { OutlastError } from "../../../core/outcome.ts";
 import { join } from "node:path";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { defaultCacheDirectory, driverEnvironment } from "../../../platform/runtime/directories.ts";
@@ -17,7 +18,7 @@ import { refuseUnreachableRpo } from "./due-work.ts";
 import { runBackupScheduler } from "./scheduler.ts";
 import { endOtherSchedules, recordingFailedStart, selectedRecorder } from "../../proof/restore-tests.ts";
 
-/** Backs up the plan's database and its related sources, unless a single one is named. */
+/** Backs up the plan's database and its related sources, unless a single one is named. Throws BACKUP_SPOOL_FAILED if a spool remains. */
 export async function runBackupSchedulers(
   address: string | undefined,
   options: ScheduleOverrides,
@@ -56,7 +57,7 @@ export async function runBackupSchedulers(
         ? join(options.workDir, workload)
         : options.workDir;
   const tested = sources.filter(({ rules }) => rules.proof !== null).map(({ workload }) => workload);
-  await Promise.all([
+  const [, ...isArchived] = await Promise.all([
     // A scheduler for one workload does not know what the others test.
     address === undefined && options.workload === undefined
       ? endOtherSchedules(selection, tested, { clock, signal, progress: printProgress })
@@ -77,4 +78,13 @@ export async function runBackupSchedulers(
       }),
     ),
   ]);
+  const unarchived = sources.filter((_, index) => !isArchived[index]);
+  if (unarchived.length > 0)
+    throw new OutlastError({
+      code: "BACKUP_SPOOL_FAILED",
+      definite: false,
+      what: "the scheduler stopped without archiving its spool, which may hold commits that the repository lacks",
+      where: unarchived.map(({ workload }) => directoryOf(workload)).join(", "),
+      next: "run the scheduler again with the same work directory; if the server is lost, do so before you restore",
+    });
 }

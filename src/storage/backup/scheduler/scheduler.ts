@@ -47,10 +47,10 @@ const LOSS_SEARCH_INTERVAL_MS = 900_000;
 const OBJECT_LOCK_INTERVAL_MS = 3_600_000;
 
 /**
- * Runs until the signal aborts, and then archives what is left in the spool. Failures are reported and retried; the age of the last backup shows whether they
- * persist.
+ * Runs until the signal aborts. Failures are reported and retried; the age of the last backup shows whether they persist.
+ * It then archives what is left in the spool, and returns whether that succeeded.
  */
-export async function runBackupScheduler(options: BackupSchedulerTask): Promise<void> {
+export async function runBackupScheduler(options: BackupSchedulerTask): Promise<boolean> {
   const ending = new AbortController();
   const task = {
     ...options,
@@ -100,25 +100,24 @@ export async function runBackupScheduler(options: BackupSchedulerTask): Promise<
     }
     await clock.sleep(RETRY_MS, signal);
   }
-  await archiveLastBatch(task);
+  return await archiveLastBatch(task);
 }
 
 /** The server may have been stopped for good, and no other host can archive this spool. */
-async function archiveLastBatch(task: BackupSchedulerTask): Promise<void> {
-  const { driver, directory, progress } = task;
-  if (!("startArchiver" in driver)) return;
+async function archiveLastBatch(task: BackupSchedulerTask): Promise<boolean> {
+  const { driver, progress } = task;
+  if (!("startArchiver" in driver)) return true;
   const signal = AbortSignal.timeout(LAST_BATCH_TIMEOUT_MS);
   try {
     await driver.archiveSpool({ ...task, signal });
+    return true;
   } catch (cause) {
     progress(
       signal.aborted
         ? `the last archive batch was not stored within ${LAST_BATCH_TIMEOUT_MS / 1_000} s`
         : failureMessage(cause),
     );
-    progress(
-      `warning: ${directory} may hold commits that the repository lacks. If the server is lost, run the scheduler again with this work directory before you restore`,
-    );
+    return false;
   }
 }
 

@@ -153,6 +153,8 @@ export async function startArchiverRig(subnet: number) {
     messages.length = 0;
     return {
       task,
+      path,
+      passwordFile,
       records,
       take: ({ url }: { readonly url: TargetUrl }) =>
         driver.takeBackup({ ...task, url, id: newBackupId(clock.wall()), name: null }),
