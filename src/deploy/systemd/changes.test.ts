@@ -328,3 +328,22 @@ test("a backup scheduler with proof records gets a directory for unsent ones tha
   assert.deepEqual(spoolOf(true), { path: "/var/spool/outlast/outlast", mode: 0o755, owner: "outlast" });
   assert.equal(spoolOf(false), undefined);
 });
+
+test("uninstall keeps an unarchived spool, its owner and the record, unless the data is deleted too", () => {
+  const installed = after(wantedWith({ hasBackups: true }), EMPTY);
+  const keeps = (hasSpool: boolean, withData: boolean) => {
+    const directories = Object.keys(installed.directories);
+    const state = { ...installed, directories, withData, hasData: false, hasSpool };
+    const { removals, keptMessages, remainingRecord } = planUninstall(installed.record, state);
+    const spool = "/var/lib/outlast/backup/ledger";
+    return [
+      !removals.some((step) => "path" in step && step.path === spool),
+      !removals.some(({ action }) => action === "account"),
+      keptMessages.some((line) => line.includes(spool)),
+      remainingRecord !== null,
+    ];
+  };
+  assert.deepEqual(keeps(true, false), [true, true, true, true]);
+  assert.deepEqual(keeps(true, true), [false, false, false, false]);
+  assert.deepEqual(keeps(false, false), [false, false, false, false]);
+});

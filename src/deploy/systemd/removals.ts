@@ -17,11 +17,13 @@ export interface InstalledState {
   /** Whether to delete the data too, which the user confirms by typing the workload's name. */
   readonly withData: boolean;
   readonly hasData: boolean;
+  /** Whether the backup scheduler has left WAL or binlog that it could not archive. Known only once it has stopped. */
+  readonly hasSpool?: boolean;
 }
 
 export type UninstallStep =
   | { readonly action: "stop"; readonly service: string }
-  /** A "tree" holds downloads, the last route, the backup spool or the tunnel's state, and never the only copy of any data. */
+  /** A "tree" holds downloads, the last route, the backup scheduler's work directory or the tunnel's state. */
   | { readonly action: "file" | "tree" | "data"; readonly path: string }
   /** Removes the site from its etcd cluster, because a site without data must not vote. */
   | { readonly action: "leave"; readonly cluster: NonNullable<InstallRecord["cluster"]> }
@@ -48,11 +50,14 @@ export function planUninstall(record: InstallRecord, installed: InstalledState):
   const { dataDirectory, account } = record;
   const files = Object.keys(record.files).filter((path) => installed.files[path] !== undefined);
   const unmodified = files.filter((path) => wasWrittenByInstall(record, path, installed.files[path] ?? ""));
-  const trees = installed.directories.filter((path) =>
+  const spool = installedBackupDirectory(record.workload);
+  const keepsSpool = installed.hasSpool === true && !installed.withData;
+  const directories = installed.directories.filter((path) => !(keepsSpool && path === spool));
+  const trees = directories.filter((path) =>
     [
       INSTALL_PATHS.cache,
       installedBalancerDirectory(record.workload),
-      installedBackupDirectory(record.workload),
+      spool,
       defaultTunnelDirectory(record.workload),
     ].includes(path),
   );
@@ -82,11 +87,11 @@ export function planUninstall(record: InstallRecord, installed: InstalledState):
       ...(record.services.includes(TUNNEL_SERVICE) ? [{ action: "tunnel" as const }] : []),
       ...trees.map((path) => ({ action: "tree" as const, path })),
       // Children before parents.
-      ...installed.directories
+      ...directories
         .filter((path) => !trees.includes(path))
         .toReversed()
         .map((path) => ({ action: "folder" as const, path })),
-      ...(account === null || keepsData ? [] : [{ action: "account" as const, name: account }]),
+      ...(account === null || keepsData || keepsSpool ? [] : [{ action: "account" as const, name: account }]),
     ],
     keptMessages: [
       ...files
@@ -98,7 +103,12 @@ export function planUninstall(record: InstallRecord, installed: InstalledState):
           ]
         : []),
       ...(keepsData && account !== null ? [`the user ${account} is kept, because it owns the data`] : []),
+      ...(keepsSpool
+        ? [
+            `warning: ${spool} is kept, because it may hold commits that the backup repository lacks. Archive them with 'outlast backup run --work-dir ${spool}', or delete them with 'outlast uninstall --with-data ${record.workload}'`,
+          ]
+        : []),
     ],
-    remainingRecord: keepsData ? { ...record, files: {}, services: [] } : null,
+    remainingRecord: keepsData || keepsSpool ? { ...record, files: {}, services: [] } : null,
   };
 }

@@ -1,6 +1,7 @@
 // Removes what an installation created on this machine, and nothing else.
 import { join } from "node:path";
 import { definiteError, usageError } from "../../core/outcome.ts";
+import { holdsSpool } from "../../engines/backup/work-directory.ts";
 import { readAdoptionRecord } from "../../engines/postgresql/adoption/record.ts";
 import { removeSiteFence } from "../../failover/fence/remove-site-fence.ts";
 import { removeTunnel } from "../../network/east-west/tunnel.ts";
@@ -13,7 +14,12 @@ import { loadVolumeMode } from "../../storage/volumes/member/modes.ts";
 import { createEngine } from "../../strategies/wiring/engine-drivers.ts";
 import { describeUninstallStep } from "./describe-changes.ts";
 import type { InstallRecord } from "./install-record.ts";
-import { installedBalancerDirectory, INSTALL_PATHS, tunnelMemberName } from "./layout.ts";
+import {
+  installedBackupDirectory,
+  installedBalancerDirectory,
+  INSTALL_PATHS,
+  tunnelMemberName,
+} from "./layout.ts";
 import {
   directoryHasContent,
   emptyDirectory,
@@ -117,17 +123,20 @@ export async function uninstallFromThisMachine(
     withData: withData !== undefined,
     hasData: record.dataDirectory !== null && (await directoryHasContent(record.dataDirectory)),
   };
-  const uninstallPlan = planUninstall(record, machineState);
+  const preview = planUninstall(record, machineState);
   print(
     `This machine was ${record.target.kind} ${record.target.name} of ${record.workload}. ${dryRun === true ? "Planned changes" : "Changes"}:`,
   );
-  for (const removal of uninstallPlan.removals) print(`  ${describeUninstallStep(removal)}`);
-  for (const line of uninstallPlan.keptMessages) print(line);
+  for (const removal of preview.removals) print(`  ${describeUninstallStep(removal)}`);
+  for (const line of preview.keptMessages) print(line);
   if (dryRun === true) return;
 
-  const stopSteps = uninstallPlan.removals.filter((removal) => removal.action === "stop");
+  const stopSteps = preview.removals.filter((removal) => removal.action === "stop");
   for (const removal of stopSteps) await stopService(removal.service);
   await refuseWhileRunning(record);
+  const hasSpool = holdsSpool(installedBackupDirectory(record.workload));
+  const uninstallPlan = planUninstall(record, { ...machineState, hasSpool });
+  for (const line of uninstallPlan.keptMessages) if (!preview.keptMessages.includes(line)) print(line);
   const runsLast = (removal: UninstallStep) => removal.action === "folder" || removal.action === "account";
   for (const removal of uninstallPlan.removals)
     if (!runsLast(removal)) await performRemoval(removal, record, print);

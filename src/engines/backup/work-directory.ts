@@ -1,4 +1,5 @@
 // The directory in which an archiver spools WAL or binlog.
+import { globSync } from "node:fs";
 import { OutlastError } from "../../core/outcome.ts";
 import { tryFileLock } from "../../platform/runtime/files/file-lock.ts";
 import { makeDirectory } from "../../platform/runtime/files/files.ts";
@@ -9,6 +10,10 @@ export async function lockWorkDirectory(directory: string, cleanup: AsyncDisposa
   await makeDirectory(directory, 0o700);
   return (await findExecutable("flock")) === null || cleanup.use(await tryFileLock(directory, "r")) !== null;
 }
+
+/** Whether a stopped scheduler has left WAL or binlog here, for one workload or for one of a group. */
+export const holdsSpool = (directory: string): boolean =>
+  globSync(["spool.json", "*/spool.json", "*/*/spool.json"], { cwd: directory }).length > 0;
 
 /** An error of the file system, such as a full disk, is a failure to report and retry. */
 export function spoolFailure(cause: unknown, directory: string, log: "WAL" | "binlog"): unknown {
