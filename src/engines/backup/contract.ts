@@ -25,8 +25,11 @@ interface BaseBackupDriver {
 export interface LogBackupDriver extends BaseBackupDriver {
   /** Streams the log until the result is disposed of. Returns "taken" if another archiver is already streaming it. */
   startArchiver(task: LogArchiverTask): Promise<LogArchiver | "taken">;
-  /** Archives what an archiver has left in the directory, without the server. Does nothing while an archiver uses the directory. */
-  archiveSpool(task: SpoolTask): Promise<void>;
+  /**
+   * Archives what an archiver has left in the directory, without the server. Returns false, after a warning, if a spool has to be
+   * kept. Does nothing while an archiver uses the directory.
+   */
+  archiveSpool(task: SpoolTask): Promise<boolean>;
   /** Finds the last point in time at which the query returned true. Leaves the directory empty. */
   findLastGood(task: LastGoodSearchTask): Promise<LastGoodResult>;
   /**

@@ -7,6 +7,7 @@ import { latestBackupReach } from "../../../src/storage/backup/catalogue/catalog
 import type { BackupScheduleRules } from "../../../src/storage/backup/scheduler/due-work.ts";
 import { postgresqlBackupDriver as driver } from "../../../src/engines/postgresql/backup/driver.ts";
 import type { BackupRepository } from "../../../src/engines/backup/repository-contract.ts";
+import { holdsSpool } from "../../../src/engines/backup/work-directory.ts";
 import { walSegmentName } from "../../../src/engines/postgresql/backup/wal/segments.ts";
 import { fileSize } from "../../../src/platform/runtime/files/files.ts";
 import { outlastCommand, startProcess } from "../../../src/platform/runtime/process.ts";
@@ -288,6 +289,10 @@ test("a scheduler that cannot store its last batch fails and names the spool, fr
   assert.match(log, /^outlast: BACKUP_SPOOL_FAILED /m);
   assert.ok(log.includes(`at: ${archive.task.directory}\n`), log);
   await rename(`${archive.path}.away`, archive.path);
-  await driver.archiveSpool(archive.task);
+  assert.ok(holdsSpool(archive.task.directory));
+  assert.equal(await driver.archiveSpool({ ...archive.task, workload: "misspelt" }), false);
+  assert.ok(holdsSpool(archive.task.directory));
+  assert.equal(await driver.archiveSpool(archive.task), true);
+  assert.equal(holdsSpool(archive.task.directory), false);
   assert.ok((await archive.commitsIn(await archive.lastOn("1@0/0"))).has(xid));
 });

@@ -85,6 +85,6 @@ export async function runBackupSchedulers(
       definite: false,
       what: "the scheduler stopped without archiving its spool, which may hold commits that the repository lacks",
       where: unarchived.map(({ workload }) => directoryOf(workload)).join(", "),
-      next: "run the scheduler again with the same work directory; if the server is lost, do so before you restore",
+      next: "fix the cause that is logged above, and run the scheduler again with the same work directory; if the server is lost, do so before you restore",
     });
 }

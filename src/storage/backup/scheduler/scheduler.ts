@@ -109,8 +109,7 @@ async function archiveLastBatch(task: BackupSchedulerTask): Promise<boolean> {
   if (!("startArchiver" in driver)) return true;
   const signal = AbortSignal.timeout(LAST_BATCH_TIMEOUT_MS);
   try {
-    await driver.archiveSpool({ ...task, signal });
-    return true;
+    return await driver.archiveSpool({ ...task, signal });
   } catch (cause) {
     progress(
       signal.aborted

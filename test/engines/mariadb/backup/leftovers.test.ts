@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readdir, readFile, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { after, before, test } from "node:test";
+import { holdsSpool } from "../../../../src/engines/backup/work-directory.ts";
 import { newBackupId } from "../../../../src/engines/backup/backup-id.ts";
 import { findCompleteTransactions } from "../../../../src/engines/mariadb/backup/binlog/complete-transactions.ts";
 import { mariadbBackupDriver as driver } from "../../../../src/engines/mariadb/backup/driver.ts";
@@ -79,7 +80,8 @@ test("binlog that was received after the last batch is archived although the ser
 test("the next archiver continues the same cluster after a leftover batch", async () => {
   await using server = await startServer();
   const { task } = await leaveSpool(server, "continued", () => server.sql(order(2)));
-  await driver.archiveSpool(task);
+  assert.equal(await driver.archiveSpool(task), true);
+  assert.equal(holdsSpool(task.directory), false);
   await server.sql(order(3));
   await using archiver = await rig.follow(server, "continued");
   await archiver.archiveBatch();
@@ -91,7 +93,8 @@ test("a damaged spool is archived up to the damage, and kept with a warning", as
   const { task, path } = await leaveSpool(server, "damaged", () => server.sql(order(2), order(3), order(4)));
   const bytes = await readFile(path);
   await writeFile(path, bytes.fill(0, bytes.indexOf(order(3)), bytes.indexOf(order(3)) + 8));
-  await driver.archiveSpool(task);
+  assert.equal(await driver.archiveSpool(task), false);
+  assert.ok(holdsSpool(task.directory));
   assert.deepEqual(await restoredOrders("damaged"), [1, 2]);
   assert.equal((await spoolsIn(task.directory)).length, 1);
   assert.ok(rig.messages.some((line) => line.includes(`${path} is damaged`)));
@@ -151,6 +154,36 @@ test("a late spool fills a gap that another archiver has left, and is dated by i
     added.map(({ at }) => at < idle),
     [true],
   );
+});
+
+test("a spool that fills a gap survives a disk error, and is archived later", async () => {
+  await using server = await startServer();
+  let between = "";
+  const { task } = await leaveSpool(server, "full", async () => {
+    await server.sql(order(2));
+    between = clock.wall();
+    await clock.sleep(1_100); // Binlog timestamps have a resolution of one second.
+    await server.sql(order(3));
+  });
+  await server.sql("FLUSH BINARY LOGS", order(4));
+  await rig.take(server, "full");
+  const [spool] = await spoolsIn(task.directory);
+  const diskFull = Object.assign(new Error("ENOSPC"), { code: "ENOSPC", syscall: "write" });
+  const repository = { ...task.repository, storeDirectory: () => Promise.reject(diskFull) };
+  await server.sql("DO GET_LOCK('outlast_backup', 10)", "DO RELEASE_LOCK('outlast_backup')");
+  const next = await driver.startArchiver({ ...task, repository });
+  assert.ok(next !== "taken");
+  await next[Symbol.asyncDispose]();
+  const messages = rig.messages.filter((line) => line.includes(`${spool} `));
+  assert.match(messages.join("\n"), /^warning: \S+ may hold the only copy[^\n]*$/);
+  await driver.archiveSpool(task);
+  assert.deepEqual(await restoredOrders("full", { kind: "moment", at: between }), [1, 2]);
+});
+
+test("a spool with nothing left to archive is removed although its server has changed", async () => {
+  await using server = await startServer();
+  const { task } = await leaveSpool(server, "changed", () => server.sql("SET GLOBAL binlog_format = MIXED"));
+  assert.equal(await driver.archiveSpool(task), true);
 });
 
 for (const end of ["stop", "crash"])

@@ -49,12 +49,12 @@ export async function startBinlogArchiver(task: LogArchiverTask): Promise<LogArc
   }
 }
 
-export async function archiveBinlogSpool(task: SpoolTask): Promise<void> {
+export async function archiveBinlogSpool(task: SpoolTask): Promise<boolean> {
   try {
     await using cleanup = new AsyncDisposableStack();
-    if (!(await lockWorkDirectory(task.directory, cleanup))) return;
+    if (!(await lockWorkDirectory(task.directory, cleanup))) return true;
     await archiveLeftoverBinlog(task, null);
-    await warnOfKeptSpools(task);
+    return (await warnOfKeptSpools(task, false)) === 0;
   } catch (cause) {
     throw spoolFailure(cause, task.directory, "binlog");
   }
@@ -71,9 +71,11 @@ async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "take
       throw cause;
     }),
   );
+  let hadDiskError = false;
   await archiveLeftoverBinlog(task, source).catch((cause: unknown) => {
     // A spool that fills its file system cannot be stored. It is replaced below if this server can send it again.
     if (!isDiskError(cause)) throw cause;
+    hadDiskError = true;
     task.progress(`warning: an earlier spool in ${workDirectory} was not archived: ${String(cause)}`);
   });
   const { binlog, binlogProblem, displayName } = source;
@@ -82,9 +84,9 @@ async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "take
   if (lock === "taken") return "taken";
   cleanup.use(lock);
   const origin = await source.origin();
-  await removeReplacedSpools(workDirectory, origin.cluster);
+  await removeReplacedSpools(task, origin);
   await removeStagedBatch(workDirectory);
-  await warnOfKeptSpools(task);
+  await warnOfKeptSpools(task, hadDiskError);
   const spoolDirectory = await createSpoolDirectory(workDirectory);
   let stderr = "";
   const [exit, overflow] = [new AbortController(), new AbortController()];

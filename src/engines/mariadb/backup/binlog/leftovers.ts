@@ -9,6 +9,7 @@ import type { SpoolTask } from "../../../backup/contract.ts";
 import type { MariadbBackupSource } from "../source.ts";
 import { removeStagedBatch, storeBinlogBatch } from "./batch.ts";
 import { type CompleteTransactions, findCompleteTransactions } from "./complete-transactions.ts";
+import { type BinlogOrigin, originStartPosition } from "./origin.ts";
 import { earliestRecoveryPointMs } from "./partial-batch.ts";
 import { decodeBinlogPosition, encodeBinlogPosition } from "./position.ts";
 import { binlogCreationSecond } from "./scan.ts";
@@ -32,63 +33,83 @@ export async function archiveLeftoverBinlog(
 ): Promise<void> {
   for (const directory of await spoolDirectoriesIn(task.directory)) {
     const spool = await readSpool(directory);
-    if (spool === null || spool === "unreadable" || spool.problem !== undefined) continue;
-    const records = (await task.repository.records(task.workload, task.signal)).filter(
-      ({ kind, cluster }) => kind !== "proof" && cluster === spool.cluster,
-    );
+    if (spool === null || spool === "unreadable") continue;
+    const records = await clusterRecords(task, spool);
     // The work directory may last have served another database or repository.
     if (records.length === 0) continue;
-    const problem = source?.hasLeft(spool) ? SERVER_CHANGED : await archiveSpool(task, spool, records);
+    const obstacle = spool.problem ?? (source?.hasLeft(spool) ? SERVER_CHANGED : null);
+    const problem = await archiveSpool(task, spool, records, obstacle);
     await removeStagedBatch(task.directory);
     if (problem === null) await removeSpool(directory);
-    else {
+    else if (problem !== spool.problem) {
       await describeSpool({ ...spool, problem });
       task.progress(keptWarning(directory, problem));
     }
   }
 }
 
-/** Removes the spools whose binlog the server of `cluster` sends again, and those of earlier releases. */
-export async function removeReplacedSpools(workDirectory: string, cluster: string): Promise<void> {
-  for (const directory of await spoolDirectoriesIn(workDirectory)) {
+const clusterRecords = async (task: SpoolTask, spool: BinlogSpool): Promise<BackupRecord[]> =>
+  (await task.repository.records(task.workload, task.signal)).filter(
+    ({ kind, cluster }) => kind !== "proof" && cluster === spool.cluster,
+  );
+
+/** Where the spool's unarchived part begins. Another archiver may have continued after a gap, which this spool can fill. */
+const archivedEnd = (spool: BinlogSpool, records: readonly BackupRecord[]): number =>
+  records
+    .filter(({ kind }) => kind === "log")
+    .sort((a, b) => a.from - b.from)
+    .reduce((end, { from, to }) => (from <= end ? Math.max(end, to) : end), spool.from);
+
+/** Removes the spools whose unarchived binlog the server sends again from `origin` on, and those of earlier releases. */
+export async function removeReplacedSpools(task: SpoolTask, origin: BinlogOrigin): Promise<void> {
+  const isSentAgain = async (spool: BinlogSpool) =>
+    spool.cluster === origin.cluster &&
+    originStartPosition(origin) <= archivedEnd(spool, await clusterRecords(task, spool));
+  for (const directory of await spoolDirectoriesIn(task.directory)) {
     const spool = await readSpool(directory);
-    if (spool === null || (spool !== "unreadable" && spool.cluster === cluster)) await removeSpool(directory);
+    if (spool === null || (spool !== "unreadable" && (await isSentAgain(spool))))
+      await removeSpool(directory);
   }
 }
 
-/** Call it after `archiveLeftoverBinlog`, and before a new spool is created. */
-export async function warnOfKeptSpools({
-  directory: workDirectory,
-  workload,
-  progress,
-}: SpoolTask): Promise<void> {
-  for (const directory of await spoolDirectoriesIn(workDirectory)) {
+/** Call it after `archiveLeftoverBinlog`, and before a new spool is created. Returns their number. */
+export async function warnOfKeptSpools(task: SpoolTask, hadDiskError: boolean): Promise<number> {
+  const warnings: string[] = [];
+  for (const directory of await spoolDirectoriesIn(task.directory)) {
     const spool = await readSpool(directory);
-    if (spool === "unreadable") progress(keptWarning(directory, "its spool.json is damaged"));
-    else if (spool !== null) {
-      const noBackups = `cluster ${spool.cluster} has no backups of "${workload}" in this repository`;
-      progress(keptWarning(directory, spool.problem ?? noBackups));
-    }
+    if (spool === null) continue;
+    const problem = spool === "unreadable" ? "its spool.json is damaged" : spool.problem;
+    if (problem !== undefined) warnings.push(keptWarning(directory, problem));
+    else if (hadDiskError)
+      warnings.push(
+        `warning: ${directory} may hold the only copy of some binlog. Free space or repair the disk, and restart the scheduler to archive it`,
+      );
+    else if (spool !== "unreadable")
+      warnings.push(
+        keptWarning(
+          directory,
+          `cluster ${spool.cluster} has no backups of "${task.workload}" in this repository`,
+        ),
+      );
   }
+  for (const warning of warnings) task.progress(warning);
+  return warnings.length;
 }
 
 const keptWarning = (directory: string, reason: string): string =>
   `warning: ${directory} holds binlog that was not archived, because ${reason}. Read it with mariadb-binlog if its server is lost; otherwise delete it`;
 
-/** Archives as much as is intact. Returns why the rest was left out, or null if nothing was. */
+/** Archives as much as is intact, unless there is an `obstacle`. Returns why the rest was left out, or null if nothing was. */
 async function archiveSpool(
   task: SpoolTask,
   spool: BinlogSpool,
   records: readonly BackupRecord[],
+  obstacle: string | null,
 ): Promise<string | null> {
   const files = (await spooledFiles(spool.directory)).filter(
     ({ file }) => file >= decodeBinlogPosition(spool.from).file,
   );
-  // Another archiver may have continued after a gap, which this spool can fill.
-  const archivedTo = records
-    .filter(({ kind }) => kind === "log")
-    .sort((a, b) => a.from - b.from)
-    .reduce((end, { from, to }) => (from <= end ? Math.max(end, to) : end), spool.from);
+  const archivedTo = archivedEnd(spool, records);
   let receivedTo = 0;
   for (const { file, path } of files) {
     const offset = (await fileSize(path)) ?? 0;
@@ -99,6 +120,7 @@ async function archiveSpool(
   }
   const [first] = files;
   if (first === undefined || receivedTo <= archivedTo) return null;
+  if (obstacle !== null) return obstacle;
   const { last, problem } = await lastIntactTransaction(files, task.signal);
   if (last === null || last.to <= archivedTo) return problem;
 

@@ -27,6 +27,15 @@ export async function setReplayStart(server: IsolatedMariadb, position: number):
   );
 }
 
+/** Throws LOG_NOT_REPLAYED if the position is beyond the end of its file. */
+export async function requireBinlogUpTo(position: number, dataDirectory: string): Promise<void> {
+  const { file, offset } = decodeBinlogPosition(position);
+  const name = archivedBinlogName(file);
+  const bytes = await fileSize(join(dataDirectory, name));
+  if (bytes !== null && bytes < offset)
+    throw replayError(`${name} ends at byte ${bytes}, before position ${offset}`, dataDirectory);
+}
+
 /** Throws LOG_NOT_REPLAYED with the server's error message. */
 export async function replayBinlogUntil(
   server: IsolatedMariadb,
@@ -34,12 +43,7 @@ export async function replayBinlogUntil(
   dataDirectory: string,
   signal: AbortSignal,
 ): Promise<void> {
-  // The SQL thread would wait for ever for the rest of the file.
-  const target = decodeBinlogPosition(position);
-  const name = archivedBinlogName(target.file);
-  const bytes = await fileSize(join(dataDirectory, name));
-  if (bytes !== null && bytes < target.offset)
-    throw replayError(`${name} ends at byte ${bytes}, before position ${target.offset}`, dataDirectory);
+  await requireBinlogUpTo(position, dataDirectory); // The SQL thread would wait for ever for the rest of the file.
   await server.query(`START SLAVE SQL_THREAD UNTIL ${relayLogClause(position)}`);
   while (!signal.aborted) {
     const [status] = await server.query("SHOW SLAVE STATUS");

@@ -14,7 +14,7 @@ import { readEventStatuses, restoreEventStatuses } from "./event-status.ts";
 import { type IsolatedMariadb, startIsolatedMariadb } from "../isolated-server.ts";
 import { type LoadedMariadbBackup, loadMariadbBackup } from "./load.ts";
 import { isBacklogPart, readStopPoints } from "../binlog/scan.ts";
-import { setReplayStart, endBinlogReplay, replayBinlogUntil } from "./replay.ts";
+import { setReplayStart, endBinlogReplay, replayBinlogUntil, requireBinlogUpTo } from "./replay.ts";
 import { displayTableName, quoteTableName } from "../rows/statements.ts";
 
 export async function restoreMariadb(task: RestoreTask): Promise<RestoreResult> {
@@ -76,7 +76,10 @@ async function targetStopPoint(
     lastBatch !== undefined &&
     Date.parse(choice.to) >= Date.parse(lastBatch.at) &&
     !isBacklogPart(lastBatch, log);
-  if (choice.lsn === log.to || isAtEnd) return stopPoints.at(-1) ?? null;
+  if (choice.lsn === log.to || isAtEnd) {
+    await requireBinlogUpTo(log.to, directory);
+    return stopPoints.at(-1) ?? null;
+  }
   const ambiguous = ambiguousIntervalAt(ambiguousIntervals, Date.parse(choice.to));
   if (ambiguous === null) return stopPointAt(stopPoints, Date.parse(choice.to));
   const [before, after] = [ambiguous.fromMs, ambiguous.toMs].map((ms) => new Date(ms).toISOString());

@@ -41,10 +41,12 @@ export async function startWalArchiver(task: LogArchiverTask): Promise<LogArchiv
   }
 }
 
-export async function archiveWalSpool(task: SpoolTask): Promise<void> {
+export async function archiveWalSpool(task: SpoolTask): Promise<boolean> {
   try {
     await using cleanup = new AsyncDisposableStack();
-    if (await lockWorkDirectory(task.directory, cleanup)) await archiveLeftoverWal(task);
+    if (!(await lockWorkDirectory(task.directory, cleanup))) return true;
+    await archiveLeftoverWal(task);
+    return await archiveSetAsideWal(task, null);
   } catch (cause) {
     throw spoolFailure(cause, task.directory, "WAL");
   }

@@ -32,15 +32,17 @@ export async function archiveLeftoverWal(task: SpoolTask): Promise<void> {
   await archiveLegacySpool(task);
 }
 
-/** Archives the spools of `cluster`, which the server has identified as its own, and reports the others. */
-export async function archiveSetAsideWal(task: SpoolTask, cluster: string): Promise<void> {
-  for (const spool of await setAsideSpools(task.directory))
+/** Archives the spools of `cluster`, which the server has identified as its own, and reports the others. Returns whether none remains. */
+export async function archiveSetAsideWal(task: SpoolTask, cluster: string | null): Promise<boolean> {
+  const spools = await setAsideSpools(task.directory);
+  for (const spool of spools)
     if (spool.cluster === cluster)
       await archiveSpool(task, spool, await task.repository.records(task.workload, task.signal));
     else
       task.progress(
         `warning: ${spool.spoolDirectory} holds WAL of cluster ${spool.cluster}, which has no backups of "${task.workload}" in this repository. The next scheduler for that cluster archives it from this work directory; delete it if the cluster is gone`,
       );
+  return spools.every((spool) => spool.cluster === cluster);
 }
 
 async function setAsideSpools(workDirectory: string): Promise<WalSpool[]> {
