@@ -11,6 +11,21 @@ export async function lockWorkDirectory(directory: string, cleanup: AsyncDisposa
   return (await findExecutable("flock")) === null || cleanup.use(await tryFileLock(directory, "r")) !== null;
 }
 
+/** Implements `LogBackupDriver.archiveSpool`: runs `archive` with the directory locked, unless an archiver is using it. */
+export async function archiveIfUnused(
+  directory: string,
+  log: "WAL" | "binlog",
+  archive: () => Promise<boolean>,
+): Promise<boolean> {
+  try {
+    await using cleanup = new AsyncDisposableStack();
+    if (!(await lockWorkDirectory(directory, cleanup))) return true;
+    return await archive();
+  } catch (cause) {
+    throw spoolFailure(cause, directory, log);
+  }
+}
+
 /** Whether a stopped scheduler has left WAL or binlog here, for one workload or for one of a group. */
 export const holdsSpool = (directory: string): boolean =>
   globSync(["spool.json", "*/spool.json", "*/*/spool.json"], { cwd: directory }).length > 0;

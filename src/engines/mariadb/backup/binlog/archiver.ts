@@ -16,7 +16,7 @@ import { startProcess } from "../../../../platform/runtime/process.ts";
 import { newSeed } from "../../../../platform/runtime/random.ts";
 import { LOG_STALL_TIMEOUT_MS, logStalledError } from "../../../backup/tool-errors.ts";
 import type { LogArchiverTask, LogArchiver, SpoolTask } from "../../../backup/contract.ts";
-import { lockWorkDirectory, spoolFailure } from "../../../backup/work-directory.ts";
+import { archiveIfUnused, lockWorkDirectory, spoolFailure } from "../../../backup/work-directory.ts";
 import { takeArchiverLock } from "./archiver-lock.ts";
 import { removeStagedBatch, storeBinlogBatch } from "./batch.ts";
 import {
@@ -49,16 +49,11 @@ export async function startBinlogArchiver(task: LogArchiverTask): Promise<LogArc
   }
 }
 
-export async function archiveBinlogSpool(task: SpoolTask): Promise<boolean> {
-  try {
-    await using cleanup = new AsyncDisposableStack();
-    if (!(await lockWorkDirectory(task.directory, cleanup))) return true;
+export const archiveBinlogSpool = (task: SpoolTask): Promise<boolean> =>
+  archiveIfUnused(task.directory, "binlog", async () => {
     await archiveLeftoverBinlog(task, null);
     return (await warnOfKeptSpools(task, false)) === 0;
-  } catch (cause) {
-    throw spoolFailure(cause, task.directory, "binlog");
-  }
-}
+  });
 
 async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "taken"> {
   const { directory: workDirectory } = task;

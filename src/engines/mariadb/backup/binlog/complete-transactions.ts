@@ -85,7 +85,7 @@ export async function findCompleteTransactions(
   while (unread.length >= HEADER_BYTES || (await readAtLeast(HEADER_BYTES))) {
     const [kind, length] = [unread.readUInt8(4), unread.readUInt32LE(9)];
     if (length < (kind === GTID_EVENT ? GTID_FLAGS_OFFSET + 1 : HEADER_BYTES)) return resultOf("damaged");
-    // An incomplete event cannot be told from one whose length is wrong.
+    // A truncated event is indistinguishable from one with a corrupt length.
     if (unread.length < length && !(await readAtLeast(length))) return resultOf("damaged");
     const event: Buffer = unread.subarray(0, length - (hasChecksums ? CHECKSUM_BYTES : 0));
     if (hasChecksums && crc32(event) !== unread.readUInt32LE(event.length)) return resultOf("damaged");

@@ -12,7 +12,7 @@ import { newBackupId } from "../../../backup/backup-id.ts";
 import { lastTimeline } from "../../../backup/timeline-branch.ts";
 import type { LogArchiverTask, LogArchiver, SpoolTask } from "../../../backup/contract.ts";
 import { LOG_STALL_TIMEOUT_MS, logStalledError } from "../../../backup/tool-errors.ts";
-import { lockWorkDirectory, spoolFailure } from "../../../backup/work-directory.ts";
+import { archiveIfUnused, lockWorkDirectory, spoolFailure } from "../../../backup/work-directory.ts";
 import type { ConfirmedWal } from "./batch.ts";
 import { archiveLeftoverWal, archiveSetAsideWal } from "./leftovers.ts";
 import { type WalClock, walClockOf } from "../source-clock.ts";
@@ -41,16 +41,11 @@ export async function startWalArchiver(task: LogArchiverTask): Promise<LogArchiv
   }
 }
 
-export async function archiveWalSpool(task: SpoolTask): Promise<boolean> {
-  try {
-    await using cleanup = new AsyncDisposableStack();
-    if (!(await lockWorkDirectory(task.directory, cleanup))) return true;
+export const archiveWalSpool = (task: SpoolTask): Promise<boolean> =>
+  archiveIfUnused(task.directory, "WAL", async () => {
     await archiveLeftoverWal(task);
     return await archiveSetAsideWal(task, null);
-  } catch (cause) {
-    throw spoolFailure(cause, task.directory, "WAL");
-  }
-}
+  });
 
 async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "taken"> {
   const { repository, workload, directory, signal, progress } = task;
