@@ -182,6 +182,8 @@ export const agentStatusSchema = z.object({
       logShortened: z.literal(true).optional(),
       /** This site was the last primary and has restarted since, so its disk may have been rolled back. */
       primaryRestarted: z.literal(true).optional(),
+      /** The same for a synchronous standby that has not caught up with the primary since. */
+      voterRestarted: z.literal(true).optional(),
       /** The flushed log position. */
       position: z.number().nullable(),
       /** Primary only: the connected standbys and their flush lag. */

@@ -78,10 +78,12 @@ export interface EpochRecord {
    */
   readonly uncheckedVoters?: Readonly<Record<string, number>> | undefined;
   /**
-   * This epoch relies on a restarted primary whose rollback no other site could show. Only an epoch that restarts the
+   * This epoch relies on a restarted site whose rollback no other site could show. Only an epoch that restarts the
    * failover inherits it.
    */
   readonly unverifiableRestart?: true | undefined;
+  /** With `unverifiableRestart`: the restarted voters on which this epoch relies, whether or not the primary restarted too. */
+  readonly restartedVoters?: readonly string[] | undefined;
 }
 
 /**
@@ -134,6 +136,8 @@ export interface SealRecord {
   readonly restarted?: true | undefined;
   /** Like `restarted`, but the failover neither waits nor chooses differently. It only records what it could not check. */
   readonly restartedWithoutWait?: true | undefined;
+  /** Like `restartedWithoutWait`, for a voter that has not caught up with the primary since it restarted. */
+  readonly restartedVoter?: true | undefined;
 }
 
 /** What each site is known to have had on disk. The primary of `epoch` writes it with its renewals. */

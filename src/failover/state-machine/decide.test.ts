@@ -998,14 +998,14 @@ test("a handover vouches for a restarted primary only if its log shows that it r
 test("an unverifiable restart passes to the epoch that restarts its failover, but not to a new failover", () => {
   const inherited = (phase: EpochRecord["phase"]) => {
     const silence = reads(0, 20_000, {
-      epoch: { phase, unverifiableRestart: true },
+      epoch: { phase, unverifiableRestart: true, restartedVoters: ["london"] },
       seals: storedSeal("frankfurt", {}, 1),
     });
     const [swap] = swapsAfter(site("frankfurt"), silence);
-    return [swap?.purpose, swap?.write.epoch?.unverifiableRestart];
+    return [swap?.purpose, swap?.write.epoch?.unverifiableRestart, swap?.write.epoch?.restartedVoters];
   };
-  assert.deepEqual(inherited("named"), ["restart-failover", true]);
-  assert.deepEqual(inherited("opened"), ["start-failover", undefined]);
+  assert.deepEqual(inherited("named"), ["restart-failover", true, ["london"]]);
+  assert.deepEqual(inherited("opened"), ["start-failover", undefined, undefined]);
 });
 
 test("a first start that is abandoned does not count as a restart", () => {
@@ -1026,4 +1026,38 @@ test("later epochs keep the unchecked voters, because one may return after any n
   for (const events of [silence, [...silence.slice(0, 1), request]])
     assert.deepEqual(swapsAfter(site("frankfurt"), events)[0]?.write.epoch?.uncheckedVoters, uncheckedVoters);
   assert.deepEqual(uncheckedAfterWait(sealOfParis(firstPrimary), { uncheckedVoters }), uncheckedVoters);
+});
+
+test("a voter marks its seal if it has restarted, unless an earlier seal of the failover would show a rollback", () => {
+  const flagWith = (member: Partial<MemberReport>, stored: ClusterView["seals"] = {}, opened = {}) => {
+    const sealing = view({ epoch: { epoch: 3, phase: "sealing", primary: null }, seals: stored, opened });
+    const report = { ...standby, sealedEpoch: 3, replayedPosition: 100, ...member };
+    const [swap] = swapsAfter(site("london", report), [[0, sealing]]);
+    return (swap?.write.seal ?? assert.fail("no seal")).restartedVoter;
+  };
+  const restarted = { isLogUnverified: true } as const;
+  assert.deepEqual([flagWith({}), flagWith(restarted)], [undefined, true]);
+  assert.equal(flagWith(restarted, {}, { standbys: ["frankfurt"] }), undefined, "it acknowledged nothing");
+  assert.equal(flagWith(restarted, {}, { epoch: 0 }), undefined);
+  assert.equal(flagWith(restarted, storedSeal("london", { replayed: 98 })), undefined);
+  assert.equal(flagWith(restarted, storedSeal("london", { replayed: 98, restartedVoter: true })), true);
+});
+
+test("a failover records a restarted voter unless the sites that kept running have every acknowledged write", () => {
+  const standbys = { ...storedSeal("frankfurt", {}), ...storedSeal("london", { restartedVoter: true }) };
+  const withoutPrimaryLog = { ...storedSeal("paris", { shortened: true }), ...standbys };
+  const doubtsOf = (...args: Parameters<typeof namedAfterWait>) => {
+    const { unverifiableRestart, restartedVoters, uncheckedVoters } = namedAfterWait(...args);
+    return [unverifiableRestart, restartedVoters, uncheckedVoters];
+  };
+  const [none, doubted] = [
+    [undefined, undefined, undefined],
+    [true, ["london"], undefined],
+  ];
+  const withRestartedPrimary = { ...sealOfParis(down), ...standbys };
+  assert.deepEqual(doubtsOf(withoutPrimaryLog), doubted);
+  assert.deepEqual(doubtsOf(withRestartedPrimary), doubted);
+  assert.deepEqual(doubtsOf({ ...sealOfParis(firstPrimary), ...standbys }), none);
+  assert.deepEqual(doubtsOf(withoutPrimaryLog, {}, { acknowledgements: 2 }), none);
+  assert.deepEqual(doubtsOf(withRestartedPrimary, { handedOverAt: 100 }), none);
 });

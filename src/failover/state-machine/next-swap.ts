@@ -74,11 +74,13 @@ const inheritedFields = ({
   falseAlarms,
   uncheckedVoters,
   unverifiableRestart,
+  restartedVoters,
 }: EpochRecord): Partial<EpochRecord> => ({
   ...(falseAlarms === undefined ? {} : { falseAlarms }),
   ...(uncheckedVoters === undefined ? {} : { uncheckedVoters }),
   // Standbys may already have been rewound to the primary that an abandoned failover named.
   ...(unverifiableRestart === undefined || phase === "opened" ? {} : { unverifiableRestart }),
+  ...(restartedVoters === undefined || phase === "opened" ? {} : { restartedVoters }),
 });
 
 /** The leader of an epoch that has not opened holds the lease too, but does not serve. */

@@ -3,7 +3,8 @@
 // A rollback that ends above the published position does not show at the primary (reverted.ts), but a voter then has the
 // longer log. The wait is bounded, because a primary that has only lost power must be able to resume without a failed voter.
 // A voter that was not compared is recorded as unchecked, and the data loss is unknown until that voter rejoins. If no
-// voter could show a rollback, as with asynchronous replication, the loss stays unknown.
+// voter could show a rollback, as with asynchronous replication, the loss stays unknown. The same holds if the failover
+// relies on a voter that has restarted too, because that voter may have been rolled back itself.
 import type {
   EpochRecord,
   RestartedPrimaryCheck,
@@ -12,6 +13,7 @@ import type {
 } from "../../core/failover/epoch-records.ts";
 import { isCompleteSeal } from "./choose-primary.ts";
 import { type ClusterView, currentSeals } from "./cluster-view.ts";
+import { replayedBySeal } from "./reverted.ts";
 import type { FailoverState } from "./site-state.ts";
 import type { SwapContext } from "./swap-context.ts";
 
@@ -33,7 +35,20 @@ export function isRestartedPrimary({ site, settings, view, member, survivedEpoch
   return opened.epoch !== 0 && opened.epoch !== survivedEpoch && opened.epoch !== member.promotedEpoch;
 }
 
-export function restartFlags(state: FailoverState): Pick<SealRecord, "restarted" | "restartedWithoutWait"> {
+/** Whether this site is a voter that has restarted and not caught up. An earlier seal of the same failover would show a rollback. */
+export function isRestartedVoter(state: FailoverState): boolean {
+  const { site, view, member } = state;
+  const opened = view?.opened?.value;
+  if (member.isLogUnverified !== true || opened === undefined || opened.epoch === 0) return false;
+  const wasSealedBeforeRestart =
+    replayedBySeal(state) > 0 && view?.seals[site]?.value.restartedVoter !== true;
+  return opened.acknowledgements > 0 && opened.standbys.includes(site) && !wasSealedBeforeRestart;
+}
+
+export function restartFlags(
+  state: FailoverState,
+): Pick<SealRecord, "restarted" | "restartedWithoutWait" | "restartedVoter"> {
+  if (isRestartedVoter(state)) return { restartedVoter: true };
   if (!isRestartedPrimary(state)) return {};
   return state.settings.restartedPrimaryCheck === "before"
     ? { restarted: true }
@@ -57,14 +72,16 @@ export const canVotersShowRollback = (
   { acknowledgements, bypassed }: SynchronousSet,
 ): boolean => check !== "none" && acknowledgements > 0 && bypassed !== true;
 
-/** Records why both a restarted primary and the chosen site may lack acknowledged writes. */
+const hasRestarted = (seal: SealRecord): boolean =>
+  seal.restarted === true || seal.restartedWithoutWait === true || seal.restartedVoter === true;
+
+/** Records why the chosen site may lack acknowledged writes if a restarted site was rolled back. */
 export function withRestartChecks(
   { rules, state, view, synchronousSet }: SwapContext,
   namedRecord: EpochRecord,
 ): EpochRecord {
   const seals = currentSeals(view);
-  const hasRestarted = seals.some((seal) => seal.restarted === true || seal.restartedWithoutWait === true);
-  if (!hasRestarted) return namedRecord;
+  if (!seals.some(hasRestarted)) return namedRecord;
   const check = state.settings.restartedPrimaryCheck;
   const { epoch, standbys } = synchronousSet;
   const voters = check === "none" ? standbys.filter((site) => site === namedRecord.primary) : standbys;
@@ -81,14 +98,20 @@ export function withRestartChecks(
   const isAhead = (voter: string) => rules.isAhead(endOf(voter) ?? 0, endOf(namedRecord.primary) ?? 0);
   const checkedSeals = seals.filter(
     (seal) =>
-      voters.includes(seal.site) && isCompleteSeal(seal) && endOf(seal.site) !== null && !isAhead(seal.site),
+      [...voters, synchronousSet.primary].includes(seal.site) &&
+      isCompleteSeal(seal) &&
+      endOf(seal.site) !== null &&
+      !isAhead(seal.site),
   );
-  if (rules.hasEnoughSeals(synchronousSet, checkedSeals)) return namedRecord;
+  const provingSeals = checkedSeals.filter((seal) => !hasRestarted(seal));
+  if (rules.hasEnoughSeals(synchronousSet, provingSeals)) return namedRecord;
+  const restartedVoters = seals.filter((seal) => seal.restartedVoter === true).map(({ site }) => site);
   // The chosen site never rejoins, so nothing can show later what an incomplete log there had acknowledged.
   const isIncompleteVoterChosen = seals.some(
     (seal) => seal.site === namedRecord.primary && voters.includes(seal.site) && !isCompleteSeal(seal),
   );
-  const isVerifiable = canVotersShowRollback(check, synchronousSet) && !isIncompleteVoterChosen;
+  const isVerifiable =
+    canVotersShowRollback(check, synchronousSet) && !isIncompleteVoterChosen && restartedVoters.length === 0;
   const entries = voters
     .filter((voter) => voter !== namedRecord.primary && !checkedSeals.some(({ site }) => site === voter))
     .map((voter) => [voter, epoch] as const);
@@ -98,6 +121,7 @@ export function withRestartChecks(
       ? {}
       : { uncheckedVoters: { ...namedRecord.uncheckedVoters, ...Object.fromEntries(entries) } }),
     ...(isVerifiable ? {} : { unverifiableRestart: true }),
+    ...(restartedVoters.length === 0 ? {} : { restartedVoters }),
   };
 }
 
@@ -110,5 +134,6 @@ export function isUncheckedVoter({ site, view }: FailoverState, joinedEpoch: num
 /** Whether the local log may lack commits that it acknowledged, so that being a prefix of the primary's proves nothing. */
 export function mayLackAcknowledgedWrites({ site, view, member }: FailoverState): boolean {
   const ownSeal = view === null ? undefined : currentSeals(view).find((seal) => seal.site === site);
+  if (member.isLogUnverified === true) return true;
   return ownSeal === undefined ? member.isLogIncomplete === true : !isCompleteSeal(ownSeal);
 }

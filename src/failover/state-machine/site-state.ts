@@ -56,6 +56,8 @@ export interface MemberReport {
   readonly isDelayed?: true;
   /** A standby whose log may lack commits that it has acknowledged. */
   readonly isLogIncomplete?: true;
+  /** A standby that has not been seen to catch up with a primary since it started. Only a rollback could have shortened its log. */
+  readonly isLogUnverified?: true;
   /** A standby with writes of its own, which `logHistory` leaves out. */
   readonly hasDiverged?: true;
   /** The epoch in which the member's peer found that it had lost flushed writes. */

@@ -11,6 +11,7 @@ import { removeTree } from "../../../src/platform/runtime/files/files.ts";
 import { runCommandOk } from "../../../src/platform/runtime/process.ts";
 import { type RigAgents, printKeys } from "../../support/rig/agents.ts";
 import { startClientProcess } from "../../support/rig/client-process.ts";
+import { patient } from "../../support/rig/patient-plan.ts";
 import { logProgress, runRigDrill } from "../../support/rig/rig-drill.ts";
 import { servedEpochLoss } from "../../support/rig/served-epoch-loss.ts";
 import { RIG_SITES, rigAddressOf } from "../../support/rig/sites.ts";
@@ -121,6 +122,31 @@ async function revertWholeStandby(agents: RigAgents, isStoreLeader: boolean): Pr
   };
 }
 
+async function untilStandbyHasCaughtUp(agents: RigAgents): Promise<Site> {
+  const { primary } = await agents.untilHealthy(120_000);
+  await until("the standby has caught up", 30_000, async () => {
+    const recovery = await recoveryOf(agents, peerOf(primary));
+    return recovery !== undefined && recovery.voterRestarted === undefined;
+  });
+  return primary;
+}
+
+/** Without its agent, the primary serves until its lease ends, but publishes no position that would show the rollback. */
+async function revertStandbyUnnoticed(agents: RigAgents, files: readonly string[]): Promise<unknown> {
+  const first = await untilStandbyHasCaughtUp(agents);
+  await agents.lose(first);
+  const ordinary = await servedEpochLoss(agents, directory, [peerOf(first)]);
+  await agents.comeBack(first);
+  const lost = await untilStandbyHasCaughtUp(agents);
+  const reverted = peerOf(lost);
+  agents.killAgent(lost);
+  const acknowledged = await revert(agents, reverted, files);
+  await agents.comeBack(reverted);
+  const { predictedMs } = await servedEpochLoss(agents, directory, [reverted]);
+  const missing = await agents.keys(reverted).then((keys) => acknowledged.filter((key) => !keys.has(key)));
+  return { ordinaryMs: ordinary.predictedMs, hasLostWrites: missing.length > 0, predictedMs };
+}
+
 const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>>> = {
   async primary(agents) {
     const { primary: reverted } = await agents.untilHealthy(120_000);
@@ -204,6 +230,8 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>
     await decisionIsNeeded(agents, reverted);
     return { exitCodes: await acceptLoss(agents) };
   },
+  "postgresql-unnoticed": (agents) => revertStandbyUnnoticed(agents, ["data"]),
+  unnoticed: (agents) => revertStandbyUnnoticed(agents, [...DATA_FILES, "counters"]),
   async unpublished(agents) {
     const { reverted, acknowledged } = await revertUnpublished(agents);
     await agents.comeBack(peerOf(reverted));
@@ -226,10 +254,10 @@ const SCENARIOS: Readonly<Record<string, (agents: RigAgents) => Promise<unknown>
 
 /** With "block", the reverted site cannot serve clients before its peer has returned. */
 const whenReplicaLost: WhenReplicaLost = scenario === "unpublished" ? "block" : "continue";
-const withPolicy = ({ strategy, ...plan }: Plan): Plan => ({
-  ...plan,
-  strategy: strategy.kind === "distributed" ? strategy : { ...strategy, whenReplicaLost },
-});
+function withPolicy(example: Plan): Plan {
+  const { strategy, ...plan } = scenario.endsWith("unnoticed") ? patient(example, 7) : example;
+  return { ...plan, strategy: strategy.kind === "distributed" ? strategy : { ...strategy, whenReplicaLost } };
+}
 
 const ROLES: Readonly<Record<string, () => Promise<void>>> = {
   main: () =>

@@ -12,7 +12,7 @@ import {
   describeLoss,
 } from "../../state-machine/data-loss/failover-loss.ts";
 import { promotableSites } from "../../state-machine/promotable.ts";
-import { isRestartedPrimary } from "../../state-machine/restarted-primary.ts";
+import { isRestartedPrimary, isRestartedVoter } from "../../state-machine/restarted-primary.ts";
 import { isKnownReverted, isKnownShortened } from "../../state-machine/reverted.ts";
 import { SAFETY_RULES } from "../../state-machine/safety-rules.ts";
 import type { FailoverState } from "../../state-machine/site-state.ts";
@@ -140,7 +140,7 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
       incomplete: member.isLogIncomplete === true,
       reverted: isKnownReverted(decisions.state()),
       shortened: isKnownShortened(decisions.state()),
-      restarted: isRestartedPrimary(decisions.state()),
+      restarted: isRestartedPrimary(decisions.state()) || isRestartedVoter(decisions.state()),
     };
     const peerLogs = await Promise.all(
       peers.map(async (peer): Promise<ReportedLog[]> => {
@@ -161,7 +161,7 @@ export function startLossMonitor(options: LossMonitorOptions): LossMonitor {
             incomplete,
             reverted: peerRecovery.logReverted === true,
             shortened: peerRecovery.logShortened === true,
-            restarted: peerRecovery.primaryRestarted === true,
+            restarted: peerRecovery.primaryRestarted === true || peerRecovery.voterRestarted === true,
           },
         ];
       }),

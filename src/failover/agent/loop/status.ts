@@ -5,7 +5,7 @@ import { type ProgressRate, remainingMsAt } from "../standby/progress-rate.ts";
 import type { ReplayEstimate } from "../standby/replay-backlog.ts";
 import type { ForcedRecovery } from "../../../core/api/agent-workflows.ts";
 import { eligibleVoters, neighboursOf } from "../../state-machine/regions.ts";
-import { isRestartedPrimary } from "../../state-machine/restarted-primary.ts";
+import { isRestartedPrimary, isRestartedVoter } from "../../state-machine/restarted-primary.ts";
 import { isKnownReverted, isKnownShortened } from "../../state-machine/reverted.ts";
 import { type AgentStatus, ENGINE_METADATA_FORMAT } from "../../../core/api/agent.ts";
 import type { SiteHealthReport } from "../../../core/routing/health.ts";
@@ -147,6 +147,7 @@ export function failoverAgentStatus(observations: AgentObservations): AgentStatu
       ...(isKnownReverted(state) ? { logReverted: true } : {}),
       ...(isKnownShortened(state) ? { logShortened: true } : {}),
       ...(isRestartedPrimary(state) ? { primaryRestarted: true } : {}),
+      ...(isRestartedVoter(state) ? { voterRestarted: true } : {}),
       position: kind === "known" ? (replication?.flushed ?? null) : null,
       standbys: (replication?.standbys ?? []).map(({ name, state: senderState, flushed }) => {
         const lagBytes = Math.max(0, (replication?.flushed ?? 0) - flushed);

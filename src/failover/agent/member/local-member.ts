@@ -13,7 +13,8 @@ import { type MemberPoller, type MemberPollerOptions, startMemberPoller } from "
 import { standbySkippedPolls } from "./poll-interval.ts";
 import { runCommitProbes } from "./commit-probe.ts";
 import { replicaChangeLogger } from "../standby/replica-events.ts";
-import { DURABLE_LOG, trackLogIntegrity } from "../standby/log-integrity.ts";
+import { trackDurableLog } from "../standby/durable-log.ts";
+import { trackLogIntegrity } from "../standby/log-integrity.ts";
 import { type LimitSync, startLimitSync } from "./limit-sync.ts";
 import { startEngineMaintenance } from "./maintenance.ts";
 
@@ -52,16 +53,14 @@ export function startLocalMember(options: LocalMemberOptions): LocalMember {
     peers.map(({ name }) => name),
     log,
   );
-  const logIntegrity =
-    requireReplication(engine).discardsUnappliedLog === true
-      ? trackLogIntegrity({ ...options, isSynchronous: acknowledgements > 0, state: decisions.state })
-      : DURABLE_LOG;
+  const discardsLog = requireReplication(engine).discardsUnappliedLog === true;
+  const trackLog = discardsLog ? trackLogIntegrity : trackDurableLog;
+  const logIntegrity = trackLog({ ...options, isSynchronous: acknowledgements > 0, state: decisions.state });
   const poller = startMemberPoller({
     ...(plan.whenBehind === null ? {} : { intervalMs: WRITERS_POLL_MS }),
     ...options,
     // Only a poll shows what a relay log held before it was discarded.
-    standbySkippedPolls:
-      logIntegrity !== DURABLE_LOG ? 0 : standbySkippedPolls(acknowledgements, options.fullPlan),
+    standbySkippedPolls: discardsLog ? 0 : standbySkippedPolls(acknowledgements, options.fullPlan),
     state: decisions.state,
     dispatch: decisions.dispatch,
     logIntegrity,

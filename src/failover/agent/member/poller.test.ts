@@ -41,7 +41,7 @@ async function pollTimesMs({
     member: { process: () => "1", onExit: () => undefined, observe },
     metadataFile: { current: () => ({ following: { epoch: 1 }, promoted: null, sealedEpoch: 1 }) },
     problems: { promotionLimit: () => null },
-    logIntegrity: { isIncomplete: () => false },
+    logIntegrity: { doubts: () => ({}) },
     isSealing: () => false,
     syncSetChanges: () => 0,
     cloneSource: () => null,

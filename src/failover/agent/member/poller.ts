@@ -25,7 +25,7 @@ export interface MemberPollerOptions {
   /** The number of changes to the engine's synchronous set, or null during a change. */
   readonly syncSetChanges: () => number | null;
   readonly cloneSource: () => string | null;
-  readonly logIntegrity: Pick<LogIntegrity, "isIncomplete">;
+  readonly logIntegrity: Pick<LogIntegrity, "doubts">;
   /** The steady-state interval. Default: 300. */
   readonly intervalMs?: number;
   /** How many of those polls a settled standby leaves out after each one. */
@@ -94,11 +94,10 @@ export function startMemberPoller(options: MemberPollerOptions): MemberPoller {
       const isAliveButSlow =
         report.role === "down" && member.process() !== null && requestedAtMs - upAtMs < BUSY_MS;
       const promotionLimit = options.problems.promotionLimit();
-      const isLogIncomplete = options.logIntegrity.isIncomplete(observed, process);
       const flags = {
         ...(isAliveButSlow ? { isAliveButSlow } : {}),
         ...(promotionLimit === null ? {} : { promotionLimit }),
-        ...(isLogIncomplete ? { isLogIncomplete } : {}),
+        ...options.logIntegrity.doubts(observed, process),
       };
       dispatch({ kind: "member", member: { ...report, ...flags } });
       nextObservation.resolve();

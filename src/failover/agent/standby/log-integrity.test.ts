@@ -5,16 +5,21 @@ import type { ReplicationView } from "../../../engines/contracts/engine.ts";
 import { systemClock } from "../../../platform/runtime/clock.ts";
 import type { AgentMetadata } from "../member/metadata.ts";
 import { newProblemBoard } from "../readiness/problem-board.ts";
+import { trackDurableLog } from "./durable-log.ts";
 import { type LogIntegrityOptions, trackLogIntegrity } from "./log-integrity.ts";
 
 /** A standby of paris, which serves epoch 2 and is at position 100. */
-function standby(context: TestContext, intactLog: AgentMetadata["intactLog"] = null) {
+function standby(
+  context: TestContext,
+  intactLog: AgentMetadata["intactLog"] = null,
+  track = trackLogIntegrity,
+) {
   const world = { process: "first", primaryAt: 100, openedEpoch: 2, nowMs: 0 };
   let known = { following: { epoch: 2, source: "paris" }, intactLog } as AgentMetadata;
   let next = Promise.withResolvers<void>();
   const stopController = new AbortController();
   const problems = newProblemBoard({ info() {}, warning() {} });
-  const integrity = trackLogIntegrity({
+  const integrity = track({
     spec: { name: "rome", members: [{ name: "paris", address: "10.0.0.1" }] },
     member: { process: () => world.process },
     metadataFile: {
@@ -44,15 +49,12 @@ function standby(context: TestContext, intactLog: AgentMetadata["intactLog"] = n
   });
   async function observe(flushed: number): Promise<boolean> {
     const replication = { inRecovery: true, flushed, source: "10.0.0.1" };
-    const incomplete = integrity.isIncomplete(
-      { kind: "known", value: { replication } } as never,
-      world.process,
-    );
+    const doubts = integrity.doubts({ kind: "known", value: { replication } } as never, world.process);
     const waiting = next;
     next = Promise.withResolvers();
     waiting.resolve();
     await settle();
-    return incomplete;
+    return doubts[track === trackDurableLog ? "isLogUnverified" : "isLogIncomplete"] === true;
   }
   /** Observes twice, because a doubt is resolved between two observations. */
   const isIncompleteAt = async (flushed: number) => (await observe(flushed)) && (await observe(flushed));
@@ -109,4 +111,20 @@ test("a seal does not resolve a doubt, and a lasting doubt is reported", async (
     problems.all().map(({ code }) => code),
     ["RELAY_LOG_DISCARDED"],
   );
+});
+
+test("a durable log is unverified after each start, until it has what the primary had", async (context) => {
+  const { world, isIncompleteAt } = standby(context, null, trackDurableLog);
+  assert.deepEqual([await isIncompleteAt(90), await isIncompleteAt(100)], [true, false]);
+  world.primaryAt = 200;
+  assert.equal(await isIncompleteAt(150), false, "lag is no doubt");
+  world.process = "second";
+  assert.deepEqual([await isIncompleteAt(150), await isIncompleteAt(200)], [true, false]);
+});
+
+test("a member that is still starting is unverified", (context) => {
+  for (const track of [trackLogIntegrity, trackDurableLog]) {
+    const doubts = standby(context, null, track).integrity.doubts({ kind: "unknown" } as never, "first");
+    assert.deepEqual(doubts, { isLogUnverified: true });
+  }
 });

@@ -9,16 +9,19 @@ import { type SiteProblem, warningProblem } from "../../../core/failover/site-pr
 import type { MemberObservation, MemberSpec, ReplicationView } from "../../../engines/contracts/engine.ts";
 import { trackSustainedCondition } from "../../../engines/shared/sustained-condition.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
-import type { FailoverState } from "../../state-machine/site-state.ts";
+import type { MemberReport } from "../../state-machine/site-state.ts";
 import type { DataMember } from "../member/data-member.ts";
-import type { AgentMetadata, AgentMetadataFile } from "../member/metadata.ts";
+import type { AgentMetadata } from "../member/metadata.ts";
 import type { ProblemBoard } from "../readiness/problem-board.ts";
 import { tryWriting } from "../readiness/write-failures.ts";
-import type { StandbyAttacher } from "./attach.ts";
+import { awaitCatchUp, CATCH_UP_RETRY_MS, type CatchUpOptions, type LogSources } from "./catch-up.ts";
 
 export interface LogIntegrity {
-  /** Takes each observation of `process`, in order. Returns whether the log may lack an acknowledged commit. */
-  isIncomplete(observed: Reading<MemberObservation>, process: string | null): boolean;
+  /** Takes each observation of `process`, in order. Returns why the log may lack an acknowledged commit. */
+  doubts(
+    observed: Reading<MemberObservation>,
+    process: string | null,
+  ): Pick<MemberReport, "isLogIncomplete" | "isLogUnverified">;
   /** Called once the receiver has stopped and `process` has applied its whole log, which ends at `flushed`. */
   recordSeal(process: string | null, flushed: number): Promise<void>;
   /** Must complete before the member connects to a source, because it can acknowledge commits from then on. */
@@ -27,35 +30,17 @@ export interface LogIntegrity {
   run(sources: LogSources): Promise<void>;
 }
 
-export interface LogSources {
-  readonly observeSource: StandbyAttacher["observeSource"];
-  /** Resolves after the next observation of the local member. */
-  readonly nextObservation: () => Promise<void>;
-}
-
-export interface LogIntegrityOptions {
+export interface LogIntegrityOptions extends CatchUpOptions {
   readonly spec: Pick<MemberSpec, "name" | "members">;
   readonly member: Pick<DataMember, "process">;
-  readonly metadataFile: AgentMetadataFile;
   /** Without synchronous standbys, no failover relies on a standby's acknowledgements. */
   readonly isSynchronous: boolean;
-  readonly state: () => Pick<FailoverState, "view">;
   readonly problems: ProblemBoard;
   readonly clock: Clock;
-  readonly signal: AbortSignal;
 }
-
-/** For engines that acknowledge only what they keep across a restart. */
-export const DURABLE_LOG: LogIntegrity = {
-  isIncomplete: () => false,
-  recordSeal: async () => {},
-  beforeFollowing: async () => {},
-  run: async () => {},
-};
 
 /** A standby normally catches up within this time after a start, so a shorter doubt is not worth a warning. */
 const REPORT_AFTER_MS = 3_000;
-const RETRY_MS = 500;
 
 const covers = (intact: AgentMetadata["intactLog"], process: string | null): boolean =>
   intact !== null && (intact.kind === "applied" || intact.process === process);
@@ -100,31 +85,19 @@ export function trackLogIntegrity(options: LogIntegrityOptions): LogIntegrity {
   const persist = (intactLog: () => AgentMetadata["intactLog"]): Promise<void> =>
     metadataFile.update(() => ({ intactLog: intactLog() }));
 
-  /** The primary of the open epoch, if the standby streams from it. Only that site is known to have every commit. */
-  function servingSource(): (Pick<MemberSpec, "name" | "address"> & { readonly epoch: number }) | null {
-    const synchronousSet = options.state().view?.opened?.value;
-    const source = spec.members.find(({ name }) => name === synchronousSet?.primary);
-    if (synchronousSet === undefined || source === undefined || latest?.process !== member.process())
-      return null;
-    const isFollowing =
-      metadataFile.current().following?.epoch === synchronousSet.epoch &&
-      latest.replication.source === source.address;
-    return isFollowing ? { name: source.name, address: source.address, epoch: synchronousSet.epoch } : null;
-  }
-
-  /** Returns once the standby has reached the primary's current position, or has stopped streaming from it. */
-  async function catchUp({ observeSource, nextObservation }: LogSources): Promise<void> {
-    const source = servingSource();
+  async function catchUp(sources: LogSources): Promise<void> {
     const startPeriod = period;
-    if (source === null) return;
-    const primaryView = await observeSource(source);
-    obstacle = null;
-    if (primaryView.inRecovery || primaryView.epochs.at(-1)?.epoch !== source.epoch) return;
-    const isCurrent = () =>
-      !signal.aborted && period === startPeriod && servingSource()?.epoch === source.epoch;
-    while (isCurrent() && (latest?.replication.flushed ?? 0) < primaryView.flushed) await nextObservation();
+    const replication = () =>
+      period === startPeriod && latest?.process === member.process() ? latest.replication : null;
+    const observeSource: LogSources["observeSource"] = async (source) => {
+      const primaryView = await sources.observeSource(source);
+      obstacle = null;
+      return primaryView;
+    };
+    const isCaughtUp = await awaitCatchUp(options, { ...sources, observeSource }, replication);
+    if (isCaughtUp === null) return;
     await persist(() =>
-      isCurrent() && latest !== null
+      isCaughtUp() && latest !== null
         ? { kind: "received", process: latest.process }
         : metadataFile.current().intactLog,
     );
@@ -140,12 +113,17 @@ export function trackLogIntegrity(options: LogIntegrityOptions): LogIntegrity {
     } catch (cause) {
       if (!(cause instanceof OutlastError)) throw cause;
       obstacle = cause.failure.what;
-      await clock.sleep(RETRY_MS, signal);
+      await clock.sleep(CATCH_UP_RETRY_MS, signal);
     }
   }
 
   return {
-    isIncomplete,
+    doubts(observed, process) {
+      if (isIncomplete(observed, process)) return { isLogIncomplete: true };
+      // A member that is still starting can rejoin before its next observation.
+      const isUnverified = options.isSynchronous && observed.kind === "unknown" && !isIntact(process);
+      return isUnverified ? { isLogUnverified: true } : {};
+    },
     async recordSeal(process, flushed) {
       hasShrunk ||= hasGoneBack(process, flushed);
       if (process === member.process() && isIntact(process)) await persist(() => ({ kind: "applied" }));

@@ -114,8 +114,10 @@ async function recordedEntry(fields: { epoch: number } & Partial<EpochRecord>) {
 }
 
 test("an opened epoch's entry has the unchecked voters of its own failover, and not those of earlier ones", async () => {
-  const entry = await recordedEntry({ epoch: 3, uncheckedVoters: { b: 1, c: 2 }, unverifiableRestart: true });
-  assert.deepEqual([entry?.uncheckedVoters, entry?.unverifiableRestart], [{ c: 2 }, true]);
+  const doubts = { unverifiableRestart: true, restartedVoters: ["d"] } as const;
+  const entry = await recordedEntry({ epoch: 3, uncheckedVoters: { b: 1, c: 2 }, ...doubts });
+  assert.deepEqual(entry?.uncheckedVoters, { c: 2 });
+  assert.partialDeepStrictEqual(entry, doubts);
 });
 
 test("an entry names no previous primary if the epoch that served before it was never recorded", async () => {

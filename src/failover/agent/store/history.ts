@@ -35,6 +35,7 @@ const openedSchema = z.object({
   acceptedLoss: z.object({ by: z.string(), reason: z.string(), upTo: z.number().optional() }).nullable(),
   uncheckedVoters: z.record(z.string(), z.int()).optional(),
   unverifiableRestart: z.literal(true).optional(),
+  restartedVoters: z.array(z.string()).optional(),
 });
 const rejoinedSchema = z.object({
   site: z.string(),
@@ -184,7 +185,7 @@ export function startFailoverHistoryRecorder(options: HistoryRecorderOptions): F
       return;
     const stored = await historyStore.read(signal);
     if (stored === null) return;
-    const { epoch, fromEpoch = epoch - 1, acceptedLoss, unverifiableRestart } = epochRecord;
+    const { epoch, fromEpoch = epoch - 1, acceptedLoss, unverifiableRestart, restartedVoters } = epochRecord;
     const previous = stored.openedEpochs
       .filter((each) => each.epoch < epoch)
       .toSorted((a, b) => b.epoch - a.epoch)[0];
@@ -203,6 +204,7 @@ export function startFailoverHistoryRecorder(options: HistoryRecorderOptions): F
       acceptedLoss,
       ...(unchecked.length === 0 ? {} : { uncheckedVoters: Object.fromEntries(unchecked) }),
       ...(unverifiableRestart === undefined ? {} : { unverifiableRestart }),
+      ...(restartedVoters === undefined ? {} : { restartedVoters }),
     };
     if (!(await historyStore.recordOpened(entry, signal))) return;
     recordedEpoch = epoch;

@@ -1,7 +1,7 @@
 // Judges a request to rebuild the consensus store before anything has changed. Pure.
 import type { AgentStatus } from "../../../core/api/agent.ts";
 import type { SynchronousSet } from "../../../core/failover/epoch-records.ts";
-import { assessFailoverLoss } from "../../state-machine/data-loss/failover-loss.ts";
+import { assessFailoverLoss, describeRestartedVoters } from "../../state-machine/data-loss/failover-loss.ts";
 import { lastOpenedEpochAt } from "../../status/current-epoch.ts";
 import type { RebuildRefusal } from "../api/server.ts";
 
@@ -47,7 +47,10 @@ export function twoSiteLoss(
   ];
   // A rebuilt store has no published log positions, so the loss is either none or unknown, whatever the RPO objective.
   const inputs = { synchronousSet, logs, leaseRevision: null, publishedPositions: null, leaseSeenAtMs: 0 };
-  if (assessFailoverLoss(inputs, 0, 0).complete) return none(`because every commit waited for ${site}`);
+  if (assessFailoverLoss(inputs, 0, 0).complete)
+    return recovery.voterRestarted === true
+      ? { what: `unknown: ${describeRestartedVoters([site])}`, needsLossAccepted: false }
+      : none(`because every commit waited for ${site}`);
   const start = position === null ? "its replica or the newest backup" : `log position ${position}`;
   const contact =
     store.readAgeMs === null ? "before its agent started" : `${Math.round(store.readAgeMs / 1_000)} s ago`;

@@ -42,6 +42,7 @@ const epochSchema = z.object({
   handedOverAt: z.number().optional(),
   uncheckedVoters: z.record(z.string(), nonNegativeInt).optional(),
   unverifiableRestart: z.literal(true).optional(),
+  restartedVoters: z.array(z.string()).optional(),
   fromEpoch: nonNegativeInt.optional(),
   givenUp: nonNegativeInt.optional(),
   falseAlarms: nonNegativeInt.optional(),
@@ -67,6 +68,7 @@ const sealSchema = z.object({
   shortened: z.literal(true).optional(),
   restarted: z.literal(true).optional(),
   restartedWithoutWait: z.literal(true).optional(),
+  restartedVoter: z.literal(true).optional(),
 });
 
 const flushCountersSchema = z.object({

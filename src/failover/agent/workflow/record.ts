@@ -25,6 +25,7 @@ const lossAssessmentSchema = z.object({
   rolledBack: z.array(z.string()).optional(),
   unreported: z.array(z.string()).optional(),
   restartedPrimary: z.object({ uncheckedVoters: z.array(z.string()) }).optional(),
+  restartedVoters: z.array(z.string()).optional(),
   leaseRevision: z.number().nullable(),
 });
 const recordSchema = z.object({

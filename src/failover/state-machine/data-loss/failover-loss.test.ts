@@ -231,3 +231,16 @@ test("a former primary that has lost flushed writes leaves the loss unknown, wha
   const { complete, within, estimate } = judge({ logs: [{ ...standby("paris", 2_000), reverted: true }] });
   assert.deepEqual([complete, within, estimate.ms], [false, false, null]);
 });
+
+test("a restarted voter lets a failover proceed, but leaves the loss unknown unless other sites have every write", () => {
+  const logs = [standby("frankfurt", 1_900), { ...standby("london", 1_900), restarted: true }];
+  const assess = (acknowledgements: number, ...more: ReportedLog[]) => {
+    const voters = { ...synchronousSet, standbys: ["frankfurt", "london"], acknowledgements };
+    const { within, estimate, restartedVoters } = judge({ synchronousSet: voters, logs: [...logs, ...more] });
+    return [within, estimate.ms, restartedVoters];
+  };
+  assert.deepEqual(assess(1), [true, null, ["london"]]);
+  assert.deepEqual(assess(1, { ...standby("paris", 1_900), restarted: true }), [true, null, ["london"]]);
+  assert.deepEqual(assess(1, standby("paris", 1_900)), [true, 0, undefined]);
+  assert.deepEqual(assess(2), [true, 0, undefined]);
+});

@@ -21,7 +21,7 @@ export interface ReportedLog {
   readonly reverted?: boolean;
   /** The same, but `position` shows how much is left. */
   readonly shortened?: boolean;
-  /** The site was the last primary and has restarted since, so its disk may have been rolled back. */
+  /** The site has restarted since it served or since it caught up as a voter, so its disk may have been rolled back. */
   readonly restarted?: boolean;
 }
 
@@ -58,7 +58,7 @@ export function holdsAllAcknowledgedWrites(
 
 /** Applies the rule of choose-primary.ts: an unpromotable voter's longer log shows that a restarted primary has lost writes. */
 function withShortenedPrimary(
-  { epoch, standbys: voters }: SynchronousSet,
+  { epoch, primary, standbys: voters }: SynchronousSet,
   logs: readonly ReportedLog[],
 ): ReportedLog[] {
   const barredVoters = logs.filter(
@@ -69,7 +69,9 @@ function withShortenedPrimary(
     lastEpoch === epoch &&
     position !== null &&
     barredVoters.some((voter) => SAFETY_RULES.isAhead(voter.position ?? 0, position));
-  return logs.map((log) => (log.restarted === true && isBehind(log) ? { ...log, shortened: true } : log));
+  return logs.map((log) =>
+    log.site === primary && log.restarted === true && isBehind(log) ? { ...log, shortened: true } : log,
+  );
 }
 
 /** Returns undefined unless the failover may rely on a restarted primary's log without a check against enough voters. */
@@ -84,6 +86,19 @@ function relianceOnRestartedPrimary(
   const otherSites = completeLogs.map(({ site }) => site).filter((site) => site !== primary);
   if (holdsAllAcknowledgedWrites(synchronousSet, otherSites)) return undefined;
   return { uncheckedVoters: voters.filter((voter) => !otherSites.includes(voter)) };
+}
+
+/** Returns the restarted voters, unless the sites that kept running have every acknowledged write. */
+function relianceOnRestartedVoters(
+  synchronousSet: SynchronousSet,
+  completeLogs: readonly ReportedLog[],
+): string[] {
+  const runningSites = completeLogs.filter(({ restarted }) => restarted !== true).map(({ site }) => site);
+  return holdsAllAcknowledgedWrites(synchronousSet, runningSites)
+    ? []
+    : synchronousSet.standbys.filter((voter) =>
+        completeLogs.some(({ site, restarted }) => site === voter && restarted === true),
+      );
 }
 
 export function assessFailoverLoss(
@@ -122,6 +137,8 @@ export function assessFailoverLoss(
     completeLogs.map(({ site }) => site),
   );
   const restartedPrimary = relianceOnRestartedPrimary(inputs, completeLogs);
+  const restartedVoters = hasAllWrites ? relianceOnRestartedVoters(synchronousSet, completeLogs) : [];
+  const isUnverified = restartedPrimary !== undefined || restartedVoters.length > 0;
   const countedLogs = hasAllWrites ? intactLogs : usableLogs(SAFETY_RULES, logEnds);
   let mostAdvanced: LossAssessment["highest"] = null;
   const logsIntactFirst = countedLogs.toSorted(
@@ -167,7 +184,7 @@ export function assessFailoverLoss(
       name !== synchronousSet.primary && !logs.some(({ site, role }) => site === name && role !== "down"),
   );
   return {
-    estimate: restartedPrimary === undefined ? estimate : { ...estimate, ms: null, bytes: null },
+    estimate: isUnverified ? { ...estimate, ms: null, bytes: null } : estimate,
     allowedMs: rpoObjectiveMs,
     within: isWithinRpo,
     complete: hasAllWrites,
@@ -176,6 +193,7 @@ export function assessFailoverLoss(
     ...(rolledBack.length === 0 ? {} : { rolledBack }),
     ...(unreported.length === 0 ? {} : { unreported }),
     ...(restartedPrimary === undefined ? {} : { restartedPrimary }),
+    ...(restartedVoters.length === 0 ? {} : { restartedVoters }),
     leaseRevision,
   };
 }
@@ -188,6 +206,9 @@ export function describeUncheckedRestart(uncheckedVoters: readonly string[]): st
       : `a rollback of its disk cannot be ruled out without a complete log from ${uncheckedVoters.join(", ")}`;
   return `the primary has restarted, and ${doubt}; if it was not rolled back, every acknowledged write is kept`;
 }
+
+export const describeRestartedVoters = (voters: readonly string[]): string =>
+  `${voters.join(", ")} restarted and did not catch up with the primary afterwards, so a rollback to a snapshot cannot be ruled out; if no disk was rolled back, every acknowledged write is kept`;
 
 /** Builds the log event for an estimate. */
 export const lossEvent = (assessment: LossAssessment, oldPrimary: string) => {
@@ -214,7 +235,10 @@ export function describeLoss({
   rolledBack = [],
   unreported = [],
   restartedPrimary,
+  restartedVoters,
 }: LossAssessment): string {
+  if (restartedVoters !== undefined)
+    return `the data loss (RPO) is unknown: ${describeRestartedVoters(restartedVoters)}`;
   if (restartedPrimary !== undefined)
     return `the data loss (RPO) is unknown: ${describeUncheckedRestart(restartedPrimary.uncheckedVoters)}`;
   if (hasAllWrites) return "no acknowledged writes would be lost (RPO 0)";

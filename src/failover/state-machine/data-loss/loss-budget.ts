@@ -62,6 +62,8 @@ export interface LossAssessment {
    * (restarted-primary.ts). The list is empty if no voter could show a rollback.
    */
   readonly restartedPrimary?: { readonly uncheckedVoters: readonly string[] } | undefined;
+  /** Like `restartedPrimary`, if `complete` relies on voters that have restarted. Absent if there are none. */
+  readonly restartedVoters?: readonly string[] | undefined;
   readonly leaseRevision: number | null;
 }
 

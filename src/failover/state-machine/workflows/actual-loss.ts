@@ -58,7 +58,7 @@ export function rejoinAfter(
  * another commit, if that did not wait for a standby, and an isolated primary cannot report such commits.
  */
 export function actualLossOf(
-  { from, to, fromEpoch, epoch, acceptedLoss }: EpochChange,
+  { from, to, fromEpoch, epoch, acceptedLoss, restartedVoters }: EpochChange,
   hasAllWrites: boolean,
   rejoins: readonly RejoinRecord[],
 ): ActualLoss | null {
@@ -72,7 +72,8 @@ export function actualLossOf(
   if (rejoin === undefined) return null;
   const { divergent, divergentMin, hasGap, what } = rejoin;
   // A workflow that began without loss may have been completed by a failover that accepted some.
-  if (!hasAllWrites || acceptedLoss !== null)
+  // A restarted voter may have lost what it had confirmed.
+  if (!hasAllWrites || acceptedLoss !== null || restartedVoters !== undefined)
     return divergentMin === 0
       ? null
       : {

@@ -13,6 +13,7 @@ export interface EpochOpenedRecord {
   /** The voters that this epoch's failover left unchecked. */
   readonly uncheckedVoters?: EpochRecord["uncheckedVoters"];
   readonly unverifiableRestart?: EpochRecord["unverifiableRestart"];
+  readonly restartedVoters?: EpochRecord["restartedVoters"];
 }
 
 /** Written by the primary once an application that it does not start itself has served, or has taken too long. */

@@ -339,3 +339,18 @@ test("transactions that only an unchecked voter had are a loss, even if it was r
   );
   assert.equal(uncheckedEntry([returned("rome", 3, 4)])?.reallyLost?.transactions, 4);
 });
+
+test("if a failover relied on a restarted voter, the old primary's divergent transactions may have been acknowledged", () => {
+  const entryWith = (divergent: number) =>
+    failoverHistory({
+      workflows: [],
+      openedEpochs: [
+        opened(1, "paris", null),
+        opened(2, "london", "paris", { unverifiableRestart: true, restartedVoters: ["london"] }),
+      ],
+      rejoins: [returned("paris", 2, divergent)],
+    }).at(-1);
+  assert.equal(entryWith(5)?.reallyLost?.transactions, 5);
+  assert.deepEqual([entryWith(0)?.predictedLoss?.ms, entryWith(0)?.reallyLost], [null, null]);
+  assert.match(entryWith(0)?.predictedLoss?.words ?? "", /^unknown: london restarted/);
+});

@@ -4,7 +4,11 @@ import type { ForcedRecovery } from "../../../core/api/agent-workflows.ts";
 import { firstEpochOfGeneration, generationOfEpoch } from "../../../core/failover/epoch-generations.ts";
 import { type ActualLoss, actualLossOf, type EpochChange, rejoinAfter } from "./actual-loss.ts";
 import type { WorkflowRecord } from "./advance.ts";
-import { describeLoss, describeUncheckedRestart } from "../data-loss/failover-loss.ts";
+import {
+  describeLoss,
+  describeRestartedVoters,
+  describeUncheckedRestart,
+} from "../data-loss/failover-loss.ts";
 import type { ApplicationStartRecord, EpochOpenedRecord, RejoinRecord } from "./history-records.ts";
 import { AUTOMATIC_REQUESTER, isHandover, workflowSteps, type WorkflowKind } from "./steps.ts";
 import type { LossAssessment } from "../data-loss/loss-budget.ts";
@@ -120,7 +124,7 @@ function withRejoins(
     : { ...checked, steps: [...checked.steps, rejoinStep(rejoin)] };
 }
 
-/** A restarted primary may have been rolled back, which at most its unchecked voters can show (restarted-primary.ts). */
+/** A restarted site may have been rolled back, which at most the unchecked voters can show (restarted-primary.ts). */
 function withRestartChecks(
   entry: FailoverHistoryEntry,
   openedEpoch: EpochOpenedRecord | null,
@@ -142,11 +146,11 @@ function withRestartChecks(
     transactions,
     words: `${isCounted ? "" : "at least "}${transactions} transactions on ${longest?.site} were missing from the new primary, and any of them may have been acknowledged to a client: ${longest?.what}`,
   };
-  const uncheckedLoss = {
-    ms: null,
-    bytes: null,
-    words: `unknown: ${describeUncheckedRestart(isVerifiable ? voters.map(([voter]) => voter) : [])}`,
-  };
+  const doubt =
+    openedEpoch?.restartedVoters === undefined
+      ? describeUncheckedRestart(isVerifiable ? voters.map(([voter]) => voter) : [])
+      : describeRestartedVoters(openedEpoch.restartedVoters);
+  const uncheckedLoss = { ms: null, bytes: null, words: `unknown: ${doubt}` };
   const isOwnCountMeaningful = isCounted || (entry.reallyLost?.transactions ?? 0) > 0;
   return {
     ...entry,

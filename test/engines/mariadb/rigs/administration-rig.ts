@@ -7,7 +7,7 @@ import type { RigAgents } from "../../../support/rig/agents.ts";
 import { runRigDrill } from "../../../support/rig/rig-drill.ts";
 import { type RigSiteName, RIG_SITES } from "../../../support/rig/sites.ts";
 import { until } from "../../../support/until.ts";
-import { patient } from "./patient-plan.ts";
+import { patient } from "../../../support/rig/patient-plan.ts";
 import { problemAt, rootSessions, standbysOf } from "./rig-sites.ts";
 
 const [, , directory = ""] = process.argv.slice(2);

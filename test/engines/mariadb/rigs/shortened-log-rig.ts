@@ -13,7 +13,7 @@ import { runRigDrill } from "../../../support/rig/rig-drill.ts";
 import { servedEpochLoss } from "../../../support/rig/served-epoch-loss.ts";
 import { RIG_SITES, rigAddressOf, type RigSiteName } from "../../../support/rig/sites.ts";
 import { until } from "../../../support/until.ts";
-import { patient } from "./patient-plan.ts";
+import { patient } from "../../../support/rig/patient-plan.ts";
 import { problemAt, rootSessions, standbysOf } from "./rig-sites.ts";
 
 const [, , directory = "", scenario = ""] = process.argv.slice(2);

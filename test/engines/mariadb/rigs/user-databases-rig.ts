@@ -22,7 +22,7 @@ import {
   RIG_SITES,
 } from "../../../support/rig/sites.ts";
 import { until } from "../../../support/until.ts";
-import { patient } from "./patient-plan.ts";
+import { patient } from "../../../support/rig/patient-plan.ts";
 
 /** For roles other than "main", the role is followed by its own arguments. */
 const [role = "main", , directory = ""] = process.argv.slice(2);

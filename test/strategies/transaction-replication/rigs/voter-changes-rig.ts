@@ -9,7 +9,7 @@ import { trackSustainedCondition } from "../../../../src/engines/shared/sustaine
 import { formatPlan } from "../../../../src/plan/format.ts";
 import { loadPlan } from "../../../../src/plan/load.ts";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
-import { patient } from "../../../engines/mariadb/rigs/patient-plan.ts";
+import { patient } from "../../../support/rig/patient-plan.ts";
 import { problemAt, rootSessions } from "../../../engines/mariadb/rigs/rig-sites.ts";
 import type { RigAgents } from "../../../support/rig/agents.ts";
 import { logProgress, runRigDrill } from "../../../support/rig/rig-drill.ts";

@@ -85,3 +85,15 @@ test("a standby that was rolled back while it led the store rejoins with the sam
 }, async () => {
   assert.deepEqual(await runScenario("postgresql-whole-leader"), [{ isReplaced: false }]);
 });
+
+for (const [name, scenario] of [
+  ["a secondary", "unnoticed"],
+  ["a PostgreSQL standby", "postgresql-unnoticed"],
+] as const)
+  test(`if ${name} was rolled back to just before the primary failed, the loss is unknown instead of none`, {
+    skip,
+  }, async () => {
+    assert.deepEqual(await runScenario(scenario), [
+      { ordinaryMs: 0, hasLostWrites: true, predictedMs: null },
+    ]);
+  });

@@ -1,10 +1,10 @@
-// Lengthens the lease of a plan for the rigs in this directory.
-import { DEFAULT_LEASE_TIMINGS } from "../../../../src/core/failover/lease-timings.ts";
-import type { Plan } from "../../../../src/core/plan/plan.ts";
+// Lengthens the lease of a plan for a rig.
+import { DEFAULT_LEASE_TIMINGS } from "../../../src/core/failover/lease-timings.ts";
+import type { Plan } from "../../../src/core/plan/plan.ts";
 
 /** Timing is not the subject here, so a busy machine must not cause a failover. */
 export function patient(plan: Plan, factor = 1): Plan {
-  if (plan.strategy.kind !== "transaction-replication") throw new RangeError(plan.strategy.kind);
+  if (plan.strategy.kind === "distributed") throw new RangeError(plan.strategy.kind);
   const lease = {
     ...DEFAULT_LEASE_TIMINGS,
     ticketMs: 2_000 * factor,
