@@ -456,3 +456,14 @@ test("corrupt pages are reported with a remedy, which for a primary begins with 
   );
   assert.match(london?.remark ?? "", /corrupt page on disk in shop: run 'outlast reinitialise london/);
 });
+
+test("without the primary, the RPO is unknown if a synchronous standby has restarted and not caught up", () => {
+  const rpoWith = (change: object) =>
+    joined(
+      examplePostgresPlan(),
+      silentResponse("paris"),
+      siteResponse("frankfurt"),
+      siteResponse("london", change),
+    ).rpo.ms;
+  assert.deepEqual([rpoWith({}), rpoWith({ voterRestarted: true })], [0, null]);
+});

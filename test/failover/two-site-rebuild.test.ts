@@ -99,17 +99,16 @@ test("a last primary that has restarted cannot rule out a rollback, but needs no
 });
 
 test("a synchronous standby that has not caught up since a restart has an unknown loss, but may take over", async () => {
-  const preview = await rebuild({ lost: ["paris"] }, { recovery: { voterRestarted: true } });
-  assert.ok("what" in preview && !preview.needsLossAccepted);
-  assert.match(preview.what, /^unknown: .* restarted/);
+  for (const recovery of [{ voterRestarted: true }, { primaryship: null }] as const) {
+    const preview = await rebuild({ lost: ["paris"] }, { recovery });
+    assert.ok("what" in preview && !preview.needsLossAccepted);
+    assert.match(preview.what, /^unknown: .* restarted/);
+    assert.partialDeepStrictEqual(await rebuild({ allowDataLoss: false }, { recovery }), { isChanged: true });
+  }
 });
 
 const CASES: Record<string, readonly [Situation, RegExp]> = {
   "a synchronous standby": [{}, /^none, because/],
-  "a synchronous standby that has not read the store": [
-    { recovery: { primaryship: null } },
-    /^none, because/,
-  ],
   "the last primary": [{ ...AT_LAST_PRIMARY, recovery: { role: "primary" } }, /^none, unless/],
   "a primary that may continue alone": [{ whenReplicaLost: "continue" }, /^unknown: .* log position 900/],
   "an asynchronous standby": [{ opened: { acknowledgements: 0 } }, /^unknown/],

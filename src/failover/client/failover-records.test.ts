@@ -64,14 +64,21 @@ test("the data loss is added when it becomes known, and the versions stay those 
   );
 });
 
-test("a requested failover that may have lost writes records that, even while its loss is unknown", () => {
+test("a failover that may have lost writes records that, even while its loss is unknown", () => {
   const lossy = { kind: "failover", by: "ada", predictedLoss: { ms: null, bytes: null, words: "" } };
   const checksOf = (changes: Partial<AgentHistoryEntry>) => recordsOf({ ...lossy, ...changes })[0]?.checks;
   const failed = [{ name: "no data loss predicted", passed: false }];
-  for (const changes of [{}, { kind: "takeover" }, { predictedLoss: { ...lossy.predictedLoss, ms: 400 } }])
+  for (const changes of [
+    {},
+    { kind: "takeover" },
+    { by: "trigger: automatic" },
+    { predictedLoss: { ...lossy.predictedLoss, ms: 400 } },
+  ])
     assert.deepEqual(checksOf(changes), failed);
   assert.deepEqual(checksOf({ predictedLoss: { ...lossy.predictedLoss, ms: 0 } }), []);
-  assert.deepEqual([checksOf({ outcome: "refused" }), checksOf({ by: "trigger: automatic" })], [[], []]);
+  assert.deepEqual([checksOf({ outcome: "refused" }), recordsOf({})[0]?.checks], [[], []]);
+  const restarted = { ...lossy.predictedLoss, words: "unknown: london restarted" };
+  assert.equal(recordsOf({ predictedLoss: restarted })[0]?.result.reasons.at(-1)?.message, restarted.words);
   const withoutZeroRpo = recordsOf(lossy, 0, "17.2", false);
   assert.deepEqual(withoutZeroRpo[0]?.checks, []);
   const updates = failoverUpdates(recordsOf(lossy), withoutZeroRpo);

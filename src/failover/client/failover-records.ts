@@ -40,14 +40,18 @@ export function failoverRecord(
   entry: EndedFailover,
   { plan, configuration, hasZeroRpo = false, engineVersion, nowMs }: FailoverCircumstances,
 ): ProofRecord {
-  const { at, kind, by, why, because, from, to, epoch, reallyLost } = entry;
+  const { at, kind, by, why, because, from, to, epoch, predictedLoss, reallyLost } = entry;
   const isRecent = nowMs - Date.parse(at) < RECENT_MS;
   // An epoch keeps its accepted loss even if the request has timed out, and is then listed as an automatic failover.
-  const isRequested = ["failover", "takeover"].includes(kind) && by !== AUTOMATIC_REQUESTER;
-  const mayHaveLostWrites = isRequested && entry.outcome === "done" && entry.predictedLoss?.ms !== 0;
+  const isFailover = ["failover", "takeover"].includes(kind) && entry.outcome === "done";
+  const mayHaveLostWrites =
+    isFailover && (predictedLoss === null ? by !== AUTOMATIC_REQUESTER : predictedLoss.ms !== 0);
   const messages = [
     `${[from, to].filter((site) => site !== null).join(" to ") || "requested"}, by ${by}${why === null ? "" : `: ${why}`}`,
     ...(because === null ? [] : [because]),
+    ...(mayHaveLostWrites && predictedLoss !== null && predictedLoss.words !== why
+      ? [predictedLoss.words]
+      : []),
   ];
   const record = proofRecord({
     type: "failover",

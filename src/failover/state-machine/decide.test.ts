@@ -1041,6 +1041,7 @@ test("a voter marks its seal if it has restarted, unless an earlier seal of the 
   assert.equal(flagWith(restarted, {}, { epoch: 0 }), undefined);
   assert.equal(flagWith(restarted, storedSeal("london", { replayed: 98 })), undefined);
   assert.equal(flagWith(restarted, storedSeal("london", { replayed: 98, restartedVoter: true })), true);
+  assert.equal(flagWith(restarted, storedSeal("london", {}, 3)), true, "a volume's seal is written again");
 });
 
 test("a failover records a restarted voter unless the sites that kept running have every acknowledged write", () => {

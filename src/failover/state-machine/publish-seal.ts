@@ -65,10 +65,12 @@ export function publishSeal(context: SwapContext): ProposedSwap | null {
   // A failover may be waiting for a delayed standby to have its delay removed or to report the end of its WAL.
   const hasSealChanged =
     !haveSameFlags(storedSeal, seal) || (storedSeal?.history.length === 0 && seal.history.length > 0);
-  const isNewlyReverted = seal.reverted === true && storedSeal?.reverted !== true;
+  const hasNewDoubt = (["reverted", "restartedVoter"] as const).some(
+    (flag) => seal[flag] === true && storedSeal?.[flag] !== true,
+  );
   if (
     storedSeal?.epoch === epochRecord.epoch &&
-    !(epochRecord.phase === "sealing" && (hasSealChanged || isNewlyReverted))
+    !(epochRecord.phase === "sealing" && (hasSealChanged || hasNewDoubt))
   )
     return null;
   return { purpose: "seal", write: { seal } };

@@ -27,6 +27,13 @@ export function rpoOfPrimary(facts: FailoverFacts): RpoEstimate {
   if (acknowledgements === 0) return asynchronousRpo(facts, primary);
   if (phase !== "serving" && survivesWithout(primary, siteRedundancy, primaryRule(quorum)) !== "yes")
     return unknownRpo("the primary is unavailable, and too few synchronous standbys are confirmed");
+  const restarted = facts.plan.sites.find(
+    ({ name }) => agentStatusOf(responses, name)?.recovery?.voterRestarted === true,
+  );
+  if (phase !== "serving" && restarted !== undefined)
+    return unknownRpo(
+      `the primary is unavailable, and ${restarted.name} has not caught up since it restarted`,
+    );
   const problems = agentStatusOf(responses, primary)?.recovery?.readiness?.problems ?? [];
   if (problems.some(({ code }) => code === "ACKNOWLEDGEMENT_FOREIGN"))
     return unknownRpo("commits can be acknowledged outside Outlast's control");

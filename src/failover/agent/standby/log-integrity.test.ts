@@ -14,7 +14,14 @@ function standby(
   intactLog: AgentMetadata["intactLog"] = null,
   track = trackLogIntegrity,
 ) {
-  const world = { process: "first", primaryAt: 100, openedEpoch: 2, nowMs: 0 };
+  const world = {
+    process: "first",
+    primaryAt: 100,
+    openedEpoch: 2,
+    nowMs: 0,
+    link: "streaming",
+    flushCounters: undefined as object | undefined,
+  };
   let known = { following: { epoch: 2, source: "paris" }, intactLog } as AgentMetadata;
   let next = Promise.withResolvers<void>();
   const stopController = new AbortController();
@@ -39,7 +46,12 @@ function standby(
   });
   const running = integrity.run({
     observeSource: async () =>
-      ({ inRecovery: false, epochs: [{ epoch: 2 }], flushed: world.primaryAt }) as unknown as ReplicationView,
+      ({
+        inRecovery: false,
+        epochs: [{ epoch: 2 }],
+        flushed: world.primaryAt,
+        standbys: [{ state: world.link }],
+      }) as unknown as ReplicationView,
     nextObservation: () => next.promise,
   });
   context.after(() => {
@@ -48,7 +60,7 @@ function standby(
     return running;
   });
   async function observe(flushed: number): Promise<boolean> {
-    const replication = { inRecovery: true, flushed, source: "10.0.0.1" };
+    const replication = { inRecovery: true, flushed, source: "10.0.0.1", flushCounters: world.flushCounters };
     const doubts = integrity.doubts({ kind: "known", value: { replication } } as never, world.process);
     const waiting = next;
     next = Promise.withResolvers();
@@ -127,4 +139,12 @@ test("a member that is still starting is unverified", (context) => {
     const doubts = standby(context, null, track).integrity.doubts({ kind: "unknown" } as never, "first");
     assert.deepEqual(doubts, { isLogUnverified: true });
   }
+});
+
+test("a volume is unverified until its primary reports the end of the resync", async (context) => {
+  const { world, isIncompleteAt } = standby(context, null, trackDurableLog);
+  Object.assign(world, { link: "catchup", flushCounters: { own: 1 } });
+  assert.equal(await isIncompleteAt(100), true);
+  world.link = "streaming";
+  assert.equal(await isIncompleteAt(100), false);
 });

@@ -48,7 +48,8 @@ export function twoSiteLoss(
   // A rebuilt store has no published log positions, so the loss is either none or unknown, whatever the RPO objective.
   const inputs = { synchronousSet, logs, leaseRevision: null, publishedPositions: null, leaseSeenAtMs: 0 };
   if (assessFailoverLoss(inputs, 0, 0).complete)
-    return recovery.voterRestarted === true
+    // An agent that has not read the store since it started cannot have seen its standby catch up.
+    return recovery.voterRestarted === true || recovery.primaryship === null
       ? { what: `unknown: ${describeRestartedVoters([site])}`, needsLossAccepted: false }
       : none(`because every commit waited for ${site}`);
   const start = position === null ? "its replica or the newest backup" : `log position ${position}`;
