@@ -150,7 +150,7 @@ async function lastCommitMs(task: SourceClockTask, base: string, from: number, t
       ...(file === last.file ? [`--stop-position=${last.offset}`] : []),
       binlogFileName(base, file),
     ];
-    const options = { signal, env: { TZ: "UTC" }, timeoutMs: READ_TIMEOUT_MS };
+    const options = { signal, env: { TZ: "UTC" }, timeoutMs: READ_TIMEOUT_MS, killsChildren: true };
     const { stdout, stderr } = await runCommandOk(["sh", "-c", LAST_TRANSACTION, "sh", ...argv], options);
     if (stdout.startsWith("failed"))
       throw new OutlastError({

@@ -5,12 +5,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Failure, OutlastError, orThrow } from "../../../core/outcome.ts";
 import { provisionMariadb } from "../provision.ts";
-import { queryMysql, destroyMysqlConnection, type MysqlConnection, mysqlDialer } from "../target/connect.ts";
+import { destroyMysqlConnection, type MysqlConnection, mysqlDialer } from "../target/connect.ts";
 import { resolveMysqlConnection } from "../target/connection-config.ts";
 import { redactedUrl } from "../../connection-string/target-url.ts";
 import { removeTree } from "../../../platform/runtime/files/files.ts";
 import { runCommandOk } from "../../../platform/runtime/process.ts";
+import { withTimeout } from "../../../platform/runtime/with-timeout.ts";
 import type { BaseBackupTask } from "../../backup/contract.ts";
+import { type BoundedQuery, boundedQuery, RESPONSE_TIMEOUT_MS } from "./bounded-query.ts";
 import { writeClientOptionFile } from "./client-options.ts";
 import {
   hasLeftCluster,
@@ -26,7 +28,7 @@ import { binlogSettingsProblem, missingPrivilegesProblem, type BinlogSettings } 
 import { binlogClock, type BinlogAccess, type BinlogClock } from "./source-clock.ts";
 import { tablesNeedingPlugins } from "./base/unsupported-tables.ts";
 
-export interface MariadbBackupSource extends BinlogAccess, BinlogClock, AsyncDisposable {
+export interface MariadbBackupSource extends BinlogAccess, BinlogClock, BoundedQuery, AsyncDisposable {
   /** The URL as shown to the user. */
   readonly displayName: string;
   readonly version: string;
@@ -69,19 +71,24 @@ type SourceTask = Pick<
 
 const seriesOf = (version: string): string => version.split(".").slice(0, 2).join(".");
 
-/** Throws if the server rejects the connection or does not meet the requirements for backups. */
-export async function openMariadbBackupSource(task: SourceTask): Promise<MariadbBackupSource> {
+/**
+ * Throws if the server rejects the connection or does not meet the requirements for backups. Queries have no time limit by default,
+ * because those of a base backup can take long.
+ */
+export async function openMariadbBackupSource(
+  task: SourceTask,
+  queryTimeoutMs: number | null = null,
+): Promise<MariadbBackupSource> {
   const { url, env, home, signal, repository, workload } = task;
   const displayUrl = redactedUrl(url);
   const refused = (problem: Omit<Failure, "where">) => new OutlastError({ ...problem, where: displayUrl });
   const config = await resolveMysqlConnection({ url, run: "backup", env, home });
   const dialer = mysqlDialer(config, displayUrl);
   await using cleanup = new AsyncDisposableStack();
-  const client = orThrow(await dialer.first(signal));
+  const client = orThrow(await withTimeout(RESPONSE_TIMEOUT_MS, signal, dialer.first));
   const endpoint = client.endpoint;
   cleanup.defer(() => destroyMysqlConnection(client));
-  const query: MariadbBackupSource["query"] = async (text) =>
-    orThrow(await queryMysql(client, { text }, signal, displayUrl)).rows;
+  const { query, timedOut } = boundedQuery(client, queryTimeoutMs, signal, displayUrl);
   const firstRow = async (text: string) => (await query(text))[0] ?? {};
 
   await query(SESSION);
@@ -174,11 +181,20 @@ export async function openMariadbBackupSource(task: SourceTask): Promise<Mariadb
     binlog,
     binlogProblem,
     query,
+    timedOut,
     privileges,
     temporaryDirectory,
     dataCreatedSecond: initialState.dataCreatedSecond,
     connect: async () => orThrow(await dialer.dial(endpoint, signal)),
-    ...binlogClock({ ...task, query, binlog, programs, defaultsFileOption, canMonitorReplication }),
+    ...binlogClock({
+      ...task,
+      signal: AbortSignal.any([signal, timedOut]),
+      query,
+      binlog,
+      programs,
+      defaultsFileOption,
+      canMonitorReplication,
+    }),
     fileCreatedSecondAt: (position) => fileCreatedSecond(decodeBinlogPosition(position).file),
     async origin() {
       const records = await repository.records(workload, signal);

@@ -1,65 +1,17 @@
 // Tests that binlog which has reached the spool of a real MariaDB's archiver survives the server.
 import assert from "node:assert/strict";
-import { readdir, readFile, writeFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
-import { after, before, test } from "node:test";
+import { test } from "node:test";
 import { holdsSpool } from "../../../../src/engines/backup/work-directory.ts";
 import { newBackupId } from "../../../../src/engines/backup/backup-id.ts";
 import { findCompleteTransactions } from "../../../../src/engines/mariadb/backup/binlog/complete-transactions.ts";
 import { mariadbBackupDriver as driver } from "../../../../src/engines/mariadb/backup/driver.ts";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
-import { fileSize } from "../../../../src/platform/runtime/files/files.ts";
-import { chooseBackup, type RequestedTarget } from "../../../../src/storage/backup/catalogue/catalogue.ts";
-import { NET } from "../../../support/loopback.ts";
+import { chooseBackup } from "../../../../src/storage/backup/catalogue/catalogue.ts";
 import { until } from "../../../support/until.ts";
-import { type MysqlServer, startMysqlServer } from "../../targets/servers/mysql-server.ts";
 import { providePlugins } from "./model/plugins.ts";
-import { BACKUP_ACCOUNT, BINLOG, type MariadbBackupRig, openMariadbBackupRig } from "./model/rig.ts";
-
-const signal = AbortSignal.timeout(280_000);
-let rig: MariadbBackupRig;
-before(async () => {
-  rig = await openMariadbBackupRig(signal);
-});
-after(() => rig?.[Symbol.asyncDispose]());
-
-async function startServer(settings: readonly string[] = []): Promise<MysqlServer> {
-  const server = await startMysqlServer(`127.${NET}.8.41`, [...BINLOG, ...settings]);
-  await server.sql(...BACKUP_ACCOUNT);
-  return server;
-}
-
-const spoolsIn = async (directory: string) =>
-  (await readdir(directory)).filter((name) => name.startsWith("received-"));
-
-/** Archives one batch, and then only receives what `write` commits. Returns the last file in the spool. */
-async function leaveSpool(server: MysqlServer, workload: string, write: () => Promise<unknown>) {
-  const task = { ...rig.task(server, workload), directory: await rig.newDirectory() };
-  const stop = new AbortController();
-  const archiver = await driver.startArchiver({ ...task, signal: AbortSignal.any([signal, stop.signal]) });
-  assert.ok(archiver !== "taken");
-  await using _disposed = archiver;
-  await archiver.archiveBatch(newBackupId(clock.wall()), 0);
-  await rig.take(server, workload);
-  await write();
-  const [status] = await server.sql("SHOW MASTER STATUS");
-  const path = join(task.directory, ...(await spoolsIn(task.directory)), String(status?.["File"]));
-  const isReceived = async () => ((await fileSize(path)) ?? 0) >= Number(status?.["Position"]);
-  await until("the spool has every commit", 60_000, isReceived);
-  await driver.archiveSpool(task);
-  assert.ok(await isReceived(), "the spool of a running archiver was touched");
-  stop.abort();
-  return { task, path };
-}
-
-async function restoredOrders(workload: string, target: RequestedTarget = { kind: "latest" }) {
-  const choice = chooseBackup(await rig.records(workload), target);
-  assert.ok("backup" in choice, JSON.stringify(choice));
-  await using server = await (await rig.restore(choice)).run();
-  return (await server.sql("SELECT id FROM shop.orders ORDER BY id")).map(({ id }) => id);
-}
-
-const order = (id: number) => `INSERT INTO shop.orders VALUES (${id})`;
+import { leaveSpool, order, restoredOrders, rig, signal, spoolsIn, startServer } from "./spool-rig.ts";
 
 test("binlog that was received after the last batch is archived although the server is gone", async () => {
   await using server = await startServer();

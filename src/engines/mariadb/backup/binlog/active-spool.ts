@@ -1,0 +1,116 @@
+// Archives the spool that a receiver is filling, batch by batch, and keeps its description current.
+import { rm } from "node:fs/promises";
+import type { BackupRecord } from "../../../../core/backup.ts";
+import { OutlastError } from "../../../../core/outcome.ts";
+import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
+import type { LogArchiverTask } from "../../../backup/contract.ts";
+import type { BinlogCheckpoint } from "../source-clock.ts";
+import type { MariadbBackupSource } from "../source.ts";
+import { removeStagedBatch, storeBinlogBatch } from "./batch.ts";
+import { SERVER_CHANGED } from "./leftovers.ts";
+import type { BinlogObserver } from "./observer.ts";
+import { type BinlogOrigin, originStartPosition } from "./origin.ts";
+import { trimSpoolToBatch } from "./partial-batch.ts";
+import { decodeBinlogPosition, encodeBinlogPosition } from "./position.ts";
+import { type BinlogSpool, createSpoolDirectory, describeSpool, removeSpool, spooledFiles } from "./spool.ts";
+
+/** Dispose of it after the receiver has exited, and before the source is closed. */
+export interface ActiveBinlogSpool extends AsyncDisposable {
+  readonly directory: string;
+  storeBatch(id: string, checkpoint: BinlogCheckpoint): Promise<BackupRecord | "not-contiguous">;
+  /** Frees the space of a spool that has reached its limit. The receiver must have exited. */
+  release(id: string): Promise<void>;
+}
+
+/** The spool is described before anything is received, because a backlog can fill the file system at once. */
+export async function openActiveBinlogSpool(
+  task: LogArchiverTask,
+  source: MariadbBackupSource,
+  origin: BinlogOrigin,
+  observer: BinlogObserver,
+): Promise<ActiveBinlogSpool> {
+  const { repository, workload, directory: workDirectory, signal, progress } = task;
+  const spoolDirectory = await createSpoolDirectory(workDirectory);
+  const { cluster } = origin;
+  let batchStart = originStartPosition(origin);
+  let shippedPosition = batchStart;
+  const clockOffsetTo = (serverMs: number) => serverMs - Date.parse(clock.wall());
+  let clockOffsetMs = clockOffsetTo(await observer.refresh(batchStart));
+  let isSpoolRemoved = false;
+
+  async function describe(problem?: string): Promise<BinlogSpool> {
+    const spool = {
+      directory: spoolDirectory,
+      cluster,
+      version: source.version,
+      mark: source.dataCreatedSecond,
+      from: batchStart,
+      clockOffsetMs,
+      observations: [...observer.observations],
+      problem,
+    };
+    await describeSpool(spool);
+    return spool;
+  }
+
+  async function discardSpool(): Promise<void> {
+    isSpoolRemoved = true;
+    await removeSpool(spoolDirectory);
+    await removeStagedBatch(workDirectory);
+  }
+
+  async function storeBatch(
+    id: string,
+    { position, at }: BinlogCheckpoint,
+  ): Promise<BackupRecord | "not-contiguous"> {
+    // Checked after the position is fixed, so that the batch has nothing from after a change.
+    if (!(await source.isSameServer())) {
+      await discardSpool();
+      return "not-contiguous";
+    }
+    if (position < shippedPosition) return "not-contiguous";
+    shippedPosition = position;
+    const seenMs = await observer.refresh(batchStart);
+    clockOffsetMs = clockOffsetTo(seenMs);
+    const since = new Date(seenMs).toISOString();
+    const record = await storeBinlogBatch(task, await describe(), { id, to: position, at, since });
+    // Earlier files are now completely archived. The next batch contains the last file again in full, and supersedes
+    // this batch.
+    const lastFile = decodeBinlogPosition(position).file;
+    for (const { file, path } of await spooledFiles(spoolDirectory)) if (file < lastFile) await rm(path);
+    batchStart = encodeBinlogPosition({ file: lastFile, offset: 0 });
+    return record;
+  }
+
+  /** The next archiver receives again whatever is not stored here. */
+  async function releaseFullSpool(id: string): Promise<void> {
+    try {
+      const records = (await repository.records(workload, signal)).filter(
+        (record) => record.cluster === cluster,
+      );
+      await removeStagedBatch(workDirectory);
+      const end = await trimSpoolToBatch(spoolDirectory, batchStart, records);
+      // A batch whose upload failed may have reached further.
+      shippedPosition = batchStart;
+      if (end !== null) await storeBatch(id, end);
+    } finally {
+      await discardSpool();
+    }
+  }
+
+  async function close(): Promise<void> {
+    if (isSpoolRemoved) return;
+    const isSameServer = await source.isSameServer().catch((cause: unknown) => {
+      if (cause instanceof OutlastError) return null; // The server is gone, which is when the spool matters.
+      throw cause;
+    });
+    if (isSameServer === false) return void (await describe(SERVER_CHANGED));
+    // An error here would hide the one that ended the archiver, and the earlier description is still valid.
+    await describe().catch((cause: unknown) =>
+      progress(`warning: the commit times of the spooled binlog were not saved: ${String(cause)}`),
+    );
+  }
+
+  await describe();
+  return { directory: spoolDirectory, storeBatch, release: releaseFullSpool, [Symbol.asyncDispose]: close };
+}
