@@ -26,9 +26,15 @@ export async function archiveIfUnused(
   }
 }
 
+/** A description, or what earlier releases left: binlog files, or the file that names the cluster of the WAL in `log`. */
+const SPOOL_FILES = ["spool.json", "*/spool.json", "received-*/*.[0-9]*", "cluster"];
+
 /** Whether a stopped scheduler has left WAL or binlog here, for one workload or for one of a group. */
 export const holdsSpool = (directory: string): boolean =>
-  globSync(["spool.json", "*/spool.json", "*/*/spool.json"], { cwd: directory }).length > 0;
+  globSync(
+    SPOOL_FILES.map((pattern) => `{,*/}${pattern}`),
+    { cwd: directory },
+  ).length > 0;
 
 /** An error of the file system, such as a full disk, is a failure to report and retry. */
 export function spoolFailure(cause: unknown, directory: string, log: "WAL" | "binlog"): unknown {

@@ -23,7 +23,12 @@ import {
   parseBinlogCreationSecond,
   type SourceBinlog,
 } from "./binlog/origin.ts";
-import { binlogFileName, binlogFileNumber, decodeBinlogPosition } from "./binlog/position.ts";
+import {
+  binlogFileName,
+  binlogFileNumber,
+  decodeBinlogPosition,
+  type ReceivedFile,
+} from "./binlog/position.ts";
 import { binlogSettingsProblem, missingPrivilegesProblem, type BinlogSettings } from "./requirements.ts";
 import { binlogClock, type BinlogAccess, type BinlogClock } from "./source-clock.ts";
 import { tablesNeedingPlugins } from "./base/unsupported-tables.ts";
@@ -49,6 +54,8 @@ export interface MariadbBackupSource extends BinlogAccess, BinlogClock, BoundedQ
   origin(): Promise<BinlogOrigin>;
   /** Whether this is still the same server as when it was opened, and its binlog is still complete. */
   isSameServer(): Promise<boolean>;
+  /** Whether the server can send these files, at least as far as they were received. */
+  hasFiles(received: readonly ReceivedFile[]): Promise<boolean>;
   /** `hasLeftCluster` for the server as it was when it was opened. */
   hasLeft(earlier: { readonly cluster: string; readonly mark: string }): boolean;
 }
@@ -210,6 +217,14 @@ export async function openMariadbBackupSource(
         await fileCreatedSecond(lastFile),
         new Set(records.map(({ cluster }) => cluster)),
       );
+    },
+    async hasFiles(received) {
+      const files = binlog === null ? [] : (await readBinlogState()).files;
+      for (const { file, offset, createdSecond } of received) {
+        const isListed = files.some(({ number, bytes }) => number === file && bytes >= offset);
+        if (!isListed || (await fileCreatedSecond(file)) !== createdSecond) return false;
+      }
+      return true;
     },
     hasLeft: (earlier) => hasLeftCluster(earlier, initialState, binlogProblem === null),
     async isSameServer() {

@@ -212,6 +212,7 @@ test("WAL that pg_receivewal of an earlier release left is archived", async () =
     formatLsn(end),
   ]);
   await primary.crash();
+  assert.equal(await driver.archiveSpool({ ...archive.task, workload: "misspelt" }), false);
   await assert.rejects(archive.follow(primary), OutlastError);
   assert.ok((await archive.commitsIn(await archive.lastOn("1@0/0"))).has(xid));
 });

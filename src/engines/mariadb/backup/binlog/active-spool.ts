@@ -7,7 +7,7 @@ import type { LogArchiverTask } from "../../../backup/contract.ts";
 import type { BinlogCheckpoint } from "../source-clock.ts";
 import type { MariadbBackupSource } from "../source.ts";
 import { removeStagedBatch, storeBinlogBatch } from "./batch.ts";
-import { SERVER_CHANGED } from "./leftovers.ts";
+import { SERVER_CHANGED } from "./kept-spools.ts";
 import type { BinlogObserver } from "./observer.ts";
 import { type BinlogOrigin, originStartPosition } from "./origin.ts";
 import { trimSpoolToBatch } from "./partial-batch.ts";

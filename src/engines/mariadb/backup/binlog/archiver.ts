@@ -13,7 +13,8 @@ import { archiveIfUnused, lockWorkDirectory, spoolFailure } from "../../../backu
 import { openActiveBinlogSpool } from "./active-spool.ts";
 import { takeArchiverLock } from "./archiver-lock.ts";
 import { removeStagedBatch } from "./batch.ts";
-import { archiveLeftoverBinlog, removeReplacedSpools, warnOfKeptSpools } from "./leftovers.ts";
+import { removeReplacedSpools, warnOfKeptSpools } from "./kept-spools.ts";
+import { archiveLeftoverBinlog } from "./leftovers.ts";
 import { startBinlogObserver } from "./observer.ts";
 import { startBinlogReceiver } from "./receiver.ts";
 import { requireBinlogSpoolSpace } from "./spool-watch.ts";
@@ -63,7 +64,7 @@ async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "take
   if (lock === "taken") return "taken";
   cleanup.use(lock);
   const origin = await source.origin();
-  await removeReplacedSpools(task, origin);
+  await removeReplacedSpools(task, source, origin);
   await removeStagedBatch(workDirectory);
   await warnOfKeptSpools(task, hadDiskError);
   const observer = cleanup.use(await startBinlogObserver(source, origin.cluster, task));

@@ -1,5 +1,5 @@
 // Archives the binlog that an earlier archiver received but did not archive. No server is needed, since this binlog may be all that
-// remains of a failed primary. A spool is removed only if the repository or the server has all of its transactions.
+// remains of a failed primary. kept-spools.ts handles what cannot be archived.
 import { stat } from "node:fs/promises";
 import type { BackupRecord } from "../../../../core/backup.ts";
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
@@ -9,7 +9,7 @@ import type { SpoolTask } from "../../../backup/contract.ts";
 import type { MariadbBackupSource } from "../source.ts";
 import { removeStagedBatch, storeBinlogBatch } from "./batch.ts";
 import { type CompleteTransactions, findCompleteTransactions } from "./complete-transactions.ts";
-import { type BinlogOrigin, originStartPosition } from "./origin.ts";
+import { keptWarning, removeUndescribedSpools, SERVER_CHANGED } from "./kept-spools.ts";
 import { earliestRecoveryPointMs } from "./partial-batch.ts";
 import { decodeBinlogPosition, encodeBinlogPosition } from "./position.ts";
 import { binlogCreationSecond } from "./scan.ts";
@@ -21,16 +21,15 @@ import {
   spoolDirectoriesIn,
   spooledFiles,
 } from "./spool.ts";
+import { archivedEnd } from "./spool-copies.ts";
 import { HEADER_BYTES } from "./stop-points.ts";
-
-export const SERVER_CHANGED =
-  "its server has changed its identity or binlog settings, or has tables that cannot be restored";
 
 /** The work directory must be locked. `source` is null if no server can be asked. */
 export async function archiveLeftoverBinlog(
   task: SpoolTask,
-  source: Pick<MariadbBackupSource, "hasLeft"> | null,
+  source: MariadbBackupSource | null,
 ): Promise<void> {
+  await removeUndescribedSpools(task, source);
   for (const directory of await spoolDirectoriesIn(task.directory)) {
     const spool = await readSpool(directory);
     if (spool === null || spool === "unreadable") continue;
@@ -53,52 +52,6 @@ const clusterRecords = async (task: SpoolTask, spool: BinlogSpool): Promise<Back
     ({ kind, cluster }) => kind !== "proof" && cluster === spool.cluster,
   );
 
-/** Where the spool's unarchived part begins. Another archiver may have continued after a gap, which this spool can fill. */
-const archivedEnd = (spool: BinlogSpool, records: readonly BackupRecord[]): number =>
-  records
-    .filter(({ kind }) => kind === "log")
-    .sort((a, b) => a.from - b.from)
-    .reduce((end, { from, to }) => (from <= end ? Math.max(end, to) : end), spool.from);
-
-/** Removes the spools whose unarchived binlog the server sends again from `origin` on, and those of earlier releases. */
-export async function removeReplacedSpools(task: SpoolTask, origin: BinlogOrigin): Promise<void> {
-  const isSentAgain = async (spool: BinlogSpool) =>
-    spool.cluster === origin.cluster &&
-    originStartPosition(origin) <= archivedEnd(spool, await clusterRecords(task, spool));
-  for (const directory of await spoolDirectoriesIn(task.directory)) {
-    const spool = await readSpool(directory);
-    if (spool === null || (spool !== "unreadable" && (await isSentAgain(spool))))
-      await removeSpool(directory);
-  }
-}
-
-/** Call it after `archiveLeftoverBinlog`, and before a new spool is created. Returns their number. */
-export async function warnOfKeptSpools(task: SpoolTask, hadDiskError: boolean): Promise<number> {
-  const warnings: string[] = [];
-  for (const directory of await spoolDirectoriesIn(task.directory)) {
-    const spool = await readSpool(directory);
-    if (spool === null) continue;
-    const problem = spool === "unreadable" ? "its spool.json is damaged" : spool.problem;
-    if (problem !== undefined) warnings.push(keptWarning(directory, problem));
-    else if (hadDiskError)
-      warnings.push(
-        `warning: ${directory} may hold the only copy of some binlog. Free space or repair the disk, and restart the scheduler to archive it`,
-      );
-    else if (spool !== "unreadable")
-      warnings.push(
-        keptWarning(
-          directory,
-          `cluster ${spool.cluster} has no backups of "${task.workload}" in this repository`,
-        ),
-      );
-  }
-  for (const warning of warnings) task.progress(warning);
-  return warnings.length;
-}
-
-const keptWarning = (directory: string, reason: string): string =>
-  `warning: ${directory} holds binlog that was not archived, because ${reason}. Read it with mariadb-binlog if its server is lost; otherwise delete it`;
-
 /** Archives as much as is intact, unless there is an `obstacle`. Returns why the rest was left out, or null if nothing was. */
 async function archiveSpool(
   task: SpoolTask,
@@ -109,7 +62,7 @@ async function archiveSpool(
   const files = (await spooledFiles(spool.directory)).filter(
     ({ file }) => file >= decodeBinlogPosition(spool.from).file,
   );
-  const archivedTo = archivedEnd(spool, records);
+  const archivedTo = archivedEnd(spool.from, records);
   let receivedTo = 0;
   for (const { file, path } of files) {
     const offset = (await fileSize(path)) ?? 0;

@@ -8,6 +8,11 @@ export interface BinlogCoordinates {
   readonly offset: number;
 }
 
+/** `offset` is where the received part of the file ends. */
+export interface ReceivedFile extends BinlogCoordinates {
+  readonly createdSecond: number;
+}
+
 export const encodeBinlogPosition = ({ file, offset }: BinlogCoordinates): number =>
   file * FILE_MAX_BYTES + offset;
 

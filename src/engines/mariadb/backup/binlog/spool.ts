@@ -7,6 +7,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
 import {
+  fileSize,
   listDirectory,
   makeDirectory,
   readText,
@@ -14,7 +15,9 @@ import {
   writeFileAtomic,
 } from "../../../../platform/runtime/files/files.ts";
 import { newId } from "../../../../platform/runtime/random.ts";
-import { binlogFileNumber } from "./position.ts";
+import { binlogFileNumber, type ReceivedFile } from "./position.ts";
+import { binlogCreationSecond } from "./scan.ts";
+import { HEADER_BYTES } from "./stop-points.ts";
 
 const SPOOL_PREFIX = "received-";
 
@@ -76,3 +79,13 @@ export const spooledFiles = async (
       return file === null ? [] : [{ file, path: join(directory, name) }];
     })
     .sort((a, b) => a.file - b.file);
+
+/** The binlog files that are long enough to be identified, oldest first. The others have no transaction. */
+export async function receivedFiles(directory: string): Promise<ReceivedFile[]> {
+  const files: ReceivedFile[] = [];
+  for (const { file, path } of await spooledFiles(directory)) {
+    const offset = (await fileSize(path)) ?? 0;
+    if (offset >= HEADER_BYTES) files.push({ file, offset, createdSecond: await binlogCreationSecond(path) });
+  }
+  return files;
+}

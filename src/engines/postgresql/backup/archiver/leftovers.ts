@@ -34,15 +34,20 @@ export async function archiveLeftoverWal(task: SpoolTask): Promise<void> {
 
 /** Archives the spools of `cluster`, which the server has identified as its own, and reports the others. Returns whether none remains. */
 export async function archiveSetAsideWal(task: SpoolTask, cluster: string | null): Promise<boolean> {
-  const spools = await setAsideSpools(task.directory);
-  for (const spool of spools)
+  const kept: Pick<WalSpool, "spoolDirectory" | "cluster">[] = [];
+  for (const spool of await setAsideSpools(task.directory))
     if (spool.cluster === cluster)
       await archiveSpool(task, spool, await task.repository.records(task.workload, task.signal));
-    else
-      task.progress(
-        `warning: ${spool.spoolDirectory} holds WAL of cluster ${spool.cluster}, which has no backups of "${task.workload}" in this repository. The next scheduler for that cluster archives it from this work directory; delete it if the cluster is gone`,
-      );
-  return spools.every((spool) => spool.cluster === cluster);
+    else kept.push(spool);
+  const legacy = legacyPaths(task.directory);
+  const legacyCluster = await readText(legacy.clusterFile);
+  if (legacyCluster !== null && (await listDirectory(legacy.directory)).length > 0)
+    kept.push({ spoolDirectory: legacy.directory, cluster: legacyCluster });
+  for (const spool of kept)
+    task.progress(
+      `warning: ${spool.spoolDirectory} holds WAL of cluster ${spool.cluster}, which has no backups of "${task.workload}" in this repository. The next scheduler for that cluster archives it from this work directory; delete it if the cluster is gone`,
+    );
+  return kept.length === 0;
 }
 
 async function setAsideSpools(workDirectory: string): Promise<WalSpool[]> {
@@ -63,13 +68,18 @@ async function archiveSpool(
 }
 
 /** Earlier releases ran pg_receivewal into `log`, and wrote the system identifier to `cluster`. */
+const legacyPaths = (workDirectory: string) => ({
+  directory: join(workDirectory, "log"),
+  clusterFile: join(workDirectory, "cluster"),
+});
+
 async function archiveLegacySpool(task: SpoolTask): Promise<void> {
   const { repository, workload, directory: workDirectory, signal } = task;
-  const [directory, clusterFile] = [join(workDirectory, "log"), join(workDirectory, "cluster")];
+  const { directory, clusterFile } = legacyPaths(workDirectory);
   const cluster = await readText(clusterFile);
   if (cluster === null) return;
-  // WAL of a cluster without any record has no base backup to be replayed on.
   const record = (await repository.records(workload, signal)).find((each) => each.cluster === cluster);
+  if (record === undefined) return; // It is kept, and `archiveSetAsideWal` reports it.
   const byTimeline = Map.groupBy(
     parseSegmentFiles(await listDirectory(directory)),
     ({ timeline }) => timeline,
@@ -78,7 +88,7 @@ async function archiveLegacySpool(task: SpoolTask): Promise<void> {
     const history = (await readText(join(directory, timelineHistoryFile(timeline)))) ?? "";
     const branch = branchFromHistoryFile(timeline, history);
     const segmentBytes = await fileSize(join(directory, files[0]?.name ?? ""));
-    if (record === undefined || branch?.[0]?.timeline !== 1 || !segmentBytes) continue;
+    if (branch?.[0]?.timeline !== 1 || !segmentBytes) continue;
     const { version, admin, at } = record;
     const spool = {
       spoolDirectory: workDirectory,

@@ -1,0 +1,62 @@
+// Tests that a spool which cannot be archived is kept for as long as it may be the only copy of some binlog, and no longer.
+import assert from "node:assert/strict";
+import { appendFile, readFile, rm } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { test } from "node:test";
+import { mariadbBackupDriver as driver } from "../../../../src/engines/mariadb/backup/driver.ts";
+import { until } from "../../../support/until.ts";
+import type { MysqlServer } from "../../targets/servers/mysql-server.ts";
+import { leaveSpool, order, rig, spoolsIn, startNextArchiver, startServer } from "./spool-rig.ts";
+
+const isWarnedOf = (path: string) =>
+  rig.messages.some((line) => line.startsWith(`warning: ${dirname(path)} `));
+
+async function purgeBinlog(server: MysqlServer): Promise<void> {
+  const [status] = await server.sql("FLUSH BINARY LOGS", "SHOW MASTER STATUS");
+  const purge = [`PURGE BINARY LOGS TO '${String(status?.["File"])}'`, "SHOW BINARY LOGS"];
+  await until("the binlog is purged", 60_000, async () => (await server.sql(...purge)).length === 1);
+}
+
+async function leaveEarlierSpool(server: MysqlServer, workload: string) {
+  const left = await leaveSpool(server, workload, () => server.sql(order(2)));
+  await rm(join(left.path, "../spool.json"));
+  return left;
+}
+
+test("an upgrade removes the spool of an earlier release without a warning, also beside an active archiver", async () => {
+  await using server = await startServer();
+  const { task, path } = await leaveEarlierSpool(server, "upgraded");
+  await using _active = await rig.follow(server, "upgraded");
+  assert.equal(await driver.startArchiver(task), "taken");
+  assert.deepEqual([await spoolsIn(task.directory), await driver.archiveSpool(task)], [[], true]);
+  assert.equal(isWarnedOf(path), false);
+});
+
+test("without a server, the spool of an earlier release is kept until the repository has its binlog", async () => {
+  await using server = await startServer();
+  const { task, path } = await leaveEarlierSpool(server, "earlier");
+  assert.deepEqual([await driver.archiveSpool(task), isWarnedOf(path)], [false, true]);
+  await using other = await rig.follow(server, "earlier");
+  await other.archiveBatch();
+  assert.deepEqual([await driver.archiveSpool(task), await spoolsIn(task.directory)], [true, []]);
+});
+
+test("the spool of an earlier release is kept if the server no longer has its binlog", async () => {
+  await using server = await startServer();
+  const { task, path } = await leaveEarlierSpool(server, "purged");
+  await purgeBinlog(server);
+  await using _archiver = await startNextArchiver(task);
+  assert.ok((await readFile(path)).includes(order(2)));
+  assert.ok(isWarnedOf(path));
+});
+
+test("a damaged spool is replaced only if the server's file is at least as long", async () => {
+  await using server = await startServer();
+  const { task, path } = await leaveSpool(server, "longer", () => server.sql(order(2)));
+  await appendFile(path, Buffer.alloc(100));
+  await (await startNextArchiver(task))[Symbol.asyncDispose]();
+  assert.equal(await driver.archiveSpool(task), false);
+  await server.sql(order(3));
+  await using _archiver = await startNextArchiver(task);
+  await assert.rejects(readFile(path), /ENOENT/);
+});
