@@ -37,6 +37,7 @@ export async function openActiveBinlogSpool(
   const clockOffsetTo = (serverMs: number) => serverMs - Date.parse(clock.wall());
   let clockOffsetMs = clockOffsetTo(await observer.refresh(batchStart));
   let isSpoolRemoved = false;
+  let hasServerChanged = false;
 
   async function describe(problem?: string): Promise<BinlogSpool> {
     const spool = {
@@ -64,11 +65,8 @@ export async function openActiveBinlogSpool(
     { position, at }: BinlogCheckpoint,
   ): Promise<BackupRecord | "not-contiguous"> {
     // Checked after the position is fixed, so that the batch has nothing from after a change.
-    if (!(await source.isSameServer())) {
-      await discardSpool();
-      return "not-contiguous";
-    }
-    if (position < shippedPosition) return "not-contiguous";
+    hasServerChanged ||= !(await source.isSameServer());
+    if (hasServerChanged || position < shippedPosition) return "not-contiguous";
     shippedPosition = position;
     const seenMs = await observer.refresh(batchStart);
     clockOffsetMs = clockOffsetTo(seenMs);
@@ -100,11 +98,11 @@ export async function openActiveBinlogSpool(
 
   async function close(): Promise<void> {
     if (isSpoolRemoved) return;
-    const isSameServer = await source.isSameServer().catch((cause: unknown) => {
-      if (cause instanceof OutlastError) return null; // The server is gone, which is when the spool matters.
+    hasServerChanged ||= !(await source.isSameServer().catch((cause: unknown) => {
+      if (cause instanceof OutlastError) return true; // The server is gone, which is when the spool matters.
       throw cause;
-    });
-    if (isSameServer === false) return void (await describe(SERVER_CHANGED));
+    }));
+    if (hasServerChanged) return void (await describe(SERVER_CHANGED));
     // An error here would hide the one that ended the archiver, and the earlier description is still valid.
     await describe().catch((cause: unknown) =>
       progress(`warning: the commit times of the spooled binlog were not saved: ${String(cause)}`),

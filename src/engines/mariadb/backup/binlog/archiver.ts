@@ -13,7 +13,7 @@ import { archiveIfUnused, lockWorkDirectory, spoolFailure } from "../../../backu
 import { openActiveBinlogSpool } from "./active-spool.ts";
 import { takeArchiverLock } from "./archiver-lock.ts";
 import { removeStagedBatch } from "./batch.ts";
-import { removeReplacedSpools, warnOfKeptSpools } from "./kept-spools.ts";
+import { removeChangedSpools, removeReplacedSpools, warnOfKeptSpools } from "./kept-spools.ts";
 import { archiveLeftoverBinlog } from "./leftovers.ts";
 import { startBinlogObserver } from "./observer.ts";
 import { startBinlogReceiver } from "./receiver.ts";
@@ -65,6 +65,7 @@ async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "take
   cleanup.use(lock);
   const origin = await source.origin();
   await removeReplacedSpools(task, source, origin);
+  await removeChangedSpools(task, source, origin.cluster);
   await removeStagedBatch(workDirectory);
   await warnOfKeptSpools(task, hadDiskError);
   const observer = cleanup.use(await startBinlogObserver(source, origin.cluster, task));
@@ -76,7 +77,12 @@ async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "take
 
   async function archiveBatch(id: string): Promise<BackupRecord | "not-contiguous"> {
     const checkpoint = await source.now();
-    if (await receiver.receive(checkpoint.position)) return await spool.storeBatch(id, checkpoint);
+    if (await receiver.receive(checkpoint.position)) {
+      const record = await spool.storeBatch(id, checkpoint);
+      // The base backup that a change calls for is taken while this archiver runs.
+      if (record !== "not-contiguous") await removeChangedSpools(task, source, origin.cluster);
+      return record;
+    }
     try {
       receiver.overflow.throwIfAborted();
       // The receiver may have filled the file system between two polls.

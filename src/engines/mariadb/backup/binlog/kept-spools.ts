@@ -3,12 +3,15 @@
 import type { SpoolTask } from "../../../backup/contract.ts";
 import type { MariadbBackupSource } from "../source.ts";
 import { type BinlogOrigin, originStartPosition } from "./origin.ts";
-import { readSpool, removeSpool, spoolDirectoriesIn } from "./spool.ts";
+import { encodeBinlogPosition } from "./position.ts";
+import { readSpool, receivedFiles, removeSpool, spoolDirectoriesIn } from "./spool.ts";
 import { archivedEnd, hasOtherCopy } from "./spool-copies.ts";
 
 export const SERVER_CHANGED =
   "its server has changed its identity or binlog settings, or has tables that cannot be restored";
 const UNDESCRIBED = "it has no spool.json, like the spools of earlier releases";
+/** A server that changes again and again would otherwise leave a spool each time. */
+const CHANGED_SPOOLS_MAX = 3;
 
 const recordsOf = ({ repository, workload, signal }: SpoolTask) => repository.records(workload, signal);
 
@@ -41,6 +44,37 @@ export async function removeReplacedSpools(
       (await hasOtherCopy(directory, records, source))
     )
       await removeSpool(directory);
+  }
+}
+
+/**
+ * Removes the spools that a change of the server ended, if a base backup of its present `cluster` contains their transactions, or if they
+ * are not among the `keptMax` newest. Either way, their binlog must have another copy.
+ */
+export async function removeChangedSpools(
+  task: SpoolTask,
+  source: MariadbBackupSource,
+  cluster: string,
+  keptMax = CHANGED_SPOOLS_MAX,
+): Promise<void> {
+  const changed: { readonly directory: string; readonly end: number }[] = [];
+  for (const directory of await spoolDirectoriesIn(task.directory)) {
+    const spool = await readSpool(directory);
+    if (spool === "unreadable" || spool?.problem !== SERVER_CHANGED) continue;
+    const last = (await receivedFiles(directory)).at(-1);
+    changed.push({ directory, end: last === undefined ? 0 : encodeBinlogPosition(last) });
+  }
+  const records = changed.length === 0 ? [] : await recordsOf(task);
+  const backups = records.filter((record) => record.kind === "whole" && record.cluster === cluster);
+  for (const [index, { directory, end }] of changed.sort((a, b) => b.end - a.end).entries()) {
+    const isCovered = backups.some(({ to }) => to >= end);
+    if ((!isCovered && index < keptMax) || !(await hasOtherCopy(directory, records, source))) continue;
+    await removeSpool(directory);
+    task.progress(
+      isCovered
+        ? `removed ${directory}, because a newer base backup contains its transactions`
+        : `warning: removed ${directory} to free space. The server has its binlog, but no base backup contains its transactions yet`,
+    );
   }
 }
 
