@@ -5,11 +5,11 @@ import { appendFile, readFile, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { mariadbBackupDriver as driver } from "../../../../src/engines/mariadb/backup/driver.ts";
-import { until } from "../../../support/until.ts";
 import type { MysqlServer } from "../../targets/servers/mysql-server.ts";
 import {
   leaveSpool,
   order,
+  purgeBinlog,
   restoredOrders,
   rig,
   spoolsIn,
@@ -20,12 +20,6 @@ import {
 
 const isWarnedOf = (path: string) =>
   rig.messages.some((line) => line.startsWith(`warning: ${dirname(path)} `));
-
-async function purgeBinlog(server: MysqlServer): Promise<void> {
-  const [status] = await server.sql("FLUSH BINARY LOGS", "SHOW MASTER STATUS");
-  const purge = [`PURGE BINARY LOGS TO '${String(status?.["File"])}'`, "SHOW BINARY LOGS"];
-  await until("the binlog is purged", 60_000, async () => (await server.sql(...purge)).length === 1);
-}
 
 async function leaveEarlierSpool(server: MysqlServer, workload: string) {
   const left = await leaveSpool(server, workload, () => server.sql(order(2)));

@@ -64,6 +64,12 @@ export async function startNextArchiver(task: Parameters<typeof driver.startArch
   return { ...archiver, archiveBatch: () => archiver.archiveBatch(newBackupId(clock.wall()), 0) };
 }
 
+export async function purgeBinlog(server: MysqlServer): Promise<void> {
+  const [status] = await server.sql("FLUSH BINARY LOGS", "SHOW MASTER STATUS");
+  const purge = [`PURGE BINARY LOGS TO '${String(status?.["File"])}'`, "SHOW BINARY LOGS"];
+  await until("the binlog is purged", 60_000, async () => (await server.sql(...purge)).length === 1);
+}
+
 export async function restoredOrders(workload: string, target: RequestedTarget = { kind: "latest" }) {
   const choice = chooseBackup(await rig.records(workload), target);
   assert.ok("backup" in choice, JSON.stringify(choice));

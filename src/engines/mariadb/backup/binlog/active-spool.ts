@@ -7,18 +7,20 @@ import type { LogArchiverTask } from "../../../backup/contract.ts";
 import type { BinlogCheckpoint } from "../source-clock.ts";
 import type { MariadbBackupSource } from "../source.ts";
 import { removeStagedBatch, storeBinlogBatch } from "./batch.ts";
-import { SERVER_CHANGED } from "./kept-spools.ts";
+import { removeChangedSpools, SERVER_CHANGED } from "./kept-spools.ts";
 import type { BinlogObserver } from "./observer.ts";
 import { type BinlogOrigin, originStartPosition } from "./origin.ts";
 import { trimSpoolToBatch } from "./partial-batch.ts";
 import { decodeBinlogPosition, encodeBinlogPosition } from "./position.ts";
 import { type BinlogSpool, createSpoolDirectory, describeSpool, removeSpool, spooledFiles } from "./spool.ts";
+import { hasOtherCopy } from "./spool-copies.ts";
+import { isFileSystemFilledBy } from "./spool-watch.ts";
 
 /** Dispose of it after the receiver has exited, and before the source is closed. */
 export interface ActiveBinlogSpool extends AsyncDisposable {
   readonly directory: string;
   storeBatch(id: string, checkpoint: BinlogCheckpoint): Promise<BackupRecord | "not-contiguous">;
-  /** Frees the space of a spool that has reached its limit. The receiver must have exited. */
+  /** Archives a part of a spool that has reached its limit, and frees its space if the server has the rest. The receiver must have exited. */
   release(id: string): Promise<void>;
 }
 
@@ -38,6 +40,8 @@ export async function openActiveBinlogSpool(
   let clockOffsetMs = clockOffsetTo(await observer.refresh(batchStart));
   let isSpoolRemoved = false;
   let hasServerChanged = false;
+  /** A full spool is trimmed once, however often its batch fails. */
+  let trimmedEnd: BinlogCheckpoint | null = null;
 
   async function describe(problem?: string): Promise<BinlogSpool> {
     const spool = {
@@ -52,12 +56,6 @@ export async function openActiveBinlogSpool(
     };
     await describeSpool(spool);
     return spool;
-  }
-
-  async function discardSpool(): Promise<void> {
-    isSpoolRemoved = true;
-    await removeSpool(spoolDirectory);
-    await removeStagedBatch(workDirectory);
   }
 
   async function storeBatch(
@@ -80,20 +78,32 @@ export async function openActiveBinlogSpool(
     return record;
   }
 
-  /** The next archiver receives again whatever is not stored here. */
+  /** The next archiver receives again whatever is discarded here. */
+  async function discardIfCopied(records: readonly BackupRecord[]): Promise<void> {
+    if (!(await hasOtherCopy(spoolDirectory, records, source))) return;
+    isSpoolRemoved = true;
+    await removeSpool(spoolDirectory);
+    await removeStagedBatch(workDirectory);
+  }
+
   async function releaseFullSpool(id: string): Promise<void> {
+    if (isSpoolRemoved) return;
+    let records: readonly BackupRecord[] = [];
     try {
-      const records = (await repository.records(workload, signal)).filter(
-        (record) => record.cluster === cluster,
-      );
+      records = (await repository.records(workload, signal)).filter((record) => record.cluster === cluster);
       await removeStagedBatch(workDirectory);
-      const end = await trimSpoolToBatch(spoolDirectory, batchStart, records);
+      trimmedEnd ??= await trimSpoolToBatch(spoolDirectory, batchStart, records, source);
       // A batch whose upload failed may have reached further.
       shippedPosition = batchStart;
-      if (end !== null) await storeBatch(id, end);
-    } finally {
-      await discardSpool();
+      if (trimmedEnd !== null) await storeBatch(id, trimmedEnd);
+    } catch (cause) {
+      // The spool waits for the repository, unless it may be the cause: restic's cache can be on the same file system.
+      if (!signal.aborted && (await isFileSystemFilledBy(spoolDirectory))) await discardIfCopied(records);
+      throw cause;
     }
+    await discardIfCopied(records);
+    // Kept spools may leave too little space for one binlog file, and no base backup is taken before a batch succeeds.
+    await removeChangedSpools(task, source, cluster, 0);
   }
 
   async function close(): Promise<void> {

@@ -3,8 +3,9 @@ import { createReadStream } from "node:fs";
 import { rm, truncate } from "node:fs/promises";
 import type { BackupRecord } from "../../../../core/backup.ts";
 import type { BinlogCheckpoint } from "../source-clock.ts";
+import type { MariadbBackupSource } from "../source.ts";
 import { decodeBinlogPosition, encodeBinlogPosition } from "./position.ts";
-import { spooledFiles } from "./spool.ts";
+import { receivedFiles, spooledFiles } from "./spool.ts";
 import { binlogHeaderParser, GTID_EVENT } from "./stop-points.ts";
 
 async function firstTransactionOffset(path: string): Promise<number | null> {
@@ -32,17 +33,21 @@ export function earliestRecoveryPointMs(records: readonly BackupRecord[], positi
 
 /**
  * Ends the spool before the first transaction of a file, which the next archiver receives again. The receiver must have exited.
- * Returns null if no file after that of `from` was reached, or if the batch would continue none of the cluster's `records`.
+ * Returns null if no file after that of `from` was reached, if the server no longer has what would be cut off, or if the batch would
+ * continue none of the cluster's `records`.
  */
 export async function trimSpoolToBatch(
   directory: string,
   from: number,
   records: readonly BackupRecord[],
+  source: Pick<MariadbBackupSource, "hasFiles">,
 ): Promise<BinlogCheckpoint | null> {
+  const received = await receivedFiles(directory);
   const newestFirst = (await spooledFiles(directory))
     .filter(({ file }) => file > decodeBinlogPosition(from).file)
     .reverse();
   for (const [index, { path, file }] of newestFirst.entries()) {
+    if (!(await source.hasFiles(received.filter((each) => each.file === file)))) return null;
     // Storing the batch needs space, and the newest file may be too short to free any.
     const offset = index === 0 && newestFirst.length > 2 ? null : await firstTransactionOffset(path);
     if (offset === null) {
