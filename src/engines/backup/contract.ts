@@ -92,6 +92,7 @@ export type SpoolTask = Pick<
   "repository" | "workload" | "directory" | "signal" | "progress"
 >;
 
+/** If disposing of it throws, the spool may hold log that cannot be replayed, and must not be passed to `archiveSpool`. */
 export interface LogArchiver extends AsyncDisposable {
   /** The cluster's identity, as stored in records. */
   readonly cluster: string;

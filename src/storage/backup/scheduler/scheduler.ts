@@ -74,16 +74,27 @@ export async function runBackupScheduler(options: BackupSchedulerTask): Promise<
     ending.abort();
     await renewing;
   });
+  /** An archiver checks its spool against the server when it ends, and an earlier spool when it starts. */
+  let isSpoolChecked = true;
+  const endRole = async (role: ActiveSchedulerRole) => {
+    try {
+      await role[Symbol.asyncDispose]();
+    } catch (cause) {
+      progress(failureMessage(cause));
+      isSpoolChecked = false;
+    }
+  };
   while (!signal.aborted) {
     try {
       const role = await becomeActiveScheduler(driver, task, task.rules.recoveryPointMs);
       if (role === "taken") logOnce("another backup scheduler is active; this one takes over when it stops");
       else {
-        await using activeRole = role;
+        isSpoolChecked = true;
+        await using _ended = { [Symbol.asyncDispose]: () => endRole(role) };
         try {
           await runWhileActive(
-            { ...task, signal: AbortSignal.any([signal, activeRole.lost]) },
-            activeRole,
+            { ...task, signal: AbortSignal.any([signal, role.lost]) },
+            role,
             work,
             logOnce,
           );
@@ -91,7 +102,7 @@ export async function runBackupScheduler(options: BackupSchedulerTask): Promise<
           // A base backup outlives the archiver's connection. For an engine without a log, the lock must be held until
           // the backup ends.
           if (!("startArchiver" in driver)) await work.ended();
-          if (!signal.aborted) activeRole.lost.throwIfAborted(); // losing the lock is the real cause of any interruption
+          if (!signal.aborted) role.lost.throwIfAborted(); // losing the lock is the real cause of any interruption
         }
       }
     } catch (cause) {
@@ -100,13 +111,14 @@ export async function runBackupScheduler(options: BackupSchedulerTask): Promise<
     }
     await clock.sleep(RETRY_MS, signal);
   }
-  return await archiveLastBatch(task);
+  return await archiveLastBatch(task, isSpoolChecked);
 }
 
 /** The server may have been stopped for good, and no other host can archive this spool. */
-async function archiveLastBatch(task: BackupSchedulerTask): Promise<boolean> {
+async function archiveLastBatch(task: BackupSchedulerTask, isSpoolChecked: boolean): Promise<boolean> {
   const { driver, progress } = task;
   if (!("startArchiver" in driver)) return true;
+  if (!isSpoolChecked) return false;
   const signal = AbortSignal.timeout(LAST_BATCH_TIMEOUT_MS);
   try {
     return await driver.archiveSpool({ ...task, signal });

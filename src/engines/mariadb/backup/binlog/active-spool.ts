@@ -12,11 +12,18 @@ import type { BinlogObserver } from "./observer.ts";
 import { type BinlogOrigin, originStartPosition } from "./origin.ts";
 import { trimSpoolToBatch } from "./partial-batch.ts";
 import { decodeBinlogPosition, encodeBinlogPosition } from "./position.ts";
-import { type BinlogSpool, createSpoolDirectory, describeSpool, removeSpool, spooledFiles } from "./spool.ts";
+import {
+  type BinlogSpool,
+  createSpoolDirectory,
+  describeSpool,
+  removeSpool,
+  removeSpoolDescription,
+  spooledFiles,
+} from "./spool.ts";
 import { hasOtherCopy } from "./spool-copies.ts";
 import { isFileSystemFilledBy } from "./spool-watch.ts";
 
-/** Dispose of it after the receiver has exited, and before the source is closed. */
+/** Dispose of it after the receiver has exited, and before the source is closed. That throws if a change of the server cannot be recorded. */
 export interface ActiveBinlogSpool extends AsyncDisposable {
   readonly directory: string;
   storeBatch(id: string, checkpoint: BinlogCheckpoint): Promise<BackupRecord | "not-contiguous">;
@@ -112,7 +119,12 @@ export async function openActiveBinlogSpool(
       if (cause instanceof OutlastError) return true; // The server is gone, which is when the spool matters.
       throw cause;
     }));
-    if (hasServerChanged) return void (await describe(SERVER_CHANGED));
+    if (hasServerChanged)
+      return void (await describe(SERVER_CHANGED).catch(async (cause: unknown) => {
+        // This needs no space, and a spool without a description is kept but never archived.
+        await removeSpoolDescription(spoolDirectory);
+        throw cause;
+      }));
     // An error here would hide the one that ended the archiver, and the earlier description is still valid.
     await describe().catch((cause: unknown) =>
       progress(`warning: the commit times of the spooled binlog were not saved: ${String(cause)}`),

@@ -106,7 +106,10 @@ async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "take
         source.timedOut.throwIfAborted(); // The timeout is the cause of any interrupted tool.
         throw spoolFailure(cause, workDirectory, "binlog");
       }),
-    [Symbol.asyncDispose]: () => resources.disposeAsync(),
+    [Symbol.asyncDispose]: () =>
+      resources.disposeAsync().catch((cause: unknown) => {
+        throw spoolFailure(cause, workDirectory, "binlog");
+      }),
   };
 }
 

@@ -9,7 +9,7 @@ import { archivedEnd, hasOtherCopy } from "./spool-copies.ts";
 
 export const SERVER_CHANGED =
   "its server has changed its identity or binlog settings, or has tables that cannot be restored";
-const UNDESCRIBED = "it has no spool.json, like the spools of earlier releases";
+const UNDESCRIBED = "it has no spool.json: an earlier release left it, or that file could not be written";
 /** A server that changes again and again would otherwise leave a spool each time. */
 const CHANGED_SPOOLS_MAX = 3;
 

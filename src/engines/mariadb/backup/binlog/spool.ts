@@ -52,7 +52,7 @@ export const spoolDirectoriesIn = async (workDirectory: string): Promise<string[
 export const describeSpool = ({ directory, ...description }: BinlogSpool): Promise<void> =>
   writeFileAtomic(descriptionFile(directory), JSON.stringify(description));
 
-/** Returns null for the spool of an earlier release, and for one that was being created or removed. */
+/** Returns null for the spool of an earlier release, for one that was being created or removed, and for one whose problem could not be recorded. */
 export async function readSpool(directory: string): Promise<BinlogSpool | "unreadable" | null> {
   const text = await readText(descriptionFile(directory));
   if (text === null) return null;
@@ -64,8 +64,11 @@ export async function readSpool(directory: string): Promise<BinlogSpool | "unrea
   }
 }
 
+export const removeSpoolDescription = (directory: string): Promise<void> =>
+  rm(descriptionFile(directory), { force: true });
+
 export async function removeSpool(directory: string): Promise<void> {
-  await rm(descriptionFile(directory), { force: true });
+  await removeSpoolDescription(directory);
   await removeTree(directory);
 }
 

@@ -7,7 +7,10 @@ import { test } from "node:test";
 import { OutlastError } from "../../../../../src/core/outcome.ts";
 import type { BackupRepository } from "../../../../../src/engines/backup/repository-contract.ts";
 import { mariadbBackupDriver as driver } from "../../../../../src/engines/mariadb/backup/driver.ts";
+import { systemClock as clock } from "../../../../../src/platform/runtime/clock.ts";
 import { runCommandOk } from "../../../../../src/platform/runtime/process.ts";
+import type { BackupScheduleRules } from "../../../../../src/storage/backup/scheduler/due-work.ts";
+import { runBackupScheduler } from "../../../../../src/storage/backup/scheduler/scheduler.ts";
 import { mountSmallDisk } from "../../../../storage/backup/small-disk.ts";
 import { systemTool } from "../../../../support/provisioning.ts";
 import { rerunInPrivateNamespaces } from "../../../../support/rerun-in-namespaces.ts";
@@ -122,5 +125,38 @@ if (await rerunInPrivateNamespaces(import.meta.url, provide)) {
     }
     await using archiver = await startNextArchiver(task);
     assert.notEqual(await archiver.archiveBatch(), "not-contiguous");
+  });
+
+  test("a stop that cannot record a change of the server reports that, fails and does not archive the spool", async () => {
+    await using set = await setUp("unrecorded");
+    const { server, task } = set;
+    const limitInodes = (count: number) =>
+      runCommandOk(["mount", "-o", `remount,nr_inodes=${count}`, task.directory]);
+    const stop = new AbortController();
+    task.repository.records = async (...args) => {
+      if (stop.signal.aborted) await limitInodes(1_000); // The last batch would find space.
+      return await rig.repository.records(...args);
+    };
+    const rules: BackupScheduleRules = {
+      schedule: { kind: "every", ms: 3_600_000 },
+      recoveryPointMs: 3_600_000,
+      keep: { last: 9, days: 0 },
+      proof: null,
+    };
+    const signal = AbortSignal.any([task.signal, stop.signal]);
+    const running = runBackupScheduler({ ...task, driver, rules, clock, signal });
+    await until("a batch is stored", 60_000, async () => (await rig.records("unrecorded")).length === 2);
+    await server.sql("SET GLOBAL binlog_format = STATEMENT");
+    await server.sql(order(2));
+    const path = await untilReceived(server, task.directory);
+    const { files, ffree } = await statfs(task.directory);
+    await limitInodes(files - ffree);
+    rig.messages.length = 0;
+    stop.abort();
+    assert.equal(await running, false);
+    assert.ok(rig.messages.some((line) => line.startsWith("BACKUP_SPOOL_FAILED ")));
+    await server.stop();
+    assert.deepEqual([await driver.archiveSpool(task), existsSync(path)], [false, true]);
+    assert.deepEqual(await restoredOrders("unrecorded"), [1]);
   });
 }
