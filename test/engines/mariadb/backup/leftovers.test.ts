@@ -8,6 +8,7 @@ import { newBackupId } from "../../../../src/engines/backup/backup-id.ts";
 import { findCompleteTransactions } from "../../../../src/engines/mariadb/backup/binlog/complete-transactions.ts";
 import { mariadbBackupDriver as driver } from "../../../../src/engines/mariadb/backup/driver.ts";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
+import { outlastCommand, runCommand, startProcess } from "../../../../src/platform/runtime/process.ts";
 import { chooseBackup } from "../../../../src/storage/backup/catalogue/catalogue.ts";
 import { until } from "../../../support/until.ts";
 import { providePlugins } from "./model/plugins.ts";
@@ -251,4 +252,40 @@ test("a batch whose binlog ends before its recorded position fails the restore",
   assert.ok("backup" in choice);
   const logs = choice.logs.map((batch) => ({ ...batch, to: batch.to + 1_000 }));
   await assert.rejects(rig.restore({ ...choice, logs }), /LOG_NOT_REPLAYED.*ends at byte/s);
+});
+
+test("a binlog that ends early fails the restore even if no transaction is left in it, whatever the target", async () => {
+  await using server = await startServer();
+  await rig.take(server, "empty");
+  await using archiver = await rig.follow(server, "empty");
+  await clock.sleep(1_100); // Binlog timestamps have a resolution of one second.
+  const at = clock.wall();
+  await clock.sleep(1_100);
+  await archiver.archiveBatch();
+  const records = (await rig.records("empty")).map((record) =>
+    record.kind === "log" ? { ...record, to: record.to + 1_000 } : record,
+  );
+  for (const target of [{ kind: "latest" }, { kind: "moment", at }] as const) {
+    const choice = chooseBackup(records, target);
+    assert.ok("backup" in choice, JSON.stringify(choice));
+    await assert.rejects(rig.restore(choice), /LOG_NOT_REPLAYED.*ends at byte/s, target.kind);
+  }
+});
+
+test("the receiver exits when its scheduler is killed", async () => {
+  await using server = await startServer();
+  const directory = await rig.newDirectory();
+  const source = `mysql://backup@${server.host}:${server.port}`;
+  const where = ["--repository", rig.path, "--password-file", rig.passwordFile, "--workload", "killed"];
+  await using scheduler = await startProcess(
+    outlastCommand("backup", "run", source, ...where, "--rpo", "30m", "--work-dir", directory),
+    { stdio: "ignore", env: { MYSQL_PWD: "pw" } },
+  );
+  const hasBackup = async () => (await rig.records("killed")).some(({ kind }) => kind === "whole");
+  await until("a base backup is stored", 60_000, hasBackup);
+  const isReceiving = async () =>
+    (await runCommand(["pgrep", "-f", "--", `--result-file=${directory}/`])).code === 0;
+  assert.ok(await isReceiving());
+  scheduler.process.kill("SIGKILL");
+  await until("the receiver has exited", 30_000, async () => !(await isReceiving()));
 });

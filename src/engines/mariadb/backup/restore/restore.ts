@@ -76,10 +76,10 @@ async function targetStopPoint(
     lastBatch !== undefined &&
     Date.parse(choice.to) >= Date.parse(lastBatch.at) &&
     !isBacklogPart(lastBatch, log);
-  if (choice.lsn === log.to || isAtEnd) {
-    await requireBinlogUpTo(log.to, directory);
-    return stopPoints.at(-1) ?? null;
-  }
+  const isToEnd = choice.lsn === log.to || isAtEnd;
+  // The last stop point is at `log.to`, so a replay notices a short file. Without a stop point, nothing is replayed.
+  if (isToEnd || stopPoints.length === 0) await requireBinlogUpTo(log.to, directory);
+  if (isToEnd) return stopPoints.at(-1) ?? null;
   const ambiguous = ambiguousIntervalAt(ambiguousIntervals, Date.parse(choice.to));
   if (ambiguous === null) return stopPointAt(stopPoints, Date.parse(choice.to));
   const [before, after] = [ambiguous.fromMs, ambiguous.toMs].map((ms) => new Date(ms).toISOString());

@@ -101,6 +101,8 @@ export async function openMariadbBackupRig(signal: AbortSignal) {
 
   return {
     messages,
+    path,
+    passwordFile,
     repository,
     task,
     newDirectory,
