@@ -100,6 +100,13 @@ function runAround(runs: readonly BatchRun[], position: number): BatchRun | null
   return run !== undefined && run.to >= position ? run : null;
 }
 
+/** Where the archive of one branch ends, going on from `start`. Another archiver may have continued after a gap, which a spool can fill. */
+export const archivedLogEnd = (start: number, records: readonly BackupRecord[]): number =>
+  records
+    .filter(({ kind }) => kind === "log")
+    .sort((a, b) => a.from - b.from)
+    .reduce((end, { from, to }) => (from <= end ? Math.max(end, to) : end), start);
+
 export const groupByCluster = <T extends Pick<BackupRecord, "workload" | "cluster">>(
   records: readonly T[],
 ): T[][] => [...Map.groupBy(records, ({ workload, cluster }) => `${workload} ${cluster}`).values()];

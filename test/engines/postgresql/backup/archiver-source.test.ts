@@ -1,11 +1,13 @@
 // The archiver and base backups beside a server in use: they never hold up commits, survive lost slots, and report the data's age.
 import assert from "node:assert/strict";
-import { mkdir, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { backupCoverages } from "../../../../src/engines/backup/coverage.ts";
 import { timestampToMicros } from "../../../../src/engines/backup/timestamp.ts";
 import { postgresqlBackupDriver as driver } from "../../../../src/engines/postgresql/backup/driver.ts";
+import { holdsSpool } from "../../../../src/engines/backup/work-directory.ts";
+import { walSegmentName } from "../../../../src/engines/postgresql/backup/wal/segments.ts";
 import { formatLsn } from "../../../../src/engines/backup/timeline-branch.ts";
 import { OutlastError } from "../../../../src/core/outcome.ts";
 import { lsnToBytes } from "../../../../src/engines/postgresql/data/control-data.ts";
@@ -17,6 +19,7 @@ import {
   waitUntilReplayed,
   type ArchiverRig,
   type ArchiverRigServer,
+  SEGMENT_BYTES,
   startArchiverRig,
 } from "./archiver-rig.ts";
 
@@ -189,6 +192,56 @@ test("WAL received from a server that is gone is archived by the batch that fail
   await assert.rejects(archiver.archiveBatch(), OutlastError);
   const batch = await archive.lastOn("1@0/0");
   assert.equal(timestampToMicros(batch.at), (await archive.commitsIn(batch)).get(xid));
+});
+
+/** Archives one batch, and then only receives what `write` commits. */
+async function leaveSpool<T>(
+  archive: Awaited<ReturnType<ArchiverRig["archive"]>>,
+  primary: ArchiverRigServer,
+  write: () => Promise<T>,
+): Promise<T> {
+  await using archiver = await archive.follow(primary);
+  await archiver.archiveBatch();
+  const written = await write();
+  await primary.stop(); // A fast shutdown waits until the archiver has received everything.
+  await until("the stream has ended", 60_000, () => archiver.streamEnded().aborted);
+  return written;
+}
+
+test("a late spool fills the gap that another archiver has left", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  await primary.set("max_slot_wal_keep_size", "1MB");
+  const xid = await leaveSpool(archive, primary, () => primary.write());
+  await primary.start();
+  await recycleSegments(primary, 6);
+  const late = { ...archive.task };
+  archive.task.directory += "-other";
+  await using other = await archive.follow(primary);
+  await other.archiveBatch();
+  assert.equal(await driver.archiveSpool(late), true);
+  const batches = await Promise.all((await archive.records()).map(archive.commitsIn));
+  assert.ok(batches.some((commits) => commits.has(xid)));
+});
+
+test("a damaged spool fails a stop, and is kept until the server has sent its WAL again", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  const [before, position, behind] = await leaveSpool(
+    archive,
+    primary,
+    async () => [await primary.write(), await primary.position(), await primary.write()] as const,
+  );
+  const { directory } = archive.task;
+  const segment = join(directory, "wal", walSegmentName(1, position, SEGMENT_BYTES));
+  const offset = position % SEGMENT_BYTES;
+  await writeFile(segment, (await readFile(segment)).fill(0, offset, offset + 64));
+  assert.equal(await driver.archiveSpool(archive.task), false);
+  const commits = await archive.commitsIn(await archive.lastOn("1@0/0"));
+  assert.deepEqual([commits.has(before), commits.has(behind), holdsSpool(directory)], [true, false, true]);
+  await primary.start();
+  await leaveSpool(archive, primary, () => primary.write());
+  assert.deepEqual([await driver.archiveSpool(archive.task), await readdir(directory)], [true, []]);
 });
 
 test("WAL that pg_receivewal of an earlier release left is archived", async () => {

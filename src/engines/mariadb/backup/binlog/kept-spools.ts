@@ -1,11 +1,12 @@
 // Removes the spools that cannot be archived once they are not needed, and warns of the others. A spool is removed only if the
 // repository or the server has just been shown to have all of its binlog.
 import type { SpoolTask } from "../../../backup/contract.ts";
+import { archivedLogEnd } from "../../../backup/coverage.ts";
 import type { MariadbBackupSource } from "../source.ts";
 import { type BinlogOrigin, originStartPosition } from "./origin.ts";
 import { encodeBinlogPosition } from "./position.ts";
 import { readSpool, receivedFiles, removeSpool, spoolDirectoriesIn } from "./spool.ts";
-import { archivedEnd, hasOtherCopy } from "./spool-copies.ts";
+import { hasOtherCopy } from "./spool-copies.ts";
 
 export const SERVER_CHANGED =
   "its server has changed its identity or binlog settings, or has tables that cannot be restored";
@@ -40,7 +41,7 @@ export async function removeReplacedSpools(
     const records = (await recordsOf(task)).filter(({ cluster }) => cluster === spool.cluster);
     // A server that has crashed may have lost the end of a file that it had sent.
     if (
-      originStartPosition(origin) <= archivedEnd(spool.from, records) &&
+      originStartPosition(origin) <= archivedLogEnd(spool.from, records) &&
       (await hasOtherCopy(directory, records, source))
     )
       await removeSpool(directory);

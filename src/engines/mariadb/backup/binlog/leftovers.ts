@@ -6,6 +6,7 @@ import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
 import { fileSize } from "../../../../platform/runtime/files/files.ts";
 import { newBackupId } from "../../../backup/backup-id.ts";
 import type { SpoolTask } from "../../../backup/contract.ts";
+import { archivedLogEnd } from "../../../backup/coverage.ts";
 import type { MariadbBackupSource } from "../source.ts";
 import { removeStagedBatch, storeBinlogBatch } from "./batch.ts";
 import { type CompleteTransactions, findCompleteTransactions } from "./complete-transactions.ts";
@@ -21,7 +22,6 @@ import {
   spoolDirectoriesIn,
   spooledFiles,
 } from "./spool.ts";
-import { archivedEnd } from "./spool-copies.ts";
 import { HEADER_BYTES } from "./stop-points.ts";
 
 /** The work directory must be locked. `source` is null if no server can be asked. */
@@ -62,7 +62,7 @@ async function archiveSpool(
   const files = (await spooledFiles(spool.directory)).filter(
     ({ file }) => file >= decodeBinlogPosition(spool.from).file,
   );
-  const archivedTo = archivedEnd(spool.from, records);
+  const archivedTo = archivedLogEnd(spool.from, records);
   let receivedTo = 0;
   for (const { file, path } of files) {
     const offset = (await fileSize(path)) ?? 0;

@@ -1,15 +1,9 @@
 // Finds out whether the repository or the server has the binlog of a spool. A file is identified by its number and creation second.
 import type { BackupRecord } from "../../../../core/backup.ts";
+import { archivedLogEnd } from "../../../backup/coverage.ts";
 import type { MariadbBackupSource } from "../source.ts";
 import { decodeBinlogPosition, encodeBinlogPosition, type ReceivedFile } from "./position.ts";
 import { receivedFiles } from "./spool.ts";
-
-/** Where one cluster's archive ends, going on from `start`. Another archiver may have continued after a gap, which a spool can fill. */
-export const archivedEnd = (start: number, clusterRecords: readonly BackupRecord[]): number =>
-  clusterRecords
-    .filter(({ kind }) => kind === "log")
-    .sort((a, b) => a.from - b.from)
-    .reduce((end, { from, to }) => (from <= end ? Math.max(end, to) : end), start);
 
 /** Whether some of one cluster's records end in these files, and none in another file of the same number. */
 function isSameBinlog(files: readonly ReceivedFile[], clusterRecords: readonly BackupRecord[]): boolean {
@@ -31,7 +25,7 @@ export async function hasOtherCopy(
   const start = encodeBinlogPosition({ file: files[0]?.file ?? 0, offset: 0 });
   const archivedTo = [...Map.groupBy(records, ({ cluster }) => cluster).values()]
     .filter((clusterRecords) => isSameBinlog(files, clusterRecords))
-    .reduce((end, clusterRecords) => Math.max(end, archivedEnd(start, clusterRecords)), start);
+    .reduce((end, clusterRecords) => Math.max(end, archivedLogEnd(start, clusterRecords)), start);
   const unarchived = files.filter((file) => encodeBinlogPosition(file) > archivedTo);
   return unarchived.length === 0 || (source !== null && (await source.hasFiles(unarchived)));
 }

@@ -17,7 +17,7 @@ import { walMarkStart, computeWalMark, rangeOfWalMark, type WalRange } from "../
 import { walStreamError } from "./replication-protocol.ts";
 import { segmentStart } from "../wal/segments.ts";
 import { spoolSegmentFile, type WalSpool, type StagedBatch, stageBatch } from "./spool.ts";
-import { scanWal } from "../wal/records.ts";
+import { readWalEvents } from "../wal/records.ts";
 
 /** What a reachable server has confirmed about the spool's timeline. */
 export interface ConfirmedWal {
@@ -36,6 +36,8 @@ export interface SpoolArchive {
    * record, or if nothing is confirmed and nothing is new. "diverged": the spool's WAL is not this branch's, and nothing was archived.
    */
   ship(id: string, confirmed: ConfirmedWal | null): Promise<BackupRecord | "diverged" | null>;
+  /** How far the last `ship` found the spool free of holes and invalid records. A record that is still arriving counts as valid. */
+  intactTo(): number;
 }
 
 /** `clusterRecords`: the catalogue's records of the spool's cluster. */
@@ -55,6 +57,7 @@ export function spoolArchiveOf(
     .filter(({ mark = null }) => mark !== null)
     .toSorted((a, b) => b.to - a.to || timestampToMicros(b.at) - timestampToMicros(a.at));
   let isCompared = false;
+  let intactTo = 0;
   let scannedTo: number | null = null;
   /** No batch begins earlier. This leaves a gap in the catalogue at a record that PostgreSQL cannot replay. */
   let replayableFrom = clusterRecords
@@ -73,19 +76,24 @@ export function spoolArchiveOf(
     const isResumed = shippedTo > from && shippedTo <= end && !(await hasDiverged(staged));
     const start = scannedTo ?? (isResumed ? shippedTo : Math.max(from, timeline.from));
     const wal = { directory, branch, segmentBytes };
-    const to = await scanWal(wal, { from: start, untilLsn: end, signal }, (event) => {
-      if (event.kind === "minimal") {
-        replayableFrom = Math.max(replayableFrom, event.end);
-        progress(
-          `the server ran with wal_level = minimal from ${formatLsn(event.lsn)}: the archive has a gap, and later points need a new base backup`,
-        );
-      }
-      if (event.kind === "promotion") times.promotionUs = event.atUs;
-      if (event.kind !== "transaction") return undefined;
-      times.firstUs = Math.min(times.firstUs, event.atUs);
-      times.lastUs = Math.max(times.lastUs, event.atUs);
-      return undefined;
-    });
+    const { next: to, isComplete } = await readWalEvents(
+      wal,
+      { from: start, untilLsn: end, signal },
+      (event) => {
+        if (event.kind === "minimal") {
+          replayableFrom = Math.max(replayableFrom, event.end);
+          progress(
+            `the server ran with wal_level = minimal from ${formatLsn(event.lsn)}: the archive has a gap, and later points need a new base backup`,
+          );
+        }
+        if (event.kind === "promotion") times.promotionUs = event.atUs;
+        if (event.kind !== "transaction") return undefined;
+        times.firstUs = Math.min(times.firstUs, event.atUs);
+        times.lastUs = Math.max(times.lastUs, event.atUs);
+        return undefined;
+      },
+    );
+    intactTo = isComplete ? end : to;
     if (to > Math.max(from, timeline.from)) scannedTo = to;
     return scannedTo;
   }
@@ -124,6 +132,7 @@ export function spoolArchiveOf(
   }
 
   return {
+    intactTo: () => intactTo,
     async ship(id, confirmed) {
       const startMs = clock.nowMs();
       const staged = await stageBatch(spool);

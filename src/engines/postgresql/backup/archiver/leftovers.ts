@@ -5,28 +5,37 @@ import { join } from "node:path";
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
 import { listDirectory, readText, removeTree, fileSize } from "../../../../platform/runtime/files/files.ts";
 import { newBackupId } from "../../../backup/backup-id.ts";
-import { branchFromHistoryFile } from "../../../backup/timeline-branch.ts";
+import { archivedLogEnd } from "../../../backup/coverage.ts";
+import { branchFromHistoryFile, formatBranch } from "../../../backup/timeline-branch.ts";
 import type { SpoolTask } from "../../../backup/contract.ts";
 import { timestampToMicros } from "../../../backup/timestamp.ts";
 import { spoolArchiveOf } from "./batch.ts";
 import { branchRecordsOf } from "./choose-branch.ts";
 import { timelineHistoryFile } from "../../wal/timeline-history.ts";
 import { segmentFileLsn, parseSegmentFiles } from "../wal/segments.ts";
-import { createSpool, findSpool, removeSpool, spoolSegmentFile, type WalSpool, moveSpool } from "./spool.ts";
+import {
+  createSpool,
+  findSpool,
+  receivedRange,
+  removeSpool,
+  spoolSegmentFile,
+  type WalSpool,
+  moveSpool,
+} from "./spool.ts";
 import type { BackupRecord } from "../../../../core/backup.ts";
 
 const SET_ASIDE = "set-aside-";
 
 /**
  * A work directory may last have served another database or repository, whose WAL must be neither archived here nor
- * lost. A spool of a cluster without records is therefore set aside for `archiveSetAsideWal`.
+ * lost. A spool of a cluster without records is therefore set aside for `archiveSetAsideWal`, and so is a damaged one.
  */
 export async function archiveLeftoverWal(task: SpoolTask): Promise<void> {
   for (const spool of [...(await setAsideSpools(task.directory)), await findSpool(task.directory)]) {
     if (spool === null) continue;
     const records = await task.repository.records(task.workload, task.signal);
-    if (records.some(({ cluster }) => cluster === spool.cluster)) await archiveSpool(task, spool, records);
-    else if (spool.spoolDirectory === task.directory)
+    const isArchived = hasRecords(spool, records) && (await archiveSpool(task, spool, records));
+    if (!isArchived && spool.spoolDirectory === task.directory)
       await moveSpool(spool, await mkdtemp(join(task.directory, SET_ASIDE)));
   }
   await archiveLegacySpool(task);
@@ -34,21 +43,28 @@ export async function archiveLeftoverWal(task: SpoolTask): Promise<void> {
 
 /** Archives the spools of `cluster`, which the server has identified as its own, and reports the others. Returns whether none remains. */
 export async function archiveSetAsideWal(task: SpoolTask, cluster: string | null): Promise<boolean> {
-  const kept: Pick<WalSpool, "spoolDirectory" | "cluster">[] = [];
-  for (const spool of await setAsideSpools(task.directory))
-    if (spool.cluster === cluster)
-      await archiveSpool(task, spool, await task.repository.records(task.workload, task.signal));
-    else kept.push(spool);
+  const warnings: string[] = [];
+  const foreignWarning = (directory: string, itsCluster: string) =>
+    `warning: ${directory} holds WAL of cluster ${itsCluster}, which has no backups of "${task.workload}" in this repository. The next scheduler for that cluster archives it from this work directory; delete it if the cluster is gone`;
+  for (const spool of await setAsideSpools(task.directory)) {
+    const records = await task.repository.records(task.workload, task.signal);
+    if (spool.cluster !== cluster && !hasRecords(spool, records))
+      warnings.push(foreignWarning(spool.spoolDirectory, spool.cluster));
+    else if (!(await archiveSpool(task, spool, records)))
+      warnings.push(
+        `warning: ${spool.spoolDirectory} holds WAL that is damaged, and was archived only up to the damage. It is removed once the server has sent that WAL again; if the server is lost, read it with pg_waldump`,
+      );
+  }
   const legacy = legacyPaths(task.directory);
   const legacyCluster = await readText(legacy.clusterFile);
   if (legacyCluster !== null && (await listDirectory(legacy.directory)).length > 0)
-    kept.push({ spoolDirectory: legacy.directory, cluster: legacyCluster });
-  for (const spool of kept)
-    task.progress(
-      `warning: ${spool.spoolDirectory} holds WAL of cluster ${spool.cluster}, which has no backups of "${task.workload}" in this repository. The next scheduler for that cluster archives it from this work directory; delete it if the cluster is gone`,
-    );
-  return kept.length === 0;
+    warnings.push(foreignWarning(legacy.directory, legacyCluster));
+  for (const warning of warnings) task.progress(warning);
+  return warnings.length === 0;
 }
+
+const hasRecords = (spool: WalSpool, records: readonly BackupRecord[]): boolean =>
+  records.some(({ cluster }) => cluster === spool.cluster);
 
 async function setAsideSpools(workDirectory: string): Promise<WalSpool[]> {
   const names = (await listDirectory(workDirectory)).filter((name) => name.startsWith(SET_ASIDE));
@@ -56,15 +72,30 @@ async function setAsideSpools(workDirectory: string): Promise<WalSpool[]> {
   return spools.filter((spool) => spool !== null).toSorted((a, b) => a.openedUs - b.openedUs);
 }
 
+/** Archives as much as is intact. Removes the spool and returns true, unless the archive lacks WAL that follows some damage. */
 async function archiveSpool(
   task: SpoolTask,
   spool: WalSpool,
   records: readonly BackupRecord[],
-): Promise<void> {
-  const branchRecords = branchRecordsOf(records, spool.cluster, spool.branch);
-  await spoolArchiveOf(task, spool, branchRecords).ship(newBackupId(clock.wall()), null);
+): Promise<boolean> {
+  const { from, to } = (await receivedRange(spool)) ?? { from: 0, to: 0 };
+  const clusterRecords = branchRecordsOf(records, spool.cluster, spool.branch);
+  const batches = clusterRecords.filter(
+    ({ kind, branch }) => kind === "log" && formatBranch(branch) === formatBranch(spool.branch),
+  );
+  const archivedTo = archivedLogEnd(from, batches);
+  // The batches after a gap would make this spool look archived.
+  const afterGap = new Set(batches.filter((batch) => batch.from > archivedTo));
+  const archive = spoolArchiveOf(
+    task,
+    spool,
+    clusterRecords.filter((record) => !afterGap.has(record)),
+  );
+  await archive.ship(newBackupId(clock.wall()), null);
+  if (Math.max(archive.intactTo(), archivedTo) < to) return false;
   await removeSpool(spool.spoolDirectory);
   if (spool.spoolDirectory !== task.directory) await removeTree(spool.spoolDirectory);
+  return true;
 }
 
 /** Earlier releases ran pg_receivewal into `log`, and wrote the system identifier to `cluster`. */
@@ -108,7 +139,9 @@ async function archiveLegacySpool(task: SpoolTask): Promise<void> {
         join(directory, segmentFiles.map(({ name }) => name).toSorted()[0] ?? ""),
         spoolSegmentFile(spool, start),
       );
+    // pg_receivewal pads its last segment, which cannot be told from damage.
     await archiveSpool(task, spool, await repository.records(workload, signal));
+    await removeSpool(workDirectory);
   }
   await removeTree(directory);
   await rm(clusterFile);

@@ -19,6 +19,7 @@ import { requireSpoolSpace } from "../../../backup/spool-limit.ts";
 import { spoolFailure } from "../../../backup/work-directory.ts";
 import { historyFileOfBranch, lastTimeline } from "../../../backup/timeline-branch.ts";
 import { timelineHistoryFile } from "../../wal/timeline-history.ts";
+import type { WalRange } from "../wal/mark.ts";
 import { segmentFileLsn, parseSegmentFiles, walSegmentName, segmentStart } from "../wal/segments.ts";
 import { WAL_BATCH_DIR } from "../stored-layout.ts";
 
@@ -78,6 +79,14 @@ const segmentsIn = async ({ spoolDirectory, segmentBytes }: WalSpool): Promise<n
   parseSegmentFiles(await listDirectory(walDirectory(spoolDirectory))).map((file) =>
     segmentFileLsn(file, segmentBytes),
   );
+
+/** From the start of the first segment to the last received byte, including any hole. Null if nothing has been received. */
+export async function receivedRange(spool: WalSpool): Promise<WalRange | null> {
+  const starts = await segmentsIn(spool);
+  const [from, last] = [starts[0], starts.at(-1)];
+  if (from === undefined || last === undefined) return null;
+  return { from, to: last + ((await fileSize(spoolSegmentFile(spool, last))) ?? 0) };
+}
 
 /** The other half is for the WAL that the slot then retains, if the server is on the same file system. */
 const SPOOL_SHARE = 0.5;
