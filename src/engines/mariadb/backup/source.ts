@@ -5,7 +5,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Failure, OutlastError, orThrow } from "../../../core/outcome.ts";
 import { provisionMariadb } from "../provision.ts";
-import { destroyMysqlConnection, type MysqlConnection, mysqlDialer } from "../target/connect.ts";
+import {
+  destroyMysqlConnection,
+  type MysqlConnection,
+  mysqlDialer,
+  withKeepAlive,
+} from "../target/connect.ts";
 import { resolveMysqlConnection } from "../target/connection-config.ts";
 import { redactedUrl } from "../../connection-string/target-url.ts";
 import { removeTree } from "../../../platform/runtime/files/files.ts";
@@ -33,7 +38,11 @@ import { binlogSettingsProblem, missingPrivilegesProblem, type BinlogSettings } 
 import { binlogClock, type BinlogAccess, type BinlogClock } from "./source-clock.ts";
 import { tablesNeedingPlugins } from "./base/unsupported-tables.ts";
 
-export interface MariadbBackupSource extends BinlogAccess, BinlogClock, BoundedQuery, AsyncDisposable {
+export interface MariadbBackupSource
+  extends BinlogAccess,
+    BinlogClock,
+    Omit<BoundedQuery, "scanTables">,
+    AsyncDisposable {
   /** The URL as shown to the user. */
   readonly displayName: string;
   readonly version: string;
@@ -92,10 +101,10 @@ export async function openMariadbBackupSource(
   const config = await resolveMysqlConnection({ url, run: "backup", env, home });
   const dialer = mysqlDialer(config, displayUrl);
   await using cleanup = new AsyncDisposableStack();
-  const client = orThrow(await withTimeout(RESPONSE_TIMEOUT_MS, signal, dialer.first));
+  const client = withKeepAlive(orThrow(await withTimeout(RESPONSE_TIMEOUT_MS, signal, dialer.first)));
   const endpoint = client.endpoint;
   cleanup.defer(() => destroyMysqlConnection(client));
-  const { query, timedOut } = boundedQuery(client, queryTimeoutMs, signal, displayUrl);
+  const { query, scanTables, timedOut } = boundedQuery(client, queryTimeoutMs, signal, displayUrl);
   const firstRow = async (text: string) => (await query(text))[0] ?? {};
 
   await query(SESSION);
@@ -141,7 +150,7 @@ export async function openMariadbBackupSource(
       serverId: Number(currentFacts["server"]),
       unloggedGtidPosition: String(currentFacts["unwritten"]),
       dataCreatedSecond: String(currentFacts["created"]),
-      isUnrestorable: (await tablesNeedingPlugins(query)).length > 0,
+      isUnrestorable: (await tablesNeedingPlugins(query, scanTables)).length > 0,
       files: isEnabled
         ? (await query("SHOW BINARY LOGS")).flatMap((row) => {
             const number = binlogFileNumber(String(row["Log_name"]));
@@ -192,7 +201,7 @@ export async function openMariadbBackupSource(
     privileges,
     temporaryDirectory,
     dataCreatedSecond: initialState.dataCreatedSecond,
-    connect: async () => orThrow(await dialer.dial(endpoint, signal)),
+    connect: async () => withKeepAlive(orThrow(await dialer.dial(endpoint, signal))),
     ...binlogClock({
       ...task,
       signal: AbortSignal.any([signal, timedOut]),

@@ -22,13 +22,11 @@ import { mariadbBinary } from "../launch.ts";
 import { AGENT_ACCOUNT, BINLOG_NAME } from "../layout.ts";
 import { MARIADB_PORTS } from "../ports.ts";
 import type { ActionContext } from "../replication/action-context.ts";
-import { destroyMysqlConnection, mysqlDialer, queryMysql } from "../target/connect.ts";
+import { destroyMysqlConnection, mysqlDialer, queryMysql, withKeepAlive } from "../target/connect.ts";
 import type { MysqlConnectionConfig } from "../target/connection-config.ts";
 import { openCloneSnapshot } from "./clone-snapshot.ts";
 
 const CONNECT_TIMEOUT_MS = 30_000;
-/** Detects a source that has lost power, which closes no connection. */
-const KEEPALIVE_MS = 10_000;
 const EVENTS_MAX_MS = 3_600_000;
 const SESSION =
   "SET NAMES utf8mb4, SESSION sql_mode = '', sql_big_selects = 1, max_statement_time = 0, wait_timeout = 86400";
@@ -165,8 +163,7 @@ async function connectToSource(
     unreadIncludes: [],
   };
   async function connect() {
-    const client = orThrow(await mysqlDialer(config, where).dial(endpoint, signal));
-    client.socket.setKeepAlive(true, KEEPALIVE_MS);
+    const client = withKeepAlive(orThrow(await mysqlDialer(config, where).dial(endpoint, signal)));
     return connections.adopt(client, destroyMysqlConnection);
   }
   const client = await connect();

@@ -50,6 +50,14 @@ export interface MysqlQuery {
   readonly beginsTransaction?: true;
 }
 
+const KEEPALIVE_MS = 10_000;
+
+/** For statements without a time limit, which would otherwise wait forever for a host that has vanished. */
+export function withKeepAlive(client: MysqlConnection): MysqlConnection {
+  client.socket.setKeepAlive(true, KEEPALIVE_MS);
+  return client;
+}
+
 export const destroyMysqlConnection = ({ socket }: MysqlConnection): void => void socket.destroy();
 
 /**

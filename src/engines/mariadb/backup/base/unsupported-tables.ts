@@ -36,8 +36,8 @@ const queryNames = async (query: MariadbRowQuery, text: string) =>
   (await query(text)).map(({ name }) => String(name));
 
 /** Tables that need a key or a storage engine plugin. Neither a base backup nor a binlog that has them can be restored. */
-export const tablesNeedingPlugins = async (query: MariadbRowQuery): Promise<string[]> =>
-  (await query(PLUGINS)).length === 0 ? [] : await queryNames(query, NEEDS_PLUGIN);
+export const tablesNeedingPlugins = async (query: MariadbRowQuery, scanTables = query): Promise<string[]> =>
+  (await query(PLUGINS)).length === 0 ? [] : await queryNames(scanTables, NEEDS_PLUGIN);
 
 export function refuseUnrestorableTables(tables: readonly string[], where: string): void {
   if (tables.length === 0) return;
