@@ -7,6 +7,8 @@ import { streamWal } from "../../../../src/engines/postgresql/backup/archiver/re
 import { openPostgresqlBackupSource } from "../../../../src/engines/postgresql/backup/source.ts";
 import type { BackupRecord } from "../../../../src/core/backup.ts";
 import { OutlastError } from "../../../../src/core/outcome.ts";
+import { postgresqlBackupDriver } from "../../../../src/engines/postgresql/backup/driver.ts";
+import { until } from "../../../support/until.ts";
 import {
   recycleSegments,
   branchNameOf,
@@ -226,6 +228,47 @@ test("the standby of a rolled-back server adds nothing to the branch that it has
   await waitUntilReplayed(standby, rolledBack);
   assert.match(branchNameOf(await archiver.archiveBatch()), /^1@0\/0~\w+$/);
   assert.equal((await archive.lastOn(FIRST)).id, left.id);
+});
+
+test("the leftover spool of a standby that was behind the archive is kept only if it has diverged", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  await primary.set("wal_keep_size", "64MB");
+  await primary.stop();
+  const rolledBack = await rig.clone(primary);
+  await primary.start();
+  const lagging = await rig.standby(primary);
+  await lagging.set("primary_conninfo", "");
+  {
+    await using archiver = await archive.follow(primary);
+    await recycleSegments(primary, 6);
+    await primary.write();
+    await archiver.archiveBatch();
+  }
+  const archived = await archive.records();
+  async function isRemoved(standby: ArchiverRigServer, name: string, advance = async () => {}) {
+    archive.task.directory += `-${name}`;
+    {
+      await using archiver = await archive.follow(standby);
+      await archiver.archiveBatch();
+      await advance();
+      await standby.stop();
+      await until("the stream has ended", 60_000, () => archiver.streamEnded().aborted);
+    }
+    return await postgresqlBackupDriver.archiveSpool(archive.task);
+  }
+  assert.equal(await isRemoved(lagging, "lagging"), true);
+  await rolledBack.set("wal_keep_size", "64MB");
+  await rolledBack.write();
+  const diverged = await rig.standby(rolledBack);
+  assert.equal(await isRemoved(diverged, "behind"), false);
+  await diverged.start();
+  const passArchive = async () => {
+    await recycleSegments(rolledBack, 12);
+    await waitUntilReplayed(diverged, rolledBack);
+  };
+  assert.equal(await isRemoved(diverged, "ahead", passArchive), false);
+  assert.deepEqual(await archive.records(), archived);
 });
 
 test("another cluster under the same name is accepted with a warning", async () => {

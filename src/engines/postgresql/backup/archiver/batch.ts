@@ -1,22 +1,15 @@
 // Archives what a spool holds as one batch. Each batch is scanned from where the previous one ended, so that its record ends at a WAL record
 // boundary and takes its times from the data.
-import { readFile } from "node:fs/promises";
 import type { BackupRecord } from "../../../../core/backup.ts";
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
-import {
-  formatBranch,
-  lastTimeline,
-  formatLsn,
-  branchesSharedUntil,
-} from "../../../backup/timeline-branch.ts";
+import { lastTimeline, formatLsn, branchesSharedUntil } from "../../../backup/timeline-branch.ts";
 import type { SpoolTask } from "../../../backup/contract.ts";
 import { microsToTimestamp, timestampToMicros } from "../../../backup/timestamp.ts";
 import { WAL_PAGE_BYTES } from "../../data/control-data.ts";
-import type { BranchRecord } from "./choose-branch.ts";
-import { walMarkStart, computeWalMark, rangeOfWalMark, type WalRange } from "../wal/mark.ts";
+import { type BranchRecord, branchBatchesOf } from "./choose-branch.ts";
+import { walMarkStart, rangeOfWalMark } from "../wal/mark.ts";
 import { walStreamError } from "./replication-protocol.ts";
-import { segmentStart } from "../wal/segments.ts";
-import { spoolSegmentFile, type WalSpool, type StagedBatch, stageBatch } from "./spool.ts";
+import { spooledWalMark, type WalSpool, type StagedBatch, stageBatch } from "./spool.ts";
 import { readWalEvents } from "../wal/records.ts";
 
 /** What a reachable server has confirmed about the spool's timeline. */
@@ -49,9 +42,7 @@ export function spoolArchiveOf(
   const { repository, workload, signal, progress } = task;
   const { branch, cluster, version, admin, segmentBytes } = spool;
   const timeline = lastTimeline(branch);
-  const branchBatches = clusterRecords.filter(
-    (each) => each.kind === "log" && formatBranch(each.branch) === formatBranch(branch),
-  );
+  const branchBatches = branchBatchesOf(clusterRecords, branch);
   /** Records of earlier releases have no mark, and their `to` may be any position. */
   let [lastBatch] = branchBatches
     .filter(({ mark = null }) => mark !== null)
@@ -120,15 +111,7 @@ export function spoolArchiveOf(
   async function hasDiverged(staged: StagedBatch): Promise<boolean> {
     const range = isCompared ? null : rangeOfWalMark(lastBatch?.mark ?? "");
     if (range === null || range.to <= spool.comparedTo || range.from < staged.from) return false;
-    return (await markIn(range)) !== lastBatch?.mark;
-  }
-
-  async function markIn({ from, to }: WalRange): Promise<string> {
-    const start = segmentStart(from, segmentBytes);
-    return computeWalMark(
-      (await readFile(spoolSegmentFile(spool, from))).subarray(from - start, to - start),
-      from,
-    );
+    return (await spooledWalMark(spool, range)) !== lastBatch?.mark;
   }
 
   return {
@@ -153,7 +136,7 @@ export function spoolArchiveOf(
           ? confirmed.atUs
           : Math.max(confirmed?.atUs ?? 0, completeUntilUs(to)) || spool.openedUs;
       const batchSinceUs = Math.min(sinceUs, times.promotionUs, times.firstUs, atUs);
-      const mark = await markIn({ from: walMarkStart(branch, to, segmentBytes), to });
+      const mark = await spooledWalMark(spool, { from: walMarkStart(branch, to, segmentBytes), to });
       const { snapshot } = await repository.storeDirectory(staged.directory, { id }, signal);
       const record: BranchRecord = {
         kind: "log",

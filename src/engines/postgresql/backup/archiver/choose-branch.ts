@@ -38,6 +38,9 @@ export function branchRecordsOf(
   });
 }
 
+export const branchBatchesOf = (records: readonly BranchRecord[], branch: TimelineHistory): BranchRecord[] =>
+  records.filter((each) => each.kind === "log" && formatBranch(each.branch) === formatBranch(branch));
+
 /** How many timelines at the start of both have the same number and fork point. */
 function commonHistory(branch: TimelineHistory, history: TimelineHistory): number {
   const firstDifference = branch.findIndex(

@@ -64,7 +64,7 @@ export async function identifyBranch(
 type ArchiveReader = Pick<BackupContext, "repository" | "signal" | "progress">;
 
 /** The range lies within one segment. Null, with a warning, if the batch is unreadable: that must not stop new backups. */
-async function readArchivedWalMark(
+export async function readArchivedWalMark(
   reader: ArchiveReader,
   batch: BackupRecord,
   { from, to }: WalRange,

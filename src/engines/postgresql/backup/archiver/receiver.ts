@@ -6,7 +6,7 @@ import { branchAt, lastTimeline, formatLsn } from "../../../backup/timeline-bran
 import type { LogArchiverTask } from "../../../backup/contract.ts";
 import { timestampToMicros } from "../../../backup/timestamp.ts";
 import { type SpoolArchive, spoolArchiveOf } from "./batch.ts";
-import { archiveResumePoint } from "./choose-branch.ts";
+import { archiveResumePoint, branchBatchesOf } from "./choose-branch.ts";
 import { type IdentifiedBranch, identifyBranch } from "./identify-branch.ts";
 import { isWalRemoved, readServerWal, streamWal } from "./replication-protocol.ts";
 import { segmentStart } from "../wal/segments.ts";
@@ -57,6 +57,7 @@ export async function startWalReceiver(
     branch,
     openedUs: timestampToMicros(clock.wall()),
     comparedTo: server.position,
+    archivedTo: branchBatchesOf(server.clusterRecords, branch).reduce((end, { to }) => Math.max(end, to), 0),
   };
   await createSpool(spool);
   const stop = new AbortController();

@@ -4,7 +4,7 @@
 //   spool.json   identifies the cluster and branch; written before the first segment and removed first
 //   wal/         the segments
 //   batch/log/   the batch being archived: links to the complete segments, and a padded copy of the last one
-import { copyFile, type FileHandle, link, open, rename, rm, truncate } from "node:fs/promises";
+import { copyFile, link, open, readFile, rename, rm, truncate, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
 import {
@@ -19,7 +19,7 @@ import { requireSpoolSpace } from "../../../backup/spool-limit.ts";
 import { spoolFailure } from "../../../backup/work-directory.ts";
 import { historyFileOfBranch, lastTimeline } from "../../../backup/timeline-branch.ts";
 import { timelineHistoryFile } from "../../wal/timeline-history.ts";
-import type { WalRange } from "../wal/mark.ts";
+import { computeWalMark, type WalRange } from "../wal/mark.ts";
 import { segmentFileLsn, parseSegmentFiles, walSegmentName, segmentStart } from "../wal/segments.ts";
 import { WAL_BATCH_DIR } from "../stored-layout.ts";
 
@@ -36,6 +36,8 @@ const spoolSchema = z.object({
   openedUs: z.number(),
   /** The end of the server's WAL when its branch was identified. Marks beyond it have not been compared. */
   comparedTo: z.number().default(0),
+  /** The end of the branch's archive at that time. A standby that was behind it may turn out to be on another branch. */
+  archivedTo: z.number().default(0),
 });
 
 export type WalSpool = Readonly<z.infer<typeof spoolSchema>> & { readonly spoolDirectory: string };
@@ -172,4 +174,13 @@ export async function stageBatch(spool: WalSpool): Promise<StagedBatch | null> {
 export async function trimSpool(spool: WalSpool, position: number): Promise<void> {
   for (const start of await segmentsIn(spool))
     if (start < segmentStart(position, spool.segmentBytes)) await rm(spoolSegmentFile(spool, start));
+}
+
+/** The range lies within one segment. */
+export async function spooledWalMark(spool: WalSpool, { from, to }: WalRange): Promise<string> {
+  const start = segmentStart(from, spool.segmentBytes);
+  return computeWalMark(
+    (await readFile(spoolSegmentFile(spool, from))).subarray(from - start, to - start),
+    from,
+  );
 }
