@@ -5,12 +5,9 @@ import { type MysqlConnection, queryMysql } from "../target/connect.ts";
 import type { MariadbRowQuery } from "./rows/tables.ts";
 
 export const RESPONSE_TIMEOUT_MS = 30_000;
-const SCAN_TIMEOUT_FACTOR = 30;
 
 export interface BoundedQuery {
   readonly query: MariadbRowQuery;
-  /** For a query that opens every table, which takes minutes on a large schema. */
-  readonly scanTables: MariadbRowQuery;
   /** Aborted with DEADLINE when a query times out. The connection is then closed, and every query throws that error. */
   readonly timedOut: AbortSignal;
 }
@@ -23,14 +20,14 @@ export function boundedQuery(
   where: string,
 ): BoundedQuery {
   const timeout = new AbortController();
-  async function send(text: string, bounded: AbortSignal, limitMs = 0) {
+  async function send(text: string, bounded: AbortSignal) {
     const outcome = await queryMysql(client, { text }, bounded, where);
     if (bounded.aborted && !signal.aborted)
       timeout.abort(
         new OutlastError({
           code: "DEADLINE",
           definite: false,
-          what: `the server did not answer a query within ${limitMs / 1_000} s`,
+          what: `the server did not answer a query within ${(timeoutMs ?? 0) / 1_000} s`,
           where,
           next: "check that the server is running and reachable; archiving resumes automatically",
         }),
@@ -38,11 +35,11 @@ export function boundedQuery(
     timeout.signal.throwIfAborted();
     return orThrow(outcome).rows;
   }
-  const queryWithin =
-    (factor: number): MariadbRowQuery =>
-    (text) =>
+  return {
+    query: (text) =>
       timeoutMs === null
         ? send(text, signal)
-        : withTimeout(timeoutMs * factor, signal, (bounded) => send(text, bounded, timeoutMs * factor));
-  return { query: queryWithin(1), scanTables: queryWithin(SCAN_TIMEOUT_FACTOR), timedOut: timeout.signal };
+        : withTimeout(timeoutMs, signal, (bounded) => send(text, bounded)),
+    timedOut: timeout.signal,
+  };
 }

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { type Failure, OutlastError, orThrow } from "../../../core/outcome.ts";
 import { provisionMariadb } from "../provision.ts";
 import {
+  closeMysqlConnection,
   destroyMysqlConnection,
   type MysqlConnection,
   mysqlDialer,
@@ -38,11 +39,7 @@ import { binlogSettingsProblem, missingPrivilegesProblem, type BinlogSettings } 
 import { binlogClock, type BinlogAccess, type BinlogClock } from "./source-clock.ts";
 import { tablesNeedingPlugins } from "./base/unsupported-tables.ts";
 
-export interface MariadbBackupSource
-  extends BinlogAccess,
-    BinlogClock,
-    Omit<BoundedQuery, "scanTables">,
-    AsyncDisposable {
+export interface MariadbBackupSource extends BinlogAccess, BinlogClock, BoundedQuery, AsyncDisposable {
   /** The URL as shown to the user. */
   readonly displayName: string;
   readonly version: string;
@@ -104,7 +101,7 @@ export async function openMariadbBackupSource(
   const client = withKeepAlive(orThrow(await withTimeout(RESPONSE_TIMEOUT_MS, signal, dialer.first)));
   const endpoint = client.endpoint;
   cleanup.defer(() => destroyMysqlConnection(client));
-  const { query, scanTables, timedOut } = boundedQuery(client, queryTimeoutMs, signal, displayUrl);
+  const { query, timedOut } = boundedQuery(client, queryTimeoutMs, signal, displayUrl);
   const firstRow = async (text: string) => (await query(text))[0] ?? {};
 
   await query(SESSION);
@@ -136,6 +133,19 @@ export async function openMariadbBackupSource(
     endpoint,
     dialer.lacksTls(endpoint),
   );
+
+  const connect = async () =>
+    withKeepAlive(
+      orThrow(await withTimeout(RESPONSE_TIMEOUT_MS, signal, (bounded) => dialer.dial(endpoint, bounded))),
+    );
+  /** Opening every table takes minutes on a large schema. On the shared connection, other queries would time out behind it. */
+  async function scanTables(text: string): ReturnType<typeof query> {
+    const scanner = await connect();
+    using _closed = { [Symbol.dispose]: () => closeMysqlConnection(scanner) };
+    const scan = boundedQuery(scanner, null, AbortSignal.any([signal, timedOut]), displayUrl);
+    await scan.query(SESSION);
+    return await scan.query(text);
+  }
 
   const readBinlogState = async (): Promise<BinlogSettings & SourceBinlog> => {
     const currentFacts = await firstRow(FACTS);
@@ -201,7 +211,7 @@ export async function openMariadbBackupSource(
     privileges,
     temporaryDirectory,
     dataCreatedSecond: initialState.dataCreatedSecond,
-    connect: async () => withKeepAlive(orThrow(await dialer.dial(endpoint, signal))),
+    connect,
     ...binlogClock({
       ...task,
       signal: AbortSignal.any([signal, timedOut]),

@@ -4,9 +4,12 @@ import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { RESPONSE_TIMEOUT_MS } from "../../../../src/engines/mariadb/backup/bounded-query.ts";
 import { mariadbBackupDriver as driver } from "../../../../src/engines/mariadb/backup/driver.ts";
 import { until } from "../../../support/until.ts";
 import type { MysqlServer } from "../../targets/servers/mysql-server.ts";
+import { providePlugins } from "./model/plugins.ts";
 import { failsWith } from "./model/rig.ts";
 import { leaveSpool, order, restoredOrders, rig, startNextArchiver, startServer } from "./spool-rig.ts";
 
@@ -17,14 +20,16 @@ async function freeze(server: MysqlServer): Promise<Disposable> {
   return { [Symbol.dispose]: () => void process.kill(pid, "SIGCONT") };
 }
 
-/** Forwards connections to the server, but swallows each query that contains `text`. */
-async function startSwallowingProxy(server: MysqlServer, text: string) {
+/** Forwards connections to the server, but holds each query that contains `text` until `released`, by default forever. */
+async function startHoldingProxy(server: MysqlServer, text: string, released = () => new Promise(() => {})) {
   const sockets: Socket[] = [];
   const proxy = createServer((client) => {
     const upstream = connect(server.port, server.host);
     sockets.push(client, upstream);
     for (const socket of [client, upstream]) socket.on("error", () => socket.destroy());
-    client.on("data", (chunk) => chunk.includes(text) || upstream.write(chunk));
+    client.on("data", (chunk) =>
+      chunk.includes(text) ? released().then(() => upstream.write(chunk)) : upstream.write(chunk),
+    );
     upstream.pipe(client);
   }).listen(0, server.host);
   await once(proxy, "listening");
@@ -56,13 +61,28 @@ describe("an unresponsive server", { concurrency: true }, () => {
       await using server = await startServer([], 3312 + index);
       const workload = `blocked-${index}`;
       const { task } = await leaveSpool(server, workload, () => server.sql(order(2)));
-      await using proxy = await startSwallowingProxy(server, text);
+      await using proxy = await startHoldingProxy(server, text);
       await assert.rejects(
         driver.startArchiver({ ...task, ...rig.task(proxy, workload), signal: patience() }),
         failsWith("DEADLINE", /within 30 s/),
       );
       assert.deepEqual(await restoredOrders(workload), [1, 2]);
     });
+
+  test("is not mistaken for one whose table scan takes longer than the timeout", async () => {
+    await using server = await startServer([`plugin-dir=${await providePlugins(patience())}`], 3315);
+    await server.sql("INSTALL SONAME 'ha_archive'");
+    let scanMs = 0;
+    await using proxy = await startHoldingProxy(server, "CREATE_OPTIONS", () => sleep(scanMs));
+    await using archiver = await startNextArchiver({
+      ...rig.task(proxy, "slow-scan"),
+      directory: await rig.newDirectory(),
+    });
+    scanMs = RESPONSE_TIMEOUT_MS + 2_000;
+    await archiver.archiveBatch();
+    scanMs = 0;
+    assert.equal(archiver.streamEnded().aborted, false);
+  });
 
   test("ends the stream of a running archiver, whose next batch reports the timeout", async () => {
     await using server = await startServer([], 3314);
