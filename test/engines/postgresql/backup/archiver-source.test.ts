@@ -1,6 +1,6 @@
 // The archiver and base backups beside a server in use: they never hold up commits, survive lost slots, and report the data's age.
 import assert from "node:assert/strict";
-import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
+import { copyFile, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { backupCoverages } from "../../../../src/engines/backup/coverage.ts";
@@ -16,6 +16,7 @@ import { runCommandOk } from "../../../../src/platform/runtime/process.ts";
 import { until } from "../../../support/until.ts";
 import {
   recycleSegments,
+  branchNameOf,
   waitUntilReplayed,
   type ArchiverRig,
   type ArchiverRigServer,
@@ -241,7 +242,66 @@ test("a damaged spool fails a stop, and is kept until the server has sent its WA
   assert.deepEqual([commits.has(before), commits.has(behind), holdsSpool(directory)], [true, false, true]);
   await primary.start();
   await leaveSpool(archive, primary, () => primary.write());
+  assert.deepEqual(
+    (await readdir(directory)).filter((name) => name.startsWith("set-aside")),
+    [],
+  );
   assert.deepEqual([await driver.archiveSpool(archive.task), await readdir(directory)], [true, []]);
+});
+
+test("a spool whose description is damaged is kept, and does not keep the archiver from starting", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  await leaveSpool(archive, primary, () => primary.write());
+  await writeFile(join(archive.task.directory, "spool.json"), "{");
+  await primary.start();
+  await leaveSpool(archive, primary, () => primary.write());
+  assert.deepEqual(
+    [await driver.archiveSpool(archive.task), holdsSpool(archive.task.directory)],
+    [false, true],
+  );
+});
+
+for (const hasGap of [true, false])
+  test(`a late spool is kept if another archiver has continued with a server that was rolled back, ${hasGap ? "after a" : "without a"} gap`, async () => {
+    await using archive = await rig.archive();
+    const primary = await rig.primary();
+    const earlyStandby = hasGap ? null : await rig.standby(primary);
+    await earlyStandby?.set("wal_keep_size", "64MB");
+    const rolledBack = await leaveSpool(archive, primary, async () => {
+      const standby = earlyStandby ?? (await rig.standby(primary));
+      await waitUntilReplayed(standby, primary);
+      await standby.stop();
+      await primary.write();
+      return standby;
+    });
+    await rm(join(rolledBack.data, "standby.signal"));
+    await rolledBack.start();
+    await rolledBack.set("wal_keep_size", "64MB");
+    await recycleSegments(rolledBack, 2);
+    const late = { ...archive.task };
+    archive.task.directory += "-other";
+    await using other = await archive.follow(rolledBack);
+    assert.equal(branchNameOf(await other.archiveBatch()), "1@0/0");
+    assert.deepEqual([await driver.archiveSpool(late), holdsSpool(late.directory)], [false, true]);
+  });
+
+test("the WAL after a hole in an earlier release's spool is kept", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  await primary.set("wal_keep_size", "64MB");
+  const { cluster } = await archive.take(primary);
+  const { directory } = archive.task;
+  await mkdir(join(directory, "log"), { recursive: true });
+  await writeFile(join(directory, "cluster"), cluster);
+  await primary.write();
+  const first = await primary.position();
+  await recycleSegments(primary, 3);
+  for (const position of [first, first + 2 * SEGMENT_BYTES]) {
+    const name = walSegmentName(1, position, SEGMENT_BYTES);
+    await copyFile(join(primary.data, "pg_wal", name), join(directory, "log", name));
+  }
+  assert.deepEqual([await driver.archiveSpool(archive.task), holdsSpool(directory)], [false, true]);
 });
 
 test("WAL that pg_receivewal of an earlier release left is archived", async () => {

@@ -14,7 +14,7 @@ import type { LogArchiverTask, LogArchiver, SpoolTask } from "../../../backup/co
 import { LOG_STALL_TIMEOUT_MS, logStalledError } from "../../../backup/tool-errors.ts";
 import { archiveIfUnused, lockWorkDirectory, spoolFailure } from "../../../backup/work-directory.ts";
 import type { ConfirmedWal } from "./batch.ts";
-import { archiveLeftoverWal, archiveSetAsideWal } from "./leftovers.ts";
+import { archiveLeftoverWal, archiveSetAsideWal, retrySetAsideWal } from "./leftovers.ts";
 import { type WalClock, walClockOf } from "../source-clock.ts";
 import { type WalReceiver, startWalReceiver } from "./receiver.ts";
 import { segmentStart } from "../wal/segments.ts";
@@ -71,6 +71,8 @@ async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "take
   received = () => receiver.received();
   cleanup.defer(() => receiver[Symbol.asyncDispose]());
 
+  let isFirstBatch = true;
+
   async function ship(id: string, spoolFromLsn: number): Promise<BackupRecord> {
     for (let restarts = 0; restarts < RESTARTS_MAX; restarts += 1) {
       const confirmed = await confirm(receiver, walClock, source.displayUrl, signal).catch(
@@ -96,6 +98,8 @@ async function startArchiver(task: LogArchiverTask): Promise<LogArchiver | "take
       await trimSpool(receiver.spool, Math.min(Math.max(spoolFromLsn, last - HELD_MAX_BYTES), last));
       await ensureArchiverSlot(source, progress);
       await advanceArchiverSlot(source, last);
+      if (isFirstBatch) await retrySetAsideWal(task);
+      isFirstBatch = false;
       return record;
     }
     throw logStalledError(source.displayUrl);

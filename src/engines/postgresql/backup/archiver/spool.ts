@@ -46,9 +46,14 @@ const descriptionFile = (spoolDirectory: string) => join(spoolDirectory, "spool.
 const walDirectory = (spoolDirectory: string) => join(spoolDirectory, "wal");
 
 /** The spool that an earlier archiver left in `spoolDirectory`, if any. */
-export async function findSpool(spoolDirectory: string): Promise<WalSpool | null> {
+export async function findSpool(spoolDirectory: string): Promise<WalSpool | "unreadable" | null> {
   const text = await readText(descriptionFile(spoolDirectory));
-  return text === null ? null : { ...spoolSchema.parse(JSON.parse(text)), spoolDirectory };
+  try {
+    return text === null ? null : { ...spoolSchema.parse(JSON.parse(text)), spoolDirectory };
+  } catch (cause) {
+    if (cause instanceof SyntaxError || cause instanceof z.ZodError) return "unreadable";
+    throw cause;
+  }
 }
 
 export async function removeSpool(spoolDirectory: string): Promise<void> {
@@ -58,8 +63,8 @@ export async function removeSpool(spoolDirectory: string): Promise<void> {
 }
 
 /** Moves a spool into an empty directory on the same file system. An interruption never separates its WAL from its description. */
-export async function moveSpool({ spoolDirectory, ...description }: WalSpool, target: string): Promise<void> {
-  await writeFileAtomic(descriptionFile(target), JSON.stringify(description));
+export async function moveSpool(spoolDirectory: string, target: string): Promise<void> {
+  await writeFileAtomic(descriptionFile(target), (await readText(descriptionFile(spoolDirectory))) ?? "");
   await rename(await makeDirectory(walDirectory(spoolDirectory), 0o700), walDirectory(target));
   await removeSpool(spoolDirectory);
 }
