@@ -45,6 +45,14 @@ test("sites that never converge are reported with their rows and without a time"
   assert.doesNotMatch(text, /converged \d/);
 });
 
+test("an account that differs although its balances are equal is explained", () => {
+  const different = [{ account: "account-2", holds: { paris: "995 x", frankfurt: "995 y" } }];
+  assert.match(
+    describeDivergence({ ...found, agreedAtMs: null, different }, 7_000).join("\n"),
+    /still different: account-2 \(paris 995, frankfurt 995, from different purchases\)\./,
+  );
+});
+
 test("a clock that is ahead is named, and untraceable changes are not counted", () => {
   const olderWon = { accounts: ["account-2"], site: "paris", aheadMs: 4_200 };
   const text = describeDivergence({ ...found, olderWon, overwritten: null }, 7_000).join("\n");

@@ -29,17 +29,23 @@ function describeDivergedAccounts(divergence: Divergence, healAtMs: number | nul
     : `${siteList} diverged for ${formatShortDuration(agreedAtMs - apartAtMs)} ${accountsPhrase}.`;
 }
 
+/** Concurrent purchases from one balance leave equal balances, so only their writers differ. */
+function describeDifferentAccount(
+  { account, holds }: Divergence["different"][number],
+  sites: readonly string[],
+): string {
+  const balanceAt = (site: string) => balance(holds[site] ?? null);
+  const perSite = sites.map((site) => `${site} ${balanceAt(site)}`);
+  const hasEqualBalances = new Set(sites.map(balanceAt)).size === 1;
+  return `${account} (${perSite.join(", ")}${hasEqualBalances ? ", from different purchases" : ""})`;
+}
+
 function describeConvergence(
   { agreedAtMs, different, sites }: Divergence,
   healAtMs: number | null,
 ): string[] {
   if (different.length > 0) {
-    const rows = different
-      .slice(0, NAMED_MAX)
-      .map(
-        ({ account, holds }) =>
-          `${account} (${sites.map((site) => `${site} ${balance(holds[site] ?? null)}`).join(", ")})`,
-      );
+    const rows = different.slice(0, NAMED_MAX).map((each) => describeDifferentAccount(each, sites));
     const omittedCount = different.length - rows.length;
     return [
       `At the end of the run, ${formatCount(different.length)} ${different.length === 1 ? "account is" : "accounts are"} still different: ${rows.join("; ")}${omittedCount === 0 ? "" : `; and ${formatCount(omittedCount)} more`}.`,
