@@ -1,5 +1,5 @@
 // Repeats an example's lose-site drill, and counts the runs without a verdict and those whose clients did not recover.
-// With --busy-loop, another process keeps one core busy.
+// It records the reasons of every run that does not exit with 0. With --busy-loop, another process keeps one core busy.
 //
 //   npm run -s bench -- drill-verdicts [--example postgresql-synchronous] [--runs 20] [--busy-loop]
 import { parseArgs } from "node:util";
@@ -9,6 +9,7 @@ import { defaultCacheDirectory } from "../src/platform/runtime/directories.ts";
 import { startProcess } from "../src/platform/runtime/process.ts";
 import { progress } from "../test/support/provisioning.ts";
 import { type ExampleDrill, runExampleDrill } from "./drills/example-drill.ts";
+import { reasonsOf, unsuccessfulRuns } from "./drills/unsuccessful-runs.ts";
 import { medianOfAll, noneBar, report, reported, timeBar } from "./report.ts";
 
 const BUSY_INCONCLUSIVE_SHARE_MAX = 0.1;
@@ -37,23 +38,25 @@ const busyLoop = isBusy
       detached: true,
     })
   : null;
-/** Null for a drill that was aborted without a result. */
-const runs: (ExampleDrill | null)[] = [];
+/** An error stands for a drill that was aborted without a result. */
+const outcomes: (ExampleDrill | Error)[] = [];
 try {
-  while (runs.length < Number(values.runs)) {
-    const run = await runExampleDrill(null, values.example).catch((cause: Error) => {
-      progress(cause.message);
-      return null;
-    });
-    runs.push(run);
-    if (run !== null)
-      progress(`exit code ${run.exitCode}, RTO ${run.status.rtoMs} ms ${run.status.reasons.join("; ")}`);
+  while (outcomes.length < Number(values.runs)) {
+    const run = await runExampleDrill(null, values.example).catch((cause: Error) => cause);
+    outcomes.push(run);
+    progress(
+      run instanceof Error
+        ? run.message
+        : `exit code ${run.exitCode}, RTO ${run.status.rtoMs} ms ${reasonsOf(run).join("; ")}`,
+    );
   }
 } finally {
   busyLoop?.process.stdin?.end();
   await busyLoop?.exited;
 }
 
+const runs = outcomes.map((run) => (run instanceof Error ? null : run));
+const unsuccessful = unsuccessfulRuns(outcomes);
 const exitCodes = runs.map((run) => run?.exitCode ?? null);
 const inconclusive = exitCodes.filter((code) => code !== 0 && code !== 1).length;
 const inconclusiveMax = isBusy ? Math.floor(runs.length * BUSY_INCONCLUSIVE_SHARE_MAX) : 0;
@@ -69,4 +72,5 @@ await report(`drill-verdicts-${values.example}${isBusy ? "-busy" : ""}`, [
     runs.map((run) => Number(run?.status.clients?.some(({ state }) => state !== "served") ?? true)),
   ),
   timeBar("median RTO", rtosMs, medianOfAll(rtosMs), null),
+  reported("runs that did not exit with 0", unsuccessful.length, "", unsuccessful),
 ]);
