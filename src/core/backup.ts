@@ -175,6 +175,8 @@ export interface BackupRecord {
   readonly branch?: TimelineHistory | null;
   /** A digest of the WAL just before `to`. It shows whether a server is on this branch or on another with the same history. */
   readonly mark?: string | null;
+  /** MariaDB archive batch: the position of its last change that is logged as a statement. Absent if it has none. */
+  readonly lastStatement?: number;
   /** Base backup: the snapshot with the configuration files that were outside the data directory. */
   readonly config?: string | null;
   /** A restore test that failed: its error code. `of` is then null, so that earlier releases do not count it as a success. */

@@ -7,6 +7,13 @@ export const RESTORE_ERRORS = {
     meaning: "No base backup has the id or name given with --backup.",
     remedy: "Use an id or name from 'outlast backup list'.",
   },
+  BINLOG_HAS_STATEMENTS: {
+    exitCodes: [1, 5],
+    meaning:
+      "A MariaDB session logged changes as SQL statements instead of rows, because its binlog_format was not ROW. Replaying a statement that is not deterministic, such as one with UUID(), gives different rows.",
+    remedy:
+      "After a restore, check the tables that those statements changed. Otherwise stop the session from setting binlog_format, and run `outlast backup now`.",
+  },
   BINLOG_TIME_AMBIGUOUS: {
     exitCodes: [3],
     meaning:

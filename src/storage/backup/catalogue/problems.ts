@@ -7,7 +7,7 @@ import { timestampToMicros } from "../../../engines/backup/timestamp.ts";
 import { VERIFY_FAILED } from "../../../engines/backup/repository-contract.ts";
 
 export interface CatalogueProblem {
-  readonly code: "BACKUP_LOG_MISSING" | "BACKUP_EMPTY" | "BACKUP_NOT_PROVEN";
+  readonly code: "BACKUP_LOG_MISSING" | "BACKUP_EMPTY" | "BACKUP_NOT_PROVEN" | "BINLOG_HAS_STATEMENTS";
   readonly what: string;
   readonly next: string;
 }
@@ -26,7 +26,11 @@ export function catalogueProblems(records: readonly BackupRecord[]): CataloguePr
       const unreachable = unreachableLogProblems(clusterRecords);
       problems.push(...(unreachable.length > 0 ? unreachable : gaps));
     }
-    problems.push(...missingRowsProblems(workloadRecords), ...failedRestoreTestProblems(workloadRecords));
+    problems.push(
+      ...missingRowsProblems(workloadRecords),
+      ...failedRestoreTestProblems(workloadRecords),
+      ...statementChangeProblems(workloadRecords),
+    );
     const baseBackups = workloadRecords
       .filter(({ kind }) => kind === "whole")
       .toSorted((a, b) => Date.parse(b.at) - Date.parse(a.at));
@@ -95,6 +99,23 @@ export function unreachableLogProblems(records: readonly BackupRecord[]): Catalo
       code: "BACKUP_LOG_MISSING",
       what: `the archive has a gap with no base backup after it: it continues to ${log.at}, but nothing after ${until} can be restored`,
       next: "take a new base backup",
+    },
+  ];
+}
+
+/** Reports a problem if a restore to the latest point would replay changes that are logged as statements. */
+export function statementChangeProblems(records: readonly BackupRecord[]): CatalogueProblem[] {
+  if (records.every(({ lastStatement }) => lastStatement === undefined)) return [];
+  const backup = latestBackupReach(records)?.backup;
+  const hasStatements = records.some(
+    ({ cluster, lastStatement = 0 }) => cluster === backup?.cluster && lastStatement >= backup.to,
+  );
+  if (!hasStatements) return [];
+  return [
+    {
+      code: "BINLOG_HAS_STATEMENTS",
+      what: `since base backup ${backup?.id}, changes were logged in statement format, so a restore may give different rows`,
+      next: "find the session that sets binlog_format, or reconnect those that predate ROW; then run 'outlast backup now'",
     },
   ];
 }

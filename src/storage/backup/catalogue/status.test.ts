@@ -62,3 +62,13 @@ test("without a log archive, a backup is late once the next one should have been
   assert.deepEqual(backupStatusJson(statusOf(11, 1_000, 12)).amiss, [], "twice the schedule was promised");
   assert.equal(statusOf(1, 1_000).recoveryPointMs, 6 * 3_600_000 + 60_000, "what alerts compare with");
 });
+
+test("statements in the binlog after the latest base backup make the status unknown", () => {
+  const problemsWith = (lastStatement: number) =>
+    backupStatus(
+      [record("whole", 10), { ...record("log", 1), lastStatement }, record("proof", 5)],
+      rules,
+      NOW,
+    ).problems.map(({ code, severity }) => [code, severity]);
+  assert.deepEqual([problemsWith(95), problemsWith(85)], [[["BINLOG_HAS_STATEMENTS", "unknown"]], []]);
+});

@@ -16,6 +16,7 @@ import {
   failedRestoreTestProblems,
   lastPassedRestoreTest,
   missingRowsProblems,
+  statementChangeProblems,
   unreachableLogProblems,
 } from "./problems.ts";
 import { VERIFY_FAILED } from "../../../engines/backup/repository-contract.ts";
@@ -156,6 +157,7 @@ export function backupStatus(
       ...failedRestoreTestProblems(records),
       ...unreachableLogProblems(records),
     ].map((problem) => problemFromFailure("failing", problem)),
+    ...statementChangeProblems(records).map((problem) => problemFromFailure("unknown", problem)),
     ...recordedDamageProblems(records),
     ...sharedNames(records),
     ...(ageMs !== null && ageMs < -CLOCK_SKEW_MS

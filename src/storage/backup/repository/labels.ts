@@ -42,6 +42,7 @@ export function recordToLabels(
     ...OPTIONAL_FIELDS,
     "brought",
     "rows",
+    "lastStatement",
     "snapshot",
   ] as const;
   return [
@@ -90,6 +91,7 @@ export function labelsToRecord(labels: readonly string[], snapshot: string): Bac
     manifest: fields.get("manifest") ?? null,
     branch,
     mark: fields.get("mark") ?? null,
+    ...(fields.has("lastStatement") ? { lastStatement: Number(fields.get("lastStatement")) } : {}),
     failed: fields.get("failed") ?? null,
     config: fields.get("config") ?? null,
     snapshot: fields.get("snapshot") ?? snapshot,

@@ -59,6 +59,19 @@ export async function restoreAndVerify(task: VerifiedRestoreTask): Promise<Verif
     rows: task.isRestoreTest === true ? (restored.counted?.rows ?? null) : null,
   };
   refuseEmpty(restored, task.queries, backup.id);
+  const doubt = restored.problems?.find(({ code }) => code === "BINLOG_HAS_STATEMENTS");
+  if (doubt !== undefined && task.isRestoreTest === true)
+    throw new OutlastError(
+      {
+        code: doubt.code,
+        definite: true,
+        what: doubt.cause,
+        where: `backup ${backup.id}`,
+        next: "take a new base backup with 'outlast backup now'",
+      },
+      1,
+    );
+  if (doubt !== undefined) return { restored, testRecord }; // it does not verify the backup
   if (wasResumed) return { restored, testRecord }; // its duration would make the next estimate too short
   await repository.storeRecord(testRecord, signal).catch((cause: unknown) => {
     if (signal.aborted || !(cause instanceof OutlastError)) throw cause;

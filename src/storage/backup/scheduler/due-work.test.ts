@@ -149,3 +149,21 @@ test("one base backup is due after the repository was found damaged", () => {
     null,
   );
 });
+
+test("statements in the binlog after the last base backup call for another one, but not at once", () => {
+  const reasonAt = (time: string, lastStatement: number, tookMs = 1_000) =>
+    dueBackupWork(
+      [
+        baseBackup("2026-03-29T10:00:00Z", 100, { tookMs }),
+        { ...log("2026-03-29T10:01:00Z", 0, 200), lastStatement },
+      ],
+      "7",
+      rules,
+      at(time),
+    ).backupReason;
+  assert.match(reasonAt("10:15:00", 150) ?? "", /statement format/);
+  assert.deepEqual(
+    [reasonAt("10:14:00", 150), reasonAt("10:15:00", 50), reasonAt("10:15:00", 150, 120_000)],
+    [null, null, null],
+  );
+});

@@ -10,7 +10,7 @@ import { VERIFY_FAILED } from "../../../engines/backup/repository-contract.ts";
 import { timestampToMicros } from "../../../engines/backup/timestamp.ts";
 import { expiredRecords } from "../catalogue/retention.ts";
 import { minimumRpoMs } from "../drivers.ts";
-import { lastPassedRestoreTest } from "../catalogue/problems.ts";
+import { lastPassedRestoreTest, statementChangeProblems } from "../catalogue/problems.ts";
 
 export type BackupScheduleRules = Pick<BackupSpec, "schedule" | "recoveryPointMs" | "keep" | "proof">;
 
@@ -108,6 +108,12 @@ export function dueBackupWork(
       backupReason: "the last backup is dated in the future, so a clock was changed",
     },
     { holds: hasArchiveGap, backupReason: "the archive has a gap after the last backup" },
+    {
+      holds:
+        nowMs - scheduledMs >= Math.max(REPEAT_MIN_MS, REPEAT_FACTOR * backup.tookMs) &&
+        statementChangeProblems(records).length > 0,
+      backupReason: "changes were logged in statement format after the last backup",
+    },
   ].find(({ holds }) => holds);
   const lastTest = lastPassedRestoreTest(records, coverages);
   const lastTestedMs = Math.min(lastTest === undefined ? 0 : Date.parse(lastTest.at), recordedTestMs(backup));
@@ -122,6 +128,8 @@ export function dueBackupWork(
 
 /** If the next backup is at least this far away, the current one may take a few minutes longer than usual. */
 const UNHURRIED_INTERVAL_MS = 1_800_000;
+/** A session that keeps logging statements must not cause one base backup after another. The factor is of a backup's duration. */
+const [REPEAT_MIN_MS, REPEAT_FACTOR] = [900_000, 10];
 /** The tolerated clock skew between hosts. */
 const CLOCK_SKEW_MS = 60_000;
 

@@ -45,6 +45,7 @@ export async function openActiveBinlogSpool(
   let shippedPosition = batchStart;
   const clockOffsetTo = (serverMs: number) => serverMs - Date.parse(clock.wall());
   let clockOffsetMs = clockOffsetTo(await observer.refresh(batchStart));
+  let lastBatch: BackupRecord | null = null;
   let isSpoolRemoved = false;
   let hasServerChanged = false;
   /** A full spool is trimmed once, however often its batch fails. */
@@ -76,7 +77,8 @@ export async function openActiveBinlogSpool(
     const seenMs = await observer.refresh(batchStart);
     clockOffsetMs = clockOffsetTo(seenMs);
     const since = new Date(seenMs).toISOString();
-    const record = await storeBinlogBatch(task, await describe(), { id, to: position, at, since });
+    const record = await storeBinlogBatch(task, await describe(), { id, to: position, at, since }, lastBatch);
+    lastBatch = record;
     // Earlier files are now completely archived. The next batch contains the last file again in full, and supersedes
     // this batch.
     const lastFile = decodeBinlogPosition(position).file;

@@ -8,15 +8,18 @@ import type { SpoolTask } from "../../../backup/contract.ts";
 import { formatBinlogObservations, OBSERVATIONS_FILE } from "./observer.ts";
 import { archivedBinlogName, BINLOG_BATCH_DIRECTORY, decodeBinlogPosition } from "./position.ts";
 import { binlogCreationSecond } from "./scan.ts";
+import { findStatementChanges } from "./statement-changes.ts";
 import { type BinlogSpool, spooledFiles } from "./spool.ts";
 
 export const removeStagedBatch = (workDirectory: string): Promise<void> =>
   removeTree(join(workDirectory, "batch"));
 
+/** `previous` is the last batch of the same spool, whose part need not be searched again. */
 export async function storeBinlogBatch(
   { repository, workload, directory: workDirectory, signal }: SpoolTask,
   { directory, cluster, version, mark, from, observations }: BinlogSpool,
   end: Pick<BackupRecord, "id" | "to" | "at" | "since">,
+  previous: BackupRecord | null = null,
 ): Promise<BackupRecord> {
   const startedMs = clock.nowMs();
   const lastFile = decodeBinlogPosition(end.to).file;
@@ -29,6 +32,13 @@ export async function storeBinlogBatch(
     bytes += (await fileSize(path)) ?? 0;
   }
   await writeFile(join(batchDirectory, OBSERVATIONS_FILE), formatBinlogObservations(observations));
+  const searched = previous !== null && previous.to >= from && previous.to <= end.to ? previous : null;
+  const changes = await findStatementChanges(
+    batchDirectory,
+    { from: searched?.to ?? from, to: end.to },
+    signal,
+  );
+  const lastStatement = changes?.lastPosition ?? searched?.lastStatement ?? 0;
   const { snapshot } = await repository.storeDirectory(batchDirectory, { id: end.id }, signal);
   const record: BackupRecord = {
     ...end,
@@ -47,6 +57,7 @@ export async function storeBinlogBatch(
     snapshot,
     file: OBSERVATIONS_FILE,
     mark,
+    ...(lastStatement > from ? { lastStatement } : {}),
   };
   await repository.storeRecord(record, signal);
   return record;

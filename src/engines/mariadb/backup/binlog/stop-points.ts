@@ -49,11 +49,14 @@ export interface BinlogEventHeader {
   readonly length: number;
 }
 
-/** The returned function takes a binlog file chunk by chunk, and reports each event. */
-export function binlogHeaderParser(onEvent: (header: BinlogEventHeader) => void): (chunk: Buffer) => void {
+/** The returned function takes a binlog file chunk by chunk, from its beginning or the event at `start`, and reports each event. */
+export function binlogHeaderParser(
+  onEvent: (header: BinlogEventHeader) => void,
+  start = 0,
+): (chunk: Buffer) => void {
   let unconsumed: Buffer = Buffer.alloc(0);
-  let unconsumedOffset = 0;
-  let nextEventOffset = MAGIC_BYTES;
+  let unconsumedOffset = start;
+  let nextEventOffset = Math.max(start, MAGIC_BYTES);
   return (chunk) => {
     const bytes = unconsumed.length === 0 ? chunk : Buffer.concat([unconsumed, chunk]);
     const end = unconsumedOffset + bytes.length;

@@ -1,10 +1,8 @@
 // Gives replayed events their original status back. A replica marks every event that it creates or alters SLAVESIDE_DISABLED, whether it was
 // enabled or not, so the status is worked out from the statements in the binlog.
-import { join } from "node:path";
 import { type ScheduledEventStatuses, applyEventStatement, scheduledEventKey } from "./event-statement.ts";
 import type { IsolatedMariadb } from "../isolated-server.ts";
-import { archivedBinlogName, decodeBinlogPosition, encodeBinlogPosition } from "../binlog/position.ts";
-import { readBinlogStatements } from "../binlog/statements.ts";
+import { statementsInRange } from "../binlog/statements.ts";
 
 const EVENTS =
   "SELECT CONVERT(db USING utf8mb4) COLLATE utf8mb4_general_ci AS db, name, status FROM mysql.event";
@@ -26,7 +24,7 @@ export async function restoreEventStatuses(
 ): Promise<void> {
   const replayed = await server.query(`${EVENTS} WHERE status = 'SLAVESIDE_DISABLED'`);
   if (replayed.length === 0) return;
-  for await (const { database, text } of statementsIn(dataDirectory, range))
+  for await (const { database, text } of statementsInRange(dataDirectory, range))
     applyEventStatement(statuses, database, text);
   const literal = (value: unknown) => `_utf8mb4 x'${Buffer.from(String(value)).toString("hex")}'`;
   for (const { db, name } of replayed) {
@@ -35,17 +33,5 @@ export async function restoreEventStatuses(
       await server.query(
         `UPDATE mysql.event SET status = '${status}', created = created, modified = modified WHERE db = ${literal(db)} AND name = ${literal(name)}`,
       );
-  }
-}
-
-async function* statementsIn(dataDirectory: string, range: { readonly from: number; readonly to: number }) {
-  const last = decodeBinlogPosition(range.to);
-  for (let { file } = decodeBinlogPosition(range.from); file <= last.file; file += 1) {
-    const options = file === last.file ? { end: last.offset } : {};
-    for await (const statement of readBinlogStatements(
-      join(dataDirectory, archivedBinlogName(file)),
-      options,
-    ))
-      if (encodeBinlogPosition({ file, offset: statement.offset }) >= range.from) yield statement;
   }
 }

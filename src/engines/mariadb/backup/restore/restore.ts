@@ -2,6 +2,8 @@
 // checks the contents and shuts down cleanly.
 import { join } from "node:path";
 import { OutlastError } from "../../../../core/outcome.ts";
+import { type Problem, unverified } from "../../../../core/problem.ts";
+import { formatPlural } from "../../../../core/text/quantities.ts";
 import { systemClock as clock } from "../../../../platform/runtime/clock.ts";
 import { listDirectory, fileSize } from "../../../../platform/runtime/files/files.ts";
 import type { RestoreResult, RestoreTask } from "../../../backup/contract.ts";
@@ -14,6 +16,7 @@ import { readEventStatuses, restoreEventStatuses } from "./event-status.ts";
 import { type IsolatedMariadb, startIsolatedMariadb } from "../isolated-server.ts";
 import { type LoadedMariadbBackup, loadMariadbBackup } from "./load.ts";
 import { isBacklogPart, readStopPoints } from "../binlog/scan.ts";
+import { findStatementChanges, type StatementChanges } from "../binlog/statement-changes.ts";
 import { setReplayStart, endBinlogReplay, replayBinlogUntil, requireBinlogUpTo } from "./replay.ts";
 import { displayTableName, quoteTableName } from "../rows/statements.ts";
 
@@ -35,6 +38,10 @@ export async function restoreMariadb(task: RestoreTask): Promise<RestoreResult> 
   const stopPoint = await targetStopPoint(loaded, task);
   const endsAt = stopPoint === null ? null : new Date(stopPoint.ms).toISOString();
   const lastWriteAt = previousAttempt?.stage === "whole" ? previousAttempt.found : endsAt;
+  const statementChanges =
+    loaded.log === null || stopPoint === null
+      ? null
+      : await findStatementChanges(directory, { from: loaded.log.from, to: stopPoint.position }, signal);
   if (loaded.log !== null) await resumableSteps.recordStage("replaying");
   await using server = await startIsolatedMariadb(loaded);
   if (loaded.log !== null) {
@@ -50,19 +57,31 @@ export async function restoreMariadb(task: RestoreTask): Promise<RestoreResult> 
     await endBinlogReplay(server);
   }
   await server.query("FLUSH LOCAL ENGINE LOGS");
-  await resumableSteps.recordStage("whole", lastWriteAt);
+  // A restore that resumed from this stage would not know of the statements.
+  if (statementChanges === null) await resumableSteps.recordStage("whole", lastWriteAt);
   const contents = await inspectContents(server, task);
   const delivered = await deliverMariadbRestore(server, loaded, task.delivery?.role ?? "copy");
   await server.stop();
   return {
     ...contents,
     ...delivered,
-    problems: withSeverityForUse(delivered.problems ?? [], task),
+    problems: [...withSeverityForUse(delivered.problems ?? [], task), ...statementProblems(statementChanges)],
     lastWriteAt,
     copiedMs,
     replayedMs: clock.nowMs() - startedMs - copiedMs,
   };
 }
+
+const statementProblems = (changes: StatementChanges | null): Problem[] =>
+  changes === null
+    ? []
+    : [
+        unverified(
+          "BINLOG_HAS_STATEMENTS",
+          `the binlog has ${formatPlural(changes.count, "change")} in statement format, the first at GTID ${changes.firstGtid}, so the restored rows may differ from the original ones`,
+          "read those statements with mariadb-binlog and check their tables; one that is deterministic has given the same rows",
+        ),
+      ];
 
 async function targetStopPoint(
   { log, directory }: LoadedMariadbBackup,

@@ -1,0 +1,77 @@
+// Tests that changes which a session logs as statements never pass for an exact backup.
+import assert from "node:assert/strict";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { test } from "node:test";
+import { mariadbBackupDriver as driver } from "../../../../src/engines/mariadb/backup/driver.ts";
+import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
+import { chooseBackup } from "../../../../src/storage/backup/catalogue/catalogue.ts";
+import { catalogueProblems } from "../../../../src/storage/backup/catalogue/problems.ts";
+import { runRestoreTest } from "../../../../src/storage/backup/restore/restore-test.ts";
+import { providePlugins } from "./model/plugins.ts";
+import { failsWith } from "./model/rig.ts";
+import { order, rig, signal, startServer } from "./spool-rig.ts";
+
+const CODE = "BINLOG_HAS_STATEMENTS";
+
+async function latestChoice(workload: string) {
+  const choice = chooseBackup(await rig.records(workload), { kind: "latest" });
+  assert.ok("backup" in choice);
+  return choice;
+}
+
+const catalogueCodes = async (workload: string) =>
+  catalogueProblems(await rig.records(workload)).map(({ code }) => code);
+
+const VARIANTS: Record<string, (keyFile: string) => Promise<string[]>> = {
+  compression: async () => ["binlog-checksum=NONE", "log-bin-compress", "log-bin-compress-min-len=10"],
+  encryption: async (keyFile) => [
+    `plugin-dir=${await providePlugins(signal)}`,
+    "plugin-load-add=file_key_management",
+    `file-key-management-filename=${keyFile}`,
+    "encrypt-binlog",
+  ],
+};
+
+for (const [name, settingsWith] of Object.entries(VARIANTS))
+  test(`statements in a binlog with ${name} are reported until a base backup follows them`, async () => {
+    const directory = await rig.newDirectory();
+    await writeFile(join(directory, "key"), `1;${"ab".repeat(32)}\n`);
+    await using server = await startServer(await settingsWith(join(directory, "key")));
+    await using archiver = await rig.follow(server, name);
+    await archiver.archiveBatch();
+    await rig.take(server, name);
+    await server.sql(order(2), "CREATE TABLE shop.ids SELECT UUID() AS id", "TRUNCATE shop.ids");
+    await archiver.archiveBatch();
+    assert.deepEqual(
+      [await catalogueCodes(name), (await rig.restore(await latestChoice(name))).problems],
+      [[], []],
+    );
+
+    await server.sql(
+      "SET binlog_format = STATEMENT",
+      "INSERT INTO shop.ids VALUES (UUID())",
+      "CREATE TABLE shop.more SELECT UUID() AS id",
+      "SELECT UUID() INTO OUTFILE 'rows.txt'",
+      "LOAD DATA INFILE './rows.txt' INTO TABLE shop.ids",
+    );
+    await archiver.archiveBatch();
+    await server.sql(order(3));
+    await archiver.archiveBatch();
+    assert.deepEqual(await catalogueCodes(name), [CODE]);
+    const choice = await latestChoice(name);
+    const [problem] = (await rig.restore(choice)).problems ?? [];
+    assert.deepEqual([problem?.code, problem?.severity], [CODE, "unknown"]);
+    assert.match(problem?.cause ?? "", /3 changes/);
+    const restoreTest = { ...rig.task(server, name), driver, choice, clock, queries: [] };
+    await assert.rejects(
+      runRestoreTest({ ...restoreTest, directory: await rig.newDirectory() }),
+      failsWith(CODE),
+    );
+
+    await rig.take(server, name);
+    await server.sql(order(4));
+    await archiver.archiveBatch();
+    assert.ok(!(await catalogueCodes(name)).includes(CODE));
+    assert.deepEqual((await rig.restore(await latestChoice(name))).problems, []);
+  });
