@@ -112,7 +112,8 @@ async function restore(options: Options): Promise<void> {
   if (options.targetTime !== undefined) printProgress(`recovery target: ${options.targetTime}`);
   if (options.together === true) {
     refuseWithTogether(options, targetFlag);
-    return await restoreGroup(await selectBackups(options), options, signal);
+    process.exitCode = problemsExitCode(await restoreGroup(await selectBackups(options), options, signal));
+    return;
   }
   const request = {
     ...options,

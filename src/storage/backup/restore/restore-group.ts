@@ -12,6 +12,7 @@ import { backupDriverForEngine } from "../drivers.ts";
 import { chooseCommonRecoveryPoint } from "../catalogue/common-recovery-point.ts";
 import { inDependencyOrder } from "../../../core/backup.ts";
 import { definiteError, type OutlastError } from "../../../core/outcome.ts";
+import type { Problem } from "../../../core/problem.ts";
 import { systemClock as clock } from "../../../platform/runtime/clock.ts";
 import { makeOwnedDirectory } from "../../../platform/runtime/files/files.ts";
 import { foreignOwner } from "../../../platform/runtime/files/file-owner.ts";
@@ -40,11 +41,12 @@ const noGroupError = (): OutlastError =>
     "give a plan with spec.backup.with, or omit --together",
   );
 
+/** Returns the problems of the restored databases. */
 export async function restoreGroup(
   { repository: spec, group }: BackupSelection,
   options: GroupRestoreOptions,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<readonly Problem[]> {
   const members = inDependencyOrder(group);
   if (members === null || members.length < 2) throw noGroupError();
   const repository = await connectRepository(spec, signal, options.withDeleted);
@@ -74,10 +76,11 @@ export async function restoreGroup(
       folder: join(directory, name),
     }));
     if (options.output === "json") printJson({ dryRun: true, moment: recoveryPoint.targetTime, items });
-    return;
+    return [];
   }
   await makeOwnedDirectory(await foreignOwner(dirname(directory)), directory);
   const jsonItems: unknown[] = [];
+  const problems: Problem[] = [];
   // Keep every directory claimed until all are restored, because a retry may choose a different point in time.
   await using claims = new AsyncDisposableStack();
   const restoredDirectories: ClaimedDirectory[] = [];
@@ -98,6 +101,7 @@ export async function restoreGroup(
       clock,
     });
     restoredDirectories.push(claimed);
+    problems.push(...(restored.problems ?? []));
     if (options.output === "json")
       jsonItems.push({
         name,
@@ -113,4 +117,5 @@ export async function restoreGroup(
   }
   for (const claimed of restoredDirectories) await claimed.handOver();
   if (options.output === "json") printJson({ moment: recoveryPoint.targetTime, items: jsonItems });
+  return problems;
 }

@@ -1,10 +1,11 @@
 // Tests that changes which a session logs as statements never pass for an exact backup.
 import assert from "node:assert/strict";
-import { writeFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { mariadbBackupDriver as driver } from "../../../../src/engines/mariadb/backup/driver.ts";
 import { systemClock as clock } from "../../../../src/platform/runtime/clock.ts";
+import { outlastCommand, runCommand } from "../../../../src/platform/runtime/process.ts";
 import { chooseBackup } from "../../../../src/storage/backup/catalogue/catalogue.ts";
 import { catalogueProblems } from "../../../../src/storage/backup/catalogue/problems.ts";
 import { runRestoreTest } from "../../../../src/storage/backup/restore/restore-test.ts";
@@ -75,3 +76,37 @@ for (const [name, settingsWith] of Object.entries(VARIANTS))
     assert.ok(!(await catalogueCodes(name)).includes(CODE));
     assert.deepEqual((await rig.restore(await latestChoice(name))).problems, []);
   });
+
+test("a restore that replays statements exits with 5, alone and in a group", async () => {
+  await using server = await startServer();
+  await using archiver = await rig.follow(server, "shop");
+  await archiver.archiveBatch();
+  await rig.take(server, "shop");
+  await server.sql("SET binlog_format = STATEMENT", order(2));
+  await archiver.archiveBatch();
+  await rig.take(server, "other");
+  await archiver.archiveBatch();
+  const directory = await rig.newDirectory();
+  const source = `mysql://backup@${server.host}:${server.port}`;
+  const backup = {
+    source,
+    repository: rig.path,
+    passwordFile: rig.passwordFile,
+    with: [{ name: "other", source }],
+  };
+  const plan = join(directory, "plan.yaml");
+  const example = await readFile("examples/postgresql-yours.yaml", "utf8");
+  await writeFile(plan, `${example.trimEnd()}\n  backup: ${JSON.stringify(backup)}\n`);
+  for (const flags of [[], ["--together"]]) {
+    const argv = outlastCommand(
+      "restore",
+      "-f",
+      plan,
+      ...flags,
+      "--to",
+      join(directory, `to-${flags.length}`),
+    );
+    const { code, stderr } = await runCommand(argv, { signal, timeoutMs: 120_000 });
+    assert.deepEqual([code, stderr.includes(CODE)], [5, true], stderr);
+  }
+});
