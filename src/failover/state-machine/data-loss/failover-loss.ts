@@ -208,7 +208,7 @@ export function describeUncheckedRestart(uncheckedVoters: readonly string[]): st
 }
 
 export const describeRestartedVoters = (voters: readonly string[]): string =>
-  `${voters.join(", ")} restarted and did not catch up with the primary afterwards, so a rollback to a snapshot cannot be ruled out; if no disk was rolled back, every acknowledged write is kept`;
+  `${voters.join(", ")} restarted and had not caught up with the primary before it failed, so a rollback to a snapshot cannot be ruled out; if no disk was rolled back, every acknowledged write is kept`;
 
 /** Builds the log event for an estimate. */
 export const lossEvent = (assessment: LossAssessment, oldPrimary: string) => {
