@@ -10,9 +10,9 @@ export const RESTORE_ERRORS = {
   BINLOG_HAS_STATEMENTS: {
     exitCodes: [1, 5],
     meaning:
-      "A MariaDB session logged changes as SQL statements instead of rows, because its binlog_format was not ROW. Replaying a statement that is not deterministic, such as one with UUID(), gives different rows.",
+      "MariaDB logged changes as SQL statements instead of rows: a session's binlog_format was not ROW, a table is versioned by transaction ID, or ALTER TABLE filled a new column with a function such as UUID(). Replaying a statement that is not deterministic, such as one with UUID(), gives different rows.",
     remedy:
-      "After a restore, check the tables that those statements changed. Otherwise stop the session from setting binlog_format, and run `outlast backup now`.",
+      "After a restore, check the tables that those statements changed. Otherwise run `outlast backup now`, and remove the cause if it recurs.",
   },
   BINLOG_TIME_AMBIGUOUS: {
     exitCodes: [3],

@@ -11,6 +11,12 @@ test("a change is recognised behind comments and prefixes", () => {
     "ANALYZE FORMAT=JSON UPDATE t SET a = 1",
     "SELECT `shop`.`next_id`()",
     "CREATE OR REPLACE TABLE t (a int) AS SELECT rand()",
+    "CREATE TABLE t AS VALUES (uuid())",
+    "ALTER TABLE t ADD id char(36) DEFAULT UUID()",
+    "--\nDELETE FROM `shop`.`orders`",
+    "SET STATEMENT a=1 FOR SET STATEMENT b=1 FOR INSERT INTO t VALUES (1)",
+    `/* ${"x".repeat(70_000)} */ INSERT INTO t VALUES (1)`,
+    `INSERT INTO t VALUES ('${'{\\"a\\":\\"b\\"},'.repeat(10_000)}')`,
     `INSERT INTO t VALUES ('${"x".repeat(5_000_000)}')`,
   ])
     assert.equal(isStatementChange(text), true, text.slice(0, 80));
@@ -27,7 +33,10 @@ test("what a server logs as text in row format is no change", () => {
     "CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW INSERT INTO u SELECT 1",
     "GRANT SELECT, INSERT ON *.* TO app",
     "ANALYZE TABLE t",
-    "DELETE FROM `shop`.`cache`",
+    "CREATE TABLE shop.select (préselect int, a$select int, id uuid DEFAULT uuid())",
+    "CREATE TABLE t (a int) PARTITION BY LIST (a) (PARTITION p VALUES IN (1))",
+    "ALTER TABLE t ADD id uuid, ADD at datetime DEFAULT now()",
+    "ALTER TABLE t ALTER id SET DEFAULT uuid()",
   ])
     assert.equal(isStatementChange(text), false, text);
 });

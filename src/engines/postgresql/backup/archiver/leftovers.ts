@@ -127,7 +127,8 @@ async function archiveSpool(
     (end, batch) => (batch.from < to ? Math.max(end, batch.to) : end),
     Math.max(spool.comparedTo, from) < spool.archivedTo ? spool.archivedTo : 0,
   );
-  const earlyMismatch = await compareWithArchive(task, spool, Math.min(to, uncomparedTo), batches);
+  const earlyMismatch =
+    from < to ? await compareWithArchive(task, spool, Math.min(to, uncomparedTo), batches) : null;
   if (earlyMismatch !== null) return earlyMismatch;
   const archive = spoolArchiveOf(
     task,
