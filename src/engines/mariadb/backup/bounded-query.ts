@@ -5,6 +5,8 @@ import { type MysqlConnection, queryMysql } from "../target/connect.ts";
 import type { MariadbRowQuery } from "./rows/tables.ts";
 
 export const RESPONSE_TIMEOUT_MS = 30_000;
+/** Enough of a statement to find it in SHOW PROCESSLIST. */
+const QUOTED_LENGTH_MAX = 60;
 
 export interface BoundedQuery {
   readonly query: MariadbRowQuery;
@@ -27,7 +29,7 @@ export function boundedQuery(
         new OutlastError({
           code: "DEADLINE",
           definite: false,
-          what: `the server did not answer a query within ${(timeoutMs ?? 0) / 1_000} s`,
+          what: `the server did not answer a query within ${(timeoutMs ?? 0) / 1_000} s: ${text.replaceAll(/\s+/g, " ").slice(0, QUOTED_LENGTH_MAX)}`,
           where,
           next: "check that the server is running and reachable; archiving resumes automatically",
         }),

@@ -64,7 +64,7 @@ describe("an unresponsive server", { concurrency: true }, () => {
       await using proxy = await startHoldingProxy(server, text);
       await assert.rejects(
         driver.startArchiver({ ...task, ...rig.task(proxy, workload), signal: patience() }),
-        failsWith("DEADLINE", /within 30 s/),
+        failsWith("DEADLINE", new RegExp(`within 30 s: SELECT ${text.replace("()", "")}`)),
       );
       assert.deepEqual(await restoredOrders(workload), [1, 2]);
     });
