@@ -30,6 +30,18 @@ test("binlog that was received after the last batch is archived although the ser
   assert.deepEqual(await spoolsIn(task.directory), []);
 });
 
+test("a leftover spool is logged if a batch was stored from it, and only then", async () => {
+  await using server = await startServer();
+  const linesAfter = async (workload: string, statement: string) => {
+    const { task } = await leaveSpool(server, workload, () => server.sql(statement));
+    const lines: string[] = [];
+    assert.equal(await driver.archiveSpool({ ...task, progress: (line) => void lines.push(line) }), true);
+    await server.sql("DO GET_LOCK('outlast_backup', 10)"); // waits for the archiver's session to end
+    return lines.length;
+  };
+  assert.deepEqual([await linesAfter("logged", order(2)), await linesAfter("silent", "DO 0")], [1, 0]);
+});
+
 test("the next archiver continues the same cluster after a leftover batch", async () => {
   await using server = await startServer();
   const { task } = await leaveSpool(server, "continued", () => server.sql(order(2)));

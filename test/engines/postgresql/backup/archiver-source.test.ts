@@ -1,6 +1,6 @@
 // The archiver and base backups beside a server in use: they never hold up commits, survive lost slots, and report the data's age.
 import assert from "node:assert/strict";
-import { copyFile, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { cp, copyFile, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { backupCoverages } from "../../../../src/engines/backup/coverage.ts";
@@ -208,6 +208,21 @@ async function leaveSpool<T>(
   await until("the stream has ended", 60_000, () => archiver.streamEnded().aborted);
   return written;
 }
+
+test("a leftover spool is logged if a batch was stored from it, and only then", async () => {
+  await using archive = await rig.archive();
+  const primary = await rig.primary();
+  await leaveSpool(archive, primary, () => primary.write());
+  const copy = `${archive.task.directory}-copy`;
+  await cp(archive.task.directory, copy, { recursive: true });
+  const linesAfter = async (directory: string) => {
+    const lines: string[] = [];
+    const progress = (line: string) => void lines.push(line);
+    assert.equal(await driver.archiveSpool({ ...archive.task, directory, progress }), true);
+    return lines.length;
+  };
+  assert.deepEqual([await linesAfter(archive.task.directory), await linesAfter(copy)], [1, 0]);
+});
 
 test("a late spool fills the gap that another archiver has left", async () => {
   await using archive = await rig.archive();

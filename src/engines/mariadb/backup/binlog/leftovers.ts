@@ -91,16 +91,18 @@ async function archiveSpool(
     (latestMs, record) => (record.to <= to ? Math.max(latestMs, Date.parse(record.since)) : latestMs),
     Math.max(atMs, receivedMs),
   );
+  const at = new Date(atMs).toISOString();
   await storeBinlogBatch(
     task,
     { ...spool, from: encodeBinlogPosition({ file: first.file, offset: 0 }) },
     {
       id: newBackupId(clock.wall()),
       to,
-      at: new Date(atMs).toISOString(),
+      at,
       since: new Date(sinceMs).toISOString(),
     },
   );
+  task.progress(`archived the binlog left in ${task.directory}, up to ${at}`);
   return problem;
 }
 

@@ -135,7 +135,9 @@ async function archiveSpool(
     spool,
     clusterRecords.filter((record) => !afterGap.has(record)),
   );
-  if ((await archive.ship(newBackupId(clock.wall()), null)) === "diverged") return DIVERGED;
+  const stored = await archive.ship(newBackupId(clock.wall()), null);
+  if (stored === "diverged") return DIVERGED;
+  if (stored !== null) task.progress(`archived the WAL left in ${task.directory}, up to ${stored.at}`);
   const intactTo = archive.intactTo();
   if (Math.max(intactTo, archivedTo) < to - paddedBytes) return DAMAGED;
   // Another archiver may have continued with a server that was rolled back.
