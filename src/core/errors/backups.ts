@@ -130,9 +130,9 @@ export const BACKUP_ERRORS = {
   },
   BACKUP_PASSWORD_MISSING: {
     exitCodes: [2],
-    meaning: "The repository's password file does not exist or is empty.",
+    meaning: "The repository's password file does not exist, is empty or cannot be read.",
     remedy:
-      "Provide the password that the repository was initialised with. For a new repository, generate one with `openssl rand -base64 30` and keep a copy off site.",
+      "Provide the password that the repository was initialised with, in a file that the command's user can read. For a new repository, generate one with `openssl rand -base64 30` and keep a copy off site.",
   },
   BACKUP_POINT_TOO_SHORT: {
     exitCodes: [2],
@@ -170,7 +170,7 @@ export const BACKUP_ERRORS = {
     meaning:
       "The archiver could not write received WAL or binlog to its local spool directory, the spool has reached its share of the free space, or a scheduler that was stopped could not archive it.",
     remedy:
-      "Check that the repository accepts writes. Free space on that file system, or choose another directory with `--work-dir`.",
+      "Check that the repository accepts writes. Check that the scheduler's user owns the work directory and everything in it. Free space on that file system, or stop the scheduler, move the whole directory and give its new path with `--work-dir`. Keep the spool, which may hold commits that the repository lacks.",
   },
   BACKUP_TABLES_CHANGED: {
     exitCodes: [3],

@@ -3,6 +3,10 @@
 import { OutlastError } from "../../core/outcome.ts";
 import { diskSpace } from "../../platform/runtime/files/disk-space.ts";
 
+/** Merely changing --work-dir would abandon the spool, which may be the only copy of its commits. */
+export const MOVE_WORK_DIRECTORY =
+  "stop the scheduler, move the whole directory to a larger file system, and give its new path with --work-dir";
+
 /** Throws BACKUP_SPOOL_FAILED if the spool takes more than `share` of the space that would be free without it. */
 export async function requireSpoolSpace(directory: string, spoolBytes: number, share: number): Promise<void> {
   const { freeBytes, totalBytes } = await diskSpace(directory);
@@ -13,6 +17,6 @@ export async function requireSpoolSpace(directory: string, spoolBytes: number, s
     definite: true,
     what: `the spool has reached its limit of ${share * 100}% of the available space, with ${Math.round(spoolBytes / 1e6)} MB used and ${Math.round(freeBytes / 1e6)} MB free`,
     where: directory,
-    next: "check that the repository accepts writes, or choose a larger file system with --work-dir",
+    next: `check that the repository accepts writes, or ${MOVE_WORK_DIRECTORY}`,
   });
 }

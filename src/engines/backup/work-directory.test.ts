@@ -3,7 +3,8 @@ import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { holdsSpool } from "./work-directory.ts";
+import { OutlastError } from "../../core/outcome.ts";
+import { holdsSpool, spoolFailure } from "./work-directory.ts";
 
 const LAYOUTS: readonly (readonly [files: readonly string[], isSpool: boolean])[] = [
   [["spool.json"], true],
@@ -25,4 +26,17 @@ test("the spools of this and of earlier releases are found, for one workload and
       }
       assert.equal(holdsSpool(directory), isSpool, `${workload} ${files.join()}`);
     }
+});
+
+test("the advice for a spool that cannot be written fits the cause, and keeps the spool", () => {
+  const adviceFor = (code: string) => {
+    const error = spoolFailure(Object.assign(new Error(code), { code, syscall: "open" }), "/srv/work", "WAL");
+    assert.ok(error instanceof OutlastError);
+    return error.failure.next;
+  };
+  for (const code of ["EACCES", "EPERM"]) {
+    assert.match(adviceFor(code), /chown -R USER: '\/srv\/work'/);
+    assert.doesNotMatch(adviceFor(code), /--work-dir|free space/);
+  }
+  assert.match(adviceFor("ENOSPC"), /free space.*move the whole directory/);
 });

@@ -1,9 +1,11 @@
 // The directory in which an archiver spools WAL or binlog.
 import { globSync } from "node:fs";
 import { OutlastError } from "../../core/outcome.ts";
+import { shellQuote } from "../../core/text/shell-quote.ts";
 import { tryFileLock } from "../../platform/runtime/files/file-lock.ts";
 import { makeDirectory } from "../../platform/runtime/files/files.ts";
 import { findExecutable } from "../../platform/runtime/process.ts";
+import { MOVE_WORK_DIRECTORY } from "./spool-limit.ts";
 
 /** Creates the directory, and locks it until `cleanup` is disposed of. Returns false if another archiver has locked it. */
 export async function lockWorkDirectory(directory: string, cleanup: AsyncDisposableStack): Promise<boolean> {
@@ -39,12 +41,15 @@ export const holdsSpool = (directory: string): boolean =>
 /** An error of the file system, such as a full disk, is a failure to report and retry. */
 export function spoolFailure(cause: unknown, directory: string, log: "WAL" | "binlog"): unknown {
   if (!(cause instanceof Error) || !("syscall" in cause)) return cause;
+  const isForbidden = "code" in cause && (cause.code === "EACCES" || cause.code === "EPERM");
   return new OutlastError({
     code: "BACKUP_SPOOL_FAILED",
     definite: false,
     what: `received ${log} cannot be stored: ${cause.message}`,
     where: directory,
-    next: "free space on that file system, or choose another directory with --work-dir",
+    next: isForbidden
+      ? `run the scheduler as the user that owns this directory. If a run as root has left files in it, give them back: chown -R USER: ${shellQuote(directory)}. Keep its contents, which may include commits that the repository lacks`
+      : `free space on that file system, or ${MOVE_WORK_DIRECTORY}`,
     cause,
   });
 }

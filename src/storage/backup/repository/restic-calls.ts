@@ -208,7 +208,15 @@ const stalledLocally = (idleMs: number, where: string): OutlastError =>
 
 /** Checks the password file first, because restic would otherwise prompt without a terminal. */
 export async function requirePasswordFile(file: string, where: string): Promise<void> {
-  const password = await readText(file);
+  const password = await readText(file).catch((cause: NodeJS.ErrnoException) => {
+    throw definiteError(
+      "BACKUP_PASSWORD_MISSING",
+      2,
+      `the repository password file ${file} cannot be read: ${cause.message}`,
+      where,
+      "check the path, and run the command as a user that can read the file and enter its directory",
+    );
+  });
   if (password !== null && password.trim() !== "") return;
   const isMissing = (await fileSize(file)) === null;
   throw definiteError(
