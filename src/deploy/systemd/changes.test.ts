@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { OutlastError } from "../../core/outcome.ts";
 import { type MachineState, planInstall, nextInstallRecord } from "./changes.ts";
+import { describeUninstallStep } from "./describe-changes.ts";
 import { installedBalancerDirectory, installedDataDirectory, INSTALL_PATHS } from "./layout.ts";
 import { type InstallRecord, parseInstallRecord, formatInstallRecord } from "./install-record.ts";
 import { NEEDRESTART_EXCLUSION } from "./needrestart.ts";
@@ -346,4 +347,44 @@ test("uninstall keeps an unarchived spool, its owner and the record, unless the 
   assert.deepEqual(keeps(true, false), [true, true, true, true]);
   assert.deepEqual(keeps(true, true), [false, false, false, false]);
   assert.deepEqual(keeps(false, false), [false, false, false, false]);
+});
+
+function uninstallOf(change: Parameters<typeof wantedWith>[0], hasSpool = false) {
+  const installed = after(wantedWith({ hasBackups: true, ...change }), EMPTY);
+  const directories = Object.keys(installed.directories);
+  const state = { ...installed, directories, withData: false, hasData: false, hasSpool };
+  const { removals, keptMessages } = planUninstall(installed.record, state);
+  return { steps: removals.map(describeUninstallStep), messages: keptMessages.join("\n") };
+}
+
+test("the command that archives a kept spool has the service's user, environment and home directory", () => {
+  const command =
+    "env OUTLAST_CACHE=/var/cache/outlast PGPASSFILE=/etc/outlast/pgpass outlast backup run -f PLAN --work-dir /var/lib/outlast/backup/ledger\n";
+  const { steps, messages } = uninstallOf({ account: "postgres", keepsProofRecords: true }, true);
+  assert.ok(!steps.some((step) => step.includes("/var/spool/outlast/postgres")));
+  assert.ok(messages.includes(`  runuser -u postgres -- ${command}`), messages);
+  assert.ok(!steps.some((step) => step.includes(INSTALL_PATHS.cache)));
+  assert.ok(uninstallOf({ account: "root", mountsDisk: true }, true).messages.includes(`  ${command}`));
+});
+
+test("the preview of an uninstall says that an unarchived spool is kept", () => {
+  const conditional = (hasBackups: boolean) =>
+    uninstallOf({ hasBackups }).steps.flatMap(
+      (step) => /^remove (\S+), unless .*unarchived/.exec(step)?.[1] ?? [],
+    );
+  assert.deepEqual(conditional(true), [INSTALL_PATHS.cache, "/var/lib/outlast/backup/ledger"]);
+  assert.deepEqual(conditional(false), []);
+});
+
+test("uninstall names the replication slot that remains on a PostgreSQL server outside the plan", () => {
+  const example = readFileSync(new URL("../../../examples/backup.yaml", import.meta.url), "utf8");
+  const outside = example.replace("backup@shop.example.test", "backup@db.example.test");
+  assert.match(
+    uninstallOf({ planText: outside }).messages,
+    /db\.example\.test.*SELECT pg_drop_replication_slot\('outlast_backup'\)/,
+  );
+  assert.equal(uninstallOf({ planText: example }).messages, "");
+  assert.equal(uninstallOf({ planText: outside, hasBackups: false }).messages, "");
+  assert.equal(uninstallOf({ planText: outside.replace("db.example.test", "db:port") }).messages, "");
+  assert.equal(uninstallOf({ planText: "not a plan" }).messages, "");
 });

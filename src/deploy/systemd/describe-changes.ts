@@ -36,8 +36,9 @@ export function describeUninstallStep(removal: UninstallStep): string {
     case "tunnel":
       return "remove the tunnel's interface and rules";
     case "file":
-    case "tree":
       return `remove ${removal.path}`;
+    case "tree":
+      return `remove ${removal.path}${removal.isKeptWithSpool ? ", unless the backup scheduler leaves unarchived WAL or binlog" : ""}`;
     case "leave":
       return "remove this site from the cluster membership";
     case "data":

@@ -16,6 +16,7 @@ export const tunnelMemberName = ({ kind, name }: InstallTarget): string =>
   kind === "site" ? name : kind === "region" ? gatewayMemberName(name) : hostMemberName(name);
 
 export const AGENT_SERVICE = "outlast-agent.service";
+export const BACKUP_SERVICE = "outlast-backup.service";
 export const TUNNEL_SERVICE = "outlast-eastwest.service";
 
 /** The system user that agents, engines and DNS servers run as, unless another user owns the site's data. */

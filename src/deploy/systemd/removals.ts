@@ -1,5 +1,7 @@
 // Computes what uninstall removes: only what the installation record lists, and only if it is unmodified. Pure.
 import { defaultTunnelDirectory } from "../../network/east-west/plan/local-member.ts";
+import { spoolDirectory } from "../../storage/proof/unsent.ts";
+import { keptSpoolWarning, remainingSlotWarnings } from "./backup-remains.ts";
 import type { ServiceStates } from "./changes.ts";
 import {
   installedBackupDirectory,
@@ -23,8 +25,9 @@ export interface InstalledState {
 
 export type UninstallStep =
   | { readonly action: "stop"; readonly service: string }
+  | { readonly action: "file" | "data"; readonly path: string }
   /** A "tree" holds downloads, the last route, the backup scheduler's work directory or the tunnel's state. */
-  | { readonly action: "file" | "tree" | "data"; readonly path: string }
+  | { readonly action: "tree"; readonly path: string; readonly isKeptWithSpool?: true }
   /** Removes the site from its etcd cluster, because a site without data must not vote. */
   | { readonly action: "leave"; readonly cluster: NonNullable<InstallRecord["cluster"]> }
   /** Only if the directory is empty. */
@@ -52,7 +55,10 @@ export function planUninstall(record: InstallRecord, installed: InstalledState):
   const unmodified = files.filter((path) => wasWrittenByInstall(record, path, installed.files[path] ?? ""));
   const spool = installedBackupDirectory(record.workload);
   const keepsSpool = installed.hasSpool === true && !installed.withData;
-  const directories = installed.directories.filter((path) => !(keepsSpool && path === spool));
+  // The scheduler's user could not create these again. The cache is its home directory, and may hold restic and SSH keys.
+  const spoolNeeds = [spool, INSTALL_PATHS.cache, spoolDirectory(record.runsAs ?? "root")];
+  const mayKeepSpool = installed.directories.includes(spool) && !installed.withData;
+  const directories = installed.directories.filter((path) => !(keepsSpool && spoolNeeds.includes(path)));
   const trees = directories.filter((path) =>
     [
       INSTALL_PATHS.cache,
@@ -85,7 +91,11 @@ export function planUninstall(record: InstallRecord, installed: InstalledState):
         : []),
       // After "leave", which needs the tunnel.
       ...(record.services.includes(TUNNEL_SERVICE) ? [{ action: "tunnel" as const }] : []),
-      ...trees.map((path) => ({ action: "tree" as const, path })),
+      ...trees.map((path) => ({
+        action: "tree" as const,
+        path,
+        ...(mayKeepSpool && spoolNeeds.includes(path) ? { isKeptWithSpool: true as const } : {}),
+      })),
       // Children before parents.
       ...directories
         .filter((path) => !trees.includes(path))
@@ -103,11 +113,8 @@ export function planUninstall(record: InstallRecord, installed: InstalledState):
           ]
         : []),
       ...(keepsData && account !== null ? [`the user ${account} is kept, because it owns the data`] : []),
-      ...(keepsSpool
-        ? [
-            `warning: ${spool} is kept, because it may hold commits that the backup repository lacks. Archive them with 'outlast backup run --work-dir ${spool}', or delete them with 'outlast uninstall --with-data ${record.workload}'`,
-          ]
-        : []),
+      ...remainingSlotWarnings(record, installed.files[INSTALL_PATHS.plan]),
+      ...(keepsSpool ? [keptSpoolWarning(record)] : []),
     ],
     remainingRecord: keepsData || keepsSpool ? { ...record, files: {}, services: [] } : null,
   };

@@ -6,6 +6,7 @@ import { dirname } from "node:path";
 import { defaultTunnelDirectory } from "../../network/east-west/plan/local-member.ts";
 import {
   AGENT_SERVICE,
+  BACKUP_SERVICE,
   installedBackupDirectory,
   INSTALL_PATHS,
   type InstallTarget,
@@ -190,8 +191,6 @@ const AGENT_DIRECTIVES = [
 
 /** Linux requires this capability to map the host's root into a user namespace (user_namespaces(7)). */
 const ROOT_ENGINE_CAPABILITIES = ["CAP_SETFCAP"];
-
-const BACKUP_SERVICE = "outlast-backup.service";
 
 const TUNNEL_DIRECTIVES = [
   "# Only the tunnel's process is signalled, so that wireguard-go keeps the links up across a restart.",
