@@ -27,9 +27,10 @@ async function startHoldingProxy(server: MysqlServer, text: string, released = (
     const upstream = connect(server.port, server.host);
     sockets.push(client, upstream);
     for (const socket of [client, upstream]) socket.on("error", () => socket.destroy());
-    client.on("data", (chunk) =>
-      chunk.includes(text) ? released().then(() => upstream.write(chunk)) : upstream.write(chunk),
-    );
+    client.on("data", (chunk) => {
+      if (chunk.includes(text)) void released().then(() => upstream.write(chunk));
+      else upstream.write(chunk);
+    });
     upstream.pipe(client);
   }).listen(0, server.host);
   await once(proxy, "listening");
