@@ -168,6 +168,8 @@ export interface ReplicationView {
   readonly diverged?: true;
   /** The epoch in which the member was found to have lost flushed writes, although `flushed` may not show it. */
   readonly revertedEpoch?: number;
+  /** A synchronous volume's secondary has not completed a resync since it started. `flushed` does not show that. */
+  readonly awaitsResync?: true;
   /**
    * Present if `flushed` does not advance with each write: counters that advance after flushes. `ownOnDisk` is a value of
    * `own` that is on disk, and `peers` has the values that other sites have reported as being on theirs. `degraded` counts

@@ -41,12 +41,8 @@ export async function awaitCatchUp(
   if (!isStreaming()) return null;
   const primaryView = await observeSource({ name: source.name, address: source.address });
   if (primaryView.inRecovery || primaryView.epochs.at(-1)?.epoch !== epoch) return null;
-  // A volume's position does not advance with its writes, so only the primary knows whether a resync has ended.
-  const isResyncing =
-    replication()?.flushCounters !== undefined &&
-    !primaryView.standbys.some(({ state }) => state === "streaming");
-  if (isResyncing) return null;
-  const hasReached = () => (replication()?.flushed ?? 0) >= primaryView.flushed;
+  const hasReached = () =>
+    (replication()?.flushed ?? 0) >= primaryView.flushed && replication()?.awaitsResync !== true;
   while (isStreaming() && !hasReached()) await nextObservation();
   return () => isStreaming() && hasReached();
 }

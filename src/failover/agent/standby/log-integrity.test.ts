@@ -19,8 +19,7 @@ function standby(
     primaryAt: 100,
     openedEpoch: 2,
     nowMs: 0,
-    link: "streaming",
-    flushCounters: undefined as object | undefined,
+    awaitsResync: false,
   };
   let known = { following: { epoch: 2, source: "paris" }, intactLog } as AgentMetadata;
   let next = Promise.withResolvers<void>();
@@ -50,7 +49,6 @@ function standby(
         inRecovery: false,
         epochs: [{ epoch: 2 }],
         flushed: world.primaryAt,
-        standbys: [{ state: world.link }],
       }) as unknown as ReplicationView,
     nextObservation: () => next.promise,
   });
@@ -60,7 +58,7 @@ function standby(
     return running;
   });
   async function observe(flushed: number): Promise<boolean> {
-    const replication = { inRecovery: true, flushed, source: "10.0.0.1", flushCounters: world.flushCounters };
+    const replication = { inRecovery: true, flushed, source: "10.0.0.1", awaitsResync: world.awaitsResync };
     const doubts = integrity.doubts({ kind: "known", value: { replication } } as never, world.process);
     const waiting = next;
     next = Promise.withResolvers();
@@ -141,10 +139,10 @@ test("a member that is still starting is unverified", (context) => {
   }
 });
 
-test("a volume is unverified until its primary reports the end of the resync", async (context) => {
+test("a volume is unverified until it has completed a resync", async (context) => {
   const { world, isIncompleteAt } = standby(context, null, trackDurableLog);
-  Object.assign(world, { link: "catchup", flushCounters: { own: 1 } });
+  world.awaitsResync = true;
   assert.equal(await isIncompleteAt(100), true);
-  world.link = "streaming";
+  world.awaitsResync = false;
   assert.equal(await isIncompleteAt(100), false);
 });

@@ -29,7 +29,8 @@ export interface ObservedReplica
     | "lostImage"
     | "flushCounters"
     | "revertedEpoch"
-  >;
+  > &
+    Partial<Pick<VolumeReplicaStatus, "flushedAgoMs">>;
 }
 
 export function volumeReplicationView(
@@ -51,6 +52,9 @@ export function volumeReplicationView(
     replaying: content !== "whole" || (!isServing && (status.disk?.state ?? "working") !== "working"),
     ...(revertedEpoch === 0 ? {} : { revertedEpoch }),
     ...(flushCounters === undefined ? {} : { flushCounters: withPeerName(flushCounters, peer) }),
+    ...(flushCounters !== undefined && role === "follows" && status.flushedAgoMs === null
+      ? { awaitsResync: true }
+      : {}),
     flushed: position,
     replayed: position,
     source: role === "follows" && link !== "away" ? peer.address : null,
