@@ -86,7 +86,12 @@ const flow = (by: string, reason: string | null, assessment?: LossAssessment): W
   ...newWorkflow("1-x", REQUEST, by, reason, reason !== null),
   proofs: assessment === undefined ? [] : [{ what: "judged", by: "london", loss: assessment }],
 });
-const sealingView = viewAt(9, { epoch: { value: { ...epoch, epoch: 2, phase: "sealing" }, revision: 9 } });
+const ACCEPTED = { by: "ada", reason: "flood" };
+const sealingAt = (number: number, acceptedLoss: typeof ACCEPTED | null) =>
+  viewAt(7 + number, {
+    epoch: { value: { ...epoch, epoch: number, phase: "sealing", acceptedLoss }, revision: 7 + number },
+  });
+const sealingView = sealingAt(2, ACCEPTED);
 
 test("a failover within the loss budget proceeds, and records the estimate", async () => {
   const proof = await rig([judgedAt(7)]).steps.assess(flow("ada", null));
@@ -184,4 +189,17 @@ test("a step that is repeated, because another agent took it over, does not wait
   assert.equal(sleeps, sleepsOfFirstAttempt);
   await steps.assess({ ...flow("ada", "flood"), id: "2-y" });
   assert.equal(sleeps, 2 * sleepsOfFirstAttempt);
+});
+
+test("an epoch that an automatic failover has begun does not count for a request that accepts a loss", async () => {
+  const assessment = judgedAt(7, { within: false, leaseRevision: null });
+  const views = new Map([
+    [1, sealingAt(2, null)],
+    [30, sealingAt(3, ACCEPTED)],
+  ]);
+  const { steps } = rig([], (requestCount) => views.get(requestCount) ?? null);
+  assert.deepEqual(await steps.swap(flow("ada", "flood", assessment)), {
+    what: "epoch 3 has begun",
+    by: "london",
+  });
 });

@@ -105,6 +105,12 @@ export function failoverStepPerformers({
       : { what, by: site };
   };
 
+  /** An automatic failover may have begun first. Its epoch waits for seals that never come, so the swap must be repeated. */
+  function lacksAcceptedLoss({ complete }: LossAssessment): boolean {
+    const epochRecord = decisions.state().view?.epoch?.value;
+    return !complete && epochRecord?.phase === "sealing" && epochRecord.acceptedLoss === null;
+  }
+
   return {
     async assess(workflow: WorkflowRecord): Promise<StepOutcome> {
       const assessment = await assessWithLateSites(workflow);
@@ -115,6 +121,9 @@ export function failoverStepPerformers({
       const deadlineMs = clock.nowMs() + SWAP_MAX_MS;
       const recordedAssessment = latestLossAssessment(workflow);
       let assessment = recordedAssessment;
+      let isRetry = false;
+      const proofOf = (latest: LossAssessment) =>
+        lacksAcceptedLoss(latest) ? null : epochBegunProof(workflow, latest, latest !== recordedAssessment);
       while (!signal.aborted && clock.nowMs() < deadlineMs) {
         const superseded =
           workflow.requestedBy === AUTOMATIC_REQUESTER ? supersededReason(workflow, decisions.state()) : null;
@@ -138,6 +147,9 @@ export function failoverStepPerformers({
           if (outcome !== "unknown" && "refused" in outcome)
             return epochBegunProof(workflow, assessment, false) ?? outcome;
         }
+        const lateProof = isRetry ? proofOf(assessment) : null;
+        if (lateProof !== null) return lateProof;
+        isRetry = true;
         const { requestedBy, reason } = workflow;
         // The position of a reverted log promises nothing.
         const assumedPosition =
@@ -158,7 +170,7 @@ export function failoverStepPerformers({
         });
         const retryAtMs = clock.nowMs() + SWAP_RETRY_MS;
         while (!signal.aborted && clock.nowMs() < retryAtMs) {
-          const proof = epochBegunProof(workflow, assessment, assessment !== recordedAssessment);
+          const proof = proofOf(assessment);
           if (proof !== null) return proof;
           await clock.sleep(POLL_MS, signal);
         }
