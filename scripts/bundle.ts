@@ -57,6 +57,8 @@ try {
     format: "esm",
     platform: "node",
     target: "node24",
+    // esbuild's replacement for `using` keeps an error in a variable that outlives the block, so in a loop it throws that error again.
+    supported: { using: true },
     // The package's main entry reads its WebAssembly from a file beside it, whereas this one embeds it.
     alias: { "@platformatic/wasm-utils": "@platformatic/wasm-utils/bundled" },
     external: UNUSED_PACKAGES,
