@@ -167,7 +167,7 @@ export async function deliverPostgresqlRestore(
       `warning: the standby keeps the backup's primary_conninfo (${upstreamOf(final["primary_conninfo"] ?? "")}): check that this is the current primary and that no other standby has the same application_name, or give --recovery-option primary_conninfo=…`,
     role === "copy" &&
       !("port" in address) &&
-      "the copy has the original's port: clients of the original may reach it",
+      `the copy listens on port ${final["port"] ?? 5432}: if the original uses that port, its clients may reach the copy`,
     role === "copy" && `once it is started, connect with: ${psqlCommand(final, access.role, target)}`,
   ];
   for (const notice of [...notices, ...(task.isRehearsal === true ? [] : startAdvice)])

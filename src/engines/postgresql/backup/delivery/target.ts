@@ -177,12 +177,12 @@ export function psqlCommand(
   role: string,
   { postgres, account }: DeliveryTarget,
 ): string {
-  const host = settings["unix_socket_directories"]?.split(",")[0] || "localhost";
+  // Without the setting, psql has the same default directory as the server.
+  const directory = settings["unix_socket_directories"]?.split(",")[0];
   return commandOf([
     ...account.prefix,
     join(dirname(postgres), "psql"),
-    "-h",
-    host,
+    ...(directory === undefined ? [] : ["-h", directory || "localhost"]),
     "-p",
     settings["port"] ?? "5432",
     "-U",
