@@ -55,6 +55,12 @@ export const STATUS_ERRORS = {
     meaning: "Restore tests are scheduled, but none has passed within one and a half intervals.",
     remedy: "Read the log of `outlast backup run`, or test a backup now with `outlast restore`.",
   },
+  BASE_BACKUP_OVERDUE: {
+    exitCodes: [],
+    meaning:
+      "The archive is current, but two scheduled base backups have not completed. A restore has more and more log to replay.",
+    remedy: "Read the log of `outlast backup run`, or run `outlast backup now`, which reports the cause.",
+  },
   DNS_ANSWER_WRONG: {
     exitCodes: [],
     meaning:

@@ -72,3 +72,13 @@ test("statements in the binlog after the latest base backup make the status unkn
     ).problems.map(({ code, severity }) => [code, severity]);
   assert.deepEqual([problemsWith(95), problemsWith(85)], [[["BINLOG_HAS_STATEMENTS", "unknown"]], []]);
 });
+
+test("base backups that keep failing are a warning while the archive is current", () => {
+  const problemsAt = (baseHoursAgo: number) =>
+    backupStatus(
+      [record("whole", baseHoursAgo), record("log", 1)],
+      { ...rules, proof: null },
+      NOW,
+    ).problems.map(({ code, severity }) => [code, severity]);
+  assert.deepEqual([problemsAt(47), problemsAt(50)], [[], [["BASE_BACKUP_OVERDUE", "warning"]]]);
+});

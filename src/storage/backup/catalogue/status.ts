@@ -6,6 +6,7 @@ import {
   type Problem,
   problemFromFailure,
   problemLines,
+  warning,
   worstFirst,
   withJsonProblems,
 } from "../../../core/problem.ts";
@@ -81,6 +82,27 @@ function allowedAgeMs(
 }
 
 const CLOCK_SKEW_MS = 60_000;
+
+/** The archive keeps the RPO while base backups fail, but each restore then has more to replay. */
+function overdueBaseBackupProblems(
+  records: readonly BackupRecord[],
+  schedule: BackupSpec["schedule"],
+  nowMs: number,
+): Problem[] {
+  const [newest] = records
+    .filter(({ kind }) => kind === "whole")
+    .toSorted((a, b) => Date.parse(b.since) - Date.parse(a.since));
+  if (newest === undefined || hasNoLogArchive(newest.engine)) return [];
+  const secondRunMs = nextCronRunMs(schedule, nextCronRunMs(schedule, Date.parse(newest.since)));
+  if (nowMs <= secondRunMs + Math.max(IN_PROGRESS_MIN_MS, SLOWDOWN_FACTOR * newest.tookMs)) return [];
+  return [
+    warning(
+      "BASE_BACKUP_OVERDUE",
+      `two scheduled base backups have not completed since ${newest.since}`,
+      "run 'outlast backup now' to see why",
+    ),
+  ];
+}
 
 /** The fresh backups of one cluster would hide that those of the other have stopped. */
 function sharedNames(records: readonly BackupRecord[]): Problem[] {
@@ -158,6 +180,9 @@ export function backupStatus(
       ...unreachableLogProblems(records),
     ].map((problem) => problemFromFailure("failing", problem)),
     ...statementChangeProblems(records).map((problem) => problemFromFailure("unknown", problem)),
+    ...(ageMs !== null && ageMs <= recoveryPointMs
+      ? overdueBaseBackupProblems(records, rules.schedule, nowMs)
+      : []),
     ...recordedDamageProblems(records),
     ...sharedNames(records),
     ...(ageMs !== null && ageMs < -CLOCK_SKEW_MS
