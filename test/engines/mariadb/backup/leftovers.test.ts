@@ -12,7 +12,16 @@ import { outlastCommand, runCommand, startProcess } from "../../../../src/platfo
 import { chooseBackup } from "../../../../src/storage/backup/catalogue/catalogue.ts";
 import { until } from "../../../support/until.ts";
 import { providePlugins } from "./model/plugins.ts";
-import { leaveSpool, order, restoredOrders, rig, signal, spoolsIn, startServer } from "./spool-rig.ts";
+import {
+  BINLOG_VARIANTS,
+  leaveSpool,
+  order,
+  restoredOrders,
+  rig,
+  signal,
+  spoolsIn,
+  startServer,
+} from "./spool-rig.ts";
 
 test("binlog that was received after the last batch is archived although the server is gone", async () => {
   await using server = await startServer();
@@ -216,26 +225,10 @@ const TRANSACTIONS = [
   ["SET binlog_format = STATEMENT", "BEGIN", order(6), "INSERT INTO shop.notes VALUES ('')", "ROLLBACK"],
 ];
 
-const VARIANTS: Record<string, (keyFile: string) => string[] | Promise<string[]>> = {
-  "default settings": () => [],
-  "compression and no checksums": () => [
-    "binlog-checksum=NONE",
-    "log-bin-compress",
-    "log-bin-compress-min-len=10",
-  ],
-  encryption: async (keyFile) => [
-    `plugin-dir=${await providePlugins(signal)}`,
-    "plugin-load-add=file_key_management",
-    `file-key-management-filename=${keyFile}`,
-    "encrypt-binlog",
-  ],
-};
-
-for (const [name, settingsWith] of Object.entries(VARIANTS))
+for (const [name, settingsWith] of Object.entries(BINLOG_VARIANTS))
   test(`a binlog with ${name} that is cut at any byte ends where the server says a transaction does`, async () => {
     const directory = await rig.newDirectory();
-    await writeFile(join(directory, "key"), `1;${"ab".repeat(32)}\n`);
-    await using server = await startServer(await settingsWith(join(directory, "key")));
+    await using server = await startServer(await settingsWith());
     const ends: number[] = [];
     const states: unknown[] = [];
     const { path } = await leaveSpool(server, name.replaceAll(" ", "-"), async () => {

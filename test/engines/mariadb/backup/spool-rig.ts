@@ -1,6 +1,6 @@
 // Real MariaDB servers whose archivers leave a spool behind.
 import assert from "node:assert/strict";
-import { readdir } from "node:fs/promises";
+import { readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after } from "node:test";
 import { newBackupId } from "../../../../src/engines/backup/backup-id.ts";
@@ -11,6 +11,7 @@ import { chooseBackup, type RequestedTarget } from "../../../../src/storage/back
 import { NET } from "../../../support/loopback.ts";
 import { until } from "../../../support/until.ts";
 import { type MysqlServer, startMysqlServer } from "../../targets/servers/mysql-server.ts";
+import { providePlugins } from "./model/plugins.ts";
 import { BACKUP_ACCOUNT, BINLOG, openMariadbBackupRig } from "./model/rig.ts";
 
 export const signal = AbortSignal.timeout(280_000);
@@ -22,6 +23,26 @@ export async function startServer(settings: readonly string[] = [], port = 3306)
   await server.sql(...BACKUP_ACCOUNT);
   return server;
 }
+
+/** The server settings that change how a binlog is written. */
+export const BINLOG_VARIANTS = {
+  "default settings": async () => [],
+  "compression and no checksums": async () => [
+    "binlog-checksum=NONE",
+    "log-bin-compress",
+    "log-bin-compress-min-len=10",
+  ],
+  async encryption() {
+    const keyFile = join(await rig.newDirectory(), "key");
+    await writeFile(keyFile, `1;${"ab".repeat(32)}\n`);
+    return [
+      `plugin-dir=${await providePlugins(signal)}`,
+      "plugin-load-add=file_key_management",
+      `file-key-management-filename=${keyFile}`,
+      "encrypt-binlog",
+    ];
+  },
+};
 
 export const spoolsIn = async (directory: string) =>
   (await readdir(directory)).filter((name) => name.startsWith("received-"));

@@ -9,9 +9,8 @@ import { outlastCommand, runCommand } from "../../../../src/platform/runtime/pro
 import { chooseBackup } from "../../../../src/storage/backup/catalogue/catalogue.ts";
 import { catalogueProblems } from "../../../../src/storage/backup/catalogue/problems.ts";
 import { runRestoreTest } from "../../../../src/storage/backup/restore/restore-test.ts";
-import { providePlugins } from "./model/plugins.ts";
 import { failsWith } from "./model/rig.ts";
-import { order, rig, signal, startServer } from "./spool-rig.ts";
+import { BINLOG_VARIANTS, order, rig, signal, startServer } from "./spool-rig.ts";
 
 const CODE = "BINLOG_HAS_STATEMENTS";
 
@@ -24,21 +23,10 @@ async function latestChoice(workload: string) {
 const catalogueCodes = async (workload: string) =>
   catalogueProblems(await rig.records(workload)).map(({ code }) => code);
 
-const VARIANTS: Record<string, (keyFile: string) => Promise<string[]>> = {
-  compression: async () => ["binlog-checksum=NONE", "log-bin-compress", "log-bin-compress-min-len=10"],
-  encryption: async (keyFile) => [
-    `plugin-dir=${await providePlugins(signal)}`,
-    "plugin-load-add=file_key_management",
-    `file-key-management-filename=${keyFile}`,
-    "encrypt-binlog",
-  ],
-};
-
-for (const [name, settingsWith] of Object.entries(VARIANTS))
-  test(`statements in a binlog with ${name} are reported until a base backup follows them`, async () => {
-    const directory = await rig.newDirectory();
-    await writeFile(join(directory, "key"), `1;${"ab".repeat(32)}\n`);
-    await using server = await startServer(await settingsWith(join(directory, "key")));
+for (const [variant, settingsWith] of Object.entries(BINLOG_VARIANTS))
+  test(`statements in a binlog with ${variant} are reported until a base backup follows them`, async () => {
+    const name = variant.replaceAll(" ", "-");
+    await using server = await startServer(await settingsWith());
     await using archiver = await rig.follow(server, name);
     await archiver.archiveBatch();
     await rig.take(server, name);

@@ -10,11 +10,11 @@ import {
   fileSize,
   listDirectory,
   makeDirectory,
-  readText,
   removeTree,
   writeFileAtomic,
 } from "../../../../platform/runtime/files/files.ts";
 import { newId } from "../../../../platform/runtime/random.ts";
+import { readSpoolDescription, spoolDescriptionFile } from "../../../backup/spool-description.ts";
 import { binlogFileNumber, type ReceivedFile } from "./position.ts";
 import { binlogCreationSecond } from "./scan.ts";
 import { HEADER_BYTES } from "./stop-points.ts";
@@ -39,8 +39,6 @@ const descriptionSchema = z.object({
 
 export type BinlogSpool = Readonly<z.infer<typeof descriptionSchema>> & { readonly directory: string };
 
-const descriptionFile = (directory: string) => join(directory, "spool.json");
-
 export const createSpoolDirectory = (workDirectory: string): Promise<string> =>
   makeDirectory(join(workDirectory, SPOOL_PREFIX + newId().slice(0, 8)), 0o700);
 
@@ -50,22 +48,16 @@ export const spoolDirectoriesIn = async (workDirectory: string): Promise<string[
     .map((name) => join(workDirectory, name));
 
 export const describeSpool = ({ directory, ...description }: BinlogSpool): Promise<void> =>
-  writeFileAtomic(descriptionFile(directory), JSON.stringify(description));
+  writeFileAtomic(spoolDescriptionFile(directory), JSON.stringify(description));
 
 /** Returns null for the spool of an earlier release, for one that was being created or removed, and for one whose problem could not be recorded. */
 export async function readSpool(directory: string): Promise<BinlogSpool | "unreadable" | null> {
-  const text = await readText(descriptionFile(directory));
-  if (text === null) return null;
-  try {
-    return { ...descriptionSchema.parse(JSON.parse(text)), directory };
-  } catch (cause) {
-    if (cause instanceof SyntaxError || cause instanceof z.ZodError) return "unreadable";
-    throw cause;
-  }
+  const description = await readSpoolDescription(directory, descriptionSchema);
+  return description === null || description === "unreadable" ? description : { ...description, directory };
 }
 
 export const removeSpoolDescription = (directory: string): Promise<void> =>
-  rm(descriptionFile(directory), { force: true });
+  rm(spoolDescriptionFile(directory), { force: true });
 
 export async function removeSpool(directory: string): Promise<void> {
   await removeSpoolDescription(directory);

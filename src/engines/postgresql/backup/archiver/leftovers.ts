@@ -215,7 +215,7 @@ async function archiveLegacySpool(task: SpoolTask): Promise<void> {
         join(directory, segmentFiles.map(({ name }) => name).toSorted()[0] ?? ""),
         spoolSegmentFile(spool, start),
       );
-    // pg_receivewal pads its last segment, which cannot be told from damage.
+    // pg_receivewal pads its last segment, which cannot be distinguished from damage.
     if ((await archiveSpool(task, spool, await recordsOf(task), segmentBytes)) !== null) await setAside(task);
   }
   if (!isComplete) return;

@@ -15,6 +15,7 @@ import {
   fileSize,
   writeFileAtomic,
 } from "../../../../platform/runtime/files/files.ts";
+import { readSpoolDescription, spoolDescriptionFile } from "../../../backup/spool-description.ts";
 import { requireSpoolSpace } from "../../../backup/spool-limit.ts";
 import { spoolFailure } from "../../../backup/work-directory.ts";
 import { historyFileOfBranch, lastTimeline } from "../../../backup/timeline-branch.ts";
@@ -42,29 +43,28 @@ const spoolSchema = z.object({
 
 export type WalSpool = Readonly<z.infer<typeof spoolSchema>> & { readonly spoolDirectory: string };
 
-const descriptionFile = (spoolDirectory: string) => join(spoolDirectory, "spool.json");
 const walDirectory = (spoolDirectory: string) => join(spoolDirectory, "wal");
 
 /** The spool that an earlier archiver left in `spoolDirectory`, if any. */
 export async function findSpool(spoolDirectory: string): Promise<WalSpool | "unreadable" | null> {
-  const text = await readText(descriptionFile(spoolDirectory));
-  try {
-    return text === null ? null : { ...spoolSchema.parse(JSON.parse(text)), spoolDirectory };
-  } catch (cause) {
-    if (cause instanceof SyntaxError || cause instanceof z.ZodError) return "unreadable";
-    throw cause;
-  }
+  const description = await readSpoolDescription(spoolDirectory, spoolSchema);
+  return description === null || description === "unreadable"
+    ? description
+    : { ...description, spoolDirectory };
 }
 
 export async function removeSpool(spoolDirectory: string): Promise<void> {
-  await rm(descriptionFile(spoolDirectory), { force: true });
+  await rm(spoolDescriptionFile(spoolDirectory), { force: true });
   await removeTree(walDirectory(spoolDirectory));
   await removeTree(join(spoolDirectory, "batch"));
 }
 
 /** Moves a spool into an empty directory on the same file system. An interruption never separates its WAL from its description. */
 export async function moveSpool(spoolDirectory: string, target: string): Promise<void> {
-  await writeFileAtomic(descriptionFile(target), (await readText(descriptionFile(spoolDirectory))) ?? "");
+  await writeFileAtomic(
+    spoolDescriptionFile(target),
+    (await readText(spoolDescriptionFile(spoolDirectory))) ?? "",
+  );
   await rename(await makeDirectory(walDirectory(spoolDirectory), 0o700), walDirectory(target));
   await removeSpool(spoolDirectory);
 }
@@ -73,7 +73,7 @@ export async function moveSpool(spoolDirectory: string, target: string): Promise
 export async function createSpool({ spoolDirectory, ...description }: WalSpool): Promise<void> {
   await removeSpool(spoolDirectory);
   await makeDirectory(walDirectory(spoolDirectory), 0o700);
-  await writeFileAtomic(descriptionFile(spoolDirectory), JSON.stringify(description));
+  await writeFileAtomic(spoolDescriptionFile(spoolDirectory), JSON.stringify(description));
 }
 
 export const spoolSegmentFile = (
