@@ -84,7 +84,7 @@ export const OPERATION_ERRORS = {
   SWITCHOVER_INCOMPLETE: {
     exitCodes: [1],
     meaning:
-      "A switchover, failback or failover promoted a site, but its client port is blocked, or another site cannot replicate from it or does not respond. If no standby can, the new primary refuses clients. A switchover or failback also ends this way if sites fail after the old primary has stopped serving.",
+      "A switchover, failback or failover promoted a site, but its client port is blocked, it does not begin to serve, or another site cannot replicate from it or does not respond. If no standby can, the new primary refuses clients. A switchover or failback also ends this way if sites fail after the old primary has stopped serving.",
     remedy:
       "Open the port or restore a site, as the message says; the sites then finish by themselves. If that is not possible and no site serves, run 'outlast fence --site TARGET' to promote another site.",
   },

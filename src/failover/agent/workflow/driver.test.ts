@@ -34,11 +34,14 @@ interface Scenario {
   readonly acceptedLoss?: typeof ACCEPTED;
   readonly whenReplicaLost?: string;
   readonly named?: string;
+  readonly candidateSites?: readonly string[];
+  readonly isReplaying?: boolean;
+  readonly minutes?: number;
   readonly running?: readonly string[];
   readonly assessLoss?: (sleep: (ms: number) => Promise<void>) => Promise<typeof LOSS>;
 }
 
-/** Epoch 2 has begun, and never opens. Stops after two simulated minutes. */
+/** Epoch 2 has begun, and never opens. Stops after two simulated minutes by default. */
 async function drive({
   workflow = FAILOVER,
   running = SITES,
@@ -71,7 +74,11 @@ async function drive({
     log: { emit: () => undefined, info: () => undefined },
     decisions: {
       state: () => ({
-        settings: { acknowledgements: 1, whenReplicaLost: more.whenReplicaLost ?? "block" },
+        settings: {
+          acknowledgements: 1,
+          candidateSites: more.candidateSites ?? SITES,
+          whenReplicaLost: more.whenReplicaLost ?? "block",
+        },
         view: {
           ...testClusterView(stored.revision, {}),
           epoch: { value: epoch, revision: 2 },
@@ -93,13 +100,13 @@ async function drive({
     isResponding: async (site: string) => running.includes(site),
     respondingSites: async () => running,
     replicationObstacle: async () => null,
-    isAnySiteReplaying: async () => false,
+    isAnySiteReplaying: async () => more.isReplaying ?? false,
   };
   const drivers = running.map(async (site, index) => {
     await shared.clock.sleep(300 * index); // Agents in lockstep would never interrupt each other.
     await driveWorkflows({ ...shared, site } as unknown as Parameters<typeof driveWorkflows>[0]);
   });
-  while (stored.value.ended === null && nowMs < 120_000) {
+  while (stored.value.ended === null && nowMs < (more.minutes ?? 2) * 60_000) {
     await setImmediate();
     const next = sleepers.sort((a, b) => a.untilMs - b.untilMs).shift();
     if (next === undefined) break; // Every driver has thrown.
@@ -159,4 +166,19 @@ test("a slow step is not ended while the old primary may still seal, or if the n
   const slowShutdown = await drive({ workflow: { ...newWorkflow("1-x", request, "ada", null), at } });
   const slowMount = await drive({ named: "london", running: ["london"], whenReplicaLost: "continue" });
   assert.deepEqual([slowShutdown.workflow.ended, slowMount.workflow.ended], [null, null]);
+});
+
+test("a site that can never be a synchronous standby does not keep a failover waiting", async () => {
+  const { workflow } = await drive({
+    named: "london",
+    running: ["london", "oslo"],
+    candidateSites: ["paris", "london", "rome"],
+  });
+  assert.match(workflow.endedBecause ?? "", /^london was promoted, but refuses clients/);
+});
+
+test("a promotion that is stuck for ten minutes ends its workflow, unless a site is replaying", async () => {
+  const scenario = { named: "london", running: ["london"], whenReplicaLost: "continue", minutes: 11 };
+  assert.match((await drive(scenario)).workflow.endedBecause ?? "", /outlast fence --site london/);
+  assert.equal((await drive({ ...scenario, isReplaying: true })).workflow.ended, null);
 });

@@ -1,8 +1,9 @@
-// Notices that a workflow waits for sites that are lost. Only one workflow runs at a time, so it would block the operator's
-// next one, such as the failover that accepts their loss.
+// Notices that a workflow waits for sites that are lost or stuck. Only one workflow runs at a time, so it would block the
+// operator's next one, such as the failover that accepts their loss.
 import { formatPlural } from "../../../core/text/quantities.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import type { LossAssessment } from "../../state-machine/data-loss/loss-budget.ts";
+import { eligibleVoters } from "../../state-machine/regions.ts";
 import { whenReplicaLostNow } from "../../state-machine/site-state.ts";
 import type { WorkflowRecord } from "../../state-machine/workflows/advance.ts";
 import { isHandover } from "../../state-machine/workflows/steps.ts";
@@ -26,6 +27,8 @@ const CONFIRM_MS = 10_000;
  * failover meanwhile, which would lose what only that site has.
  */
 const OLD_PRIMARY_WAIT_MS = 600_000;
+/** The time that a promoted site has to begin serving while no site replays a backlog. A volume may be checked before it is mounted. */
+const PROMOTION_WAIT_MS = 600_000;
 
 /** The result is called periodically for a slow step, and returns why the workflow must end, or null. */
 export function lostSitesCheck(
@@ -38,12 +41,18 @@ export function lostSitesCheck(
     const state = decisions.state();
     const { phase, primary = null } = state.view?.epoch?.value ?? {};
     if (phase === "named" && primary !== null) {
-      const { acknowledgements } = state.settings;
-      const standbys = (await context.respondingSites()).filter((name) => name !== primary);
-      if (whenReplicaLostNow(state) === "continue" || standbys.length >= acknowledgements) return null;
+      const { acknowledgements, candidateSites, regions } = state.settings;
+      const responding = (await context.respondingSites()).filter((name) => candidateSites.includes(name));
+      const standbys = eligibleVoters(regions, primary, responding);
+      if (whenReplicaLostNow(state) === "block" && standbys.length < acknowledgements)
+        return {
+          reason: `${primary} was promoted, but refuses clients until ${formatPlural(acknowledgements, "synchronous standby")} can replicate from it, and too few of the possible ones respond. Restore one, and ${primary} starts serving by itself; if the others are lost for good, see 'outlast failover --lost'`,
+          waitMs: CONFIRM_MS,
+        };
+      if (await context.isAnySiteReplaying()) return null;
       return {
-        reason: `${primary} was promoted, but refuses clients until ${formatPlural(acknowledgements, "synchronous standby")} can replicate from it, and too few sites respond. Restore one, and ${primary} starts serving by itself; if the others are lost for good, see 'outlast failover --lost'`,
-        waitMs: CONFIRM_MS,
+        reason: `${primary} was chosen as the primary, but has not begun to serve for ${PROMOTION_WAIT_MS / 60_000} minutes. Fix the cause that 'outlast status' shows, and ${primary} starts serving by itself; or run 'outlast fence --site ${primary}' to promote another site`,
+        waitMs: PROMOTION_WAIT_MS,
       };
     }
     if (phase !== "sealing" || (await context.isAnySiteReplaying())) return null;

@@ -64,6 +64,8 @@ export function siteOfStep(step: WorkflowStep): string | null {
   return "site" in step ? step.site : null;
 }
 
+export const FENCED_PROOF = "the site is fenced until you run 'outlast unfence'";
+
 const STEP_MAX_MS = 15_000;
 const CHECKPOINT_MAX_MS = 3_600_000;
 const POLL_MS = 20;
@@ -215,7 +217,7 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
         if (outcome !== "unknown" || signal.aborted) return outcome;
         const refusal =
           workflow.request.kind === "failover"
-            ? `the sites on which the data loss estimate was based did not report their final log position within ${STEP_MAX_MS} ms: run the command again`
+            ? `the sites on which the data loss estimate was based did not report their final log position within ${STEP_MAX_MS} ms. The failover completes by itself if they do; otherwise run the command again`
             : await lostSitesReason(workflow);
         return refusal === null ? outcome : { refused: refusal };
       },
@@ -258,7 +260,7 @@ export function stepPerformers(context: StepContext): { readonly [K in WorkflowS
           : notDone,
       perform: async (_step, workflow) => {
         await context.setFenced(describeFencing(workflow));
-        return proof("the site is fenced until you run 'outlast unfence'");
+        return proof(FENCED_PROOF);
       },
     },
     "show-epochs": {
@@ -343,5 +345,5 @@ function describeRejoin(metadataFile: AgentMetadataFile, epoch: number): string 
   return ` (${describeAttachment(attached)})`;
 }
 
-const describeFencing = ({ requestedBy, reason }: WorkflowRecord): string =>
+export const describeFencing = ({ requestedBy, reason }: WorkflowRecord): string =>
   `fenced by ${requestedBy}${reason === null ? "" : `: ${reason}`}`;

@@ -209,6 +209,7 @@ export function startWorkflowServices(options: WorkflowServicesOptions): Workflo
     token: options.token,
     decisions,
     workflowStore,
+    setFenced,
     unfence,
     standbys,
     clock,
