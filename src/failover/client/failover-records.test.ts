@@ -112,3 +112,11 @@ test("a stored 0 is withdrawn if a rejoin puts it in doubt, but not if the rejoi
     [[null], []],
   );
 });
+
+test("a switchover whose epoch may have lost writes fails the check for no loss", () => {
+  const failedChecks = (ms: number | null) =>
+    recordsOf({ kind: "switchover", predictedLoss: { ms, bytes: ms, words: "" } }).flatMap(({ checks }) =>
+      checks.filter(({ passed }) => !passed),
+    ).length;
+  assert.deepEqual([null, 0].map(failedChecks), [1, 0]);
+});

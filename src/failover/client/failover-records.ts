@@ -10,6 +10,7 @@ import { hasUnknownLoss } from "../../storage/proof/failover-problems.ts";
 import { readProofs, writeProof } from "../../storage/proof/store.ts";
 import type { ProofSubject } from "../../storage/proof/subject.ts";
 import { AUTOMATIC_REQUESTER } from "../state-machine/workflows/steps.ts";
+import { isHandover } from "../state-machine/workflows/steps.ts";
 
 const FAILOVER_KINDS = new Set(["takeover", "failover", "switchover", "failback", "forced-recovery"]);
 const OUTCOMES = {
@@ -42,8 +43,10 @@ export function failoverRecord(
 ): ProofRecord {
   const { at, kind, by, why, because, from, to, epoch, predictedLoss, reallyLost } = entry;
   const isRecent = nowMs - Date.parse(at) < RECENT_MS;
-  // An epoch keeps its accepted loss even if the request has timed out, and is then listed as an automatic failover.
-  const isFailover = ["failover", "takeover"].includes(kind) && entry.outcome === "done";
+  // If sites fail during a switchover, its epoch opens like that of a failover.
+  const isFailover = isHandover(kind)
+    ? epoch !== null
+    : ["failover", "takeover"].includes(kind) && entry.outcome === "done";
   const mayHaveLostWrites =
     isFailover && (predictedLoss === null ? by !== AUTOMATIC_REQUESTER : predictedLoss.ms !== 0);
   const messages = [

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { historyOutcomeLabel } from "../../../core/api/history-labels.ts";
 import { firstEpochOfGeneration } from "../../../core/failover/epoch-generations.ts";
 import { newWorkflow, type WorkflowRecord } from "./advance.ts";
 import type { EpochOpenedRecord, RejoinRecord } from "./history-records.ts";
 import { failoverHistory } from "./history.ts";
-import type { WorkflowRequest } from "./steps.ts";
+import { type WorkflowRequest, workflowSteps } from "./steps.ts";
 
 const at = (minute: number): string => `2026-11-22T10:${String(minute).padStart(2, "0")}:00.000Z`;
 const opened = (
@@ -425,4 +426,29 @@ test("a failover that gave up after its promotion has failed until that epoch op
   assert.deepEqual(entriesWith(opened(2, "london", "paris")), [["failover", "done", undefined, 2, 1_400]]);
   const afterForcedRecovery = opened(firstEpochOfGeneration(2), "london", "paris", { at: at(50) });
   assert.deepEqual(entriesWith(afterForcedRecovery)[0], ["failover", "refused", true, null, 1_400]);
+});
+
+test("an epoch that opens after its workflow ended with an error belongs to that workflow", () => {
+  const outcomesOf = (kind: WorkflowRequest["kind"], step: string, to: string) => {
+    const workflow = flow("1-a", kind);
+    const stepIndex = workflowSteps(workflow.request).findLastIndex((each) => each.kind === step);
+    return failoverHistory({
+      workflows: [{ ...workflow, ended: step === "none" ? "done" : "refused", at: stepIndex }],
+      openedEpochs: [opened(1, "paris", null), opened(2, to, "paris")],
+      rejoins: [],
+    })
+      .slice(1)
+      .map((entry) => `${entry.kind} ${historyOutcomeLabel(entry)} ${entry.epoch}`);
+  };
+  assert.deepEqual(outcomesOf("failover", "seal", "rome"), ["failover done 2"]);
+  assert.deepEqual(outcomesOf("failover", "swap-epoch", "rome"), [
+    "failover refused null",
+    "takeover done 2",
+  ]);
+  for (const kind of ["switchover", "failback"] as const) {
+    assert.deepEqual(outcomesOf(kind, "protect", "london"), [`${kind} done 2`]);
+    assert.deepEqual(outcomesOf(kind, "reattach", "london"), [`${kind} failed 2`]);
+    for (const step of ["protect", "none"])
+      assert.deepEqual(outcomesOf(kind, step, "rome"), [`${kind} failed 2`]);
+  }
 });

@@ -19,7 +19,7 @@ import {
 import type { ApplicationStartRecord, EpochOpenedRecord, RejoinRecord } from "./history-records.ts";
 import {
   AUTOMATIC_REQUESTER,
-  hasPromoted,
+  hasCompleted,
   hasReleased,
   isHandover,
   workflowSteps,
@@ -69,9 +69,9 @@ const rejoinStep = ({ site, what }: RejoinRecord) => ({ step: "rejoin", what, by
 
 const requestEpochOf = ({ id }: WorkflowRecord): number => Number.parseInt(id, 10);
 
-/** The failover gave up waiting for its new primary to serve, which may have happened later. */
-const isPromotionLeftOpen = ({ request, at, ended }: WorkflowRecord): boolean =>
-  request.kind === "failover" && ended === "refused" && hasPromoted(request, at);
+/** The workflow ended with an error after its epoch had begun. The sites may open that epoch without it. */
+const hasLeftEpoch = ({ request, at, ended }: WorkflowRecord): boolean =>
+  ended === "refused" && hasCompleted(request, at, "swap-epoch");
 
 /** Returns the entries oldest first. Entries without a time come first, and ties are ordered by epoch. */
 export function failoverHistory({
@@ -95,7 +95,7 @@ export function failoverHistory({
       (workflow) =>
         EPOCH_CHANGING_WORKFLOWS.has(workflow.request.kind) &&
         (workflow.ended !== "refused" ||
-          (isPromotionLeftOpen(workflow) &&
+          (hasLeftEpoch(workflow) &&
             generationOfEpoch(requestEpochOf(workflow)) === generationOfEpoch(openedEpoch.epoch))) &&
         workflow.ended !== "cancelled" &&
         requestEpochOf(workflow) >= previousEpoch &&
@@ -262,6 +262,27 @@ function epochEntry(openedEpoch: EpochChange, rejoins: readonly RejoinRecord[]):
   };
 }
 
+/** The record of a workflow says only whether its steps completed. Its epoch shows what became of the primary. */
+function correctedOutcome(
+  workflow: WorkflowRecord,
+  openedEpoch: EpochChange | null,
+): Partial<Pick<FailoverHistoryEntry, "outcome" | "failed" | "because">> {
+  const { request, at, ended, endedBecause } = workflow;
+  if (ended !== null && openedEpoch !== null && isHandover(request.kind) && openedEpoch.to !== request.to)
+    return {
+      outcome: "refused",
+      failed: true,
+      because: `${request.to} did not take over, so ${openedEpoch.to} became the primary${openedEpoch.to === request.from ? " again" : ""}`,
+    };
+  if (ended !== "refused") return {};
+  if (openedEpoch !== null && !hasCompleted(request, at, "open"))
+    return {
+      outcome: "done",
+      because: `it completed at ${openedEpoch.at}, after the command had ended with this error: ${endedBecause}`,
+    };
+  return hasLeftEpoch(workflow) || hasReleased(request, at) ? { failed: true } : {};
+}
+
 function workflowEntry(
   workflow: WorkflowRecord,
   openedEpoch: EpochChange | null,
@@ -287,21 +308,7 @@ function workflowEntry(
     epoch: openedEpoch?.epoch ?? null,
     outcome: workflow.ended ?? "running",
     because: workflow.endedBecause,
-    ...(workflow.ended === "refused" && hasReleased(request, workflow.at) && { failed: true }),
-    ...(isPromotionLeftOpen(workflow) &&
-      (openedEpoch === null
-        ? { failed: true }
-        : {
-            outcome: "done",
-            because: `it completed at ${openedEpoch.at}, after the command had ended with this error: ${workflow.endedBecause}`,
-          })),
-    ...(isSwitchover &&
-      workflow.ended === "done" &&
-      openedEpoch?.to === request.from && {
-        outcome: "refused",
-        failed: true,
-        because: `${request.to} did not take over, so ${request.from} became the primary again`,
-      }),
+    ...correctedOutcome(workflow, openedEpoch),
     predictedLoss:
       loss !== null && inheritedLoss === null
         ? predictedLossOf(loss)

@@ -108,7 +108,11 @@ const STEPS: Readonly<Record<WorkflowKind, (request: WorkflowRequest) => readonl
 export const workflowSteps = (request: WorkflowRequest): readonly WorkflowStep[] =>
   STEPS[request.kind](request);
 
-const hasCompleted = (request: WorkflowRequest, completedSteps: number, kind: WorkflowStepKind): boolean =>
+export const hasCompleted = (
+  request: WorkflowRequest,
+  completedSteps: number,
+  kind: WorkflowStepKind,
+): boolean =>
   workflowSteps(request)
     .slice(0, completedSteps)
     .some((step) => step.kind === kind);
