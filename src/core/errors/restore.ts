@@ -32,11 +32,11 @@ export const RESTORE_ERRORS = {
     remedy: "Connect to the primary.",
   },
   GENERATED_VALUES_DIFFER: {
-    exitCodes: [1],
+    exitCodes: [1, 5],
     meaning:
-      "Loading a MariaDB dump computed a stored generated column again, and its checksum differs from the source's. The column has a division, and some rows were written under another div_precision_increment than the source's global one at the time of the backup. The restore has delivered the data.",
+      "Loading a MariaDB dump computed a stored generated column again, and its checksum differs from the source's. The column has a division, and some rows were written under another div_precision_increment than the source's global one at the time of the dump. A restore has delivered the data, and exits with 1. A site that was cloned reports the columns in `outlast status`, which exits with 5, and can still be promoted.",
     remedy:
-      "Check whether the application depends on those digits. To keep them in later backups, allow physical backups or make the column an ordinary one.",
+      "Check whether the application depends on those digits. To keep them in later backups, allow physical backups or make the column an ordinary one. For a cloned site, make it an ordinary column on the primary and reinitialise the site, or accept the values by removing `outlast.inexact` from its MariaDB data directory.",
   },
   LOG_NOT_REPLAYED: {
     exitCodes: [3],

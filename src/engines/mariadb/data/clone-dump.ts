@@ -13,6 +13,7 @@ import { definiteFailure } from "../../shared/failures.ts";
 import type { DumpSnapshot, DumpSource, OmittedView } from "../backup/base/consistent-snapshot.ts";
 import { DUMP_FILE, gtidPositionAt, dumpStatements } from "../backup/base/dump.ts";
 import type { PreparedXaEvents } from "../backup/base/prepared-xa.ts";
+import type { ColumnChecksum } from "../backup/base/stored-divisions.ts";
 import { binlogFileNumber, encodeBinlogPosition } from "../backup/binlog/position.ts";
 import { writeClientOptionFile } from "../backup/client-options.ts";
 import { withExactEvents } from "../backup/restore/event-time-zones.ts";
@@ -38,6 +39,9 @@ export interface CloneDump {
   readonly position: string;
   /** What the dump does not reproduce. The primary's status names the same tables (../status/unclonable-tables.ts). */
   readonly inexactData: readonly string[];
+  readonly checksums: readonly ColumnChecksum[];
+  /** The source's global value, which may have been set at run time. */
+  readonly divPrecisionIncrement: string;
   readonly invalidViews: readonly OmittedView[];
   readonly tables: DumpSnapshot["tables"];
   /** The plugins that the source has from INSTALL PLUGIN, as NAME=LIBRARY. */
@@ -78,8 +82,10 @@ export async function dumpForClone(
     for (const events of snapshot.preparedXa) await appendBinlogEvents(context, source, events);
     await requireSpace(loadedBytes); // the dump can be several times as large as the data
     const plugins = (await source.query(PLUGINS)).map(({ plugin }) => String(plugin));
-    const { inexactData, omittedViews: invalidViews, tables } = snapshot;
-    return done({ position, inexactData, invalidViews, tables, plugins });
+    const [globals] = await source.query("SELECT @@global.div_precision_increment AS digits");
+    const divPrecisionIncrement = String(globals?.["digits"]);
+    const { inexactData, checksums, omittedViews: invalidViews, tables } = snapshot;
+    return done({ position, inexactData, checksums, divPrecisionIncrement, invalidViews, tables, plugins });
   } catch (cause) {
     if (cause instanceof OutlastError) return { kind: "failed", failure: cause.failure };
     if (!(cause instanceof Error)) throw cause;

@@ -11,6 +11,7 @@ import { mariadbBinary, type MariadbSettings } from "../launch.ts";
 import { mariadbLayout } from "../layout.ts";
 import type { ActionContext } from "../replication/action-context.ts";
 import { listSomeNames } from "../status/unclonable-tables.ts";
+import type { CloneDump } from "./clone-dump.ts";
 
 /** Overrides the user's settings with which the system tables cannot be created or filled. `plugins` are NAME=LIBRARY. */
 export const installSettings = (plugins: readonly string[] = []): MariadbSettings => ({
@@ -24,8 +25,9 @@ export const installSettings = (plugins: readonly string[] = []): MariadbSetting
 });
 
 /** Also overrides those that would reject or change what the source has stored. */
-export const loadSettings = (plugins: readonly string[]): MariadbSettings => ({
+export const loadSettings = ({ plugins, divPrecisionIncrement }: CloneDump): MariadbSettings => ({
   ...installSettings(plugins),
+  "div-precision-increment": divPrecisionIncrement, // stored generated columns are computed again
   "max-allowed-packet": "1G",
   "automatic-sp-privileges": "OFF", // otherwise DROP PROCEDURE revokes the grants on each routine, and CREATE adds others
   "secure-timestamp": "NO", // allows the history of versioned tables to be inserted

@@ -5,6 +5,7 @@
 //   rows that are stored elsewhere   are left out, because loading them would write to that other place
 //   history by transaction ID        is left out, because it refers to the source's own transactions
 //   zone-dependent stored columns    are computed again in UTC
+//   stored divisions                 are computed again, and compared by checksum after the load (changed-columns.ts)
 //   invalid views                    are written as files (invalid-views.ts)
 //   prepared XA transactions         are replayed from the source's binlog (clone-dump.ts)
 import { createReadStream, createWriteStream } from "node:fs";
@@ -19,15 +20,24 @@ import {
   type DumpSource,
   openDumpSnapshot,
 } from "../backup/base/consistent-snapshot.ts";
+import {
+  type ColumnChecksum,
+  listStoredDivisions,
+  readColumnChecksum,
+  type StoredDivision,
+} from "../backup/base/stored-divisions.ts";
 import { type DumpedTable, dumpTableRows } from "../backup/base/table-rows.ts";
 import { zoneMismatchQuery } from "../backup/base/unsupported-tables.ts";
 import { dumpTableKey } from "../backup/restore/resume-dump.ts";
+import type { MariadbRowQuery } from "../backup/rows/tables.ts";
 import { destroyMysqlConnection, queryMysql } from "../target/connect.ts";
 import { readInvalidViews } from "./invalid-views.ts";
 
 export interface CloneSnapshot extends DumpSnapshot {
   /** Grows as the tables are read. */
   readonly inexactData: readonly string[];
+  /** The checksums of the stored divisions. Grows likewise. */
+  readonly checksums: readonly ColumnChecksum[];
 }
 
 /** The engines whose rows mariadb-dump leaves out too. */
@@ -42,10 +52,24 @@ const needsLock = ({ database, engine, isTransactional }: DumpedTable): boolean 
 export async function openCloneSnapshot(source: DumpSource, signal: AbortSignal): Promise<CloneSnapshot> {
   const files = new Map<string, string>();
   const inexactData: string[] = [];
+  const checksums: ColumnChecksum[] = [];
+  let divisions: readonly StoredDivision[] = [];
+  const divisionsOf = ({ database, name }: DumpedTable) =>
+    divisions.filter((division) => division.database === database && division.table === name);
+
+  /** `query` must see the rows that were dumped. */
+  async function recordChecksums(table: DumpedTable, query: MariadbRowQuery): Promise<void> {
+    for (const division of divisionsOf(table)) {
+      const column = { ...division, isVersioned: table.isVersioned };
+      checksums.push({ ...column, checksum: await readColumnChecksum(column, query) });
+    }
+  }
 
   /** A write that is waiting for the lock would block any other connection's read, so the lock's holder reads. */
   async function underLock<T>(tables: readonly DumpedTable[], start: () => Promise<T>): Promise<T> {
     files.clear();
+    checksums.length = 0;
+    divisions = await listStoredDivisions(source.query);
     const locked = tables.filter(needsLock);
     if (locked.length === 0) return await start();
     const client = await source.connect();
@@ -55,7 +79,9 @@ export async function openCloneSnapshot(source: DumpSource, signal: AbortSignal)
       const names = locked.map(
         ({ database, name }) => `${quoteMariadbIdentifier(database)}.${quoteMariadbIdentifier(name)} READ`,
       );
-      orThrow(await queryMysql(client, { text: DUMP_SESSION }, signal, source.displayName));
+      const query: MariadbRowQuery = async (text) =>
+        orThrow(await queryMysql(client, { text }, signal, source.displayName)).rows;
+      await query(DUMP_SESSION);
       const text = `LOCK TABLES ${names.join(", ")} WAIT ${LOCK_WAIT_S}`;
       const lockResult = await queryMysql(client, { text }, signal, source.displayName);
       if (lockResult.kind !== "done")
@@ -71,6 +97,7 @@ export async function openCloneSnapshot(source: DumpSource, signal: AbortSignal)
           signal,
         });
         files.set(keyOf(table), file);
+        await recordChecksums(table, query);
       }
       return started;
     } finally {
@@ -82,12 +109,15 @@ export async function openCloneSnapshot(source: DumpSource, signal: AbortSignal)
   const snapshot = await openDumpSnapshot(source, signal, {
     aroundStart: underLock,
     omittedViews: readInvalidViews,
+    afterRows: recordChecksums,
   });
   async function* inserts(table: DumpedTable): AsyncGenerator<Buffer> {
     if (STORED_ELSEWHERE.test(table.engine)) return;
     const name = `${table.database}.${table.name}`;
+    // A checksum also shows a difference that is due to the time zone.
+    const checksummed = new Set(divisionsOf(table).map(({ column }) => column));
     for (const column of table.zoneDependentColumns)
-      if ((await source.query(zoneMismatchQuery(table, column))).length > 0)
+      if (!checksummed.has(column.name) && (await source.query(zoneMismatchQuery(table, column))).length > 0)
         inexactData.push(`the time-zone dependent values of ${name}.${column.name}`);
     const file = files.get(keyOf(table));
     if (file !== undefined) return yield* createReadStream(file);
@@ -104,5 +134,5 @@ export async function openCloneSnapshot(source: DumpSource, signal: AbortSignal)
       isPlain ? table : { ...table, zoneDependentColumns: [], ...(hasForeignHistory ? withoutHistory : {}) },
     );
   }
-  return { ...snapshot, inserts, inexactData };
+  return { ...snapshot, inserts, inexactData, checksums };
 }

@@ -3,7 +3,7 @@
 import { mkdir, readlink, realpath, rename } from "node:fs/promises";
 import { join } from "node:path";
 import { serverIdOf } from "../config/server-id.ts";
-import { done, type Outcome } from "../../../core/outcome.ts";
+import { done, mapOutcome, type Outcome } from "../../../core/outcome.ts";
 import type { Clock } from "../../../platform/runtime/clock.ts";
 import {
   makeDirectory,
@@ -22,6 +22,7 @@ import { refuseIfRunning, runEngineTool, describeMemberData } from "../../shared
 import { startMariadbAgentPool, mariadbPeerOptions } from "../connection/agent-pool.ts";
 import { withMaintenanceServer } from "./maintenance-server.ts";
 import type { MariadbPool } from "../connection/pool.ts";
+import { findChangedColumns, recordChangedColumns } from "./changed-columns.ts";
 import { cloneDumpFile, dumpForClone } from "./clone-dump.ts";
 import {
   installSettings,
@@ -256,7 +257,7 @@ async function clone(
         member,
         datadir: stagingDirectory,
         user: "root",
-        settings: loadSettings(dumped.value.plugins),
+        settings: loadSettings(dumped.value),
         clock,
       },
       signal,
@@ -282,16 +283,25 @@ async function clone(
         if (filled.kind !== "done") return filled;
         const engineCheck = await requireSameEngines(context, connections, dumped.value.tables);
         if (engineCheck.kind !== "done") return engineCheck;
+        const changedColumns = await findChangedColumns(connections, dumped.value.checksums, serverSignal);
         const text = `SET GLOBAL gtid_slave_pos = ${mariadbLiteral(dumped.value.position)}`;
         const positioned = await connections.query({ text }, serverSignal);
-        return positioned.kind === "done" ? await startBinlogAt(connections, serverSignal) : positioned;
+        if (positioned.kind !== "done") return positioned;
+        return mapOutcome(await startBinlogAt(connections, serverSignal), (started) => ({
+          ...started,
+          changedColumns,
+        }));
       },
     );
     if (loaded.kind !== "done") return loaded;
     await removeTree(dumpDirectory); // so that the dump is not synced with the data
     await writeViewFiles(stagingDirectory, dumped.value.invalidViews);
     await writeClusterIdentity(stagingDirectory, loaded.value.identity);
-    const { inexactData } = dumped.value;
+    await recordChangedColumns(stagingDirectory, loaded.value.changedColumns);
+    const inexactData = [
+      ...dumped.value.inexactData,
+      ...loaded.value.changedColumns.map((name) => `the generated values of ${name}`),
+    ];
     const exceptions = inexactData.length === 0 ? "" : ` (exactly, except for ${inexactData.join(", ")})`;
     return await installLoadedData(
       member,

@@ -28,6 +28,7 @@ import {
   semiSyncStatement,
   describeSemiSync,
 } from "./semi-sync.ts";
+import { changedColumnProblems } from "../data/changed-columns.ts";
 import { bootstrapMariadb, reseedMariadb, mariadbPid } from "../data/initialise.ts";
 import { runStatements } from "../../shared/run-statements.ts";
 import { mariadbDrain } from "./drain.ts";
@@ -223,6 +224,7 @@ export function attachReplicatedMariadb(
               ...problems,
               ...definitionProblems,
               ...rowProblems,
+              ...(await changedColumnProblems(member)),
               ...blockers,
               ...orphanedAlters.problems(),
             ],

@@ -47,6 +47,8 @@ export interface OmittedView {
 export interface CloneAllowances {
   readonly aroundStart: AroundSnapshotStart;
   readonly omittedViews: (query: MariadbRowQuery) => Promise<readonly OmittedView[]>;
+  /** Runs after a table's rows have been read. `query` reads the same snapshot. */
+  readonly afterRows: (table: DumpedTable, query: MariadbRowQuery) => Promise<void>;
 }
 
 export interface DumpSnapshot extends Disposable {
@@ -131,7 +133,7 @@ export async function openDumpSnapshot(
         omittedViews: schemaAfter.omittedViews,
         preparedXa,
         async *inserts(table) {
-          yield* preloadedRows.get(table) ?? readTable(table, client, query, source, divisions);
+          yield* preloadedRows.get(table) ?? readTable(table, client, query, source, divisions, clone);
         },
         [Symbol.dispose]: () => resources.dispose(),
       };
@@ -150,12 +152,14 @@ async function* readTable(
   query: MariadbRowQuery,
   source: DumpSource,
   divisions: readonly StoredDivision[] = [],
+  clone?: CloneAllowances,
 ): AsyncGenerator<Buffer> {
   await refuseZoneDependentColumns(table, query, source.displayName);
   yield* dumpTableRows(table, client);
   for (const division of divisions)
     if (division.database === table.database && division.table === table.name)
       yield await checksumComment({ ...division, isVersioned: table.isVersioned }, query);
+  await clone?.afterRows(table, query);
   // The metadata lock is still held. A table that was renamed into this one's place would have given its own rows.
   if (!(await isTableUnchanged(table, source.query)))
     throw schemaChangedError(

@@ -20,7 +20,7 @@ const checksumSchema = z.object({
   isVersioned: z.boolean(),
   checksum: z.string(),
 });
-type ColumnChecksum = Readonly<z.infer<typeof checksumSchema>>;
+export type ColumnChecksum = Readonly<z.infer<typeof checksumSchema>>;
 export type StoredDivision = Pick<ColumnChecksum, "database" | "table" | "column" | "type">;
 
 /** Includes a column that takes the quotient from another generated column, which always precedes it. */
@@ -38,7 +38,7 @@ export async function listStoredDivisions(query: MariadbRowQuery): Promise<Store
 }
 
 /** Dumps store the result, so its definition must not change. */
-async function readChecksum(
+export async function readColumnChecksum(
   { database, table, column, type, isVersioned }: Omit<ColumnChecksum, "checksum">,
   query: MariadbRowQuery,
 ): Promise<string> {
@@ -55,7 +55,7 @@ export async function checksumComment(
   query: MariadbRowQuery,
 ): Promise<Buffer> {
   return Buffer.from(
-    `${COMMENT}${JSON.stringify({ ...column, checksum: await readChecksum(column, query) })}\n`,
+    `${COMMENT}${JSON.stringify({ ...column, checksum: await readColumnChecksum(column, query) })}\n`,
   );
 }
 
@@ -71,7 +71,7 @@ export async function changedDivisionProblems(
   const problems: Problem[] = [];
   for (const json of comments) {
     const dumped = checksumSchema.parse(JSON.parse(json));
-    if ((await readChecksum(dumped, query)) === dumped.checksum) continue;
+    if ((await readColumnChecksum(dumped, query)) === dumped.checksum) continue;
     const name = [dumped.database, dumped.table, dumped.column].map(quoteMariadbIdentifier).join(".");
     problems.push(
       failing(
